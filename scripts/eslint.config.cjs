@@ -1,0 +1,9 @@
+// CommonJS, because only require() finds the packages that scripts/lint installs outside the repository.
+const js = require('@eslint/js')
+const globals = require('globals')
+
+module.exports = [
+  js.configs.recommended,
+  {files: ['**/*.js'], languageOptions: {globals: globals.browser}},
+  {files: ['**/*.mjs', '**/*.cjs'], languageOptions: {globals: globals.node}},
+]

@@ -1,0 +1,66 @@
+# Installs what the checks need. Sourced by the other scripts, from the repository root.
+# shellcheck shell=bash
+
+# Tools that do not come from Debian's packages are kept here between runs.
+tools=${TICKETING_TOOLS:-${TMPDIR:-/tmp}/ticketing-tools}
+
+# install_missing PROBE:PACKAGE... installs each Debian package whose probe fails. A probe is the name of a program, or a command with
+# arguments.
+install_missing() {
+  local missing=() entry as_root=()
+  for entry in "$@"; do
+    case ${entry%%:*} in
+    *' '*) ${entry%%:*} >/dev/null 2>&1 ;;
+    *) command -v "${entry%%:*}" >/dev/null 2>&1 ;;
+    esac || missing+=("${entry##*:}")
+  done
+  [ ${#missing[@]} -eq 0 ] && return 0
+  [ "$(id -u)" -eq 0 ] || as_root=(sudo -n)
+  echo "installing: ${missing[*]}"
+  for _ in {1..60}; do # DPkg::Lock::Timeout does not cover the lock on the package lists
+    case $(LC_ALL=C "${as_root[@]}" apt-get update -qq 2>&1) in
+    *'Could not get lock'*) sleep 2 ;;
+    *) break ;;
+    esac
+  done
+  "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive \
+    apt-get -o DPkg::Lock::Timeout=300 install -y -qq --no-install-recommends "${missing[@]}" >/dev/null && return 0
+  echo "cannot install with apt-get: ${missing[*]}; install these packages and run the command again" >&2
+  return 1
+}
+
+# go_tool PACKAGE@VERSION builds a Go program once, and puts it on PATH.
+go_tool() {
+  local name=${1##*/}
+  [ -x "$tools/$name/${name%@*}" ] || GOBIN=$tools/$name go install "$1" || return
+  PATH=$tools/$name:$PATH
+}
+
+# python_tools NAME REQUIREMENT... installs packages into the virtual environment NAME once, and puts it on PATH.
+python_tools() {
+  local venv=$tools/$1
+  shift
+  if [ "$(cat "$venv/installed" 2>/dev/null)" != "$*" ]; then
+    install_missing python3:python3 "python3 -m ensurepip --version:python3-venv" && python3 -m venv "$venv" &&
+      "$venv/bin/pip" install --quiet --disable-pip-version-check "$@" && echo "$*" >"$venv/installed" || return
+  fi
+  PATH=$venv/bin:$PATH
+}
+
+# node_tools PACKAGE@VERSION... installs npm packages once, and puts them on PATH and NODE_PATH.
+node_tools() {
+  local prefix=$tools/node
+  if [ "$(cat "$prefix/installed" 2>/dev/null)" != "$*" ]; then
+    install_missing node:nodejs npm:npm && mkdir -p "$prefix" &&
+      npm install --prefix "$prefix" --loglevel error --no-audit --no-fund "$@" >/dev/null && echo "$*" >"$prefix/installed" || return
+  fi
+  export NODE_PATH=$prefix/node_modules
+  PATH=$NODE_PATH/.bin:$PATH
+}
+
+# need_commit COMMIT fails with advice if a shallow clone lacks the commit.
+need_commit() {
+  git cat-file -e "$1^{commit}" 2>/dev/null && return 0
+  echo "commit $1 is not in this clone; run git fetch --unshallow" >&2
+  return 1
+}
