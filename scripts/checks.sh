@@ -3,7 +3,6 @@
 #   check NAME COMMAND...   runs one check, says how it went, and adds it up; of one that fails, also what it said
 #   watch NAME COMMAND...   the same for a long one: what it says is shown as it comes
 #   verdict                 prints 'N passed, N failed, N skipped' over all, and fails if one failed
-#   excused SAID ENDS       says whether Go tests that have failed, and passed when they ran again, count as passed
 #
 # A command passes with exit code 0, and with 77 it is skipped, with what it said as the reason. Where the last line of a
 # command is 'N passed, N failed, N skipped' itself, those are added up instead.
@@ -20,7 +19,6 @@ check() {
   if ! count "$name" $? "$began" "$said"; then
     sed 's/^/      /' "$said"
   else
-    grep '^unsteady: ' "$said"
     [ "$s" -eq 0 ] || grep -i skip "$said" | head -n 40 | sed 's/^/      /'
   fi
 }
@@ -46,19 +44,6 @@ count() {
   [ "$f" -eq 0 ] || word=FAIL
   printf '%-5s %s: %d passed, %d failed, %d skipped, %d s\n' "$word" "$1" "$p" "$f" "$s" "$((SECONDS - $3))"
   [ "$f" -eq 0 ]
-}
-
-# excused prints what is no excuse: a broken invariant; an end of the whole process; a seed that was drawn, since the test ran again with
-# another; a package that failed although none of its tests did, of which nothing ran again. SAID is what gotestsum has printed, ENDS its
-# file of timing events.
-excused() {
-  ! sed -n '/^=== Failed/,$p' "$1" | grep -E 'invariant broken|^fatal error: |_test\.go:[0-9]+: seed [0-9]' &&
-    awk '/"Action":"fail"/ {
-      match($0, /"Package":"[^"]*"/)
-      package = substr($0, RSTART, RLENGTH)
-      if (/"Test":/) failed[package] = 1
-      else if (!(package in failed)) { print "failed without a test: " package; bad = 1 }
-    } END { exit bad }' "$2"
 }
 
 verdict() {

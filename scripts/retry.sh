@@ -1,0 +1,28 @@
+# The only retry of failed tests. Sourced by scripts/test.
+# shellcheck shell=bash
+
+# Tests that measure real processes against the wall clock get one retry. At most ten, each as "PACKAGE TEST" with its reason.
+wall_clock_tests=(
+)
+
+# retry_wall_clock OUTPUT EVENTS FLAGS... succeeds if every failed test is listed above and passes its retry. OUTPUT is what gotestsum
+# printed, and EVENTS its file of timing events. A crash, a data race or a broken invariant is never retried.
+retry_wall_clock() {
+  local output=$1 events=$2 failures failure
+  shift 2
+  ! grep -qE 'DATA RACE|invariant broken|^panic: |^fatal error: ' "$output" || return 1
+  mapfile -t failures < <(awk '/"Action":"fail"/ {
+    package = test = $0
+    sub(/.*"Package":"github.com\/ticketing-go\/ticketing\/?/, "", package); sub(/".*/, "", package)
+    if (sub(/.*"Test":"/, "", test)) { sub(/["\/].*/, "", test); print package, test; explained[package] }
+    else if (!(package in explained)) print package, "(no test)"
+  }' "$events" | sort -u)
+  [ ${#failures[@]} -gt 0 ] || return 1
+  for failure in "${failures[@]}"; do
+    printf '%s\n' "${wall_clock_tests[@]}" | grep -qxF "$failure" || return 1
+  done
+  for failure in "${failures[@]}"; do
+    echo "retrying a wall-clock test: $failure"
+    go test -vet=off -count 1 "$@" -run "^${failure#* }\$" "./${failure% *}" || return 1
+  done
+}
