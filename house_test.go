@@ -68,15 +68,16 @@ var permitted = map[string][]string{
 	"bench/peers": { // a module of its own
 		"bench", "client", "github.com/bsm/redislock", "github.com/redis/go-redis/v9", "go.etcd.io/etcd/client/v3", "github.com/go-zookeeper/zk", "github.com/jackc/pgx/v5", "go.uber.org/zap",
 	},
-	"bench/history":  {"github.com/anishathalye/porcupine"},
-	"bench/ceiling":  {"codec", "bench/frames", "github.com/panjf2000/gnet/v2"},
-	"cmd/ticketingd": {"server", "settings"},
-	"cli/operator":   {"admin/answer", "audit", "settings", "bench", "golang.org/x/sys/unix"}, // bench in tests alone
-	"cmd/ticketing":  {"cli"},
-	"docs/tables":    {},                                                                                                                                       // of tests
-	"deploy":         {"bench/frames", "settings"},                                                                                                             // of tests
-	"cli":            {"cli", "client", "peers", "bench", "settings", "raftglue", "github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/sys/unix"}, // raftglue in tests alone: see TestTheCommandLineLinksNoRaft
-	".":              {},
+	"bench/history":   {"github.com/anishathalye/porcupine"},
+	"bench/ceiling":   {"codec", "bench/frames", "github.com/panjf2000/gnet/v2"},
+	"cmd/ticketingd":  {"server", "settings"},
+	"cli/operator":    {"admin/answer", "audit", "settings", "bench", "golang.org/x/sys/unix"}, // bench in tests alone
+	"cmd/ticketing":   {"cli"},
+	"internal/compat": {"bench"},
+	"docs/tables":     {},                                                                                                                                       // of tests
+	"deploy":          {"bench/frames", "settings"},                                                                                                             // of tests
+	"cli":             {"cli", "client", "peers", "bench", "settings", "raftglue", "github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/sys/unix"}, // raftglue in tests alone: see TestTheCommandLineLinksNoRaft
+	".":               {},
 }
 
 // permittedInTests is what test files may import besides.

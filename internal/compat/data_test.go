@@ -1,0 +1,182 @@
+//go:build compat
+
+package compat
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ticketing-go/ticketing/bench/fleet"
+	"github.com/ticketing-go/ticketing/bench/frames"
+)
+
+var (
+	released = flag.String("released", "", "directory with the programs of a release")
+	current  = flag.String("current", "", "directory with the programs of this tree")
+)
+
+const (
+	timeout   = 2 * time.Minute
+	longLease = 250 // seconds
+)
+
+func TestStandaloneTokensKeepGrowing(t *testing.T) {
+	f := startReleased(t, 1)
+	last := acquire(t, connect(t, f), "seat", 1)
+	for _, programs := range []string{*current, *released, *current} {
+		f.Kill()
+		start(t, f, programs)
+		token := acquire(t, connect(t, f), "seat", 1)
+		if token <= last {
+			t.Fatalf("token %d after %d, with the daemon in %s", token, last, programs)
+		}
+		last = token
+	}
+}
+
+func TestClusterKeepsHoldersFromSnapshotAndLog(t *testing.T) {
+	f := startReleased(t, 3)
+	conn := connect(t, f)
+	held := map[string]uint64{"in-snapshot": acquire(t, conn, "in-snapshot", longLease)}
+	for deadline := time.Now().Add(timeout); membersWithSnapshot(t, f) < len(f.Members); growLog(t, conn) {
+		if time.Now().After(deadline) {
+			t.Fatal("the released daemons wrote no snapshot")
+		}
+	}
+	held["in-log"] = acquire(t, conn, "in-log", longLease)
+
+	f.Kill()
+	start(t, f, *current)
+	conn = connect(t, f)
+	for key, token := range held {
+		if second, err := conn.AcquireKey([]byte(key), 1, timeout); err == nil {
+			t.Fatalf("%s is held by token %d, and was granted to %d", key, token, second)
+		}
+		must(t, conn.ReleaseKey([]byte(key), token, timeout))
+		if next := acquire(t, conn, key, 1); next <= held["in-log"] {
+			t.Errorf("token %d after %d", next, held["in-log"])
+		}
+	}
+}
+
+func TestAuditLogContinues(t *testing.T) {
+	dir := t.TempDir()
+	f := startReleased(t, 1, "AUDIT_DIR="+dir)
+	cycle := func(key string) {
+		conn := connect(t, f)
+		must(t, conn.ReleaseKey([]byte(key), acquire(t, conn, key, 1), timeout))
+		must(t, f.Stop())
+	}
+	cycle("old-seat")
+	start(t, f, *current)
+	cycle("new-seat")
+
+	want := map[string]int{"new-seat": 2}
+	if strings.Contains(run(t, *released, "ticketingd", "--help"), "audit") { // the first release has no audit log
+		want["old-seat"] = 2
+	}
+	events := run(t, *current, "ticketing", "audit", dir)
+	for key, n := range want {
+		if strings.Count(events, key) != n {
+			t.Errorf("want the grant and the release of %s in:\n%s", key, events)
+		}
+	}
+}
+
+func startReleased(t *testing.T, nodes int, env ...string) *fleet.Fleet {
+	f, err := fleet.New(fleet.Options{Nodes: nodes, Dir: t.TempDir(), Durable: true, Election: 2 * time.Second, Env: env})
+	must(t, err)
+	t.Cleanup(f.Kill)
+	start(t, f, *released)
+	return f
+}
+
+func start(t *testing.T, f *fleet.Fleet, programs string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
+	defer cancel()
+	f.Bin, f.CLI = filepath.Join(programs, "ticketingd"), filepath.Join(programs, "ticketing")
+	must(t, f.Start(ctx))
+}
+
+// connect returns a connection to the node that grants locks.
+func connect(t *testing.T, f *fleet.Fleet) *frames.Conn {
+	t.Helper()
+	retry := time.Tick(20 * time.Millisecond)
+	for i, deadline := 0, time.Now().Add(timeout); time.Now().Before(deadline); i++ {
+		conn, err := frames.Open(f.Members[i%len(f.Members)].Addr, "", []byte(f.Token), timeout)
+		must(t, err)
+		if _, err := conn.AcquireKey(fmt.Append(nil, "probe-", i), 1, timeout); err == nil {
+			t.Cleanup(func() { conn.Close() })
+			return conn
+		}
+		conn.Close()
+		<-retry
+	}
+	t.Fatal("no node grants locks")
+	return nil
+}
+
+func acquire(t *testing.T, conn *frames.Conn, key string, lease uint8) uint64 {
+	t.Helper()
+	token, err := conn.AcquireKey([]byte(key), lease, timeout)
+	must(t, err)
+	return token
+}
+
+// growLog acquires and releases one batch of the longest keys.
+func growLog(t *testing.T, conn *frames.Conn) {
+	const batch = 250
+	exchange := func(requests []byte, want frames.Op) (releases []byte) {
+		_, err := conn.Write(requests)
+		must(t, err)
+		for range batch {
+			reply, err := conn.Next(timeout)
+			if err != nil || reply.Op != want {
+				t.Fatalf("got %c %q, %v; want %c", reply.Op, reply.Text, err, want)
+			}
+			releases = frames.AppendRelease(releases, reply.Token, reply.Text)
+		}
+		return releases
+	}
+	var acquires []byte
+	for i := range uint64(batch) {
+		acquires = frames.AppendAcquire(acquires, 0, longLease, i+1, fmt.Sprintf("%0128d", i))
+	}
+	exchange(exchange(acquires, frames.Granted), frames.Released)
+}
+
+func membersWithSnapshot(t *testing.T, f *fleet.Fleet) int {
+	found, err := fs.Glob(os.DirFS(f.Dir), "data-*/snapshots/*[0-9]/state.bin")
+	must(t, err)
+	members := map[string]bool{}
+	for _, file := range found {
+		member, _, _ := strings.Cut(file, "/")
+		members[member] = true
+	}
+	return len(members)
+}
+
+func run(t *testing.T, dir, program string, args ...string) string {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), filepath.Join(dir, program), args...).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s %s: %v\n%s", program, args, err, out)
+	}
+	return string(out)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
