@@ -25,10 +25,11 @@ const module = "github.com/ticketing-go/ticketing/"
 // folder without a line of its own falls under the line of the folder above. It is policy: a new line needs a reason, not
 // a failing build.
 var permitted = map[string][]string{
-	"codec":     {},
-	"locktable": {},
-	"ring":      {},
-	"penalty":   {},
+	"codec":          {},
+	"locktable":      {},
+	"ring":           {},
+	"penalty":        {},
+	"internal/input": {},
 	"eventloop": {
 		"codec", "penalty", "github.com/panjf2000/gnet/v2", "github.com/valyala/bytebufferpool", "golang.org/x/sys/unix",
 	},
@@ -39,8 +40,8 @@ var permitted = map[string][]string{
 	"raftglue": {
 		"locktable", "peers", "store", "github.com/hashicorp/raft", "github.com/hashicorp/raft-wal", "github.com/hashicorp/go-hclog",
 	},
-	"settings": {},
-	"audit":    {"locktable"},
+	"settings": {"internal/input"},
+	"audit":    {"locktable", "internal/input"},
 	"admin": {
 		"audit",
 		"admin/answer", "admin/dashboard", "penalty",
@@ -71,12 +72,12 @@ var permitted = map[string][]string{
 	"bench/history":   {"github.com/anishathalye/porcupine"},
 	"bench/ceiling":   {"codec", "bench/frames", "github.com/panjf2000/gnet/v2"},
 	"cmd/ticketingd":  {"server", "settings"},
-	"cli/operator":    {"admin/answer", "audit", "settings", "bench", "golang.org/x/sys/unix"}, // bench in tests alone
+	"cli/operator":    {"internal/input", "admin/answer", "audit", "settings", "bench", "golang.org/x/sys/unix"}, // bench in tests alone
 	"cmd/ticketing":   {"cli"},
 	"internal/compat": {"bench"},
-	"docs/tables":     {},                                                                                                                                       // of tests
-	"deploy":          {"bench/frames", "settings"},                                                                                                             // of tests
-	"cli":             {"cli", "client", "peers", "bench", "settings", "raftglue", "github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/sys/unix"}, // raftglue in tests alone: see TestTheCommandLineLinksNoRaft
+	"docs/tables":     {},                                                                                                                                                         // of tests
+	"deploy":          {"bench/frames", "settings"},                                                                                                                               // of tests
+	"cli":             {"cli", "internal/input", "client", "peers", "bench", "settings", "raftglue", "github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/sys/unix"}, // raftglue in tests alone: see TestTheCommandLineLinksNoRaft
 	".":               {},
 }
 
