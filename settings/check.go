@@ -37,7 +37,7 @@ func (c *checker) bad(name, format string, args ...any) error {
 
 func (c *checker) run() error {
 	for _, step := range []func() error{
-		c.nodeName, c.listeners, c.tokens, c.openListeners, c.clientTLS, c.admin, c.cluster, c.peers,
+		c.nodeName, c.listeners, c.tokens, c.openListeners, c.clientTLS, c.admin, c.httpAPI, c.cluster, c.peers,
 	} {
 		if err := step(); err != nil {
 			return err
@@ -102,9 +102,9 @@ func (c *checker) openListeners() error {
 	if len(c.s.Clients) > 0 {
 		return nil
 	}
-	for _, l := range c.s.Listeners() {
+	for _, l := range append(c.s.Listeners(), Listener{Setting: "HTTP_BIND", Addr: c.s.HTTPBind}) {
 		switch {
-		case OnLoopback(l.Addr):
+		case l.Addr == "", OnLoopback(l.Addr):
 		case !c.s.AllowOpen:
 			return c.bad(l.Setting, "is off loopback and there are no client tokens: give CLIENT_TOKENS or CLIENT_TOKENS_FILE, or ALLOW_OPEN=true if anyone may take locks")
 		default:

@@ -58,6 +58,10 @@ type Settings struct {
 	GraceSet        bool
 	DataDir         string // empty: all state is in memory
 
+	HTTPBind            string // empty: off
+	MaxReservations     int
+	MaxReservationLease time.Duration
+
 	Election       time.Duration // Raft's heartbeat and election timeouts
 	NodeName       string
 	Cluster        []string // client addresses of all members in slot order; nil: single mode

@@ -1,0 +1,24 @@
+package settings
+
+// Upper bounds of MAX_RESERVATIONS and MAX_RESERVATION_LEASE.
+const (
+	maxReservationsCap    = 1 << 22
+	maxReservationSeconds = 7200
+)
+
+// httpAPI checks HTTP_BIND against the other listeners, whose defaults must be filled in.
+func (c *checker) httpAPI() error {
+	s := c.s
+	if s.HTTPBind == "" {
+		return nil
+	}
+	for _, l := range append(s.Listeners(), Listener{Setting: "ADMIN_BIND", Addr: s.AdminBind}) {
+		if _, port, _ := splitAddress(l.Addr); l.Addr == s.HTTPBind && port != 0 {
+			return c.bad("HTTP_BIND", "is also the address of %s; each listener needs its own", l.Setting)
+		}
+	}
+	if !OnLoopback(s.HTTPBind) && len(s.Clients) > 0 && s.TLSCert == "" {
+		c.warn("HTTP_BIND is off loopback without TLS_CERT: client tokens are sent in clear text")
+	}
+	return nil
+}
