@@ -78,7 +78,7 @@ func run(o options) (err error) {
 	}
 	// Room for each node's end, so that none has to wait for the main goroutine when that is gone.
 	c := &cluster{o: o, ended: make(chan *fleet.Node, 64)}
-	settings := fleet.Options{Bin: o.server, CLI: o.cli, Nodes: o.nodes, Dir: dir, Durable: o.data != "", Open: true, Env: os.Environ()}
+	settings := fleet.Options{Bin: o.server, CLI: o.cli, Nodes: o.nodes, Dir: dir, Durable: o.data != "", Open: true, HTTP: true, Env: os.Environ()}
 	if o.interop {
 		if c.wires, err = interopWires(o.nodes); err != nil {
 			return err
@@ -185,10 +185,11 @@ func fingerprint(admin string) (string, error) {
 
 // show prints what a person, or a program, needs to use the cluster.
 func (c *cluster) show() {
-	clients, admins, pids := map[string][]string{}, []string{}, []int{}
+	clients, admins, apis, pids := map[string][]string{}, []string{}, []string{}, []int{}
 	for _, n := range c.Nodes {
 		clients["v1"] = append(clients["v1"], n.Addr)
 		admins = append(admins, n.Admin)
+		apis = append(apis, n.HTTP)
 		pids = append(pids, n.PID())
 	}
 	for _, w := range c.wires {
@@ -198,17 +199,19 @@ func (c *cluster) show() {
 		json.NewEncoder(os.Stdout).Encode(struct {
 			Clients     map[string][]string `json:"clients"`
 			Admin       []string            `json:"admin"`
+			HTTP        []string            `json:"http"`
 			PIDs        []int               `json:"pids"`
 			Fingerprint string              `json:"identity_fingerprint"`
-		}{clients, admins, pids, c.fingerprint})
+		}{clients, admins, apis, pids, c.fingerprint})
 		return
 	}
 	fmt.Println("identity_fingerprint", c.fingerprint)
 	for _, n := range c.Nodes {
-		fmt.Printf("slot %d  clients %s  peer %s  admin http://%s/status  pid %d  log %s\n",
-			n.Slot, n.Addr, n.Peer, n.Admin, n.PID(), n.LogFile())
+		fmt.Printf("slot %d  clients %s  peer %s  admin http://%s/status  api http://%s  pid %d  log %s\n",
+			n.Slot, n.Addr, n.Peer, n.Admin, n.HTTP, n.PID(), n.LogFile())
 	}
 	fmt.Printf("lock: TICKETING_ADDR=%s ticketing lock seat-12 -- echo it is mine\n", strings.Join(clients["v1"], ","))
+	fmt.Printf("reserve: curl -X PUT -d '{\"keys\":[\"seat-12\"]}' http://%s/v1/reservations/cart-1\n", c.Nodes[0].HTTP)
 	fmt.Printf("members: PEER_TOKEN_FILE=%s ticketing members --peer %s\n", c.PeerTokenFile(), c.Nodes[0].Peer)
 	fmt.Println("Ctrl-C stops all; a line `restart SLOT` starts a node again")
 }

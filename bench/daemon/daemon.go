@@ -51,6 +51,7 @@ type Options struct {
 	Args      []string
 	Env       []string  // settings, NAME=value; besides them PATH, HOME and TMPDIR are passed on
 	Token     string    // client token; empty: none
+	HTTP      bool      // StartProduct sets HTTP_BIND
 	OpenFiles int       // limit of file descriptors, hard and soft; 0: as it is
 	Log       io.Writer // where standard output and error go; nil: their end is kept for Process.Log
 }
@@ -59,6 +60,7 @@ type Options struct {
 type Process struct {
 	Addr  string // client listener, 127.0.0.1:port; empty after Start
 	Admin string // admin listener; empty: none
+	HTTP  string // listener of the HTTP API; empty without Options.HTTP
 	Token string
 	PID   int
 
@@ -89,7 +91,16 @@ func StartProduct(o Options) (*Process, error) {
 		o.Env = append([]string{"CLIENT_TOKENS=" + o.Token}, o.Env...)
 	}
 	o.Env = append([]string{"BIND=" + addr, "ADMIN_BIND=" + admin}, o.Env...)
-	return startReady(o, addr, admin)
+	api := ""
+	if o.HTTP {
+		api = Loopback(ports[0].HTTP())
+		o.Env = append([]string{"HTTP_BIND=" + api}, o.Env...)
+	}
+	p, err := startReady(o, addr, admin)
+	if err == nil {
+		p.HTTP = api
+	}
+	return p, err
 }
 
 // StartCeiling starts the reference server and returns when it has greeted a connection.

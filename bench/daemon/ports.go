@@ -12,6 +12,9 @@ import (
 // can come back to its own.
 type Ports struct{ Client, Peer, Admin int }
 
+// HTTP is the port of the node's HTTP API, in a range of its own below the client ports.
+func (p Ports) HTTP() int { return p.Client - (lastPort - firstPort + 1) }
+
 // peerOffset is the default of PEER_PORT_OFFSET.
 const peerOffset = 1000
 
@@ -24,7 +27,7 @@ var begun atomic.Int64
 func init() { begun.Store(rand.Int64N(lastPort - firstPort)) }
 
 // ErrNoPorts is the error of FreePorts.
-var ErrNoPorts = errors.New("daemon: no free ports between 20000 and 31999")
+var ErrNoPorts = errors.New("daemon: no free ports between 10000 and 31999")
 
 // FreePorts finds ports for n nodes that nobody on loopback listens on now.
 func FreePorts(n int) (found []Ports, err error) {
@@ -44,8 +47,9 @@ func FreePorts(n int) (found []Ports, err error) {
 	const count = lastPort - firstPort + 1
 	for tried := 0; len(found) < n && tried < count; tried++ {
 		port := firstPort + int(begun.Add(1)%count)
-		if free(port) && free(port+peerOffset) && free(port+2*peerOffset) {
-			found = append(found, Ports{port, port + peerOffset, port + 2*peerOffset})
+		p := Ports{port, port + peerOffset, port + 2*peerOffset}
+		if free(p.Client) && free(p.Peer) && free(p.Admin) && free(p.HTTP()) {
+			found = append(found, p)
 		}
 	}
 	if len(found) < n {

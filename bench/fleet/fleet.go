@@ -42,6 +42,7 @@ type Options struct {
 	Dir      string        // for logs, secrets and data; made by the caller, removed by the caller
 	Durable  bool          // with DATA_DIR; a fleet made again in the same Dir goes on from it, at the same ports
 	Open     bool          // no client token but what Env says
+	HTTP     bool          // every node serves the HTTP API, at Node.HTTP
 	Clients  []string      // names, each with a token of its own (ClientToken) besides the one without a name
 	Election time.Duration // 0: the daemon's own, or what Env says
 	Env      []string      // further settings; those that the fleet decides come after them
@@ -69,6 +70,7 @@ type Node struct {
 	Addr  string // for clients
 	Admin string
 	Peer  string
+	HTTP  string // of the HTTP API, with Options.HTTP
 	Bin   string // the daemon that it is started with from now on; empty: Options.Bin
 
 	fleet   *Fleet
@@ -107,7 +109,7 @@ func New(o Options) (*Fleet, error) {
 	for place, p := range ports {
 		slot := place % o.Nodes
 		at := func(port int) string { return net.JoinHostPort(f.Host(slot), strconv.Itoa(port)) }
-		f.Nodes = append(f.Nodes, &Node{Slot: slot, Place: place, fleet: f, Addr: at(p.Client), Peer: at(p.Peer), Admin: at(p.Admin)})
+		f.Nodes = append(f.Nodes, &Node{Slot: slot, Place: place, fleet: f, Addr: at(p.Client), Peer: at(p.Peer), Admin: at(p.Admin), HTTP: at(p.HTTP())})
 	}
 	f.Members = slices.Clone(f.Nodes[:o.Nodes])
 	_, err = os.Stat(filepath.Join(f.Nodes[0].dataDir(), "identity.json"))
@@ -140,6 +142,9 @@ func (f *Fleet) env(n *Node, form string) []string {
 	env := append(slices.Clone(f.Env), "BIND="+n.Addr, "ADMIN_BIND="+n.Admin, "NODE_NAME="+n.name())
 	if !f.Open {
 		env = append(env, "CLIENT_TOKENS_FILE="+filepath.Join(f.Dir, "client.token"))
+	}
+	if f.HTTP {
+		env = append(env, "HTTP_BIND="+n.HTTP)
 	}
 	if f.Durable {
 		env = append(env, "DATA_DIR="+n.dataDir())
