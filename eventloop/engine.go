@@ -58,6 +58,8 @@ type Config struct {
 	// Identity is what wire 3's hello tells; ok false: such a connection is closed without a byte. Called on any loop.
 	// nil: a single node with a zero fingerprint.
 	Identity func() (mode, slot uint8, fingerprint [32]byte, ok bool)
+	// Hello answers codec.HelloRequest. It is called on any loop and must not block. nil: the request goes to the Host.
+	Hello func() codec.Hello
 	// Mistaken hears of clients of another wire than their port's, once a minute and address at most. Called on any loop.
 	Mistaken func(from netip.Addr, port, client codec.Wire) // nil: nobody hears of them
 	Log      *slog.Logger                                   // nil: slog.Default()
@@ -96,6 +98,8 @@ type Engine struct {
 	done      chan struct{} // closed when it did so by itself
 	err       error         // written before ended is closed
 	n         counters
+
+	helloChanges atomic.Uint32
 }
 
 // port is a listener as gnet names it.

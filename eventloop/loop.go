@@ -58,6 +58,8 @@ type loop struct {
 	n       loopCounters
 
 	foreignAt time.Duration // when the log was last told of a key outside its client's prefixes; 0: never
+
+	push helloPush
 }
 
 // grant is a reply of kind codec.Granted, and who it is for.
@@ -91,6 +93,7 @@ func newLoop(e *Engine, idx int) *loop {
 	l.ticks = on(l.tick)
 	l.polls = on(l.poll)
 	l.tells = on(l.tell)
+	l.push.task = on(l.pushHello)
 	l.keeps = on(l.keepAlives)
 	return l
 }
@@ -311,6 +314,9 @@ func (l *loop) writeReplies() {
 			}
 			s.run, s.granted = l.take(), len(l.granted)
 			l.dirty = append(l.dirty, s)
+		}
+		if s.helloIsStale() {
+			s.run = s.appendHello(s.run)
 		}
 		var after codec.After
 		s.run, after = s.wire.AppendReply(s.run, r)

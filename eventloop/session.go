@@ -40,6 +40,9 @@ type session struct {
 	counted bool // its failure to authenticate
 	met     bool // its first frame was looked at
 
+	wantsHello bool
+	helloSeen  uint32 // Engine.helloChanges at the last hello
+
 	reason codec.Reason // faulted
 	who    *Client      // whose token it authenticated with; nil on an open server
 	pre    *prelude     // until it is authenticated
@@ -174,7 +177,11 @@ func (s *session) consume(buf []byte) (taken int) {
 		if n == 0 {
 			break
 		}
-		if r.Op != codec.KeepAlive {
+		if s.takesHello(r) {
+			if s.writeHello(); s.state != authenticated {
+				break
+			}
+		} else if r.Op != codec.KeepAlive {
 			if s.who != nil && !s.who.mayUse(r) {
 				if !s.foreign(r, buf[taken:]) {
 					s.block()

@@ -95,6 +95,8 @@ type decider struct {
 	armed   atomic.Int64  // when run's timer wakes it, asleepFor if none runs
 	quit    chan struct{} // closed to end run
 	ended   chan struct{} // closed when run has returned
+
+	hello helloSource
 }
 
 // standing is what a node answers requests with when its table does not lead.
@@ -241,6 +243,7 @@ func (d *decider) propose(now time.Duration) {
 
 // publish shows the loops their replies, and kicks those that have some, or that wait for room in their ring.
 func (d *decider) publish() {
+	d.publishHello()
 	for i, l := range d.host.links {
 		l.unspill()
 		if l.replies.Publish() {

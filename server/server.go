@@ -69,6 +69,8 @@ type Server struct {
 	member    *member
 	node      *raftglue.Node
 	peerCerts *settings.Certificates
+
+	ownSequence uint64 // identity of the token sequence of a standalone node
 }
 
 // Run starts the daemon, serves until a signal of signals says stop, and stops it. SIGHUP reads tokens and certificates
@@ -158,6 +160,7 @@ func Start(cfg settings.Settings, log *slog.Logger) (_ *Server, err error) {
 		}
 		s.certs.Watch(s.workers.ShouldStop())
 	}
+	s.ownSequence = newSequence()
 	s.host = newHost(loops)
 	// The start entry says what the first token is: members whose tables began at tokens of their own would issue others.
 	s.decider = newDecider(s.host, s.limits(), 1)
@@ -223,7 +226,7 @@ func (s *Server) limits() locktable.Limits {
 func (s *Server) listen(loops int) error {
 	cfg := eventloop.Config{
 		Loops: loops, MaxConnections: s.settings.MaxConnections, Clients: clientsOf(s.settings.Clients),
-		Identity: s.identity, Mistaken: s.mistaken, Log: s.log, Host: s.host,
+		Identity: s.identity, Hello: s.hello, Mistaken: s.mistaken, Log: s.log, Host: s.host,
 	}
 	for _, l := range s.settings.Listeners() {
 		wire := wires[l.Wire]
@@ -237,9 +240,11 @@ func (s *Server) listen(loops int) error {
 		cfg.TLS.DynamicRecordSizingDisabled = true // replies already come in batches
 	}
 	s.decider.turn.Lock() // what loops hand over before kick is set waits
+	s.decider.publishHello()
 	engine, err := eventloop.Start(cfg)
 	if err == nil {
 		s.engine, s.decider.kick, s.decider.running = engine, engine.Kick, true
+		s.decider.hello.changed = engine.HelloChanged
 		go s.decider.run() // ends with quit, which Stop closes
 	}
 	s.decider.turn.Unlock()

@@ -21,6 +21,7 @@
 //	answer ACTION; ...       to the oldest request that was put on hold
 //	forget                   all lines with on
 //	places on | off          whether J and X are known; off, as at first, they get Ebad_op and the end of the connection
+//	hello [OPTION...] | off  answer each question with the action hello; implies places on
 //
 // # Events
 //
@@ -30,8 +31,9 @@
 //	login       the answer to the challenge is there   usually: nothing if it is right, else: error auth_failed; cut
 //	acquire     A                                      usually: granted
 //	release     R                                      usually: released
-//	join        J                                      usually: granted; timeout where it calls off
+//	join        J or W                                 usually: granted; timeout where it calls off
 //	question    J that calls off what there never was  usually: timeout. So clients ask whether J is known
+//	check       A with lease 0: the version check      usually: error bad_lease; cut
 //	extend      X                                      usually: extended
 //	keepalive   an empty frame                         usually: nothing
 //	hangup      the client has ended its side            usually: cut
@@ -45,11 +47,13 @@
 // # Actions
 //
 // Frames say by themselves which request they answer; token=, owner=, key=, age=, place= and ahead= say it otherwise.
+// In the grant of a W, age= is in milliseconds.
 // Each takes first=N, which writes only its first N bytes, and each=DURATION, a pause before every single byte.
 //
 //	granted  timeout  busy                  to an acquire or a join; without token= the next token, from 1
 //	released  not-held  queued  extended
 //	moved ADDR   notice ADDR   error REASON   keepalive   challenge
+//	hello             H; the defaults are sequence=1 capabilities=1 flags=1 grace=0, and key= is the advertised address
 //	raw "TEXT"        any bytes; \x00 and the like as Go has them
 //	delay DURATION    what follows comes later; the connection is served meanwhile
 //	hold              leaves the request to a later answer

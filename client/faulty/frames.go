@@ -4,6 +4,8 @@ import (
 	"bufio"
 	"encoding/binary"
 	"errors"
+	"io"
+	"strings"
 )
 
 // Event is one thing that a Server saw. Numbers that the frame does not have are 0.
@@ -18,6 +20,11 @@ type Event struct {
 	Place uint64 `json:"place"`
 	Key   string `json:"key"`
 	Text  string `json:"text"`
+	// Keys is set for a join that came as W: all its keys, separated by spaces. Key is the first.
+	Keys string `json:"keys,omitempty"`
+	// WaitMillis and AgeMillis are the times of such a join. Wait is rounded up from them, and Age down.
+	WaitMillis int `json:"wait_ms,omitempty"`
+	AgeMillis  int `json:"age_ms,omitempty"`
 	// Millis is when it was seen, in milliseconds since the server's start.
 	Millis float64 `json:"ms"`
 }
@@ -32,6 +39,7 @@ var shapes = map[byte]shape{
 	'A':  {"acquire", 1 + 1 + 8},
 	'R':  {"release", 8},
 	'J':  {"join", 1 + 1 + 2 + 8 + 8},
+	'W':  {"join", 4 + 1 + 4 + 8 + 8 + 1},
 	'X':  {"extend", 8 + 1},
 	'\n': {"keepalive", 0},
 }
@@ -46,6 +54,9 @@ func readRequest(r *bufio.Reader, op byte, s shape) (e Event, err error) {
 	e.Event = s.event
 	if op == '\n' {
 		return e, nil
+	}
+	if op == 'W' {
+		return readTimedJoin(r, s)
 	}
 	frame := []byte{op}
 	for len(frame) <= 1+s.header || frame[len(frame)-1] != '\n' {
@@ -63,6 +74,9 @@ func readRequest(r *bufio.Reader, op byte, s shape) (e Event, err error) {
 	switch op {
 	case 'A':
 		e.Wait, e.Lease, e.Owner = int(h[0]), int(h[1]), binary.BigEndian.Uint64(h[2:])
+		if e.Lease == 0 {
+			e.Event = "check"
+		}
 	case 'R':
 		e.Token = binary.BigEndian.Uint64(h)
 	case 'J':
@@ -75,6 +89,39 @@ func readRequest(r *bufio.Reader, op byte, s shape) (e Event, err error) {
 		e.Token, e.Lease = binary.BigEndian.Uint64(h), int(h[8])
 	}
 	return e, nil
+}
+
+// readTimedJoin reads the rest of a W.
+func readTimedJoin(r *bufio.Reader, s shape) (e Event, err error) {
+	h := make([]byte, s.header)
+	if _, err := io.ReadFull(r, h); err != nil {
+		return e, err
+	}
+	keys := make([]string, h[s.header-1])
+	for i := range keys {
+		n, err := r.ReadByte()
+		if err != nil {
+			return e, err
+		}
+		key := make([]byte, n)
+		if _, err := io.ReadFull(r, key); err != nil {
+			return e, err
+		}
+		keys[i] = string(key)
+	}
+	end, err := r.ReadByte()
+	if err != nil {
+		return e, err
+	}
+	if end != '\n' || len(keys) == 0 {
+		return Event{Event: "bad", Text: "W" + string(h)}, errNoFrame
+	}
+	b := binary.BigEndian
+	wait, age := int(b.Uint32(h)), int(b.Uint32(h[5:]))
+	return Event{
+		Event: s.event, Wait: (wait + 999) / 1000, WaitMillis: wait, Lease: int(h[4]), Age: age / 1000, AgeMillis: age,
+		Owner: b.Uint64(h[9:]), Place: b.Uint64(h[17:]), Key: keys[0], Keys: strings.Join(keys, " "),
+	}, nil
 }
 
 // frame is what a step writes in answer to a request; nil if it writes nothing.
@@ -99,7 +146,10 @@ func (s *step) frame(to *Event, next func() uint64) []byte {
 		}
 		out = b.AppendUint64([]byte{'A'}, token)
 		out = b.AppendUint64(out, number("owner", to.Owner))
-		if to.Event == "join" {
+		if to.Keys != "" {
+			out[0] = 'W'
+			out = b.AppendUint32(out, uint32(number("age", uint64(to.AgeMillis))))
+		} else if to.Event == "join" {
 			out[0] = 'G'
 			out = b.AppendUint16(out, uint16(number("age", uint64(to.Age))))
 		}
@@ -117,6 +167,10 @@ func (s *step) frame(to *Event, next func() uint64) []byte {
 		out = b.AppendUint64([]byte{'Q'}, number("owner", to.Owner))
 		out = b.AppendUint64(out, number("place", max(to.Place, 1)))
 		out = b.AppendUint32(out, uint32(number("ahead", 0)))
+	case "hello":
+		out = b.AppendUint32([]byte{'H'}, uint32(number("capabilities", 1)))
+		out = b.AppendUint64(append(out, byte(number("flags", 1))), number("sequence", 1))
+		out, key = b.AppendUint32(out, uint32(number("grace", 0))), s.key
 	case "moved":
 		return []byte("M" + s.text + "\n")
 	case "notice":

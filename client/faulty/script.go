@@ -30,10 +30,10 @@ type step struct {
 }
 
 var (
-	events  = []string{"connect", "login", "acquire", "release", "join", "extend", "keepalive", "hangup", "question"}
-	plain   = []string{"granted", "timeout", "busy", "released", "not-held", "queued", "extended", "keepalive", "challenge", "hold", "cut", "reset", "silence", "stall"}
+	events  = []string{"connect", "login", "acquire", "release", "join", "extend", "keepalive", "hangup", "question", "check"}
+	plain   = []string{"granted", "timeout", "busy", "released", "not-held", "queued", "extended", "keepalive", "challenge", "hold", "cut", "reset", "silence", "stall", "hello"}
 	worded  = []string{"moved", "notice", "error", "raw", "delay"}
-	options = []string{"token", "owner", "age", "place", "ahead"}
+	options = []string{"token", "owner", "age", "place", "ahead", "sequence", "capabilities", "flags", "grace"}
 )
 
 // words splits a line at spaces and semicolons, and before a colon that ends a word; semicolon and colon are words too. Quoted

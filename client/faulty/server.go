@@ -24,6 +24,7 @@ type Server struct {
 	mu     sync.Mutex
 	rules  []*rule
 	places bool
+	hello  []step // the usual answer to a question; nil: as places decides
 	conns  []*conn
 	count  int // connections so far
 	held   []held
@@ -96,6 +97,8 @@ func (s *Server) Do(line string) error {
 		defer s.mu.Unlock()
 		s.rules = nil
 		return nil
+	case "hello":
+		return s.setHello(w)
 	case "places":
 		if len(w) != 2 || w[1] != "on" && w[1] != "off" {
 			return errors.New("places on, or places off")
@@ -105,7 +108,20 @@ func (s *Server) Do(line string) error {
 		s.places = w[1] == "on"
 		return nil
 	}
-	return fmt.Errorf("%q: a line begins with on, now, answer, forget or places", w[0])
+	return fmt.Errorf("%q: a line begins with on, now, answer, forget, places or hello", w[0])
+}
+
+// setHello carries out a line that starts with hello.
+func (s *Server) setHello(line []string) (err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(line) == 2 && line[1] == "off" {
+		s.hello = nil
+		return nil
+	}
+	s.places = true
+	s.hello, err = parseSteps(line)
+	return err
 }
 
 // unasked carries out steps that no event asks for.
@@ -149,6 +165,9 @@ func (s *Server) take(e Event, bytes bool) *rule {
 			r.left--
 		}
 		return r
+	}
+	if e.Event == "question" && s.places && s.hello != nil {
+		return &rule{steps: s.hello}
 	}
 	return nil
 }
@@ -271,6 +290,8 @@ func (c *conn) usual(e Event) string {
 		return "released"
 	case e.Event == "keepalive":
 		return ""
+	case e.Event == "check":
+		return "error bad_lease; cut"
 	case !c.places:
 		return "error bad_op; cut"
 	case e.Event == "extend":
