@@ -57,16 +57,16 @@ func newCommand(short, long string, words ...string) *Command {
 	return c
 }
 
-// Commands are all of them.
+// Commands returns the top-level commands.
 func Commands(w *World) []*Command {
 	return []*Command{w.topCommand(), w.keysCommand(), w.keyCommand(), w.releaseCommand(), w.watchCommand(), w.auditCommand(), w.statusCommand()}
 }
 
 // Run carries out the command that args name. known is false if it is none of these. The end of ctx ends it early.
 func Run(ctx context.Context, w *World, args []string) (known bool, err error) {
-	for _, c := range Commands(w) {
-		if len(args) > 0 && c.flags.Name() == args[0] {
-			return true, c.execute(ctx, w, args[1:])
+	for _, c := range append(Commands(w), SemaphoreCommands(w)...) {
+		if name := strings.Fields(c.flags.Name()); len(args) >= len(name) && slices.Equal(name, args[:len(name)]) {
+			return true, c.execute(ctx, w, args[len(name):])
 		}
 	}
 	return false, nil

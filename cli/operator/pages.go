@@ -116,13 +116,21 @@ func (r *refusal) Error() string { return r.says }
 
 // ask sends a request to the first node that is there, and returns the answer's body, for the caller to close. body nil: GET.
 func (p *pages) ask(ctx context.Context, path string, body any) (io.ReadCloser, error) {
+	if body == nil {
+		return p.send(ctx, http.MethodGet, path, nil)
+	}
+	return p.send(ctx, http.MethodPost, path, body)
+}
+
+// send is ask with an explicit method.
+func (p *pages) send(ctx context.Context, method, path string, body any) (io.ReadCloser, error) {
 	var absent error // why the first of them was not there
 	for i, node := range p.nodes {
 		base, err := p.baseOf(ctx, node)
 		var answer io.ReadCloser
 		if err == nil {
 			p.nodes[i] = base
-			answer, err = p.askNode(ctx, base, path, body)
+			answer, err = p.askNode(ctx, base, method, path, body)
 		}
 		dial, ok := notSent(err)
 		if !ok {
@@ -172,19 +180,19 @@ func (p *pages) secure() error {
 	return nil
 }
 
-func (p *pages) askNode(ctx context.Context, node, path string, body any) (io.ReadCloser, error) {
+func (p *pages) askNode(ctx context.Context, node, method, path string, body any) (io.ReadCloser, error) {
 	if strings.HasPrefix(node, "https://") {
 		if err := p.secure(); err != nil {
 			return nil, err
 		}
 	}
-	method, content := http.MethodGet, io.Reader(http.NoBody)
+	content := io.Reader(http.NoBody)
 	if body != nil {
 		b, err := json.Marshal(body)
 		if err != nil {
 			return nil, err
 		}
-		method, content = http.MethodPost, bytes.NewReader(b)
+		content = bytes.NewReader(b)
 	}
 	r, err := http.NewRequestWithContext(ctx, method, node+path, content)
 	if err != nil {
@@ -197,7 +205,7 @@ func (p *pages) askNode(ctx context.Context, node, path string, body any) (io.Re
 	if err != nil {
 		return nil, err
 	}
-	if resp.StatusCode == http.StatusOK {
+	if resp.StatusCode == http.StatusOK || resp.StatusCode == http.StatusNoContent {
 		return resp.Body, nil
 	}
 	defer resp.Body.Close()

@@ -1,0 +1,31 @@
+package cli
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ticketing-go/ticketing/cli/operator"
+)
+
+// semaphoreCommand groups the semaphore commands of package operator, which parse their own flags.
+func (w *World) semaphoreCommand() *cobra.Command {
+	group := &cobra.Command{
+		Use: "semaphore", Short: "Control admission to a sale: capacity, rate, opening time, pause and close", GroupID: "sale",
+		Long: "A semaphore is a FIFO queue of reservations in front of a number of permits. Shops join it through the HTTP API.",
+		Args: unknown, SuggestionsMinimumDistance: 2,
+		RunE: func(c *cobra.Command, _ []string) error { return exit{c.Help(), exitUsage} },
+	}
+	for _, c := range operator.SemaphoreCommands(w.operators()) {
+		sub := &cobra.Command{
+			Use: strings.TrimPrefix(c.Use, "semaphore "), Short: strings.ToUpper(c.Short[:1]) + c.Short[1:],
+			DisableFlagParsing: true, DisableFlagsInUseLine: true, ValidArgsFunction: cobra.NoFileCompletions,
+			RunE: func(sub *cobra.Command, args []string) error {
+				return w.operate(sub.Context(), append([]string{group.Name(), sub.Name()}, args...))
+			},
+		}
+		sub.Flags().AddGoFlagSet(c.Flags()) // for completion and manual pages
+		group.AddCommand(sub)
+	}
+	return group
+}
