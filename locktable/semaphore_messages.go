@@ -1,0 +1,108 @@
+package locktable
+
+import "time"
+
+// Limits of semaphores.
+const (
+	MaxSemaphores         = 10_000
+	MaxSemaphoreNameBytes = 120
+	MaxSemaphoreCapacity  = 50_000    // permits
+	MaxSemaphoreRate      = 1_000_000 // largest Rate.Grants
+	MaxSemaphoreTextBytes = 256       // of a reason or a note
+)
+
+// SemaphoreOp selects what a SemaphoreRequest does. The values are stored in the log.
+type SemaphoreOp uint8
+
+// The operations on a semaphore. Each is idempotent, except that deleting a missing one fails with ErrNoSemaphore.
+const (
+	SetSemaphore    SemaphoreOp = iota + 1 // creates it, which needs Capacity, or changes the fields that are not nil
+	PauseSemaphore                         // stops grants; replaces a close
+	ResumeSemaphore                        // undoes a pause or a close
+	CloseSemaphore                         // stops grants and fails requests with ErrClosed
+	DeleteSemaphore                        // is rejected while there are holders or waiters
+	OpenSemaphore                          // only in a SemaphoreEvent: the opening time has come
+)
+
+// String returns the verb: set, pause, resume, close, delete or open.
+func (op SemaphoreOp) String() string {
+	if op < SetSemaphore || op > OpenSemaphore {
+		return "unknown"
+	}
+	return [...]string{"set", "pause", "resume", "close", "delete", "open"}[op-SetSemaphore]
+}
+
+// Rate is an upper bound on grants, which are evenly spaced. The zero value is no limit.
+type Rate struct {
+	Grants int
+	Per    time.Duration // time.Second or time.Minute
+}
+
+// SemaphoreRequest is one change to a semaphore. It is submitted once, and belongs to the table until Done is called.
+type SemaphoreRequest struct {
+	Op   SemaphoreOp
+	Name string
+
+	Capacity *int       // SetSemaphore
+	Rate     *Rate      // SetSemaphore
+	OpenAt   *time.Time // SetSemaphore; a past or zero time opens it immediately
+	Shuffle  *bool      // SetSemaphore
+	Reason   string     // CloseSemaphore: shown to buyers
+	Note     string     // who made the change, for the audit log
+
+	// Done is called exactly once, by a method of the table; with a nil error, the change is committed. It must not block or call the table.
+	Done func(SemaphoreView, error)
+
+	progress
+}
+
+// SemaphoreState tells whether a semaphore grants permits. If several states apply, the highest is reported.
+type SemaphoreState uint8
+
+// The states of a semaphore. The values are stored in the log.
+const (
+	SemaphoreOpen SemaphoreState = iota
+	SemaphoreNotOpen
+	SemaphorePaused
+	SemaphoreClosed
+)
+
+// String returns open, not_open, paused or closed.
+func (s SemaphoreState) String() string {
+	if s > SemaphoreClosed {
+		return "unknown"
+	}
+	return [...]string{"open", "not_open", "paused", "closed"}[s]
+}
+
+// SemaphoreView is the committed state of a semaphore. Every member has it, except for Stalled.
+type SemaphoreView struct {
+	Name     string
+	State    SemaphoreState
+	Capacity int
+	Rate     Rate
+	OpenAt   time.Time // zero if none was set
+	Shuffle  bool
+	Reason   string // while closed
+
+	Held, Offered, Waiting int
+	Granted, MissedOffers  uint64 // since its creation
+
+	// Stalled reports that views of the leader at least 5 s apart found it able to grant to a waiter, with no grant in between.
+	Stalled bool
+}
+
+// SemaphoreEvent is a committed change to a semaphore.
+type SemaphoreEvent struct {
+	Seq       uint64 // counts the changes to all semaphores from 1, identically on every member and in every replay
+	Op        SemaphoreOp
+	Semaphore SemaphoreView // after the change, or before a deletion
+	Note      string
+	Next      Token  // as in EndEvent
+	Micros    uint64 // as in GrantEvent
+}
+
+// SemaphoreWitness is implemented by a Witness that also records changes to semaphores, under the same contract.
+type SemaphoreWitness interface {
+	SemaphoreChanged(e *SemaphoreEvent)
+}
