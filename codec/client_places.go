@@ -10,6 +10,9 @@ func (w v1Places) AppendRequest(dst []byte, r *Request) []byte {
 	if r.Op != Extend && r.Flags&Placed == 0 {
 		return w.v1.AppendRequest(dst, r)
 	}
+	if r.Op == Acquire && r.Flags&Timed != 0 {
+		return appendTimed(dst, r)
+	}
 	lease := byte(wholeSeconds(r.Lease, maxLeaseSeconds8))
 	if r.Op == Extend {
 		dst = binary.BigEndian.AppendUint64(append(dst, 'X'), r.Token)
@@ -21,10 +24,12 @@ func (w v1Places) AppendRequest(dst []byte, r *Request) []byte {
 	return appendNumberKey(dst, r.Place, r.Key)
 }
 
-// DecodeReply decodes G, Q and X besides what v1 knows.
+// DecodeReply decodes G, W, Q and X besides what v1 knows.
 func (w v1Places) DecodeReply(buf []byte, r *Reply) (n int, err error) {
 	header := tokenHeader
 	switch {
+	case len(buf) > 0 && buf[0] == 'W':
+		return decodeTimedGrant(buf, r)
 	case len(buf) > 0 && buf[0] == 'G':
 		header = placedHeader
 	case len(buf) > 0 && buf[0] == 'Q':

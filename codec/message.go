@@ -36,6 +36,9 @@ const (
 	// Placed marks a join of V1Places: an acquire that is told its place while it waits, may show it again, and may be
 	// called off with Wait and Lease 0. With an ID that is not 0 it is Idempotent too.
 	Placed
+	// Timed marks the W frame of V1Places, which is Placed too. It may name a Set, its Wait and Age are exact to the millisecond,
+	// and the Age of its grant includes the time spent in the queue.
+	Timed
 )
 
 // Request is one decoded frame. Decode fills it; Key and Set borrow the buffer that was decoded and are valid as long
@@ -105,6 +108,6 @@ type Reply struct {
 	Place  uint64        // Queued
 	Ahead  uint32        // Queued
 	Age    time.Duration // Granted, with Placed: the highest Age that had been read when the grant was decided
-	Key    []byte        // the key, which text wires echo; of a set (wire 3 alone) the first
+	Key    []byte        // the key, which text wires echo; of a set the first
 	Leader *Leader       // Moved, LostQueued, LostProposed, Notice; nil: none known
 }

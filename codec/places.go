@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// V1Places is V1 with two requests more: a join, J, which is an acquire that may be sent again and keeps its place in the
-// queue, and an extension of a lease, X (PROTOCOL.md section 9). To whoever sends neither it is V1 to the letter.
+// V1Places extends V1 with the resumable acquires J and W, which may be re-sent and keep their queue position, and with lease
+// renewal, X (PROTOCOL.md section 9). A client that sends none of them sees exactly V1.
 var V1Places Wire = v1Places{}
 
 const (
@@ -25,6 +25,8 @@ func (w v1Places) Decode(buf []byte, r *Request) (n int, err error) {
 	switch buf[0] {
 	case 'J':
 		return decodeJoin(buf, r)
+	case 'W':
+		return decodeTimed(buf, r)
 	case 'X':
 		return decodeExtend(buf, r)
 	}
@@ -86,6 +88,9 @@ func (w v1Places) AppendReply(dst []byte, r *Reply) ([]byte, After) {
 	}
 	switch r.Kind {
 	case Granted:
+		if r.Flags&Timed != 0 {
+			return appendTimedGrant(dst, r), Stay
+		}
 		dst = binary.BigEndian.AppendUint64(append(dst, 'G'), r.Token)
 		dst = binary.BigEndian.AppendUint64(dst, r.ID)
 		dst = binary.BigEndian.AppendUint16(dst, wholeSecondsDown(r.Age))

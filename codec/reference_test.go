@@ -21,6 +21,9 @@ func reference(w codec.Wire, buf []byte) verdict {
 	if w == codec.V3 {
 		return reference3(buf)
 	}
+	if w == codec.V1Places && len(buf) > 0 && buf[0] == 'W' {
+		return referenceTimed(buf)
+	}
 	for i, c := range buf {
 		frame := buf[:i+1]
 		if i == 0 {

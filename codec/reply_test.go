@@ -141,7 +141,7 @@ func TestWireFacts(t *testing.T) {
 		"3: frames of 2084 bytes, leases of 4m10s, replies of 19 bytes",
 		"0.3: frames of 193 bytes, leases of 18h12m15s, replies of 193 bytes",
 		"0.1: frames of 193 bytes, leases of 18h12m15s, replies of 193 bytes",
-		"1: frames of 193 bytes, leases of 4m10s, replies of 193 bytes",
+		"1: frames of 2092 bytes, leases of 4m10s, replies of 193 bytes",
 	} {
 		w := wires[i]
 		got := fmt.Sprintf("%s: frames of %d bytes, leases of %v, replies of %d bytes",
