@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/input"
 )
 
 // certificatePoll is how often the files are looked at. A change is taken when two looks in a row see the same files, so
@@ -48,21 +51,24 @@ func (f CertificateFiles) load() (*identity, error) {
 		if file.path == "" {
 			continue
 		}
-		content, err := os.ReadFile(file.path)
+		content, err := input.ReadPEM(file.path)
 		if err != nil {
-			return nil, &fileError{f.setting + file.part, err}
+			return nil, readError(f.setting+file.part, err)
 		}
 		pem[i] = content
 	}
+	if bytes.Contains(pem[1], []byte("BEGIN ENCRYPTED")) || bytes.Contains(pem[1], []byte("4,ENCRYPTED")) {
+		return nil, &Error{Setting: f.setting + "_KEY", Value: f.Key, Allowed: "the key is encrypted; remove its passphrase with openssl pkey"}
+	}
 	pair, err := tls.X509KeyPair(pem[0], pem[1])
 	if err != nil {
-		return nil, &Error{Setting: f.setting + "_CERT", Value: f.Cert, Allowed: fmt.Sprintf("is no pair with %s: %v", f.Key, err)}
+		return nil, &Error{Setting: f.setting + "_CERT", Value: f.Cert, Allowed: fmt.Sprintf("does not form a key pair with %s: %v", f.Key, err)}
 	}
 	id := &identity{pair: &pair}
 	if f.CA != "" {
 		id.pool = x509.NewCertPool()
 		if !id.pool.AppendCertsFromPEM(pem[2]) {
-			return nil, &Error{Setting: f.setting + "_CA", Value: f.CA, Allowed: "holds no certificate in PEM form"}
+			return nil, &Error{Setting: f.setting + "_CA", Value: f.CA, Allowed: "contains no certificate in PEM format"}
 		}
 	}
 	return id, nil
@@ -161,11 +167,11 @@ func (c *Certificates) reloadLocked(p stamp) {
 	c.mu.tried = p
 	id, err := c.files.load()
 	if err != nil {
-		c.log.Error("certificate not read again, the old one stays", "error", err.Error())
+		c.log.Error("cannot reload certificate; keeping the current one", "error", err.Error())
 		return
 	}
 	c.take(id)
-	c.log.Info("certificate read again", "file", c.files.Cert, "not_after", id.pair.Leaf.NotAfter)
+	c.log.Info("certificate reloaded", "file", c.files.Cert, "not_after", id.pair.Leaf.NotAfter)
 }
 
 func (c *Certificates) take(id *identity) {

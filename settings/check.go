@@ -52,10 +52,10 @@ func (c *checker) nodeName() error {
 	}
 	name, err := os.Hostname()
 	if err != nil {
-		return c.bad("NODE_NAME", "the host name is not known (%v); give one", err)
+		return c.bad("NODE_NAME", "cannot determine the host name (%v); set NODE_NAME", err)
 	}
 	if setNodeName(c.s, name) != nil {
-		return c.bad("NODE_NAME", "the host name cannot be used as a name; give one")
+		return c.bad("NODE_NAME", "the host name is not a valid node name; set NODE_NAME")
 	}
 	return nil
 }
@@ -63,12 +63,12 @@ func (c *checker) nodeName() error {
 func (c *checker) listeners() error {
 	on := c.s.Listeners()
 	if len(on) == 0 {
-		return c.bad("BIND", "all client listeners are off; give BIND or one of LISTEN_V3, LISTEN_0_3, LISTEN_0_1")
+		return c.bad("BIND", "all client listeners are off; set BIND or one of LISTEN_V3, LISTEN_0_3, LISTEN_0_1")
 	}
 	for i, l := range on {
 		for _, other := range on[:i] {
 			if _, port, _ := splitAddress(l.Addr); l.Addr == other.Addr && port != 0 {
-				return c.bad(l.Setting, "is the address of %s too; each listener needs its own", other.Setting)
+				return c.bad(l.Setting, "conflicts with %s; each listener needs its own address", other.Setting)
 			}
 		}
 	}
@@ -83,7 +83,7 @@ func (c *checker) listeners() error {
 		}
 	}
 	if c.s.Listen01 != "" && !OnLoopback(c.s.Listen01) {
-		c.warn("LISTEN_0_1 is off loopback: wire 0.1 releases by key alone, so a late release can free a lock that another holder has")
+		c.warn("LISTEN_0_1 is not a loopback address: protocol 0.1 releases by key only, so a late release can free another client's lock")
 	}
 	return nil
 }
@@ -106,9 +106,9 @@ func (c *checker) openListeners() error {
 		switch {
 		case l.Addr == "", OnLoopback(l.Addr):
 		case !c.s.AllowOpen:
-			return c.bad(l.Setting, "is off loopback and there are no client tokens: give CLIENT_TOKENS or CLIENT_TOKENS_FILE, or ALLOW_OPEN=true if anyone may take locks")
+			return c.bad(l.Setting, "a non-loopback listener requires authentication; set CLIENT_TOKENS or CLIENT_TOKENS_FILE, or ALLOW_OPEN=true to let any client acquire locks")
 		default:
-			c.warn("%s is off loopback without client tokens: anyone who can connect may take locks", l.Setting)
+			c.warn("%s is not a loopback address and no client tokens are set: any client that can connect can acquire locks", l.Setting)
 		}
 	}
 	return nil
@@ -121,7 +121,7 @@ func (c *checker) clientTLS() error {
 		if s.TLSCert == "" {
 			one, other = other, one
 		}
-		return c.bad(one, "must be given together with %s", other)
+		return c.bad(one, "requires %s", other)
 	}
 	if s.TLSCert == "" {
 		return nil
@@ -138,27 +138,27 @@ func (c *checker) admin() error {
 			port += adminPortOffset
 		}
 		if port > 65535 {
-			return c.bad("ADMIN_BIND", "the default, port of BIND + %d, is beyond 65535; give one, or an empty one for off", adminPortOffset)
+			return c.bad("ADMIN_BIND", "the default port (port of BIND + %d) exceeds 65535; set an address, or off", adminPortOffset)
 		}
 		s.AdminBind = net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
 	}
 	for _, l := range s.Listeners() {
 		if _, port, _ := splitAddress(l.Addr); l.Addr == s.AdminBind && port != 0 {
-			return c.bad("ADMIN_BIND", "is the address of %s too, %s; each listener needs its own", l.Setting, l.Addr)
+			return c.bad("ADMIN_BIND", "conflicts with %s (%s); each listener needs its own address", l.Setting, l.Addr)
 		}
 	}
 	if err := c.tokenOf("ADMIN_TOKEN", &s.AdminToken, s.AdminTokenFile); err != nil {
 		return err
 	}
 	if n := len(s.AdminToken.Bytes()); n > 0 && n < goodTokenBytes {
-		c.warn("the admin token has fewer than %d bytes: it can be guessed", goodTokenBytes)
+		c.warn("the admin token is shorter than %d bytes and can be guessed; use a longer token", goodTokenBytes)
 	}
 	switch {
 	case s.AdminBind == "" || OnLoopback(s.AdminBind):
 	case s.AdminToken.Empty():
-		c.warn("ADMIN_BIND is off loopback without ADMIN_TOKEN: other machines can ask for /healthz and /readyz only")
+		c.warn("ADMIN_BIND is not a loopback address and ADMIN_TOKEN is not set: other hosts can access only /healthz and /readyz")
 	case s.TLSCert == "":
-		c.warn("ADMIN_BIND is off loopback without TLS_CERT: whoever reads the traffic has the admin token")
+		c.warn("ADMIN_BIND is not a loopback address and TLS_CERT is not set: the admin token is sent in clear text")
 	}
 	return nil
 }
@@ -168,14 +168,15 @@ func (c *checker) tokenOf(name string, token *Secret, file string) error {
 	if file == "" {
 		return nil
 	}
-	inFile, err := readOneToken(name+"_FILE", file)
+	inFile, warnings, err := readOneToken(name+"_FILE", file)
 	if err != nil {
 		return err
 	}
 	if !token.Empty() && !token.equal(inFile) {
-		return c.bad(name, "%s_FILE is the same setting and has another value", name)
+		return c.bad(name, "differs from the token in %s_FILE; set only one of them", name)
 	}
 	*token = inFile
+	c.warnings = append(c.warnings, warnings...)
 	return nil
 }
 
@@ -196,7 +197,7 @@ func (c *checker) cluster() error {
 			s.Slot = i
 		}
 		if _, port, _ := splitAddress(m); port+s.PeerPortOffset > 65535 {
-			return c.bad("PEER_PORT_OFFSET", "the peer port of member %d, %d + %d, is beyond 65535", i, port, s.PeerPortOffset)
+			return c.bad("PEER_PORT_OFFSET", "the peer port of member %d (%d + %d) exceeds 65535", i, port, s.PeerPortOffset)
 		}
 	}
 	if s.Slot < 0 {
@@ -204,26 +205,26 @@ func (c *checker) cluster() error {
 		if c.src.values[self].from == "" {
 			self = "BIND" // as which it counts
 		}
-		return c.bad(self, "names this node, and must be one of %s: %s; else ADVERTISE says which of them it is",
+		return c.bad(self, "must be one of %s (%s); set ADVERTISE to this node's entry",
 			c.src.values["CLUSTER"].label("CLUSTER"), strings.Join(s.Cluster, ","))
 	}
 	for _, told := range []struct{ listener, address, setting string }{
 		{"LISTEN_0_3", s.Advertise03, "ADVERTISE_0_3"}, {"LISTEN_0_1", s.Advertise01, "ADVERTISE_0_1"},
 	} {
 		if told.address != "" && checkAddress(told.address) != nil {
-			c.warn("%s is no address to which other members can send clients, who then look for the leader themselves: give %s", told.listener, told.setting)
+			c.warn("%s cannot be used in leader redirects, so clients must search for the leader; set %s", told.listener, told.setting)
 		}
 	}
 	for _, name := range []string{"MAX_KEYS", "FIRST_TOKEN"} {
 		if c.src.values[name].from != "" {
-			c.warn("%s is ignored: it counts in single mode only", name)
+			c.warn("%s is ignored: it applies only to a standalone node", name)
 		}
 	}
 	if s.GraceSet {
-		c.warn("GRACE is ignored: the grace of a cluster is set when it is formed, by `ticketing init --grace`")
+		c.warn("GRACE is ignored: a cluster's grace period is set at bootstrap, with `ticketing init --grace`")
 	}
 	if s.FormAuto && s.DataDir == "" {
-		c.warn("FORM=auto without DATA_DIR cannot tell a first start from the loss of every node's memory at once: use it for tests, or where the database fences every write")
+		c.warn("FORM=auto without DATA_DIR cannot distinguish a first start from a restart of all nodes; use it only for tests, or where the database fences every write")
 	}
 	return nil
 }
@@ -237,7 +238,7 @@ func (c *checker) peers() error {
 		base := s.Listeners()[0]
 		host, port, _ := splitAddress(base.Addr)
 		if port == 0 || port+s.PeerPortOffset > 65535 {
-			return c.bad("PEER_BIND", "the default, port of %s + %d, is not a port; give one", base.Setting, s.PeerPortOffset)
+			return c.bad("PEER_BIND", "cannot derive a default from the port of %s + %d; set an address", base.Setting, s.PeerPortOffset)
 		}
 		s.PeerBind = net.JoinHostPort(host, strconv.Itoa(port+s.PeerPortOffset))
 	}
@@ -245,13 +246,13 @@ func (c *checker) peers() error {
 		return err
 	}
 	if n := len(s.PeerToken.Bytes()); n > 0 && n < goodTokenBytes {
-		c.warn("the peer token has fewer than %d bytes: whoever records a connection of members can guess it", goodTokenBytes)
+		c.warn("the peer token is shorter than %d bytes and can be guessed from a recorded handshake; use a longer token", goodTokenBytes)
 	}
 	if err := c.peerTLS(); err != nil {
 		return err
 	}
 	if !OnLoopback(s.PeerBind) && s.PeerToken.Empty() && s.PeerTLSCA == "" {
-		return c.bad("PEER_BIND", "%s is off loopback: give PEER_TOKEN or PEER_TOKEN_FILE, or mutual TLS (PEER_TLS_CERT, PEER_TLS_KEY and PEER_TLS_CA)", s.PeerBind)
+		return c.bad("PEER_BIND", "the non-loopback listener %s requires authentication; set PEER_TOKEN or PEER_TOKEN_FILE, or mutual TLS (PEER_TLS_CERT, PEER_TLS_KEY and PEER_TLS_CA)", s.PeerBind)
 	}
 	return nil
 }
@@ -262,11 +263,11 @@ func (c *checker) peerTLS() error {
 	case s.PeerTLSCert == "" && s.PeerTLSKey == "" && s.PeerTLSCA == "":
 		return nil
 	case s.PeerTLSCert == "" && s.PeerTLSKey == "":
-		return c.bad("PEER_TLS_CA", "must be given together with PEER_TLS_CERT and PEER_TLS_KEY")
+		return c.bad("PEER_TLS_CA", "requires PEER_TLS_CERT and PEER_TLS_KEY")
 	case s.PeerTLSKey == "":
-		return c.bad("PEER_TLS_CERT", "must be given together with PEER_TLS_KEY")
+		return c.bad("PEER_TLS_CERT", "requires PEER_TLS_KEY")
 	case s.PeerTLSCert == "":
-		return c.bad("PEER_TLS_KEY", "must be given together with PEER_TLS_CERT")
+		return c.bad("PEER_TLS_KEY", "requires PEER_TLS_CERT")
 	}
 	_, err := s.PeerCertificates().load()
 	return err
@@ -275,7 +276,7 @@ func (c *checker) peerTLS() error {
 // OnLoopback says whether only this machine can connect to a listener. A name other than localhost may mean anything.
 func OnLoopback(addr string) bool {
 	host, _, _ := splitAddress(addr)
-	if host == "localhost" {
+	if strings.EqualFold(host, "localhost") {
 		return true
 	}
 	ip := net.ParseIP(host)

@@ -13,13 +13,13 @@ func Help() string {
 
 Usage: ticketingd [--NAME VALUE ...]
 
-  --config FILE    read settings from FILE: lines "key = value" or "key: value", keys in lower case, # comments
-  --check-config   check settings, files and data directory, and end; exit code 0, or that of a start that fails
-  --version        print the version and end
-  --help           print this and end
+  --config FILE    read settings from FILE, one "key = value" per line
+  --check-config   validate the settings, files and data directory, print each value, and exit
+  --version        print the version and exit
+  --help           print this help and exit
 
-Flags win over the environment, the environment over the file. In the environment a setting has the name below, in upper
-or in lower case, or all of them have TICKETING_ before it. A secret has no flag.
+Flags override the environment, which overrides the file. Environment variables use the names below, in upper or lower
+case, either all with the prefix TICKETING_ or all without. Secrets have no flags.
 
 `)
 	for i := range table {
@@ -31,7 +31,7 @@ or in lower case, or all of them have TICKETING_ before it. A secret has no flag
 		fmt.Fprintf(&b, "  %-18s %s\n      %s\n      default: %s; allowed: %s\n", r.name, head,
 			plain(r.help), plain(r.defaultText()), plain(r.allowed))
 	}
-	b.WriteString("\nUnderstood as well, as the upstream daemon 0.3 is started: " + strings.Join(upstreamNames, ", ") + ".\n")
+	b.WriteString("\nAlso accepted, for compatibility with the upstream 0.3 daemon: " + strings.Join(upstreamNames, ", ") + ".\n")
 	return b.String()
 }
 

@@ -23,5 +23,5 @@ func settingsTable() string {
 }
 
 func TestOperationsTable(t *testing.T) {
-	tables.Check(t, "../docs/OPERATIONS.md", "settings", settingsTable())
+	tables.Check(t, "../docs/CONFIGURATION.md", "settings", settingsTable())
 }

@@ -11,7 +11,10 @@ import (
 func report(s *Settings, src *sources) []string {
 	follows := map[string]string{
 		"ADVERTISE": s.Advertise, "ADVERTISE_0_3": s.Advertise03, "ADVERTISE_0_1": s.Advertise01, "NODE_NAME": s.NodeName,
-		"PEER_BIND": s.PeerBind, "ADMIN_BIND": s.AdminBind,
+		"PEER_BIND": s.PeerBind, "ADMIN_BIND": s.AdminBind, "CLUSTER": strings.Join(s.Cluster, ","),
+	}
+	for _, l := range s.AllListeners() {
+		follows[l.Setting] = l.Addr
 	}
 	var lines []string
 	for i := range table {
@@ -41,14 +44,14 @@ func report(s *Settings, src *sources) []string {
 func summary(s *Settings) string {
 	who := fmt.Sprintf("%d client tokens", len(s.Clients))
 	if len(s.Clients) == 0 {
-		who = "no client token: whoever can connect may take locks"
+		who = "no client tokens (authentication is off)"
 	}
 	keeps := "all state in memory"
 	if s.DataDir != "" {
 		keeps = "state in " + s.DataDir
 	}
 	if !s.Clustered() {
-		return "a single node, " + keeps + ", " + who
+		return "standalone node, " + keeps + ", " + who
 	}
 	host, _, _ := net.SplitHostPort(s.Advertise)
 	return fmt.Sprintf("member %d of %d, on %s, %s, %s", s.Slot, len(s.Cluster), strings.Trim(host, "[]"), keeps, who)

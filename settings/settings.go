@@ -44,6 +44,7 @@ type Settings struct {
 	Clients          []Client
 	ClientTokensFile string
 	namedTokens      []Client // those of CLIENT_TOKENS alone
+	tokenFiles       stamp    // of all token files, taken before Load reads them
 	AllowOpen        bool
 
 	TLSCert, TLSKey string // PEM files; both or none
@@ -179,6 +180,7 @@ func Load(args []string, environ []string) (Settings, []string, error) {
 			return Settings{}, nil, row.bad(g, err)
 		}
 	}
+	s.tokenFiles = s.statTokenFiles()
 	c := checker{s: &s, src: src, warnings: src.warnings}
 	if err := c.run(); err != nil {
 		return Settings{}, nil, err

@@ -69,7 +69,7 @@ func TestFlagsWinOverEnvironmentOverFile(t *testing.T) {
 		{[]string{"--max-keys=1", "-max-waiters=10"}, []string{"max_keys=2"}, 1, 10, 300},
 	} {
 		s, warnings := mustLoad(t, append(c.args, "--config", file), c.environ...)
-		if told := strings.Contains(strings.Join(warnings, "\n"), "environment wins"); told != (c.environ != nil) {
+		if told := strings.Contains(strings.Join(warnings, "\n"), "environment overrides"); told != (c.environ != nil) {
 			t.Errorf("environment %q over a file: warnings %q", c.environ, warnings)
 		}
 		if s.MaxKeys != c.keys || s.MaxWaiters != c.waiters || s.MaxConnections != c.connections || s.Bind != "[::1]:7000" {
@@ -175,8 +175,8 @@ func TestRanges(t *testing.T) {
 		{"PEER_PORT_OFFSET", "1", "60000", "0", "60001"},
 		{"EVENT_LOOPS", "0", "64", "-1", "65"},
 		{"LOG_LEVEL", "debug", "error", "all", "fatal"},
-		{"LOG_FORMAT", "text", "json", "xml", "TEXT "},
-		{"FORM", "explicit", "auto", "maybe", "AUTO"},
+		{"LOG_FORMAT", "text", "json", "xml", "jsno"},
+		{"FORM", "explicit", "auto", "maybe", "atuo"},
 		{"ALLOW_OPEN", "false", "true", "maybe", "2"},
 		{"TLS_MIN_VERSION", "1.2", "1.3", "1.1", "1.4"},
 		{"BIND", "127.0.0.1:0", "127.0.0.1:65480", "127.0.0.1:-1", "127.0.0.1:65536"},
@@ -215,14 +215,14 @@ func TestBadSettings(t *testing.T) {
 		{[]string{"--client-tokens=x"}, nil, "a secret has no flag"},
 		{[]string{"--peer-token", "x"}, nil, "a secret has no flag"},
 		{nil, []string{"MAX_KEYS=ten"}, "1..16777216"},
-		{nil, []string{"MAX_KEYS= 10"}, "1..16777216"},
-		{nil, []string{"BIND=5225"}, "host:port"},
+		{nil, []string{"MAX_KEYS=1.000"}, "1..16777216"},
+		{nil, []string{"LISTEN_V3=127.0.0.1"}, "host:port"},
 		{nil, []string{"BIND=127.0.0.1:http"}, "host:port"},
 		{nil, []string{"BIND="}, "all client listeners are off"},
 		{nil, []string{"LISTEN_V3=127.0.0.1:5225"}, "BIND"},
 		{nil, []string{"BIND=127.0.0.1:65500"}, "ADMIN_BIND"},
-		{nil, []string{"ADMIN_BIND=127.0.0.1:5225"}, "the address of BIND too"},
-		{nil, []string{"LISTEN_V3=127.0.0.1:5280"}, "the address of LISTEN_V3 too"},
+		{nil, []string{"ADMIN_BIND=127.0.0.1:5225"}, "conflicts with BIND"},
+		{nil, []string{"LISTEN_V3=127.0.0.1:5280"}, "conflicts with LISTEN_V3"},
 		{nil, []string{"ADVERTISE=:5225"}, "others can connect"},
 		{nil, []string{"ADVERTISE=0.0.0.0:5225"}, "all interfaces"},
 		{nil, []string{"TLS_CERT=x"}, "TLS_KEY"},
@@ -232,9 +232,9 @@ func TestBadSettings(t *testing.T) {
 		{nil, []string{"CLUSTER=127.0.0.1:1,127.0.0.1:2"}, "3 or 5"},
 		{nil, []string{"CLUSTER=a:1,a:2,a:3,a:4"}, "3 or 5"},
 		{nil, []string{"CLUSTER=a:1,a:1,a:3"}, "twice"},
-		{nil, []string{"CLUSTER=a:1,a:2,a"}, "member 2"},
+		{nil, []string{"CLUSTER=a:1,a:2,a:"}, "member 2"},
 		{nil, []string{three}, "one of CLUSTER"},
-		{nil, []string{"CLUSTER=127.0.0.1:5225,127.0.0.1:2,127.0.0.1:65000"}, "beyond 65535"},
+		{nil, []string{"CLUSTER=127.0.0.1:5225,127.0.0.1:2,127.0.0.1:65000"}, "exceeds 65535"},
 		{nil, []string{three, "BIND=127.0.0.1:0", "ADVERTISE=127.0.0.1:1"}, "PEER_BIND"},
 		{nil, []string{three, "ADVERTISE=127.0.0.1:1", "PEER_BIND=0.0.0.0:6000"}, "PEER_TOKEN"},
 		{nil, []string{three, "ADVERTISE=127.0.0.1:1", "PEER_BIND=0.0.0.0:6000", "ALLOW_OPEN=true"}, "PEER_TOKEN"},
@@ -252,7 +252,7 @@ func TestBadFiles(t *testing.T) {
 	for _, c := range []struct{ content, want string }{
 		{"max_keys 10\n", "line 1"},
 		{"# fine\nno_such = hunter2\n", "line 2: unknown setting \"no_such\""},
-		{"MAX_KEYS = 10\n", "lower case"},
+		{"MAX_KEY = 10\n", "did you mean max_keys?"},
 		{"max_keys = 10\nmax_keys = 10\n", "twice"},
 		{"max_keys = 0\n", "max_keys in "},
 		{"client_tokens = hunter2,,\n", "entry 2"},
@@ -319,7 +319,7 @@ func TestClusterSettings(t *testing.T) {
 	member := []string{"CLUSTER=10.0.0.1:5225,10.0.0.2:5225,10.0.0.3:5225", "ADVERTISE=10.0.0.2:5225", "PEER_BIND=127.0.0.1:6225", "ALLOW_OPEN=true"}
 	_, told := mustLoad(t, nil, append(member, "LISTEN_0_3=0.0.0.0:7000", "ADVERTISE_0_3=10.0.0.2:7000", "LISTEN_0_1=10.0.0.2:7001")...)
 	_, warnings = mustLoad(t, nil, append(member, "LISTEN_0_3=0.0.0.0:7000", "LISTEN_0_1=:7001")...)
-	if all := strings.Join(warnings, "\n"); strings.Contains(strings.Join(told, ""), "give ADVERTISE") || !strings.Contains(all, "give ADVERTISE_0_3") || !strings.Contains(all, "give ADVERTISE_0_1") {
+	if all := strings.Join(warnings, "\n"); strings.Contains(strings.Join(told, ""), "set ADVERTISE") || !strings.Contains(all, "set ADVERTISE_0_3") || !strings.Contains(all, "set ADVERTISE_0_1") {
 		t.Errorf("wires without an address to send clients to: warnings %q, with one: %q", warnings, told)
 	}
 	if _, warnings = mustLoad(t, nil, "PEER_BIND=127.0.0.1:1"); len(warnings) != 1 {
@@ -351,7 +351,7 @@ func TestSecretsAreNeverShown(t *testing.T) {
 		}
 	}
 	for _, environ := range [][]string{
-		{"CLIENT_TOKENS=" + secret + " x"}, {"CLIENT_TOKENS=" + secret + ",,"}, {"PEER_TOKEN=" + secret + "\t"},
+		{"CLIENT_TOKENS=" + secret + " x"}, {"CLIENT_TOKENS=" + secret + ",,"}, {"PEER_TOKEN=" + secret + "\tx"},
 		{"CLIENT_TOKENS=" + secret, "client_tokens=" + secret + "2"},
 		{"CLIENT_TOKENS=" + secret + strings.Repeat("a", 256)},
 		{"CLIENT_TOKENS_FILE=" + writeFile(t, "bad", secret+"\n\n"+secret+"\n")},

@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -9,6 +10,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"github.com/ticketing-go/ticketing/internal/input"
 )
 
 // given is one value with the place that it came from.
@@ -29,6 +33,7 @@ type sources struct {
 	action   Action
 	values   map[string]given // by the setting's name
 	warnings []string
+	home     string // what ~ expands to
 
 	// operators is TICKETING_ADMIN_TOKEN, which shells have for `ticketing`: it counts where nothing else gives an admin token.
 	operators *given
@@ -63,7 +68,7 @@ func gather(args, environ []string) (*sources, error) {
 		return nil, err
 	}
 	if config != "" {
-		file, upstreamInFile, err := readConfig(config)
+		file, upstreamInFile, err := readConfig(input.Path(config))
 		if err != nil {
 			return nil, err
 		}
@@ -83,7 +88,7 @@ func gather(args, environ []string) (*sources, error) {
 		}
 	}
 	if len(overruled) > 0 { // a shell in which the cluster's commands ran has such names
-		src.warnings = append(src.warnings, "the environment wins over other values in the file: "+strings.Join(froms(overruled), ", "))
+		src.warnings = append(src.warnings, "the environment overrides the configuration file: "+strings.Join(froms(overruled), ", "))
 	}
 	for _, m := range []map[string]given{env, flags} {
 		for name, g := range m {
@@ -94,6 +99,9 @@ func gather(args, environ []string) (*sources, error) {
 	_, hasFile := src.values["ADMIN_TOKEN_FILE"]
 	if !hasToken && !hasFile {
 		src.adoptAdminToken(environ)
+	}
+	if err := cmp.Or(src.normalize(src.values), src.normalize(upstream)); err != nil {
+		return nil, err
 	}
 	return src, src.adoptUpstream(upstream)
 }
@@ -122,7 +130,7 @@ func (src *sources) readFlags(args []string) (values map[string]given, config st
 	values = make(map[string]given)
 	for i := 0; i < len(args); i++ {
 		name, value, hasValue := strings.Cut(args[i], "=")
-		name = "--" + strings.TrimLeft(name, "-")
+		name = (&row{name: canonicalName(name)}).flag()
 		if !strings.HasPrefix(args[i], "-") || name == "--" {
 			word, _, _ := strings.Cut(args[i], "=") // what follows may be a secret
 			return nil, "", &Error{Setting: "argument", Value: word, Allowed: "only flags are allowed; see --help"}
@@ -144,8 +152,12 @@ func (src *sources) readFlags(args []string) (values map[string]given, config st
 		}
 		if !hasValue && r != nil && r.boolean {
 			value = "true"
+			if i+1 < len(args) && isSwitch(args[i+1]) {
+				i++
+				value = args[i]
+			}
 		} else if !hasValue {
-			if i++; i == len(args) {
+			if i++; i == len(args) || strings.HasPrefix(args[i], "--") {
 				return nil, "", &Error{Setting: name, Secret: true, Allowed: "needs a value"}
 			}
 			value = args[i]
@@ -180,7 +192,11 @@ func rowOfFlag(name string) (*row, error) {
 			return r, nil
 		}
 	}
-	return nil, &Error{Setting: name, Secret: true, Allowed: "unknown flag; see --help"}
+	hint := "see --help"
+	if similar := input.Suggest(canonicalName(name), append(settingNames(), "CONFIG", "CHECK_CONFIG", "VERSION", "HELP")); similar != "" {
+		hint = "did you mean " + (&row{name: similar}).flag() + "?"
+	}
+	return nil, &Error{Setting: name, Secret: true, Allowed: "unknown flag; " + hint}
 }
 
 // namePrefix may stand before a name in the environment. Where one setting is given so, names without it are somebody else's.
@@ -194,6 +210,8 @@ func (src *sources) readEnvironment(environ []string) (values, upstream map[stri
 			all[name] = value
 		}
 	}
+	src.home = all["HOME"]
+	src.warnOfTypos(all)
 	upstream = make(map[string]given)
 	if values, err = readNames(all, namePrefix); err != nil {
 		return nil, nil, err
@@ -213,7 +231,7 @@ func (src *sources) readEnvironment(environ []string) (values, upstream map[stri
 		return bare, upstream, err
 	case len(bare) > 0:
 		// A conflict between two names that are not read is none.
-		src.warnings = append(src.warnings, fmt.Sprintf("not read, since %s is given: %s; write %s before each",
+		src.warnings = append(src.warnings, fmt.Sprintf("%s is set, so variables without the prefix are ignored: %s; add %s to each",
 			first(values), strings.Join(froms(bare), ", "), namePrefix))
 	}
 	return values, upstream, nil
@@ -229,7 +247,7 @@ func readNames(all map[string]string, prefix string) (map[string]given, error) {
 		lower, isLower := all[lowerName]
 		switch {
 		case isUpper && isLower && upper != lower:
-			return values, &Error{Setting: lowerName, Value: lower, Secret: r.secret, Allowed: upperName + " is the same setting and has another value"}
+			return values, &Error{Setting: lowerName, Value: lower, Secret: r.secret, Allowed: upperName + " is the same setting with a different value; unset one of them"}
 		case isUpper:
 			values[r.name] = given{upper, upperName}
 		case isLower:
@@ -245,7 +263,7 @@ func Variable(environ func(string) (string, bool), name string) string {
 	for _, n := range []string{namePrefix + name, name} {
 		for _, n := range []string{n, strings.ToLower(n)} {
 			if v, ok := environ(n); ok {
-				return v
+				return normalizeVariable(name, v)
 			}
 		}
 	}
@@ -264,59 +282,10 @@ func froms(values map[string]given) []string {
 
 func first(values map[string]given) string { return froms(values)[0] }
 
-// readConfig reads a file of lines `key = value` or `key: value`. A line that is empty or starts with # says nothing. A
-// value is what stands behind the separator, without the white space around it; there are no quotes. Errors never repeat
-// a line, which may hold a secret.
-func readConfig(path string) (values, upstream map[string]given, err error) {
-	content, err := os.ReadFile(path)
-	if err != nil {
-		return nil, nil, &fileError{"--config", err}
-	}
-	values, upstream = make(map[string]given), make(map[string]given)
-	for i, line := range strings.Split(string(content), "\n") {
-		line = strings.TrimSpace(line)
-		if line == "" || line[0] == '#' {
-			continue
-		}
-		place := fmt.Sprintf("%s line %d", path, i+1)
-		at := strings.IndexAny(line, "=:")
-		if at < 0 {
-			return nil, nil, &Error{Setting: place, Secret: true, Allowed: "must be key = value, key: value, or a # comment"}
-		}
-		key := strings.TrimSpace(line[:at])
-		g := given{strings.TrimSpace(line[at+1:]), key + " in " + path}
-		into, name := values, strings.ToUpper(key)
-		switch r := rowByName(name); {
-		case isUpstream(key):
-			into, name = upstream, key
-		case r == nil || r.key() != key:
-			said := "unknown setting"
-			if looksLikeName(key) { // and not like a token, in a file that is none of settings
-				said += fmt.Sprintf(" %q", key)
-			}
-			return nil, nil, &Error{Setting: place, Secret: true, Allowed: said + "; see --help for the names, here in lower case"}
-		}
-		if _, twice := into[name]; twice {
-			return nil, nil, &Error{Setting: place, Secret: true, Allowed: key + " stands there twice"}
-		}
-		into[name] = g
-	}
-	return values, upstream, nil
-}
-
 // upstreamNames are the names that the upstream daemon 0.3 is started with and that are not settings of ours
-// (OPERATIONS.md, drop-in).
+// (docs/CONFIGURATION.md).
 var upstreamNames = []string{
 	"socket_bind", "server_port", "cluster_self", "cluster_peers", "cluster_heartbeat_ms", "cluster_election_timeout_ms", "debug_mode",
-}
-
-func isUpstream(key string) bool {
-	for _, name := range upstreamNames {
-		if name == key {
-			return true
-		}
-	}
-	return false
 }
 
 // adoptUpstream turns upstream's names into settings.
@@ -328,7 +297,7 @@ func (src *sources) adoptUpstream(up map[string]given) error {
 		if hasPort {
 			one, other = port, "socket_bind"
 		}
-		return &Error{Setting: one.from, Value: one.value, Allowed: other + " must be given with it; both together are LISTEN_0_3"}
+		return &Error{Setting: one.from, Value: one.value, Allowed: "requires " + other + "; together they set LISTEN_0_3"}
 	}
 	if hasHost {
 		g := given{net.JoinHostPort(strings.Trim(host.value, "[]"), port.value), host.from + " and " + port.from}
@@ -358,7 +327,7 @@ func (src *sources) adoptUpstream(up map[string]given) error {
 		}
 	}
 	if _, ok := up["cluster_heartbeat_ms"]; ok {
-		src.warnings = append(src.warnings, "cluster_heartbeat_ms is ignored: the heartbeat follows from ELECTION_MS")
+		src.warnings = append(src.warnings, "cluster_heartbeat_ms is ignored: the heartbeat interval is derived from ELECTION_MS")
 	}
 	return src.adoptDebugMode(up)
 }
@@ -375,13 +344,14 @@ func (src *sources) adoptElection(g given) error {
 	if err := src.adopt("ELECTION_MS", g); err != nil || own {
 		return err
 	}
-	bound, err := strconv.Atoi(g.value)
-	if err != nil || bound < minElectionMs || bound > maxElectionMs {
+	timeout, ok := input.Duration(g.value, time.Millisecond)
+	bound := int(timeout.Milliseconds())
+	if !ok || bound < minElectionMs || bound > maxElectionMs {
 		return nil // refused with the table's words
 	}
 	share := max(bound/electionShare, minElectionMs)
 	src.values["ELECTION_MS"] = given{strconv.Itoa(share), g.from}
-	src.warnings = append(src.warnings, fmt.Sprintf("cluster_election_timeout_ms=%d bounds the detection of a dead leader: ELECTION_MS is %d", bound, share))
+	src.warnings = append(src.warnings, fmt.Sprintf("cluster_election_timeout_ms=%d is a bound on leader failure detection, so ELECTION_MS is %d", bound, share))
 	return nil
 }
 
@@ -407,7 +377,7 @@ func (src *sources) adoptDebugMode(up map[string]given) error {
 // adopt takes a value that was given under another name. The setting's own name, wherever it was given, must agree.
 func (src *sources) adopt(name string, g given) error {
 	if own, ok := src.values[name]; ok && own.value != g.value {
-		return &Error{Setting: g.from, Value: g.value, Allowed: fmt.Sprintf("is %s, which %s sets to %q", name, own.label(name), own.value)}
+		return &Error{Setting: g.from, Value: g.value, Allowed: fmt.Sprintf("is an alias of %s, which %s sets to %q; remove one of them", name, own.label(name), own.value)}
 	}
 	src.values[name] = g
 	return nil

@@ -61,8 +61,8 @@ func TestReloadTokens(t *testing.T) {
 		content string // "-": no file
 		want    string // empty: refused
 	}{
-		{"bbbbbbbbbbbbbbbb\n", "bbbbbbbbbbbbbbbb"}, {"", ""}, {"\n", ""}, {"hunter2\n\nbbbbbbbbbbbbbbbb\n", ""},
-		{"hunter2 Hunter2\n", ""}, {"hunter2 a\nhunter2 b\n", ""}, {"bbbbbbbbbbbbbbbb\r\n", ""}, {"-", ""}, {"cccccccccccccccc\ndddddddddddddddd\n", "cccccccccccccccc dddddddddddddddd"},
+		{"bbbbbbbbbbbbbbbb\n", "bbbbbbbbbbbbbbbb"}, {"", ""}, {"\n", ""}, {"hunter2\n\nbbbbbbbbbbbbbbbb\n", "hunter2 bbbbbbbbbbbbbbbb"},
+		{"hunter2 Hunter2\n", ""}, {"hunter2 a\nhunter2 b\n", ""}, {"bbbbbbbbbbbbbbbb\r\n", "bbbbbbbbbbbbbbbb"}, {"-", ""}, {"cccccccccccccccc\ndddddddddddddddd\n", "cccccccccccccccc dddddddddddddddd"},
 	} {
 		if c.content == "-" {
 			if err := os.Remove(file); err != nil {
@@ -76,7 +76,7 @@ func TestReloadTokens(t *testing.T) {
 		if ok != (c.want != "") || texts(tokens) != c.want {
 			t.Errorf("file %q: tokens %q, ok %v; want %q", c.content, texts(tokens), ok, c.want)
 		}
-		if strings.Contains(out.String(), "hunter2") || strings.Contains(out.String(), "old ones stay") == ok {
+		if strings.Contains(out.String(), "hunter2") || strings.Contains(out.String(), "keeping the current") == ok {
 			t.Errorf("file %q: log %q", c.content, out.String())
 		}
 	}
@@ -94,7 +94,7 @@ func TestLinesOfTheTokenFile(t *testing.T) {
 	}
 	for _, line := range []string{
 		"hunter2hunter2hu Web", "hunter2hunter2hu web:1", "hunter2hunter2hu " + strings.Repeat("w", 33), "hunter2hunter2hu wëb",
-		"hunter2hunter2hu web " + strings.Repeat("k", 129), "hunter2hunter2hu web \xff", "hunter2hunter2hu web\r", " ",
+		"hunter2hunter2hu web " + strings.Repeat("k", 129), "hunter2hunter2hu web \xff", "- hunter2hunter2hu", "hunter2hunter2hu web ,", `hunter2hunter2hu web ""`,
 	} {
 		_, _, err := Load(nil, []string{"CLIENT_TOKENS_FILE=" + writeFile(t, "tokens", "aaaaaaaaaaaaaaaa\n"+line+"\n")})
 		if ExitCode(err) != ExitSetting || !strings.Contains(err.Error(), "line 2") || strings.Contains(err.Error(), "hunter2") {

@@ -47,7 +47,7 @@ func run(args, environ []string, out, errs io.Writer) int {
 			fmt.Fprintln(errs, "warning:", w)
 		}
 		fmt.Fprintln(out, strings.Join(cfg.Report, "\n"))
-		fmt.Fprintln(out, "settings are good")
+		fmt.Fprintln(out, "configuration is valid")
 		return 0
 	}
 	signal.Ignore(syscall.SIGPIPE) // else a reader of the log that goes away takes the daemon and its locks with it
