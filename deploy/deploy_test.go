@@ -62,7 +62,7 @@ func check(t *testing.T, environ []string) settings.Settings {
 	t.Helper()
 	s, warnings, err := settings.Load([]string{"--check-config"}, environ)
 	warnings = slices.DeleteFunc(warnings, func(w string) bool {
-		return strings.Contains(w, "ADMIN_BIND is off loopback without TLS_CERT") // for probes; operators come by port-forward
+		return strings.Contains(w, "ADMIN_BIND is not a loopback address and TLS_CERT is not set") // for probes; operators come by port-forward
 	})
 	if err != nil || len(warnings) > 0 {
 		t.Errorf("%q: %v, warnings %q", environ, err, warnings)

@@ -122,7 +122,7 @@ func TestCertificatesFollowTheirFiles(t *testing.T) {
 	sees("first")
 	c.poll()
 	sees("second")
-	if strings.Contains(out.String(), "not read again") {
+	if strings.Contains(out.String(), "cannot reload") {
 		t.Errorf("a pair was tried half-way: %s", out.String())
 	}
 
@@ -133,13 +133,13 @@ func TestCertificatesFollowTheirFiles(t *testing.T) {
 		c.poll()
 	}
 	sees("second")
-	if n := strings.Count(out.String(), "not read again"); n != 1 {
+	if n := strings.Count(out.String(), "cannot reload"); n != 1 {
 		t.Errorf("%d lines about the bad pair, want 1: %s", n, out.String())
 	}
 	put(t, keyFile, []byte("no key"))
 	c.Reload()
 	sees("second")
-	if n := strings.Count(out.String(), "not read again"); n != 2 {
+	if n := strings.Count(out.String(), "cannot reload"); n != 2 {
 		t.Errorf("%d lines after SIGHUP with a bad pair, want 2", n)
 	}
 	if strings.Contains(out.String(), "no key\"") {

@@ -18,7 +18,7 @@ func (c *checker) httpAPI() error {
 		}
 	}
 	if !OnLoopback(s.HTTPBind) && len(s.Clients) > 0 && s.TLSCert == "" {
-		c.warn("HTTP_BIND is off loopback without TLS_CERT: client tokens are sent in clear text")
+		c.warn("HTTP_BIND is not a loopback address and TLS_CERT is not set: client tokens are sent in clear text")
 	}
 	return nil
 }

@@ -116,7 +116,7 @@ var table = []row{
 		set: number(1, maxReservationsCap, func(s *Settings, n int) { s.MaxReservations = n })},
 	{name: "MAX_RESERVATION_LEASE", start: "1800", allowed: span(1, maxReservationSeconds) + " seconds",
 		help: "longest lease or offer of a reservation; with `HTTP_BIND` the default grace period covers it; the same on all members",
-		set:  number(1, maxReservationSeconds, func(s *Settings, n int) { s.MaxReservationLease = time.Duration(n) * time.Second })},
+		set:  duration(time.Second, 1, maxReservationSeconds, func(s *Settings, n int) { s.MaxReservationLease = time.Duration(n) * time.Second })},
 	{name: "FIRST_TOKEN", start: "1", allowed: "1..18446744073709551614", help: "first fencing token, unless the stored counter is higher; standalone node only",
 		set: setFirstToken},
 	{name: "GRACE", shown: "longest lease that may still be running", allowed: span(0, maxGraceSeconds) + " seconds",

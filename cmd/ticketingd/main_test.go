@@ -71,7 +71,7 @@ func TestStartErrors(t *testing.T) {
 }
 
 func TestPrints(t *testing.T) {
-	for arg, want := range map[string]string{"--help": "MAX_TOTAL_WAITERS", "--version": "ticketingd", "--check-config": "settings are good"} {
+	for arg, want := range map[string]string{"--help": "MAX_TOTAL_WAITERS", "--version": "ticketingd", "--check-config": "configuration is valid"} {
 		out, err := daemon(t, nil, arg).Output()
 		if err != nil || !strings.Contains(string(out), want) {
 			t.Errorf("%s: %v, %q; want %q", arg, err, out, want)
@@ -137,7 +137,7 @@ func TestSignals(t *testing.T) {
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		d := start(t)
 		d.signal(t, syscall.SIGHUP)
-		d.says(t, "read again")
+		d.says(t, "reloaded")
 		begin := time.Now()
 		d.signal(t, sig)
 		if err := d.Wait(); err != nil || time.Since(begin) > 5*time.Second {

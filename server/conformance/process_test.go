@@ -431,7 +431,7 @@ func TestNoSecretShows(t *testing.T) {
 		}
 	}
 	d.signal(t, syscall.SIGHUP)
-	eventually(t, answerLimit, "tokens read again", func() bool { return strings.Contains(d.log.String(), "read again") })
+	eventually(t, answerLimit, "tokens reloaded", func() bool { return strings.Contains(d.log.String(), "reloaded") })
 	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", d.cmd.Process.Pid))
 	if err != nil && !os.IsNotExist(err) {
 		t.Fatal(err)

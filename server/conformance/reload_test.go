@@ -157,7 +157,7 @@ func TestCertificatesAreReadAgain(t *testing.T) {
 	cert, _ := theAuthority().Files("torn")
 	replace(t, filepath.Join(dir, "cert.pem"), cert)
 	d.signal(t, syscall.SIGHUP)
-	eventually(t, answerLimit, "the refusal in the log", func() bool { return strings.Contains(d.log.String(), "not read again") })
+	eventually(t, answerLimit, "the refusal in the log", func() bool { return strings.Contains(d.log.String(), "cannot reload") })
 	if got := shows(); got != "pair 91" {
 		t.Errorf("after a bad pair %q is shown, want the old one", got)
 	}
