@@ -41,6 +41,9 @@ func (t *Table) grantAtOnce(now time.Duration, a *Acquire, order uint64, keys []
 	t.arm(g, now)
 	t.counts.Grants++
 	t.out.Age = time.Duration(g.age) * time.Second
+	if a.Flags&Timed != 0 {
+		t.out.Age = a.Age
+	}
 	t.answer(Granted, a.Session, a.Flags, a.ID, token, first.name[1:])
 }
 
@@ -58,6 +61,6 @@ func (t *Table) releaseAtOnce(now time.Duration, g *grant, r *Release) {
 		t.reserve(w)
 		ask := t.ask(w)
 		ask.Waited = now - w.arrived
-		t.grantResolved(now, w, t.applyAsk(&ask, t.micros(now)), true)
+		t.grantResolved(now, now, w, t.applyAsk(&ask, t.micros(now)), true)
 	}
 }

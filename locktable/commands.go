@@ -9,8 +9,9 @@ import (
 // Acquire decides an acquire. The table must be leading; a and its keys are the caller's again when it returns. The
 // answer comes to the sink at once, when the record that it rests on has committed, or at its deadline.
 func (t *Table) Acquire(now time.Duration, a *Acquire) {
+	t.now = now
 	t.order++
-	if a.Flags&Idempotent != 0 && (a.ID == 0 || !a.Keys.Single()) {
+	if a.Flags&Idempotent != 0 && !a.identified() {
 		nobody := *a
 		nobody.Flags &^= Idempotent
 		a = &nobody
@@ -115,7 +116,7 @@ func (t *Table) admit(a *Acquire, keys []named, place uint64) (open bool, no Kin
 		full = full || int(k.waiting) >= most
 	}
 	open = open || planting && t.doubled(keys)
-	busy := t.refusal(place != 0, fresh, open, full)
+	busy := t.refusal(a.Flags, place != 0, len(keys), fresh, open, full)
 	switch {
 	case !open && t.stopped && a.Flags&Placed != 0:
 		return false, StopQueued
@@ -132,7 +133,7 @@ func (t *Table) admit(a *Acquire, keys []named, place uint64) (open bool, no Kin
 // refusal is the counter of the reason for which an acquire is answered Busy, nil if it is taken on: fresh of its keys are not
 // active, it can be granted at once (open), one of its queues is full. Who returns to his place is not kept out by those who
 // have come since: he passes the gates.
-func (t *Table) refusal(returns bool, fresh int, open, full bool) *uint64 {
+func (t *Table) refusal(flags Flags, returns bool, keys, fresh int, open, full bool) *uint64 {
 	mostTotal := t.limits.MaxTotalWaiters
 	if returns {
 		mostTotal = t.limits.ReturnTotalWaiters
@@ -144,7 +145,11 @@ func (t *Table) refusal(returns bool, fresh int, open, full bool) *uint64 {
 		return &t.counts.BusySpent
 	case open:
 		return nil
-	case t.waitersGate.Closed() && !returns || t.waiting >= mostTotal:
+	case t.budgeted(flags):
+		if t.resumable+keys > t.limits.MaxResumableWaiters {
+			return &t.counts.BusyResumable
+		}
+	case t.waitersGate.Closed() && !returns || t.gated >= mostTotal:
 		return &t.counts.BusyWaiters
 	case full:
 		return &t.counts.BusyKeyWaiters
@@ -224,6 +229,7 @@ func (t *Table) answerAcquire(a *Acquire, kind Kind) {
 
 // Release decides a release. The table must be leading; r and its keys are the caller's again when it returns.
 func (t *Table) Release(now time.Duration, r *Release) {
+	t.now = now
 	t.order++
 	if t.refused {
 		t.postpone(releaseCommand(r, t.order))
@@ -233,7 +239,7 @@ func (t *Table) Release(now time.Duration, r *Release) {
 	t.finish()
 }
 
-// Extend has the lease of the token that r names, which must be a single key's, begin anew: it ends no sooner than it would
+// Extend has the lease of the token that r names begin anew: it ends no sooner than it would
 // have, and no sooner than lease from the commit on. The answer is Extended or NotHeld.
 func (t *Table) Extend(now time.Duration, r *Release, lease time.Duration) {
 	x := *r
@@ -329,7 +335,8 @@ func (t *Table) grantNamedBy(r *Release) (g *grant, exact, unsure bool) {
 		var name []byte
 		name, rest = rest.first()
 		if k := t.index.find(name, t.index.hash(name)); k != nil && k.holder != nil && k.holder.token == r.Token {
-			return k.holder, false, false
+			g = k.holder
+			return g, g.flags&Placed != 0 && g.key == k && r.Keys.Single(), false
 		}
 	}
 	return nil, false, r.Token >= t.rep.next

@@ -1,26 +1,19 @@
 package locktable
 
 import (
+	"bytes"
 	"slices"
 	"time"
 )
 
 // An acquire of wire 0.3 (WIRES.md section 4) and a join (PROTOCOL.md section 9) may be sent again, on any connection, and stays
-// the same acquire: it is known by its client, its owner and its key.
+// the same acquire: it is known by its client, its owner and its first key.
 
 // identity is what tells one such acquire for a key from another.
 type identity struct {
 	owner  uint64
 	client uint32
-	// placed is Placed or 0: a join is never taken for an acquire of wire 0.3, nor the other way round. Its size leaves no gap, so that
-	// a map hashes an ownerKey in one go.
-	placed uint32
-}
-
-// ownerKey names a waiter. The key lives as long as the waiter does.
-type ownerKey struct {
-	key *key
-	identity
+	placed Flags // Placed or 0: a join is never taken for an acquire of wire 0.3, nor the other way round
 }
 
 // affirmKey names a reaffirmation in flight. It outlives the key's state, so it has the name.
@@ -29,23 +22,38 @@ type affirmKey struct {
 	identity
 }
 
-func (w *waiter) identity() identity { return identity{w.id, w.client, uint32(w.flags & Placed)} }
-func (w *waiter) ownerKey() ownerKey { return ownerKey{w.first.key, w.identity()} }
+func (w *waiter) identity() identity { return identity{w.id, w.client, w.flags & Placed} }
+
+// identified reports whether a can be recognized when it is sent again.
+func (a *Acquire) identified() bool {
+	return a.Flags&Idempotent != 0 && a.ID != 0 && (a.Flags&Placed != 0 || a.Keys.Single())
+}
+
+// wants reports whether w waits for exactly these keys.
+func (w *waiter) wants(keys KeySet) bool {
+	for l := range w.links {
+		var found bool
+		if keys, found = bytes.CutPrefix(keys, l.key.name); !found {
+			return false
+		}
+	}
+	return len(keys) == 0
+}
 
 // known is the waiter for k that stands for the acquire of that identity, or nil.
 func (t *Table) known(k *key, who identity) *waiter {
-	if w := k.reserved; w != nil && w.flags&Idempotent != 0 && w.identity() == who {
+	if w := k.reserved; w != nil && w.first.key == k && w.flags&Idempotent != 0 && w.identity() == who {
 		return w
 	}
 	if k.head == nil {
 		return nil
 	}
-	return t.owners[ownerKey{k, who}]
+	return t.owners.find(k, who)
 }
 
 // heldBy is the grant by which k is held for the acquire of that identity, or nil; one that is about to end does not count.
 func (k *key) heldBy(who identity) *grant {
-	if g := k.holder; g != nil && !g.ending && g.isOf(who.owner, Flags(who.placed), who.client) {
+	if g := k.holder; g != nil && g.key == k && !g.ending && g.isOf(who.owner, who.placed, who.client) {
 		return g
 	}
 	return nil
@@ -53,7 +61,7 @@ func (k *key) heldBy(who identity) *grant {
 
 // Knows says whether an acquire was sent before, and waits since then or holds its key. The table must be leading.
 func (t *Table) Knows(a *Acquire) bool {
-	if a.Flags&Idempotent == 0 || a.ID == 0 || !a.Keys.Single() {
+	if !a.identified() {
 		return false
 	}
 	k := t.lookUp(a.Keys)[0].key
@@ -81,19 +89,23 @@ func (t *Table) leaverAsks(a *Acquire) bool {
 }
 
 func (t *Table) identityOf(a *Acquire) identity {
-	return identity{a.ID, t.clients.number(a.Client), uint32(a.Flags & Placed)}
+	return identity{a.ID, t.clients.number(a.Client), a.Flags & Placed}
 }
 
 // sameAcquire takes a for one that is known already for k, if it is.
 func (t *Table) sameAcquire(now, arrived time.Duration, k *key, a *Acquire, order uint64) bool {
 	who := t.identityOf(a)
-	if w := t.known(k, who); w != nil {
+	w, g := t.known(k, who), k.heldBy(who)
+	switch {
+	case w == nil && g == nil:
+		return false
+	case a.Lease > 0 && (w != nil && !w.wants(a.Keys) || w == nil && !bytes.Equal(g.keys(), a.Keys)):
+		// Replies name only the first key, so the client would take the other acquire's grant for these keys.
+		t.answerAcquire(a, Busy)
+		return true
+	case w != nil:
 		t.joinWaiter(now, arrived, w, a)
 		return true
-	}
-	g := k.heldBy(who)
-	if g == nil {
-		return false
 	}
 	// From here on no notice of an undelivered answer revokes the token: the one that this frame asks for may be the
 	// one that is read.
@@ -122,7 +134,11 @@ func (t *Table) sameAcquire(now, arrived time.Duration, k *key, a *Acquire, orde
 // last, but a grant in flight keeps its own.
 func (t *Table) joinWaiter(now, arrived time.Duration, w *waiter, a *Acquire) {
 	t.claim(w, a.Session)
-	w.age = max(w.age, a.ageSeconds())
+	if age := a.ageSeconds(); age > w.age {
+		if w.age = age; w.flags&Timed != 0 {
+			w.arrived = arrived - a.Age
+		}
+	}
 	place := t.placeShown(now, a)
 	earlier := place != 0 && place < w.place
 	w.lease = uint32(millisUp(a.Lease))
@@ -141,12 +157,15 @@ func (t *Table) joinWaiter(now, arrived time.Duration, w *waiter, a *Acquire) {
 	}
 	t.waits.cancel(w)
 	t.waits.schedule(w, due(arrived, a.Wait))
-	if earlier { // only a join shows one, and it is of a single key
-		k := w.first.key
-		k.remove(w)
+	if earlier {
+		for l := range w.links {
+			l.key.remove(w)
+		}
 		w.place = place
-		k.insert(w)
-		t.touch(k)
+		for l := range w.links {
+			l.key.insert(w)
+			t.touch(l.key)
+		}
 	}
 	if a.Flags&Placed != 0 {
 		t.tellPlace(w, a.Session)
@@ -156,6 +175,11 @@ func (t *Table) joinWaiter(now, arrived time.Duration, w *waiter, a *Acquire) {
 // claim has the answer to w go to one more copy.
 func (t *Table) claim(w *waiter, s Session) {
 	if w.state != reserved && w.claimedBy(s) {
+		return
+	}
+	if w.state != reserved && (w.sender.session == 0 || len(t.orphans) > 0 && t.hasLeft(w.sender.session)) {
+		t.disown(w)
+		t.adopt(w, s)
 		return
 	}
 	if w.rare == nil {

@@ -184,16 +184,11 @@ func (d *dialogue) reset(words []string) {
 	opts, names := options(words)
 	for k, v := range opts {
 		switch k {
-		case "keys":
-			d.limits.MaxKeys = int(number(v))
-		case "waiters":
-			d.limits.MaxWaiters = int(number(v))
-		case "total":
-			d.limits.MaxTotalWaiters = int(number(v))
-		case "return":
-			d.limits.ReturnWaiters = int(number(v))
-		case "return-total":
-			d.limits.ReturnTotalWaiters = int(number(v))
+		case "keys", "waiters", "total", "return", "return-total", "resumable":
+			*map[string]*int{
+				"keys": &d.limits.MaxKeys, "waiters": &d.limits.MaxWaiters, "total": &d.limits.MaxTotalWaiters,
+				"return": &d.limits.ReturnWaiters, "return-total": &d.limits.ReturnTotalWaiters, "resumable": &d.limits.MaxResumableWaiters,
+			}[k] = int(number(v))
 		case "records":
 			d.limits.MaxRecords = int(number(v))
 		case "entries":

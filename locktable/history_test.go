@@ -207,7 +207,7 @@ func (m *mix) name() string { return m.one("", "", "", " as=-", " as=web") }
 
 // join is an acquire that may be sent again, with places that were given, that are too old and that are still to come.
 func (m *mix) join() string {
-	s := m.person() + " joins " + m.set(1) + fmt.Sprintf(" owner=%d", m.IntN(4)) + m.name()
+	s := m.person() + " joins " + m.one(m.set(1), m.set(1), m.set(3), "a b", "b c") + fmt.Sprintf(" owner=%d", m.IntN(4)) + m.name()
 	if m.IntN(8) == 0 {
 		return s // called off
 	}
@@ -341,7 +341,7 @@ func (m *mix) raftLine() string {
 
 func (m *mix) history() []string {
 	limits := m.one("", "keys=4", "keys=9 waiters=3", "total=5 waiters=4", "keys=5 total=3 waiters=2",
-		"first=18446744073709551600")
+		"total=3 waiters=3 resumable=5", "first=18446744073709551600")
 	if !m.cluster {
 		return []string{"table " + m.one("", "commits=at-once ") + limits}
 	}

@@ -49,8 +49,9 @@ func (t *Table) Check() error {
 	if err != nil {
 		return err
 	}
+	lists := t.listed()
 	for w, places := range waiting { // order does not matter: any broken waiter will do
-		if e := t.checkWaiter(w, places); e != nil {
+		if e := t.checkWaiter(w, places, lists); e != nil {
 			return e
 		}
 	}
@@ -146,25 +147,54 @@ func (k *key) checkRanks() error {
 	if k.ranks == nil {
 		return nil
 	}
-	w, n := k.head, 0
-	for i, r := range k.ranks.runs {
-		if r.first != w || r.size < 1 || r.size > runMost || r.place != w.place || r.order != w.order {
-			return broken("run %d of the queue of %q is torn", i, k.name)
-		}
-		for range r.size {
-			if got := k.ahead(w); got != n {
-				return broken("%d stand before a waiter of %q, counted %d", n, k.name, got)
-			}
-			w, n = w.at(k).next, n+1
+	n := 0
+	for w := k.head; w != nil; w, n = w.at(k).next, n+1 {
+		if got := k.ahead(w); got != n || k.before(w.place) > n {
+			return broken("%d stand before a waiter of %q, counted %d", n, k.name, got)
 		}
 	}
-	if w != nil {
-		return broken("the index of %q ends early", k.name)
+	if rest, ok := k.ranks.covers(k, k.head); !ok || rest != nil {
+		return broken("the index of %q is torn", k.name)
 	}
 	return nil
 }
 
-func (t *Table) checkWaiter(w *waiter, places int) error {
+// covers reports whether x describes the queue from w on, and returns the waiter behind its last.
+func (x *ranks) covers(k *key, w *waiter) (rest *waiter, ok bool) {
+	for _, r := range x.runs {
+		if r.first != w || r.from != w.rank() || r.size < 1 || r.parts == nil && r.size > runMost {
+			return nil, false
+		}
+		if r.parts == nil {
+			for range r.size {
+				w = w.at(k).next
+			}
+		} else if w, ok = r.parts.covers(k, w); !ok || r.parts.whole() != r {
+			return nil, false
+		}
+	}
+	return w, len(x.runs) <= partsMost
+}
+
+// listed is every queued waiter that a session lists, or that waits to be swept (session 0).
+func (t *Table) listed() map[claim]bool {
+	all := map[claim]bool{}
+	add := func(s Session, l sent) {
+		for w := range l.queued {
+			all[claim{session: s, waiter: w}] = true
+		}
+	}
+	for s, x := range t.eachSession {
+		add(s, x.plain)
+		add(s, x.resumable)
+	}
+	for _, o := range t.orphans {
+		add(0, sent{o.waiters.sender.next, o.claims.next})
+	}
+	return all
+}
+
+func (t *Table) checkWaiter(w *waiter, places int, listed map[claim]bool) error {
 	want := 0
 	for range w.links {
 		want++
@@ -179,20 +209,11 @@ func (t *Table) checkWaiter(w *waiter, places int) error {
 		return broken("a waiter for %q belongs to nobody", w.first.key.name)
 	}
 	for s := range w.sessions {
-		found := false
-		if x := t.sessionOf(s); x != nil {
-			for at := x.waiters; at != nil; at = at.sender.next {
-				found = found || at == w
-			}
-			for at := x.claims; at != nil; at = at.next {
-				found = found || at.waiter == w
-			}
-		}
-		if !found {
+		if !listed[claim{session: s, waiter: w}] && !listed[claim{waiter: w}] {
 			return broken("a waiter for %q is not listed with its session", w.first.key.name)
 		}
 	}
-	if w.flags&Idempotent != 0 && t.owners[w.ownerKey()] != w {
+	if w.flags&Idempotent != 0 && t.owners.find(w.first.key, w.identity()) != w {
 		return broken("the waiter of owner %d for %q is not known by it", w.id, w.first.key.name)
 	}
 	return nil

@@ -67,7 +67,7 @@ type Flags uint8
 const (
 	// AsSet means nothing to the table: it is echoed.
 	AsSet Flags = 1 << iota
-	// Idempotent: an acquire of a single key whose ID (not 0) names it (WIRES.md section 4).
+	// Idempotent: an acquire that is identified by its ID (not 0) and first key (WIRES.md section 4). A set must be Placed too.
 	Idempotent
 	// ByKey: an acquire whose grant may be released by key alone, and such a release (WIRES.md section 5.3).
 	ByKey
@@ -75,6 +75,8 @@ const (
 	InOrder
 	// Placed: a join (PROTOCOL.md section 9). It is told its place while it waits, may show it again, and may be called off.
 	Placed
+	// Timed, with Placed: the Age of the acquire is exact, and the Age of its grant includes the time spent in the queue.
+	Timed
 )
 
 // Acquire asks for a set of keys.
@@ -92,7 +94,7 @@ type Acquire struct {
 	Client string // see Release.Client
 }
 
-// Release gives a set of keys back.
+// Release gives a set of keys back. For the grant of a Placed acquire, its first key stands for the whole set.
 type Release struct {
 	Session Session
 	ID      uint64 // echoed
@@ -154,6 +156,9 @@ type Limits struct {
 	// ReturnWaiters and ReturnTotalWaiters are the bounds for joins that show a valid place: they have waited before, and
 	// pass the gates. 0, or less than the bound for everybody: as that.
 	ReturnWaiters, ReturnTotalWaiters int
+	// MaxResumableWaiters, if above 0, is the only limit of waiters for Placed acquires, new or returning, and they do not count against
+	// MaxTotalWaiters. A set counts once per key. There is no hysteresis.
+	MaxResumableWaiters int
 	// MaxRecords is the number of records that may be in flight at once; MaxEntries the number of entries in one. One that asks for as many
 	// grants takes no more entries either.
 	MaxRecords int
@@ -165,10 +170,12 @@ type Counts struct {
 	Grants, Releases, NotHelds, Timeouts                uint64
 	BusyKeys, BusyWaiters, BusyKeyWaiters, BusySpent    uint64 // Busy by reason: a gate, a gate, the limit of one key, the token counter
 	BusyGrace                                           uint64 // and a grace
+	BusyResumable                                       uint64 // and MaxResumableWaiters
 	Expiries, Revocations, HandOvers, Reaffirms, Queued uint64
 	PlacesShown, PlacesOutOfRange, Extensions           uint64 // places that joins showed, and those that counted as none; leases that began anew
 	Keys, Held, Waiters                                 int    // active keys; keys held; waiting acquires
 	UndecidedAcquires, UndecidedReleases                int    // commands that hang on a record not yet resolved
+	ResumableWaiters                                    int    // waiting Placed acquires, a set once per key
 	RecordsInFlight                                     int
 	KeysGateClosed, WaitersGateClosed                   bool
 }

@@ -9,6 +9,7 @@ import (
 // Commit applies a committed record, of this node or another, and answers what hung on it. A record of another proposer
 // ends the own stint: a table that still believes that it leads is being handed its successor's records.
 func (t *Table) Commit(now time.Duration, r *Record) {
+	t.now = now
 	t.apply(r)
 	t.learnPlaces(now, r)
 	switch mine := r.By == t.me; {
@@ -69,7 +70,7 @@ func (t *Table) resolve(now time.Duration, seq uint64) {
 				again = t.endResolved(now, it, e.Why, t.results.ended[i], again)
 			}
 			for j := range e.Asks {
-				t.grantResolved(now, waiters[j], tokens[j], e.End != 0)
+				t.grantResolved(now, f.proposed, waiters[j], tokens[j], e.End != 0)
 			}
 			waiters, tokens = waiters[e.Asks:], tokens[e.Asks:]
 		case Extension:
@@ -174,8 +175,8 @@ func (t *Table) barrierPassed(commands, again []*command) []*command {
 	return again
 }
 
-// grantResolved answers a waiter whose grant was made, or brings it back to its place.
-func (t *Table) grantResolved(now time.Duration, w *waiter, token Token, handOver bool) {
+// grantResolved answers a waiter whose grant was made, or brings it back to its place. Its lease starts no earlier than proposed.
+func (t *Table) grantResolved(now, proposed time.Duration, w *waiter, token Token, handOver bool) {
 	queued := !w.fresh
 	t.unreserve(w)
 	if token == 0 {
@@ -203,6 +204,9 @@ func (t *Table) grantResolved(now time.Duration, w *waiter, token Token, handOve
 		t.revokes = append(t.revokes, revoke{g, token})
 	}
 	t.out.Age = time.Duration(g.age) * time.Second
+	if w.flags&Timed != 0 {
+		t.out.Age = w.ageAt(proposed)
+	}
 	t.reply(w, Granted, token)
 	t.forgetWaiter(w)
 }
@@ -210,7 +214,7 @@ func (t *Table) grantResolved(now time.Duration, w *waiter, token Token, handOve
 // resume decides everything again that hung on refused records or came meanwhile: first the waiters, at their old
 // places, then the commands in the order in which they arrived.
 func (t *Table) resume(now time.Duration) {
-	t.refused = false
+	t.now, t.refused = now, false
 	flights := append(t.undone, t.batch...)
 	again := t.postponed
 	for _, c := range again {
@@ -281,10 +285,8 @@ func (t *Table) Lose(time.Duration) {
 		return
 	}
 	t.leading = false
-	for _, row := range t.sessions {
-		for i := range row {
-			row[i].lines, row[i].lineByKey, row[i].held = nil, nil, 0
-		}
+	for _, x := range t.eachSession {
+		x.lines, x.lineByKey, x.held = nil, nil, 0
 	}
 	t.tellReserved() // before anything that ends their sessions
 	t.dismissAll(LostQueued)
@@ -303,13 +305,12 @@ func (t *Table) Lose(time.Duration) {
 	for _, f := range t.pending {
 		t.loseCommands(f, LostProposed)
 	}
-	for loop, row := range t.sessions {
-		for place := range row {
-			if x := &row[place]; x.leaving {
-				t.answer(Left, Session(loop)<<56|Session(place)<<32|Session(x.generation), 0, 0, 0, nil)
-			}
+	for s, x := range t.eachSession {
+		if x.leaving {
+			t.answer(Left, s, 0, 0, 0, nil)
 		}
 	}
+	t.dropQueues()
 	keysGate := t.keysGate
 	t.stint = stint{me: t.me, keysGate: keysGate, waitersGate: NewGate(t.limits.MaxTotalWaiters)}
 	t.index.each(func(k *key) { // order does not matter: each key is forgotten by itself

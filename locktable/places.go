@@ -46,7 +46,11 @@ func (t *Table) placeShown(now time.Duration, a *Acquire) uint64 {
 	if a.Place == 0 || a.Flags&Placed == 0 || planting && planted(PlaceForgotten, t.order) {
 		return 0
 	}
-	if !PlaceCounts(a.Place, now+t.wall, t.lastPlace) {
+	dated := a.Place
+	if clock := t.micros(now); a.Flags&Timed != 0 && dated < clock { // a place does not age while its acquire waits
+		dated = min(dated+uint64(a.Age/time.Microsecond), clock)
+	}
+	if !PlaceCounts(dated, now+t.wall, t.lastPlace) {
 		t.counts.PlacesOutOfRange++
 		return 0
 	}
@@ -55,9 +59,13 @@ func (t *Table) placeShown(now time.Duration, a *Acquire) uint64 {
 	return a.Place
 }
 
-// tellPlace tells a join that it waits, and where.
+// tellPlace tells a join that it waits, and where: a set, in the queue in which it is furthest back.
 func (t *Table) tellPlace(w *waiter, s Session) {
-	t.out.Place, t.out.Ahead = w.place, uint32(w.first.key.ahead(w))
+	ahead := 0
+	for l := range w.links {
+		ahead = max(ahead, l.key.ahead(w))
+	}
+	t.out.Place, t.out.Ahead = w.place, uint32(ahead)
 	t.answer(Queued, s, w.flags, w.id, 0, w.first.key.name[1:])
 }
 
@@ -91,4 +99,14 @@ func (t *Table) tellReserved() {
 }
 
 // ageSeconds is the age of a join as a grant keeps it.
-func (a *Acquire) ageSeconds() uint16 { return uint16(min(a.Age/time.Second, 1<<16-1)) }
+func (a *Acquire) ageSeconds() uint16 { return wholeSeconds(a.Age) }
+
+func wholeSeconds(age time.Duration) uint16 { return uint16(min(age/time.Second, 1<<16-1)) }
+
+// ageAt is a lower bound of what the client's clock shows at that moment, counted from the first send of a Timed acquire. The part
+// that this node measured is reduced by what two clocks may differ.
+func (w *waiter) ageAt(moment time.Duration) time.Duration {
+	age := moment - w.arrived
+	measured := (age - time.Duration(w.age)*time.Second).Abs()
+	return max(0, age-(counted(measured)-measured))
+}

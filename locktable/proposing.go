@@ -13,8 +13,9 @@ type stint struct {
 	leading, starting bool
 	stopped           bool // Stop was called: nothing queues any more
 
-	order uint64 // of the command that came last
-	seq   uint64 // of the record proposed last
+	now   time.Duration // of the call in progress; every call that can grant sets it
+	order uint64        // of the command that came last
+	seq   uint64        // of the record proposed last
 
 	// The lease clock as this leader drives it. An advance is counted from stamp, when the last record was proposed,
 	// whatever became of it: time that is told twice would end leases early.
@@ -26,6 +27,8 @@ type stint struct {
 	leases wheel[*grant]
 
 	waiting     int  // waiting acquires, each once
+	resumable   int  // queue entries of resumable acquires: one per key
+	gated       int  // waiting acquires that count against MaxTotalWaiters
 	queued      *key // list of keys with a queue
 	asleep      *key // in it: from here on nobody has looked since the grace ended
 	keysGate    Gate
@@ -34,7 +37,10 @@ type stint struct {
 	sessions [][]session // by loop and place
 	leavers  []Session   // sessions that may be owed a Left now: when they were listed, nothing of them was undecided
 
-	owners    map[ownerKey]*waiter // queued acquires that may be sent again
+	orphans []*orphans // see sweep.go
+	stalled []*key     // free keys with a stale first waiter
+
+	owners    owners // queued acquires that may be sent again
 	affirming map[affirmKey][]*command
 
 	batch   []*flight // decided and not yet proposed; the last one takes more
@@ -120,6 +126,7 @@ func (t *Table) Propose(now time.Duration) *Record {
 	if !t.leading || t.refused || len(t.pending) >= t.limits.MaxRecords {
 		return nil
 	}
+	t.now = now
 	t.revoke()
 	var f *flight
 	switch {
@@ -132,6 +139,7 @@ func (t *Table) Propose(now time.Duration) *Record {
 		return nil
 	}
 	t.seq++
+	f.proposed = now
 	f.record.By, f.record.Seq, f.record.Advance = t.me, t.seq, now-t.stamp
 	f.record.Version, f.record.Micros = t.Version(), t.micros(now)
 	for i, w := range f.waiters {
@@ -152,9 +160,10 @@ func (t *Table) Propose(now time.Duration) *Record {
 
 // flight is a record with what hangs on each of its entries.
 type flight struct {
-	record  Record
-	items   []item    // one an entry
-	waiters []*waiter // one an ask
+	record   Record
+	proposed time.Duration
+	items    []item    // one an entry
+	waiters  []*waiter // one an ask
 }
 
 // item is whom an entry concerns.
@@ -243,6 +252,9 @@ func (t *Table) ask(w *waiter) Ask {
 	}
 	if w.flags&Idempotent != 0 {
 		a.Owner = w.id
+	}
+	if w.flags&Timed != 0 {
+		a.Age = wholeSeconds(w.ageAt(t.now))
 	}
 	if w.rare == nil || len(w.rare.links) == 0 {
 		a.Keys, a.key = w.first.key.name, w.first.key

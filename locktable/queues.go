@@ -15,10 +15,10 @@ type waiter struct {
 	place   uint64 // the queues are in the order of places, and of order where these are equal
 	order   uint64 // of its arrival among all commands
 	id      uint64
-	arrived time.Duration
-	client  uint32 // its number in Table.clients
-	lease   uint32 // milliseconds
-	age     uint16 // of a join: the highest that has been read; seconds
+	arrived time.Duration // with Timed: the latest moment at which its first copy can have been sent
+	client  uint32        // its number in Table.clients
+	lease   uint32        // milliseconds
+	age     uint16        // of a join: the highest that has been read; seconds
 	flags   Flags
 	state   uint8
 	fresh   bool  // never queued: its acquire is undecided while its grant is in flight
@@ -82,6 +82,9 @@ func (t *Table) newWaiter(arrived time.Duration, a *Acquire, order, place uint64
 	w := t.waiters.get()
 	w.id, w.place, w.order, w.arrived, w.flags = a.ID, place, order, arrived, a.Flags
 	w.client, w.age, w.lease = t.clients.number(a.Client), a.ageSeconds(), uint32(millisUp(a.Lease))
+	if a.Flags&Timed != 0 {
+		w.arrived -= a.Age
+	}
 	t.adopt(w, a.Session)
 	for i := range keys {
 		k := keys[i].key
@@ -119,13 +122,9 @@ func (t *Table) enqueue(w *waiter) {
 		}
 	}
 	if w.flags&Idempotent != 0 {
-		if t.owners == nil {
-			t.owners = make(map[ownerKey]*waiter)
-		}
-		t.owners[w.ownerKey()] = w
+		t.owners.add(w)
 	}
-	t.waiting++
-	t.waitersGate.Use(t.waiting)
+	t.countWaiter(w, 1)
 }
 
 // unqueue takes w out of all its queues and disarms its deadline. What it leaves behind is touched.
@@ -137,11 +136,29 @@ func (t *Table) unqueue(w *waiter) {
 		t.touch(l.key)
 	}
 	if w.flags&Idempotent != 0 {
-		delete(t.owners, w.ownerKey())
+		t.owners.remove(w)
 	}
 	t.waits.cancel(w)
-	t.waiting--
-	t.waitersGate.Use(t.waiting)
+	t.countWaiter(w, -1)
+}
+
+// countWaiter counts w into its budget, or (n -1) out of it.
+func (t *Table) countWaiter(w *waiter, n int) {
+	t.waiting += n
+	if w.flags&Placed != 0 {
+		if t.resumable += n; w.rare != nil {
+			t.resumable += n * len(w.rare.links)
+		}
+	}
+	if !t.budgeted(w.flags) {
+		t.gated += n
+		t.waitersGate.Use(t.gated)
+	}
+}
+
+// budgeted reports whether MaxResumableWaiters applies to an acquire, instead of the other limits of waiters.
+func (t *Table) budgeted(flags Flags) bool {
+	return flags&Placed != 0 && t.limits.MaxResumableWaiters > 0
 }
 
 func (t *Table) listQueued(k *key) {
@@ -192,9 +209,14 @@ func (t *Table) ready() []*waiter {
 	if t.grace || planting && planted(LostWaiter, t.order) {
 		return list
 	}
+	allowance := sweepInline
 	for from := 0; ; {
 		for ; from < len(t.touched); from++ {
-			if w := t.touched[from].head; w != nil && w.state == queued && w.grantable() {
+			k := t.touched[from]
+			if k.head == nil || !k.free() {
+				continue
+			}
+			if w := t.liveHead(k, &allowance); w != nil && w.grantable() {
 				w.state = marked
 				list = append(list, w)
 			}
@@ -315,28 +337,13 @@ func inOrderOfPlaces(a, b *waiter) int {
 	return cmp.Or(cmp.Compare(a.place, b.place), cmp.Compare(a.order, b.order))
 }
 
-// dismissAll empties all queues, in the order of places.
-func (t *Table) dismissAll(kind Kind) {
-	var all []*waiter
-	for k := t.queued; k != nil; k = k.below {
-		for w := k.head; w != nil; w = w.at(k).next {
-			if w.first.key == k {
-				all = append(all, w)
-			}
-		}
-	}
-	slices.SortFunc(all, inOrderOfPlaces)
-	for _, w := range all {
-		t.dismiss(w, kind)
-	}
-}
-
-// Stop answers every queued acquire with StopQueued and lets none queue any more. What is in flight goes on.
+// Stop answers every queued acquire with StopQueued and lets none queue any more. What is in flight goes on. Of thousands of
+// resumable acquires, only one per session is answered; the same holds for Lose.
 func (t *Table) Stop(now time.Duration) {
 	if !t.leading {
 		return
 	}
-	t.stopped = true
+	t.now, t.stopped = now, true
 	t.dismissAll(StopQueued)
 	t.finish()
 }

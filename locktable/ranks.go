@@ -1,50 +1,42 @@
 package locktable
 
-import (
-	"slices"
-	"sort"
-)
+import "slices"
 
-// The queue of a key is a linked list in the order of places: most waiters join at its end and leave at its head, which costs
-// the same however long it is. Joins that show a place go into the middle, and ask how many are before them. When that
-// means a long walk, the queue gets an index: runs of neighbours, each with its first waiter. It is kept until the queue is
-// empty.
+// The queue of a key is a linked list ordered by place. Most waiters join at its tail and leave at its head, in constant time.
+// Resumable acquires also return to the middle and ask for their position. When that would take a long walk, the queue gets an
+// index, which it keeps until it is empty: a counting B-tree whose leaves are runs of neighbouring waiters.
 
+// ranks is a node of the index.
 type ranks struct{ runs []run }
 
-// run is a part of a queue, in order; the next run begins where it ends.
+// run is a contiguous part of a queue; the next run begins where it ends.
 type run struct {
+	from  rank // of first, so that a search touches no waiter
 	first *waiter
-	place uint64 // of first, as is order: a search touches no waiter
-	order uint64
+	parts *ranks // nil in a leaf
 	size  int32
 }
 
+// rank orders waiters, the same way in every queue.
+type rank struct{ place, order uint64 }
+
 const (
-	walkMost = 64 // waiters that are passed one by one before a queue gets an index
-	runMost  = 64 // waiters of a run; at one more it is cut in two
+	walkMost      = 64   // waiters that are passed one by one before a queue gets an index
+	unindexedMost = 4096 // waiters of a queue without an index, which bounds the time to build one
+	runMost       = 8    // waiters of a leaf
+	partsMost     = 31   // runs of a node
 )
 
-func runOf(first *waiter, size int32) run {
-	return run{first: first, place: first.place, order: first.order, size: size}
-}
+func (a rank) less(b rank) bool { return a.place < b.place || a.place == b.place && a.order < b.order }
 
-// behind says whether w stands behind the first of r, or is it.
-func (r *run) behind(w *waiter) bool {
-	return r.place < w.place || r.place == w.place && r.order <= w.order
-}
+func (w *waiter) rank() rank { return rank{w.place, w.order} }
 
 // before says whether w stands before v in every queue that they share.
-func (w *waiter) before(v *waiter) bool {
-	return w.place < v.place || w.place == v.place && w.order < v.order
-}
+func (w *waiter) before(v *waiter) bool { return w.rank().less(v.rank()) }
 
 // insert puts w at its place in the queue.
 func (k *key) insert(w *waiter) {
-	prev := k.tail
-	if prev != nil && w.before(prev) {
-		prev = k.placeFor(w)
-	}
+	prev, _ := k.seek(w.rank())
 	l := w.at(k)
 	if l.prev = prev; prev == nil {
 		l.next, k.head = k.head, w
@@ -59,7 +51,9 @@ func (k *key) insert(w *waiter) {
 	}
 	k.waiting++
 	if k.ranks != nil {
-		k.indexInsert(w)
+		k.indexInsert(w, w == k.tail)
+	} else if k.waiting > unindexedMost {
+		k.makeIndex()
 	}
 }
 
@@ -83,104 +77,152 @@ func (k *key) remove(w *waiter) {
 	k.waiting--
 }
 
-// placeFor is the waiter behind which w belongs; nil: it is the first. w stands before the last.
-func (k *key) placeFor(w *waiter) *waiter {
-	if k.ranks == nil {
-		v := k.tail.at(k).prev
-		for range walkMost {
-			if v == nil || v.before(w) {
-				return v
-			}
-			v = v.at(k).prev
-		}
-		k.makeIndex()
-	}
-	i := k.runWith(w)
-	if i < 0 {
-		return nil
-	}
-	v := k.ranks.runs[i].first
-	for next := v.at(k).next; next != nil && next.before(w); next = v.at(k).next {
-		v = next
-	}
-	return v
-}
-
 // ahead is how many stand before w.
 func (k *key) ahead(w *waiter) int {
 	if w == k.tail {
 		return int(k.waiting) - 1
 	}
-	if k.ranks == nil {
-		n := 0
-		for v := w.at(k).prev; n < walkMost; n++ {
-			if v == nil {
-				return n
-			}
-			v = v.at(k).prev
-		}
-		k.makeIndex()
-	}
-	n, i := 0, k.runWith(w)
-	for j := range i {
-		n += int(k.ranks.runs[j].size)
-	}
-	for v := k.ranks.runs[i].first; v != w; v = v.at(k).next {
-		n++
-	}
+	_, n := k.seek(w.rank())
 	return n
 }
 
+// before counts the waiters with an earlier place.
+func (k *key) before(place uint64) int {
+	_, n := k.seek(rank{place: place})
+	return n
+}
+
+// seek returns the last of the waiters that rank below at, and their number.
+func (k *key) seek(at rank) (last *waiter, n int) {
+	if k.tail == nil || k.tail.rank().less(at) {
+		return k.tail, int(k.waiting)
+	}
+	if !k.head.rank().less(at) {
+		return nil, 0
+	}
+	if k.ranks == nil && k.waiting > walkMost {
+		k.makeIndex()
+	}
+	w := k.head
+	for x := k.ranks; x != nil; {
+		i := x.find(at)
+		for j := range i {
+			n += int(x.runs[j].size)
+		}
+		w, x = x.runs[i].first, x.runs[i].parts
+	}
+	for ; w.rank().less(at); w = w.at(k).next {
+		n++
+	}
+	return w.at(k).prev, n
+}
+
 func (k *key) makeIndex() {
-	k.ranks = &ranks{make([]run, 0, 2*int(k.waiting)/runMost+1)}
+	k.ranks = &ranks{[]run{{from: k.head.rank(), first: k.head}}}
 	for w := k.head; w != nil; w = w.at(k).next {
-		if n := len(k.ranks.runs); n > 0 && k.ranks.runs[n-1].size < runMost/2 {
-			k.ranks.runs[n-1].size++
+		k.indexInsert(w, true)
+	}
+}
+
+// find returns the last run that begins at or before at, or the first if there is none.
+func (x *ranks) find(at rank) int {
+	low, high := 0, len(x.runs)
+	for high-low > 1 {
+		if mid := (low + high) / 2; at.less(x.runs[mid].from) {
+			high = mid
 		} else {
-			k.ranks.runs = append(k.ranks.runs, runOf(w, 1))
+			low = mid
 		}
 	}
+	return low
 }
 
-// runWith is the run in which w stands, or would; -1: before the first.
-func (k *key) runWith(w *waiter) int {
-	return sort.Search(len(k.ranks.runs), func(i int) bool { return !k.ranks.runs[i].behind(w) }) - 1
-}
-
-func (k *key) indexInsert(w *waiter) {
-	i := k.runWith(w)
-	if i < 0 {
-		i, k.ranks.runs[0] = 0, runOf(w, k.ranks.runs[0].size)
+// whole returns the run that consists of x.
+func (x *ranks) whole() run {
+	r := x.runs[0]
+	r.parts = x
+	for _, part := range x.runs[1:] {
+		r.size += part.size
 	}
-	r := &k.ranks.runs[i]
-	if r.size++; r.size <= runMost {
+	return r
+}
+
+// indexInsert counts w, which is linked already. last says that it ranks behind everything in the index.
+func (k *key) indexInsert(w *waiter, last bool) {
+	root := run{parts: k.ranks}
+	if rest := root.insert(k, w, last); rest.size > 0 {
+		k.ranks = &ranks{[]run{k.ranks.whole(), rest}}
+	}
+}
+
+// insert adds w below r, and returns the end of r if that had to be split off. The caller updates r's size. A run that overflows at
+// the tail of the queue stays full, since it is unlikely to grow again.
+func (r *run) insert(k *key, w *waiter, last bool) (rest run) {
+	x := r.parts
+	if x == nil {
+		return r.splitLeaf(k, w, last)
+	}
+	i := len(x.runs) - 1
+	if !last {
+		i = x.find(w.rank())
+	}
+	part := &x.runs[i]
+	if part.size++; w.rank().less(part.from) {
+		part.from, part.first = w.rank(), w
+	}
+	if rest = part.insert(k, w, last); rest.size == 0 {
+		return rest
+	}
+	part.size -= rest.size
+	if x.runs = slices.Insert(x.runs, i+1, rest); len(x.runs) <= partsMost {
+		return run{}
+	}
+	keep := len(x.runs) / 2
+	if last {
+		keep = partsMost
+	}
+	sibling := &ranks{append(make([]run, 0, partsMost+1), x.runs[keep:]...)}
+	x.runs = slices.Delete(x.runs, keep, len(x.runs))
+	return sibling.whole()
+}
+
+func (r *run) splitLeaf(k *key, w *waiter, last bool) (rest run) {
+	if r.size <= runMost {
+		return run{}
+	}
+	size := int32(1)
+	if !last {
+		w, size = r.first, r.size/2
+		for range r.size - size {
+			w = w.at(k).next
+		}
+	}
+	return run{from: w.rank(), first: w, size: size}
+}
+
+// indexRemove discounts w, which is still linked. Runs are dropped when they are empty, and never merged.
+func (k *key) indexRemove(w *waiter) {
+	if k.waiting == 1 {
+		k.ranks = nil
 		return
 	}
-	half := w // who joins at the end begins a new run: runs stay full where nobody comes between
-	size := int32(1)
-	if w != k.tail {
-		half, size = r.first, r.size/2
-		for range r.size - size {
-			half = half.at(k).next
+	for len(k.ranks.runs) == 1 && k.ranks.runs[0].parts != nil {
+		k.ranks = k.ranks.runs[0].parts
+	}
+	for x := k.ranks; x != nil; {
+		i := 0
+		if w != k.head {
+			i = x.find(w.rank())
 		}
-	}
-	r.size -= size
-	k.ranks.runs = slices.Insert(k.ranks.runs, i+1, runOf(half, size))
-}
-
-func (k *key) indexRemove(w *waiter) {
-	i := 0
-	if w != k.head {
-		i = k.runWith(w)
-	}
-	r := &k.ranks.runs[i]
-	r.size--
-	switch {
-	case k.waiting == 1:
-		k.ranks = nil
-	case r.size == 0:
-		k.ranks.runs = slices.Delete(k.ranks.runs, i, i+1)
-	case r.first == w:
-		*r = runOf(w.at(k).next, r.size)
+		r := &x.runs[i]
+		if r.size--; r.size == 0 {
+			x.runs = slices.Delete(x.runs, i, i+1)
+			return
+		}
+		if r.first == w {
+			r.first = w.at(k).next
+			r.from = r.first.rank()
+		}
+		x = r.parts
 	}
 }

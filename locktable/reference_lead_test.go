@@ -259,11 +259,11 @@ func (l *refLead) release(now time.Duration, c *refCommand) {
 		return
 	}
 	switch {
-	case g != nil && g.keys == c.keys && c.lease > 0:
+	case g != nil && g.namedBy(c) && c.lease > 0:
 		l.extending[c.token]++
-		l.batch = append(l.batch, &refItem{entry: refEntry{kind: refExtend, end: c.token, keys: c.keys, lease: c.lease}, cmd: c})
-	case g != nil && g.keys == c.keys:
-		l.step(c.token, "release", c.keys, c)
+		l.batch = append(l.batch, &refItem{entry: refEntry{kind: refExtend, end: c.token, keys: g.keys, lease: c.lease}, cmd: c})
+	case g != nil && g.namedBy(c):
+		l.step(c.token, "release", g.keys, c)
 	case g != nil && slices.ContainsFunc(c.names(), g.holds):
 		l.answer(c, locktable.Mismatched, c.token)
 	case c.token < l.rep.next || c.barred:
@@ -321,7 +321,7 @@ func (l *refLead) acquire(now time.Duration, c *refCommand) {
 		l.busy(c, &l.t.counts.BusyGrace)
 		return
 	}
-	if c.flags&locktable.Idempotent != 0 && c.id != 0 && locktable.KeySet(c.keys).Single() && l.sameOwner(now, c) {
+	if c.flags&locktable.Idempotent != 0 && c.id != 0 && (joins || locktable.KeySet(c.keys).Single()) && l.sameOwner(now, c) {
 		return
 	}
 	if c.lease == 0 { // called off, and not known
@@ -433,33 +433,10 @@ func (l *refLead) sort() {
 	})
 }
 
-// sameOwner is WIRES.md section 4 and PROTOCOL.md section 9: one acquire for each client, owner and key.
-func (l *refLead) sameOwner(now time.Duration, c *refCommand) bool {
-	if w := l.waiterFor(c); w != nil {
-		l.joins(now, w, c)
-		return true
-	}
-	key := c.names()[0]
-	g := l.rep.holder(key)
-	if g == nil || !g.of(c.id, c.flags, c.client) {
-		return false
-	}
-	if _, ending := l.ending[g.token]; ending {
-		return false
-	}
-	l.fixed[g.token] = true
-	l.revokes = remove(l.revokes, g.token)
-	at := affirmName(key, c.id, c.flags, c.client)
-	if l.affirming[at] = append(l.affirming[at], c); len(l.affirming[at]) == 1 {
-		l.batch = append(l.batch, &refItem{entry: refEntry{kind: refReaffirm, keys: key, owner: c.id, flags: c.flags, client: c.client}, cmd: c})
-	}
-	return true
-}
-
 // waiterFor is the waiter that stands for the same acquire as c, or nil.
 func (l *refLead) waiterFor(c *refCommand) *refCommand {
 	for _, w := range append(slices.Clone(l.reserved), l.queue...) {
-		if w.client == c.client && w.keys == c.keys && (refGrant{flags: w.flags, owner: w.id}).of(c.id, c.flags, c.client) {
+		if w.client == c.client && w.names()[0] == c.names()[0] && (refGrant{flags: w.flags, owner: w.id}).of(c.id, c.flags, c.client) {
 			return w
 		}
 	}

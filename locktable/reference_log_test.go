@@ -436,7 +436,8 @@ func (l *refLead) loseCommand(c *refCommand, kind locktable.Kind) {
 func (l *refLead) gates() {
 	keys, _ := l.use()
 	l.keysShut = moved(l.keysShut, keys, l.t.limits.MaxKeys)
-	l.waitsShut = moved(l.waitsShut, len(l.queue), l.t.limits.MaxTotalWaiters)
+	gated, _ := l.budgets()
+	l.waitsShut = moved(l.waitsShut, gated, l.t.limits.MaxTotalWaiters)
 }
 
 func moved(shut bool, use, limit int) bool {
@@ -466,6 +467,7 @@ func (l *refLead) use() (keys, held int) {
 func (l *refLead) count(c *locktable.Counts) {
 	c.Keys, c.Held = l.use()
 	c.Waiters = len(l.queue)
+	_, c.ResumableWaiters = l.budgets()
 	c.RecordsInFlight = len(l.pending)
 	c.KeysGateClosed, c.WaitersGateClosed = l.keysShut, l.waitsShut
 }

@@ -1,21 +1,63 @@
 package locktable
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // session is what the table knows of a client's connection during a stint.
 type session struct {
 	generation uint32 // 0: place never used
 	ended      bool
-	leaving    bool    // Left is owed once undecided is 0
-	undecided  int32   // commands of it that hang on a record not yet resolved
-	barred     int32   // of those, the releases that wait for a barrier
-	barredFrom Token   // the lowest token that they can mean: the next to be issued when the first of them came
-	waiters    *waiter // whose sender it is
-	claims     *claim  // on others, that it has sent as well
-	lines      []*line // in no order that means anything, but the same on every run
-	lineByKey  map[string]*line
-	held       int  // answers in lines
-	overrun    bool // too many were: no more are held
+	leaving    bool  // Left is owed once undecided is 0
+	undecided  int32 // commands of it that hang on a record not yet resolved
+	barred     int32 // of those, the releases that wait for a barrier
+	barredFrom Token // the lowest token that they can mean: the next to be issued when the first of them came
+	silent     bool  // Leave was called
+	// Resumable acquires are listed apart from the others, because there can be too many to walk.
+	plain, resumable sent
+	lines            []*line // in no order that means anything, but the same on every run
+	lineByKey        map[string]*line
+	held             int  // answers in lines
+	overrun          bool // too many were: no more are held
+}
+
+// sent lists acquires of a session.
+type sent struct {
+	waiters *waiter // whose sender it is
+	claims  *claim  // on others, that it has sent as well
+}
+
+// listOf returns the list that w belongs in.
+func (x *session) listOf(w *waiter) *sent {
+	if w.flags&Placed != 0 {
+		return &x.resumable
+	}
+	return &x.plain
+}
+
+// queued yields the waiters of l that stand in a queue.
+func (l *sent) queued(yield func(*waiter) bool) {
+	for w := l.waiters; w != nil; w = w.sender.next {
+		if w.state == queued && !yield(w) {
+			return
+		}
+	}
+	for c := l.claims; c != nil; c = c.next {
+		if c.waiter.state == queued && !yield(c.waiter) {
+			return
+		}
+	}
+}
+
+func (t *Table) eachSession(yield func(Session, *session) bool) {
+	for loop, row := range t.sessions {
+		for place := range row {
+			if x := &row[place]; !yield(Session(loop)<<56|Session(place)<<32|Session(x.generation), x) {
+				return
+			}
+		}
+	}
 }
 
 // sessionOf is the state of a session, made if it is new; nil if its place has gone to a later one.
@@ -57,6 +99,9 @@ func (t *Table) hasEnded(s Session) bool {
 	return x.generation != uint32(s) || x.ended
 }
 
+// hasLeft reports whether a session has ended, or sends nothing more.
+func (t *Table) hasLeft(s Session) bool { return t.hasEnded(s) || t.sessionOf(s).silent }
+
 // undecided counts a command of a session that hangs on a record, or (n -1) no longer does.
 func (t *Table) undecided(s Session, n int32) {
 	if x := t.sessionOf(s); x != nil {
@@ -95,10 +140,11 @@ func (t *Table) adopt(w *waiter, s Session) {
 	if x == nil {
 		return
 	}
-	if w.sender.next = x.waiters; x.waiters != nil {
-		x.waiters.sender.prev = w
+	l := x.listOf(w)
+	if w.sender.next = l.waiters; l.waiters != nil {
+		l.waiters.sender.prev = w
 	}
-	x.waiters = w
+	l.waiters = w
 }
 
 // disown takes w from its sender, if it has one.
@@ -109,8 +155,8 @@ func (t *Table) disown(w *waiter) {
 	}
 	if at.prev != nil {
 		at.prev.sender.next = at.next
-	} else if x := t.sessionOf(at.session); x != nil && x.waiters == w {
-		x.waiters = at.next
+	} else if x := t.sessionOf(at.session); x != nil && x.listOf(w).waiters == w {
+		x.listOf(w).waiters = at.next
 	}
 	if at.next != nil {
 		at.next.sender.prev = at.prev
@@ -125,10 +171,11 @@ func (t *Table) keep(c *claim, s Session) {
 	if x == nil {
 		return
 	}
-	if c.next = x.claims; x.claims != nil {
-		x.claims.prev = c
+	l := x.listOf(c.waiter)
+	if c.next = l.claims; l.claims != nil {
+		l.claims.prev = c
 	}
-	x.claims = c
+	l.claims = c
 }
 
 // drop is disown for a claim.
@@ -138,8 +185,8 @@ func (t *Table) drop(c *claim) {
 	}
 	if c.prev != nil {
 		c.prev.next = c.next
-	} else if x := t.sessionOf(c.session); x != nil && x.claims == c {
-		x.claims = c.next
+	} else if x := t.sessionOf(c.session); x != nil && x.listOf(c.waiter).claims == c {
+		x.listOf(c.waiter).claims = c.next
 	}
 	if c.next != nil {
 		c.next.prev = c.prev
@@ -180,7 +227,7 @@ func (w *waiter) claimedBy(s Session) bool {
 // Leave says that a session has ended, or (answer) that it sends nothing more and wants what hangs on records in flight
 // answered, and then Left. Either way its waiters leave their queues, but for attempts that are about to be decided. A grant of it that is in flight is revoked once it
 // has committed if the session has ended by then. Locks that it holds stay held.
-func (t *Table) Leave(_ time.Duration, s Session, answer bool) {
+func (t *Table) Leave(now time.Duration, s Session, answer bool) {
 	if !t.leading {
 		if answer {
 			t.answer(Left, s, 0, 0, 0, nil)
@@ -192,38 +239,14 @@ func (t *Table) Leave(_ time.Duration, s Session, answer bool) {
 		return
 	}
 	t.dropLines(s, x, answer)
-	for w := x.waiters; w != nil; {
-		next := w.sender.next
-		if !answer || w.state != reserved && !w.attempt {
-			t.disown(w)
-			t.abandon(x, w)
-		}
-		w = next
-	}
-	for c := x.claims; c != nil; {
-		w, next := c.waiter, c.next
-		if w.state != reserved || !answer {
-			t.drop(c)
-			t.abandon(x, w)
-		}
-		c = next
-	}
-	if x.leaving = answer; answer && x.undecided == 0 {
+	t.now = now
+	x.silent, x.leaving, x.ended = true, answer, x.ended || !answer
+	t.orphan(&x.plain, math.MaxInt)
+	t.orphan(&x.resumable, sweepInline)
+	if answer && x.undecided == 0 {
 		t.leavers = append(t.leavers, s)
 	}
-	x.ended = x.ended || !answer
 	t.finish()
-}
-
-// abandon is what follows for w when x, one of its sessions, wants no answer any more.
-func (t *Table) abandon(x *session, w *waiter) {
-	switch {
-	case w.state == reserved:
-		x.undecided--
-	case w.unclaimed():
-		t.unqueue(w)
-		t.forgetWaiter(w)
-	}
 }
 
 // left answers a session that wanted to leave, if nothing of it is undecided.

@@ -31,10 +31,11 @@ type Table struct {
 
 	stint // empty unless Leading
 
-	keys    pool[key]
-	grants  pool[grant]
-	sets    pool[set]
-	waiters pool[waiter]
+	keys       pool[key]
+	grants     pool[grant]
+	sets       pool[set]
+	waiters    pool[waiter]
+	orphanages pool[orphans]
 
 	counts       Counts
 	waited, kept Histogram
@@ -92,6 +93,7 @@ func (t *Table) Counts() Counts {
 	c := t.counts
 	c.Keys, c.Held, c.Waiters = t.index.count, t.held, t.waiting
 	c.UndecidedAcquires, c.UndecidedReleases = t.undecidedAcquires, t.undecidedReleases
+	c.ResumableWaiters = t.resumable
 	c.RecordsInFlight = len(t.pending)
 	c.KeysGateClosed, c.WaitersGateClosed = t.keysGate.Closed(), t.waitersGate.Closed()
 	return c
@@ -112,6 +114,9 @@ func (t *Table) Holds() Histogram { return t.kept }
 func (t *Table) Deadline() (at time.Duration, ok bool) {
 	if !t.leading {
 		return 0, false
+	}
+	if t.sweeping() {
+		return t.now, true
 	}
 	at = math.MaxInt64
 	if next := t.waits.next(); next < never {
@@ -140,6 +145,9 @@ const (
 func (t *Table) Tick(now time.Duration) (more bool) {
 	if !t.leading {
 		return false
+	}
+	if t.now = now; t.sweeping() {
+		t.sweep()
 	}
 	if t.grace && now >= t.graceOver {
 		t.endGrace()
@@ -173,7 +181,7 @@ func (t *Table) Tick(now time.Duration) (more bool) {
 		}
 	}
 	t.finish()
-	return more
+	return more || t.sweeping()
 }
 
 // endWaits fires what is due of the waits, most of them at most, and returns how many more it might have.
@@ -244,6 +252,7 @@ type key struct {
 	ranks        *ranks  // its index; nil: it has none
 	waiting      int32   // length of the queue
 	touched      bool    // listed in Table.touched
+	stalled      bool    // listed in Table.stalled
 	above, below *key    // neighbours in the list of keys with a queue
 }
 
