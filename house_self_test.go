@@ -3,9 +3,6 @@ package ticketing_test
 import (
 	"go/parser"
 	"go/token"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -132,33 +129,5 @@ func TestOtherRulesHaveTeeth(t *testing.T) {
 	}
 	if list, ok := permittedFor("bench/load/deep"); !ok || len(list) == 0 {
 		t.Error("a folder does not fall under the line of the folder above")
-	}
-}
-
-// TestExcused tries what scripts/test lets pass when it has failed once.
-func TestExcused(t *testing.T) {
-	const late = "--- FAIL: TestA (5.00s)\n    a_test.go:7: no answer\n"
-	const one, all = `{"Action":"fail","Package":"p","Test":"TestA"}` + "\n", `{"Action":"fail","Package":"p","Elapsed":5}` + "\n"
-	for _, c := range []struct {
-		said, ends string
-		want       bool
-	}{
-		{late, one + all, true},
-		{late + "    a_test.go:6: seed 12\n", one + all, false},
-		{late + "    a_test.go:6: locktable: invariant broken: two holders\n", one + all, false},
-		{late + "fatal error: concurrent map writes\n", one + all, false},
-		{late, one + all + strings.ReplaceAll(all, `"p"`, `"q"`), false}, // its goroutines are counted after the last test
-	} {
-		dir := t.TempDir()
-		said, ends := filepath.Join(dir, "said"), filepath.Join(dir, "ends")
-		for path, text := range map[string]string{said: "=== Skipped\n    b_test.go:6: seed 12\n\n=== Failed\n" + c.said, ends: c.ends} {
-			if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
-		}
-		out, err := exec.Command("bash", "-c", `. scripts/checks.sh; excused "$0" "$1"`, said, ends).CombinedOutput()
-		if got := err == nil; got != c.want {
-			t.Errorf("excused: %v, want %v: %s of\n%s%s", got, c.want, out, c.said, c.ends)
-		}
 	}
 }

@@ -136,7 +136,7 @@ func texts(t *testing.T) map[string]string {
 			return nil
 		}
 		ext := path.Ext(name)
-		if !d.Type().IsRegular() || ext == ".sum" || ext == ".gem" {
+		if !d.Type().IsRegular() || ext == ".sum" || ext == ".gem" || name == ".git" {
 			return nil
 		}
 		content, err := os.ReadFile(name)
