@@ -77,6 +77,8 @@ type Report struct {
 	Overtook   int    // of these, how many overtook somebody who was away
 	LastToken  uint64 // greatest token granted, or History.Above
 	Took       time.Duration
+
+	Reservations int // that were seen held
 }
 
 // OK says that nothing was found.
@@ -128,6 +130,7 @@ func Check(h *History, l Limits) *Report {
 		checkIdle(r, k, c)
 		checkRefusals(r, k, c)
 	}
+	checkReservations(r, h)
 	checkLinearizable(r, keys, l.Search)
 	r.Took = time.Since(start)
 	return r
