@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	cryptorand "crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -33,6 +34,7 @@ type settings struct {
 	strict       bool
 	lossy        bool
 	places       bool // the load has places
+	reservations bool // the load includes a sale
 	shape        string
 	keep         string
 	network      string
@@ -76,12 +78,15 @@ type drill struct {
 	began time.Time
 	quit  chan os.Signal
 
+	adminToken string // with reservations
+
 	settle   time.Duration // session.Dialer.Settle and Patience
 	patience time.Duration
 
 	// The present chapter.
 	rec     *history.Recorder
 	crew    *session.Crew
+	sale    *sale  // nil without reservations
 	machine func() // ends the watching of the machine
 	chapter int
 	faults  int
@@ -160,6 +165,13 @@ func (d *drill) start() error {
 			o.Own = startedByOperator
 		}
 	}
+	if d.reservations {
+		d.adminToken = cryptorand.Text()
+		o.HTTP, o.Env = true, append(slices.Clip(o.Env), "ADMIN_TOKEN="+d.adminToken)
+		if d.nodes == 1 {
+			o.Env = append(o.Env, "PERSIST=all")
+		}
+	}
 	var err error
 	if d.fleet, err = fleet.New(o); err != nil {
 		return err
@@ -189,6 +201,9 @@ func (d *drill) begin() {
 	}
 	d.machine = d.watchMachine(d.rec)
 	d.crew = session.NewCrew(d.route, d.dialer(d.settle), load)
+	if d.reservations {
+		d.sale = d.startSale(load.Prefix, load.Seed)
+	}
 }
 
 // dialer makes sessions of the present chapter.
@@ -209,6 +224,11 @@ func (d *drill) hotKey() string { return session.Load{Prefix: fmt.Sprintf("c%d",
 
 // end ends a chapter and checks it. Tokens of the next one must be above.
 func (d *drill) end() {
+	if d.sale != nil {
+		if err := errors.Join(d.sale.awaitAdmission(), d.sale.stop()); err != nil {
+			d.result.failures = append(d.result.failures, err.Error())
+		}
+	}
 	stopped := d.rec.Now()
 	d.crew.Stop()
 	d.crew = nil
@@ -250,6 +270,12 @@ func (d *drill) keepHistory(h *history.History) (failed []string) {
 	}
 	for i := range ops {
 		fmt.Fprintf(&b, "%v queued %v gone %v\n", &ops[i], ops[i].Queued, ops[i].Gone)
+	}
+	for i := range h.Requests {
+		fmt.Fprintln(&b, &h.Requests[i])
+	}
+	for _, c := range h.Controls {
+		fmt.Fprintf(&b, "%+v\n", c)
 	}
 	name := filepath.Join(d.dir, fmt.Sprintf("chapter-%d.txt", d.chapter))
 	if err := os.WriteFile(name, []byte(b.String()), 0o600); err != nil {

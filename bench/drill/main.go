@@ -63,6 +63,7 @@ func parse() (*settings, error) {
 	flag.BoolVar(&s.strict, "strict", false, "fail too when an outage misses its goal")
 	flag.BoolVar(&s.lossy, "lossy", false, "partition: 5 % loss and 25±20 ms delay on every link")
 	flag.BoolVar(&s.places, "places", false, "replace, single, pause, isolate, partition: the load is a thousand waiters with places on one key, and 64 extended leases")
+	flag.BoolVar(&s.reservations, "reservations", false, "add buyers that poll, abandon and reload over HTTP; single then runs with PERSIST=all")
 	flag.StringVar(&s.shape, "shape", "", "partition: minority, majority, one-way, bridge or ring (default: all in turn)")
 	flag.StringVar(&s.keep, "keep", "", "directory for logs and data, kept afterwards (default: a temporary one, kept on failure)")
 	flag.StringVar(&s.network, "network", "", "used by the drill itself: the network it runs in")
@@ -83,9 +84,12 @@ func parse() (*settings, error) {
 	s.name, s.count = flag.Arg(0), count
 	s.places = s.places || s.name == "places"
 	if s.name == "single" {
-		s.nodes = 1
+		s.nodes, s.durable = 1, s.durable || s.reservations
 	} else if s.nodes != 3 && s.nodes != 5 {
 		return nil, fmt.Errorf("drill: %d nodes: want 3 or 5", s.nodes)
+	}
+	if s.reservations && !s.durable && (s.name == "kill-majority" || s.name == "amnesia") {
+		return nil, fmt.Errorf("drill: %s loses the state of a quorum, and with it all reservations", s.name)
 	}
 	if s.election == 0 {
 		s.election = 200 * time.Millisecond

@@ -36,10 +36,15 @@ type result struct {
 	besides    int             // changes of leader, or of its mind, that no fault of the drill explains
 	notes      []string
 	failures   []string
+
+	requests, reservations, controls int // of the sale
 }
 
 func (r *result) add(d *drill, h *history.History, report *history.Report, stopped time.Duration) {
 	r.ops += report.Ops
+	r.requests += len(h.Requests)
+	r.reservations += report.Reservations
+	r.controls += len(h.Controls)
 	r.pairs += report.Pairs
 	r.joins += report.Joins
 	r.overtook += report.Overtook
@@ -254,6 +259,9 @@ func (d *drill) verdict() bool {
 	if r.joins > 0 {
 		fmt.Fprintf(&b, "grants to waiters with places: %d, of which %d (%.2f %%) overtook somebody who was away; %d were answered B; %d places lost\n",
 			r.joins, r.overtook, 100*float64(r.overtook)/float64(r.joins), r.turnedAway, r.rules[history.PlaceLost])
+	}
+	if d.reservations {
+		fmt.Fprintf(&b, "sale: %d requests, %d reservations held, %d semaphore changes\n", r.requests, r.reservations, r.controls)
 	}
 	if r.amid > 0 {
 		fmt.Fprintf(&b, "answers that came while a fault did, and had to last: %d\n", r.amid)

@@ -11,7 +11,7 @@ import (
 // begin anew: another fencing domain. With one it goes on above its tokens, after a grace for the holders that it has
 // forgotten. With places its waiters stay, and its operator gives it what it has forgotten: so it goes on likewise.
 func single(d *drill) error {
-	d.forgets = true
+	d.forgets = !d.reservations // with PERSIST=all it forgets nothing
 	d.begin()
 	for i := range d.count {
 		d.pause(500*time.Millisecond, 1500*time.Millisecond)

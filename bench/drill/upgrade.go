@@ -17,6 +17,9 @@ const turnedAwayWithin = 15 * time.Second
 // readsUpTo is what a node says that cannot read what the others write.
 const readsUpTo = "reads up to"
 
+// formatWithoutReservations is the newest log format that a cluster writes until its first reservation or semaphore.
+const formatWithoutReservations = 2
+
 // errUpgrade says that a cluster of two versions is not what OPERATIONS.md promises.
 var errUpgrade = errors.New("upgrade")
 
@@ -81,6 +84,13 @@ func (d *drill) upgradeAll(amid bool) error {
 	}
 	if note := fmt.Sprintf("members read records of version %d, and after an upgrade %d", max(was, 1), is); !slices.Contains(d.result.notes, note) {
 		d.result.notes = append(d.result.notes, note)
+	}
+	if d.reservations {
+		if err := d.sale.awaitAdmission(); err != nil {
+			return err
+		}
+	} else {
+		is = min(is, formatWithoutReservations)
 	}
 	if is > was {
 		return d.staysOutside()

@@ -23,7 +23,7 @@ type Route struct {
 	hints  atomic.Uint32 // how often another leader was named
 }
 
-// Told takes a hint; one that is not among the places is ignored (CLIENTS.md rule 22).
+// Told takes a hint; one that is not among the places is ignored.
 func (r *Route) Told(addr string) {
 	for i := range r.Places {
 		if r.Places[i].Addr == addr && r.leader.Swap(int32(i)) != int32(i) {
