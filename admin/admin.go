@@ -12,11 +12,13 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"syscall"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/ticketing-go/ticketing/admin/dashboard"
+	"github.com/ticketing-go/ticketing/internal/connlimit"
 )
 
 // Limits of the admin pages. They serve few readers, and must not cost the lock service anything.
@@ -43,11 +45,14 @@ type Config struct {
 
 	AuditDir   string        // what GET /audit reads; empty: there is none
 	StuckAfter time.Duration // how long a key that is waited for may be held before the dashboard calls it stuck; 0: it never does
+
+	Semaphores   Semaphores                  // nil: no semaphore routes
+	MemberRoutes map[string]http.HandlerFunc // further routes that the leader serves to other members, by pattern
 }
 
 // Pages are the admin pages of one server.
 type Pages struct {
-	ln      net.Listener // nil: other members alone may ask
+	ln      *connlimit.Listener // nil: other members alone may ask
 	http    *http.Server
 	members *http.Server // answers what other members ask of the leader
 	visits  *visits
@@ -60,15 +65,21 @@ func Listen(addr string) (*Pages, error) {
 	if addr == "" {
 		return p, nil
 	}
-	network := "tcp"
-	if host, _, err := net.SplitHostPort(addr); err == nil && net.ParseIP(host).To4() != nil {
-		network = "tcp4" // else 0.0.0.0 would let IPv6 in as well
-	}
 	var err error
-	if p.ln, err = net.Listen(network, addr); err != nil {
+	if p.ln, err = connlimit.Listen(addr, mostConnections()); err != nil {
 		return nil, err
 	}
 	return p, nil
+}
+
+// mostConnections is maxConnections, or one in eight of the descriptors where there are few: who is silent here must leave some to the
+// lock service.
+func mostConnections() int {
+	var files syscall.Rlimit
+	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) != nil {
+		return maxConnections
+	}
+	return int(max(1, min(maxConnections, files.Cur/8)))
 }
 
 // Serve answers from source until Stop.
@@ -89,12 +100,11 @@ func (p *Pages) Serve(source Source, cfg Config) {
 	if p.ln == nil {
 		return
 	}
-	door := newDoor(p.ln, mostConnections())
 	p.http = server(own.forOperators(newAccess(cfg.Token, cfg.Names)))
-	p.http.ConnState = door.follow
-	ln := net.Listener(door)
+	p.http.ConnState = p.ln.Track
+	ln := net.Listener(p.ln)
 	if cfg.TLS != nil {
-		ln = tls.NewListener(door, cfg.TLS)
+		ln = tls.NewListener(ln, cfg.TLS)
 	}
 	go func() { _ = p.http.Serve(ln) }() // ends with Stop, which closes the listener
 }
@@ -141,6 +151,9 @@ type pages struct {
 	leader   *leaderProxy
 	ended    context.Context // done when the server stops
 
+	semaphores   Semaphores
+	memberRoutes map[string]http.HandlerFunc
+
 	streams, requests chan struct{} // a place for each that is under way
 }
 
@@ -148,6 +161,7 @@ func newPages(ended context.Context, source Source, cfg Config) *pages {
 	p := &pages{
 		source: source, log: cfg.Log, auditDir: cfg.AuditDir, surveys: surveys{source: source}, watch: newWatch(source), ended: ended,
 		streams: make(chan struct{}, maxStreams), requests: make(chan struct{}, maxRequests),
+		semaphores: cfg.Semaphores, memberRoutes: cfg.MemberRoutes,
 	}
 	p.leader = newLeaderProxy(source, debugLog(cfg.Log))
 	p.feed = dashboard.NewFeed(source.Numbers().Node, cfg.StuckAfter, liveSource{source, p.leader})
@@ -169,6 +183,9 @@ func (p *pages) forOperators(access *access) http.Handler {
 	mux.Handle("GET /holds", p.short(http.HandlerFunc(p.holds)))
 	mux.Handle("GET /audit", p.stream(http.HandlerFunc(p.audit)))
 	mux.Handle("GET /watch", p.stream(p.atLeader(p.watchKeys)))
+	for pattern, h := range p.semaphoreRoutes() {
+		mux.Handle(pattern, p.short(p.atLeader(h)))
+	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ContentLength != 0 { // else package http waits for the whole body before it answers, and the place is taken for as long
 			w.Header().Set("Connection", "close")
@@ -192,7 +209,14 @@ func (p *pages) forMembers() http.Handler {
 	mux.HandleFunc("GET /status", p.status)
 	mux.Handle("GET /watch", p.stream(http.HandlerFunc(p.watchKeys)))
 	mux.HandleFunc("GET "+newsPath, p.news)
+	for pattern, h := range p.semaphoreRoutes() {
+		mux.Handle(pattern, h)
+	}
+	for pattern, h := range p.memberRoutes {
+		mux.Handle(pattern, h)
+	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set(semaphoresHeader, "1")
 		if !p.source.Leads() {
 			http.Error(w, "this member does not lead", http.StatusServiceUnavailable)
 			return

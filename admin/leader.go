@@ -11,10 +11,12 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/ticketing-go/ticketing/admin/dashboard"
+	"github.com/ticketing-go/ticketing/locktable"
 )
 
 // What only the leader knows is asked of it by the member that was asked, over a connection between members: its listener
@@ -50,15 +52,33 @@ func newLeaderProxy(source Source, failures *log.Logger) *leaderProxy {
 				r.Out.Header.Del("Authorization") // was for this member
 				r.Out.Header.Set(askedBy, r.In.RemoteAddr)
 			},
+			ModifyResponse: rejectOldLeader,
 			ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
-				if !errors.As(err, new(errNotAsked)) && r.Method == http.MethodPost {
-					http.Error(w, "the leader was asked, and nobody knows what became of it: look who holds the key: "+err.Error(), statusUnsure)
+				if errors.As(err, new(*http.MaxBytesError)) {
+					http.Error(w, fmt.Sprintf("the body exceeds %d bytes", maxBodyBytes), http.StatusRequestEntityTooLarge)
+					return
+				}
+				if !errors.As(err, new(errNotAsked)) && r.Method != http.MethodGet && r.Method != http.MethodHead {
+					http.Error(w, "no response from the leader; outcome unknown: look who holds the key, or show the semaphore: "+err.Error(), statusUnsure)
 					return
 				}
 				http.Error(w, "the leader cannot be asked: "+err.Error(), http.StatusServiceUnavailable)
 			},
 		},
 	}
+}
+
+// semaphoresHeader marks the responses of a leader that has the semaphore routes.
+const semaphoresHeader = "Ticketing-Semaphores"
+
+// rejectOldLeader keeps the 404 of a release without semaphores from being mistaken for a missing semaphore.
+func rejectOldLeader(r *http.Response) error {
+	supported := r.Header.Get(semaphoresHeader) != ""
+	r.Header.Del(semaphoresHeader)
+	if !supported && r.StatusCode == http.StatusNotFound && strings.HasPrefix(r.Request.URL.Path, "/semaphores") {
+		return errNotAsked{locktable.ErrUpgrading}
+	}
+	return nil
 }
 
 // errNotAsked marks the error of a request that has not reached the leader.

@@ -1,0 +1,102 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+
+	"github.com/ticketing-go/ticketing/admin/answer"
+	"github.com/ticketing-go/ticketing/locktable"
+)
+
+// Semaphores gives the admin API access to a node's semaphores. Its methods are called concurrently.
+type Semaphores interface {
+	// List returns all semaphores, sorted by name.
+	List() []locktable.SemaphoreView
+	// Get returns one semaphore, if it exists.
+	Get(name string) (locktable.SemaphoreView, bool)
+	// Change returns once q is committed, or with an error of package locktable. It ignores q.Done.
+	Change(ctx context.Context, q locktable.SemaphoreRequest) (locktable.SemaphoreView, error)
+}
+
+// semaphoreRoutes returns the handlers that run on the leader, by pattern.
+func (p *pages) semaphoreRoutes() map[string]http.HandlerFunc {
+	if p.semaphores == nil {
+		return nil
+	}
+	return map[string]http.HandlerFunc{
+		"GET /semaphores":                p.listSemaphores,
+		"GET /semaphores/{name}":         p.showSemaphore,
+		"PATCH /semaphores/{name}":       p.changeSemaphore(locktable.SetSemaphore),
+		"DELETE /semaphores/{name}":      p.changeSemaphore(locktable.DeleteSemaphore),
+		"POST /semaphores/{name}/pause":  p.changeSemaphore(locktable.PauseSemaphore),
+		"POST /semaphores/{name}/resume": p.changeSemaphore(locktable.ResumeSemaphore),
+		"POST /semaphores/{name}/close":  p.changeSemaphore(locktable.CloseSemaphore),
+	}
+}
+
+func (p *pages) listSemaphores(w http.ResponseWriter, _ *http.Request) {
+	views := p.semaphores.List()
+	all := answer.Semaphores{Semaphores: make([]answer.Semaphore, len(views))}
+	for i := range views {
+		all.Semaphores[i] = semaphoreOf(&views[i])
+	}
+	writeJSON(w, all)
+}
+
+func (p *pages) showSemaphore(w http.ResponseWriter, r *http.Request) {
+	v, ok := p.semaphores.Get(r.PathValue("name"))
+	if !ok {
+		semaphoreError(w, r.PathValue("name"), locktable.ErrNoSemaphore)
+		return
+	}
+	writeJSON(w, semaphoreOf(&v))
+}
+
+func (p *pages) changeSemaphore(op locktable.SemaphoreOp) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		by, _, _ := net.SplitHostPort(operatorOf(r))
+		q := locktable.SemaphoreRequest{Op: op, Name: r.PathValue("name"), Note: by}
+		if err := readSemaphoreRequest(r.Body, &q); err != nil {
+			semaphoreError(w, q.Name, fmt.Errorf("%w: %w", locktable.ErrInvalid, err))
+			return
+		}
+		v, err := p.semaphores.Change(r.Context(), q)
+		if err != nil {
+			semaphoreError(w, q.Name, err)
+			return
+		}
+		p.log.Info("semaphore changed", "semaphore", q.Name, "change", op.String(), "state", v.State.String(), "capacity", v.Capacity, "by", by)
+		if op == locktable.DeleteSemaphore {
+			w.WriteHeader(http.StatusNoContent)
+			return
+		}
+		writeJSON(w, semaphoreOf(&v))
+	}
+}
+
+func semaphoreError(w http.ResponseWriter, name string, err error) {
+	status := statusUnsure
+	switch {
+	case errors.As(err, new(*http.MaxBytesError)):
+		status = http.StatusRequestEntityTooLarge
+	case errors.Is(err, locktable.ErrInvalid):
+		status = http.StatusBadRequest
+	case errors.Is(err, locktable.ErrNoSemaphore):
+		status = http.StatusNotFound
+	case errors.Is(err, locktable.ErrRejected):
+		status = http.StatusConflict
+	case errors.Is(err, locktable.ErrNotLeader), errors.Is(err, locktable.ErrUpgrading), errors.Is(err, locktable.ErrBusy):
+		status = http.StatusServiceUnavailable
+	}
+	http.Error(w, fmt.Sprintf("semaphore %.*q: %v", locktable.MaxSemaphoreNameBytes, name, err), status)
+}
+
+func semaphoreOf(v *locktable.SemaphoreView) answer.Semaphore {
+	return answer.Semaphore{
+		Name: v.Name, State: v.State.String(), Capacity: v.Capacity, Rate: formatRate(v.Rate), OpenAt: v.OpenAt.UTC(), Shuffle: v.Shuffle,
+		Reason: v.Reason, Held: v.Held, Offered: v.Offered, Waiting: v.Waiting, Granted: v.Granted, MissedOffers: v.MissedOffers,
+	}
+}
