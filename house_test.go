@@ -25,11 +25,13 @@ const module = "github.com/ticketing-go/ticketing/"
 // folder without a line of its own falls under the line of the folder above. It is policy: a new line needs a reason, not
 // a failing build.
 var permitted = map[string][]string{
-	"codec":          {},
-	"locktable":      {},
-	"ring":           {},
-	"penalty":        {},
-	"internal/input": {},
+	"codec":              {},
+	"locktable":          {},
+	"ring":               {},
+	"penalty":            {},
+	"internal/input":     {},
+	"internal/connlimit": {},
+	"internal/httpapi":   {"internal/connlimit", "locktable", "penalty", "github.com/danielgtaylor/huma/v2"},
 	"eventloop": {
 		"codec", "penalty", "github.com/panjf2000/gnet/v2", "github.com/valyala/bytebufferpool", "golang.org/x/sys/unix",
 	},
@@ -44,7 +46,7 @@ var permitted = map[string][]string{
 	"audit":    {"locktable", "internal/input"},
 	"admin": {
 		"audit",
-		"admin/answer", "admin/dashboard", "penalty",
+		"admin/answer", "admin/dashboard", "internal/connlimit", "penalty",
 		"eventloop", "locktable", "peers", "raftglue", // for the numbers that they count
 		"github.com/prometheus/client_golang",
 	},

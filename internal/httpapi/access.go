@@ -1,0 +1,124 @@
+package httpapi
+
+import (
+	"context"
+	"crypto/sha256"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Client is a caller that may use the API.
+type Client struct {
+	Token    []byte
+	Name     string   // scopes reservation IDs
+	Prefixes []string // of the keys that it may use; none: all keys
+}
+
+// caller is the identity behind a request.
+type caller struct {
+	name     string
+	prefixes []string
+	// current ends when the credentials are reloaded or the server stops.
+	current context.Context
+}
+
+type callerKey struct{}
+
+func callerOf(ctx context.Context) *caller {
+	c, _ := ctx.Value(callerKey{}).(*caller)
+	return c
+}
+
+// credentials is one immutable set of clients.
+type credentials struct {
+	// byDigest is keyed by the token's digest, so the duration of a lookup reveals nothing about a token.
+	byDigest  map[[sha256.Size]byte]*caller
+	anonymous *caller // nil unless the set is empty
+	retire    context.CancelFunc
+}
+
+// SetClients replaces the accepted clients; none makes the API open. Long polls return early, so that none claims an offer
+// with a token that has been withdrawn.
+func (a *API) SetClients(clients []Client) {
+	current, retire := context.WithCancel(a.serving)
+	next := &credentials{byDigest: make(map[[sha256.Size]byte]*caller, len(clients)), retire: retire}
+	for _, c := range clients {
+		next.byDigest[sha256.Sum256(c.Token)] = &caller{c.Name, c.Prefixes, current}
+	}
+	if len(clients) == 0 {
+		next.anonymous = &caller{name: "-", current: current}
+	}
+	if previous := a.credentials.Swap(next); previous != nil {
+		previous.retire()
+	}
+}
+
+// authenticate identifies the caller of r. The OpenAPI description needs no token and may have no caller.
+func (a *API) authenticate(r *http.Request) (*caller, *problem) {
+	known := a.credentials.Load()
+	if known.anonymous != nil {
+		return known.anonymous, a.rejectBrowsers(r)
+	}
+	if r.URL.Path == descriptionPath {
+		return nil, nil
+	}
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if !strings.EqualFold(scheme, "Bearer") {
+		return nil, errNoToken
+	}
+	if c := known.byDigest[sha256.Sum256([]byte(strings.TrimLeft(token, " ")))]; c != nil {
+		return c, nil
+	}
+	return nil, a.penalize(r)
+}
+
+// penalize delays the rejection of a wrong token. It does not block the address, which may be a proxy for valid clients.
+func (a *API) penalize(r *http.Request) *problem {
+	from, _ := netip.ParseAddrPort(r.RemoteAddr)
+	now := time.Since(a.started)
+	a.wrongTokens.Add(1)
+	a.penalties.Failed(from.Addr(), now)
+	delay := a.penalties.Hold(from.Addr(), now)
+	if delay == 0 {
+		return errWrongToken
+	}
+	if !a.penalized.tryTake() {
+		return errManyWrongTokens
+	}
+	defer a.penalized.release()
+	select {
+	case <-time.After(delay):
+	case <-a.serving.Done():
+	}
+	return errWrongToken
+}
+
+// rejectBrowsers keeps web pages from using an open API through a visitor's browser, directly or by DNS rebinding.
+func (a *API) rejectBrowsers(r *http.Request) *problem {
+	if !a.knowsHost(r.Host) {
+		return errUnknownHost
+	}
+	if site := r.Header.Get("Sec-Fetch-Site"); site != "" && site != "none" && site != "same-origin" {
+		return errCrossOrigin
+	}
+	if origin := r.Header.Get("Origin"); origin != "" && origin != "http://"+r.Host && origin != "https://"+r.Host {
+		return errCrossOrigin
+	}
+	return nil
+}
+
+func (a *API) knowsHost(host string) bool {
+	if h, _, err := net.SplitHostPort(host); err == nil {
+		host = h
+	}
+	host = strings.TrimSuffix(strings.Trim(host, "[]"), ".")
+	if _, err := netip.ParseAddr(host); err == nil {
+		return true
+	}
+	matches := func(name string) bool { return strings.EqualFold(name, host) }
+	return matches("localhost") || slices.ContainsFunc(a.cfg.Hosts, matches)
+}

@@ -1,0 +1,136 @@
+// Package httpapi serves reservations over HTTP. The member that receives a request authenticates and validates it, and has
+// the leader's Backend execute it. Validation and the OpenAPI description both derive from the types in schema.go.
+package httpapi
+
+import (
+	"context"
+	"crypto/tls"
+	"log/slog"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/ticketing-go/ticketing/internal/connlimit"
+	"github.com/ticketing-go/ticketing/penalty"
+)
+
+// Config holds the settings of an API.
+type Config struct {
+	Addr        string // empty: serve only the requests that other members forward
+	Connections int
+	TLS         *tls.Config // nil: plain HTTP
+	Clients     []Client
+	Hosts       []string      // names of this node that an API without clients accepts in Host
+	MaxLease    time.Duration // also bounds claim_seconds
+	Log         *slog.Logger
+}
+
+// API is the HTTP API of one node. It is safe for concurrent use.
+type API struct {
+	cfg      Config
+	router   *router
+	mux      *http.ServeMux
+	listener *connlimit.Listener // nil without Config.Addr
+	server   *http.Server
+	serving  context.Context // ends with Stop
+	stop     context.CancelFunc
+
+	credentials atomic.Pointer[credentials]
+	penalties   *penalty.Book
+	started     time.Time
+	wrongTokens atomic.Uint64
+
+	parked, penalized, largeBodies slots
+}
+
+// Listen binds cfg.Addr. Connections wait until Serve.
+func Listen(cfg Config, backend Backend) (*API, error) {
+	a := &API{
+		cfg: cfg, router: newRouter(backend), penalties: penalty.NewBook(), started: time.Now(),
+		parked:      make(slots, cfg.Connections*parkedPercent/100),
+		penalized:   make(slots, 1+cfg.Connections*penalizedPercent/100),
+		largeBodies: make(slots, maxLargeBodies),
+	}
+	a.serving, a.stop = context.WithCancel(context.Background())
+	a.SetClients(cfg.Clients)
+	if cfg.Addr == "" {
+		return a, nil
+	}
+	var err error
+	if a.listener, err = connlimit.Listen(cfg.Addr, cfg.Connections); err != nil {
+		return nil, err
+	}
+	a.mux = a.routes()
+	a.server = &http.Server{
+		Handler: http.HandlerFunc(a.serve), ConnState: a.listener.Track, MaxHeaderBytes: maxHeaderBytes,
+		ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
+		ErrorLog: slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug),
+	}
+	return a, nil
+}
+
+// Addr returns the address of the listener, or "" if there is none.
+func (a *API) Addr() string {
+	if a.listener == nil {
+		return ""
+	}
+	return a.listener.Addr().String()
+}
+
+// Serve starts serving in the background. It speaks only HTTP/1, so the connection limit also bounds concurrent requests.
+func (a *API) Serve() {
+	if a.listener == nil {
+		return
+	}
+	ln := net.Listener(a.listener)
+	if a.cfg.TLS != nil {
+		ln = tls.NewListener(ln, a.cfg.TLS)
+	}
+	go func() { _ = a.server.Serve(ln) }() // ends with Stop
+}
+
+// Stop closes the listener, answers long polls with their last state, and waits for other requests until ctx ends. Requests of
+// other members are served until their connections close.
+func (a *API) Stop(ctx context.Context) {
+	a.stop()
+	if a.listener != nil {
+		if a.server.Shutdown(ctx) != nil {
+			_ = a.server.Close()
+		}
+		_ = a.listener.Close() // Shutdown does not know it before Serve
+	}
+	a.router.close()
+}
+
+// Stats are the gauges and counters of an API.
+type Stats struct {
+	ParkedPolls int
+	WrongTokens uint64
+}
+
+// Stats returns the current values for this node's listener.
+func (a *API) Stats() Stats { return Stats{len(a.parked), a.wrongTokens.Load()} }
+
+func (a *API) serve(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Cache-Control", "no-store")
+	who, rejected := a.authenticate(r)
+	if rejected == nil {
+		rejected = screenQuery(r.URL.RawQuery)
+	}
+	r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
+	if rejected == nil && who != nil && r.ContentLength != 0 {
+		var large bool
+		if large, rejected = a.bufferBody(r); large {
+			defer a.largeBodies.release()
+		}
+	}
+	if r.ContentLength != 0 && (rejected != nil || who == nil) {
+		w.Header().Set("Connection", "close") // otherwise net/http waits for the rest of the body before it responds
+	}
+	if rejected != nil {
+		rejected.write(w)
+		return
+	}
+	a.mux.ServeHTTP(w, r)
+}

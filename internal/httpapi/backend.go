@@ -1,0 +1,109 @@
+package httpapi
+
+import (
+	"context"
+	"net"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Backend is the node behind the API. Its methods are called concurrently.
+type Backend interface {
+	// Execute runs a request on this node's lock table. It returns Unknown if ctx ends first.
+	Execute(ctx context.Context, r *Request) Result
+	// DialLeader opens an authenticated connection to the leader, whose HTTP server for members routes ForwardPath to
+	// API.ServeMember.
+	DialLeader(ctx context.Context) (net.Conn, error)
+}
+
+// Op is the kind of a Request.
+type Op uint8
+
+// Members of different releases exchange Request and Result, so fields and constants may only be appended.
+const (
+	Create Op = iota + 1
+	Poll
+	Read
+	Renew
+	Delete
+	Lookup
+)
+
+// repeatable reports whether op may be sent again when its outcome is unknown. A second Create could follow the end of the
+// first reservation, and a second Delete the creation of the next.
+func (op Op) repeatable() bool { return op != Create && op != Delete }
+
+// Request is an authenticated and validated call.
+type Request struct {
+	Op       Op
+	Client   string
+	Prefixes []string // see MayUse
+	ID       string
+	Serial   uint64        // 0: any
+	Wait     time.Duration // Poll: how long to block while the reservation waits
+
+	Keys        []string // Create: sorted and distinct; Lookup
+	Semaphore   string
+	Queue       bool
+	Lease       time.Duration // Renew: 0 is the reservation's own
+	Idle, Claim time.Duration
+}
+
+// MayUse reports whether the client's prefixes cover all of keys, and the permits of semaphore unless that is empty.
+func (r *Request) MayUse(keys []string, semaphore string) bool {
+	foreign := func(key string) bool {
+		return !slices.ContainsFunc(r.Prefixes, func(p string) bool { return strings.HasPrefix(key, p) })
+	}
+	return len(r.Prefixes) == 0 || !slices.ContainsFunc(keys, foreign) && (semaphore == "" || !foreign(semaphore+"#"))
+}
+
+// Outcome classifies a Result.
+type Outcome uint8
+
+// The outcomes of a Request.
+const (
+	Unknown   Outcome = iota // it may have taken effect, or may yet
+	NotLeader                // it had no effect
+	Done                     // Delete and Lookup
+	Waiting
+	Offered
+	Held
+	NotFound
+	UnknownSemaphore
+	Conflict
+	Unavailable
+	NotHeld
+	Closed
+	Busy
+	Upgrading
+	Forbidden // by the client's prefixes
+	Invalid   // by the leader's limits
+)
+
+// Result is the response to a Request.
+type Result struct {
+	Outcome   Outcome
+	Serial    uint64
+	Keys      []string // Held: granted; Unavailable: taken
+	Token     uint64
+	ExpiresIn time.Duration
+	Reason    string     // Closed, Busy and Invalid
+	States    []KeyState // Lookup: in the order of Request.Keys
+
+	Ahead     int           // negative: unknown
+	ETA       time.Duration // 0: unknown
+	PollAfter time.Duration
+	Blocked   string
+	OpenAt    time.Time
+}
+
+// KeyState is the result of a lookup for one key.
+type KeyState string
+
+// The states of a key.
+const (
+	KeyFree   KeyState = "free"
+	KeyHeld   KeyState = "held"
+	KeyQueued KeyState = "queued"
+)

@@ -1,0 +1,52 @@
+package httpapi
+
+import "time"
+
+// MaxConnections is the most that Listen should be asked for. A connection with a parked poll takes about 30 KiB.
+const MaxConnections = 20480
+
+const (
+	maxKeys        = 16
+	maxLookupKeys  = 1000
+	maxKeyBytes    = 128
+	maxHeaderBytes = 8 << 10
+	maxBodyBytes   = 256 << 10
+	maxBodyValues  = maxLookupKeys + 24
+	maxFieldErrors = 10  // in one problem
+	maxEchoBytes   = 200 // of each text in a field error, which may quote the request
+
+	smallBodyBytes = 8 << 10 // a larger body needs one of maxLargeBodies slots, and gets 429 after largeBodyWait
+	maxLargeBodies = 64
+	largeBodyWait  = time.Second
+
+	parkedPercent    = 75 // of the connections may hold a long poll; the rest stay free for renewals and releases
+	penalizedPercent = 2  // of the connections may be delayed for a wrong token
+
+	defaultLease = 30 * time.Second
+	defaultClaim = 30 * time.Second
+	defaultIdle  = 5 * time.Minute
+	maxWait      = 30 * time.Second
+
+	leaderWait   = 5 * time.Second // for a leader and its response, beyond the request's own wait
+	readTimeout  = 5 * time.Second // for a whole request
+	writeTimeout = readTimeout + maxWait + 4*leaderWait
+	idleTimeout  = 2 * time.Minute // above the 60 s of common proxies, so that they close first
+
+	// Bounds of the backoff while no leader serves.
+	firstRetry = 10 * time.Millisecond
+	lastRetry  = 500 * time.Millisecond
+)
+
+// slots bounds a number of concurrent activities by its capacity.
+type slots chan struct{}
+
+func (s slots) tryTake() bool {
+	select {
+	case s <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+func (s slots) release() { <-s }

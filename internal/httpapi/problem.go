@@ -1,0 +1,146 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+)
+
+const problemType = "application/problem+json"
+
+// problem is an error response (RFC 9457).
+type problem struct {
+	Status int          `json:"status"`
+	Title  string       `json:"title"`
+	Code   string       `json:"code" doc:"Stable identifier of the error. Each response lists its codes."`
+	Detail string       `json:"detail" doc:"Explanation for people; it may change."`
+	Reason *string      `json:"reason,omitempty" doc:"With closed: the operator's reason, possibly empty."`
+	Keys   []string     `json:"keys,omitempty" doc:"With unavailable: the keys that are taken."`
+	Errors []fieldError `json:"errors,omitempty" doc:"With invalid: the offending fields."`
+}
+
+type fieldError struct {
+	Location string `json:"location" example:"body.lease_seconds"`
+	Message  string `json:"message"`
+}
+
+// problemCodes lists the codes of each status, for the OpenAPI description.
+var problemCodes = map[int][]string{}
+
+func define(status int, code, detail string) *problem {
+	problemCodes[status] = append(problemCodes[status], code)
+	return &problem{Status: status, Title: http.StatusText(status), Code: code, Detail: detail}
+}
+
+var (
+	errMalformed       = define(http.StatusBadRequest, "invalid", "")
+	errInvalid         = define(http.StatusUnprocessableEntity, "invalid", "")
+	errNoToken         = define(http.StatusUnauthorized, "unauthorized", "missing client token: send Authorization: Bearer TOKEN")
+	errWrongToken      = define(http.StatusUnauthorized, "unauthorized", "wrong client token")
+	errCrossOrigin     = define(http.StatusForbidden, "forbidden", "cross-origin request: call this API from a backend, not from a browser")
+	errUnknownRoute    = define(http.StatusNotFound, "unknown_route", "no such route: see "+descriptionPath)
+	errWrongMethod     = define(http.StatusMethodNotAllowed, "method_not_allowed", "wrong method for this route: see the Allow header")
+	errSlowBody        = define(http.StatusRequestTimeout, "timeout", fmt.Sprintf("the request did not arrive within %v", readTimeout))
+	errTooLarge        = define(http.StatusRequestEntityTooLarge, "too_large", fmt.Sprintf("the body exceeds %d KiB", maxBodyBytes>>10))
+	errUnknownHost     = define(http.StatusMisdirectedRequest, "unknown_host", "without client tokens, Host must be an IP address, localhost or NODE_NAME: set CLIENT_TOKENS to use other names")
+	errManyWrongTokens = define(http.StatusTooManyRequests, "busy", "too many wrong client tokens")
+	errManyLargeBodies = define(http.StatusTooManyRequests, "busy", "too many large requests in progress: retry later")
+	errManyParked      = define(http.StatusTooManyRequests, "busy", "too many long polls on this member: the reservation still waits; poll without wait")
+	errInternal        = define(http.StatusInternalServerError, "internal", "unexpected error")
+
+	errOutcome = map[Outcome]*problem{
+		Forbidden:        define(http.StatusForbidden, "forbidden", "a key or semaphore is outside this client's key prefixes"),
+		NotFound:         define(http.StatusNotFound, "not_found", "no such reservation: it has ended, has another serial, or never existed"),
+		UnknownSemaphore: define(http.StatusNotFound, "unknown_semaphore", "no such semaphore: create it with ticketing semaphore set"),
+		Conflict:         define(http.StatusConflict, "conflict", "a reservation with this ID has a different body: delete it, or use another ID"),
+		Unavailable:      define(http.StatusConflict, "unavailable", "not available: others hold or wait for it, or a semaphore withholds it"),
+		NotHeld:          define(http.StatusConflict, "not_held", "the reservation is still waiting and has no lease to renew"),
+		Closed:           define(http.StatusGone, "closed", "the semaphore is closed"),
+		Busy:             define(http.StatusTooManyRequests, "busy", ""),
+		Upgrading:        define(http.StatusServiceUnavailable, "upgrading", "a member's release does not support reservations: finish the upgrade"),
+		Unknown:          define(http.StatusServiceUnavailable, "no_leader", "no response from a leader; outcome unknown: retry the request"),
+	}
+)
+
+// problemOf describes a failed result.
+func problemOf(r *Result) *problem {
+	known, ok := errOutcome[r.Outcome]
+	if !ok {
+		known = errOutcome[Unknown]
+	}
+	p := *known
+	p.Keys = r.Keys
+	switch r.Outcome {
+	case Closed:
+		p.Reason = new(r.Reason)
+	case Busy:
+		p.Detail = r.Reason
+	case Invalid:
+		return invalid("body", r.Reason)
+	}
+	return &p
+}
+
+func malformed(location, message string) *problem {
+	return errMalformed.about(fieldError{location, message})
+}
+func invalid(location, message string) *problem {
+	return errInvalid.about(fieldError{location, message})
+}
+
+// about returns a copy of p that names at least one field.
+func (p *problem) about(fields ...fieldError) *problem {
+	clip := func(s string) string { return strings.ToValidUTF8(s[:min(len(s), maxEchoBytes)], "") }
+	named := *p
+	for _, f := range fields[:min(len(fields), maxFieldErrors)] {
+		named.Errors = append(named.Errors, fieldError{clip(f.Location), clip(f.Message)})
+	}
+	named.Detail = named.Errors[0].Location + ": " + named.Errors[0].Message
+	return &named
+}
+
+// validationProblem is huma's error constructor.
+func validationProblem(status int, message string, errs ...error) huma.StatusError {
+	var fields []fieldError
+	for _, err := range errs {
+		if detail, ok := errors.AsType[*huma.ErrorDetail](err); ok {
+			fields = append(fields, fieldError{detail.Location, detail.Message})
+		}
+	}
+	if fields == nil {
+		fields = []fieldError{{"body", message}}
+	}
+	switch status {
+	case http.StatusUnprocessableEntity:
+		return errInvalid.about(fields...)
+	case http.StatusBadRequest:
+		return errMalformed.about(fields...)
+	}
+	return errInternal
+}
+
+func (p *problem) Error() string             { return p.Detail }
+func (p *problem) GetStatus() int            { return p.Status }
+func (p *problem) ContentType(string) string { return problemType }
+
+func (p *problem) GetHeaders() http.Header {
+	switch p.Status {
+	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
+		return http.Header{"Retry-After": {"1"}}
+	case http.StatusUnauthorized:
+		return http.Header{"Www-Authenticate": {`Bearer realm="ticketing"`}}
+	}
+	return nil
+}
+
+func (p *problem) write(w http.ResponseWriter) {
+	maps.Copy(w.Header(), p.GetHeaders())
+	w.Header().Set("Content-Type", problemType)
+	w.WriteHeader(p.Status)
+	_ = json.NewEncoder(w).Encode(p) // fails only if the client has gone
+}

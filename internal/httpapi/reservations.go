@@ -1,0 +1,162 @@
+package httpapi
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/ticketing-go/ticketing/locktable"
+)
+
+func newRequest(ctx context.Context, op Op, id, serial string) *Request {
+	who := callerOf(ctx)
+	r := &Request{Op: op, Client: who.name, Prefixes: who.prefixes, ID: id}
+	if serial != "" {
+		r.Serial, _ = strconv.ParseUint(serial, 10, 64) // the schema admits at most 19 digits
+	}
+	return r
+}
+
+// setTarget checks keys and semaphore beyond their schema, and stores them in r.
+func (r *Request) setTarget(keys []key, semaphore key) *problem {
+	if p := semaphore.checkBytes("body.semaphore", locktable.MaxSemaphoreNameBytes); p != nil {
+		return p
+	}
+	r.Semaphore, r.Keys = string(semaphore), make([]string, len(keys))
+	for i, k := range keys {
+		if p := k.checkBytes("body.keys", maxKeyBytes); p != nil {
+			return p
+		}
+		r.Keys[i] = string(k)
+	}
+	if !r.MayUse(r.Keys, r.Semaphore) {
+		return errOutcome[Forbidden]
+	}
+	return nil
+}
+
+func (a *API) create(ctx context.Context, in *createInput) (*reservationOutput, error) {
+	body, r := &in.Body, newRequest(ctx, Create, in.ID, "")
+	if (len(body.Keys) == 0) == (body.Semaphore == "") {
+		return nil, invalid("body", "expected exactly one of keys and semaphore")
+	}
+	if p := r.setTarget(body.Keys, body.Semaphore); p != nil {
+		return nil, p
+	}
+	slices.Sort(r.Keys)
+	for i := 1; i < len(r.Keys); i++ {
+		if r.Keys[i] == r.Keys[i-1] {
+			return nil, invalid("body.keys", fmt.Sprintf("duplicate key %q", r.Keys[i]))
+		}
+	}
+	if r.Queue = r.Semaphore != ""; body.Queue != nil {
+		r.Queue = *body.Queue
+	}
+	r.Lease = body.Lease.or(min(defaultLease, a.cfg.MaxLease))
+	r.Claim = body.Claim.or(min(defaultClaim, a.cfg.MaxLease))
+	r.Idle = body.Idle.or(defaultIdle)
+	return a.executeAndWait(ctx, r, in.Wait)
+}
+
+func (a *API) wait(ctx context.Context, in *waitInput) (*reservationOutput, error) {
+	return a.executeAndWait(ctx, newRequest(ctx, Poll, in.ID, in.Serial), in.Wait)
+}
+
+func (a *API) read(ctx context.Context, in *targetInput) (*reservationOutput, error) {
+	return a.executeAndWait(ctx, newRequest(ctx, Read, in.ID, in.Serial), 0)
+}
+
+func (a *API) renew(ctx context.Context, in *renewInput) (*reservationOutput, error) {
+	r := newRequest(ctx, Renew, in.ID, in.Serial)
+	if in.Body != nil {
+		r.Lease = in.Body.Lease.or(0)
+	}
+	return a.executeAndWait(ctx, r, 0)
+}
+
+func (a *API) delete(ctx context.Context, in *targetInput) (*struct{}, error) {
+	if result := a.router.execute(ctx, newRequest(ctx, Delete, in.ID, in.Serial)); result.Outcome != Done {
+		return nil, problemOf(&result)
+	}
+	return &struct{}{}, nil
+}
+
+func (a *API) lookup(ctx context.Context, in *lookupInput) (*lookupOutput, error) {
+	r := newRequest(ctx, Lookup, "", "")
+	if p := r.setTarget(in.Body.Keys, ""); p != nil {
+		return nil, p
+	}
+	result := a.router.execute(ctx, r)
+	if result.Outcome != Done {
+		return nil, problemOf(&result)
+	}
+	states := make(map[string]KeyState, len(r.Keys))
+	for i, k := range r.Keys {
+		states[k] = result.States[i]
+	}
+	return &lookupOutput{keyStates{states}}, nil
+}
+
+// executeAndWait executes r, and long-polls if the reservation waits. The poll is a separate request that names the serial, so
+// unlike a creation it can be repeated on the next leader.
+func (a *API) executeAndWait(ctx context.Context, r *Request, wait waitSeconds) (*reservationOutput, error) {
+	until := time.Now().Add(time.Duration(float64(wait) * float64(time.Second)))
+	result := a.router.execute(ctx, r)
+	switch {
+	case wait == 0 || result.Outcome != Waiting:
+	case a.parked.tryTake():
+		defer a.parked.release()
+		result = a.longPoll(ctx, r.ID, &result, until)
+	case r.Op != Create: // a creation has succeeded, and must report that
+		return nil, errManyParked
+	}
+	return present(r.ID, &result)
+}
+
+// longPoll waits until the reservation stops waiting. On shutdown or reload it returns last, and advises an immediate poll.
+func (a *API) longPoll(ctx context.Context, id string, last *Result, until time.Time) Result {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(callerOf(ctx).current, cancel)()
+	poll := newRequest(ctx, Poll, id, "")
+	poll.Serial, poll.Wait = last.Serial, max(0, time.Until(until))
+	result := a.router.execute(ctx, poll)
+	if result.Outcome == Unknown && ctx.Err() != nil {
+		result = *last
+		result.PollAfter = 0
+	}
+	return result
+}
+
+func present(id string, r *Result) (*reservationOutput, error) {
+	body := &reservation{ID: id, Serial: strconv.FormatUint(r.Serial, 10)}
+	switch r.Outcome {
+	case Held:
+		body.State, body.Keys, body.ExpiresIn = "held", r.Keys, floorSeconds(r.ExpiresIn)
+		body.Token = strconv.FormatUint(r.Token, 10)
+		return &reservationOutput{http.StatusOK, body}, nil
+	case Offered:
+		body.State, body.ExpiresIn, body.PollAfter = "offered", floorSeconds(r.ExpiresIn), floorSeconds(0)
+	case Waiting:
+		body.State, body.Blocked, body.PollAfter = "waiting", r.Blocked, floorSeconds(r.PollAfter)
+		if r.Ahead >= 0 {
+			body.Ahead = new(r.Ahead)
+		}
+		if r.ETA > 0 {
+			body.ETA = new(int(math.Ceil(r.ETA.Seconds())))
+		}
+		if !r.OpenAt.IsZero() {
+			body.OpenAt = new(r.OpenAt.UTC())
+		}
+	default:
+		return nil, problemOf(r)
+	}
+	return &reservationOutput{http.StatusAccepted, body}, nil
+}
+
+// floorSeconds rounds down to milliseconds, which preserves a lower bound.
+func floorSeconds(d time.Duration) *float64 { return new(float64(max(0, d.Milliseconds())) / 1000) }

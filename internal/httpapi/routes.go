@@ -1,0 +1,124 @@
+package httpapi
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
+)
+
+const (
+	descriptionPath = "/v1/openapi.json"
+	reservationPath = "/v1/reservations/{id}"
+)
+
+// huma takes these options only as package variables.
+func init() {
+	huma.NewError = validationProblem
+	huma.DefaultArrayNullable = false
+	huma.ValidateStrictCasing = true // otherwise "Keys" could override a validated "keys"
+}
+
+// routeTable collects the operations of the API.
+type routeTable struct {
+	api     huma.API
+	methods map[string][]string // by path
+}
+
+func (a *API) routes() *http.ServeMux {
+	mux := http.NewServeMux()
+	spec := newDescription(len(a.cfg.Clients) == 0)
+	t := &routeTable{
+		api:     humago.New(mux, huma.Config{OpenAPI: spec, Formats: huma.DefaultFormats, DefaultFormat: "application/json"}),
+		methods: map[string][]string{descriptionPath: {http.MethodGet}},
+	}
+	route(t, a.create, huma.Operation{
+		Method: http.MethodPut, Path: reservationPath, OperationID: "createReservation", Summary: "Create a reservation",
+		Description: "Creates the reservation, then acts as wait. Safe to repeat until the reservation ends; after that it creates another, at the back.",
+		Errors:      []int{http.StatusConflict, http.StatusGone},
+	})
+	route(t, a.wait, huma.Operation{
+		Method: http.MethodPost, Path: reservationPath + "/wait", OperationID: "waitForReservation", Summary: "Wait for the grant",
+		Description: "Keeps a waiter alive and claims an offer. Never creates a reservation. May return 202 before the wait is over.",
+		Errors:      []int{http.StatusGone},
+	})
+	route(t, a.read, huma.Operation{
+		Method: http.MethodGet, Path: reservationPath, OperationID: "getReservation", Summary: "Read a reservation",
+		Description: "Has no side effect: it neither keeps a waiter alive nor claims an offer.", Errors: []int{http.StatusGone},
+	})
+	route(t, a.renew, huma.Operation{
+		Method: http.MethodPost, Path: reservationPath + "/renew", OperationID: "renewReservation", Summary: "Renew the lease",
+		Description: "Never shortens the lease. Claims an offer.", Errors: []int{http.StatusConflict, http.StatusGone},
+	})
+	route(t, a.delete, huma.Operation{
+		Method: http.MethodDelete, Path: reservationPath, OperationID: "deleteReservation", Summary: "Leave the queue or release",
+		Description: "Also succeeds if the reservation is already gone. Record a sale, fenced by the token, before releasing.",
+	})
+	route(t, a.lookup, huma.Operation{
+		Method: http.MethodPost, Path: "/v1/keys/lookup", OperationID: "lookupKeys", Summary: "Look up keys for a seat map",
+		Description: "The result may be stale.",
+	})
+	setLimits(spec.Components.Schemas, a.cfg.MaxLease)
+	for _, op := range []*huma.Operation{spec.Paths[reservationPath].Put, spec.Paths[reservationPath].Get, spec.Paths[reservationPath+"/wait"].Post} {
+		op.Responses["200"].Description = "Held"
+		op.Responses["202"] = &huma.Response{Description: "Not held yet", Content: op.Responses["200"].Content}
+	}
+	spec.Paths[reservationPath].Put.RequestBody.Content["application/json"].Example = newReservation{Keys: []key{"seat-12", "seat-13"}}
+	description, _ := json.Marshal(spec) // holds only plain values
+	mux.HandleFunc("GET "+descriptionPath, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = w.Write(description)
+	})
+	for path, methods := range t.methods {
+		mux.HandleFunc(path, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Allow", strings.Join(methods, ", "))
+			errWrongMethod.write(w)
+		})
+	}
+	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { errUnknownRoute.write(w) })
+	return mux
+}
+
+func newDescription(open bool) *huma.OpenAPI {
+	spec := &huma.OpenAPI{
+		OpenAPI: "3.1.0",
+		Info: &huma.Info{
+			Title: "Ticketing reservations", Version: "1",
+			Description: "A reservation acquires keys or a semaphore permit and belongs to no connection. Any member of a cluster serves every request.",
+		},
+		Components: &huma.Components{SecuritySchemes: map[string]*huma.SecurityScheme{"clientToken": {Type: "http", Scheme: "bearer"}}},
+		Security:   []map[string][]string{{"clientToken": {}}},
+	}
+	if open {
+		spec.Security = append(spec.Security, map[string][]string{})
+	}
+	return spec
+}
+
+// route registers an operation with the options and errors that all have in common.
+func route[I, O any](t *routeTable, handle func(context.Context, *I) (*O, error), op huma.Operation) {
+	op.RejectUnknownQueryParameters = true
+	op.BodyReadTimeout, op.MaxBodyBytes = -1, -1 // bufferBody enforces both
+	op.Responses = map[string]*huma.Response{}
+	op.Errors = append(op.Errors, http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound,
+		http.StatusRequestTimeout, http.StatusRequestEntityTooLarge, http.StatusMisdirectedRequest, http.StatusTooManyRequests,
+		http.StatusServiceUnavailable)
+	huma.Register(t.api, op, handle)
+	t.methods[op.Path] = append(t.methods[op.Path], op.Method)
+	for status, codes := range problemCodes {
+		response := op.Responses[strconv.Itoa(status)]
+		if response == nil {
+			continue
+		}
+		response.Description += ". Codes: " + strings.Join(slices.Compact(slices.Sorted(slices.Values(codes))), ", ")
+		response.Headers = map[string]*huma.Param{}
+		for name := range (&problem{Status: status}).GetHeaders() {
+			response.Headers[name] = &huma.Param{Required: true, Schema: &huma.Schema{Type: huma.TypeString}}
+		}
+	}
+}

@@ -1,0 +1,168 @@
+package httpapi
+
+import (
+	"fmt"
+	"math"
+	"reflect"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/ticketing-go/ticketing/locktable"
+)
+
+// PathID is exported, like the other embedded parameters, because huma skips unexported fields.
+type PathID struct {
+	ID string `path:"id" pattern:"^[A-Za-z0-9_-]+$" maxLength:"64" example:"cart-1" doc:"Chosen by the caller; unique per client name."`
+}
+
+// QuerySerial restricts a request to one creation of an ID.
+type QuerySerial struct {
+	Serial string `query:"serial" pattern:"^[1-9][0-9]{0,18}$" patternDescription:"the serial of an earlier response" doc:"If the reservation has another serial, it counts as gone."`
+}
+
+// QueryWait makes a request a long poll.
+type QueryWait struct {
+	Wait waitSeconds `query:"wait" doc:"Seconds to wait for the grant; default 0."`
+}
+
+type createInput struct {
+	PathID
+	QueryWait
+	Body newReservation
+}
+
+type waitInput struct {
+	PathID
+	QuerySerial
+	QueryWait
+}
+
+type targetInput struct {
+	PathID
+	QuerySerial
+}
+
+type renewInput struct {
+	PathID
+	QuerySerial
+	Body *renewal
+}
+
+type lookupInput struct{ Body keyList }
+
+type newReservation struct {
+	Keys      []key   `json:"keys,omitempty" nullable:"true" minItems:"1" doc:"Distinct keys, granted all or none. Give either keys or semaphore."`
+	Semaphore key     `json:"semaphore,omitempty" nullable:"true" doc:"Name of the semaphore of which one permit is requested."`
+	Queue     *bool   `json:"queue,omitempty" nullable:"true" doc:"Wait instead of failing with unavailable. Default: false for keys, true for a semaphore."`
+	Lease     seconds `json:"lease_seconds,omitempty" doc:"Duration of the lease."`
+	Idle      seconds `json:"idle_seconds,omitempty" doc:"A waiter that has not polled for this long is dropped."`
+	Claim     seconds `json:"claim_seconds,omitempty" doc:"How long an offer is kept."`
+}
+
+type renewal struct {
+	Lease seconds `json:"lease_seconds,omitempty" doc:"Counted from this request. Default: the reservation's lease_seconds."`
+}
+
+type keyList struct {
+	Keys []key `json:"keys"`
+}
+
+type reservation struct {
+	ID        string     `json:"id"`
+	Serial    string     `json:"serial" doc:"Identifies this creation of the ID; never reused."`
+	State     string     `json:"state" enum:"waiting,offered,held"`
+	Keys      []string   `json:"keys,omitempty" doc:"The granted keys, or the permit."`
+	Token     string     `json:"token,omitempty" doc:"Fencing token of a held reservation: an unsigned 64-bit decimal."`
+	ExpiresIn *float64   `json:"expires_in_seconds,omitempty" doc:"Lower bound, counted from the sending of the request."`
+	Ahead     *int       `json:"ahead,omitempty" doc:"Estimated number of waiters ahead; absent if unknown."`
+	ETA       *int       `json:"eta_seconds,omitempty" doc:"Estimated wait; absent if unknown."`
+	Blocked   string     `json:"blocked,omitempty" doc:"Why nothing is being granted, such as not_open or paused."`
+	OpenAt    *time.Time `json:"open_at,omitempty"`
+	PollAfter *float64   `json:"poll_after_seconds,omitempty" doc:"A caller that polls again within this time never misses its offer."`
+}
+
+type keyStates struct {
+	Keys map[string]KeyState `json:"keys"`
+}
+
+type reservationOutput struct {
+	Status int
+	Body   *reservation
+}
+
+type lookupOutput struct{ Body keyStates }
+
+// Schema lists the states in the OpenAPI description.
+func (KeyState) Schema(huma.Registry) *huma.Schema {
+	return &huma.Schema{Type: huma.TypeString, Enum: []any{KeyFree, KeyHeld, KeyQueued}, Description: "A queued key has no holder, but is kept for a waiter."}
+}
+
+// key is a lock key or a semaphore name. JSON Schema counts characters, so checkBytes must also accept it.
+type key string
+
+func (key) Schema(huma.Registry) *huma.Schema {
+	return &huma.Schema{
+		Type: huma.TypeString, MinLength: new(1), MaxLength: new(maxKeyBytes),
+		Pattern: `^[^ \n]*$`, PatternDescription: "free of spaces and line feeds", Description: "The length limit counts bytes of UTF-8.",
+	}
+}
+
+func (k key) checkBytes(location string, limit int) *problem {
+	if len(k) > limit {
+		return invalid(location, fmt.Sprintf("expected at most %d bytes of UTF-8, got %d", limit, len(k)))
+	}
+	return nil
+}
+
+// seconds is a whole number. It is a float because JSON Schema, unlike encoding/json, accepts 900.0 as an integer.
+type seconds float64
+
+func (seconds) Schema(huma.Registry) *huma.Schema {
+	return &huma.Schema{Type: huma.TypeInteger, Nullable: true, Minimum: new(1.0)}
+}
+
+func (s seconds) or(absent time.Duration) time.Duration {
+	if s == 0 {
+		return absent
+	}
+	return time.Duration(s) * time.Second
+}
+
+type waitSeconds float64
+
+func (waitSeconds) Schema(huma.Registry) *huma.Schema {
+	return &huma.Schema{Type: huma.TypeNumber, Minimum: new(0.0), Maximum: new(maxWait.Seconds())}
+}
+
+// Resolve rejects NaN, which passes every range check.
+func (s *waitSeconds) Resolve(huma.Context) []error {
+	if math.IsNaN(float64(*s)) {
+		return []error{&huma.ErrorDetail{Location: "query.wait", Message: "expected number"}}
+	}
+	return nil
+}
+
+// setLimits adds the bounds that struct tags cannot express, because they are settings or shared constants.
+func setLimits(schemas huma.Registry, maxLease time.Duration) {
+	fieldsOf := func(body any) map[string]*huma.Schema {
+		return schemas.Schema(reflect.TypeOf(body), false, "").Properties
+	}
+	bound := func(s *huma.Schema, absent, limit time.Duration) {
+		s.Default, s.Maximum = min(absent, limit).Seconds(), new(limit.Seconds())
+	}
+	create := fieldsOf(newReservation{})
+	create["keys"].MaxItems = new(maxKeys)
+	create["semaphore"].MaxLength = new(locktable.MaxSemaphoreNameBytes)
+	bound(create["lease_seconds"], defaultLease, maxLease)
+	bound(create["claim_seconds"], defaultClaim, maxLease)
+	bound(create["idle_seconds"], defaultIdle, locktable.MaxReservationIdle)
+	fieldsOf(renewal{})["lease_seconds"].Maximum = new(maxLease.Seconds())
+	fieldsOf(keyList{})["keys"].MaxItems = new(maxLookupKeys)
+	for _, s := range schemas.Map() {
+		s.PrecomputeMessages()
+	}
+	for _, response := range []any{reservation{}, keyStates{}, problem{}, fieldError{}} {
+		schemas.Schema(reflect.TypeOf(response), false, "").AdditionalProperties = true // later releases may add fields
+	}
+}
