@@ -42,7 +42,7 @@ var permitted = map[string][]string{
 	"raftglue": {
 		"locktable", "peers", "store", "github.com/hashicorp/raft", "github.com/hashicorp/raft-wal", "github.com/hashicorp/go-hclog",
 	},
-	"settings": {"internal/input"},
+	"settings": {"github.com/KimMachineGun/automemlimit/memlimit", "internal/input"},
 	"audit":    {"locktable", "internal/input"},
 	"admin": {
 		"audit",

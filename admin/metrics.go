@@ -60,6 +60,9 @@ type Numbers struct {
 	Fingerprint [32]byte
 	Uptime      time.Duration
 	GraceLeft   time.Duration // 0: no grace
+
+	MaxResumableWaiters int // 0: resumable acquires have no budget of their own
+
 	// CertificateNotAfter is the end of the client certificate's validity; zero: no TLS.
 	CertificateNotAfter time.Time
 
@@ -123,7 +126,7 @@ var metrics = []metric{
 	{"releases_total", nil, "Releases answered R."},
 	{"not_held_total", nil, "Releases answered N: the token was gone."},
 	{"wait_timeouts_total", nil, "Acquires answered T."},
-	{"busy_total", byReason, "Acquires answered B. Reasons: in_flight, keys, waiters (gates), key_waiters (limit of one key), tokens_spent, grace."},
+	{"busy_total", byReason, "Acquires answered B. Reasons: in_flight, keys, waiters (gates), key_waiters (limit of one key), resumable_waiters (their budget), tokens_spent, grace."},
 	{"lease_expiries_total", nil, "Leases that ran out."},
 	{"revocations_total", nil, "Grants taken back because their A was never handed to the socket layer."},
 	{"hand_overs_total", nil, "Keys handed from one holder to the next waiter in one step."},
@@ -134,6 +137,8 @@ var metrics = []metric{
 	{"keys", nil, "Active keys: held or waited for."},
 	{"keys_held", nil, "Keys held."},
 	{"waiters", nil, "Acquires that wait."},
+	{"resumable_waiters", nil, "Waiting resumable acquires; a key set counts once per key."},
+	{"resumable_waiters_limit", nil, "MAX_RESUMABLE_WAITERS in effect; 0 if MAX_WAITERS and MAX_TOTAL_WAITERS apply instead."},
 	{"in_flight", []string{"kind"}, "Commands read and not yet decided: acquire, release."},
 	{"gate_closed", []string{"gate"}, "1 while a gate is closed: acquires, keys, waiters."},
 	{"oldest_wait_seconds", nil, "How long the oldest waiter has waited; 0: nobody waits."},

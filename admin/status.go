@@ -107,7 +107,7 @@ func newStatusPage(s *Numbers, ready bool, reason string) *StatusPage {
 // busy is how many acquires were answered B, for whatever reason.
 func (n *Numbers) busy() uint64 {
 	t := &n.Table
-	return n.BusyInFlight + t.BusyKeys + t.BusyWaiters + t.BusyKeyWaiters + t.BusySpent + t.BusyGrace
+	return n.BusyInFlight + t.BusyKeys + t.BusyWaiters + t.BusyKeyWaiters + t.BusyResumable + t.BusySpent + t.BusyGrace
 }
 
 func share(part, whole time.Duration) float64 {

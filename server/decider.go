@@ -41,6 +41,7 @@ var (
 	_ = [1]struct{}{}[uint8(codec.ByKey)^uint8(locktable.ByKey)]
 	_ = [1]struct{}{}[uint8(codec.InOrder)^uint8(locktable.InOrder)]
 	_ = [1]struct{}{}[uint8(codec.Placed)^uint8(locktable.Placed)]
+	_ = [1]struct{}{}[uint8(codec.Timed)^uint8(locktable.Timed)]
 )
 
 // committer has a record agreed on. propose is called with the turn and never blocks; sooner or later the record is
@@ -82,6 +83,7 @@ type decider struct {
 	takenAcquires, takenReleases     int
 	decidedAcquires, decidedReleases int
 
+	overdue bool          // the last Tick left work for the next
 	wallDue time.Duration // when the table is told the wall clock again
 
 	operators operators
@@ -218,14 +220,25 @@ func (d *decider) round() bool {
 			d.wallDue = now + time.Second
 			d.table.SetWallClock(now, sinceEpoch())
 		}
-		// Each batch may add as many deadlines as a Tick meets, and as many that it has to sort.
-		for n := 2 * batches; d.table.Tick(now) && n > 0; n-- {
-			d.propose(now)
-		}
+		d.tick(now, batches)
 		d.propose(now)
 	}
 	d.publish()
 	return did
+}
+
+// tick fires deadlines. When very many are due it keeps pace with the loops, or their replies would pile up and shut out all requests.
+func (d *decider) tick(now time.Duration, batches int) {
+	if d.overdue && d.host.repliesPileUp() {
+		return
+	}
+	// Each batch may add as many deadlines as a Tick meets, and as many that it has to sort.
+	for n := 2 * batches; ; n-- {
+		if d.overdue = d.table.Tick(now); !d.overdue || n == 0 {
+			return
+		}
+		d.propose(now)
+	}
 }
 
 // propose has the records agreed on that follow from what was decided, and counts commands out of what is in flight.

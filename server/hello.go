@@ -53,7 +53,7 @@ func (l leaderState) supports(format uint8, now time.Duration) bool {
 
 func (l leaderState) capabilities(now time.Duration) (c codec.Capabilities) {
 	if l.supports(joinsVersion, now) {
-		c |= codec.CanResume
+		c |= codec.CanResume | codec.CanKeySets
 	}
 	return c
 }

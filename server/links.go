@@ -146,7 +146,7 @@ func (h *host) try(l *link, s eventloop.SessionID, r *codec.Request) bool {
 	case codec.KeepAlive:
 		return true
 	case codec.Acquire:
-		kind, patient = anAcquire, r.CallsOff() || r.Place != 0 && locktable.PlaceCounts(r.Place, sinceEpoch(), 0)
+		kind, patient = anAcquire, r.CallsOff() || r.Place != 0 && (r.Flags&codec.Timed != 0 || locktable.PlaceCounts(r.Place, sinceEpoch(), 0))
 		// A join is never answered busy before the table has seen it: an earlier leader may have granted it the key. Without room it is
 		// offered again later.
 		if patient && !h.admission.enterAcquire(true) || !patient && r.Flags&codec.Placed != 0 && h.admission.full() {
@@ -246,6 +246,16 @@ func (h *host) waiting() bool {
 func (h *host) crowded() bool {
 	for _, l := range h.links {
 		if l.requests.Len() >= batchMost {
+			return true
+		}
+	}
+	return false
+}
+
+// repliesPileUp reports whether the reply ring of some loop is half full.
+func (h *host) repliesPileUp() bool {
+	for _, l := range h.links {
+		if l.replies.Len() >= replyCells/2 {
 			return true
 		}
 	}

@@ -95,7 +95,7 @@ type busyCount struct {
 func busyCounts(c *locktable.Counts, turnedAway uint64) []busyCount {
 	return []busyCount{
 		{"in_flight", turnedAway}, {"keys", c.BusyKeys}, {"waiters", c.BusyWaiters}, {"key_waiters", c.BusyKeyWaiters},
-		{"tokens_spent", c.BusySpent}, {"grace", c.BusyGrace},
+		{"tokens_spent", c.BusySpent}, {"grace", c.BusyGrace}, {"resumable_waiters", c.BusyResumable},
 	}
 }
 
