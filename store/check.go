@@ -25,6 +25,11 @@ func Check(path, client string) error {
 	if err != nil {
 		return err
 	}
+	return checkUnlocked(path)
+}
+
+// checkUnlocked returns ErrDirInUse if a process has locked the directory.
+func checkUnlocked(path string) error {
 	lock, err := os.Open(filepath.Join(path, lockName))
 	if err != nil {
 		return nil // nobody has ever started from it

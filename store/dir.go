@@ -41,6 +41,9 @@ type Identity struct {
 	Terms       peers.Terms       `json:"terms"`
 	Promised    *peers.Promise    `json:"promised,omitempty"`
 	Withdrawn   []peers.ClusterID `json:"withdrawn,omitempty"`
+	// Unseen is how many of the Starts no peer has seen. They are left out of the count that peers compare, or a restored
+	// backup could catch up by restarting in isolation.
+	Unseen uint64 `json:"unseen_starts,omitempty"`
 }
 
 const (
@@ -133,6 +136,7 @@ func (d *Dir) read(client string, slot int) error {
 		d.ID = Identity{Version: 1, Incarnation: peers.NewIncarnation(), Slot: slot, Client: client}
 	}
 	d.ID.Starts++
+	d.ID.Unseen++
 	return d.Save()
 }
 
@@ -154,7 +158,7 @@ func (d *Dir) identify(client string) error {
 		return newerFile(d.Path, identityName)
 	case err != nil:
 		return &DirError{d.Path, err}
-	case d.ID.Version != 1:
+	case d.ID.Version != 1 || d.ID.Unseen > d.ID.Starts:
 		return &DirError{d.Path, fmt.Errorf("%s: %w", identityName, errMalformed)}
 	case d.ID.Formed && d.ID.Client != client:
 		return &DirError{d.Path, fmt.Errorf("%w %s, and ADVERTISE is %s", errElsewhere, d.ID.Client, client)}
@@ -216,6 +220,8 @@ type Options struct {
 	Fail  func(error)   // is told of every operation that fails; from any goroutine
 	Log   hclog.Logger
 	Files types.VFS // nil: the operating system's
+	// Slow, if set, is called instead of Fail when an operation exceeds Limit, and the operation is waited for.
+	Slow func()
 }
 
 // Recover opens the log of a member, and removes what a start left behind that became part of nothing: then it returns
@@ -252,8 +258,7 @@ func (d *Dir) hasLog() bool {
 	if err != nil || head.Size() == 0 {
 		return false
 	}
-	segments, err := filepath.Glob(filepath.Join(d.Path, walName, "*.wal"))
-	return err == nil && len(segments) > 0
+	return len(withSuffix(filepath.Join(d.Path, walName), ".wal")) > 0
 }
 
 func (d *Dir) removeLog() error {
@@ -262,11 +267,15 @@ func (d *Dir) removeLog() error {
 }
 
 // Create makes the log of a node that becomes part of a cluster; what was there is removed.
-func (d *Dir) Create(o Options) (*State, error) {
-	if err := d.removeLog(); err != nil {
-		return nil, fmt.Errorf("DATA_DIR: %w", err)
-	}
-	return d.openLog(o)
+func (d *Dir) Create(o Options) (st *State, err error) {
+	err = withDescriptors(func() error {
+		if err := d.removeLog(); err != nil {
+			return fmt.Errorf("DATA_DIR: %w", err)
+		}
+		st, err = d.openLog(o)
+		return err
+	})
+	return st, err
 }
 
 func (d *Dir) openLog(o Options) (*State, error) {
@@ -282,7 +291,8 @@ func (d *Dir) openLog(o Options) (*State, error) {
 	if o.Files == nil {
 		o.Files = diskfiles.New()
 	}
-	files := segment.NewFiler(path, o.Files)
+	vfs := &logFiles{VFS: o.Files}
+	files := segment.NewFiler(path, vfs)
 	list := &segmentList{files: files}
 	w, err := wal.Open(path, wal.WithLogger(o.Log), wal.WithSegmentFiler(files), wal.WithMetaStore(list))
 	if err != nil {
@@ -293,7 +303,7 @@ func (d *Dir) openLog(o Options) (*State, error) {
 		w.Close()
 		return nil, err
 	}
-	watch := newDiskWatch(w, acked, o.Limit, o.Fail)
+	watch := newDiskWatch(w, acked, vfs, o)
 	st, err := d.watched(watch, o.Log)
 	if err != nil {
 		watch.close()
@@ -313,6 +323,9 @@ func (d *Dir) watched(watch *diskWatch, log hclog.Logger) (*State, error) {
 		}
 	case string(owner) != string(d.ID.Incarnation[:]):
 		return nil, errStateForeign
+	}
+	for _, unfinished := range withSuffix(filepath.Join(d.Path, snapshotsName), ".tmp") {
+		_ = os.RemoveAll(unfinished) // it only wastes space
 	}
 	snaps, err := raft.NewFileSnapshotStoreWithLogger(d.Path, keepSnapshots, log)
 	if err != nil {

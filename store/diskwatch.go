@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -21,6 +22,10 @@ type diskWatch struct {
 	acked *ackedMark
 	limit time.Duration // what takes longer has failed
 	fail  func(error)
+	slow  func() // Options.Slow
+	files *logFiles
+
+	stalled atomic.Bool // see State.Stalled
 
 	mu      sync.Mutex
 	under   map[uint64]int // operations under way, by number, and at how many looks each was
@@ -32,16 +37,10 @@ type diskWatch struct {
 	done sync.WaitGroup
 }
 
-func newDiskWatch(w *wal.WAL, acked *ackedMark, limit time.Duration, fail func(error)) *diskWatch {
+func newDiskWatch(w *wal.WAL, acked *ackedMark, files *logFiles, o Options) *diskWatch {
 	d := &diskWatch{
-		wal: w, acked: acked, limit: limit, fail: fail, under: map[uint64]int{}, stop: make(chan struct{}),
-	}
-	first, _ := w.FirstIndex()
-	last, _ := w.LastIndex()
-	if first != 0 {
-		// What they take is unknown until they are compacted; their number counts meanwhile.
-		d.entries = int(last - first + 1)
-		d.bytes = d.entries * entryOverhead
+		wal: w, acked: acked, files: files, limit: o.Limit, fail: o.Fail, slow: o.Slow,
+		under: map[uint64]int{}, stop: make(chan struct{}),
 	}
 	d.done.Add(1)
 	go d.watch() // until close
@@ -52,14 +51,24 @@ func (d *diskWatch) watch() {
 	defer d.done.Done()
 	tick := time.NewTicker(d.limit / looks)
 	defer tick.Stop()
+	excused := 0 // looks left until a wait for a descriptor no longer explains a delay
 	for {
 		select {
 		case <-tick.C:
 		case <-d.stop:
 			return
 		}
-		if d.hangs() {
+		excused = max(excused-1, 0)
+		if d.files.waiting.Load() > 0 {
+			excused = looks + 1
+		}
+		switch {
+		case !d.hangs():
+			d.stalled.Store(false)
+		case d.slow == nil && excused == 0:
 			d.fail(fmt.Errorf("%w for %v", errHangs, d.limit))
+		case !d.stalled.Swap(true) && d.slow != nil:
+			d.slow()
 		}
 	}
 }
@@ -147,7 +156,7 @@ func (d *diskWatch) read(i uint64, l *raft.Log) (err error) {
 	return nil
 }
 
-// check reads the whole log once, and makes sure that it reaches as far as was acknowledged.
+// check reads the whole log once, before it is used, counts its size, and makes sure that it reaches as far as was acknowledged.
 func (d *diskWatch) check() error {
 	first, err := d.wal.FirstIndex()
 	last, err2 := d.wal.LastIndex()
@@ -162,6 +171,8 @@ func (d *diskWatch) check() error {
 		if err := d.read(i, &l); err != nil {
 			return err
 		}
+		d.entries++
+		d.bytes += entryBytes(&l)
 	}
 	return nil
 }

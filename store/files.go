@@ -6,11 +6,23 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 )
 
 func exists(parts ...string) bool {
 	_, err := os.Stat(filepath.Join(parts...))
 	return err == nil
+}
+
+// withSuffix lists the entries of dir whose names end in suffix. Unlike filepath.Glob, it takes dir literally.
+func withSuffix(dir, suffix string) (paths []string) {
+	entries, _ := os.ReadDir(dir) // an unreadable directory has none
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), suffix) {
+			paths = append(paths, filepath.Join(dir, e.Name()))
+		}
+	}
+	return paths
 }
 
 func readJSON(dir, name string, v any) error {
@@ -30,12 +42,16 @@ func writeJSON(dir, name string, v any) error {
 	if err != nil {
 		return err
 	}
+	return withDescriptors(func() error { return replaceFile(dir, name, append(b, '\n')) })
+}
+
+func replaceFile(dir, name string, content []byte) error {
 	f, err := os.CreateTemp(dir, name+".new-*")
 	if err != nil {
 		return err
 	}
 	defer os.Remove(f.Name())
-	_, err = f.Write(append(b, '\n'))
+	_, err = f.Write(content)
 	err = errors.Join(err, f.Sync(), f.Close())
 	if err != nil {
 		return err

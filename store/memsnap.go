@@ -17,7 +17,7 @@ type memSnapshots struct {
 	mu   sync.Mutex
 	made int64             // the newest name's milliseconds
 	meta raft.SnapshotMeta // ID empty: none
-	data []byte            // never changed once it is here
+	data [][]byte          // never changed once it is here
 }
 
 var errNoSnapshot = errors.New("store: no such snapshot")
@@ -60,15 +60,19 @@ func (m *memSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error
 	}
 	meta := m.meta
 	meta.Configuration = meta.Configuration.Clone()
-	return &meta, io.NopCloser(bytes.NewReader(m.data)), nil
+	chunks := make([]io.Reader, len(m.data))
+	for i, chunk := range m.data {
+		chunks[i] = bytes.NewReader(chunk)
+	}
+	return &meta, io.NopCloser(io.MultiReader(chunks...)), nil
 }
 
 // memSink is a snapshot that is being written, by one goroutine.
 type memSink struct {
-	store *memSnapshots
-	meta  raft.SnapshotMeta
-	buf   bytes.Buffer
-	done  bool
+	store  *memSnapshots
+	meta   raft.SnapshotMeta
+	chunks [][]byte // one per Write: a single growing buffer would need up to three times the memory
+	done   bool
 }
 
 var errSinkClosed = errors.New("store: snapshot already closed")
@@ -81,7 +85,9 @@ func (s *memSink) Write(p []byte) (int, error) {
 	if s.done {
 		return 0, errSinkClosed
 	}
-	return s.buf.Write(p)
+	s.chunks = append(s.chunks, bytes.Clone(p))
+	s.meta.Size += int64(len(p))
+	return len(p), nil
 }
 
 // Close finishes the snapshot; a newer one that was finished meanwhile stays. Closing again does nothing.
@@ -90,12 +96,11 @@ func (s *memSink) Close() error {
 		return nil
 	}
 	s.done = true
-	s.meta.Size = int64(s.buf.Len())
 	m := s.store
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.meta.ID == "" || s.meta.Term > m.meta.Term || s.meta.Term == m.meta.Term && s.meta.Index >= m.meta.Index {
-		m.meta, m.data = s.meta, s.buf.Bytes()
+		m.meta, m.data = s.meta, s.chunks
 	}
 	return nil
 }
@@ -103,6 +108,6 @@ func (s *memSink) Close() error {
 // Cancel drops what was written.
 func (s *memSink) Cancel() error {
 	s.done = true
-	s.buf = bytes.Buffer{}
+	s.chunks = nil
 	return nil
 }

@@ -7,6 +7,8 @@ import (
 	"math"
 	"os"
 	"time"
+
+	"github.com/ticketing-go/ticketing/peers"
 )
 
 const (
@@ -16,8 +18,14 @@ const (
 	tokenBlock = 1 << 20
 )
 
-// TokenFile is what a single node with a data directory must not forget: which tokens it may have issued, and the
-// longest lease it has granted (CLUSTER.md). One goroutine uses it at a time. Reserve and Longest wait for the disk now and
+// Versions of single.json.
+const (
+	tokensVersion = 1 // the file holds all durable state
+	logVersion    = 2 // the state is in the log; see OpenStandalone
+)
+
+// TokenFile is what a single node with a data directory must not forget: which tokens it may have issued, and how
+// long its leases may still run (CLUSTER.md). One goroutine uses it at a time. Reserve and Longest wait for the disk now and
 // then.
 type TokenFile struct {
 	dir  string
@@ -34,6 +42,8 @@ type singleFile struct {
 	Reserved uint64        `json:"reserved"` // the highest token that may have been issued
 	Longest  time.Duration `json:"longest_lease_ns"`
 	Name     string        `json:"name,omitempty"` // what the tokens are known by
+	// Sequence identifies the token sequence. Older releases drop the field; a new identity after that is safe.
+	Sequence peers.ClusterID `json:"sequence"`
 }
 
 // OpenTokenFile locks the directory, counts the start and reserves the first block, on disk. first is the setting
@@ -55,43 +65,61 @@ func (t *TokenFile) open(first uint64) error {
 	if err := t.read(); err != nil {
 		return err
 	}
+	t.countStart(first)
+	return t.reserve(t.first)
+}
+
+// countStart derives this start's first token and grace period from what was read.
+func (t *TokenFile) countStart(first uint64) {
 	t.now.Starts++
+	if t.now.Sequence == (peers.ClusterID{}) {
+		t.now.Sequence = peers.NewClusterID()
+	}
 	t.first = max(first, t.now.Reserved+1)
 	if t.now.Reserved == math.MaxUint64 {
 		t.first = math.MaxUint64 // spent; the table says so to every acquire
 	}
 	// Clocks may differ by 500 ppm each.
 	t.grace = t.now.Longest + min(t.now.Longest/1000, math.MaxInt64-t.now.Longest)
-	return t.reserve(t.first)
 }
 
 // read takes what earlier starts have left.
 func (t *TokenFile) read() error {
+	err := t.readAnyVersion()
+	if err == nil && t.now.Version == logVersion {
+		return fmt.Errorf("DATA_DIR %s: %w", t.dir, errNeedsPersistAll)
+	}
+	return err
+}
+
+func (t *TokenFile) readAnyVersion() error {
 	if exists(t.dir, identityName) {
 		return &DirError{t.dir, errClusterDir}
 	}
 	err := readJSON(t.dir, singleName, &t.now)
-	if t.now.Version > 1 { // also where that version has other fields, which is an error too
+	switch {
+	case t.now.Version > logVersion: // also where that version has other fields, which is an error too
 		return newerFile(t.dir, singleName)
-	}
-	if errors.Is(err, fs.ErrNotExist) {
-		err = nil
-		t.now = singleFile{Version: 1}
-	} else if err == nil && (t.now.Version != 1 || t.now.Starts == 0 || t.now.Longest < 0) {
-		err = fmt.Errorf("%s: %w", singleName, errMalformed)
-	}
-	if err != nil {
-		return fmt.Errorf("DATA_DIR %s: %w: which tokens were issued is unknown. Move the directory away and start again "+
-			"with FIRST_TOKEN above the highest token that the database has seen, and GRACE as long as the longest lease",
-			t.dir, err)
+	case errors.Is(err, fs.ErrNotExist) && !exists(t.dir, standaloneName, identityName):
+		t.now = singleFile{Version: tokensVersion}
+	case err != nil:
+		return tokensUnknown(t.dir, err)
+	case t.now.Version < tokensVersion || t.now.Starts == 0 || t.now.Longest < 0:
+		return tokensUnknown(t.dir, fmt.Errorf("%s: %w", singleName, errMalformed))
 	}
 	return nil
+}
+
+// tokensUnknown reports that a standalone node's directory is damaged, and how to recover.
+func tokensUnknown(dir string, cause error) error {
+	return fmt.Errorf("DATA_DIR %s: %w: cannot tell which tokens were issued. Move the directory away and restart "+
+		"with FIRST_TOKEN above the highest token that the database has seen, and GRACE set to the longest lease", dir, cause)
 }
 
 // First is the first token that this start may issue.
 func (t *TokenFile) First() uint64 { return t.first }
 
-// Grace is how long this start must wait before its first grant: the longest lease that earlier starts have granted.
+// Grace is how long this start must wait before its first grant: as long as a lease of an earlier start may still run.
 func (t *TokenFile) Grace() time.Duration { return t.grace }
 
 // Kept is what is on disk: no later start issues a token up to this one, and it waits at least as long as this lease.
@@ -143,6 +171,17 @@ func (t *TokenFile) Longest(lease time.Duration) error {
 	}
 	return t.write(next)
 }
+
+// Shorten lowers the next start's grace period to left. The caller guarantees that no lease runs longer than that from now,
+// and calls Longest again before it grants a longer one.
+func (t *TokenFile) Shorten(left time.Duration) error {
+	next := t.now
+	next.Longest = min(next.Longest, max(left, 0))
+	return t.write(next)
+}
+
+// Sequence identifies the directory's token sequence. It is random, and stable across restarts.
+func (t *TokenFile) Sequence() [16]byte { return t.now.Sequence }
 
 func (t *TokenFile) write(next singleFile) error {
 	if err := writeJSON(t.dir, singleName, next); err != nil {

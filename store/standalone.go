@@ -1,0 +1,111 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/ticketing-go/ticketing/peers"
+)
+
+const (
+	// standaloneName is the subdirectory that holds a standalone node's log, laid out like a member's data directory.
+	standaloneName = "raft"
+	// standaloneClient replaces the client address in the identity, so that a standalone node can change its address.
+	standaloneClient = "standalone"
+)
+
+var errNeedsPersistAll = errors.New("it was written with PERSIST=all, which cannot be undone: set PERSIST=all")
+
+// OpenStandalone locks the data directory of a standalone node that persists all its state, and opens its log.
+//
+// A directory that is new, or holds only a token file, is migrated first, and bootstrap is called to write the log's first
+// entry. The token floor and the grace period become the identity's Terms, and the token sequence its Cluster. Migration is
+// atomic and one-way: afterwards OpenTokenFile rejects the directory.
+func OpenStandalone(path string, o Options, bootstrap func(*Identity, *State) error) (*Dir, *State, error) {
+	lock, err := lockDir(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	tokens := &TokenFile{dir: path}
+	if err = tokens.readAnyVersion(); err == nil && tokens.now.Version == tokensVersion {
+		if err = tokens.migrate(o, bootstrap); err != nil {
+			err = fmt.Errorf("DATA_DIR %s: cannot migrate to PERSIST=all (no data was lost): %w", path, err)
+		}
+	}
+	if err != nil {
+		return nil, nil, errors.Join(err, lock.Close())
+	}
+	d := &Dir{Path: filepath.Join(path, standaloneName), lock: lock}
+	st, err := d.recoverStandalone(o)
+	if err != nil {
+		return nil, nil, errors.Join(forStandalone(path, err), lock.Close())
+	}
+	return d, st, nil
+}
+
+// migrate builds a complete log next to the token file, then commits by replacing the token file. Until then the token file
+// is authoritative and may issue more tokens, so the log of an interrupted attempt is discarded.
+func (t *TokenFile) migrate(o Options, bootstrap func(*Identity, *State) error) error {
+	// A new directory gets its token file first, so that a log without one always means damage.
+	t.countStart(1)
+	if err := writeJSON(t.dir, singleName, t.now); err != nil {
+		return err
+	}
+	d := &Dir{Path: filepath.Join(t.dir, standaloneName), ID: Identity{
+		Version: 1, Incarnation: peers.NewIncarnation(), Client: standaloneClient, Formed: true, Size: 1,
+		Cluster: t.now.Sequence, Terms: peers.Terms{FirstToken: t.first, Grace: t.grace},
+	}}
+	st, err := d.Create(o)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(bootstrap(&d.ID, st), st.Close(), d.Save(), syncDir(t.dir)); err != nil {
+		return err
+	}
+	t.now.Version = logVersion
+	return writeJSON(t.dir, singleName, t.now)
+}
+
+func (d *Dir) recoverStandalone(o Options) (*State, error) {
+	if err := d.checkStandalone(); err != nil {
+		return nil, err
+	}
+	d.ID.Starts++
+	if err := d.Save(); err != nil {
+		return nil, err
+	}
+	return d.Recover(o)
+}
+
+// checkStandalone reads the identity and verifies that its log exists.
+func (d *Dir) checkStandalone() error {
+	if err := d.identify(standaloneClient); err != nil {
+		return err
+	}
+	if !d.ID.Formed || !d.hasLog() {
+		return &DirError{d.Path, fmt.Errorf("the log in %s/: %w", standaloneName, os.ErrNotExist)}
+	}
+	return nil
+}
+
+// CheckStandalone is Check for a directory that OpenStandalone will open.
+func CheckStandalone(path string) error {
+	err := Check(path, "")
+	if !errors.Is(err, errNeedsPersistAll) {
+		return err
+	}
+	if err := (&Dir{Path: filepath.Join(path, standaloneName)}).checkStandalone(); err != nil {
+		return forStandalone(path, err)
+	}
+	return checkUnlocked(path)
+}
+
+// forStandalone replaces a DirError's advice to rejoin the cluster, which a standalone node cannot follow.
+func forStandalone(path string, err error) error {
+	if damaged, ok := errors.AsType[*DirError](err); ok {
+		return tokensUnknown(path, damaged.Err)
+	}
+	return err
+}
