@@ -156,7 +156,8 @@ func brokenOff(err error) error {
 }
 
 // greet is the dialer's side of the handshake. On success no byte beyond it has been read, and no deadline is set.
-func greet(c net.Conn, token []byte, p Preface, timeout time.Duration) (v Verdict, err error) {
+func (cl Dialer) greet(c net.Conn, p Preface, timeout time.Duration) (v Verdict, err error) {
+	token := cl.Token
 	c.SetDeadline(time.Now().Add(min(timeout, HandshakeTimeout)))
 	var mine [nonceBytes]byte
 	rand.Read(mine[:])
@@ -170,6 +171,11 @@ func greet(c net.Conn, token []byte, p Preface, timeout time.Duration) (v Verdic
 	theirs := challenge[:nonceBytes]
 	if !hmac.Equal(challenge[nonceBytes:], proof(token, "acceptor", mine[:], theirs)) {
 		return v, ErrPeerToken
+	}
+	if cl.Authenticated != nil {
+		if err := cl.Authenticated(); err != nil {
+			return v, err
+		}
 	}
 	raw := p.append(nil)
 	if _, err := c.Write(append(raw, proof(token, "dialer", mine[:], theirs, raw)...)); err != nil {

@@ -347,3 +347,7 @@ func TestAPeerThatDies(t *testing.T) {
 		t.Errorf("got %v, want a connection that was reset, and no word of the token", err)
 	}
 }
+
+func greet(c net.Conn, token []byte, p Preface, timeout time.Duration) (Verdict, error) {
+	return Dialer{Token: token}.greet(c, p, timeout)
+}

@@ -64,6 +64,9 @@ type Dialer struct {
 	Network Network // nil: TCP
 	Token   []byte
 	TLS     *tls.Config
+	// Authenticated, if set, is called after the peer has proved that it knows the token and before the preface is sent. An
+	// error aborts the dial.
+	Authenticated func() error
 }
 
 // Dial connects, and returns when both sides have proved that they know the token and the peer has let this side in; the
@@ -88,7 +91,7 @@ func (cl Dialer) DialContext(ctx context.Context, address string, p Preface) (ne
 		return nil, Verdict{}, err
 	}
 	end, _ := ctx.Deadline() // there is one
-	v, err := greet(c, cl.Token, p, time.Until(end))
+	v, err := cl.greet(c, p, time.Until(end))
 	if err != nil {
 		c.Close()
 		return nil, v, err

@@ -21,7 +21,7 @@ type Question struct {
 	Inc        Incarnation `json:"inc"`
 	Slot       int         `json:"slot"`
 	Address    string      `json:"address,omitempty"`
-	Reads      uint8       `json:"reads,omitempty"` // the newest version of a record that who asks reads; 0: 1
+	Reads      uint8       `json:"reads,omitempty"` // the newest version of a record that the asker reads, or with OpPing all members; 0: 1
 	FirstToken uint64      `json:"first_token,omitempty"`
 	Grace      *uint64     `json:"grace_seconds,omitempty"` // nil: the default of OpInit
 }

@@ -28,6 +28,9 @@ func (n *Node) answer(q *peers.Question) *peers.Reply {
 		if c == nil {
 			return &peers.Reply{Error: "part of no cluster", Retry: true}
 		}
+		if !c.leading.Load() {
+			n.setReads(c, q.Reads)
+		}
 		return &peers.Reply{Applied: c.raft.AppliedIndex(), Reads: n.cfg.Reads}
 	case peers.OpAgreed:
 		c, no := n.leading()
@@ -303,7 +306,7 @@ var errNoHello = errors.New("it does not say who it is")
 // handed over. It returns which life of that node has answered.
 func (n *Node) mayCome(c *consensus, client, peer string) (who peers.Incarnation, err error) {
 	r, err := n.whoIs(peer)
-	switch reads := n.membersRead(c); {
+	switch reads := n.formatInUse(c); {
 	case err != nil:
 		return who, fmt.Errorf("no node answers at %s (%w): start one there with this cluster in its CLUSTER, and ask again; nothing was "+
 			"changed", client, err)

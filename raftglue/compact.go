@@ -10,12 +10,27 @@ import (
 // compactEvery is how often the log's size is looked at: at 400 MB/s it grows by 10 MiB meanwhile.
 const compactEvery = 25 * time.Millisecond
 
-// compact takes a snapshot whenever the log holds more than logBytesMax, and lets the log keep trailingBytes for those
-// who lag; Node.Stop ends it.
+// compactRetry is the pause after a snapshot has failed.
+const compactRetry = time.Second
+
+// logBudget returns how many bytes of log trigger a snapshot, and how many stay after it. Both grow with the snapshot, so
+// that snapshots cost at most two bytes per byte of log. While a member is catching up the trigger is higher: truncating
+// the entries that follow its snapshot would make it start over.
+func logBudget(snapshotBytes int, catchingUp bool) (trigger, trailing int) {
+	trailing = max(trailingBytes, snapshotBytes/4)
+	trigger = trailing + max(logBytesMax-trailingBytes, snapshotBytes/2)
+	if catchingUp {
+		trigger += snapshotBytes
+	}
+	return trigger, trailing
+}
+
+// compact keeps the log within its logBudget; Node.Stop ends it.
 func (n *Node) compact(c *consensus) {
 	defer n.done.Done()
 	tick := time.NewTicker(compactEvery)
 	defer tick.Stop()
+	var failed time.Time
 	for {
 		looked := time.Now()
 		select {
@@ -25,10 +40,11 @@ func (n *Node) compact(c *consensus) {
 			return
 		}
 		entries, bytes := c.stores.Size()
-		if bytes <= logBytesMax {
+		trigger, trailing := logBudget(int(c.fsm.snapshotBytes.Load()), c.trans.catchingUp())
+		if bytes <= trigger || time.Since(failed) < compactRetry {
 			continue
 		}
-		keep := min(max(trailingBytes/(bytes/entries), minTrailing), maxTrailing)
+		keep := min(max(trailing/(bytes/entries), minTrailing), trailing/(trailingBytes/maxTrailing))
 		rc := c.raft.ReloadableConfig()
 		rc.TrailingLogs = uint64(keep)
 		if err := c.raft.ReloadConfig(rc); err != nil {
@@ -37,7 +53,8 @@ func (n *Node) compact(c *consensus) {
 		}
 		err := n.await(c.raft.Snapshot())
 		if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) && !errors.Is(err, raft.ErrRaftShutdown) {
-			n.log.Warn("snapshot", "error", err)
+			failed = time.Now()
+			n.log.Warn("snapshot failed; retrying", "error", err)
 		}
 	}
 }

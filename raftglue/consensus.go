@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"math"
 	"net"
 	"slices"
 	"sync/atomic"
@@ -60,11 +61,15 @@ func (n *Node) raftConfig(notify chan<- bool) *raft.Config {
 	c.MaxAppendEntries = maxAppendEntries
 	c.BatchApplyCh = true
 	c.TrailingLogs = maxTrailing
-	// compact asks for snapshots when the log has many bytes. Raft's own rule counts entries, and only matters if that fails.
-	c.SnapshotThreshold = maxTrailing
+	// compact asks for snapshots when the log has many bytes. Raft's own rule counts entries, whatever a snapshot costs.
+	c.SnapshotThreshold = math.MaxUint64
 	c.NotifyCh = notify
 	c.NoLegacyTelemetry = true
 	c.Logger = newRaftLog(n.log)
+	if n.standalone {
+		c.HeartbeatTimeout++          // for electNow to lower
+		c.ElectionTimeout = time.Hour // the vote only has to reach the disk, however long that takes
+	}
 	return c
 }
 
@@ -79,7 +84,9 @@ func (n *Node) startConsensus(st *store.State, begin []peers.Member) error {
 	}
 	cfg := n.raftConfig(c.notify)
 	c.stream = &raftStream{node: n, conns: make(chan net.Conn), closed: make(chan struct{}), dialed: map[net.Conn]raft.ServerAddress{}}
-	st.Snapshots = &incomingSnapshots{st.Snapshots, c.applied, n.goneAfter(), n.port.HangUp}
+	if !n.standalone {
+		st.Snapshots = &incomingSnapshots{st.Snapshots, c.applied, n.goneAfter(), n.port.HangUp}
+	}
 	c.heard = newHeard(func() ([]raft.ServerID, bool) { return c.voters(cfg.LocalID) })
 	cfg.Logger = lastMoment{cfg.Logger, func() bool { return c.heard.within(cfg.LeaderLeaseTimeout) }, n.cfg.Election / 10}
 	c.back = newComeback(func(id raft.ServerID) bool { _, ok := c.seat(id); return ok })
@@ -87,15 +94,11 @@ func (n *Node) startConsensus(st *store.State, begin []peers.Member) error {
 	if err != nil {
 		return fmt.Errorf("starting Raft: %w", err)
 	}
-	c.trans = &transport{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+	c.trans = &transport{NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: c.stream, MaxPool: maxIdle, MaxRPCsInFlight: 1, Timeout: n.peerTimeout(), Logger: cfg.Logger,
-	}), c.heard, c.back, kept}
+	}), heard: c.heard, back: c.back, terms: kept, stores: st}
 	if begin != nil {
-		var servers raft.Configuration
-		for _, m := range begin {
-			servers.Servers = append(servers.Servers, raft.Server{Suffrage: raft.Voter, ID: serverID(m), Address: serverAddress(m)})
-		}
-		if err := raft.BootstrapCluster(cfg, st.Log, kept, st.Snapshots, c.trans, servers); err != nil {
+		if err := raft.BootstrapCluster(cfg, st.Log, kept, st.Snapshots, c.trans, allVoters(begin)); err != nil {
 			return fmt.Errorf("forming the cluster: %w", err)
 		}
 	}
@@ -112,12 +115,24 @@ func (n *Node) startConsensus(st *store.State, begin []peers.Member) error {
 	c.raft = r
 	c.early.Store(r)
 	n.consensus.Store(c)
-	n.done.Add(4)
-	go n.watchRole(c)     // until Stop
-	go n.readFutures(c)   // until Stop
+	n.done.Add(3)
+	go n.watchRole(c)   // until Stop
+	go n.readFutures(c) // until Stop
+	go n.compact(c)     // until Stop
+	if n.standalone {
+		_ = c.electNow() // otherwise the election starts after the heartbeat timeout
+		return nil
+	}
+	n.done.Add(1)
 	go n.runMembership(c) // until Stop
-	go n.compact(c)       // until Stop
 	return nil
+}
+
+func allVoters(members []peers.Member) (cfg raft.Configuration) {
+	for _, m := range members {
+		cfg.Servers = append(cfg.Servers, raft.Server{Suffrage: raft.Voter, ID: serverID(m), Address: serverAddress(m)})
+	}
+	return cfg
 }
 
 // configured is told of each committed configuration; nil: of one whose contents are not known. It notes whether this node has
@@ -287,7 +302,7 @@ func definitelyRefused(err error) bool {
 // what was sent, so a process that was stopped for longer hears "no" when it wakes. Any goroutine may call it.
 func (n *Node) HeardMajority() bool {
 	c := n.consensus.Load()
-	return c != nil && c.leading.Load() && c.heard.within(n.lease())
+	return c != nil && c.leading.Load() && (n.standalone || c.heard.within(n.lease()))
 }
 
 // commitTimes counts how long records took from Propose to commit and apply.

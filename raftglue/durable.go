@@ -25,7 +25,8 @@ func (n *Node) openDataDir() (*store.State, error) {
 
 func (n *Node) recover(d *store.Dir) (_ *store.State, err error) {
 	id := &d.ID
-	n.inc, n.start.Count, n.seed = id.Incarnation, id.Starts, id.Starts<<32
+	n.inc, n.starts, n.seed = id.Incarnation, id.Starts, id.Starts<<32
+	n.start.Count = id.Starts - id.Unseen + 1
 	if n.seen.last, err = d.Peers(); err != nil {
 		return nil, err
 	}

@@ -139,7 +139,7 @@ func (n *Node) begin(p *peers.Promise, hellos []*peers.Hello) error {
 	for _, h := range hellos {
 		reads = min(reads, max(h.Reads, 1))
 	}
-	n.membership.formed.Store(uint32(reads))
+	n.membership.reads.Store(uint32(reads))
 	return n.enter(members)
 }
 

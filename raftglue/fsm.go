@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"sync/atomic"
 	"time"
 
@@ -41,8 +40,6 @@ type Machine interface {
 var ErrNewerVersion = errors.New("a newer version of the server has written what comes next in the log: install that version " +
 	"on this node too")
 
-var errStopped = errors.New("raftglue: the server has stopped within a snapshot")
-
 // fsm hands what Raft has committed to the Machine. Raft's FSM goroutine calls it, and at a start the caller of newRaft.
 type fsm struct {
 	machine Machine
@@ -54,6 +51,8 @@ type fsm struct {
 	unread     atomic.Pointer[error]
 	records    [][]byte
 	results    []any
+
+	snapshotBytes atomic.Int64 // size of the last snapshot written or restored
 }
 
 // readable says whether this version reads a record or a snapshot.
@@ -105,52 +104,3 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 
 // Apply is part of raft.FSM.
 func (f *fsm) Apply(l *raft.Log) any { f.ApplyBatch([]*raft.Log{l}); return nil }
-
-// Snapshot is part of raft.FSM.
-func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
-	if err := f.unread.Load(); err != nil {
-		return nil, *err
-	}
-	return fsmSnapshot(f.machine.Snapshot()), nil
-}
-
-// Restore is part of raft.FSM.
-func (f *fsm) Restore(r io.ReadCloser) error {
-	defer r.Close()
-	if err := f.unread.Load(); err != nil {
-		return *err
-	}
-	b, err := io.ReadAll(r)
-	if err != nil {
-		return err
-	}
-	if err = f.readable(b); err == nil {
-		err = f.machine.Restore(b)
-	}
-	if err != nil {
-		f.halt(err)
-		return err
-	}
-	f.configured(nil)
-	return nil
-}
-
-type fsmSnapshot func() []byte
-
-// Persist is part of raft.FSMSnapshot.
-func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
-	if i, ok := sink.(*incoming); ok {
-		i.own()
-	}
-	b := s()
-	if b == nil {
-		return errStopped
-	}
-	if _, err := sink.Write(b); err != nil {
-		return err
-	}
-	return sink.Close()
-}
-
-// Release is part of raft.FSMSnapshot.
-func (fsmSnapshot) Release() {}

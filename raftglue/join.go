@@ -294,6 +294,9 @@ func (n *Node) Ready() (bool, string) {
 	if c == nil {
 		return false, or("part of no cluster: " + adviceInit)
 	}
+	if n.standalone {
+		return c.standaloneReady()
+	}
 	if c.removed.Load() {
 		return false, or("removed from the cluster")
 	}

@@ -11,11 +11,13 @@ const (
 
 	// logBytesMax is what the log may hold before a snapshot is taken, trailingBytes what it keeps after that for
 	// followers that lag. Together with what arrives while a snapshot is made they stay below 64 MiB: in ten minutes at
-	// 400 MB/s on two busy cores that was at most 26 MiB.
+	// 400 MB/s on two busy cores that was at most 26 MiB. Both grow with large snapshots; see logBudget.
 	logBytesMax   = 32 << 20
 	trailingBytes = 16 << 20
 	minTrailing   = 64
 	maxTrailing   = 1 << 16
+	// replayAfterSnapshot is how long a member may take to fetch the entries that were appended while it installed a snapshot.
+	replayAfterSnapshot = 5 * time.Second
 
 	// caughtUpWithin is how long the last round of catching up of a learner may take (CLUSTER.md).
 	caughtUpWithin = time.Second

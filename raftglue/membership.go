@@ -1,6 +1,7 @@
 package raftglue
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -29,15 +30,15 @@ type membership struct {
 	hash, index uint64
 	// agreed is the hash of the configuration that every live voter has applied, with no learner in it; 0: none in this term.
 	agreed atomic.Uint64
-	// reads is the newest version of a record that all members read, as this leader knows; 0: not known.
+	// reads is the newest version of a record that all members read; 0: not known. The leader's pings pass it on, so that a
+	// successor knows it for a member that is down.
 	reads atomic.Uint32
-	// formed is the same as all said when this node formed the cluster; 0: it has not.
-	formed atomic.Uint32
 }
 
 type joiner struct {
 	peers.Member
 	asked time.Time
+	reads uint8
 }
 
 // sight is what the leader knows of a member's life.
@@ -100,7 +101,6 @@ func (ms *membership) lost() {
 	ms.changing.Lock()
 	defer ms.changing.Unlock()
 	ms.agreed.Store(0)
-	ms.reads.Store(0)
 	ms.hash = 0
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
@@ -204,6 +204,7 @@ func (n *Node) probe(c *consensus) (*view, error) {
 	round, commit := time.Now(), c.raft.CommitIndex()
 	self := n.raftID()
 	answers, failures := make([]*peers.Reply, len(cfg.Servers)), make([]error, len(cfg.Servers))
+	ping := &peers.Question{Op: peers.OpPing, Reads: n.membersRead(c)}
 	var wg sync.WaitGroup
 	for i, s := range cfg.Servers {
 		m, err := parseMember(s)
@@ -211,11 +212,11 @@ func (n *Node) probe(c *consensus) (*view, error) {
 			continue
 		}
 		if s.ID == self {
-			answers[i] = n.answer(&peers.Question{Op: peers.OpPing})
+			answers[i] = n.answer(ping)
 			continue
 		}
 		wg.Go(func() { // ends with its question
-			answers[i], failures[i] = n.ask(m.Peer, m.Inc, &peers.Question{Op: peers.OpPing}, n.cfg.Election)
+			answers[i], failures[i] = n.ask(m.Peer, m.Inc, ping, n.cfg.Election)
 		})
 	}
 	wg.Wait()
@@ -225,18 +226,22 @@ func (n *Node) probe(c *consensus) (*view, error) {
 	reads := n.cfg.Reads
 	for i, s := range cfg.Servers {
 		s := n.see(s.ID, answers[i], failures[i], round, commit)
-		reads = min(reads, max(s.reads, 1))
+		reads = min(reads, cmp.Or(s.reads, n.membersRead(c)))
+	}
+	for _, j := range ms.joiners {
+		reads = min(reads, j.reads)
 	}
 	for id := range ms.sights {
 		if !slices.ContainsFunc(cfg.Servers, func(s raft.Server) bool { return s.ID == id }) {
 			delete(ms.sights, id)
 		}
 	}
-	if ms.reads.Swap(uint32(reads)) != uint32(reads) {
-		c.wake()
+	now := time.Now()
+	ms.probed = now
+	if n.setReads(c, reads) {
+		ms.probed = time.Time{} // pass it on at the next tick
 	}
-	ms.probed = time.Now()
-	return n.view(cfg, index, ms.probed), nil
+	return n.view(cfg, index, now), nil
 }
 
 // see notes what a member has answered, nil if nothing, in a round of questions that began when the leader had committed
@@ -251,7 +256,7 @@ func (n *Node) see(id raft.ServerID, answer *peers.Reply, failure error, round t
 	now := time.Now()
 	s.live = answer != nil
 	if s.live {
-		s.answered, s.applied, s.asked, s.reads = now, answer.Applied, commit, answer.Reads
+		s.answered, s.applied, s.asked, s.reads = now, answer.Applied, commit, max(answer.Reads, 1)
 		s.caughtUp = answer.Applied >= commit && now.Sub(round) < caughtUpWithin
 	}
 	switch {
@@ -339,7 +344,7 @@ func (n *Node) register(c *consensus, q *peers.Question, reached bool) (r *peers
 	if err != nil {
 		return &peers.Reply{Error: err.Error()}, false
 	}
-	if reads := n.membersRead(c); max(q.Reads, 1) < reads {
+	if reads := n.formatInUse(c); max(q.Reads, 1) < reads {
 		return &peers.Reply{Error: fmt.Sprintf("the members write records of version %d, and this node reads up to %d: install the "+
 			"version of the others here", reads, max(q.Reads, 1))}, false
 	}
@@ -350,7 +355,8 @@ func (n *Node) register(c *consensus, q *peers.Question, reached bool) (r *peers
 	}
 	known = slices.Contains(table, j)
 	if known || reached {
-		ms.joiners[slot] = joiner{j, time.Now()}
+		ms.joiners[slot] = joiner{j, time.Now(), max(q.Reads, 1)}
+		n.setReads(c, min(n.membersRead(c), max(q.Reads, 1)))
 		n.wakeMembership()
 	}
 	return &peers.Reply{Cluster: id.cluster, Terms: id.terms, Size: id.size, Hello: &peers.Hello{Slot: slot}}, known
@@ -370,12 +376,6 @@ func (n *Node) callBack(j *peers.Member) error {
 			n.cfg.Self, j.Peer, err)
 	}
 	return nil
-}
-
-// membersRead is the newest version of a record that all members read, on the leader. What the log has already counts as
-// read by all: whoever did not read it takes part no more.
-func (n *Node) membersRead(c *consensus) uint8 {
-	return uint8(max(c.fsm.version.Load(), n.membership.reads.Load(), n.membership.formed.Load(), 1))
 }
 
 // slotFor decides which slot a joiner takes: the one of its address in the table, the one that the operator gave to its

@@ -63,8 +63,11 @@ type Node struct {
 	cfg         Config
 	log         *slog.Logger
 	net         peers.Network
-	peerAddress string // where others dial this node
-	start       peers.Start
+	peerAddress string       // where others dial this node
+	standalone  bool         // the only voter: no peers, no port
+	start       peers.Start  // as peers see it
+	starts      uint64       // of the data directory
+	disclose    func() error // must succeed before a peer sees start
 	seed        uint64
 	inc         peers.Incarnation
 	dir         *store.Dir // nil: volatile
@@ -129,18 +132,9 @@ func Start(cfg Config) (*Node, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.DiscardHandler)
-	}
-	cfg.Members, cfg.Reads = slices.Clone(cfg.Members), max(cfg.Reads, 1)
-	cfg.plant() // does nothing but in a build with the tag planted
-	n := &Node{
-		cfg: cfg, log: cfg.Log, net: cfg.net, addresses: map[peers.Incarnation]string{},
-		stop: make(chan struct{}), failed: make(chan error, 1), handing: make(chan struct{}, 1),
-	}
-	n.membership.init()
+	n := newNode(cfg)
 	n.peerAddress, _ = peers.PeerAddress(cfg.Self, cfg.PeerPortOffset) // validated
-	n.formation = formation{slot: slices.Index(cfg.Members, cfg.Self), members: cfg.Members, auto: cfg.Form == "auto"}
+	n.formation = formation{slot: slices.Index(cfg.Members, cfg.Self), members: n.cfg.Members, auto: cfg.Form == "auto"}
 	st, err := n.openIdentity()
 	if err != nil {
 		return nil, err
@@ -171,6 +165,21 @@ func Start(cfg Config) (*Node, error) {
 	n.done.Add(1)
 	go n.runJoin() // until Stop
 	return n, nil
+}
+
+func newNode(cfg Config) *Node {
+	if cfg.Log == nil {
+		cfg.Log = slog.New(slog.DiscardHandler)
+	}
+	cfg.Members, cfg.Reads = slices.Clone(cfg.Members), max(cfg.Reads, 1)
+	cfg.plant() // does nothing but in a build with the tag planted
+	n := &Node{
+		cfg: cfg, log: cfg.Log, net: cfg.net, addresses: map[peers.Incarnation]string{},
+		stop: make(chan struct{}), failed: make(chan error, 1), handing: make(chan struct{}, 1),
+	}
+	n.membership.init()
+	n.disclose = sync.OnceValue(n.countStart)
+	return n
 }
 
 // openIdentity makes this start's incarnation, or takes up the data directory's. What it returns is not nil only for a
@@ -245,7 +254,9 @@ func (n *Node) isolate() {
 		c.trans.CloseStreams()
 		c.back.release(true)
 	}
-	n.port.Cut()
+	if n.port != nil {
+		n.port.Cut()
+	}
 }
 
 func (n *Node) slotNow() int { return n.now.Load().slot }
@@ -257,7 +268,7 @@ func (n *Node) self() peers.Member {
 func (n *Node) raftID() raft.ServerID { return serverID(n.self()) }
 
 func (n *Node) caller() peers.Dialer {
-	return peers.Dialer{Network: n.net, Token: n.cfg.PeerToken, TLS: n.cfg.PeerTLSClient}
+	return peers.Dialer{Network: n.net, Token: n.cfg.PeerToken, TLS: n.cfg.PeerTLSClient, Authenticated: n.disclose}
 }
 
 func (n *Node) preface(meant peers.Incarnation) peers.Preface {
@@ -361,15 +372,15 @@ func (n *Node) shutdown() {
 	if c != nil {
 		c.back.release(true)
 		f := c.raft.Shutdown()
-		c.trans.Close()
-		c.trans.CloseStreams()
-		n.port.Cut()
+		n.isolate()
 		// Already shut down (removed, for one) is an end as well.
 		_ = f.Error()
 	}
 	close(n.stop)
-	n.port.Cut()
-	n.port.Wait()
+	if n.port != nil {
+		n.port.Cut()
+		n.port.Wait()
+	}
 	n.done.Wait()
 	if c != nil {
 		if err := c.stores.Close(); err != nil {
@@ -384,7 +395,7 @@ func (n *Node) shutdown() {
 // should end.
 func (n *Node) Transfer(ctx context.Context) error {
 	c := n.consensus.Load()
-	if c == nil || c.raft.State() != raft.Leader {
+	if c == nil || n.standalone || c.raft.State() != raft.Leader {
 		return nil
 	}
 	result := make(chan error, 1)

@@ -17,7 +17,7 @@ type Role struct {
 	Term   uint64 // as of about now
 	Leader LeaderInfo
 	// Reads is the newest version of a record that all members read, on the leader; 0 on others. A leader that writes no
-	// newer one stops nobody. It does not fall while the log goes on.
+	// newer one stops nobody. It falls when a member is rolled back, but never below a version in the log.
 	Reads uint8
 }
 

@@ -34,6 +34,18 @@ func (s *seenStarts) check(inc peers.Incarnation, at peers.Start) bool {
 	return s.save == nil || s.save(s.last) == nil
 }
 
+// countStart records durably that a peer is about to see this start. Until then the next start reuses its number, so a
+// restored backup cannot overtake the number that its peers remember by restarting in isolation.
+func (n *Node) countStart() error {
+	if n.dir == nil {
+		return nil
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.dir.ID.Unseen--
+	return n.persist()
+}
+
 // introductions are the members that have noted this start. Followers do not call each other as a rule; if only the leader knew
 // the newest start of a member, the next leader would go on with an older one. Only runJoin uses it.
 type introductions struct {

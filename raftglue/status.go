@@ -24,7 +24,7 @@ func (n *Node) Status() Status {
 	i := n.now.Load()
 	s := Status{Status: peers.Status{
 		Formed: i.formed, Cluster: i.cluster, Node: n.cfg.NodeName, Slot: i.slot, Incarnation: n.inc.String(),
-		Starts: n.start.Count, Durable: n.dir != nil, Role: "unformed", LeaderSlot: -1, Size: i.size, SinceContact: -1,
+		Starts: n.starts, Durable: n.dir != nil, Role: "unformed", LeaderSlot: -1, Size: i.size, SinceContact: -1,
 		SnapshotAge: -1,
 	}}
 	s.Ready, s.Reason = n.Ready()

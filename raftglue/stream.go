@@ -84,6 +84,9 @@ func (w *wrongProofs) next(now time.Time) (level slog.Level, unsaid int) {
 // node's cluster that means this very incarnation: an empty process must not answer as the one whose place it takes.
 func (n *Node) judge(p *peers.Preface) peers.Verdict {
 	v := peers.Verdict{Code: peers.Welcome, Own: n.inc, Start: n.start}
+	if p.Own != (peers.Incarnation{}) && n.disclose() != nil {
+		return peers.Verdict{Code: peers.OtherIncarnation}
+	}
 	if p.Meant != (peers.Incarnation{}) && p.Meant != n.inc {
 		v.Code = peers.OtherIncarnation
 		return v

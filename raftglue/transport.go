@@ -5,10 +5,13 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/ticketing-go/ticketing/store"
 )
 
 // transport is hashicorp/raft's network transport with three changes. It notes which peer has acknowledged what (heard). It lets
@@ -17,9 +20,13 @@ import (
 // also the fastest.
 type transport struct {
 	*raft.NetworkTransport
-	heard *heard
-	back  *comeback
-	terms *terms
+	heard  *heard
+	back   *comeback
+	terms  *terms
+	stores *store.State
+
+	installing atomic.Int32              // snapshots being sent
+	installed  atomic.Pointer[time.Time] // when the last of them ended
 }
 
 // SetHeartbeatHandler is part of raft.Transport.
@@ -29,6 +36,7 @@ func (t *transport) SetHeartbeatHandler(take func(raft.RPC)) {
 
 var (
 	errDeposed   = errors.New("raftglue: that leadership is over")
+	errStalled   = errors.New("raftglue: the log is waiting for a file descriptor")
 	errRemovedIt = errors.New("raftglue: it is not certain yet that this member goes")
 )
 
@@ -54,6 +62,10 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	if t.terms.now.Load() != args.Term {
 		return errDeposed
 	}
+	// A leader that cannot write its log falls silent, so that the others elect one that can.
+	if t.stores.Stalled() {
+		return errStalled
+	}
 	// A member that is being removed must not learn of it before the removal is committed. From then on it would stand for no
 	// election, and give its vote to nobody who lacks that entry; if the leader died now, the others would need that vote. The
 	// removed member asks by itself when it has heard nothing for some time.
@@ -67,9 +79,9 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 		compared.LeaderCommitIndex = end
 		args = &compared
 	}
+	heartbeat := args.PrevLogEntry == 0 && args.LeaderCommitIndex == 0 && len(args.Entries) == 0
 	sent := time.Now()
 	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
-	heartbeat := args.PrevLogEntry == 0 && args.LeaderCommitIndex == 0 && len(args.Entries) == 0
 	if err == nil {
 		// Only a voter whose term is rising refuses a heartbeat of the same term (terms): it follows nobody any more.
 		if resp.Term == args.Term && (resp.Success || !heartbeat) {
@@ -86,7 +98,10 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 // already needs nothing of it: that counts as success.
 func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest,
 	resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	t.installing.Add(1)
 	err := t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
+	t.installing.Add(-1)
+	t.installed.Store(new(time.Now()))
 	if err != nil && strings.Contains(err.Error(), errLate.Error()) { // a remote error is a text
 		resp.Term, resp.Success = args.Term, true
 		err = nil
@@ -95,6 +110,12 @@ func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 		t.back.wait(id)
 	}
 	return err
+}
+
+// catchingUp reports whether a member is receiving a snapshot, or may still need the entries that follow one.
+func (t *transport) catchingUp() bool {
+	last := t.installed.Load()
+	return t.installing.Load() > 0 || last != nil && time.Since(*last) < replayAfterSnapshot
 }
 
 // RequestVote is part of raft.Transport. The candidate is not named: hashicorp/raft refuses one that is no voter in its own
