@@ -10,7 +10,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -167,8 +166,13 @@ func (l *Log) open() {
 
 // Files are the audit files in a directory, in the order in which they were begun.
 func Files(dir string) []string {
-	files, _ := filepath.Glob(filepath.Join(dir, "audit-*.jsonl")) // the pattern is good
-	slices.Sort(files)
+	var files []string
+	entries, _ := os.ReadDir(dir) // sorted by name; an unreadable directory has no files
+	for _, e := range entries {
+		if match, _ := filepath.Match("audit-*.jsonl", e.Name()); match {
+			files = append(files, filepath.Join(dir, e.Name()))
+		}
+	}
 	return files
 }
 

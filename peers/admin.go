@@ -25,7 +25,7 @@ type Formed struct {
 }
 
 func (a Admin) ask(peer string, q *Question, timeout time.Duration) (*Reply, error) {
-	return Dialer{a.Network, a.Token, a.TLS}.Ask(peer, Preface{Slot: -1}, q, timeout)
+	return Dialer{Network: a.Network, Token: a.Token, TLS: a.TLS}.Ask(peer, Preface{Slot: -1}, q, timeout)
 }
 
 // Init has the node form a cluster of all members in its CLUSTER. firstToken 0 is 1; grace in seconds, nil: the longest

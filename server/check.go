@@ -18,11 +18,14 @@ func Check(cfg *settings.Settings) (notes []string, err error) {
 	if cfg.DataDir == "" {
 		return nil, nil
 	}
-	client := ""
-	if cfg.Clustered() {
-		client = cfg.Advertise
+	switch {
+	case cfg.Clustered():
+		err = store.Check(cfg.DataDir, cfg.Advertise)
+	case cfg.PersistAll:
+		err = store.CheckStandalone(cfg.DataDir)
+	default:
+		err = store.Check(cfg.DataDir, "")
 	}
-	err = store.Check(cfg.DataDir, client)
 	if errors.Is(err, store.ErrDirInUse) { // who checks settings for the next start has a daemon running
 		return []string{err.Error()}, nil
 	}

@@ -25,6 +25,8 @@ type member struct {
 	highest atomic.Uint64 // token issued so far
 	// notice tells the clients who leads.
 	notice func(l *codec.Leader, self bool)
+	// terms returns the token floor and the grace period for a start entry.
+	terms func(*raftglue.Node) (uint64, time.Duration)
 
 	// Under the turn:
 	self      codec.Leader // where this node takes clients; its slot is the cluster's to say
@@ -41,7 +43,7 @@ type member struct {
 }
 
 func newMember(s *Server) *member {
-	m := &member{decider: s.decider, log: s.log, ready: make(chan struct{})}
+	m := &member{decider: s.decider, log: s.log, ready: make(chan struct{}), terms: (*raftglue.Node).Terms}
 	m.self = codec.Leader{
 		Addr: s.settings.Advertise, Addr03: s.settings.Advertise03, Addr01: s.settings.Advertise01,
 	}
@@ -225,7 +227,7 @@ func (m *member) begin() {
 	}
 	m.stints++
 	m.announced = false
-	first, grace := n.Terms()
+	first, grace := m.terms(n)
 	if m.graceOver > 0 {
 		grace = min(grace, max(0, m.graceOver-m.decider.now()))
 	}
@@ -258,7 +260,7 @@ func (s *Server) join() error {
 		PeerPortOffset: s.settings.PeerPortOffset, PeerToken: s.settings.PeerToken.Bytes(),
 		Election: s.settings.Election, DataDir: s.settings.DataDir, Form: "explicit", NodeName: s.settings.NodeName,
 		Addresses: addresses(&m.self), MaxLease: s.longestLease(), Log: s.log, Machine: m,
-		Reads: locktable.RecordVersion, Visit: s.admin.Visit,
+		Reads: locktable.LatestFormat(), Visit: s.admin.Visit,
 	}
 	if s.settings.FormAuto {
 		cfg.Form = "auto"
@@ -287,6 +289,9 @@ func (s *Server) longestLease() time.Duration {
 	longest := time.Duration(0)
 	for _, l := range s.settings.Listeners() {
 		longest = max(longest, wires[l.Wire].MaxLease())
+	}
+	if s.settings.HTTPBind != "" {
+		longest = max(longest, s.settings.MaxReservationLease)
 	}
 	return longest
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/ticketing-go/ticketing/locktable"
@@ -39,21 +40,28 @@ type kept struct {
 	log     *slog.Logger
 	fail    func(error)
 	keep    func(promise) (promise, error) // writes, and says what is kept then
+	shorten func(time.Duration) error      // lowers the lease on disk
 	close   func() error                   // gives the directory free
 
 	wants chan promise  // has room for one: the latest says all that the earlier ones did
 	ended chan struct{} // closed when the writer has given the directory free
+
+	stored  atomic.Pointer[promise] // on disk; only the writer changes it
+	stopped atomic.Bool             // wants is closed; set with the turn
 
 	// With the turn:
 	known, asked promise // on disk; asked for
 	waiting      []*locktable.Record
 	grants       int // asked for in waiting
 	since        time.Duration
-	stopped      bool // wants is closed
+	recent       time.Duration // the longest lease proposed since the last reviewGrace
 }
 
 func newKept(d *decider, log *slog.Logger, fail func(error), file *store.TokenFile) *kept {
-	k := &kept{decider: d, log: log, fail: fail, close: file.Close, wants: make(chan promise, 1), ended: make(chan struct{})}
+	k := &kept{
+		decider: d, log: log, fail: fail, shorten: file.Shorten, close: file.Close,
+		wants: make(chan promise, 1), ended: make(chan struct{}),
+	}
 	k.keep = func(p promise) (promise, error) {
 		err := file.Reserve(p.token)
 		if err == nil {
@@ -65,12 +73,15 @@ func newKept(d *decider, log *slog.Logger, fail func(error), file *store.TokenFi
 	}
 	k.known.token, k.known.lease = file.Kept()
 	k.asked = k.known
+	k.stored.Store(new(k.known))
 	return k
 }
 
 // propose is committer's.
 func (k *kept) propose(now time.Duration, r *locktable.Record) {
-	if need := k.needs(r); len(k.waiting) > 0 || !k.known.covers(need) {
+	need := k.needs(r)
+	k.recent = max(k.recent, need.lease)
+	if len(k.waiting) > 0 || !k.known.covers(need) {
 		if len(k.waiting) == 0 {
 			k.since = now
 		}
@@ -103,7 +114,7 @@ func (k *kept) needs(r *locktable.Record) (p promise) {
 
 // ask has the writer keep p too, unless it was asked for that or has ended: an admin page may take the turn after the decider.
 func (k *kept) ask(p promise) {
-	if k.stopped || k.asked.covers(p) {
+	if k.stopped.Load() || k.asked.covers(p) {
 		return
 	}
 	k.asked = k.asked.and(p)
@@ -118,27 +129,53 @@ func (k *kept) ask(p promise) {
 // take back what the next process has promised.
 func (k *kept) write() {
 	defer close(k.ended)
-	for p := range k.wants {
-		late := time.AfterFunc(diskPatience, func() {
-			k.log.Warn("the data directory does not answer; nothing is granted when the tokens kept ahead are used up")
-		})
-		now, err := k.keep(p)
-		late.Stop()
+	review := time.NewTicker(graceReview)
+	defer review.Stop()
+	for {
+		var err error
+		select {
+		case <-review.C:
+			err = k.reviewGrace(func() bool { return len(k.wants) > 0 || k.stopped.Load() })
+		case p, open := <-k.wants:
+			if !open {
+				k.finish()
+				return
+			}
+			err = k.store(p)
+		}
 		if err != nil {
 			// Not committed and not refused: nobody is told anything that a restart would not know.
 			k.fail(err)
-			continue
 		}
-		k.decider.post(func() { k.written(now) })
 	}
-	if err := k.close(); err != nil {
-		k.log.Warn("data directory not given up", "error", err.Error())
+}
+
+// store writes p, and then has the records committed that waited for it.
+func (k *kept) store(p promise) error {
+	late := time.AfterFunc(diskPatience, func() {
+		k.log.Warn("the data directory does not answer; nothing is granted when the tokens kept ahead are used up")
+	})
+	defer late.Stop()
+	now, err := k.keep(p)
+	if err == nil {
+		k.stored.Store(&now)
+		k.decider.post(k.written)
+	}
+	return err
+}
+
+// finish stores how long the remaining leases run, and unlocks the directory.
+func (k *kept) finish() {
+	begun := time.Now()
+	err := k.reviewGrace(func() bool { return time.Since(begun) > diskTimeout/2 })
+	if err = errors.Join(err, k.close()); err != nil {
+		k.log.Warn("cannot close the data directory", "error", err.Error())
 	}
 }
 
 // written commits, with the turn, what waited for the disk.
-func (k *kept) written(now promise) {
-	k.known = now
+func (k *kept) written() {
+	k.known = *k.stored.Load()
 	waiting := k.waiting
 	k.waiting, k.grants = nil, 0
 	for _, r := range waiting {
@@ -158,7 +195,8 @@ func (k *kept) stalled(now time.Duration) time.Duration {
 // called with the turn.
 func (k *kept) stop() {
 	k.decider.turn.Lock()
-	k.stopped = true
+	k.stopped.Store(true)
+	k.recent = 0 // no more traffic to provide for
 	close(k.wants)
 	k.decider.turn.Unlock()
 	late := time.NewTimer(diskTimeout)
@@ -180,7 +218,7 @@ func (s *Server) beginAlone() error {
 		if err != nil {
 			return err
 		}
-		first = locktable.Token(file.First())
+		first, s.ownSequence = locktable.Token(file.First()), storedSequence(file.Sequence())
 		if !s.settings.GraceSet {
 			grace = file.Grace()
 		}
@@ -192,17 +230,25 @@ func (s *Server) beginAlone() error {
 		s.kept = newKept(d, s.log, s.fail, file)
 		go s.kept.write() // ends with stop, or with the process if the disk hangs
 		d.commitBy(s.kept)
-	}
-	if grace > 0 {
-		s.log.Info("no grant before the grace is over", "grace", grace)
+	} else {
+		s.log.Warn("DATA_DIR is not set: a restart forgets every lock, reservation and semaphore, and issues the same " +
+			"fencing tokens again; set DATA_DIR in production")
 	}
 	now := d.now()
 	by := locktable.Proposer{Stint: 1}
 	d.table.Commit(now, d.table.Begin(now, by, locktable.StartTerms{FirstToken: first, Grace: grace}))
+	s.logGrace()
 	if s.audit != nil {
 		s.audit.Restarted(first)
 	}
 	return nil
+}
+
+// logGrace announces the grace period, if there is one. It is called with the turn.
+func (s *Server) logGrace() {
+	if left := s.decider.table.GraceLeft(s.decider.now()); left > 0 {
+		s.log.Info("grace period: no grants until leases from before the restart have expired; GRACE overrides it", "grace", left.Round(time.Millisecond))
+	}
 }
 
 // diskReason is why a node is not ready whose records wait for the disk.

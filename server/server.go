@@ -65,7 +65,7 @@ type Server struct {
 	kept     *kept
 	tokensOf string // name under which the audit has its tokens
 
-	// Of a node of a cluster:
+	// Of a node of a cluster, or with PERSIST=all:
 	member    *member
 	node      *raftglue.Node
 	peerCerts *settings.Certificates
@@ -174,16 +174,13 @@ func Start(cfg settings.Settings, log *slog.Logger) (_ *Server, err error) {
 		}
 		s.decider.table.SetWitness(s.audit)
 	}
-	if cfg.Clustered() {
-		s.member = newMember(s)
-		s.host.outOfTouch = s.member.outOfTouch
-	} else if err := s.beginAlone(); err != nil {
+	if err := s.beginTable(); err != nil {
 		return nil, err
 	}
 	if err := s.listen(loops); err != nil {
 		return nil, err
 	}
-	if s.member != nil {
+	if cfg.Clustered() {
 		if err := s.join(); err != nil {
 			return nil, err
 		}
@@ -192,6 +189,19 @@ func Start(cfg settings.Settings, log *slog.Logger) (_ *Server, err error) {
 	s.watchRefusals()
 	s.announce()
 	return s, nil
+}
+
+// beginTable chooses how the table's records are committed.
+func (s *Server) beginTable() error {
+	switch {
+	case s.settings.Clustered():
+		s.member = newMember(s)
+		s.host.outOfTouch = s.member.outOfTouch
+		return nil
+	case s.settings.PersistAll:
+		return s.beginPersistent()
+	}
+	return s.beginAlone()
 }
 
 // claim takes all client ports for this process, and puts the ports that were chosen into the settings.
@@ -243,11 +253,12 @@ func (s *Server) listen(loops int) error {
 	s.decider.publishHello()
 	engine, err := eventloop.Start(cfg)
 	if err == nil {
-		s.engine, s.decider.kick, s.decider.running = engine, engine.Kick, true
+		s.engine, s.decider.kick = engine, engine.Kick
 		s.decider.hello.changed = engine.HelloChanged
-		go s.decider.run() // ends with quit, which Stop closes
+		s.decider.start()
 	}
 	s.decider.turn.Unlock()
+	s.host.bell.Ring() // a decider that was already running may have found the turn taken
 	return err
 }
 
@@ -257,7 +268,7 @@ var wires = map[string]codec.Wire{
 
 // identity is what wire 3's hello tells.
 func (s *Server) identity() (mode, slot uint8, fingerprint [32]byte, ok bool) {
-	if s.member == nil {
+	if !s.settings.Clustered() {
 		return 0, 255, codec.SingleFingerprint(), true
 	}
 	n := s.member.node.Load()
@@ -286,6 +297,9 @@ func (s *Server) domain() string {
 	select {
 	case <-s.member.ready:
 		cluster, _, _ := s.member.node.Load().Identity()
+		if !s.settings.Clustered() {
+			return "node " + hex.EncodeToString(cluster[:])
+		}
 		return "cluster " + hex.EncodeToString(cluster[:])
 	case <-s.workers.ShouldStop():
 		return "" // nothing has been applied

@@ -26,7 +26,7 @@ func (s *Server) Numbers() admin.Numbers {
 	if s.audit != nil {
 		n.Audit = s.audit.Stats()
 	}
-	if s.node == nil {
+	if !s.settings.Clustered() || s.node == nil {
 		return n
 	}
 	status := s.node.Status()

@@ -58,6 +58,10 @@ type Settings struct {
 	Grace           time.Duration // counts only if GraceSet; else see CLUSTER.md
 	GraceSet        bool
 	DataDir         string // empty: all state is in memory
+	PersistAll      bool   // a standalone node keeps all state in DataDir, not only its token floor
+
+	// OwnsProcess lets the server adjust GOMAXPROCS while it runs. Leave it false when embedding the server.
+	OwnsProcess bool
 
 	HTTPBind            string // empty: off
 	MaxReservations     int

@@ -126,6 +126,12 @@ var table = []row{
 		})},
 	{name: "DATA_DIR", allowed: "directory", help: "directory for durable state; if unset, all state is in memory",
 		path: true, set: text(func(s *Settings) *string { return &s.DataDir })},
+	{name: "PERSIST", start: "tokens", allowed: "tokens or all",
+		help: "what a standalone node stores in `DATA_DIR`: tokens keeps fencing tokens increasing; all also keeps holders, reservations and semaphores, and cannot be undone",
+		set: func(s *Settings, v string) (err error) {
+			s.PersistAll, err = oneOf(v, "tokens", "all")
+			return err
+		}},
 	{name: "ELECTION_MS", start: "200", allowed: span(minElectionMs, maxElectionMs), help: "Raft heartbeat and election timeout in milliseconds; the leader lease is half of it",
 		set: duration(time.Millisecond, minElectionMs, maxElectionMs, func(s *Settings, n int) {
 			s.Election = time.Duration(n) * time.Millisecond

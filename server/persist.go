@@ -1,0 +1,55 @@
+package server
+
+import (
+	"time"
+
+	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/raftglue"
+)
+
+// beginPersistent starts a standalone node with PERSIST=all: a member whose log has one voter. It returns once the log has
+// been replayed, so that clients never see a standalone node that does not lead.
+func (s *Server) beginPersistent() error {
+	m, leading := newMember(s), make(chan struct{}, 1)
+	m.self = codec.Leader{}
+	m.notice = func(_ *codec.Leader, self bool) {
+		if self && len(leading) == 0 { // the turn serializes calls
+			leading <- struct{}{}
+		}
+	}
+	m.terms = func(n *raftglue.Node) (uint64, time.Duration) {
+		first, grace := n.Terms()
+		if s.settings.GraceSet {
+			grace = s.settings.Grace
+		}
+		return max(first, s.settings.FirstToken), grace
+	}
+	s.member = m
+	s.decider.start()
+	node, err := raftglue.StartStandalone(raftglue.Config{
+		DataDir: s.settings.DataDir, NodeName: s.settings.NodeName, Log: s.log, Machine: m, Reads: locktable.LatestFormat(),
+	})
+	if err != nil {
+		return err
+	}
+	id, _, _ := node.Identity()
+	s.node, s.ownSequence = node, storedSequence(id)
+	m.node.Store(node)
+	close(m.ready)
+	select {
+	case <-leading:
+		s.decider.call(s.logGrace)
+		return nil
+	case err := <-node.Failed():
+		return err
+	}
+}
+
+// start runs the decider's goroutine, unless it is running already.
+func (d *decider) start() {
+	if !d.running {
+		d.running = true
+		go d.run() // ends with quit, which Stop closes
+	}
+}
