@@ -22,6 +22,11 @@ func asksFor(by locktable.Proposer, leases ...time.Duration) *locktable.Record {
 	return r
 }
 
+// armLeases starts the leases of grants made with asksFor, which the table did not propose itself.
+func armLeases(d *decider) {
+	d.table.Commit(d.now(), d.table.Begin(d.now(), locktable.Proposer{Stint: 2}, locktable.StartTerms{}))
+}
+
 // newKeeping is a table in single mode whose grants a data directory keeps, from that token on. settle runs what the writer has
 // to say until ok holds.
 func newKeeping(t *testing.T, f *store.TokenFile, next uint64, fail func(error)) (k *kept, settle func(ok func() bool)) {
@@ -65,6 +70,7 @@ func TestASingleNodeKeepsWhatItGrants(t *testing.T) {
 	if last != reserved+1 {
 		t.Fatalf("the last token is %d, want %d, the first behind what was kept ahead", last, reserved+1)
 	}
+	armLeases(k.decider)
 	k.stop()
 	f = open()
 	if f.First() <= last || f.Grace() < 200*time.Second {
@@ -180,6 +186,7 @@ func TestASingleNodeStartsAgain(t *testing.T) {
 		s.decider.commit.propose(s.decider.now(), asksFor(locktable.Proposer{Stint: 1}, 100*time.Second))
 	})
 	await(t, "the grant", func() bool { issued = next() - 1; return issued > 0 })
+	s.decider.call(func() { armLeases(s.decider) })
 	s.Stop()
 	s = start()
 	defer s.Stop()
