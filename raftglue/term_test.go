@@ -9,8 +9,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/ticketing-go/ticketing/store"
-
-	"github.com/ticketing-go/ticketing/store"
 )
 
 // A leader that was stopped does not know that it is deposed. The first that it hears from its successor is a heartbeat,
@@ -82,9 +80,8 @@ func TestAVoterWhoseTermRisesIsNotHeard(t *testing.T) {
 	})
 	over, kept := port()
 	leader := &transport{
-		stores: store.Memory(),
-		over, newHeard(func() ([]raft.ServerID, bool) { return []raft.ServerID{"voter"}, true }),
-		newComeback(func(raft.ServerID) bool { return false }), kept,
+		NetworkTransport: over, heard: newHeard(func() ([]raft.ServerID, bool) { return []raft.ServerID{"voter"}, true }),
+		back: newComeback(func(raft.ServerID) bool { return false }), terms: kept, stores: store.Memory(),
 	}
 	beat := func() (heard bool) {
 		t.Helper()

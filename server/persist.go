@@ -28,7 +28,7 @@ func (s *Server) beginPersistent() error {
 	s.member = m
 	s.decider.start()
 	node, err := raftglue.StartStandalone(raftglue.Config{
-		DataDir: s.settings.DataDir, NodeName: s.settings.NodeName, Log: s.log, Machine: m, Reads: locktable.LatestFormat(),
+		DataDir: s.settings.DataDir, NodeName: s.settings.NodeName, Log: s.log, Machine: m, Reads: locktable.RecordVersion,
 	})
 	if err != nil {
 		return err
