@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ticketing-go/ticketing/internal/input"
 	"github.com/ticketing-go/ticketing/peers"
 )
 
@@ -29,8 +30,8 @@ func (w *World) initCommand() *cobra.Command {
 	}
 	f := c.Flags()
 	f.StringVar(&peer, "peer", "", "peer port of a member, `host:port`")
-	f.Uint64Var(&first, "first-token", 0, "first fencing token `N`, above all that databases have seen")
-	f.Uint64Var(&grace, "grace", 0, "`seconds` without a grant, for keys that are held under an older cluster")
+	f.Var(countFlag[uint64]{&first}, "first-token", "first fencing token `N`, above all that databases have seen")
+	f.Var((*wholeSeconds)(&grace), "grace", "`seconds` without a grant, for keys that are held under an older cluster")
 	f.BoolVar(&abandon, "abandon", false, "clear the promises of an init that did not end, and form nothing")
 	f.BoolVar(&asJSON, "json", false, "print JSON")
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -77,9 +78,9 @@ func (w *World) graceCommand() *cobra.Command {
 		Short: "Have a grace that is running end that soon",
 		Long:  "Has a grace that is running end within SECONDS: for when the leases of before were shorter.\n" + peerHelp,
 		RunE: func(_ *cobra.Command, args []string) error {
-			seconds, err := strconv.ParseUint(args[0], 10, 32)
+			seconds, err := parseWholeSeconds(args[0])
 			if err != nil {
-				return usage("%q is no number of seconds", args[0])
+				return usage("%q: %v", args[0], err)
 			}
 			return w.atPeers(peer, func(a peers.Admin) error {
 				if err := a.ShortenGrace(seconds); err != nil {
@@ -130,7 +131,7 @@ func (w *World) membersCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return change(func(a peers.Admin) error { return a.Replace(slot, args[1]) })
+			return change(func(a peers.Admin) error { return a.Replace(slot, input.Address(args[1], input.DefaultPort)) })
 		},
 	}, &cobra.Command{
 		Use: "remove SLOT", Args: exactly("SLOT"),

@@ -2,15 +2,17 @@ package cli
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
-	"strconv"
+	"math"
 	"strings"
 
+	"github.com/ticketing-go/ticketing/internal/input"
 	"github.com/ticketing-go/ticketing/peers"
 )
+
+// defaultPeerOffset is the default of PEER_PORT_OFFSET.
+const defaultPeerOffset = 1000
 
 // atPeer does something at the peer given, or at the first member of CLUSTER that answers.
 func (w *World) atPeer(peer string, do func(peers.Admin) error) error {
@@ -35,7 +37,7 @@ func (w *World) atPeers(peer string, do func(peers.Admin) error) error {
 	if err != nil {
 		return exit{err, exitUsage}
 	}
-	at := []string{peer}
+	at := []string{input.Address(peer, input.DefaultPort+defaultPeerOffset)}
 	if peer == "" {
 		if at, err = w.peers(); err != nil {
 			return exit{err, exitUsage}
@@ -51,18 +53,20 @@ func (w *World) atPeers(peer string, do func(peers.Admin) error) error {
 }
 
 func (w *World) peers() (out []string, err error) {
-	offset := 1000
+	offset := defaultPeerOffset
 	if s := w.setting("PEER_PORT_OFFSET"); s != "" {
-		if offset, err = strconv.Atoi(s); err != nil {
-			return nil, fmt.Errorf("PEER_PORT_OFFSET: %q is no number", s)
+		n, ok := input.Count(s)
+		if !ok || n > math.MaxUint16 {
+			return nil, fmt.Errorf("PEER_PORT_OFFSET: %q is not a port offset", s)
 		}
+		offset = int(n)
 	}
-	list := w.setting("CLUSTER")
-	if list == "" {
+	list := input.Servers(w.setting("CLUSTER"))
+	if len(list) == 0 {
 		return nil, errors.New("which node? Give --peer ADDR (its peer port), or CLUSTER in the environment")
 	}
-	for m := range strings.SplitSeq(list, ",") {
-		p, err := peers.PeerAddress(strings.TrimSpace(m), offset)
+	for _, m := range list {
+		p, err := peers.PeerAddress(m, offset)
 		if err != nil {
 			return nil, fmt.Errorf("CLUSTER: %w", err)
 		}
@@ -78,11 +82,11 @@ func (w *World) admin() (a peers.Admin, err error) {
 		if len(a.Token) > 0 {
 			return a, errors.New("PEER_TOKEN and PEER_TOKEN_FILE are both given")
 		}
-		b, err := os.ReadFile(file)
+		token, err := w.tokenFromFile(file)
 		if err != nil {
 			return a, fmt.Errorf("PEER_TOKEN_FILE: %w", err)
 		}
-		a.Token = []byte(strings.TrimSpace(string(b)))
+		a.Token = []byte(token)
 	}
 	cert, key, ca := w.setting("PEER_TLS_CERT"), w.setting("PEER_TLS_KEY"), w.setting("PEER_TLS_CA")
 	if cert == "" && key == "" && ca == "" {
@@ -90,21 +94,34 @@ func (w *World) admin() (a peers.Admin, err error) {
 	}
 	a.TLS = &tls.Config{MinVersion: tls.VersionTLS13}
 	if cert != "" || key != "" {
-		pair, err := tls.LoadX509KeyPair(cert, key)
+		pair, err := readKeyPair(cert, key)
 		if err != nil {
 			return a, fmt.Errorf("PEER_TLS_CERT, PEER_TLS_KEY: %w", err)
 		}
 		a.TLS.Certificates = []tls.Certificate{pair}
 	}
 	if ca != "" {
-		b, err := os.ReadFile(ca)
-		if err != nil {
+		if a.TLS.RootCAs, err = input.ReadCertPool(ca); err != nil {
 			return a, fmt.Errorf("PEER_TLS_CA: %w", err)
-		}
-		a.TLS.RootCAs = x509.NewCertPool()
-		if !a.TLS.RootCAs.AppendCertsFromPEM(b) {
-			return a, fmt.Errorf("PEER_TLS_CA: %s holds no certificate", ca)
 		}
 	}
 	return a, nil
+}
+
+func readKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, certErr := input.ReadPEM(certFile)
+	key, keyErr := input.ReadPEM(keyFile)
+	if err := errors.Join(certErr, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
+}
+
+// tokenFromFile reads a file that holds one token, and prints any warning about it.
+func (w *World) tokenFromFile(path string) (string, error) {
+	token, warning, err := input.ReadToken(input.Path(path))
+	if warning != "" {
+		fmt.Fprintln(w.Errs, "ticketing: warning:", warning)
+	}
+	return token, err
 }

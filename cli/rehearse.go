@@ -5,7 +5,6 @@ import (
 	"errors"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/ticketing-go/ticketing/bench/load"
 	"github.com/ticketing-go/ticketing/bench/rehearse"
 	"github.com/ticketing-go/ticketing/client"
+	"github.com/ticketing-go/ticketing/internal/input"
 )
 
 // stageFlags are those of commands that put load on servers: which, and where the outcome goes.
@@ -61,19 +61,19 @@ func (w *World) target(f *stageFlags) error {
 	}
 	secret := w.setting("TICKETING_CLIENT_TOKEN")
 	if f.tokenFile != "" {
-		b, err := os.ReadFile(f.tokenFile)
+		token, err := w.tokenFromFile(f.tokenFile)
 		if err != nil {
 			return exit{err, exitUsage}
 		}
-		secret = strings.TrimSpace(string(b))
+		secret = token
 	}
 	trust, err := client.Trust(f.tls)
 	if err != nil {
 		return exit{err, exitUsage}
 	}
-	all := strings.Split(f.servers, ",")
-	for i := range all {
-		all[i] = strings.TrimSpace(all[i])
+	all := input.Servers(f.servers)
+	if len(all) == 0 {
+		return usage("--servers %q contains no address", f.servers)
 	}
 	f.stage.Target = load.Target{Addr: all[0], Others: all[1:], Token: []byte(secret), TLS: trust}
 	return nil
@@ -153,10 +153,10 @@ func (w *World) drillCommand() *cobra.Command {
 	}
 	f.add(c)
 	set := c.Flags()
-	set.IntVar(&o.Buyers, "buyers", o.Buyers, "how many come")
-	set.IntVar(&o.Sections, "sections", o.Sections, "keys that they want, each buyer one")
-	set.IntVar(&o.Seats, "seats", 0, "in stock, over all sections (default 80 % of the buyers)")
-	set.IntVar(&o.Conns, "connections", o.Conns, "that carry all buyers; 8192 at most")
+	set.Var(countFlag[int]{&o.Buyers}, "buyers", "how many come")
+	set.Var(countFlag[int]{&o.Sections}, "sections", "keys that they want, each buyer one")
+	set.Var(countFlag[int]{&o.Seats}, "seats", "in stock, over all sections (default 80 % of the buyers)")
+	set.Var(countFlag[int]{&o.Conns}, "connections", "that carry all buyers; 8192 at most")
 	set.StringVar((*string)(&o.Arrive), "arrive", string(o.Arrive), "burst: all within a second; ramp: more and more; poisson: at chance")
 	set.Float64Var(&o.Die, "die", o.Die, "share of the buyers that die while they hold a key")
 	set.Uint64Var(&o.Seed, "seed", o.Seed, "decides what chance decides (default another each time)")
@@ -196,10 +196,10 @@ func (w *World) benchCommand() *cobra.Command {
 	f.add(c)
 	set := c.Flags()
 	set.StringVar((*string)(&o.Workload), "workload", string(o.Workload), "pair, hot or mixed")
-	set.IntVar(&o.Conns, "connections", o.Conns, "8192 at most")
-	set.IntVar(&o.Depth, "depth", o.Depth, "clients on each connection")
-	set.IntVar(&o.Keys, "keys", o.Keys, "that all want (hot, mixed: 10000)")
-	set.IntVar(&o.KeyBytes, "key-bytes", o.KeyBytes, "20 to 128")
+	set.Var(countFlag[int]{&o.Conns}, "connections", "8192 at most")
+	set.Var(countFlag[int]{&o.Depth}, "depth", "clients on each connection")
+	set.Var(countFlag[int]{&o.Keys}, "keys", "that all want (hot, mixed: 10000)")
+	set.Var(countFlag[int]{&o.KeyBytes}, "key-bytes", "20 to 128")
 	set.Float64Var(&o.Skew, "skew", 0, "exponent of Zipf's law, above 1; 0: all keys alike (mixed: 1.1)")
 	set.Float64Var(&o.Try, "try", 0, "share of acquires that do not queue (mixed: 0.1)")
 	set.Float64Var(&o.Die, "die", 0, "share of holders that never release (mixed: 0.0001)")

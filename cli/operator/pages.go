@@ -13,13 +13,16 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/input"
 )
 
 // pages are a node's admin pages, as docs/OPERATIONS.md describes them. Any member of a cluster answers for its leader.
 type pages struct {
 	nodes  []string // where they are asked for, one after the other until one is there; that one is the first from then on
-	token  string
+	token  func() (string, error)
 	client http.Client
 	trust  func() (*tls.Config, error) // nil once it is known
 	json   bool
@@ -33,7 +36,7 @@ const dialTime = 2 * time.Second
 const operatorHelp = `
 It asks the admin pages of one node, --admin host:port (else ADMIN_BIND, or ` + adminDefault + `); of a cluster any member will do. Where
 nobody is there and --admin is not given, it tries the members in CLUSTER, at their client ports plus 55. From another machine, and to
-change things, it needs TICKETING_ADMIN_TOKEN. ` + trustHelp
+change things, it needs TICKETING_ADMIN_TOKEN or ADMIN_TOKEN_FILE. ` + trustHelp
 
 const trustHelp = `Where the pages speak TLS, TICKETING_TLS may name the file of a CA, as
 for clients, and --admin a host that the certificate names.`
@@ -57,7 +60,7 @@ func (w *World) operator(short, long string, do func(ctx context.Context, p *pag
 func (w *World) anyPages(at string, asJSON bool) (*pages, error) {
 	p := w.pages(at, asJSON)
 	if members := w.setting("CLUSTER"); members != "" && at == "" {
-		for member := range strings.SplitSeq(members, ",") {
+		for _, member := range input.Servers(members) {
 			admin, err := adminOf(member)
 			if err != nil {
 				return nil, err
@@ -87,13 +90,14 @@ func (w *World) pages(at string, asJSON bool) *pages {
 	if at == "" {
 		at = w.setting("ADMIN_BIND")
 	}
-	if at == "" {
+	if at == "" || input.IsOff(at) {
 		at = adminDefault
 	}
-	if host, port, err := net.SplitHostPort(at); err == nil && (host == "" || host == "0.0.0.0" || host == "::") {
+	at = input.Address(at, input.DefaultPort+adminPortOffset)
+	if host, port, err := net.SplitHostPort(at); err == nil && (host == "" || host == "*" || host == "0.0.0.0" || host == "::") {
 		at = net.JoinHostPort("127.0.0.1", port) // what ADMIN_BIND says of all addresses
 	}
-	p := &pages{nodes: []string{strings.TrimSuffix(at, "/")}, token: w.setting("TICKETING_ADMIN_TOKEN"), trust: w.Trust, json: asJSON, out: w.Out}
+	p := &pages{nodes: []string{strings.TrimSuffix(at, "/")}, token: sync.OnceValues(w.adminToken), trust: w.Trust, json: asJSON, out: w.Out}
 	over := http.DefaultTransport.(*http.Transport).Clone()
 	over.DialContext = (&net.Dialer{Timeout: dialTime}).DialContext
 	p.client.Transport = over
@@ -104,6 +108,19 @@ func (w *World) pages(at string, asJSON bool) *pages {
 		return nil
 	}
 	return p
+}
+
+// adminToken returns TICKETING_ADMIN_TOKEN or, failing that, the token that a daemon in this environment would use.
+func (w *World) adminToken() (string, error) {
+	file := w.setting("ADMIN_TOKEN_FILE")
+	if token := w.setting("TICKETING_ADMIN_TOKEN"); token != "" || file == "" {
+		return cmp.Or(token, w.setting("ADMIN_TOKEN")), nil
+	}
+	token, warning, err := input.ReadToken(file)
+	if warning != "" {
+		fmt.Fprintln(w.Errs, "ticketing: warning:", warning)
+	}
+	return token, err
 }
 
 // refusal is an answer other than the one that was asked for; its text is the node's.
@@ -198,8 +215,9 @@ func (p *pages) askNode(ctx context.Context, node, method, path string, body any
 	if err != nil {
 		return nil, usage("%v", err)
 	}
-	if p.token != "" {
-		r.Header.Set("Authorization", "Bearer "+p.token)
+	token, tokenErr := p.token() // matters only if the node asks for a token
+	if token != "" {
+		r.Header.Set("Authorization", "Bearer "+token)
 	}
 	resp, err := p.client.Do(r)
 	if err != nil {
@@ -215,7 +233,10 @@ func (p *pages) askNode(ctx context.Context, node, method, path string, body any
 		says = fmt.Sprintf("%s: it sends this request on to %s, and nothing was changed", node, to)
 	}
 	if resp.StatusCode == http.StatusUnauthorized {
-		says += " (TICKETING_ADMIN_TOKEN)"
+		if tokenErr != nil {
+			return nil, usage("ADMIN_TOKEN_FILE: %v", tokenErr)
+		}
+		says += " (TICKETING_ADMIN_TOKEN or ADMIN_TOKEN_FILE)"
 	}
 	return nil, &refusal{resp.StatusCode, says}
 }

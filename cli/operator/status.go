@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"text/tabwriter"
+
+	"github.com/ticketing-go/ticketing/internal/input"
 )
 
 // adminPortOffset is how far ADMIN_BIND's default port is from the client port.
@@ -60,8 +62,8 @@ Exit codes: 0 if all that it shows take clients, 1 if one does not or does not a
 	at := c.flags.String("admin", "", "admin listener of a node, `host:port` (else ADMIN_BIND, or "+adminDefault+")")
 	asJSON := c.flags.Bool("json", false, "print JSON")
 	c.run = func(ctx context.Context, _ []string) error {
-		if members := w.setting("CLUSTER"); members != "" && *at == "" && w.setting("ADMIN_BIND") == "" {
-			return w.showMembers(ctx, strings.Split(members, ","), *asJSON)
+		if members := input.Servers(w.setting("CLUSTER")); len(members) > 0 && *at == "" && w.setting("ADMIN_BIND") == "" {
+			return w.showMembers(ctx, members, *asJSON)
 		}
 		p := w.pages(*at, *asJSON)
 		return p.orWhere(p.showNode(ctx))

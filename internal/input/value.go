@@ -100,6 +100,18 @@ func Address(s string, defaultPort int) string {
 	return s
 }
 
+// DefaultPort is the client port of a server address that has none.
+const DefaultPort = 5225
+
+// Servers parses a List of client addresses.
+func Servers(s string) []string {
+	servers := List(s)
+	for i := range servers {
+		servers[i] = Address(servers[i], DefaultPort)
+	}
+	return servers
+}
+
 // isHostName requires a letter, so that a mistyped address such as 10.0.0.1.5225 is not taken for a name.
 func isHostName(s string) bool {
 	return strings.ContainsFunc(s, unicode.IsLetter) && strings.Trim(strings.ToLower(s), "abcdefghijklmnopqrstuvwxyz0123456789-_.") == ""

@@ -1,0 +1,59 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+
+	"github.com/ticketing-go/ticketing/internal/input"
+)
+
+// countFlag is a non-negative integer flag that also accepts forms such as 10,000 and 10k.
+type countFlag[T int | uint64] struct{ value *T }
+
+// Set implements pflag.Value.
+func (f countFlag[T]) Set(s string) error {
+	n, ok := input.Count(s)
+	if !ok {
+		var err error
+		n, err = strconv.ParseUint(s, 0, 64) // hexadecimal
+		ok = err == nil
+	}
+	if !ok || T(n) < 0 {
+		return errors.New("must be a whole number, such as 10000 or 10k")
+	}
+	*f.value = T(n)
+	return nil
+}
+
+// String implements pflag.Value.
+func (f countFlag[T]) String() string { return fmt.Sprint(*f.value) }
+
+// Type implements pflag.Value.
+func (countFlag[T]) Type() string { return "int" }
+
+// wholeSeconds is a flag that counts seconds and accepts a unit.
+type wholeSeconds uint64
+
+// Set implements pflag.Value.
+func (f *wholeSeconds) Set(s string) error {
+	n, err := parseWholeSeconds(s)
+	*f = wholeSeconds(n)
+	return err
+}
+
+// String implements pflag.Value.
+func (f *wholeSeconds) String() string { return strconv.FormatUint(uint64(*f), 10) }
+
+// Type implements pflag.Value.
+func (*wholeSeconds) Type() string { return "seconds" }
+
+func parseWholeSeconds(s string) (uint64, error) {
+	d, ok := input.Duration(s, time.Second)
+	if !ok || d%time.Second != 0 || d/time.Second > math.MaxUint32 {
+		return 0, errors.New("must be a whole number of seconds, such as 30, 30s or 2m")
+	}
+	return uint64(d / time.Second), nil
+}
