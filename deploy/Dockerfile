@@ -1,9 +1,10 @@
-# An image with nothing in it but the two static programs and their settings.
+# A minimal image: two static binaries and their configuration. State is stored in the /data volume; name the volume, so that
+# fencing tokens keep increasing when the container is replaced.
 #
 #   docker build -f deploy/Dockerfile -t ticketing .
-#   docker run -p 127.0.0.1:5225:5225 -e CLIENT_TOKENS=… ticketing
+#   docker run -p 127.0.0.1:5225:5225 -v ticketing:/data -e CLIENT_TOKENS=… ticketing
 #
-# --build-arg VERSION=1.2.0 names it. With podman, `podman build --format docker`: its own format has no health check.
+# --build-arg VERSION=1.2.0 sets the version. With Podman, add `--format docker` to keep the health check.
 FROM --platform=$BUILDPLATFORM golang:1.26 AS build
 ARG TARGETOS TARGETARCH VERSION
 WORKDIR /src
@@ -18,8 +19,8 @@ FROM scratch
 COPY --from=build /out/ /
 COPY --from=build --chown=65532:65532 /data /data
 USER 65532:65532
-# ticketingd has its settings from a file: a name in the environment with TICKETING_ before it turns off those without. ENV is for
-# /ticketing, which asks this node then, and not all of CLUSTER.
+# The defaults are in a file because any TICKETING_ variable disables unprefixed ones. ENV makes the health check query
+# this node rather than all of CLUSTER.
 COPY deploy/image.conf /ticketing.conf
 ENV ADMIN_BIND=127.0.0.1:5280
 EXPOSE 5225

@@ -1,6 +1,5 @@
-# Alerts for Prometheus. The table 'What to alert on' of docs/OPERATIONS.md is made of this file, and deploy/alerts_test.yml
-# tries them: promtool test rules deploy/alerts_test.yml. The scrape interval should be 15 s or less, with one job for each
-# single node or cluster.
+# Prometheus alerting rules. Scrape every 15 s or less, with one job per cluster or standalone node.
+# To test them: promtool test rules deploy/alerts_test.yml
 groups:
   - name: ticketing
     rules:
@@ -11,8 +10,8 @@ groups:
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: no node answers the scrape
-          action: look whether the daemons run and the admin port can be reached
+          summary: no node responds to scrapes
+          action: check that the daemons are running and that the admin port is reachable
           runbook: docs/RUNBOOK.md#no-node-answers
 
       - alert: TicketingNoLeader
@@ -20,16 +19,16 @@ groups:
         for: 20s
         labels: {severity: page}
         annotations:
-          summary: "no leader: nothing is granted"
-          action: start the members that are down; a majority must be up
+          summary: the cluster has no leader and grants no locks
+          action: start the members that are down to restore quorum
           runbook: docs/RUNBOOK.md#no-leader
 
       - alert: TicketingKeyStuck
         expr: max by (job) (ticketing_longest_hold_seconds) > 30
         labels: {severity: page}
         annotations:
-          summary: one grant has had a key for over 30 s while others wait for it
-          action: see who holds it, and release it by force
+          summary: a key with waiters has been held for over 30 s
+          action: identify the holder and force-release the key
           runbook: docs/RUNBOOK.md#a-key-is-stuck
 
       - alert: TicketingLongWait
@@ -37,8 +36,8 @@ groups:
         for: 1m
         labels: {severity: warn}
         annotations:
-          summary: somebody has waited for over a minute
-          action: if no key is stuck, more buyers want one key than it can serve
+          summary: a request has been queued for over a minute
+          action: check for a stuck key; otherwise demand for one key exceeds its throughput
           runbook: docs/RUNBOOK.md#a-key-is-stuck
 
       - alert: TicketingForgottenWaiter
@@ -46,8 +45,8 @@ groups:
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "a bug: a key is free, and its first waiter does not get it"
-          action: keep /status and the log, report it, restart the node
+          summary: a free key was not granted to its first waiter, which is a bug
+          action: save `/status` and the log, report the bug, and restart the node
           runbook: docs/RUNBOOK.md#a-waiter-was-forgotten
 
       - alert: TicketingNotReady
@@ -55,8 +54,8 @@ groups:
         for: 1m
         labels: {severity: warn}
         annotations:
-          summary: this node takes no clients
-          action: "`/readyz` says why"
+          summary: the node is not accepting clients
+          action: check `/readyz` for the reason
           runbook: docs/RUNBOOK.md#a-node-is-not-ready
 
       - alert: TicketingMemberDown
@@ -64,8 +63,8 @@ groups:
         for: 30s
         labels: {severity: warn}
         annotations:
-          summary: "a member is down: with one more there may be no majority"
-          action: start it again; it comes back by itself
+          summary: a member is down, and another failure may cost quorum
+          action: restart the member; it rejoins automatically
           runbook: docs/RUNBOOK.md#a-member-is-down
 
       - alert: TicketingTurnedAway
@@ -73,8 +72,8 @@ groups:
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: requests are refused, for the reason in the label
-          action: "`in_flight`: clients send faster than the server decides; `keys`, `waiters`, `key_waiters`: the limit of that name; `grace`: wait"
+          summary: requests are being rejected; see the reason label
+          action: "`in_flight`: reduce the request rate; `keys`, `waiters`, `key_waiters`: raise that limit; `grace`: wait for the grace period to end"
           runbook: docs/RUNBOOK.md#clients-are-turned-away
 
       - alert: TicketingConnectionsFull
@@ -82,8 +81,8 @@ groups:
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: new clients will soon be closed at once
-          action: raise `MAX_CONNECTIONS` and the limit of descriptors
+          summary: connections exceed 90% of the limit
+          action: raise `MAX_CONNECTIONS` and the file descriptor limit
           runbook: docs/RUNBOOK.md#clients-are-turned-away
 
       - alert: TicketingWrongTokens
@@ -91,8 +90,8 @@ groups:
         for: 1m
         labels: {severity: warn}
         annotations:
-          summary: clients come with a wrong token
-          action: a client has an old token, or somebody tries
+          summary: clients are failing authentication
+          action: look for a client with an outdated token, or for an attempt to guess one
           runbook: docs/RUNBOOK.md#wrong-tokens
 
       - alert: TicketingLeasesExpire
@@ -102,16 +101,16 @@ groups:
         for: 2m
         labels: {severity: warn}
         annotations:
-          summary: more than one hold in 20 ends by the end of its lease
-          action: look for workers that die, or give longer leases
+          summary: over 5% of leases expire without a release
+          action: look for crashing workers, or request longer leases
           runbook: docs/RUNBOOK.md#leases-run-out
 
       - alert: TicketingPlacesLost
         expr: sum by (job) (increase(ticketing_places_total{state="out_of_range"}[5m])) > 0
         labels: {severity: warn}
         annotations:
-          summary: waiters came back with places that count as none, and stand at the end of their queues
-          action: compare the clocks of the members
+          summary: reconnecting waiters presented invalid queue positions and were queued last
+          action: check the members for clock skew
           runbook: docs/RUNBOOK.md#the-old-order-is-lost
 
       - alert: TicketingSlowClients
@@ -119,16 +118,16 @@ groups:
         for: 1m
         labels: {severity: warn}
         annotations:
-          summary: clients do not read their replies, and are closed
-          action: look for clients that are blocked
+          summary: clients are being disconnected for not reading their replies
+          action: look for blocked clients
           runbook: docs/RUNBOOK.md#clients-are-turned-away
 
       - alert: TicketingAuditBehind
         expr: ticketing_audit_behind_seconds > 10 or increase(ticketing_audit_gaps_total[5m]) > 0
         labels: {severity: warn}
         annotations:
-          summary: the audit is not written in time, or has lost events
-          action: "the disk of `AUDIT_DIR` is slow or full; grants go on, and another member's audit may have what is missing"
+          summary: the audit log is lagging or has lost events
+          action: check whether the `AUDIT_DIR` disk is slow or full; grants continue, and another member may have the missing events
           runbook: docs/RUNBOOK.md#the-disk-is-full
 
       - alert: TicketingSlowCommits
@@ -136,8 +135,8 @@ groups:
         for: 1m
         labels: {severity: warn}
         annotations:
-          summary: one commit in 100 takes over 50 ms
-          action: look at the network between the members and, with `DATA_DIR`, at the disks
+          summary: p99 commit latency exceeds 50 ms
+          action: check the network between members and, with `DATA_DIR`, the disks
           runbook: docs/RUNBOOK.md#slow
 
       - alert: TicketingTableBusy
@@ -145,8 +144,8 @@ groups:
         for: 1m
         labels: {severity: warn}
         annotations:
-          summary: the one place that decides is nearly busy all the time
-          action: fewer requests, or split the keys over two services
+          summary: lock table utilization exceeds 80%
+          action: reduce the request rate, or shard the keys across clusters
           runbook: docs/RUNBOOK.md#slow
 
       - alert: TicketingLoopBusy
@@ -154,14 +153,14 @@ groups:
         for: 1m
         labels: {severity: warn}
         annotations:
-          summary: an event loop is nearly busy all the time
-          action: more `EVENT_LOOPS`, where there are cores
+          summary: event loop utilization exceeds 80%
+          action: raise `EVENT_LOOPS` if there are spare cores
           runbook: docs/RUNBOOK.md#slow
 
       - alert: TicketingCertificateEnds
         expr: ticketing_tls_certificate_not_after_timestamp_seconds - time() < 604800
         labels: {severity: warn}
         annotations:
-          summary: the certificate ends within a week
-          action: renew it; the daemon takes the new files by itself
+          summary: the TLS certificate expires within a week
+          action: renew it; the daemon reloads the files automatically
           runbook: docs/RUNBOOK.md#the-certificate-ends

@@ -40,8 +40,8 @@ tests:
         exp_alerts: &down
           - exp_labels: {severity: page, job: t}
             exp_annotations:
-              summary: no node answers the scrape
-              action: look whether the daemons run and the admin port can be reached
+              summary: no node responds to scrapes
+              action: check that the daemons are running and that the admin port is reachable
               runbook: docs/RUNBOOK.md#no-node-answers
       - {eval_time: 8h, alertname: TicketingAbsent, exp_alerts: *down}
 

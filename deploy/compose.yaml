@@ -1,17 +1,17 @@
-# A cluster of three on one machine, for trying out and for tests:
+# A three-node cluster on one host, for evaluation and tests:
 #
 #   mkdir -p secrets && openssl rand -base64 24 >secrets/client-tokens && openssl rand -base64 24 >secrets/peer-token
 #   docker compose -f deploy/compose.yaml up --build
 #
-# The user of the containers, 65532, must be able to read both files. With podman it takes podman-compose 1.5; 1.0.3 of Debian 12 cannot
-# give containers the network of the machine.
+# Both files must be readable by the container user, 65532. Podman needs podman-compose 1.5 for host networking.
 #
-# It forms by itself. Clients on this machine connect to 127.0.0.1:5225, 5226 or 5227, and are told who leads.
+# The cluster bootstraps automatically. Clients on this host connect to 127.0.0.1:5225, 5226 or 5227 and are redirected to the leader.
 name: ticketing
 
 x-node: &node
-  build: {context: .., dockerfile: deploy/Dockerfile}
+  # Built once, by the first service: parallel builds of one tag conflict.
   image: ticketing
+  pull_policy: never
   restart: on-failure
   stop_grace_period: 10s
   secrets: [client-tokens, peer-token]
@@ -21,12 +21,13 @@ x-node: &node
     DATA_DIR: /data
     CLIENT_TOKENS_FILE: /run/secrets/client-tokens
     PEER_TOKEN_FILE: /run/secrets/peer-token
-  # One loopback for all: what a client is told of the leader's address is then true outside too.
+  # Host networking makes the advertised addresses valid outside the containers.
   network_mode: host
 
 services:
   one:
     <<: *node
+    build: {context: .., dockerfile: deploy/Dockerfile}
     environment: {<<: *settings, NODE_NAME: one, BIND: "127.0.0.1:5225", ADMIN_BIND: "127.0.0.1:5280"}
     volumes: ["one:/data"]
   two:

@@ -124,11 +124,17 @@ func TestContainerSettings(t *testing.T) {
 	pairs := regexp.MustCompile(`\{name: ([A-Z_]+), value: "?([^"}]*)"?\}`).FindAllStringSubmatch(text, -1)
 	for _, pod := range []string{"ticketing-0", "ticketing-1", "ticketing-2"} {
 		environ := []string{"NODE_NAME=" + pod}
+		defined := []string{"$(NODE_NAME)", pod, "$(POD_NAMESPACE)", "shop"}
 		for _, p := range pairs {
-			environ = append(environ, p[1]+"="+strings.ReplaceAll(p[2], "$(NODE_NAME)", pod))
+			value := strings.NewReplacer(defined...).Replace(p[2])
+			if defined = append(defined, "$("+p[1]+")", value); !strings.HasPrefix(p[1], "POD_") {
+				environ = append(environ, p[1]+"="+value)
+			}
 		}
 		if s := check(t, environ); !s.Clustered() || !s.FormAuto {
 			t.Errorf("kubernetes.yaml: %s is no member of a cluster that forms by itself", pod)
+		} else if want := pod + ".ticketing.shop.svc.cluster.local:5225"; s.Advertise != want {
+			t.Errorf("kubernetes.yaml: advertises %s, want %s", s.Advertise, want)
 		}
 	}
 

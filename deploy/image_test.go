@@ -69,7 +69,7 @@ func tryImage(t *testing.T, image string) {
 			t.Fatalf("Dockerfile: %s: %v", command, err)
 		}
 		cmd := exec.Command("chroot", append([]string{"--userspec=" + line(`USER (.*)`), image}, words...)...)
-		cmd.Env = []string{line(`ENV (.*)`), "TICKETING_DATA_DIR=/data", "TICKETING_CLIENT_TOKENS=0123456789abcdef",
+		cmd.Env = []string{line(`ENV (.*)`), "TICKETING_CLIENT_TOKENS=0123456789abcdef",
 			"CLUSTER=127.0.0.1:1"} // somebody else's
 		return cmd
 	}
@@ -88,6 +88,9 @@ func tryImage(t *testing.T, image string) {
 	lock(t, "0123456789abcdef")
 	if out, err := in(line(`HEALTHCHECK .* CMD (.*)`)).CombinedOutput(); err != nil {
 		t.Errorf("the health check: %v\n%s", err, out)
+	}
+	if stored, err := os.ReadDir(filepath.Join(image, line(`VOLUME (.*)`))); len(stored) == 0 {
+		t.Errorf("nothing is stored in the volume: %v", err)
 	}
 	_ = daemon.Process.Signal(syscall.SIGTERM)
 	if err := daemon.Wait(); err != nil {

@@ -1,15 +1,16 @@
-# A cluster of three on Kubernetes 1.27 or later. It needs an image, which you build in a checkout and push to a registry of yours:
+# A three-node cluster for Kubernetes 1.27 or later. Build the image and push it to your registry:
 #
 #   docker build -f deploy/Dockerfile --build-arg VERSION=1.2.0 -t registry.example.com/ticketing:1.2.0 .
 #   docker push registry.example.com/ticketing:1.2.0
 #
-# Write its name at `image` below, in place of REGISTRY/ticketing:VERSION. Then:
+# Replace REGISTRY/ticketing:VERSION below with its name, then:
 #
 #   kubectl create secret generic ticketing --from-literal=client-tokens="$(openssl rand -base64 24)" \
 #     --from-literal=peer-token="$(openssl rand -base64 24)" --from-literal=admin-token="$(openssl rand -base64 24)"
 #   kubectl apply -f deploy/kubernetes.yaml
 #
-# It forms by itself. Clients in the same namespace get CLUSTER as their list of servers.
+# The cluster bootstraps automatically. Clients in any namespace use the addresses in CLUSTER.
+# Changes to the Secret take effect without a restart.
 # The dashboard: kubectl port-forward ticketing-0 5280
 apiVersion: v1
 kind: Service
@@ -42,12 +43,12 @@ spec:
   serviceName: ticketing
   replicas: 3
   selector: {matchLabels: {app: ticketing}}
-  # All start at once: one alone would wait for a majority for ever.
+  # Start all pods together: none becomes ready without a quorum.
   podManagementPolicy: Parallel
-  # One at a time, and the next only when /readyz of the one before says that it is a member again. Before an update see that all
-  # three are ready: it begins although one is down, and then no majority is left.
+  # Check that all three pods are ready before an update: it starts even if one is down, which loses quorum.
   updateStrategy: {type: RollingUpdate}
-  minReadySeconds: 5
+  # Longer than the 30 s for which cluster DNS may cache a replaced pod's old IP address.
+  minReadySeconds: 35
   template:
     metadata:
       labels: {app: ticketing}
@@ -68,17 +69,21 @@ spec:
             - {name: admin, containerPort: 5280}
           env:
             - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            # Adjust cluster.local to your cluster domain. For a cluster that was bootstrapped with short names, use "ticketing".
+            - {name: POD_DOMAIN, value: "ticketing.$(POD_NAMESPACE).svc.cluster.local"}
             - {name: BIND, value: "0.0.0.0:5225"}
-            - {name: ADVERTISE, value: "$(NODE_NAME).ticketing:5225"}
-            - {name: CLUSTER, value: "ticketing-0.ticketing:5225,ticketing-1.ticketing:5225,ticketing-2.ticketing:5225"}
+            - {name: ADVERTISE, value: "$(NODE_NAME).$(POD_DOMAIN):5225"}
+            - {name: CLUSTER, value: "ticketing-0.$(POD_DOMAIN):5225,ticketing-1.$(POD_DOMAIN):5225,ticketing-2.$(POD_DOMAIN):5225"}
             - {name: FORM, value: auto}
             - {name: DATA_DIR, value: /data/raft}
             - {name: ADMIN_BIND, value: "0.0.0.0:5280"}
             - {name: CLIENT_TOKENS_FILE, value: /secrets/client-tokens}
             - {name: PEER_TOKEN_FILE, value: /secrets/peer-token}
             - {name: ADMIN_TOKEN_FILE, value: /secrets/admin-token}
+          # Both probes work over plain HTTP even when TLS_CERT is set.
           readinessProbe: {httpGet: {path: /readyz, port: admin}, periodSeconds: 2, failureThreshold: 2}
-          # Only whether the process answers: a node that waits for a majority must not be restarted for it.
+          # Liveness ignores quorum: a restart would not restore it.
           livenessProbe: {httpGet: {path: /healthz, port: admin}, periodSeconds: 10, failureThreshold: 6}
           resources:
             requests: {cpu: "2", memory: 1Gi}
