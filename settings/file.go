@@ -45,8 +45,6 @@ func parseConfig(lines []input.Line) (values, upstream map[string]given, err err
 			into, name = upstream, strings.ToLower(name)
 		case r == nil:
 			return nil, nil, line.Errorf("%s", unknownKey(key, name))
-		case r.secret && value != "" && value[0] == '#' && input.IsTokenComment(value):
-			return nil, nil, line.Errorf("%s has a comment in place of a token; add the token or remove the line", key)
 		}
 		if n := firstSeen[name]; n > 0 {
 			return nil, nil, line.Errorf("%s is set twice; remove this line or line %d", key, n)
@@ -56,6 +54,9 @@ func parseConfig(lines []input.Line) (values, upstream map[string]given, err err
 			if value, lines, err = joinList(value, lines); err != nil {
 				return nil, nil, line.Errorf("%s: %v", key, err)
 			}
+		}
+		if r != nil && r.secret && value != "" && input.IsTokenComment(value) {
+			return nil, nil, line.Errorf("%s has a comment in place of a token; add the token or remove the line", key)
 		}
 		into[name] = given{value, fmt.Sprintf("%s in %s line %d", key, line.Path, line.Number)}
 	}
