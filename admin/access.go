@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/ticketing-go/ticketing/penalty"
@@ -16,15 +17,16 @@ import (
 
 // access decides who may read and who may change (docs/ADMIN.md).
 type access struct {
-	token [sha256.Size]byte // digest of ADMIN_TOKEN
-	given bool              // there is one
-	names []string          // host names of this node, in lower case
+	token atomic.Pointer[[sha256.Size]byte] // digest of ADMIN_TOKEN
+	given bool                              // there is one
+	names []string                          // host names of this node, in lower case
 	book  *penalty.Book
 	began time.Time
 }
 
 func newAccess(token []byte, names []string) *access {
-	a := &access{token: sha256.Sum256(token), given: len(token) > 0, book: penalty.NewBook(), began: time.Now()}
+	a := &access{given: len(token) > 0, book: penalty.NewBook(), began: time.Now()}
+	a.setToken(token)
 	for _, n := range names {
 		if n != "" {
 			a.names = append(a.names, strings.ToLower(n))
@@ -33,14 +35,24 @@ func newAccess(token []byte, names []string) *access {
 	return a
 }
 
+func (a *access) setToken(token []byte) { a.token.Store(new(sha256.Sum256(token))) }
+
+func bearerToken(r *http.Request) (token string, ok bool) {
+	scheme, token, ok := strings.Cut(r.Header.Get("Authorization"), " ")
+	return strings.TrimSpace(token), ok && strings.EqualFold(scheme, "Bearer")
+}
+
 // public are the pages that health checks of other machines may ask for.
 var public = []string{"/healthz", "/readyz"}
 
 // permit answers a request that may not go on, and says whether it may.
 func (a *access) permit(w http.ResponseWriter, r *http.Request) bool {
 	if !a.knows(r.Host) {
+		if _, ok := bearerToken(r); ok && a.given { // a DNS rebinding page does not have the token
+			return a.prove(w, r)
+		}
 		// A page of somebody else's whose name was made to mean this address must not read what its reader may.
-		http.Error(w, "unknown Host: use an address, localhost or the node's name", http.StatusMisdirectedRequest)
+		http.Error(w, "unknown Host: use an IP address, localhost or the node's name, or send the admin token", http.StatusMisdirectedRequest)
 		return false
 	}
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
@@ -59,7 +71,7 @@ func (a *access) permit(w http.ResponseWriter, r *http.Request) bool {
 
 // prove checks the admin token. An address that has been wrong too often has to wait before its next try is looked at.
 func (a *access) prove(w http.ResponseWriter, r *http.Request) bool {
-	token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
+	token, ok := bearerToken(r)
 	if !ok {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="ticketing"`)
 		http.Error(w, "the admin token is missing: Authorization: Bearer TOKEN", http.StatusUnauthorized)
@@ -73,7 +85,7 @@ func (a *access) prove(w http.ResponseWriter, r *http.Request) bool {
 		return false
 	}
 	given := sha256.Sum256([]byte(token))
-	if subtle.ConstantTimeCompare(given[:], a.token[:]) == 1 {
+	if subtle.ConstantTimeCompare(given[:], a.token.Load()[:]) == 1 {
 		return true
 	}
 	a.book.Failed(from.Addr(), now)

@@ -56,6 +56,7 @@ type Pages struct {
 	http    *http.Server
 	members *http.Server // answers what other members ask of the leader
 	visits  *visits
+	access  *access            // nil without a listener
 	live    context.CancelFunc // ends the dashboard's feed and all streams
 }
 
@@ -100,17 +101,26 @@ func (p *Pages) Serve(source Source, cfg Config) {
 	if p.ln == nil {
 		return
 	}
-	p.http = server(own.forOperators(newAccess(cfg.Token, cfg.Names)))
+	p.access = newAccess(cfg.Token, cfg.Names)
+	p.http = server(own.forOperators(p.access))
 	p.http.ConnState = p.ln.Track
 	ln := net.Listener(p.ln)
 	if cfg.TLS != nil {
-		ln = tls.NewListener(ln, cfg.TLS)
+		ln = requireTLS(p.http, ln, cfg.TLS)
 	}
 	go func() { _ = p.http.Serve(ln) }() // ends with Stop, which closes the listener
 }
 
 // debugLog is where package http tells of readers and leaders that have gone: by itself it would write to stderr, beside the log.
 func debugLog(to *slog.Logger) *log.Logger { return slog.NewLogLogger(to.Handler(), slog.LevelDebug) }
+
+// SetToken replaces the token that Serve was given. It is safe for concurrent use once Serve has returned, and has no effect if
+// either token is empty.
+func (p *Pages) SetToken(token []byte) {
+	if p.access != nil && len(token) > 0 {
+		p.access.setToken(token)
+	}
+}
 
 // Addr is the address that is listened on; empty: none.
 func (p *Pages) Addr() string {
@@ -191,6 +201,7 @@ func (p *pages) forOperators(access *access) http.Handler {
 			w.Header().Set("Connection", "close")
 		}
 		w.Header().Set("Cache-Control", "no-store")
+		w.Header().Set("X-Accel-Buffering", "no") // nginx would otherwise hold back event streams
 		r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
 		r.Header.Del(askedBy)
 		if access.permit(w, r) {

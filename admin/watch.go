@@ -189,6 +189,8 @@ func (p *pages) watchKeys(w http.ResponseWriter, r *http.Request) {
 	e := &events{w: w, stream: http.NewResponseController(w), prefix: r.URL.Query().Get("prefix")}
 	look := time.NewTicker(time.Second)
 	defer look.Stop()
+	keepAlive := time.NewTicker(keepAlivePeriod)
+	defer keepAlive.Stop()
 	for next := uint64(0); ; {
 		steps, more, ok := p.watch.after(next)
 		if next == 0 || !ok {
@@ -206,6 +208,10 @@ func (p *pages) watchKeys(w http.ResponseWriter, r *http.Request) {
 		}
 		select {
 		case <-more:
+		case <-keepAlive.C:
+			if _, err := w.Write([]byte(": keep-alive\n\n")); err != nil || e.stream.Flush() != nil {
+				return
+			}
 		case <-look.C:
 			if !p.source.Leads() { // the reader comes back, and is told by the next leader
 				return
@@ -217,6 +223,9 @@ func (p *pages) watchKeys(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 }
+
+// keepAlivePeriod keeps an idle stream open behind proxies; nginx closes one after 60 s by default.
+const keepAlivePeriod = 15 * time.Second
 
 // events writes server-sent events for one reader. Its methods return false when the reader has gone.
 type events struct {

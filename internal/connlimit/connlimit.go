@@ -3,7 +3,6 @@ package connlimit
 
 import (
 	"container/list"
-	"crypto/tls"
 	"net"
 	"net/http"
 	"sync"
@@ -62,7 +61,7 @@ func (l *Listener) admit(c net.Conn) bool {
 
 // Track records whether c is idle, active or closed.
 func (l *Listener) Track(c net.Conn, state http.ConnState) {
-	if t, ok := c.(*tls.Conn); ok {
+	if t, ok := c.(interface{ NetConn() net.Conn }); ok {
 		c = t.NetConn()
 	}
 	l.mu.Lock()
