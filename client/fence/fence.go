@@ -1,30 +1,34 @@
-// Package fence keeps a holder that wakes up after its lease from doing harm: in the transaction that does the work, it
-// refuses every fencing token that is not higher than all that the database has seen for the same key.
+// Package fence protects a database from a holder that outlives its lease. In the transaction that does the work, it records the
+// fencing token of each key and rejects a token lower than the recorded one.
 //
-//	tx, err := db.BeginTx(ticket.Context(), nil)
-//	...
-//	defer tx.Rollback()
-//	if err := fence.PostgreSQL.Check(ticket.Context(), tx, ticket.Key(), ticket.Token()); err != nil {
-//		return err // errors.Is(err, fence.ErrStale): the ticket is good for nothing any more
-//	}
-//	_, err = tx.ExecContext(ticket.Context(), "UPDATE seats SET buyer = $1 WHERE id = $2 AND buyer IS NULL", buyer, seat)
-//	...
-//	return tx.Commit()
+//	err := fence.PostgreSQL.Transact(ctx, db, nil, ticket, func(tx *sql.Tx) error {
+//		_, err := tx.ExecContext(ctx, "UPDATE seats SET buyer = $1 WHERE id = $2 AND buyer IS NULL", buyer, seat)
+//		return err
+//	})
 //
-// Check, the work and the commit are one transaction: so either the token is noted and the work done, or neither. A check in
-// a transaction of its own protects nothing.
+// Use [Dialect.Guard] in a transaction that is already open, and [GuardPgx] with native pgx. All three let a holder commit any
+// number of transactions; [Once] and [Dialect.Check] allow one. Create the table with [Dialect.Schema].
 //
-// Check is the first statement. It waits for the transaction of the holder before, so that only what is read after it shows
-// what that one has written: a seat that was free before Check may be sold.
+// The fence and the work must be in the same transaction. The fence waits for the previous holder's transaction, so decide only
+// on what you read after it. If an earlier statement opened a snapshot that hides that holder's commit, the fence fails and the
+// transaction must be retried: with [ErrSnapshot] on MySQL and MariaDB, a serialization failure on PostgreSQL, and SQLITE_BUSY
+// on SQLite.
 //
-// A ticket is good for one transaction that commits. Where it is not known whether it did, begin it anew: ErrRepeated says
-// yes. Begin it anew as well after an error of the database that says so, as a serialization failure does.
+// # Frozen holders
 //
-// The server's tokens must go on growing. Those of a single node without DATA_DIR begin anew when it starts again, and are
-// refused here until they are above the old ones.
+// A holder that freezes inside its transaction keeps its row locks, which blocks its successors. The fence therefore has the
+// database abort the transaction, using the lease that remains when the fence runs. Later renewals do not extend that limit, and
+// a stricter limit on the connection is kept.
 //
-// The table that it needs is made by Schema, once. The package decides what is stale; it refuses to know where tokens come
-// from. It keeps no state, and any goroutine may use it.
+//   - PostgreSQL: idle_in_transaction_session_timeout, statement_timeout and, from version 17, transaction_timeout are set for
+//     the transaction.
+//   - MySQL and MariaDB have no transaction-local settings. Transact sets wait_timeout and restores it. With Guard or Check, set
+//     idle_transaction_timeout (MariaDB) or wait_timeout (MySQL) to your longest lease in the data source name.
+//   - SQLite has no server to abort a transaction. Successors fail after busy_timeout until the frozen process ends.
+//
+// Tokens must keep growing. A standalone node without DATA_DIR restarts at token 1, which the fence rejects as stale.
+//
+// The package keeps no state and is safe for concurrent use.
 package fence
 
 import (
@@ -33,6 +37,9 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
+
+	"github.com/ticketing-go/ticketing/client/internal/lease"
 )
 
 var (
@@ -41,17 +48,26 @@ var (
 	// ErrRepeated is the ErrStale of a token that is itself the highest: a transaction of the same ticket has been committed,
 	// and nobody else's since.
 	ErrRepeated = fmt.Errorf("%w: its transaction has been committed before", ErrStale)
+	// ErrExpired is the ErrStale of a Holder with no lease left, whether or not a successor has reached the database.
+	ErrExpired = fmt.Errorf("%w: the lease has expired or was released", ErrStale)
+	// ErrSnapshot means that the transaction's snapshot hides a fenced commit on the same key. The token is still valid: roll back
+	// and retry. It is returned on MySQL and MariaDB, where reads would otherwise return outdated rows without an error.
+	ErrSnapshot = errors.New("fence: the transaction's snapshot predates the last commit on this key; roll back and retry")
 )
 
 // Dialect is how a database says it.
 type Dialect struct {
 	schema string
-	// first makes sure that the key has a row, and locks it; empty: raise does both.
-	first string
+	// innoDB selects the steps in innodb.go, and reorders the arguments of raise.
+	innoDB bool
 	// raise notes the token if it is the highest, and changes no row if it is not.
 	raise string
 	// last reads the highest token, as it is and not as the transaction saw it when it began.
 	last string
+	// touch writes a new version of the key's row, so that older snapshots conflict with it. Empty if not needed.
+	touch string
+	// limit lowers a list of timeouts for the current transaction. Empty if the database cannot.
+	limit string
 }
 
 // The databases that are known.
@@ -60,7 +76,11 @@ var (
 		schema: `CREATE TABLE IF NOT EXISTS ticketing_fence (name bytea PRIMARY KEY, token bigint NOT NULL)`,
 		raise: `INSERT INTO ticketing_fence AS f (name, token) VALUES ($1, $2)
 			ON CONFLICT (name) DO UPDATE SET token = excluded.token WHERE f.token < excluded.token`,
-		last: `SELECT token FROM ticketing_fence WHERE name = $1`,
+		last:  `SELECT token FROM ticketing_fence WHERE name = $1`,
+		touch: `UPDATE ticketing_fence SET token = token WHERE name = $1`,
+		// current_setting is NULL for a setting that this version lacks, and 0 means no limit.
+		limit: `SELECT set_config(name, $2::text, true) FROM unnest(string_to_array($1::text, ',')) AS name
+			WHERE current_setting(name, true)::interval NOT BETWEEN '1ms' AND $2::text::interval`,
 	}
 	SQLite = &Dialect{
 		schema: `CREATE TABLE IF NOT EXISTS ticketing_fence (name BLOB PRIMARY KEY, token INTEGER NOT NULL) WITHOUT ROWID`,
@@ -71,53 +91,84 @@ var (
 	// MySQL is for MariaDB too. Drivers may count rows that were found or rows that were changed: here both are the same.
 	MySQL = &Dialect{
 		schema: `CREATE TABLE IF NOT EXISTS ticketing_fence (name varbinary(128) PRIMARY KEY, token bigint NOT NULL) ENGINE = InnoDB`,
-		first:  `INSERT INTO ticketing_fence (name, token) VALUES (?, 0) ON DUPLICATE KEY UPDATE token = token`,
+		innoDB: true,
 		raise:  `UPDATE ticketing_fence SET token = ? WHERE name = ? AND token < ?`,
 		last:   `SELECT token FROM ticketing_fence WHERE name = ? FOR UPDATE`,
 	}
 )
 
-// Schema is the statement that makes the table ticketing_fence, a row a key, unless it is there. Rows are never removed: a key
+// Schema is the statement that makes the table ticketing_fence, a row a key (two on MySQL), unless it is there. Rows are never removed: a key
 // whose row is gone takes any token. Names are bytes, since a key may hold what text of a database may not.
 func (d *Dialect) Schema() string { return d.schema }
 
 // Check notes token as the highest that key has had, in tx, or returns ErrStale. After any error tx must be rolled back. A
 // second Check of the same token in one transaction finds the first, and is refused.
 // Tokens end at 2^63-1 here, which no server reaches that begins at 1.
+//
+// If ctx derives from the ticket's context, PostgreSQL aborts the transaction once it has been idle for the remaining lease.
+// For several keys, call Guard once instead of Check for each.
 func (d *Dialect) Check(ctx context.Context, tx *sql.Tx, key string, token uint64) error {
+	if l, ok := lease.FromContext(ctx, token); ok {
+		if err := d.limitTransaction(ctx, standard(tx), idleTimeout, max(l.Remaining(), minIdle)); err != nil {
+			return err
+		}
+	}
+	return d.check(ctx, standard(tx), []string{key}, token, false)
+}
+
+// check records token for every key. If repeat is set, it also accepts the token that is already recorded.
+func (d *Dialect) check(ctx context.Context, tx transaction, keys []string, token uint64, repeat bool) error {
 	if token == 0 || token > math.MaxInt64 {
 		return fmt.Errorf("fence: token %d: allowed are 1..%d", token, int64(math.MaxInt64))
 	}
-	raised, err := d.note(ctx, tx, []byte(key), int64(token))
-	if err != nil {
-		return fmt.Errorf("fence: %w", err)
+	keys = slices.Compact(slices.Sorted(slices.Values(keys))) // one lock order, so that overlapping sets cannot deadlock
+	var outdated bool
+	if d.innoDB {
+		var err error
+		if outdated, err = lockInnoDB(ctx, tx, keys); err != nil {
+			return err
+		}
 	}
-	if raised {
-		return nil
+	for _, key := range keys {
+		err := d.note(ctx, tx, []byte(key), int64(token))
+		if repeat && errors.Is(err, ErrRepeated) {
+			err = d.noteRepeat(ctx, tx, key)
+		}
+		if err != nil {
+			return err
+		}
 	}
-	var last int64
-	if err := tx.QueryRowContext(ctx, d.last, []byte(key)).Scan(&last); err != nil {
-		return fmt.Errorf("fence: %w", err)
+	if outdated { // after ErrStale, which no retry can cure
+		return ErrSnapshot
 	}
-	if last == int64(token) {
+	return nil
+}
+
+// note records token if it is the highest, and returns ErrStale or ErrRepeated otherwise. Either way the row is locked.
+func (d *Dialect) note(ctx context.Context, tx transaction, name []byte, token int64) error {
+	args := []any{name, token}
+	if d.innoDB {
+		args = []any{token, name, token}
+	}
+	if rows, err := tx.exec(ctx, d.raise, args...); err != nil || rows > 0 {
+		return err
+	}
+	switch last, err := tx.integer(ctx, d.last, name); {
+	case err != nil:
+		return err
+	case last == token:
 		return ErrRepeated
 	}
 	return ErrStale
 }
 
-// note notes token if it is the highest, and says whether it is.
-func (d *Dialect) note(ctx context.Context, tx *sql.Tx, name []byte, token int64) (bool, error) {
-	args := []any{name, token}
-	if d.first != "" {
-		if _, err := tx.ExecContext(ctx, d.first, name); err != nil {
-			return false, err
-		}
-		args = []any{token, name, token}
+// noteRepeat makes a holder's further transaction detectable from older snapshots, although the token does not change.
+func (d *Dialect) noteRepeat(ctx context.Context, tx transaction, key string) (err error) {
+	switch {
+	case d.innoDB:
+		_, err = tx.exec(ctx, incrementRevision, revisionName(key))
+	case d.touch != "":
+		_, err = tx.exec(ctx, d.touch, []byte(key))
 	}
-	result, err := tx.ExecContext(ctx, d.raise, args...)
-	if err != nil {
-		return false, err
-	}
-	rows, err := result.RowsAffected()
-	return rows > 0, err
+	return err
 }

@@ -42,6 +42,7 @@ func TestFence(t *testing.T) {
 			for _, level := range []sql.IsolationLevel{sql.LevelDefault, sql.LevelReadCommitted, sql.LevelSerializable} {
 				t.Run("at random, "+level.String(), func(t *testing.T) { testAtRandom(t, db, d.dialect, level) })
 			}
+			testHolders(t, d, source, server)
 			t.Run("later holders wait", func(t *testing.T) { testCheckWaits(t, db, d.dialect) })
 			t.Run("one seat", func(t *testing.T) { testOneSeat(t, db, d.dialect, server, true) })
 			t.Run("one seat without a fence", func(t *testing.T) { testOneSeat(t, db, d.dialect, server, false) })

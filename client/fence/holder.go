@@ -1,0 +1,94 @@
+package fence
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+)
+
+// PostgreSQL settings that bound a transaction.
+const (
+	idleTimeout = "idle_in_transaction_session_timeout"
+	allTimeouts = idleTimeout + ",statement_timeout,transaction_timeout"
+)
+
+// minIdle is the shortest idle limit that Check sets. Check decides by the token alone, also after the lease.
+const minIdle = time.Second
+
+// Holder is a grant of one or more keys. *client.Ticket and *reservation.Reservation implement it.
+type Holder interface {
+	// Keys returns the granted keys.
+	Keys() []string
+	// Token returns the fencing token.
+	Token() uint64
+	// Remaining returns a lower bound of the remaining lease.
+	Remaining() time.Duration
+}
+
+// Once restricts h to a single committed transaction: a further one fails with ErrRepeated. After a commit with an unknown
+// outcome, a retry therefore either does the work or reports that it was done.
+func Once(h Holder) Holder { return once{h} }
+
+type once struct{ Holder }
+
+// Guard fences tx for all keys of h. It returns ErrStale if a later holder has passed the fence on any of them, or if h has no lease
+// left. The same holder may pass any number of times. After an error, tx must be rolled back.
+func (d *Dialect) Guard(ctx context.Context, tx *sql.Tx, h Holder) error {
+	return d.guard(ctx, standard(tx), h)
+}
+
+// Transact begins a transaction, fences it as Guard does, calls work, and commits if work returns nil. opts may be nil.
+// Unlike Guard, it also bounds the transaction on MySQL and MariaDB.
+func (d *Dialect) Transact(ctx context.Context, db *sql.DB, opts *sql.TxOptions, h Holder, work func(*sql.Tx) error) error {
+	conn, err := db.Conn(ctx)
+	if err != nil {
+		return wrap(err)
+	}
+	defer func() { _ = conn.Close() }()
+	if d.innoDB {
+		restore, err := limitSession(ctx, conn, h.Remaining())
+		if err != nil {
+			return err
+		}
+		defer restore()
+	}
+	tx, err := conn.BeginTx(ctx, opts)
+	if err != nil {
+		return wrap(err)
+	}
+	defer func() { _ = tx.Rollback() }()
+	if err := d.Guard(ctx, tx, h); err != nil {
+		return err
+	}
+	if err := work(tx); err != nil {
+		return err
+	}
+	return wrap(tx.Commit())
+}
+
+func (d *Dialect) guard(ctx context.Context, tx transaction, h Holder) error {
+	keys, remaining := h.Keys(), h.Remaining()
+	if remaining <= 0 {
+		return ErrExpired
+	}
+	if len(keys) == 0 {
+		return errors.New("fence: the holder has no keys")
+	}
+	// The limit comes first: the holder may freeze as soon as it has locked a row.
+	if err := d.limitTransaction(ctx, tx, allTimeouts, remaining); err != nil {
+		return err
+	}
+	_, single := h.(once)
+	return d.check(ctx, tx, keys, h.Token(), !single)
+}
+
+func (d *Dialect) limitTransaction(ctx context.Context, tx transaction, settings string, limit time.Duration) error {
+	if d.limit == "" {
+		return nil
+	}
+	_, err := tx.exec(ctx, d.limit, settings, fmt.Sprintf("%dms", min(limit.Milliseconds()+1, math.MaxInt32)))
+	return err
+}
