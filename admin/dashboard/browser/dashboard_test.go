@@ -74,49 +74,49 @@ func TestStuckKey(t *testing.T) {
 	holder, token := hang(t, node.Addr)
 	startSale(t, node.Addr)
 	p := openPage(t, "http://"+node.Admin+"/")
-	p.look(1280, 800, "light")
-	p.text("#state", "^SELLING$")
-	p.await("parseInt(document.querySelector('#waiting').innerText.replace(/\\D/g, '')) > 2000")
-	p.eval("void import('./health.js').then(health => { window.health = health })", nil)
-	p.await("window.health && window.health.stuckAfter === 16")
-	p.text("#trouble", "^Stuck: "+stuckKey+" held \\d+.* by "+clients[0])
-	p.text("#keys tr:first-child", stuckKey)
-	p.await("document.querySelectorAll('#keys tr').length === 20")
-	p.text("#all-counts", "waited for [1-9]")
+	p.Look(1280, 800, "light")
+	p.Text("#state", "^SELLING$")
+	p.Await("parseInt(document.querySelector('#waiting').innerText.replace(/\\D/g, '')) > 2000")
+	p.Eval("void import('./health.js').then(health => { window.health = health })", nil)
+	p.Await("window.health && window.health.stuckAfter === 16")
+	p.Text("#trouble", "^Stuck: "+stuckKey+" held \\d+.* by "+clients[0])
+	p.Text("#keys tr:first-child", stuckKey)
+	p.Await("document.querySelectorAll('#keys tr').length === 20")
+	p.Text("#all-counts", "waited for [1-9]")
 	p.fits()
-	p.shoot("light")
+	p.Shoot("light")
 
-	p.click("#trouble")
-	p.text("#panel", fmt.Sprintf("%s.*First 100 of \\d+ waiters", stuckKey))
-	p.text("#panel .history", "^[\\d:]+\\s*taken from "+clients[0]+" after .* by 127.0.0.1: a rehearsal$")
-	p.shoot("panel")
-	p.look(390, 844, "dark")
+	p.Click("#trouble")
+	p.Text("#panel", fmt.Sprintf("%s.*First 100 of \\d+ waiters", stuckKey))
+	p.Text("#panel .history", "^[\\d:]+\\s*taken from "+clients[0]+" after .* by 127.0.0.1: a rehearsal$")
+	p.Shoot("panel")
+	p.Look(390, 844, "dark")
 	p.fits()
-	p.shoot("panel-phone")
-	p.look(1280, 800, "light")
-	p.click("#panel .release")
-	p.shoot("release")
+	p.Shoot("panel-phone")
+	p.Look(1280, 800, "light")
+	p.Click("#panel .release")
+	p.Shoot("release")
 	p.press("another key" + keyTab + "a buyer called" + keyTab + adminToken)
-	p.click("#panel .send")
-	p.text("#panel .said", "another key")
+	p.Click("#panel .send")
+	p.Text("#panel .said", "another key")
 	p.press(stuckKey) // the wrong one is selected
-	p.click("#panel .send")
-	p.text("#panel", "Released: token "+fmt.Sprint(token))
+	p.Click("#panel .send")
+	p.Text("#panel", "Released: token "+fmt.Sprint(token))
 	// On a busy machine the sale may have trouble of its own.
-	p.await("document.querySelector('#trouble').hidden || !document.querySelector('#trouble').innerText.includes('" + stuckKey + "')")
-	p.text("#marks", "Released "+stuckKey+": a buyer called")
+	p.Await("document.querySelector('#trouble').hidden || !document.querySelector('#trouble').innerText.includes('" + stuckKey + "')")
+	p.Text("#marks", "Released "+stuckKey+": a buyer called")
 	if err := holder.ReleaseKey([]byte(stuckKey), token, 5*time.Second); !errors.Is(err, frames.ErrAnswer) {
 		t.Errorf("the holder releases what was taken from it: %v, want a no", err)
 	}
 	p.press(keyEscape)
-	p.await("document.querySelector('#panel').hidden")
+	p.Await("document.querySelector('#panel').hidden")
 	p.silent()
 
-	p.look(390, 844, "dark")
+	p.Look(390, 844, "dark")
 	p.fits()
-	p.shoot("phone")
-	p.look(1280, 800, "dark")
-	p.shoot("dark")
+	p.Shoot("phone")
+	p.Look(1280, 800, "dark")
+	p.Shoot("dark")
 }
 
 // What the tests take for silence is silence: errors of the page, requests that fail, and what its policy refuses are all seen.
@@ -129,10 +129,10 @@ func TestTheConsoleIsHeard(t *testing.T) {
 		"document.head.append(Object.assign(document.createElement('style'), {textContent: 'a { top: 0 }'}))": "Content Security Policy",
 		"document.body.setAttribute('style', 'top: 0')":                                                       "Content Security Policy",
 	} {
-		p.eval("void ("+script+")", nil)
+		p.Eval("void ("+script+")", nil)
 		heard := ""
 		for deadline := time.Now().Add(patience); !strings.Contains(heard, want); <-time.After(20 * time.Millisecond) {
-			if heard += strings.Join(p.console(), "\n"); time.Now().After(deadline) {
+			if heard += strings.Join(p.Console(), "\n"); time.Now().After(deadline) {
 				t.Fatalf("%s: the console has %q, want %q", script, heard, want)
 			}
 		}
@@ -152,13 +152,13 @@ func TestKeysThatAreNoPaths(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p.eval(fmt.Sprintf(`void import('./api.js').then(async api => {
+		p.Eval(fmt.Sprintf(`void import('./api.js').then(async api => {
 			api.setAdminToken(%q)
 			const {token} = await api.key(%q)
 			await api.release(%[2]q, token, 'odd')
 			window.freed = token
 		})`, adminToken, key), nil)
-		p.await(fmt.Sprintf("window.freed === '%d'", token))
+		p.Await(fmt.Sprintf("window.freed === '%d'", token))
 	}
 	p.silent()
 }
@@ -188,9 +188,9 @@ func TestManyKeys(t *testing.T) {
 		}
 	}
 	p := openPage(t, "http://"+f.Nodes[0].Admin+"/")
-	p.text("#all-counts", "held\\s50\\D000.*others find no room")
-	p.text("#held", "80\\D000")
-	p.shoot("many")
+	p.Text("#all-counts", "held\\s50\\D000.*others find no room")
+	p.Text("#held", "80\\D000")
+	p.Shoot("many")
 }
 
 // Everything can be reached and used without a pointer, also with fencing tokens that JavaScript would round.
@@ -198,24 +198,24 @@ func TestKeyboardOnly(t *testing.T) {
 	f := start(t, 1, "FIRST_TOKEN=9007199254740993")
 	hang(t, f.Nodes[0].Addr)
 	p := openPage(t, "http://"+f.Nodes[0].Admin+"/")
-	p.look(1280, 800, "light")
-	p.text("#keys", stuckKey)
+	p.Look(1280, 800, "light")
+	p.Text("#keys", stuckKey)
 	p.press("/" + "arena/")
-	p.await("document.activeElement.id === 'prefix' && document.activeElement.value === 'arena/'")
+	p.Await("document.activeElement.id === 'prefix' && document.activeElement.value === 'arena/'")
 	p.press(keyDown)
-	p.await(fmt.Sprintf("document.activeElement.innerText === %q", stuckKey))
+	p.Await(fmt.Sprintf("document.activeElement.innerText === %q", stuckKey))
 	p.press(keyEnter)
-	p.text("#panel", "9007199254740993.*Nobody waits")
-	p.await("document.querySelector('#panel .release')")
+	p.Text("#panel", "9007199254740993.*Nobody waits")
+	p.Await("document.querySelector('#panel .release')")
 	p.press(keyTab + keyEnter)
-	p.await("document.activeElement.name === 'key'")
+	p.Await("document.activeElement.name === 'key'")
 	p.press(stuckKey + keyTab + "closing time" + keyTab + "wrong" + keyEnter)
-	p.text("#panel .said", "^Not released: .*token")
+	p.Text("#panel .said", "^Not released: .*token")
 	p.silentBut("401")
 	p.press(keyEscape + keyEscape)
-	p.await(fmt.Sprintf("document.querySelector('#panel').hidden && document.activeElement.innerText === %q", stuckKey))
+	p.Await(fmt.Sprintf("document.querySelector('#panel').hidden && document.activeElement.innerText === %q", stuckKey))
 	p.press("/" + "nothing-of-this-name")
-	p.text("#keys-note", "nothing-of-this-name")
+	p.Text("#keys-note", "nothing-of-this-name")
 }
 
 // A page that nobody can see does not have the server note every key that changes, and goes on when it is seen again.
@@ -239,17 +239,17 @@ func TestHiddenTab(t *testing.T) {
 		}
 	}
 	turn := func(hidden bool) {
-		p.eval(fmt.Sprintf("(Object.defineProperty(document, 'hidden', {value: %v, configurable: true}), document.dispatchEvent(new Event('visibilitychange')))", hidden), nil)
+		p.Eval(fmt.Sprintf("(Object.defineProperty(document, 'hidden', {value: %v, configurable: true}), document.dispatchEvent(new Event('visibilitychange')))", hidden), nil)
 	}
 	streams(2)
 	turn(true)
 	streams(1) // the numbers, for the title
-	p.eval("void (performance.now = (now => () => now() + 61000)(performance.now.bind(performance)))", nil)
+	p.Eval("void (performance.now = (now => () => now() + 61000)(performance.now.bind(performance)))", nil)
 	streams(0) // after a minute not even these
 	turn(false)
 	streams(2)
 	hang(t, f.Nodes[0].Addr)
-	p.text("#all-counts", "held\\s1")
+	p.Text("#all-counts", "held\\s1")
 }
 
 // The page of a member that follows shows another leader within seconds after the first was killed, and goes on with the numbers.
@@ -266,22 +266,22 @@ func TestLeaderKilled(t *testing.T) {
 	}
 	startSale(t, servers...)
 	p := openPage(t, "http://"+follower.Admin+"/")
-	p.look(1280, 800, "dark")
-	p.text("#state", "^SELLING$")
-	was := p.text("#members .leads", "leads")
-	p.text("#keys tr:first-child", "arena/")
+	p.Look(1280, 800, "dark")
+	p.Text("#state", "^SELLING$")
+	was := p.Text("#members .leads", "leads")
+	p.Text("#keys tr:first-child", "arena/")
 	leader.Kill()
-	p.await(fmt.Sprintf("document.querySelector('#members .leads') && document.querySelector('#members .leads').innerText !== %q", was))
-	now := p.text("#members .leads", "leads")
-	p.text("#marks", ""+now)
-	p.text("#state", "^SELLING$")
-	p.text("#members .down", "down")
-	p.text("#keys tr:first-child", "arena/")
-	p.shoot("leader-killed")
+	p.Await(fmt.Sprintf("document.querySelector('#members .leads') && document.querySelector('#members .leads').innerText !== %q", was))
+	now := p.Text("#members .leads", "leads")
+	p.Text("#marks", ""+now)
+	p.Text("#state", "^SELLING$")
+	p.Text("#members .down", "down")
+	p.Text("#keys tr:first-child", "arena/")
+	p.Shoot("leader-killed")
 	p.silentBut("503", "ERR_INCOMPLETE_CHUNKED_ENCODING")
 
 	follower.Kill()
-	p.text("#state", "^NO DATA$")
-	p.await("document.body.classList.contains('loud') && document.body.classList.contains('old')")
+	p.Text("#state", "^NO DATA$")
+	p.Await("document.body.classList.contains('loud') && document.body.classList.contains('old')")
 	p.silentBut("ERR_", "503")
 }

@@ -32,7 +32,7 @@ func TestWhyANodeDoesNotServe(t *testing.T) {
 	front := httptest.NewServer(mux)
 	t.Cleanup(front.Close) // the browser has ended by then, and with it the streams
 	p := openPage(t, front.URL)
-	p.text("#state", "^IDLE$")
+	p.Text("#state", "^IDLE$")
 	for _, c := range []struct{ news, state, why string }{
 		{`"reason":"2 of 3 have lost their memory","members":` + members + `,"rows":[{"t":%d,"leaderless":true}]`, "^NO LEADER$", "^2 of 3 have lost their memory$"},
 		{`"members":` + members + `,"rows":[{"t":%d,"leaderless":true}]`, "^NO LEADER$", "^2 of 3 members must reach each other$"},
@@ -43,7 +43,7 @@ func TestWhyANodeDoesNotServe(t *testing.T) {
 		{`"rows":[{"t":%d,"waiters":7,"grants":7}]`, "^SELLING$", ""},
 	} {
 		said.Store(c.news)
-		p.text("#state", c.state)
-		p.text("#why", c.why)
+		p.Text("#state", c.state)
+		p.Text("#why", c.why)
 	}
 }

@@ -1,0 +1,214 @@
+// Package webdriver drives headless Chromium through chromedriver, for the tests of the dashboard and the example shop.
+package webdriver
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ticketing-go/ticketing/bench/daemon"
+)
+
+// patience is how long a test waits for the page to reach a state.
+const patience = 60 * time.Second
+
+// elementKey is the field in which WebDriver returns an element reference.
+const elementKey = "element-6066-11e4-a52e-4f735466cecf"
+
+// Page is one tab. Use it from the test's goroutine: any failure ends the test.
+type Page struct {
+	t       *testing.T
+	session string // URL at chromedriver
+}
+
+// Open starts a browser that ends with the test, and loads url. It skips the test if Chromium is not installed.
+func Open(t *testing.T, url string) *Page {
+	t.Helper()
+	var binary string
+	for _, name := range []string{"chromium", "google-chrome"} {
+		if found, err := exec.LookPath(name); err == nil {
+			binary = found
+			break
+		}
+	}
+	driver, err := exec.LookPath("chromedriver")
+	if err != nil || binary == "" {
+		t.Skip("needs chromium and chromedriver")
+	}
+	cmd := exec.Command(driver, "--port=0")
+	cmd.SysProcAttr = daemon.DieWithUs()
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	})
+	lines, port := bufio.NewScanner(out), ""
+	for port == "" && lines.Scan() {
+		if m := regexp.MustCompile(`successfully on port (\d+)`).FindStringSubmatch(lines.Text()); m != nil {
+			port = m[1]
+		}
+	}
+	if port == "" {
+		t.Fatal("chromedriver did not start")
+	}
+	p := &Page{t: t, session: "http://127.0.0.1:" + port}
+	args := []string{"--headless=new", "--disable-gpu", "--disable-dev-shm-usage", "--disable-background-networking", "--disable-component-update"}
+	if os.Geteuid() == 0 {
+		args = append(args, "--no-sandbox") // Chromium does not start as root otherwise
+	}
+	var made struct{ SessionID string }
+	p.Ask("/session", map[string]any{"capabilities": map[string]any{"alwaysMatch": map[string]any{
+		"goog:chromeOptions": map[string]any{"binary": binary, "args": args},
+		"goog:loggingPrefs":  map[string]any{"browser": "WARNING"},
+	}}}, &made)
+	p.session += "/session/" + made.SessionID
+	t.Cleanup(func() {
+		r, err := http.NewRequest(http.MethodDelete, p.session, nil)
+		if err == nil {
+			if resp, err := http.DefaultClient.Do(r); err == nil {
+				resp.Body.Close()
+			}
+		}
+	})
+	p.Ask("/url", map[string]any{"url": url}, nil)
+	return p
+}
+
+// Ask sends a WebDriver command and decodes its value into answer, unless that is nil.
+func (p *Page) Ask(command string, args map[string]any, answer any) {
+	p.t.Helper()
+	if err := p.try(command, args, answer); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+func (p *Page) try(command string, args map[string]any, answer any) error {
+	body, err := json.Marshal(args)
+	if err != nil {
+		return err
+	}
+	resp, err := http.Post(p.session+command, "application/json", bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	said, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return err
+	}
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s %s: %.300s", command, body, said)
+	}
+	if answer == nil {
+		return nil
+	}
+	return json.Unmarshal(said, &struct{ Value any }{answer})
+}
+
+// Console returns the warnings and errors logged since the last call, except failed requests that match expected.
+func (p *Page) Console(expected ...string) (got []string) {
+	p.t.Helper()
+	var entries []struct{ Level, Message string }
+	p.Ask("/se/log", map[string]any{"type": "browser"}, &entries)
+	for _, e := range entries {
+		if strings.Contains(e.Message, "Failed to load resource") && slices.ContainsFunc(expected, func(part string) bool { return strings.Contains(e.Message, part) }) {
+			continue
+		}
+		got = append(got, e.Level+": "+e.Message)
+	}
+	return got
+}
+
+// Eval decodes the value of a JavaScript expression into answer.
+func (p *Page) Eval(expression string, answer any) {
+	p.t.Helper()
+	p.Ask("/execute/sync", map[string]any{"script": "return " + expression, "args": []any{}}, answer)
+}
+
+// Await waits until a JavaScript expression is true.
+func (p *Page) Await(expression string) {
+	p.t.Helper()
+	for deadline := time.Now().Add(patience); ; <-time.After(50 * time.Millisecond) {
+		var yes bool
+		p.Eval("Boolean("+expression+")", &yes)
+		if yes {
+			return
+		}
+		if time.Now().After(deadline) {
+			p.Shoot("failed")
+			var text string
+			p.Eval("document.body.innerText", &text)
+			p.t.Fatalf("not within %v: %s\nthe page says:\n%.1500s", patience, expression, text)
+		}
+	}
+}
+
+// Text waits until the text of the selector's first element matches pattern, and returns it.
+func (p *Page) Text(selector, pattern string) string {
+	p.t.Helper()
+	text := fmt.Sprintf("(document.querySelector(%q)?.innerText ?? '')", selector)
+	p.Await(fmt.Sprintf("new RegExp(%q, 's').test(%s)", pattern, text))
+	var got string
+	p.Eval(text, &got)
+	return got
+}
+
+// Click clicks the selector's first element.
+func (p *Page) Click(selector string) {
+	p.t.Helper()
+	var element map[string]string
+	p.Ask("/element", map[string]any{"using": "css selector", "value": selector}, &element)
+	p.Ask("/element/"+element[elementKey]+"/click", map[string]any{}, nil)
+}
+
+// Command sends a DevTools command.
+func (p *Page) Command(name string, params map[string]any) {
+	p.t.Helper()
+	p.Ask("/goog/cdp/execute", map[string]any{"cmd": name, "params": params}, nil)
+}
+
+// Look sets the window size and the color scheme.
+func (p *Page) Look(width, height int, scheme string) {
+	p.t.Helper()
+	p.Command("Emulation.setDeviceMetricsOverride", map[string]any{"width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 600})
+	p.Command("Emulation.setEmulatedMedia", map[string]any{"features": []any{map[string]any{"name": "prefers-color-scheme", "value": scheme}}})
+	p.Await(fmt.Sprintf("innerWidth === %d && matchMedia('(prefers-color-scheme: %s)').matches", width, scheme))
+}
+
+// Shoot saves a screenshot in the directory $SCREENSHOTS, if that is set.
+func (p *Page) Shoot(name string) {
+	p.t.Helper()
+	folder := os.Getenv("SCREENSHOTS")
+	if folder == "" {
+		return
+	}
+	var picture string
+	if err := p.try("/goog/cdp/execute", map[string]any{"cmd": "Page.captureScreenshot", "params": map[string]any{}}, &struct{ Data *string }{&picture}); err != nil {
+		p.t.Fatal(err)
+	}
+	content, err := base64.StdEncoding.DecodeString(picture)
+	if err == nil {
+		err = os.WriteFile(filepath.Join(folder, name+".png"), content, 0o644)
+	}
+	if err != nil {
+		p.t.Fatal(err)
+	}
+}
