@@ -1,0 +1,180 @@
+// Package reservation is a client for Ticketing's HTTP API. A reservation is an acquire that belongs to no connection: any process
+// with the same client name can wait for it, renew it or end it by its ID.
+//
+// A web shop calls [Client.Create] in one request, and [Client.Get] or [Client.Ref] in later ones. A job calls [Client.Hold], which
+// waits, renews and releases. A held [Reservation] can be passed to package fence. All methods are safe for concurrent use.
+package reservation
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+	"unicode"
+	"unicode/utf8"
+)
+
+const (
+	defaultRetryFor    = 15 * time.Second
+	maxIdleConnections = 256  // per address
+	maxLookupKeys      = 1000 // per request; Lookup splits longer lists
+)
+
+// Options configure a Client. The zero value suits a local node without tokens.
+type Options struct {
+	// Token is the client token.
+	Token string
+	// TLS configures https addresses, and makes https the default scheme. If nil, https addresses use the system roots.
+	TLS *tls.Config
+	// RetryFor is how long a call keeps retrying while no server responds or there is no leader. The default is 15 s.
+	RetryFor time.Duration
+	// Transport replaces the built-in transport, for example to add tracing. It must then configure TLS itself.
+	Transport http.RoundTripper
+}
+
+// Client sends requests to one of several addresses, and moves to the next when one fails.
+type Client struct {
+	addresses []string
+	current   atomic.Uint64 // index into addresses, modulo its length
+	token     string
+	retryFor  time.Duration
+	http      *http.Client
+}
+
+// New returns a client for a comma-separated list of HTTP_BIND addresses, each HOST:PORT or a URL. It does not connect.
+func New(addresses string, o Options) (*Client, error) {
+	c := &Client{token: strings.TrimSpace(o.Token), retryFor: o.RetryFor}
+	if strings.ContainsFunc(c.token, unicode.IsControl) {
+		return nil, fmt.Errorf("%w: the token contains a control character", ErrInvalid)
+	}
+	for i, address := range strings.Fields(strings.ReplaceAll(addresses, ",", " ")) {
+		base, problem := baseURL(address, o.TLS != nil)
+		if problem != "" { // the address is not quoted, because it may contain a password
+			return nil, fmt.Errorf("%w: address %d %s", ErrInvalid, i+1, problem)
+		}
+		c.addresses = append(c.addresses, base)
+	}
+	if len(c.addresses) == 0 {
+		return nil, fmt.Errorf("%w: no address given", ErrInvalid)
+	}
+	if c.retryFor <= 0 {
+		c.retryFor = defaultRetryFor
+	}
+	if o.Transport == nil {
+		o.Transport = &http.Transport{TLSClientConfig: o.TLS.Clone(), MaxIdleConnsPerHost: maxIdleConnections, IdleConnTimeout: time.Minute}
+	}
+	// Following a redirect would turn a DELETE into a GET that succeeds.
+	c.http = &http.Client{Transport: o.Transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	return c, nil
+}
+
+func baseURL(address string, secure bool) (base, problem string) {
+	switch {
+	case strings.Contains(address, "://"):
+	case secure:
+		address = "https://" + address
+	default:
+		address = "http://" + address
+	}
+	switch u, err := url.Parse(address); {
+	case err != nil, u.Host == "", u.Scheme != "http" && u.Scheme != "https", strings.ContainsAny(address, "@?#"):
+		return "", "must be HOST:PORT, or an http or https URL without credentials or a query"
+	case secure && u.Scheme == "http":
+		return "", "uses http although TLS is configured"
+	}
+	return strings.TrimRight(address, "/"), ""
+}
+
+// Close closes idle connections. It does not end any reservation.
+func (c *Client) Close() { c.http.CloseIdleConnections() }
+
+// Request describes a reservation. Set either Keys or Semaphore. Durations are rounded up to seconds; zero selects the default.
+type Request struct {
+	// Keys are 1 to 16 keys, granted all or none.
+	Keys []string
+	// Semaphore names the semaphore from which to take one permit.
+	Semaphore string
+	// Lease is how long the grant lasts without renewal. The default is 30 s.
+	Lease time.Duration
+	// Queue is new(true) to wait, or new(false) to fail with ErrUnavailable. By default only a semaphore request waits.
+	Queue *bool
+	// Idle is how long a waiter keeps its position without polling. The default is 5 minutes.
+	Idle time.Duration
+	// Claim is how long an offer is kept. The default is 30 s.
+	Claim time.Duration
+}
+
+// NewID returns a random reservation ID.
+func NewID() string { return rand.Text() }
+
+// Create creates a reservation and returns without waiting for the grant. id is 1 to 64 characters of A-Za-z0-9_-. While that ID
+// exists, the same request returns the same reservation, and a different one fails with ErrConflict.
+func (c *Client) Create(ctx context.Context, id string, req Request) (*Reservation, error) {
+	if err := checkNames(append([]string{req.Semaphore}, req.Keys...)); err != nil {
+		return nil, err
+	}
+	r := c.Ref(id, "")
+	body := requestBody{req.Keys, req.Semaphore, req.Queue, seconds(req.Lease), seconds(req.Idle), seconds(req.Claim)}
+	if err := r.update(ctx, call{method: http.MethodPut, body: body}); err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+// Get reads a reservation, or returns ErrNotFound. It neither keeps a waiter alive nor claims an offer.
+func (c *Client) Get(ctx context.Context, id string) (*Reservation, error) {
+	r := c.Ref(id, "")
+	if err := r.update(ctx, call{method: http.MethodGet}); err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+// Ref returns a handle for an existing reservation without sending a request. If serial is empty, the handle binds to whichever
+// reservation has the ID at its first request.
+func (c *Client) Ref(id, serial string) *Reservation {
+	return &Reservation{client: c, id: id, last: responseBody{Serial: serial}}
+}
+
+// KeyState is the result of a key lookup.
+type KeyState string
+
+// States of a key.
+const (
+	KeyFree   KeyState = "free"
+	KeyHeld   KeyState = "held"
+	KeyQueued KeyState = "queued"
+)
+
+// Lookup returns the state of any number of keys, for a seat map. The result may be stale.
+func (c *Client) Lookup(ctx context.Context, keys []string) (map[string]KeyState, error) {
+	if err := checkNames(keys); err != nil {
+		return nil, err
+	}
+	states := make(map[string]KeyState, len(keys))
+	for batch := range slices.Chunk(keys, maxLookupKeys) {
+		var result struct{ Keys map[string]KeyState }
+		if _, err := c.do(ctx, call{method: http.MethodPost, path: "/v1/keys/lookup", body: requestBody{Keys: batch}}, &result); err != nil {
+			return nil, err
+		}
+		maps.Copy(states, result.Keys)
+	}
+	return states, nil
+}
+
+// checkNames rejects what encoding/json would silently turn into a different name.
+func checkNames(names []string) error {
+	for _, name := range names {
+		if !utf8.ValidString(name) {
+			return fmt.Errorf("%w: %q is not valid UTF-8", ErrInvalid, name)
+		}
+	}
+	return nil
+}
