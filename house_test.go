@@ -53,16 +53,18 @@ var permitted = map[string][]string{
 	"admin/answer":            {},
 	"admin/chart":             {},
 	"admin/dashboard":         {"admin/chart", "locktable"},
-	"admin/dashboard/browser": {"bench"}, // of tests
+	"admin/dashboard/browser": {"bench", "internal/webdriver"}, // of tests
 	"server": {
 		"admin", "audit", "codec", "eventloop", "locktable", "peers", "raftglue", "ring", "settings", "store", "github.com/lni/goutils/syncutil",
 		"github.com/valyala/bytebufferpool", "golang.org/x/sys/unix",
 	},
 	"server/conformance": {"server", "settings", "codec"},
 	"client":             {"client", "codec"},
-	"client/fence":       {"client", "bench/daemon", "github.com/jackc/pgx/v5", "github.com/go-sql-driver/mysql", "modernc.org/sqlite"}, // drivers in its tests' module alone
-	"client/metrics":     {"client", "github.com/prometheus/client_golang"},                                                             // a module of its own
-	"client/tracing":     {"client", "go.opentelemetry.io/otel"},                                                                        // likewise
+	"internal/testdb":    {},
+	"internal/webdriver": {"bench/daemon"},
+	"client/fence":       {"client", "internal/testdb", "bench/daemon", "github.com/jackc/pgx/v5", "github.com/go-sql-driver/mysql", "modernc.org/sqlite"}, // drivers in its tests' module alone
+	"client/metrics":     {"client", "github.com/prometheus/client_golang"},                                                                                // a module of its own
+	"client/tracing":     {"client", "go.opentelemetry.io/otel"},                                                                                           // likewise
 	"bench": {
 		"bench", "client", "codec", "admin/chart", // a report draws with it
 		"github.com/HdrHistogram/hdrhistogram-go", "github.com/vbauerster/mpb/v8", "golang.org/x/sys/unix",
