@@ -218,7 +218,7 @@ func TestFaultsAreFound(t *testing.T) {
 		{"two holders", `key "a" was granted to token 2 while token 1 held it`, []func(locktable.Witness){grant(1, "a"), grant(2, "a")}},
 		{"a set", `key "b" was granted`, []func(locktable.Witness){grant(1, "a", "b"), grant(2, "b", "c")}},
 		{"a token left out", "tokens 2 to 3 were never granted", []func(locktable.Witness){grant(1, "a"), grant(4, "b")}},
-		{"an end of nothing", `token 1 gave back key "b"`, []func(locktable.Witness){grant(1, "a"), end(1, 2, locktable.ByRelease, "b")}},
+		{"an end of nothing", `token 1 released key "b"`, []func(locktable.Witness){grant(1, "a"), end(1, 2, locktable.ByRelease, "b")}},
 	} {
 		dir := t.TempDir()
 		write(t, dir, c.events...)
@@ -229,7 +229,7 @@ func TestFaultsAreFound(t *testing.T) {
 	one, two := t.TempDir(), t.TempDir()
 	write(t, one, grant(1, "a"))
 	write(t, two, grant(1, "b"))
-	if r, _ := check(t, Filter{}, one, two); len(r.Faults) != 1 || !strings.Contains(r.Faults[0], "different things") {
+	if r, _ := check(t, Filter{}, one, two); len(r.Faults) != 1 || !strings.Contains(r.Faults[0], "members disagree") {
 		t.Errorf("two members disagree: %q", r.Faults)
 	}
 }

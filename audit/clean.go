@@ -21,9 +21,9 @@ func (l *Log) clean() {
 			continue
 		}
 		if err := os.Remove(path); err != nil {
-			l.log.Warn("an old audit file cannot be deleted", "error", err.Error())
+			l.log.Warn("cannot delete expired audit file", "error", err.Error())
 			continue
 		}
-		l.log.Info("an old audit file was deleted, as AUDIT_DAYS says", "file", path, "last_event", info.ModTime().UTC().Format(time.RFC3339))
+		l.log.Info("deleted audit file older than AUDIT_DAYS", "file", path, "last_event", info.ModTime().UTC().Format(time.RFC3339))
 	}
 }

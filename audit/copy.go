@@ -1,8 +1,6 @@
 package audit
 
 import (
-	"bufio"
-	"encoding/json"
 	"io"
 	"os"
 	"slices"
@@ -31,23 +29,19 @@ func copyFile(w io.Writer, path, prefix, from string, since time.Time) error {
 	if info, err := file.Stat(); err != nil || info.ModTime().Before(since) {
 		return err // nothing was written since
 	}
-	for in := bufio.NewReaderSize(file, 1<<18); ; {
-		text, err := in.ReadBytes('\n')
+	for in := newScanner(file); ; {
+		e, err := in.next()
 		if err == io.EOF {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		var e Event
-		if err := json.Unmarshal(text, &e); err != nil {
-			return err
-		}
 		begins := func(key string) bool { return strings.HasPrefix(key, prefix) }
 		if e.Event == Begin || e.Time != "" && (e.Time < from || !slices.ContainsFunc(e.Keys, begins)) {
 			continue
 		}
-		if _, err := w.Write(text); err != nil {
+		if _, err := io.WriteString(w, in.line.Text+"\n"); err != nil {
 			return err
 		}
 	}

@@ -92,7 +92,7 @@ func (b *lookBack) lines(text []byte) {
 		}
 		begin, length := bytes.LastIndexByte(text[:at], '\n')+1, bytes.IndexByte(text[at:], '\n')
 		if length < 0 {
-			break
+			length = len(text) - at
 		}
 		var e Event
 		if json.Unmarshal(text[begin:at+length], &e) == nil && e.Event != Grant && slices.Contains(e.Keys, b.key) {

@@ -100,7 +100,7 @@ func (l *Log) Close(ctx context.Context) error {
 	case <-l.ended:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("AUDIT_DIR: the last events are not written: %w", ctx.Err())
+		return fmt.Errorf("AUDIT_DIR: the last events were not written before shutdown: %w", ctx.Err())
 	}
 }
 

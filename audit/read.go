@@ -1,15 +1,14 @@
 package audit
 
 import (
-	"bufio"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
+	"reflect"
 	"slices"
-	"strings"
 )
 
 // Filter says which events are wanted; its zero value all.
@@ -32,6 +31,8 @@ type Report struct {
 	Faults []string
 	// Unproven are what no file has: stretches in which nobody wrote, in the words for a person.
 	Unproven []string
+	// Truncated names each file that ends in the middle of an event, with the line.
+	Truncated []string
 }
 
 const maxFaults = 100
@@ -45,16 +46,13 @@ func Read(paths []string, want Filter, each func(*Event) error) (Report, error) 
 	var domains []string
 	for _, path := range paths {
 		first, err := firstEvent(path)
-		var unread *fs.PathError
 		switch {
-		case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
+		case errors.Is(err, io.EOF):
 			continue // it is just being begun, or a crash has left nothing of it
 		case errors.Is(err, fs.ErrNotExist):
 			continue
-		case errors.As(err, &unread):
+		case err != nil:
 			return Report{}, err
-		case err != nil || first.Event != Begin:
-			return Report{}, fmt.Errorf("%s: no audit file: its first line says no domain", path)
 		}
 		if byDomain[first.Domain] == nil {
 			domains = append(domains, first.Domain)
@@ -72,12 +70,13 @@ func Read(paths []string, want Filter, each func(*Event) error) (Report, error) 
 
 // source is one file, with the next event that it has.
 type source struct {
-	path string
-	file *os.File
-	in   *bufio.Reader
-	next Event
-	text string // the line of next
-	done bool
+	path   string
+	file   *os.File
+	in     *scanner
+	domain string
+	next   Event
+	text   string // the line of next
+	done   bool
 }
 
 func open(path string) (*source, error) {
@@ -85,28 +84,37 @@ func open(path string) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &source{path: path, file: file, in: bufio.NewReaderSize(file, 1<<18)}
+	s := &source{path: path, file: file, in: newScanner(file)}
 	return s, s.advance()
 }
 
 func (s *source) advance() error {
-	for {
-		text, err := s.in.ReadString('\n')
-		if errors.Is(err, io.EOF) { // what a crash has left of a line is none
+	for begun := false; ; {
+		e, err := s.in.next()
+		switch {
+		case errors.Is(err, io.EOF):
 			s.done = true
 			return nil
-		}
-		if err != nil {
+		case err != nil:
 			return err
-		}
-		s.next, s.text = Event{}, text
-		if err := json.Unmarshal([]byte(text), &s.next); err != nil {
-			return fmt.Errorf("%s: %w in %q", s.path, err, text)
-		}
-		if s.next.Event != Begin && s.next.Event != Stop {
+		case e.Event == Begin && (s.domain == "" || s.domain == e.Domain):
+			s.domain, begun = e.Domain, true
+		case e.Event == Begin, begun && e.position() < s.next.position():
+			return s.in.line.Errorf("concatenated audit files that do not continue each other; pass them separately")
+		case e.Event != Stop:
+			s.next, s.text = e, s.in.line.Text
 			return nil
 		}
 	}
+}
+
+// sameEvent reports whether two valid lines differ in formatting at most.
+func sameEvent(a, b string) bool {
+	if a == b {
+		return true
+	}
+	var x, y Event
+	return json.Unmarshal([]byte(a), &x) == nil && json.Unmarshal([]byte(b), &y) == nil && reflect.DeepEqual(x, y)
 }
 
 // span is a stretch of places, both ends included.
@@ -233,7 +241,7 @@ func (c *checker) domain(paths []string) error {
 	}
 	c.spans = join(c.spans)
 	for i := 1; i < len(c.spans); i++ {
-		c.Unproven = append(c.Unproven, fmt.Sprintf("nobody wrote all that happened between tokens %d and %d", c.spans[i-1].to/2, c.spans[i].from/2))
+		c.Unproven = append(c.Unproven, fmt.Sprintf("no file has all events between tokens %d and %d", c.spans[i-1].to/2, c.spans[i].from/2))
 	}
 	for {
 		at, any := uint64(0), false
@@ -243,6 +251,11 @@ func (c *checker) domain(paths []string) error {
 			}
 		}
 		if !any {
+			for _, s := range sources {
+				if s.in.torn != nil {
+					c.Truncated = append(c.Truncated, s.in.torn.Error())
+				}
+			}
 			return nil
 		}
 		if err := c.position(sources, at); err != nil {
@@ -264,9 +277,9 @@ func (c *checker) position(sources []*source, at uint64) error {
 				c.told[id] = teller{s.text, s}
 				events = append(events, s.next)
 			case was.by == s && s.next.Event != Restart: // a node may start again and again between two tokens
-				c.fault("token %d is in %s twice: %s", s.next.Token, s.path, strings.TrimSpace(s.text))
-			case was.text != s.text:
-				c.fault("token %d: two members say different things: %s and %s", s.next.Token, strings.TrimSpace(was.text), strings.TrimSpace(s.text))
+				c.fault("token %d is in %s twice: %s", s.next.Token, s.path, s.text)
+			case !sameEvent(was.text, s.text):
+				c.fault("token %d: members disagree: %s and %s", s.next.Token, was.text, s.text)
 			default:
 				c.told[id] = teller{s.text, s}
 			}
@@ -323,7 +336,7 @@ func (c *checker) check(e *Event) {
 			case ok && h.token == e.Token:
 				delete(c.held, k)
 			case c.covers(2*e.Token+1, e.place()):
-				c.fault("token %d gave back key %q, which it did not hold", e.Token, k)
+				c.fault("token %d released key %q, which it did not hold", e.Token, k)
 			}
 		}
 	}

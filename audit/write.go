@@ -1,7 +1,6 @@
 package audit
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/binary"
 	"encoding/json"
@@ -155,13 +154,9 @@ func (l *Log) open() {
 			last = path
 		}
 	}
-	if last != "" {
-		if file, err := l.goOn(last); err == nil {
-			l.file = file
-			return
-		}
+	if last == "" || l.reopen(last, domain) != nil {
+		l.begin(domain, 0)
 	}
-	l.begin(domain, 0)
 }
 
 // Files are the audit files in a directory, in the order in which they were begun.
@@ -195,51 +190,6 @@ func (l *Log) begin(domain string, goesOnAt uint64) {
 		return
 	}
 	l.file, l.size = file, int64(len(first.b))
-}
-
-// goOn opens a file to write behind its last whole line, and finds out how far it has come.
-func (l *Log) goOn(path string) (*os.File, error) {
-	file, err := os.OpenFile(path, os.O_RDWR, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	seen, good := resume{tokens: map[uint64]bool{}}, int64(0)
-	lines := bufio.NewReaderSize(file, 1<<20)
-	for {
-		text, err := lines.ReadBytes('\n')
-		var e Event
-		if err != nil || json.Unmarshal(text, &e) != nil {
-			break // the end, or what a crash has left of a line
-		}
-		good += int64(len(text))
-		at := e.position()
-		if at > seen.position {
-			seen = resume{position: at, tokens: map[uint64]bool{}}
-		}
-		if e.Event == Grant {
-			seen = resume{position: at + 1, tokens: map[uint64]bool{}}
-		} else {
-			seen.tokens[e.Token] = true
-		}
-		seen.stopped = e.Event == Stop
-	}
-	if _, err := file.Seek(good, io.SeekStart); err != nil {
-		return nil, errors.Join(err, file.Close())
-	}
-	if err := file.Truncate(good); err != nil {
-		return nil, errors.Join(err, file.Close())
-	}
-	l.seen, l.size = seen, good
-	return file, nil
-}
-
-func firstEvent(path string) (e Event, err error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return e, err
-	}
-	defer file.Close()
-	return e, json.NewDecoder(file).Decode(&e)
 }
 
 // flush gives the lines to the disk. What it does not take is missing, and the next line that it takes says so.
@@ -301,7 +251,7 @@ func (l *Log) failingSince(at time.Time) {
 	l.failing = at
 }
 
-var errNoFile = errors.New("no file could be made")
+var errNoFile = errors.New("cannot create an audit file")
 
 // positionOf is the position of the first line of b that has one.
 func positionOf(b []byte) uint64 {
@@ -330,6 +280,6 @@ func (l *Log) sync() {
 func (l *Log) complain(err error) {
 	if time.Since(l.told) >= complainPeriod {
 		l.told = time.Now()
-		l.log.Error("the audit cannot be written: grants go on, and the file will say what is missing", "error", fmt.Sprint("AUDIT_DIR: ", err))
+		l.log.Error("cannot write the audit log; grants continue, and the gap will be recorded", "error", fmt.Sprint("AUDIT_DIR: ", err))
 	}
 }

@@ -29,7 +29,7 @@ func TestProve(t *testing.T) {
 		{"a grant comes again", whole + all[4], whole, "1 doubled"},
 		{"another holder", strings.Replace(whole, `k5"],"client":"anna"`, `k5"],"client":"ben"`, 1), "", "1 with another key or holder"},
 		{"another key", strings.Replace(whole, `k5"`, `k55"`, 1), "", "1 with another key or holder"},
-		{"another key at one member", strings.Replace(whole, `k5"`, `k55"`, 1), whole, "two members say different things"},
+		{"another key at one member", strings.Replace(whole, `k5"`, `k55"`, 1), whole, "members disagree"},
 	} {
 		var files []string
 		for i, text := range []string{c.one, c.other} {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/ticketing-go/ticketing/audit"
@@ -64,7 +65,7 @@ func (w *World) readAudit(paths []string, want audit.Filter, asJSON bool) error 
 		return err
 	}
 	fmt.Fprintf(w.Errs, "%d grants and %d ends in %d files\n", report.Grants, report.Ends, report.Files)
-	for _, u := range report.Unproven {
+	for _, u := range slices.Concat(report.Unproven, report.Truncated) {
 		fmt.Fprintln(w.Errs, "missing:", u)
 	}
 	if len(report.Faults) > 0 {

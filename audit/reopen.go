@@ -1,0 +1,65 @@
+package audit
+
+import (
+	"errors"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/ticketing-go/ticketing/internal/input"
+)
+
+// reopen continues the log after the last event of a file, dropping what a crash left behind that event. A file that another
+// program has reformatted is left untouched, and the log continues in a new one.
+func (l *Log) reopen(path, domain string) error {
+	file, err := os.OpenFile(path, os.O_RDWR, 0o600)
+	if err != nil {
+		return err
+	}
+	seen, size, last, err := replay(newScanner(file))
+	if err != nil {
+		return errors.Join(err, file.Close())
+	}
+	l.seen = seen
+	// Any added or re-encoded byte moves the last event away from where the log wrote it.
+	found := make([]byte, len(last))
+	if _, err := file.ReadAt(found, size-int64(len(last))); err != nil || string(found) != last {
+		_ = file.Close()
+		l.begin(domain, seen.position)
+		return nil
+	}
+	_, err = file.Seek(size, io.SeekStart)
+	if err = errors.Join(err, file.Truncate(size)); err != nil {
+		return errors.Join(err, file.Close())
+	}
+	l.file, l.size = file, size
+	return nil
+}
+
+// replay returns how far a file has come, the size of its events as the log writes them, and the last event's line.
+func replay(s *scanner) (seen resume, size int64, last string, err error) {
+	seen = resume{tokens: map[uint64]bool{}}
+	for {
+		e, err := s.next()
+		var invalid *input.Error
+		switch {
+		case errors.As(err, &invalid) && s.text != "" && !strings.Contains(s.text, "\x00"):
+			continue // an edit must not cost the events after it; a power loss leaves zeros instead
+		case invalid != nil, errors.Is(err, io.EOF):
+			return seen, size, s.line.Text + "\n", nil
+		case err != nil:
+			return seen, 0, "", err
+		}
+		size += int64(len(s.line.Text)) + 1
+		at := e.position()
+		if at > seen.position {
+			seen = resume{position: at, tokens: map[uint64]bool{}}
+		}
+		if e.Event == Grant {
+			seen = resume{position: at + 1, tokens: map[uint64]bool{}}
+		} else {
+			seen.tokens[e.Token] = true
+		}
+		seen.stopped = e.Event == Stop
+	}
+}

@@ -1,0 +1,67 @@
+package audit
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"os"
+
+	"github.com/ticketing-go/ticketing/internal/input"
+)
+
+// scanner reads the events of an audit file, which may have passed through an editor or a shell redirection.
+type scanner struct {
+	lines *input.Scanner
+	line  input.Line // of the last event
+	text  string     // of the last line read, valid or not; empty if reading failed
+	torn  error      // set if the file ends in the middle of an event, as after a crash
+}
+
+func newScanner(file *os.File) *scanner { return &scanner{lines: input.NewScanner(file, file.Name())} }
+
+// next returns io.EOF after the last complete event.
+func (s *scanner) next() (Event, error) {
+	for {
+		line, err := s.lines.Next()
+		if s.text = line.Text; err != nil {
+			return Event{}, err
+		}
+		if line.Text[0] == '#' {
+			continue
+		}
+		var e Event
+		var syntax *json.SyntaxError
+		switch err := json.Unmarshal([]byte(line.Text), &e); {
+		case errors.As(err, &syntax) && !line.Terminated && (s.line.Number > 0 || line.Text[0] == '{'):
+			s.torn = line.Errorf("the last event is incomplete and was skipped")
+			return Event{}, io.EOF
+		case err != nil:
+			return Event{}, line.Errorf("not an audit event (%v); expected uncompressed text with one JSON object per line", err)
+		case e.Event == "":
+			return Event{}, line.Errorf(`not an audit event: the "event" field is missing`)
+		}
+		s.line = line
+		return e, nil
+	}
+}
+
+// firstEvent returns the begin event of a file, or io.EOF if it has not been written.
+func firstEvent(path string) (Event, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return Event{}, err
+	}
+	defer func() { _ = file.Close() }()
+	s := newScanner(file)
+	e, err := s.next()
+	if err != nil {
+		return e, err
+	}
+	if e.Event != Begin {
+		return e, s.line.Errorf("the begin event is missing; pass complete files from AUDIT_DIR")
+	}
+	if _, err := file.Seek(0, io.SeekStart); err != nil {
+		return e, &input.Error{Path: path, Cause: "a pipe cannot be checked, because it must be read twice; save it to a file"}
+	}
+	return e, nil
+}
