@@ -45,7 +45,7 @@ func startNginx(t *testing.T, upstream string) string {
 	}
 	cmd := exec.CommandContext(t.Context(), nginx, "-p", dir, "-c", "nginx.conf", "-e", "stderr")
 	cmd.Env, cmd.ExtraFiles, cmd.Stderr = []string{"NGINX=3;"}, []*os.File{socket}, t.Output() // nginx inherits the listener
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // SIGKILL would orphan the worker
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }                      // SIGKILL would orphan the worker
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

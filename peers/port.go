@@ -20,6 +20,16 @@ type PortConfig struct {
 	Raft    func(net.Conn)                            // takes a connection of KindRaft, or closes it
 	Visit   func(net.Conn)                            // takes a connection of KindVisit, or closes it; nil: all are closed
 	Refused func(from net.Addr, p Preface, err error) // p is empty where none came
+
+	// GetToken, if not nil, is called for each handshake and overrides Token.
+	GetToken func() []byte
+}
+
+func (c *PortConfig) token() []byte {
+	if c.GetToken != nil {
+		return c.GetToken()
+	}
+	return c.Token
 }
 
 // Port accepts peers' connections. Their handshakes run beside the accept loop, so that a silent one holds up
@@ -204,6 +214,6 @@ func (p *Port) handshake(raw net.Conn, deadline time.Time) (net.Conn, Preface, e
 		}
 		c = tc
 	}
-	pre, err := admit(c, p.Token, deadline, p.Judge)
+	pre, err := admit(c, p.token(), deadline, p.Judge)
 	return c, pre, err
 }

@@ -91,6 +91,8 @@ type Node struct {
 	forming sync.Mutex            // held while this node coordinates
 	handing chan struct{}         // room for one, who hands leadership over: Raft refuses a second transfer
 	done    sync.WaitGroup
+
+	rotatedToken atomic.Pointer[[]byte] // overrides cfg.PeerToken
 }
 
 // identityNow is what may be asked for without waiting for anything.
@@ -268,7 +270,7 @@ func (n *Node) self() peers.Member {
 func (n *Node) raftID() raft.ServerID { return serverID(n.self()) }
 
 func (n *Node) caller() peers.Dialer {
-	return peers.Dialer{Network: n.net, Token: n.cfg.PeerToken, TLS: n.cfg.PeerTLSClient, Authenticated: n.disclose}
+	return peers.Dialer{Network: n.net, Token: n.peerToken(), TLS: n.cfg.PeerTLSClient, Authenticated: n.disclose}
 }
 
 func (n *Node) preface(meant peers.Incarnation) peers.Preface {

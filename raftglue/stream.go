@@ -22,7 +22,7 @@ func (n *Node) openPort() (err error) {
 		judge = func(p *peers.Preface) peers.Verdict { return other(n, p) }
 	}
 	n.port, err = peers.Listen(n.net, n.cfg.PeerBind, peers.PortConfig{
-		Token: n.cfg.PeerToken, TLS: n.cfg.PeerTLSServer, Judge: judge, Answer: n.answer, Raft: n.takeRaft, Visit: n.cfg.Visit, Refused: n.refusedPeer,
+		GetToken: n.peerToken, TLS: n.cfg.PeerTLSServer, Judge: judge, Answer: n.answer, Raft: n.takeRaft, Visit: n.cfg.Visit, Refused: n.refusedPeer,
 	})
 	return err
 }

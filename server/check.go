@@ -18,6 +18,8 @@ func Check(cfg *settings.Settings) (notes []string, err error) {
 	if cfg.DataDir == "" {
 		return nil, nil
 	}
+	cfg = new(*cfg) // the caller's settings stay unchanged
+	notes = keepShortPodNames(cfg)
 	switch {
 	case cfg.Clustered():
 		err = store.Check(cfg.DataDir, cfg.Advertise)
@@ -27,7 +29,7 @@ func Check(cfg *settings.Settings) (notes []string, err error) {
 		err = store.Check(cfg.DataDir, "")
 	}
 	if errors.Is(err, store.ErrDirInUse) { // who checks settings for the next start has a daemon running
-		return []string{err.Error()}, nil
+		return append(notes, err.Error()), nil
 	}
-	return nil, err
+	return notes, err
 }

@@ -23,6 +23,8 @@ import (
 	"net"
 	"os"
 	"runtime"
+	"slices"
+	"sync"
 	"syscall"
 	"time"
 
@@ -61,6 +63,8 @@ type Server struct {
 	notes    *admin.Notes // of keys that change; nil: nobody watches. With the turn
 	failing  chan error   // has room for one: the first failure counts
 
+	reloading sync.Mutex // keeps an older token file from being applied after a newer one
+
 	// Of a single node with a data directory:
 	kept     *kept
 	tokensOf string // name under which the audit has its tokens
@@ -77,7 +81,7 @@ type Server struct {
 // again. It returns nil after SIGTERM or SIGINT; a second one while it stops ends it at once. Otherwise the error is one
 // line, and settings.ExitCode tells the daemon's exit code.
 func Run(cfg settings.Settings, log *slog.Logger, warnings []string, signals <-chan os.Signal) error {
-	for _, w := range warnings {
+	for _, w := range slices.Concat(warnings, keepShortPodNames(&cfg)) {
 		log.Warn(w)
 	}
 	s, err := Start(cfg, log)
@@ -187,6 +191,7 @@ func Start(cfg settings.Settings, log *slog.Logger) (_ *Server, err error) {
 	}
 	s.admin.Serve(s, s.adminConfig())
 	s.watchRefusals()
+	go s.settings.WatchTokenFiles(s.workers.ShouldStop(), s.reloadTokens) // ends with Stop, which must not wait for a hung file system
 	s.announce()
 	return s, nil
 }
@@ -335,20 +340,32 @@ func (s *Server) announce() {
 	s.log.Info("listening", attrs...)
 }
 
-// Reload reads client tokens and certificates again; what is bad is logged and the old stays. Connections of tokens that
-// are gone are closed.
+// Reload rereads the token files and certificates. An invalid file is logged and its previous content stays in effect.
+// Connections of removed client tokens are closed.
 func (s *Server) Reload() {
-	if clients, ok := s.settings.ReloadTokens(s.log); ok {
-		if len(clients) == 0 && len(s.settings.Clients) > 0 {
-			s.log.Error("client tokens not read again: none are left, which would open the server")
-		} else {
-			s.engine.SetClients(clientsOf(clients))
-		}
-	}
+	s.reloadTokens()
 	for _, c := range []*settings.Certificates{s.certs, s.peerCerts} {
 		if c != nil {
 			c.Reload()
 		}
+	}
+}
+
+func (s *Server) reloadTokens() {
+	s.reloading.Lock()
+	defer s.reloading.Unlock()
+	if clients, ok := s.settings.ReloadTokens(s.log); ok {
+		if len(clients) == 0 && len(s.settings.Clients) > 0 {
+			s.log.Error("cannot reload client tokens: an empty list would turn authentication off")
+		} else {
+			s.engine.SetClients(clientsOf(clients))
+		}
+	}
+	if token, ok := s.settings.ReloadAdminToken(s.log); ok {
+		s.admin.SetToken(token.Bytes())
+	}
+	if token, ok := s.settings.ReloadPeerToken(s.log); ok {
+		s.node.SetPeerToken(token.Bytes())
 	}
 }
 
