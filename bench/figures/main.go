@@ -31,9 +31,8 @@ const token = "bench-figures-client-token"
 // place is where the table stands in a document.
 const place = "figures: written by scripts/bench"
 
-// ownPlaces are the places of parts that have a table of their own, and are measured when they are asked for. They compare a product
-// with a product.
-var ownPlaces = map[string]string{"growth": growthPlace, "places": placesPlace, "operator": operatorPlace}
+// ownPlaces are the places of parts that have a table of their own, and are measured when they are asked for.
+var ownPlaces = map[string]string{"growth": growthPlace, "places": placesPlace, "operator": operatorPlace, "http": httpPlace, "reservations": reservationsPlace}
 
 // scale is how large and long a measurement is.
 type scale struct {
@@ -42,17 +41,19 @@ type scale struct {
 	ballastKeys    int
 	ballastWaiters int
 	idle           int // connections
+	pollers        int
+	reservations   int
 	heapWait       time.Duration
 }
 
 var (
 	whole = scale{
 		warm: time.Second, measure: 3 * time.Second, rounds: 9,
-		ballastKeys: 1_000_000, ballastWaiters: 58_000, idle: 4000, heapWait: time.Minute,
+		ballastKeys: 1_000_000, ballastWaiters: 58_000, idle: 4000, pollers: 10_000, reservations: 1_000_000, heapWait: time.Minute,
 	}
 	quick = scale{
 		warm: 100 * time.Millisecond, measure: 300 * time.Millisecond, rounds: 1,
-		ballastKeys: 20_000, ballastWaiters: 2000, idle: 500, heapWait: time.Minute,
+		ballastKeys: 20_000, ballastWaiters: 2000, idle: 500, pollers: 500, reservations: 20_000, heapWait: time.Minute,
 	}
 )
 
@@ -76,7 +77,7 @@ func main() {
 	flag.StringVar(&c.ceiling, "ceiling", "", "ceiling server, `BIN`; built from this tree if not given")
 	flag.IntVar(&c.runs, "runs", 5, "runs of each measurement")
 	flag.IntVar(&c.readBuffer, "read-buffer", 64<<10, "read buffer of the ceiling, `bytes`; the product's own by default")
-	flag.StringVar(&c.only, "only", "", "only `PART`: loads, ballast, memory, cluster, growth, places or operator")
+	flag.StringVar(&c.only, "only", "", "only `PART`: loads, ballast, memory, cluster, growth, http, reservations, places or operator")
 	flag.StringVar(&c.write, "write", "", "put the table between the marks in `FILE`, instead of printing it")
 	flag.Parse()
 	c.scale = whole
@@ -152,6 +153,10 @@ func (c *command) build(ctx context.Context, dir string) (err error) {
 			return err
 		}
 	}
+	if c.only == "http" && c.ceiling == "" {
+		c.ceiling, err = daemon.Build(ctx, daemon.Ceiling, dir)
+		return err
+	}
 	if c.old != "" || ownPlaces[c.only] != "" {
 		return nil
 	}
@@ -171,7 +176,8 @@ func (c *command) measure(ctx context.Context) (*report, error) {
 		for _, part := range []struct {
 			name string
 			run  func(*report, int) error
-		}{{"loads", c.loads}, {"ballast", c.ballast}, {"memory", c.memory}, {"cluster", c.cluster}, {"places", c.places}, {"operator", c.operator}} {
+		}{{"loads", c.loads}, {"ballast", c.ballast}, {"memory", c.memory}, {"cluster", c.cluster}, {"places", c.places}, {"operator", c.operator},
+			{"http", c.httpAPI}, {"reservations", c.reservations}} {
 			if c.only != part.name && (c.only != "" || ownPlaces[part.name] != "") || c.old != "" && part.name != "loads" && part.name != "cluster" {
 				continue
 			}

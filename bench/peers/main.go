@@ -82,6 +82,7 @@ func main() {
 	only := flag.String("only", "", "only peers whose name contains one of these `WORDS`, with commas")
 	figures := flag.String("figures", "", "only figures whose name contains this `WORD`: pairs, hand-overs")
 	libraries := flag.Bool("clients", false, "compare clients for Go, with many callers on each")
+	overHTTP := flag.Bool("http", false, "compare creating reservations with etcd's HTTP put")
 	write := flag.String("write", "", "put the table into its place in `FILE`, instead of printing it")
 	picture := flag.String("picture", "", "draw the main figures to `FILE`, as SVG")
 	flag.Parse()
@@ -95,6 +96,9 @@ func main() {
 	peers, columns, place := all(*server, *programs), measures(*figures), placeOfPeers
 	if *libraries {
 		peers, columns, place = clients(*server, *programs), callers(), placeOfClients
+	}
+	if *overHTTP {
+		peers, columns, place = creators(*server, *programs), creations(), placeOfHTTP
 	}
 	t, err := compare(ctx, peers, columns, *only, *runs, *length)
 	if err == nil && *picture != "" {

@@ -17,6 +17,7 @@ type ours struct {
 	bin     string
 	nodes   int
 	library bool // locks are taken with the client for Go instead of the load generator
+	http    bool // reservations are created through the HTTP API
 	fleet   *fleet.Fleet
 	broker  *client.Broker // nil without library
 }
@@ -34,12 +35,18 @@ func (o *ours) name() string {
 func (o *ours) version() string { return "this tree" }
 
 func (o *ours) how() string {
+	if o.http {
+		return "`PUT` of a new waiting reservation, with `DATA_DIR`"
+	}
 	return "acquire, release; first come, first served, with lease and fencing token"
 }
 
 func (o *ours) start(ctx context.Context, dir string) (err error) {
-	o.fleet, err = fleet.New(fleet.Options{Bin: o.bin, Nodes: o.nodes, Dir: dir, Env: []string{"LOG_LEVEL=error", "MAX_CONNECTIONS=8192"}})
-	if err != nil {
+	options := fleet.Options{Bin: o.bin, Nodes: o.nodes, Dir: dir, Env: []string{"LOG_LEVEL=error", "MAX_CONNECTIONS=8192"}}
+	if o.http {
+		options = withReservations(options)
+	}
+	if o.fleet, err = fleet.New(options); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)

@@ -21,6 +21,7 @@ func main() {
 	sendBuffer := flag.Int("send-buffer", 64<<10, "SO_SNDBUF of a connection, `bytes`")
 	wire3 := flag.Bool("wire3", false, "speak wire 3, single keys only, instead of v1")
 	relay := flag.Bool("relay", false, "hand one key round among those who want it, instead of granting everything")
+	constant := flag.Bool("http", false, "answer every HTTP request with constant JSON, on net/http")
 	flag.Parse()
 	wire := codec.V1
 	if *wire3 {
@@ -28,7 +29,11 @@ func main() {
 	}
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
-	err := ceiling.Run(ctx, ceiling.Options{
+	run := ceiling.Run
+	if *constant {
+		run = func(ctx context.Context, o ceiling.Options) error { return serveConstantJSON(ctx, o.Addr) }
+	}
+	err := run(ctx, ceiling.Options{
 		Addr: *addr, Token: []byte(os.Getenv("CLIENT_TOKENS")),
 		Loops: *loops, ReadBuffer: *readBuffer, SendBuffer: *sendBuffer, Wire: wire, Relay: *relay,
 	})

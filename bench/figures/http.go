@@ -1,0 +1,248 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/bench/fleet"
+	"github.com/ticketing-go/ticketing/bench/load"
+)
+
+const (
+	httpPlace = "http: written by scripts/bench"
+	pollConns = 64
+	waitTerms = `{"semaphore":"door","idle_seconds":3600}`
+	patience  = 5 * time.Minute // for each step of a scenario
+)
+
+var (
+	leaderPolls     = &definition{load: "cluster of three, 64 connections to the leader", figure: "polls/s", reference: "constant net/http handler", goal: 0.6, atLeast: true}
+	followerPolls   = &definition{load: "cluster of three, 64 connections to a follower", figure: "polls/s", reference: "constant net/http handler"}
+	closeTime       = &definition{load: "10,000 parked polls, nginx and a follower", figure: "`close` sent → last 410 read, ms", goal: 1000, absolute: true}
+	parkedElections = &definition{load: closeTime.load, figure: "elections", absolute: true}
+	parkedMemory    = &definition{load: closeTime.load, figure: "highest resident memory of a node, MiB", absolute: true}
+)
+
+// sale is a cluster with a semaphore, door, that has no permits yet.
+type sale struct {
+	*fleet.Fleet
+	leader, follower *fleet.Node
+	term             uint64 // of leader
+}
+
+func (c *command) withSale(measure func(*sale) error) error {
+	dir, err := os.MkdirTemp("", "ticketing-figures-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	s := &sale{}
+	s.Fleet, err = fleet.New(fleet.Options{Bin: c.server, Nodes: members, Dir: dir, HTTP: true, Env: []string{"ADMIN_TOKEN=" + token}})
+	if err != nil {
+		return err
+	}
+	defer s.Kill()
+	ctx, cancel := context.WithTimeout(context.Background(), formTimeout)
+	defer cancel()
+	if err := s.Start(ctx); err != nil {
+		return err
+	}
+	if _, err := s.elections(); err != nil {
+		return err
+	}
+	if err := s.control(http.MethodPatch, "door", `{"capacity":0}`); err != nil {
+		return err
+	}
+	return measure(s)
+}
+
+// retry calls try until it succeeds, for at most formTimeout.
+func retry(try func() error) error {
+	for deadline := time.Now().Add(formTimeout); ; time.Sleep(5 * time.Millisecond) {
+		if err := try(); err == nil || time.Now().After(deadline) {
+			return err
+		}
+	}
+}
+
+// elections finds the current leader, and returns the number of terms since the previous call.
+func (s *sale) elections() (float64, error) {
+	before := s.term
+	err := retry(func() (err error) {
+		if s.leader = s.Leader(); s.leader == nil {
+			return errNoLeader
+		}
+		s.follower = s.Nodes[(s.leader.Slot+1)%members]
+		s.term, err = s.leader.Term()
+		return err
+	})
+	return float64(s.term - before), err
+}
+
+func (s *sale) control(method, path, body string) error {
+	return retry(func() error {
+		_, err := s.leader.Semaphore(method, path, body)
+		return err
+	})
+}
+
+func (s *sale) target(addr string) load.Target {
+	return load.Target{Addr: addr, Token: []byte(s.Token)}
+}
+
+// buyerPath gives each buyer an ID as long as a UUID.
+func buyerPath(n int) string { return fmt.Sprintf("/v1/reservations/%036d", n) }
+
+// enqueue creates the waiting reservations of buyers 0 to count-1.
+func (s *sale) enqueue(count int) error {
+	h := &load.HTTP{Status: http.StatusAccepted, Count: count, Request: func(n int) (string, string, string) {
+		return http.MethodPut, buyerPath(n), waitTerms
+	}}
+	talk, err := h.Connect(s.target(s.leader.HTTP), 4*pollConns)
+	if err != nil {
+		return err
+	}
+	defer talk.Close()
+	return h.Advance(patience, func(answered int) bool { return answered == count })
+}
+
+// httpAPI measures polls against a handler that returns constant JSON, and the fan-out of close.
+func (c *command) httpAPI(r *report, _ int) error {
+	if err := c.withSale(func(s *sale) error { return c.polls(r, s) }); err != nil {
+		return err
+	}
+	return c.withSale(func(s *sale) error { return c.parkedPolls(r, s) })
+}
+
+func (c *command) polls(r *report, s *sale) error {
+	baseline, err := startListener(func(addr string) (daemon.Options, error) {
+		return daemon.Options{Bin: c.ceiling, Args: []string{"-http", "-bind", addr}}, nil
+	})
+	if err != nil {
+		return err
+	}
+	defer baseline.Kill()
+	if err := s.enqueue(c.scale.pollers); err != nil {
+		return err
+	}
+	round := c.inRounds(c.scale.rounds).scale
+	return r.middle(c.scale.rounds, func(r *report, n int) error {
+		sides, rates := []string{baseline.Addr, s.leader.HTTP, s.follower.HTTP}, [3]float64{}
+		for i := range sides {
+			side := (i + n) % len(sides)
+			h := &load.HTTP{Status: http.StatusAccepted, Request: func(n int) (string, string, string) {
+				return http.MethodPost, buyerPath(n%c.scale.pollers) + "/wait", ""
+			}}
+			talk, err := h.Connect(s.target(sides[side]), pollConns)
+			if err != nil {
+				return err
+			}
+			result, err := talk.Run(nil, round.warm, round.measure)
+			if err := errors.Join(err, talk.Close()); err != nil {
+				return err
+			}
+			rates[side] = result.GrantsPerSecond
+		}
+		r.add(leaderPolls, rates[1], rates[0])
+		r.add(followerPolls, rates[2], rates[0])
+		return nil
+	})
+}
+
+// parkedPolls fails unless every poll stays parked until close, and is then answered with 410.
+func (c *command) parkedPolls(r *report, s *sale) (err error) {
+	proxy, err := startListener(func(addr string) (daemon.Options, error) { return nginx(s.Dir, addr, s.follower.HTTP) })
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, proxy.Stop()) }()
+	count := c.scale.pollers
+	h := &load.HTTP{Status: http.StatusGone, Count: count, Request: func(n int) (string, string, string) {
+		return http.MethodPut, buyerPath(n) + "?wait=30", waitTerms
+	}}
+	talk, err := h.Connect(s.target(proxy.Addr), count)
+	if err != nil {
+		return err
+	}
+	defer talk.Close()
+	if err := h.Advance(patience, func(int) bool {
+		door, _ := s.leader.Semaphore(http.MethodGet, "door", "") // polled again after an error
+		return door.Waiting == count
+	}); err != nil {
+		return err
+	}
+	time.Sleep(c.scale.measure)
+	sent := time.Now()
+	if err := s.control(http.MethodPost, "door/close", `{"reason":"sold out"}`); err != nil {
+		return err
+	}
+	if err := h.Advance(patience, func(answered int) bool { return answered == count }); err != nil {
+		return err
+	}
+	r.add(closeTime, float64(time.Since(sent).Milliseconds()), 0)
+	elections, err := s.elections()
+	r.add(parkedElections, elections, 0)
+	memory, unread := s.peakMiB()
+	r.add(parkedMemory, memory, 0)
+	return errors.Join(err, unread)
+}
+
+// nginxConfig has two workers because each proxied poll takes two descriptors.
+const nginxConfig = `daemon off; pid nginx.pid; worker_processes 2; worker_rlimit_nofile 16384;
+events { worker_connections 16000; }
+http {
+	access_log off;
+	client_body_temp_path tmp; proxy_temp_path tmp; fastcgi_temp_path tmp; uwsgi_temp_path tmp; scgi_temp_path tmp;
+	upstream ticketing { server %s; keepalive 8192; }
+	server {
+		listen %s reuseport backlog=4096;
+		location / { proxy_pass http://ticketing; proxy_http_version 1.1; proxy_set_header Connection ""; }
+	}
+}`
+
+func nginx(dir, addr, upstream string) (daemon.Options, error) {
+	bin, err := exec.LookPath("nginx")
+	if err != nil {
+		bin = "/usr/sbin/nginx" // not on the PATH of ordinary users
+	}
+	config := filepath.Join(dir, "nginx.conf")
+	return daemon.Options{Bin: bin, Args: []string{"-p", dir, "-c", config, "-e", "stderr"}},
+		os.WriteFile(config, fmt.Appendf(nil, nginxConfig, upstream, addr), 0o600)
+}
+
+// startListener starts a program on a free port, and waits until it accepts connections.
+func startListener(options func(addr string) (daemon.Options, error)) (*daemon.Process, error) {
+	ports, err := daemon.FreePorts(1)
+	if err != nil {
+		return nil, err
+	}
+	addr := daemon.Loopback(ports[0].Client)
+	o, err := options(addr)
+	if err != nil {
+		return nil, err
+	}
+	p, err := daemon.Start(o)
+	if err != nil {
+		return nil, err
+	}
+	p.Addr = addr
+	if err := retry(func() error {
+		conn, err := net.Dial("tcp", addr)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	}); err != nil {
+		p.Kill()
+		return nil, fmt.Errorf("%s: %w: %s", o.Bin, err, p.Log())
+	}
+	return p, nil
+}

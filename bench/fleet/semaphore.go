@@ -1,0 +1,46 @@
+package fleet
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/ticketing-go/ticketing/admin/answer"
+)
+
+// Semaphore calls the node's admin route /semaphores/PATH with the ADMIN_TOKEN of Options.Env, and returns the resulting state.
+// Any goroutine may call it.
+func (n *Node) Semaphore(method, path, body string) (s answer.Semaphore, err error) {
+	r, err := http.NewRequest(method, "http://"+n.Admin+"/semaphores/"+path, strings.NewReader(body))
+	if err != nil {
+		return s, err
+	}
+	for _, setting := range n.fleet.Env {
+		if token, ok := strings.CutPrefix(setting, "ADMIN_TOKEN="); ok {
+			r.Header.Set("Authorization", "Bearer "+token)
+		}
+	}
+	response, err := (&http.Client{Transport: probing.Transport, Timeout: 10 * time.Second}).Do(r)
+	if err != nil {
+		return s, err
+	}
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	switch {
+	case err != nil || response.StatusCode == http.StatusNoContent:
+		return s, err
+	case response.StatusCode != http.StatusOK:
+		return s, n.wrap(fmt.Errorf("%s %s: %s: %s", method, r.URL.Path, response.Status, text))
+	}
+	err = json.Unmarshal(text, &s)
+	return s, err
+}
+
+// Term returns the node's current Raft term.
+func (n *Node) Term() (uint64, error) {
+	_, term, err := n.role()
+	return term, err
+}

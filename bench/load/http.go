@@ -1,0 +1,98 @@
+package load
+
+import (
+	"bytes"
+	"fmt"
+	"net"
+	"net/http"
+	"strconv"
+	"time"
+)
+
+// HTTP is a Speaker of HTTP/1.1 that keeps one request in flight on each connection. Responses must have a Content-Length.
+type HTTP struct {
+	// Request returns the n-th request, counted from 0.
+	Request func(n int) (method, path, body string)
+	Status  int // expected of every response; 503 is retried, and any other status fails the run
+	Count   int // of requests in all; 0: unlimited
+
+	talk           *Talk
+	headers        string
+	inFlight       [][]byte // by connection
+	sent, answered int
+}
+
+// Connect opens the connections. The caller closes the Talk, and drives it with either Talk.Run or Advance.
+func (h *HTTP) Connect(target Target, conns int) (_ *Talk, err error) {
+	target.Greet = func(net.Conn) error { return nil }
+	h.headers, h.inFlight = "Host: "+target.Addr+"\r\n", make([][]byte, conns)
+	if len(target.Token) > 0 {
+		h.headers += "Authorization: Bearer " + string(target.Token) + "\r\n"
+	}
+	h.talk, err = TalkTo(target, conns, h)
+	return h.talk, err
+}
+
+// Advance sends requests until done returns true, which it calls every few milliseconds with the number of responses so far.
+func (h *HTTP) Advance(limit time.Duration, done func(answered int) bool) error {
+	if h.sent == 0 {
+		h.Begin(h.talk)
+	}
+	err := h.talk.send()
+	for deadline := time.Now().Add(limit); err == nil && !done(h.answered); err = h.talk.talk(5 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			return fmt.Errorf("%w: %d responses to %d requests", ErrStalled, h.answered, h.sent)
+		}
+	}
+	return err
+}
+
+// Begin sends the first request on each connection.
+func (h *HTTP) Begin(t *Talk) {
+	for conn := range h.inFlight {
+		h.next(t, conn)
+	}
+}
+
+func (h *HTTP) next(t *Talk, conn int) {
+	if h.Count > 0 && h.sent == h.Count {
+		return
+	}
+	method, path, body := h.Request(h.sent)
+	h.sent++
+	h.inFlight[conn] = fmt.Appendf(h.inFlight[conn][:0], "%s %s HTTP/1.1\r\n%sContent-Length: %d\r\n\r\n%s", method, path, h.headers, len(body), body)
+	t.Say(conn, h.inFlight[conn])
+}
+
+// Heard consumes a complete response and sends the next request.
+func (h *HTTP) Heard(t *Talk, conn int, buf []byte) (int, error) {
+	head, body, complete := bytes.Cut(buf, []byte("\r\n\r\n"))
+	if !complete {
+		return 0, nil
+	}
+	status, length := numberBetween(head, " ", " "), numberBetween(head, "Content-Length: ", "\r")
+	switch {
+	case len(body) < length:
+		return 0, nil
+	case length >= 0 && status == http.StatusServiceUnavailable:
+		t.Say(conn, h.inFlight[conn])
+	case length >= 0 && status == h.Status:
+		h.answered++
+		t.Done(conn, 1)
+		h.next(t, conn)
+	default:
+		return 0, fmt.Errorf("want status %d and a Content-Length, got %.500q", h.Status, buf)
+	}
+	return len(buf) - len(body) + length, nil
+}
+
+// numberBetween returns the number from the first start to the next end or the end of text, or -1.
+func numberBetween(text []byte, start, end string) int {
+	_, text, _ = bytes.Cut(text, []byte(start))
+	text, _, _ = bytes.Cut(text, []byte(end))
+	n, err := strconv.Atoi(string(text))
+	if err != nil {
+		return -1
+	}
+	return n
+}
