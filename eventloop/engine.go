@@ -15,20 +15,18 @@
 package eventloop
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/panjf2000/gnet/v2"
-	gneterrors "github.com/panjf2000/gnet/v2/pkg/errors"
-	"golang.org/x/sys/unix"
 
 	"github.com/ticketing-go/ticketing/codec"
 	"github.com/ticketing-go/ticketing/penalty"
@@ -69,21 +67,19 @@ type Config struct {
 // ErrConfig is a Config that cannot be started.
 var ErrConfig = errors.New("eventloop: bad configuration")
 
-// ErrEnded is Err's value when gnet ended without saying why, as it does at EMFILE.
+// ErrEnded is Err's value when gnet ended without saying why.
 var ErrEnded = errors.New("eventloop: the engine ended by itself")
 
 // Engine is a running set of loops. All its methods may be called from any goroutine.
 type Engine struct {
-	cfg    Config
-	log    *slog.Logger
-	base   time.Time // time.Durations called now count from here
-	ports  []port
-	loops  []*loop // written before Start returns
-	starts struct {
-		sync.Mutex
-		known int           // loops whose gnet handle is known
-		all   chan struct{} // closed when all are
-	}
+	cfg       Config
+	log       *slog.Logger
+	base      time.Time // time.Durations called now count from here
+	ports     []*port
+	loops     []*loop // written before Start returns
+	gnet      *gnet.Client
+	acceptors sync.WaitGroup
+	stop      func() // has run end the loops
 
 	clients   atomic.Pointer[clients]
 	notice    atomic.Pointer[notice]
@@ -100,13 +96,6 @@ type Engine struct {
 	n         counters
 
 	helloChanges atomic.Uint32
-}
-
-// port is a listener as gnet names it.
-type port struct {
-	text  string // IP:port
-	wire  codec.Wire
-	hello bool // the greeting tells the identity
 }
 
 // Start binds all listeners and returns once every loop accepts. Connections may be served, and Host called, before it
@@ -129,31 +118,18 @@ func Start(cfg Config) (*Engine, error) {
 		handshake: make(chan struct{}, cfg.Loops),
 		ended:     make(chan struct{}), done: make(chan struct{}),
 	}
-	e.starts.all = make(chan struct{})
 	e.clients.Store(newClients(cfg.Clients))
-	var addrs []string
-	for _, l := range cfg.Listeners {
-		a, err := resolve(l.Addr)
-		if err != nil {
-			return nil, fmt.Errorf("eventloop: listen on %s: %w", l.Addr, err)
-		}
-		if a.Port == 0 || l.Wire == nil {
-			return nil, ErrConfig
-		}
-		e.ports = append(e.ports, port{text: a.String(), wire: l.Wire, hello: l.Wire.Name() == "3"})
-		addrs = append(addrs, "tcp://"+a.String())
+	if err := e.listen(); err != nil {
+		return nil, err
 	}
-	// Counted before the loops accept: clients that are there already would lower the cap for good.
-	most := connectionCap(cfg.MaxConnections, cfg.Loops*(loopFiles+len(addrs)))
+	most := connectionCap(cfg.MaxConnections, cfg.Loops*loopFiles+len(e.ports)*acceptFiles)
 	e.lobby.limit.Store(int64(most))
-	for i := range cfg.Loops {
-		e.loops = append(e.loops, newLoop(e, i))
+	if err := e.startLoops(); err != nil {
+		e.closePorts()
+		return nil, fmt.Errorf("eventloop: start: %w", err)
 	}
-	go e.run(addrs) // ends with gnet: Finish, or a failure that closes done
-	select {
-	case <-e.starts.all:
-	case <-e.ended:
-		return nil, fmt.Errorf("eventloop: listen on %v: %w", addrs, e.err)
+	for _, p := range e.ports {
+		e.acceptors.Go(func() { e.accept(p) }) // ends with closePorts
 	}
 	if most < cfg.MaxConnections {
 		e.log.Warn("descriptor limit lowers the connection cap", "configured", cfg.MaxConnections, "cap", most)
@@ -161,43 +137,44 @@ func Start(cfg Config) (*Engine, error) {
 	return e, nil
 }
 
-// resolve makes an address of which gnet's listener has the same text. All addresses of the machine are written without a
-// host for it: it takes "::" for IPv6 alone, where everybody else means both.
-func resolve(addr string) (*net.TCPAddr, error) {
-	a, err := net.ResolveTCPAddr("tcp", addr)
-	if err != nil {
-		return nil, err
+// startLoops runs gnet without listeners, which it calls a client.
+func (e *Engine) startLoops() (err error) {
+	for i := range e.cfg.Loops {
+		e.loops = append(e.loops, newLoop(e, i))
 	}
-	if a.IP.Equal(net.IPv6unspecified) {
-		a.IP = nil
-	}
-	if a.IP == nil {
-		fd, err := unix.Socket(unix.AF_INET6, unix.SOCK_STREAM, 0)
-		if err != nil {
-			a.IP = net.IPv4zero // a machine without IPv6
-			return a, nil
-		}
-		unix.Close(fd)
-	}
-	return a, nil
-}
-
-func (e *Engine) run(addrs []string) {
-	err := gnet.Rotate(&callbacks{e: e}, addrs,
+	stopped := make(chan struct{})
+	e.stop = sync.OnceFunc(func() { close(stopped) })
+	e.gnet, err = gnet.NewClient(&callbacks{e: e},
 		gnet.WithNumEventLoop(e.cfg.Loops),
-		gnet.WithReusePort(true), // accepts one connection at a time, inline: the other mode dies of EMFILE in a burst
-		gnet.WithReuseAddr(true), // or a restart fails while TIME_WAIT remains
 		gnet.WithReadBufferCap(e.cfg.ReadBufferBytes),
-		gnet.WithTCPNoDelay(gnet.TCPNoDelay),
-		gnet.WithSocketSendBuffer(sendBufferBytes),
-		// No WithTCPKeepAlive: with it gnet loses the error of a bind that failed (v2.9.7, initListener).
+		gnet.WithTCPNoDelay(gnet.TCPDelay), // leaves TCP_NODELAY on, as package net has set it; gnet leaks the descriptor if setting it fails
 		gnet.WithLogger(gnetLog{e.log}),
 		gnet.WithTicker(true),
 	)
-	if err == nil {
-		err = ErrEnded // at EMFILE gnet.Rotate returns nil
+	if err != nil {
+		return err
 	}
-	e.err = err
+	if err := e.gnet.Start(); err != nil {
+		return err
+	}
+	go e.run(stopped) // ends after stop, which Finish calls, and any loop that fails
+	for _, l := range e.loops {
+		if err := l.fitDoorbell(); err != nil || !l.ready.Load() {
+			e.stop()
+			<-e.ended
+			return cmp.Or(err, ErrEnded)
+		}
+	}
+	return nil
+}
+
+func (e *Engine) run(stopped <-chan struct{}) {
+	<-stopped
+	e.closePorts()
+	e.err = cmp.Or(e.gnet.Stop(), ErrEnded)
+	for _, l := range e.loops {
+		_ = l.turns.doorbell.Close()
+	}
 	close(e.ended)
 	if !e.finishing.Load() {
 		close(e.done)
@@ -255,12 +232,11 @@ wait:
 			break wait
 		}
 	}
-	for _, l := range e.loops {
-		// An error that a Runnable returns ends its loop, and that ends gnet: at once, which Engine.Stop does not.
-		_ = l.el.Execute(context.Background(), gnet.RunnableFunc(func(context.Context) error {
-			return gneterrors.ErrEngineShutdown
-		}))
-	}
+	e.closePorts()
+	go func() { // ends with the acceptors, each of which needs a running loop to finish its last connection
+		e.acceptors.Wait()
+		e.stop()
+	}()
 	<-e.ended
 	return errors.Join(err, e.Err())
 }

@@ -139,7 +139,7 @@ func benchmarkRoundTrips(b *testing.B, conns, depth, read int, inline bool) {
 	var wg sync.WaitGroup
 	var cs []net.Conn
 	for range conns {
-		c, err := net.Dial("tcp", r.ports[0].text)
+		c, err := net.Dial("tcp", r.ports[0].Addr().String())
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -149,7 +149,7 @@ func TestDone(t *testing.T) {
 		t.Errorf("Err is %v while it runs", e.Err())
 	}
 	if err := e.loops[0].el.Execute(t.Context(), gnet.RunnableFunc(func(context.Context) error {
-		return gneterrors.ErrEngineShutdown // as gnet does at EMFILE
+		return gneterrors.ErrEngineShutdown
 	})); err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,6 @@ package eventloop
 import (
 	"context"
 	"math"
-	"net"
 	"sync/atomic"
 	"time"
 
@@ -43,14 +42,13 @@ type loop struct {
 	places  []place
 	free    []int
 	wheel   wheel
-	blocked []*session // those for whose requests Host had no room, in the order in which they were refused
-	stalled []*session // those with bytes that the kernel has not taken, and those that linger with some
-	dirty   []*session // those with replies gathered and not yet written
-	urgent  int        // of those, how many have a grant among them
-	granted []grant    // that were taken from the Host in this run
-	kept    int        // bytes of all buffers in which sessions keep what is not decoded
-	bufs    [][]byte   // spare buffers for replies
-	ports   []boundPort
+	blocked []*session    // those for whose requests Host had no room, in the order in which they were refused
+	stalled []*session    // those with bytes that the kernel has not taken, and those that linger with some
+	dirty   []*session    // those with replies gathered and not yet written
+	urgent  int           // of those, how many have a grant among them
+	granted []grant       // that were taken from the Host in this run
+	kept    int           // bytes of all buffers in which sessions keep what is not decoded
+	bufs    [][]byte      // spare buffers for replies
 	request codec.Request // scratch of consume
 	rest    []byte        // scratch of readRest
 	plain   []byte        // scratch of TLS: what was decrypted
@@ -59,7 +57,9 @@ type loop struct {
 
 	foreignAt time.Duration // when the log was last told of a key outside its client's prefixes; 0: never
 
-	push helloPush
+	push      helloPush
+	turns     turns
+	gathering gathering
 }
 
 // grant is a reply of kind codec.Granted, and who it is for.
@@ -73,12 +73,6 @@ type place struct {
 	generation uint32
 }
 
-// boundPort is a port by gnet's own address value, of which there is one for each loop and listener.
-type boundPort struct {
-	addr net.Addr
-	port *port
-}
-
 func newLoop(e *Engine, idx int) *loop {
 	l := &loop{e: e, idx: idx}
 	on := func(f func()) gnet.Runnable {
@@ -89,7 +83,9 @@ func newLoop(e *Engine, idx int) *loop {
 			return nil
 		})
 	}
-	l.writes = on(l.writeReplies)
+	l.writes = on(l.kickedToWrite)
+	l.turns.rings = on(l.ring)
+	l.gathering.task = on(l.endGathering)
 	l.ticks = on(l.tick)
 	l.polls = on(l.poll)
 	l.tells = on(l.tell)
@@ -167,33 +163,11 @@ func (l *loop) tick() {
 	l.wheel.advance(l.now)
 }
 
-// portOf finds the listener that a connection came by.
-func (l *loop) portOf(c gnet.Conn) *port {
-	a := c.LocalAddr()
-	for i := range l.ports {
-		if l.ports[i].addr == a {
-			return l.ports[i].port
-		}
-	}
-	text := a.String()
-	for i := range l.e.ports {
-		if p := &l.e.ports[i]; p.text == text {
-			l.ports = append(l.ports, boundPort{a, p})
-			return p
-		}
-	}
-	return nil
-}
-
 // open makes a session of a new connection; false: it is to be closed without a byte.
-func (l *loop) open(c gnet.Conn) bool {
+func (l *loop) open(c gnet.Conn, p *port) bool {
 	e := l.e
 	if e.refusing.Load() {
 		l.n.refused.Add(1)
-		return false
-	}
-	p := l.portOf(c)
-	if p == nil {
 		return false
 	}
 	s := &session{l: l, c: c, wire: p.wire, opened: l.now, lastWrite: l.now}
@@ -296,6 +270,7 @@ func (l *loop) writeReplies() {
 			break
 		}
 		taken = true
+		l.turns.replies++
 		s := l.find(id)
 		if s == nil {
 			if r.Kind == codec.Granted {

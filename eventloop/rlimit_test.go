@@ -71,7 +71,7 @@ type pausedStart struct {
 func (p pausedStart) Enabled(context.Context, slog.Level) bool { return true }
 
 func (p pausedStart) Handle(_ context.Context, r slog.Record) error {
-	if strings.Contains(r.Message, "Launching gnet") {
+	if strings.Contains(r.Message, "Starting gnet") {
 		fmt.Println("listening")
 		p.in.Scan()
 	}

@@ -40,6 +40,9 @@ type session struct {
 	counted bool // its failure to authenticate
 	met     bool // its first frame was looked at
 
+	deferred bool // what is kept waits for its turn: see fairness.go
+	inLine   bool // in l.turns.deferred
+
 	wantsHello bool
 	helloSeen  uint32 // Engine.helloChanges at the last hello
 
@@ -78,7 +81,7 @@ func (s *session) takesReplies() bool { return s.state == authenticated || s.sta
 func (s *session) ending() bool { return s.state >= lingering }
 
 // held says that what arrives is kept undecoded.
-func (s *session) held() bool { return s.blocked || s.slow }
+func (s *session) held() bool { return s.blocked || s.slow || s.deferred }
 
 // arrived takes bytes as they came from the socket.
 func (s *session) arrived(buf []byte) {
@@ -107,6 +110,7 @@ func (s *session) feed(buf []byte) {
 			}
 		}
 		s.decode(buf)
+		s.catchUp()
 	}
 }
 
@@ -156,7 +160,7 @@ func (s *session) decode(buf []byte) {
 }
 
 // consume hands over the frames at the start of buf and returns how many bytes they took. It ends at an unfinished frame,
-// at one for which Host has no room, and at one that is a fault.
+// at one for which Host has no room, at one that is a fault, and when the session's quota is used up.
 func (s *session) consume(buf []byte) (taken int) {
 	l, r := s.l, &s.l.request
 	requests := uint64(0)
@@ -164,7 +168,11 @@ func (s *session) consume(buf []byte) (taken int) {
 		s.met = true
 		s.suspect(buf, false)
 	}
-	for taken < len(buf) {
+	for quota := l.quota(len(buf)); taken < len(buf); quota-- {
+		if quota == 0 {
+			s.deferRest()
+			break
+		}
 		n, err := s.wire.Decode(buf[taken:], r)
 		if err != nil {
 			reason := codec.BadRequest

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// manyLoops says that SO_REUSEPORT spreads connections over several listeners.
+// manyLoops says that more than one loop is supported.
 const manyLoops = true
 
 // setUserTimeout makes the kernel drop a peer that acknowledges nothing for userTimeout.

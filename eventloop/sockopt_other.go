@@ -4,7 +4,7 @@ package eventloop
 
 import "os"
 
-// manyLoops is false: here SO_REUSEPORT gives every connection to one of the listeners, so one loop does it all.
+// manyLoops is false: several loops are tested on Linux only.
 const manyLoops = false
 
 // setUserTimeout does nothing: there is no user timeout to set, TCP keep-alive drops a dead peer.

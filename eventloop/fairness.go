@@ -1,0 +1,138 @@
+package eventloop
+
+import (
+	"math"
+	"net"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/panjf2000/gnet/v2"
+	"golang.org/x/sys/unix"
+)
+
+// In one pass a loop reads every connection that is ready, so a request can wait for all the work of a pass. That work is bounded:
+// a read is decoded only up to the session's share, and the rest is deferred. Deferred sessions take turns, a few per pass.
+const (
+	passRequests  = 8192             // requests per pass that are shared out among the sessions
+	shareLeast    = 8                // requests of one read, however many sessions there are
+	turnsRequests = 512              // deferred requests per pass
+	passReplies   = 2048             // replies after which the loop polls before it writes more
+	turnsPause    = time.Millisecond // before the next turn, when the Host has no room
+
+	// gnet cannot stop reading. Beyond these sizes nothing is deferred, so that TCP slows the sender to the pace of decoding.
+	maxDeferred     = 64 << 10            // bytes of one session
+	maxDeferredLoop = maxKeptLoop * 3 / 4 // bytes of all
+)
+
+// turns is a loop's state for work that continues in the next pass.
+type turns struct {
+	deferred []*session
+	serving  bool // a deferred session has its turn
+	replies  int  // taken since the last read
+
+	// gnet runs tasks that were queued by tasks before it polls again. A byte on the doorbell, a socket pair whose other end is
+	// enrolled in the loop, arrives in line with the clients' requests instead.
+	doorbell *os.File
+	rung     bool
+	rings    gnet.Runnable
+	timer    *time.Timer // runs rings
+}
+
+// fitDoorbell enrolls l's doorbell. gnet picks a loop without connections for it, and OnOpen binds l to that loop.
+func (l *loop) fitDoorbell() error {
+	syscall.ForkLock.RLock()
+	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
+	if err == nil {
+		unix.CloseOnExec(fds[0])
+		unix.CloseOnExec(fds[1])
+	}
+	syscall.ForkLock.RUnlock()
+	if err != nil {
+		return os.NewSyscallError("socketpair", err)
+	}
+	l.turns.doorbell = os.NewFile(uintptr(fds[0]), "doorbell")
+	inside := os.NewFile(uintptr(fds[1]), "doorbell")
+	c, err := net.FileConn(inside)
+	_ = inside.Close()
+	if err == nil {
+		_, err = l.e.gnet.EnrollContext(c, l)
+	}
+	return err
+}
+
+// ring has nextPass called after the loop has polled.
+func (l *loop) ring() {
+	if l.turns.rung {
+		return
+	}
+	_, err := l.turns.doorbell.WriteString("\n")
+	if l.turns.rung = err == nil; err != nil {
+		l.runLater(&l.turns.timer, turnsPause, l.turns.rings)
+	}
+}
+
+// kickedToWrite writes replies, unless a chain of kicks has kept the loop from reading for too long.
+func (l *loop) kickedToWrite() {
+	if l.turns.replies >= passReplies {
+		l.ring()
+		return
+	}
+	l.writeReplies()
+}
+
+// nextPass continues what earlier passes have left.
+func (l *loop) nextPass() {
+	t := &l.turns
+	t.rung, t.replies = false, 0
+	l.writeReplies()
+	for left := turnsRequests; left > 0 && len(t.deferred) > 0; left -= max(l.share(), repliesPerWrite) {
+		s := t.deferred[0]
+		t.deferred[0], t.deferred = nil, t.deferred[1:]
+		s.inLine, s.deferred, t.serving = false, false, true
+		s.resume()
+		if t.serving = false; s.blocked {
+			l.runLater(&t.timer, turnsPause, t.rings)
+			return
+		}
+	}
+	if len(t.deferred) > 0 {
+		l.ring()
+	}
+}
+
+func (l *loop) share() int { return max(passRequests/max(len(l.places)-len(l.free), 1), shareLeast) }
+
+// quota is how many frames of so many bytes a session may decode now.
+func (l *loop) quota(bytes int) int {
+	switch {
+	case !l.mayDefer(bytes):
+		return math.MaxInt
+	case l.turns.serving:
+		return max(l.share(), repliesPerWrite)
+	}
+	return l.share()
+}
+
+func (l *loop) mayDefer(bytes int) bool { return bytes <= maxDeferred && l.kept <= maxDeferredLoop }
+
+// deferRest holds what s has not decoded until its next turn.
+func (s *session) deferRest() {
+	t := &s.l.turns
+	s.deferred, s.frameStart, s.frameSpent = true, 0, 0
+	if !s.inLine {
+		s.inLine = true
+		t.deferred = append(t.deferred, s)
+	}
+	if len(t.deferred) == 1 {
+		s.l.ring()
+	}
+}
+
+// catchUp decodes out of turn if too much is deferred.
+func (s *session) catchUp() {
+	if s.deferred && !s.l.mayDefer(s.pending()) {
+		s.deferred = false
+		s.resume()
+	}
+}
