@@ -228,7 +228,7 @@ func (s *Server) claim() error {
 func (s *Server) limits() locktable.Limits {
 	l := locktable.Limits{
 		MaxKeys: s.settings.MaxKeys, MaxWaiters: s.settings.MaxWaiters, MaxTotalWaiters: s.settings.MaxTotalWaiters,
-		ReturnWaiters: settings.MostWaiters, ReturnTotalWaiters: settings.MostTotalWaiters,
+		ReturnWaiters: settings.MostWaiters, ReturnTotalWaiters: settings.MostTotalWaiters, MaxResumableWaiters: s.settings.MaxResumableWaiters,
 		MaxRecords: maxRecords, MaxEntries: maxEntries,
 	}
 	if s.settings.Clustered() {

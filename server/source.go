@@ -16,7 +16,7 @@ func (s *Server) Numbers() admin.Numbers {
 		Node: s.settings.NodeName, Mode: "single", Version: version, Commit: commit, Uptime: time.Since(s.started),
 		Fingerprint: codec.SingleFingerprint(), Loops: s.engine.Stats(),
 		InFlightAcquires: int(s.host.admission.acquires.Load()), InFlightReleases: int(s.host.admission.releases.Load()),
-		AcquiresGateClosed: s.host.admission.closed.Load(),
+		AcquiresGateClosed: s.host.admission.closed.Load(), MaxResumableWaiters: s.settings.MaxResumableWaiters,
 	}
 	if s.certs != nil {
 		n.CertificateNotAfter = s.certs.NotAfter()

@@ -37,7 +37,7 @@ func (c *checker) bad(name, format string, args ...any) error {
 
 func (c *checker) run() error {
 	for _, step := range []func() error{
-		c.nodeName, c.listeners, c.tokens, c.openListeners, c.clientTLS, c.admin, c.httpAPI, c.persist, c.cluster, c.peers,
+		c.nodeName, c.listeners, c.tokens, c.openListeners, c.clientTLS, c.admin, c.httpAPI, c.persist, c.cluster, c.peers, c.resumableWaiters,
 	} {
 		if err := step(); err != nil {
 			return err

@@ -13,6 +13,10 @@ func report(s *Settings, src *sources) []string {
 		"ADVERTISE": s.Advertise, "ADVERTISE_0_3": s.Advertise03, "ADVERTISE_0_1": s.Advertise01, "NODE_NAME": s.NodeName,
 		"PEER_BIND": s.PeerBind, "ADMIN_BIND": s.AdminBind, "CLUSTER": strings.Join(s.Cluster, ","),
 	}
+	follows["MAX_RESUMABLE_WAITERS"] = "as MAX_WAITERS and MAX_TOTAL_WAITERS"
+	if s.MaxResumableWaiters > 0 {
+		follows["MAX_RESUMABLE_WAITERS"] = fmt.Sprint(s.MaxResumableWaiters)
+	}
 	for _, l := range s.AllListeners() {
 		follows[l.Setting] = l.Addr
 	}

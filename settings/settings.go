@@ -63,6 +63,9 @@ type Settings struct {
 	// OwnsProcess lets the server adjust GOMAXPROCS while it runs. Leave it false when embedding the server.
 	OwnsProcess bool
 
+	// MaxResumableWaiters is the separate budget of resumable acquires. 0: MaxWaiters and MaxTotalWaiters apply to them too.
+	MaxResumableWaiters int
+
 	HTTPBind            string // empty: off
 	MaxReservations     int
 	MaxReservationLease time.Duration
