@@ -53,7 +53,9 @@ func (t *Table) releaseAtOnce(now time.Duration, g *grant, r *Release) {
 	t.tellClock(now)
 	e := Entry{Kind: Step, Why: ByRelease, End: g.token, grant: g}
 	t.applyEnd(&e, t.micros(now))
-	t.kept.Observe(now - g.granted)
+	if !g.reserved {
+		t.kept.Observe(now - g.granted)
+	}
 	t.counts.Releases++
 	t.answer(Released, r.Session, r.Flags, r.ID, g.token, g.key.name[1:])
 	t.forgetGrants()

@@ -100,19 +100,23 @@ func (t *Table) graceAdmits(now time.Duration, a *Acquire) bool {
 // admit says whether the keys of an acquire are its own at once, or else may be waited for; no is the answer if neither.
 // place is the one that it has shown, 0 if it has none.
 func (t *Table) admit(a *Acquire, keys []named, place uint64) (open bool, no Kind) {
-	most := t.limits.MaxWaiters
+	if t.selling != nil && t.namesPermit(keys) {
+		t.saleCounts.DirectAcquires++
+		return false, Busy
+	}
+	most, at := t.limits.MaxWaiters, newcomer
 	if place != 0 {
-		most = t.limits.ReturnWaiters
+		most, at.place = t.limits.ReturnWaiters, place
 	}
 	fresh, full := 0, false
-	open = !t.grace
+	open = true
 	for i := range keys {
 		k := keys[i].key
+		open = open && t.eligible(keys[i].name, k, at)
 		if k == nil {
 			fresh++
 			continue
 		}
-		open = open && k.free() && (k.head == nil || place != 0 && place < k.head.place)
 		full = full || int(k.waiting) >= most
 	}
 	open = open || planting && t.doubled(keys)
@@ -139,7 +143,7 @@ func (t *Table) refusal(flags Flags, returns bool, keys, fresh int, open, full b
 		mostTotal = t.limits.ReturnTotalWaiters
 	}
 	switch {
-	case fresh > 0 && (t.keysGate.Closed() && !returns || t.index.count+fresh > t.limits.MaxKeys):
+	case fresh > 0 && (t.keysGate.Closed() && !returns || t.lockKeys()+fresh > t.limits.MaxKeys):
 		return &t.counts.BusyKeys
 	case open && t.spent(0):
 		return &t.counts.BusySpent
@@ -287,7 +291,7 @@ func (t *Table) releaseGrant(now time.Duration, g *grant, r *Release, order uint
 	switch {
 	case r.lease > 0:
 		it = t.extend(g, r.lease)
-	case r.Note != "" && t.Version() > plainVersion:
+	case r.Note != "" && t.Version() > FormatBase:
 		it = t.end(g, ByOperator, &Rest{Note: r.Note})
 	case g.extends == 0 && t.atOnce():
 		t.releaseAtOnce(now, g, r)

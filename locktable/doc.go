@@ -14,6 +14,7 @@
 //	proposing.go   a stint of leadership: deadlines, and the record that is made of what was decided
 //	outcomes.go    what follows when a record commits or is refused, or leadership is lost
 //	entries.go     what a record says, and what it changes; encoding.go: its bytes; snapshot.go: all that records have made
+//	eligibility.go who may be granted a key; formats.go: the versions of records and snapshots
 //
 // # Two parts
 //
@@ -40,4 +41,17 @@
 // all of them and all the keys are free. Arrival order is the same in all queues, so the oldest waiter of all waits for
 // holders only: nothing can deadlock or starve. Two waiters that could both be granted share no key (one would stand
 // behind the other), so a step that frees keys grants them all at once, in order of arrival.
+//
+// # Reservations and semaphores
+//
+// A reservation is an acquire that belongs to no session. Its owner cannot carry a position to the next leader, so its queues are
+// replicated, unlike those of connected waiters. Both are ordered by the same places and are merged at the head. A semaphore is
+// one queue of reservations in front of ordinary keys.
+//
+//	reservation_messages.go, semaphore_messages.go   requests and responses; sale_views.go: estimates and gauges
+//	sales.go, semaphores.go                          the replicated state; sale_entries.go: how entries change it
+//	sale_epoch.go                                    the leader's request loop, and what is in flight
+//	reservation_requests.go, semaphore_requests.go   how each request is decided
+//	reservation_polls.go                             long polls, advice and idleness
+//	offers.go                                        who is served when: capacity, rate and opening
 package locktable

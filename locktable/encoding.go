@@ -8,12 +8,8 @@ import (
 	"time"
 )
 
-// RecordVersion is the format of records and snapshots that this version writes, once all who are to read them can. It reads
-// every earlier one. Format 2 came with joins, extensions and the names of clients.
-const RecordVersion = 2
-
-// plainVersion is the format without joins, extensions, names of clients, and what only people read.
-const plainVersion = 1
+// RecordVersion is the format that a table writes until the first use of reservations or semaphores. See also LatestFormat.
+const RecordVersion = FormatResumable
 
 // noAddresses stands where format 1 had a text with the leader's client addresses, which nobody reads.
 const noAddresses = 0
@@ -28,19 +24,19 @@ var (
 
 // writer appends the parts of a record or a snapshot.
 type writer struct {
-	b     []byte
-	plain bool // plainVersion
+	b      []byte
+	format uint8
 }
 
 // AppendRecord appends the bytes of r, in the format that r.Version names. Format 1 leaves out what it has no room for.
 func AppendRecord(dst []byte, r *Record) []byte {
 	version := cmp.Or(r.Version, RecordVersion)
-	out := writer{append(dst, version), version == plainVersion}
+	out := writer{append(dst, version), version}
 	out.b = append(out.b, r.By.Incarnation[:]...)
 	out.uint64(r.By.Stint)
 	out.uvarint(r.Seq)
 	out.uvarint(uint64(r.Advance))
-	if !out.plain {
+	if out.format > FormatBase {
 		out.uvarint(r.Micros)
 	}
 	out.uvarint(uint64(len(r.Entries)))
@@ -54,7 +50,7 @@ func AppendRecord(dst []byte, r *Record) []byte {
 			asks = asks[e.Asks:]
 		case Reaffirm:
 			out.uint64(e.Rest.Owner)
-			if !out.plain {
+			if out.format > FormatBase {
 				out.b = append(out.b, byte(e.Rest.Flags))
 				out.text(e.Rest.Client)
 			}
@@ -63,10 +59,12 @@ func AppendRecord(dst []byte, r *Record) []byte {
 			out.uvarint(uint64(e.End))
 			out.uvarint(uint64(e.Rest.Lease))
 			out.keys(e.Keys)
+		case createEntry, offerEntry, leaseEntry, dropEntry, semaphoreEntry:
+			out.sale(e.Kind, e.Rest.sale)
 		case Start:
 			out.uvarint(uint64(r.Start.FirstToken))
 			out.uvarint(uint64(r.Start.Grace))
-			if out.plain {
+			if out.format == FormatBase {
 				out.b = append(out.b, noAddresses)
 			}
 		}
@@ -99,7 +97,7 @@ func (out *writer) step(e *Entry, asks []Ask) {
 	out.uvarint(uint64(e.Asks))
 	for i := range asks {
 		out.ask(&asks[i])
-		if !out.plain {
+		if out.format > FormatBase {
 			out.uvarint(uint64(max(asks[i].Waited, 0) / time.Millisecond))
 		}
 	}
@@ -115,7 +113,7 @@ func (out *writer) ask(a *Ask) {
 	if a.Flags&Placed != 0 {
 		out.uvarint(uint64(a.Age))
 	}
-	if !out.plain {
+	if out.format > FormatBase {
 		out.text(a.Client)
 	}
 	out.keys(a.Keys)
@@ -136,7 +134,7 @@ func DecodeRecord(b []byte, r *Record) error {
 	r.By.Stint = in.uint64()
 	r.Seq = in.uvarint()
 	r.Advance = in.duration()
-	if !in.plain {
+	if in.format > FormatBase {
 		r.Micros = in.uvarint()
 	}
 	for n := in.uvarint(); n > 0 && !in.bad; n-- {
@@ -150,14 +148,16 @@ func DecodeRecord(b []byte, r *Record) error {
 		case e.Kind == Start:
 			r.Start.FirstToken = Token(in.uvarint())
 			r.Start.Grace = in.duration()
-			if in.plain {
+			if in.format == FormatBase {
 				in.text() // addresses
 			}
-		case e.Kind == Extension && !in.plain:
+		case e.Kind == Extension && in.format > FormatBase:
 			e.End = Token(in.uvarint())
 			e.Rest = &Rest{Lease: in.duration()}
 			e.Keys = in.keys()
 			in.bad = in.bad || e.Rest.Lease <= 0
+		case e.Kind >= createEntry && e.Kind <= semaphoreEntry && in.format >= FormatReservations:
+			e.Rest = &Rest{sale: in.sale(e.Kind)}
 		default:
 			in.bad = true
 		}
@@ -171,21 +171,21 @@ func DecodeRecord(b []byte, r *Record) error {
 
 // reader takes a record or a snapshot apart; bad once something was missing or wrong, and from then on all is zero.
 type reader struct {
-	b     []byte
-	bad   bool
-	plain bool              // plainVersion
-	names map[string]string // of clients that were read before
+	b      []byte
+	bad    bool
+	format uint8
+	names  map[string]string // of clients that were read before
 }
 
 // version reads the format.
 func (in *reader) version() error {
 	switch v := in.byte(); {
-	case v > RecordVersion:
+	case v > LatestFormat():
 		return ErrNewerRecord
-	case v < plainVersion:
+	case v < FormatBase:
 		return ErrRecord
 	default:
-		in.plain = v == plainVersion
+		in.format = v
 		return nil
 	}
 }
@@ -264,7 +264,7 @@ func (in *reader) keys() KeySet {
 
 func (in *reader) step(e *Entry, asks []Ask) []Ask {
 	e.Why = EndReason(in.byte())
-	if e.Why > ByOperator || e.Why == ByOperator && in.plain {
+	if e.Why > ByOperator || e.Why == ByOperator && in.format == FormatBase {
 		in.bad = true
 	}
 	if e.End = Token(in.uvarint()); e.End != 0 {
@@ -275,7 +275,7 @@ func (in *reader) step(e *Entry, asks []Ask) []Ask {
 	}
 	for n := in.uvarint(); n > 0 && !in.bad; n-- {
 		ask := in.ask()
-		if !in.plain {
+		if in.format > FormatBase {
 			waited := in.uvarint()
 			ask.Waited = time.Duration(waited) * time.Millisecond
 			in.bad = in.bad || waited > uint64(Forever/time.Millisecond)
@@ -288,7 +288,7 @@ func (in *reader) step(e *Entry, asks []Ask) []Ask {
 
 func (in *reader) reaffirm(e *Entry) {
 	e.Rest = &Rest{Owner: in.uint64(), Flags: Idempotent}
-	if !in.plain {
+	if in.format > FormatBase {
 		e.Rest.Flags = Flags(in.byte())
 		e.Rest.Client = in.client()
 	}
@@ -307,11 +307,11 @@ func (in *reader) ask() Ask {
 	if a.Flags&Placed != 0 {
 		a.Age = uint16(min(in.uvarint(), 1<<16-1))
 	}
-	if !in.plain {
+	if in.format > FormatBase {
 		a.Client = in.client()
 	}
 	a.Keys = in.keys()
-	if a.Lease <= 0 || a.Flags&^(Idempotent|ByKey|Placed) != 0 || in.plain && a.Flags&Placed != 0 {
+	if a.Lease <= 0 || a.Flags&^(Idempotent|ByKey|Placed) != 0 || in.format == FormatBase && a.Flags&Placed != 0 {
 		in.bad = true
 	}
 	return a

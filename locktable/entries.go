@@ -76,6 +76,8 @@ type Rest struct {
 	Client string        // Reaffirm
 	Lease  time.Duration // Extension
 	Note   string        // Step that ends ByOperator
+
+	sale *saleEntry // the kinds of FormatReservations
 }
 
 // Ask asks for one grant: its keys must be free.
@@ -98,12 +100,13 @@ type grant struct {
 	at    time.Duration // lease clock when it was granted
 	owner uint64        // with Idempotent: what the client has named its acquire
 	// micros is when it was granted, by the wall clock of who led then; 0: not known. For people.
-	micros uint64
-	client uint32 // its number in Table.clients
-	age    uint16 // with Placed: see Reply.Age; seconds
-	flags  Flags  // Idempotent, ByKey, Placed
-	key    *key   // the first key
-	set    *set   // if there are more
+	micros   uint64
+	client   uint32 // its number in Table.clients
+	age      uint16 // with Placed: see Reply.Age; seconds
+	flags    Flags  // Idempotent, ByKey, Placed
+	reserved bool   // it belongs to a reservation
+	key      *key   // the first key
+	set      *set   // if there are more
 
 	hold // of the stint
 }
@@ -142,7 +145,7 @@ type replicated struct {
 	version   uint8         // the highest format of a record so far; 0 if all were plain
 }
 
-// results are what became of the entries of the record applied last: whether each End was ended or extended (or each
+// results are what became of the entries of the record applied last: whether each End or saleEntry was done (or each
 // Reaffirm's token), and the token of each ask, 0 if it was not granted.
 type results struct {
 	ended   []bool
@@ -168,7 +171,7 @@ func (t *Table) apply(r *Record) {
 	} else if counts = r.By == t.rep.stint; counts {
 		t.rep.clock += r.Advance
 	}
-	if version := cmp.Or(r.Version, RecordVersion); version > plainVersion {
+	if version := cmp.Or(r.Version, RecordVersion); version > FormatBase {
 		t.rep.version = max(t.rep.version, version)
 	}
 	at := 0
@@ -183,6 +186,8 @@ func (t *Table) apply(r *Record) {
 				affirmed = t.affirm(e)
 			case Extension:
 				ended = t.applyExtension(e)
+			case createEntry, offerEntry, leaseEntry, dropEntry, semaphoreEntry:
+				ended = t.applySale(e.Kind, e.Rest.sale, r.Micros)
 			}
 		}
 		res.ended = append(res.ended, ended)
@@ -227,6 +232,9 @@ func (t *Table) applyEnd(e *Entry, micros uint64) bool {
 	t.rep.grants--
 	t.held -= 1 + len(g.more())
 	t.dropped = append(t.dropped, g)
+	if g.reserved {
+		t.endReservation(g, e.Why, micros)
+	}
 	if t.changed != nil {
 		t.tellChanges(g)
 	}
@@ -294,7 +302,7 @@ func (g *grant) isOf(owner uint64, flags Flags, client uint32) bool {
 func (t *Table) applyAsk(a *Ask, micros uint64) Token {
 	token := t.applyGrant(a, micros)
 	if token != 0 && t.witness != nil {
-		t.tellGrant(token, a, micros)
+		t.tellGrant(token, a, micros, 0)
 	}
 	return token
 }

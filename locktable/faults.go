@@ -18,6 +18,11 @@ const (
 	ClockToldTwice           // a leader tells the lease clock the same time again
 	PlaceForgotten           // a join shows its place and is sent to the end of the queue
 	ExtensionLost            // an extension is answered, and the lease ends as it would have
+
+	capacityPlusOne      // a semaphore grants one permit too many
+	reservationForgotten // a waiting reservation is dropped when it is next
+	staleNotFound        // a poll is answered from a state that predates the reservation
+	serialIgnored        // a request acts on a reservation with another serial
 )
 
 var faultNames = [...]string{
@@ -25,6 +30,8 @@ var faultNames = [...]string{
 	TokenFalls: "token-falls", StaleRelease: "stale-release", LostRelease: "lost-release", LostWaiter: "lost-waiter",
 	QueueJumped: "queue-jumped", GrantAfterNo: "grant-after-no", AnswerBeforeCommit: "answer-before-commit",
 	ClockToldTwice: "clock-told-twice", PlaceForgotten: "place-forgotten", ExtensionLost: "extension-lost",
+	capacityPlusOne: "capacity-plus-one", reservationForgotten: "reservation-forgotten", staleNotFound: "stale-not-found",
+	serialIgnored: "serial-ignored",
 }
 
 // faultEvery is how many opportunities there are to one fault.

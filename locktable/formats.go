@@ -13,3 +13,6 @@ const (
 
 // LatestFormat returns the newest format that this build reads.
 func LatestFormat() uint8 { return FormatReservations }
+
+// writesSales reports whether entries of FormatReservations may be proposed.
+func (t *Table) writesSales() bool { return max(t.readable, t.rep.version) >= FormatReservations }

@@ -159,6 +159,11 @@ type Limits struct {
 	// MaxResumableWaiters, if above 0, is the only limit of waiters for Placed acquires, new or returning, and they do not count against
 	// MaxTotalWaiters. A set counts once per key. There is no hysteresis.
 	MaxResumableWaiters int
+	// MaxReservations bounds reservations in any state, and their bytes to 384 each on average, without hysteresis. No other limit
+	// counts them or their keys. 0 means DefaultMaxReservations.
+	MaxReservations int
+	// MaxReservationLease bounds their leases and offers. 0 means DefaultMaxReservationLease.
+	MaxReservationLease time.Duration
 	// MaxRecords is the number of records that may be in flight at once; MaxEntries the number of entries in one. One that asks for as many
 	// grants takes no more entries either.
 	MaxRecords int

@@ -23,6 +23,9 @@ func (t *Table) Commit(now time.Duration, r *Record) {
 	}
 	t.forgetGrants()
 	t.finish()
+	if t.selling != nil {
+		t.serveSales(now)
+	}
 }
 
 // Refuse says that a record of this node was refused and will never commit. Others in flight may yet. For the start
@@ -81,6 +84,9 @@ func (t *Table) resolve(now time.Duration, seq uint64) {
 			again = t.barrierPassed(it.commands, again)
 		}
 	}
+	if t.selling != nil {
+		t.settleSales(now, f, true)
+	}
 	t.recycle(f)
 	switch {
 	case t.refused:
@@ -113,7 +119,9 @@ func (t *Table) endResolved(now time.Duration, it *item, why EndReason, done boo
 		t.touchAll(g)
 		return again
 	}
-	t.kept.Observe(now - g.granted)
+	if !g.reserved {
+		t.kept.Observe(now - g.granted)
+	}
 	switch why {
 	case ByRelease, ByOperator:
 		t.counts.Releases++
@@ -229,13 +237,16 @@ func (t *Table) resume(now time.Duration) {
 			t.unreserve(w)
 			t.requeue(w)
 		}
+		if t.selling != nil {
+			t.settleSales(now, f, false)
+		}
 		t.recycle(f)
 	}
 	t.grantNext()
 	t.decideAgain(now, again)
 }
 
-// undo takes one entry of a refused record back.
+// undo takes one entry of a refused record back. The kinds of FormatReservations are left to settleSales.
 func (t *Table) undo(e *Entry, it *item, again []*command) []*command {
 	switch e.Kind {
 	case Reaffirm:
@@ -279,12 +290,15 @@ func (t *Table) undo(e *Entry, it *item, again []*command) []*command {
 
 // Lose ends the stint: what was only queued or decided is LostQueued, what hung on a record in flight LostProposed.
 // Nothing happens on a table that does not lead, but a start entry in flight begins no stint any more.
-func (t *Table) Lose(time.Duration) {
+func (t *Table) Lose(now time.Duration) {
 	t.starting = false
 	if !t.leading {
 		return
 	}
 	t.leading = false
+	if t.selling != nil {
+		t.loseSales(now)
+	}
 	for _, x := range t.eachSession {
 		x.lines, x.lineByKey, x.held = nil, nil, 0
 	}

@@ -63,7 +63,7 @@ func (t *Table) placeShown(now time.Duration, a *Acquire) uint64 {
 func (t *Table) tellPlace(w *waiter, s Session) {
 	ahead := 0
 	for l := range w.links {
-		ahead = max(ahead, l.key.ahead(w))
+		ahead = max(ahead, l.key.ahead(w)+t.sales.waitingFor(l.key.name, w.place+1))
 	}
 	t.out.Place, t.out.Ahead = w.place, uint32(ahead)
 	t.answer(Queued, s, w.flags, w.id, 0, w.first.key.name[1:])

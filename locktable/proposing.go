@@ -43,6 +43,8 @@ type stint struct {
 	owners    owners // queued acquires that may be sent again
 	affirming map[affirmKey][]*command
 
+	selling *salesEpoch // nil while reservations and semaphores are unused
+
 	batch   []*flight // decided and not yet proposed; the last one takes more
 	pending []*flight // proposed and not resolved, in order
 	spare   []*flight
@@ -89,11 +91,17 @@ func (t *Table) begin(now time.Duration) {
 			t.arm(g, now)
 		}
 	})
+	if t.rep.version >= FormatReservations {
+		t.beginSales()
+	}
 }
 
 // endGrace lets those go on who have waited for the end of the grace: some now, the others as Tick wakes them.
 func (t *Table) endGrace() {
 	t.grace, t.asleep = false, t.queued
+	if t.selling != nil {
+		t.reviewAll()
+	}
 	t.wake()
 }
 
@@ -128,6 +136,9 @@ func (t *Table) Propose(now time.Duration) *Record {
 	}
 	t.now = now
 	t.revoke()
+	if t.selling != nil {
+		t.serveSales(now)
+	}
 	var f *flight
 	switch {
 	case len(t.batch) > 0:
@@ -142,6 +153,9 @@ func (t *Table) Propose(now time.Duration) *Record {
 	f.proposed = now
 	f.record.By, f.record.Seq, f.record.Advance = t.me, t.seq, now-t.stamp
 	f.record.Version, f.record.Micros = t.Version(), t.micros(now)
+	if t.selling != nil {
+		t.salesProposed(now, f)
+	}
 	for i, w := range f.waiters {
 		if !w.fresh {
 			f.record.Asks[i].Waited = now - w.arrived
@@ -162,8 +176,9 @@ func (t *Table) Propose(now time.Duration) *Record {
 type flight struct {
 	record   Record
 	proposed time.Duration
-	items    []item    // one an entry
-	waiters  []*waiter // one an ask
+	items    []item        // one an entry
+	waiters  []*waiter     // one an ask
+	requests []saleRequest // decided again when it is resolved
 }
 
 // item is whom an entry concerns.

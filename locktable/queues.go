@@ -192,16 +192,6 @@ func (t *Table) unlistQueued(k *key) {
 // free says whether nobody will hold k once everything in flight has committed.
 func (k *key) free() bool { return k.reserved == nil && (k.holder == nil || k.holder.ending) }
 
-// grantable says whether w is at the head of all its queues and all its keys are free.
-func (w *waiter) grantable() bool {
-	for l := range w.links {
-		if l.key.head != w || !l.key.free() {
-			return false
-		}
-	}
-	return true
-}
-
 // ready lists the waiters that the keys touched let through, in the order of their places. Two of them never share a key. If
 // the token counter has not enough left for all, the last are turned away, and whoever stood behind them.
 func (t *Table) ready() []*waiter {
@@ -216,7 +206,7 @@ func (t *Table) ready() []*waiter {
 			if k.head == nil || !k.free() {
 				continue
 			}
-			if w := t.liveHead(k, &allowance); w != nil && w.grantable() {
+			if w := t.liveHead(k, &allowance); w != nil && t.grantable(w) {
 				w.state = marked
 				list = append(list, w)
 			}
@@ -345,6 +335,9 @@ func (t *Table) Stop(now time.Duration) {
 	}
 	t.now, t.stopped = now, true
 	t.dismissAll(StopQueued)
+	if t.selling != nil {
+		t.dismissPolls(now)
+	}
 	t.finish()
 }
 

@@ -268,7 +268,7 @@ func TestEarlierFormatsAreRead(t *testing.T) {
 func TestNewerFormatsAreRefused(t *testing.T) {
 	table := holdsOfEachKind(locktable.RecordVersion)
 	record, snapshot := locktable.AppendRecord(nil, golden(locktable.RecordVersion)["grant"]), table.Snapshot(nil)
-	record[0], snapshot[0] = locktable.RecordVersion+1, locktable.RecordVersion+1
+	record[0], snapshot[0] = locktable.LatestFormat()+1, locktable.LatestFormat()+1
 	for _, err := range []error{locktable.DecodeRecord(record, &locktable.Record{}), table.Restore(0, snapshot)} {
 		if !errors.Is(err, locktable.ErrNewerRecord) || !errors.Is(err, locktable.ErrRecord) {
 			t.Errorf("got %v, want ErrNewerRecord, which is an ErrRecord", err)

@@ -27,6 +27,8 @@ var (
 	ErrNoReservation = errors.New("no such reservation")
 	// ErrNoSemaphore means that the named semaphore does not exist.
 	ErrNoSemaphore = errors.New("no such semaphore")
+	// ErrForbidden means that ReservationRequest.Allow returned false.
+	ErrForbidden = errors.New("the reservation is outside this client's key prefixes")
 	// ErrConflict means that the ID belongs to a reservation with other Terms.
 	ErrConflict = errors.New("a reservation with this ID exists with different terms")
 	// ErrUnavailable rejects a reservation that may not queue, or that names a semaphore's key. See Reservation.Taken.
@@ -74,6 +76,10 @@ type ReservationRequest struct {
 	Terms Terms         // PutReservation
 	Lot   uint64        // PutReservation: a uniformly random number, which decides the position in a shuffle
 	Lease time.Duration // RenewReservation; 0 means Terms.Lease of the reservation
+
+	// Allow, if set, is given the keys or semaphore of an existing reservation; false fails the request with ErrForbidden.
+	// It must not block or call the table.
+	Allow func(keys KeySet, semaphore string) bool
 
 	// Park makes a put or wait a long poll: while the reservation waits, the response is withheld until Table.Unpark.
 	Park bool

@@ -1,7 +1,216 @@
 package locktable
 
-// progress is the table's own state of a request.
-type progress struct{}
+import (
+	"hash/maphash"
+	"strings"
+	"time"
+)
 
-// reservation is an acquire that belongs to no session.
-type reservation struct{}
+// sales is the replicated state of reservations and semaphores. Every member maintains it while applying the log, so a new leader
+// has nothing to rebuild.
+type sales struct {
+	lastSerial uint64
+	bySerial   reservationList
+	byID       reservationList // ranked by idHash
+	byToken    map[Token]*reservation
+	seed       maphash.Seed
+
+	keyQueues    map[string]*keyQueue
+	keyQueueList []*keyQueue
+
+	changes    uint64       // see SemaphoreEvent.Seq
+	semaphores []*semaphore // sorted by name
+	byNumber   map[uint64]*semaphore
+
+	offered, heldKeys, bytes int
+}
+
+func newSales() *sales {
+	return &sales{
+		seed: maphash.MakeSeed(), byToken: map[Token]*reservation{}, keyQueues: map[string]*keyQueue{}, byNumber: map[uint64]*semaphore{},
+	}
+}
+
+// reservation is an acquire that belongs to no session. It takes 80 bytes, an allocation size class.
+type reservation struct {
+	serial    uint64 // also its place among connected waiters
+	lot       uint64 // its rank in a shuffle, below unshuffled; 0 outside one
+	semaphore uint64 // its number; 0 for keys
+	text      string // the ID, then the KeySet
+	grant     *grant // nil while it waits
+
+	lease, idle, claim millis
+	client             uint32 // its number in Table.clients
+	permit             uint16 // once a semaphore has granted it
+	idBytes            uint8
+	state              ReservationState
+	queue              bool
+
+	// Leader only. A poll from before stint.born belongs to an earlier epoch and is ignored, so nothing has to reset it.
+	changing bool          // an entry that changes its state is in flight
+	advice   uint16        // milliseconds from polled to the latest advised poll
+	polled   time.Duration // local time
+}
+
+// millis is a duration in milliseconds.
+type millis uint32
+
+func toMillis(d time.Duration) millis    { return millis(millisUp(d)) }
+func (m millis) duration() time.Duration { return time.Duration(m) * time.Millisecond }
+
+// unshuffled is added to a serial to rank it behind all lots.
+const unshuffled = 1 << 63
+
+// rank is the position of r in every queue that it waits in.
+func (r *reservation) rank() uint64 {
+	if r.lot != 0 {
+		return r.lot
+	}
+	return unshuffled | r.serial
+}
+
+func (r *reservation) id() string     { return r.text[:r.idBytes] }
+func (r *reservation) keySet() string { return r.text[r.idBytes:] }
+
+// keys yields the keys that r names, each with its length byte.
+func (r *reservation) keys(yield func(string) bool) {
+	for rest := r.keySet(); rest != "" && yield(rest[:1+int(rest[0])]); {
+		rest = rest[1+int(rest[0]):]
+	}
+}
+
+// The byte cap keeps large key sets from multiplying the memory that Limits.MaxReservations allows.
+const (
+	budgetBytesEach = 384     // per allowed reservation
+	budgetBytesMin  = 1 << 20 // however few are allowed
+	overheadBytes   = 128     // charged per reservation and per key
+)
+
+// cost is what r is charged against the byte cap.
+func (r *reservation) cost() int {
+	n := overheadBytes + len(r.text)
+	for name := range r.keys {
+		n += overheadBytes + len(name)
+	}
+	return n
+}
+
+// keyQueue holds the reservations that wait for a key. Table.eligible merges it with the key's connected waiters. It is kept
+// outside the key index, so it neither counts towards Limits.MaxKeys nor is walked at a leader change.
+type keyQueue struct {
+	reservationList
+	at int // index in sales.keyQueueList
+}
+
+func (s *sales) idHash(client uint32, id string) uint64 {
+	return maphash.String(s.seed, id) + uint64(client)
+}
+
+// find returns the client's reservation with that ID, or nil.
+func (s *sales) find(client uint32, id string) *reservation {
+	hash := s.idHash(client, id)
+	for rank, r := range s.byID.from(hash) {
+		if rank != hash {
+			break
+		}
+		if r.client == client && r.id() == id {
+			return r
+		}
+	}
+	return nil
+}
+
+// accepts reports whether r has a new serial, a free ID and, if it names one, an existing semaphore.
+func (s *sales) accepts(r *reservation) bool {
+	return r.serial > s.lastSerial && s.find(r.client, r.id()) == nil && (r.semaphore == 0 || s.byNumber[r.semaphore] != nil)
+}
+
+func (s *sales) add(r *reservation) {
+	s.lastSerial = r.serial
+	s.bySerial.insert(r.serial, r)
+	s.byID.insert(s.idHash(r.client, r.id()), r)
+	s.bytes += r.cost()
+}
+
+func (s *sales) remove(r *reservation) {
+	s.bySerial.remove(r.serial, r)
+	s.byID.remove(s.idHash(r.client, r.id()), r)
+	s.bytes -= r.cost()
+}
+
+func (s *sales) enqueue(r *reservation) {
+	if sem := s.byNumber[r.semaphore]; sem != nil {
+		sem.queue.insert(r.rank(), r)
+	}
+	for name := range r.keys {
+		q := s.keyQueues[name]
+		if q == nil {
+			q = &keyQueue{at: len(s.keyQueueList)}
+			s.keyQueues[strings.Clone(name)], s.keyQueueList = q, append(s.keyQueueList, q)
+		}
+		q.insert(r.rank(), r)
+	}
+}
+
+func (s *sales) dequeue(r *reservation) {
+	if sem := s.byNumber[r.semaphore]; sem != nil {
+		sem.queue.remove(r.rank(), r)
+	}
+	for name := range r.keys {
+		q := s.keyQueues[name]
+		if q.remove(r.rank(), r); q.size == 0 {
+			delete(s.keyQueues, name)
+			s.keyQueueList[len(s.keyQueueList)-1].at = q.at
+			s.keyQueueList = swapOut(s.keyQueueList, q.at)
+		}
+	}
+}
+
+// swapOut removes element i by moving the last one into its place.
+func swapOut[T any](list []*T, i int) []*T {
+	last := len(list) - 1
+	list[i], list[last] = list[last], nil
+	return list[:last]
+}
+
+// isNext reports whether no other reservation waits ahead of r.
+func (s *sales) isNext(r *reservation) bool {
+	if sem := s.byNumber[r.semaphore]; sem != nil {
+		return sem.queue.size == 0 || sem.queue.first() == r
+	}
+	for name := range r.keys {
+		if q := s.keyQueues[name]; q != nil && q.first() != r {
+			return false
+		}
+	}
+	return true
+}
+
+// grantKeys returns the keys that r holds once it is granted.
+func (s *sales) grantKeys(r *reservation) KeySet {
+	if sem := s.byNumber[r.semaphore]; sem != nil {
+		return sem.permitKey(r.permit)
+	}
+	return KeySet(r.keySet())
+}
+
+// attach makes r, which is offered or held, the owner of g.
+func (s *sales) attach(r *reservation, g *grant) {
+	r.grant, g.reserved, s.byToken[g.token] = g, true, r
+	s.countHolder(r, 1)
+}
+
+// countHolder adds r, which is offered or held, to the gauges, or with n = -1 subtracts it.
+func (s *sales) countHolder(r *reservation, n int) {
+	offered := 0
+	if r.state == ReservationOffered {
+		offered = n
+	}
+	s.offered += offered
+	s.heldKeys += n * (1 + len(r.grant.more()))
+	if sem := s.byNumber[r.semaphore]; sem != nil {
+		sem.inside += n
+		sem.offered += offered
+		sem.togglePermit(r.permit)
+	}
+}

@@ -1,10 +1,12 @@
 package locktable
 
 import (
+	"bufio"
 	"cmp"
 	"encoding/binary"
+	"errors"
+	"io"
 	"slices"
-	"time"
 )
 
 // Capture is the replicated part as it was when Capture was called, while the table goes on. It is gathered a part at a time:
@@ -20,6 +22,7 @@ type Capture struct {
 	grants  []capturedGrant // in any order
 	block   writer          // the bytes of the latest of them
 	changed map[Token]bool  // those that were copied before they changed, and are still there
+	sales   *salesCapture   // nil before FormatReservations
 }
 
 type capturedGrant struct {
@@ -37,11 +40,10 @@ const blockBytes = 64 << 10
 // Capture begins to take a snapshot. One can be taken at a time: an earlier one that is not gathered is given up, and must
 // not be used any more.
 func (t *Table) Capture() *Capture {
-	version := max(t.rep.version, plainVersion) // of format 1 as long as all records were
-	plain := version == plainVersion
+	version := max(t.rep.version, FormatBase) // of format 1 as long as all records were
 	c := &Capture{
 		table: t, next: t.rep.next, clients: t.clients, index: &t.index, grants: make([]capturedGrant, 0, t.held),
-		head: writer{[]byte{version}, plain}, block: writer{nil, plain},
+		head: writer{[]byte{version}, version}, block: writer{nil, version},
 	}
 	out := &c.head
 	out.uint64(uint64(t.rep.next))
@@ -54,8 +56,11 @@ func (t *Table) Capture() *Capture {
 	}
 	out.b = append(out.b, started)
 	out.uint64(uint64(t.rep.graceEnds))
-	if plain {
+	if version == FormatBase {
 		out.b = append(out.b, noAddresses)
+	}
+	if version >= FormatReservations {
+		c.sales = t.captureSales()
 	}
 	t.capture = c
 	return c
@@ -63,6 +68,18 @@ func (t *Table) Capture() *Capture {
 
 // Gather gathers a part, and says whether that was the last. It is called as the table's methods are.
 func (c *Capture) Gather() (done bool) {
+	if c.at < Shards {
+		c.gatherGrants()
+	} else if c.sales != nil {
+		c.sales.gather()
+	}
+	if done = c.at == Shards && (c.sales == nil || c.sales.done); done {
+		c.Release()
+	}
+	return done
+}
+
+func (c *Capture) gatherGrants() {
 	for n := 0; c.at < Shards && n < gatherMost; c.at++ {
 		n += c.index.part(c.at, func(k *key) {
 			if g := k.holder; g != nil && g.key == k && g.token < c.next && !c.changed[g.token] {
@@ -70,13 +87,6 @@ func (c *Capture) Gather() (done bool) {
 			}
 		})
 	}
-	if c.at < Shards {
-		return false
-	}
-	if c.table.capture == c {
-		c.table.capture = nil
-	}
-	return true
 }
 
 func (c *Capture) add(g *grant) {
@@ -87,7 +97,7 @@ func (c *Capture) add(g *grant) {
 	from := len(out.b)
 	out.uvarint(uint64(g.token))
 	out.uvarint(uint64(g.at))
-	if !out.plain {
+	if out.format > FormatBase {
 		out.uvarint(g.micros)
 	}
 	out.ask(&Ask{Keys: g.keys(), Lease: g.lease, Owner: g.owner, Client: c.clients.names[g.client], Age: g.age, Flags: g.flags})
@@ -96,17 +106,58 @@ func (c *Capture) add(g *grant) {
 
 // Append appends the snapshot, once everything is gathered. It needs the table no more: any goroutine may call it.
 func (c *Capture) Append(dst []byte) []byte {
+	for b := range c.grantsSection {
+		dst = append(dst, b...)
+	}
+	if c.sales != nil {
+		dst = append(dst, c.sales.out.b...)
+	}
+	return dst
+}
+
+// grantsSection yields the header and the gathered grants, in the order of their tokens.
+func (c *Capture) grantsSection(yield func([]byte) bool) {
 	slices.SortFunc(c.grants, func(a, b capturedGrant) int { return cmp.Compare(a.token, b.token) })
-	size := len(c.head.b) + binary.MaxVarintLen64
-	for _, g := range c.grants {
-		size += len(g.bytes)
+	more := yield(binary.AppendUvarint(c.head.b, uint64(len(c.grants))))
+	for i := 0; more && i < len(c.grants); i++ {
+		more = yield(c.grants[i].bytes)
 	}
-	out := writer{append(slices.Grow(dst, size), c.head.b...), c.head.plain}
-	out.uvarint(uint64(len(c.grants)))
-	for _, g := range c.grants {
-		out.b = append(out.b, g.bytes...)
+}
+
+var errCaptureStopped = errors.New("locktable: the table stopped before the snapshot was complete")
+
+// Stream gathers the snapshot, writes it to w and releases c; it replaces Gather and Append. Call it without holding the table:
+// hold must run its argument with exclusive access to the table, or return false. Each such step is short, and w is written
+// between them. Grants are buffered to be sorted; reservations are not buffered.
+func (c *Capture) Stream(w io.Writer, hold func(func()) bool) error {
+	defer hold(c.Release)
+	for c.at < Shards {
+		if !hold(c.gatherGrants) {
+			return errCaptureStopped
+		}
 	}
-	return out.b
+	out := bufio.NewWriterSize(w, blockBytes)
+	for b := range c.grantsSection {
+		if _, err := out.Write(b); err != nil {
+			return err
+		}
+	}
+	for s := c.sales; s != nil && !s.done; s.out.b = s.out.b[:0] {
+		if !hold(s.gather) {
+			return errCaptureStopped
+		}
+		if _, err := out.Write(s.out.b); err != nil {
+			return err
+		}
+	}
+	return out.Flush()
+}
+
+// Release stops the table from copying changes for c. It is called as the table's methods are, and may be repeated.
+func (c *Capture) Release() {
+	if c.table.capture == c {
+		c.table.capture = nil
+	}
 }
 
 // preserve is called before the replicated part of a grant changes or ends: a capture that has not come to it takes it as it is.
@@ -128,60 +179,4 @@ func (c *Capture) leave() {
 		own := *c.index
 		c.index = &own
 	}
-}
-
-// Restore replaces the replicated part by that of a snapshot; b is the caller's again when it returns. The own stint
-// ends: what became of its records is not known here. After an error, ErrRecord, the table is as it was. A snapshot from before
-// a token that this table has seen issued is such an error: that token would be issued again.
-func (t *Table) Restore(now time.Duration, b []byte) error {
-	fresh := New(t.limits, 1, t.sink)
-	in := reader{b: b, names: make(map[string]string)}
-	if err := in.version(); err != nil {
-		return err
-	}
-	r := &fresh.rep
-	if !in.plain {
-		r.version = b[0]
-	}
-	next := Token(in.uint64())
-	r.clock = time.Duration(in.uint64())
-	copy(r.stint.Incarnation[:], in.take(16))
-	r.stint.Stint = in.uint64()
-	r.started = in.byte() == 1
-	r.graceEnds = time.Duration(in.uint64())
-	if in.plain {
-		in.text() // addresses
-	}
-	last := Token(0)
-	for n := in.uvarint(); n > 0 && !in.bad; n-- {
-		r.next = Token(in.uvarint())
-		at, micros := in.duration(), uint64(0)
-		if !in.plain {
-			micros = in.uvarint()
-		}
-		ask := in.ask()
-		if in.bad || r.next <= last || at > r.clock {
-			return ErrRecord
-		}
-		last = r.next
-		clock := r.clock
-		r.clock = at
-		if fresh.applyGrant(&ask, micros) == 0 {
-			return ErrRecord
-		}
-		r.clock = clock
-	}
-	if in.bad || len(in.b) > 0 || next <= max(last, t.issued) || r.clock < 0 || r.graceEnds < 0 {
-		return ErrRecord
-	}
-	r.next, t.issued = next, next-1
-	fresh.forgetIdle()
-	t.Lose(now)
-	t.capture.leave()
-	t.capture = nil
-	t.rep, t.index, t.held, t.keysGate, t.clients = fresh.rep, fresh.index, fresh.held, fresh.keysGate, fresh.clients
-	if t.witness != nil {
-		t.witness.Restored(next)
-	}
-	return nil
 }

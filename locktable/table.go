@@ -1,6 +1,7 @@
 package locktable
 
 import (
+	"cmp"
 	"math"
 	"time"
 )
@@ -16,9 +17,14 @@ type Table struct {
 
 	clients clients
 
+	sales      *sales // replicated
+	exemptKeys int    // active keys that reservations hold, or held until a record that is being applied
+	saleCounts ReservationCounts
+
 	wall      time.Duration // what the wall clock is ahead of now
 	lastPlace uint64        // the last place in a queue that was given or shown
-	writes    uint8         // see SetVersion
+	writes    uint8         // see SetVersion; at most RecordVersion
+	readable  uint8         // the argument of SetVersion
 
 	issued Token // the highest token that this table has seen issued
 	alone  bool  // see CommitsAtOnce
@@ -54,6 +60,9 @@ func New(limits Limits, first Token, sink Sink) *Table {
 	t := &Table{limits: limits, sink: sink, index: newIndex(), clients: newClients(), writes: RecordVersion}
 	t.limits.ReturnWaiters = max(limits.ReturnWaiters, limits.MaxWaiters)
 	t.limits.ReturnTotalWaiters = max(limits.ReturnTotalWaiters, limits.MaxTotalWaiters)
+	t.limits.MaxReservations = cmp.Or(limits.MaxReservations, DefaultMaxReservations)
+	t.limits.MaxReservationLease = cmp.Or(limits.MaxReservationLease, DefaultMaxReservationLease)
+	t.sales, t.readable = newSales(), LatestFormat()
 	t.rep.next = max(first, 1)
 	t.keysGate = NewGate(limits.MaxKeys)
 	t.waitersGate = NewGate(limits.MaxTotalWaiters)
@@ -63,10 +72,11 @@ func New(limits Limits, first Token, sink Sink) *Table {
 // Leading says whether a stint is going on: only then may Acquire, Release and Propose be called.
 func (t *Table) Leading() bool { return t.leading }
 
-// SetVersion says which format of records all can read who read the log, from 1 to RecordVersion; it is RecordVersion until
-// then. With format 1 no joins and no extensions may come, and the names of clients are not recorded. It does not fall while the
-// table leads: a join that waits needs format 2 when it is granted.
+// SetVersion says which format of records all can read who read the log, from 1 to LatestFormat; it is LatestFormat until
+// then. With format 1 no joins and no extensions may come, and the names of clients are not recorded. A leader does not fall back to
+// format 1: a join that waits needs format 2 when it is granted. FormatReservations can be withdrawn until its first use.
 func (t *Table) SetVersion(version uint8) {
+	t.readable, version = version, min(version, RecordVersion)
 	if t.leading {
 		version = max(version, t.writes)
 	}
@@ -131,6 +141,9 @@ func (t *Table) Deadline() (at time.Duration, ok bool) {
 	if t.clockRuns() && !t.refused && len(t.pending) < t.limits.MaxRecords {
 		at = min(at, t.stamp+t.clockStep())
 	}
+	if t.selling != nil {
+		at = min(at, t.salesDeadline())
+	}
 	return at, at < math.MaxInt64
 }
 
@@ -181,6 +194,9 @@ func (t *Table) Tick(now time.Duration) (more bool) {
 		}
 	}
 	t.finish()
+	if t.selling != nil {
+		t.serveSales(now)
+	}
 	return more || t.sweeping()
 }
 
@@ -236,6 +252,9 @@ func (t *Table) grantNext() {
 		if ready := t.ready(); len(ready) > 0 {
 			t.step(nil, ByRelease, nil, ready)
 		}
+		if t.selling != nil {
+			t.reviewTouched()
+		}
 	}
 	t.forgetIdle()
 }
@@ -270,9 +289,12 @@ func (t *Table) newKey(name []byte, hash uint64) *key {
 	k.name = append(k.name[:0], name...)
 	k.hash = hash
 	t.index.insert(k, hash)
-	t.keysGate.Use(t.index.count)
+	t.keysGate.Use(t.lockKeys())
 	return k
 }
+
+// lockKeys counts the active keys that Limits.MaxKeys applies to.
+func (t *Table) lockKeys() int { return t.index.count - t.exemptKeys }
 
 // touch lists k for finish to look at.
 func (t *Table) touch(k *key) {
@@ -295,7 +317,8 @@ func (t *Table) forgetIdle() {
 			t.keys.put(k)
 		}
 	}
-	t.keysGate.Use(t.index.count)
+	t.exemptKeys = t.sales.heldKeys
+	t.keysGate.Use(t.lockKeys())
 	t.touched = t.touched[:0]
 	if cap(t.touched) > listKept {
 		t.touched = nil

@@ -19,6 +19,9 @@ type KeyView struct {
 	Session    Session       // whom it was granted to; 0: not known
 	// Idle: nobody holds it, and its first waiter waits for no other key. No key may be, except while refused records are waited out.
 	Idle bool
+
+	Reserved     bool // the holder is a reservation, so a long hold is expected
+	Reservations int  // that wait for it; they are in neither Waiters nor OldestWait
 }
 
 // View shows the active keys of one shard, 0 to Shards-1, in no order that means anything. show must not call the table.
@@ -62,10 +65,10 @@ func (t *Table) active(name []byte) *key {
 }
 
 func (t *Table) view(k *key, now time.Duration, v *KeyView) {
-	*v = KeyView{Key: k.name[1:], Waiters: int(k.waiting)}
+	*v = KeyView{Key: k.name[1:], Waiters: int(k.waiting), Reservations: t.sales.waitingFor(k.name, maxSerial)}
 	if g := k.holder; g != nil {
 		v.Token, v.Held, v.Client = g.token, now-g.granted, t.clients.names[g.client]
-		v.Session = g.session
+		v.Session, v.Reserved = g.session, g.reserved
 		v.LeaseLeft = max(0, time.Duration(g.tm.at())*time.Millisecond-now)
 	}
 	if k.head != nil {
@@ -77,7 +80,7 @@ func (t *Table) view(k *key, now time.Duration, v *KeyView) {
 // idle says whether a key that is waited for is free although its first waiter needs nothing else. In a grace all wait,
 // and after it until all are woken; nor does a key count while stale waiters are being swept from free keys.
 func (t *Table) idle(k *key) bool {
-	return !t.grace && t.asleep == nil && len(t.stalled) == 0 && k.head.grantable()
+	return t.asleep == nil && len(t.stalled) == 0 && t.grantable(k.head)
 }
 
 // HeldWith is all that a token holds beside the key of that name; nil: it does not hold that key. It is valid until the next

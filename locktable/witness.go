@@ -19,6 +19,7 @@ type GrantEvent struct {
 	Client string
 	Waited time.Duration // in whole milliseconds
 	Micros uint64        // when it was proposed, in microseconds since 1970 by the leader's clock; 0: not known
+	Serial uint64        // of the reservation that it was issued to; 0 for a connected client
 }
 
 // EndEvent is a token that holds no more.
@@ -36,8 +37,8 @@ type EndEvent struct {
 // SetWitness has w told of everything that is committed from now on; nil: nobody.
 func (t *Table) SetWitness(w Witness) { t.witness = w }
 
-func (t *Table) tellGrant(token Token, a *Ask, micros uint64) {
-	t.told.grant = GrantEvent{token, a.Keys, a.Client, a.Waited.Truncate(time.Millisecond), micros}
+func (t *Table) tellGrant(token Token, a *Ask, micros, serial uint64) {
+	t.told.grant = GrantEvent{token, a.Keys, a.Client, a.Waited.Truncate(time.Millisecond), micros, serial}
 	t.witness.Granted(&t.told.grant)
 }
 

@@ -1,0 +1,166 @@
+package locktable
+
+import (
+	"cmp"
+	"time"
+)
+
+const (
+	// stallTime is how long a semaphore must be able to grant, without granting, to count as stalled.
+	stallTime = 5 * time.Second
+	// pollsPerWait is the expected wait divided by the advised time until the next poll.
+	pollsPerWait = 10
+	// pollSpacing is the advised time per waiter before an opening, so that a crowd polls about 10,000 times a second.
+	pollSpacing = 100 * time.Microsecond
+	// longestEstimate caps an expected wait, which could otherwise overflow.
+	longestEstimate = 365 * 24 * time.Hour
+	// holdSamples is the weight of the past in semaphore.meanHold.
+	holdSamples = 16
+)
+
+func (s *sales) waiting() int { return s.bySerial.size - len(s.byToken) }
+
+// waitingFor counts the reservations that wait for a key, given with its length byte, with a serial below the limit.
+func (s *sales) waitingFor(name []byte, limit uint64) int {
+	if q := s.keyQueues[string(name)]; q != nil {
+		return q.below(unshuffled | limit)
+	}
+	return 0
+}
+
+// ReservationCounts returns the gauges and counters of reservations, in constant time.
+func (t *Table) ReservationCounts() ReservationCounts {
+	c, s := t.saleCounts, t.sales
+	c.Waiting, c.Offered, c.Held = s.waiting(), s.offered, len(s.byToken)-s.offered
+	c.Bytes, c.Keys, c.Semaphores = s.bytes, s.heldKeys, len(s.semaphores)
+	if t.selling != nil {
+		c.Parked = len(t.selling.parked)
+	}
+	return c
+}
+
+// LookupKey returns Held if the key has a holder, WaitedFor if it has none but is kept for a waiter, and otherwise Free.
+func (t *Table) LookupKey(name string) KeyState {
+	if name == "" || len(name) > maxKeyBytes {
+		return Free
+	}
+	switch k := t.lookUp(append(append(t.nameBuf[:0], byte(len(name))), name...))[0]; {
+	case k.key != nil && k.key.holder != nil:
+		return Held
+	case k.key != nil && (k.key.head != nil || k.key.reserved != nil), t.sales.keyQueues[string(k.name)] != nil:
+		return WaitedFor
+	}
+	return Free
+}
+
+// Semaphores returns all semaphores, sorted by name.
+func (t *Table) Semaphores(now time.Duration) []SemaphoreView {
+	views := make([]SemaphoreView, len(t.sales.semaphores))
+	for i, sem := range t.sales.semaphores {
+		views[i] = t.observe(now, sem)
+	}
+	return views
+}
+
+// Semaphore returns the semaphore of that name, and whether it exists.
+func (t *Table) Semaphore(now time.Duration, name string) (SemaphoreView, bool) {
+	if sem := t.sales.semaphore(name); sem != nil {
+		return t.observe(now, sem), true
+	}
+	return SemaphoreView{}, false
+}
+
+// observe is view with stall detection. That uses the committed state alone, so it also catches errors in the leader's own
+// accounting of what is in flight.
+func (t *Table) observe(now time.Duration, sem *semaphore) SemaphoreView {
+	v := sem.view()
+	open := sem.mode == SemaphoreOpen && (sem.opened || t.micros(now) >= sem.openAt)
+	switch {
+	case !t.leading || now < t.graceOver || !open || sem.queue.size == 0 || sem.inside >= sem.capacity || now < sem.nextGrant():
+		sem.stallSince = 0
+	case sem.stallSince == 0 || sem.stallGranted != sem.granted:
+		sem.stallSince, sem.stallGranted = now, sem.granted
+	default:
+		v.Stalled = now-sem.stallSince >= stallTime
+	}
+	return v
+}
+
+func (s *semaphore) view() SemaphoreView {
+	return SemaphoreView{
+		Name: s.name, State: s.state(), Capacity: s.capacity, Rate: s.rate, OpenAt: s.openTime(), Shuffle: s.shuffle, Reason: s.reason,
+		Held: s.inside - s.offered, Offered: s.offered, Waiting: s.queue.size, Granted: s.granted, MissedOffers: s.missed,
+	}
+}
+
+func (s *semaphore) openTime() time.Time {
+	if s.openAt == 0 {
+		return time.Time{}
+	}
+	return time.UnixMicro(int64(s.openAt)).UTC()
+}
+
+func (s *semaphore) observeHold(held time.Duration) {
+	s.meanHold = cmp.Or(s.meanHold, held)
+	s.meanHold += (held - s.meanHold) / holdSamples
+}
+
+// timeToGrant estimates how long the next n grants take if each permit is held that long.
+func (s *semaphore) timeToGrant(n int, held time.Duration) time.Duration {
+	wait := estimate(n-max(s.capacity-s.inside, 0), held/time.Duration(max(s.capacity, 1)))
+	if s.rate.Grants > 0 {
+		wait = max(wait, estimate(n, s.rate.Per/time.Duration(s.rate.Grants)))
+	}
+	return wait
+}
+
+func estimate(n int, each time.Duration) time.Duration {
+	return time.Duration(min(float64(max(n, 0))*float64(each), float64(longestEstimate)))
+}
+
+func (t *Table) viewWaiting(now time.Duration, r *reservation) Reservation {
+	v := Reservation{Serial: r.serial, State: ReservationWaiting}
+	switch sem := t.sales.byNumber[r.semaphore]; {
+	case sem == nil:
+		v.Ahead = t.aheadOfKeys(r)
+		v.PollAfter = estimate(v.Ahead, r.lease.duration()) / pollsPerWait
+	case !sem.opened: // nothing here may depend on the position
+		v.Ahead, v.Blocked, v.OpenAt = -1, sem.state(), sem.openTime()
+		v.PollAfter = max(t.untilOpening(now, sem, 2*maxPollAfter)/2, estimate(sem.queue.size, pollSpacing))
+	default:
+		v.Ahead, v.Blocked = sem.queue.below(r.rank()), sem.state()
+		v.PollAfter = sem.timeToGrant(v.Ahead, cmp.Or(sem.meanHold, r.lease.duration())) / pollsPerWait
+		if v.Blocked == SemaphoreOpen && sem.capacity > 0 && (sem.meanHold > 0 || sem.inside+v.Ahead < sem.capacity) {
+			v.ETA = sem.timeToGrant(v.Ahead+1, sem.meanHold)
+		}
+	}
+	v.PollAfter = min(max(v.PollAfter.Truncate(time.Second), minPollAfter), t.longestAdvice(r))
+	return v
+}
+
+// aheadOfKeys counts those ahead of r in the longest of its queues.
+func (t *Table) aheadOfKeys(r *reservation) (ahead int) {
+	for _, k := range t.lookUp(KeySet(r.keySet())) {
+		n := t.sales.waitingFor(k.name, r.serial)
+		if k.key != nil {
+			n += k.key.before(r.serial)
+		}
+		ahead = max(ahead, n)
+	}
+	return ahead
+}
+
+// viewGranted describes r to a confirmed request, which arrived before the lease clock's reading was taken. The lease ends by
+// this leader's timer or, under a successor, by the lease clock; the earlier of the two is a lower bound.
+func (t *Table) viewGranted(now time.Duration, r *reservation) Reservation {
+	g := r.grant
+	byTimer := time.Duration(g.tm.at())*time.Millisecond - now - (counted(g.lease) - g.lease)
+	v := Reservation{Serial: r.serial, State: r.state, ExpiresIn: max(min(g.at+g.lease-t.rep.clock, byTimer), 0)}
+	if r.state == ReservationHeld {
+		v.Token = g.token
+		for rest := g.keys(); len(rest) > 0; _, rest = rest.first() {
+			v.Keys = append(v.Keys, string(rest.First()))
+		}
+	}
+	return v
+}

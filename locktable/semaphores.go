@@ -1,0 +1,167 @@
+package locktable
+
+import (
+	"bytes"
+	"fmt"
+	"math/bits"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+)
+
+// semaphore is one queue of reservations in front of the keys NAME#0, NAME#1 and so on.
+type semaphore struct {
+	semaphoreConfig
+	number          uint64 // sales.changes at its creation
+	granted, missed uint64
+
+	queue           reservationList
+	inside, offered int      // inside counts held and offered permits
+	permits         []uint64 // bit set of those
+
+	meanHold time.Duration // moving average, for estimates only; not in snapshots
+
+	semaphoreEpoch
+}
+
+// semaphoreConfig is what a semaphore entry replaces.
+type semaphoreConfig struct {
+	name     string
+	capacity int
+	rate     Rate
+	openAt   uint64 // microseconds since 1970; 0 if none was set
+	opened   bool
+	shuffle  bool
+	mode     SemaphoreState // never SemaphoreNotOpen
+	reason   string
+}
+
+func (c *semaphoreConfig) state() SemaphoreState {
+	if c.mode == SemaphoreOpen && !c.opened {
+		return SemaphoreNotOpen
+	}
+	return c.mode
+}
+
+// drawsLots reports whether new reservations get a random position.
+func (c *semaphoreConfig) drawsLots() bool { return c.shuffle && !c.opened }
+
+// lastOpenAt is the end of the year 9999, the last that RFC 3339 can express, in microseconds since 1970.
+const lastOpenAt = 253_402_300_799_999_999
+
+func invalidf(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", ErrInvalid, fmt.Sprintf(format, args...))
+}
+
+func validText(s string, minBytes, maxBytes int) bool {
+	return len(s) >= minBytes && len(s) <= maxBytes && utf8.ValidString(s)
+}
+
+func (c *semaphoreConfig) validate() error {
+	switch r := c.rate; {
+	case !validText(c.name, 1, MaxSemaphoreNameBytes):
+		return invalidf("name must be 1 to %d bytes of UTF-8", MaxSemaphoreNameBytes)
+	case c.capacity < 0 || c.capacity > MaxSemaphoreCapacity:
+		return invalidf("capacity must be 0 to %d", MaxSemaphoreCapacity)
+	case r != Rate{} && (r.Grants < 1 || r.Grants > MaxSemaphoreRate || r.Per != time.Second && r.Per != time.Minute):
+		return invalidf("rate must be 1 to %d per second or per minute", MaxSemaphoreRate)
+	case c.openAt > lastOpenAt:
+		return invalidf("open-at must be before the year 10000")
+	case !validText(c.reason, 0, MaxSemaphoreTextBytes):
+		return invalidf("reason must be at most %d bytes of UTF-8", MaxSemaphoreTextBytes)
+	}
+	return nil
+}
+
+// hasRoom reports whether s is open and below its capacity, with that many grants in flight.
+func (s *semaphore) hasRoom(inFlight int) bool {
+	if planting && planted(capacityPlusOne, faultEvery-1) {
+		inFlight--
+	}
+	return s.state() == SemaphoreOpen && s.inside+inFlight < s.capacity
+}
+
+// freePermit returns the lowest free index. It is at most s.inside, and so below the capacity whenever there is room.
+func (s *semaphore) freePermit() uint16 {
+	for i, word := range s.permits {
+		if ^word != 0 {
+			return uint16(i*64 + bits.TrailingZeros64(^word))
+		}
+	}
+	return uint16(len(s.permits) * 64)
+}
+
+func (s *semaphore) togglePermit(permit uint16) {
+	for len(s.permits) <= int(permit/64) {
+		s.permits = append(s.permits, 0)
+	}
+	s.permits[permit/64] ^= 1 << (permit % 64)
+}
+
+func (s *semaphore) permitKey(permit uint16) KeySet {
+	name := s.name + "#" + strconv.Itoa(int(permit))
+	return append(KeySet{byte(len(name))}, name...)
+}
+
+// permitOwner returns NAME for a key NAME#digits, given with its length byte, and nil for any other key.
+func permitOwner(name []byte) []byte {
+	end := len(name)
+	for end > 1 && '0' <= name[end-1] && name[end-1] <= '9' {
+		end--
+	}
+	if owner, ok := bytes.CutSuffix(name[1:end], []byte("#")); ok && end < len(name) {
+		return owner
+	}
+	return nil
+}
+
+func (s *sales) searchSemaphore(name string) (int, bool) {
+	return slices.BinarySearchFunc(s.semaphores, name, func(sem *semaphore, name string) int { return strings.Compare(sem.name, name) })
+}
+
+// semaphore returns the semaphore of that name, or nil.
+func (s *sales) semaphore(name string) *semaphore {
+	if i, ok := s.searchSemaphore(name); ok {
+		return s.semaphores[i]
+	}
+	return nil
+}
+
+// semaphoreName returns the name of the semaphore of r, or "" if r is for keys.
+func (s *sales) semaphoreName(r *reservation) string {
+	if sem := s.byNumber[r.semaphore]; sem != nil {
+		return sem.name
+	}
+	return ""
+}
+
+func (s *sales) addSemaphore(sem *semaphore) {
+	i, _ := s.searchSemaphore(sem.name)
+	s.semaphores, s.byNumber[sem.number] = slices.Insert(s.semaphores, i, sem), sem
+}
+
+func (s *sales) removeSemaphore(sem *semaphore) {
+	i, _ := s.searchSemaphore(sem.name)
+	s.semaphores = slices.Delete(s.semaphores, i, i+1)
+	delete(s.byNumber, sem.number)
+}
+
+// allows is the precondition of a semaphore entry. The leader checks it before proposing, and every member while applying.
+func (s *sales) allows(op SemaphoreOp, c *semaphoreConfig) error {
+	switch sem := s.semaphore(c.name); {
+	case sem == nil && op != SetSemaphore:
+		return ErrNoSemaphore
+	case sem == nil && len(s.semaphores) >= MaxSemaphores:
+		return fmt.Errorf("%w: there are already %d semaphores; delete one first", ErrRejected, MaxSemaphores)
+	case sem == nil:
+	case op == DeleteSemaphore && sem.inside+sem.queue.size > 0:
+		return fmt.Errorf("%w: the semaphore is in use (%d inside, %d waiting); close it and let it drain", ErrRejected, sem.inside, sem.queue.size)
+	case sem.queue.size > 0 && c.shuffle != sem.shuffle:
+		return fmt.Errorf("%w: shuffle cannot be switched while reservations wait", ErrRejected)
+	case sem.queue.size > 0 && c.drawsLots() && sem.opened:
+		return fmt.Errorf("%w: a second shuffled opening would overtake waiting reservations; pause instead", ErrRejected)
+	}
+	return nil
+}
