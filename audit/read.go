@@ -31,7 +31,7 @@ type Report struct {
 	Faults []string
 	// Unproven are what no file has: stretches in which nobody wrote, in the words for a person.
 	Unproven []string
-	// Truncated names each file that ends in the middle of an event, with the line.
+	// Truncated names each file that is empty or ends in the middle of an event.
 	Truncated []string
 }
 
@@ -43,11 +43,12 @@ const maxFaults = 100
 // there any more is left out: its node has deleted it, since it was too old.
 func Read(paths []string, want Filter, each func(*Event) error) (Report, error) {
 	byDomain := map[string][]string{}
-	var domains []string
+	var domains, empty []string
 	for _, path := range paths {
 		first, err := firstEvent(path)
 		switch {
 		case errors.Is(err, io.EOF):
+			empty = append(empty, path+": the file contains no complete event")
 			continue // it is just being begun, or a crash has left nothing of it
 		case errors.Is(err, fs.ErrNotExist):
 			continue
@@ -59,7 +60,7 @@ func Read(paths []string, want Filter, each func(*Event) error) (Report, error) 
 		}
 		byDomain[first.Domain] = append(byDomain[first.Domain], path)
 	}
-	c := checker{want: want, each: each, told: map[subject]teller{}}
+	c := checker{Report: Report{Truncated: empty}, want: want, each: each, told: map[subject]teller{}}
 	for _, d := range domains {
 		if err := c.domain(byDomain[d]); err != nil {
 			return c.Report, err

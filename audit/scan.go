@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/ticketing-go/ticketing/internal/input"
 )
@@ -26,7 +27,7 @@ func (s *scanner) next() (Event, error) {
 		if s.text = line.Text; err != nil {
 			return Event{}, err
 		}
-		if line.Text[0] == '#' {
+		if line.Text[0] == '#' || strings.HasPrefix(line.Text, "//") {
 			continue
 		}
 		var e Event
@@ -37,8 +38,8 @@ func (s *scanner) next() (Event, error) {
 			return Event{}, io.EOF
 		case err != nil:
 			return Event{}, line.Errorf("not an audit event (%v); expected uncompressed text with one JSON object per line", err)
-		case e.Event == "":
-			return Event{}, line.Errorf(`not an audit event: the "event" field is missing`)
+		case e.Event == "" || strings.Trim(e.Event, "abcdefghijklmnopqrstuvwxyz_") != "": // "Grant" would be read as the end of a hold
+			return Event{}, line.Errorf(`not an audit event: the "event" field is missing or not a lower-case event name`)
 		}
 		s.line = line
 		return e, nil

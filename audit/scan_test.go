@@ -66,19 +66,21 @@ func TestRestartKeepsResavedFiles(t *testing.T) {
 
 func TestDamagedFilesNameTheLine(t *testing.T) {
 	for content, want := range map[string]string{
-		twoGrants + `{"event":"gra`: "line 4: the last event is incomplete",
-		twoGrants + "oops\n":        "line 4: not an audit event",
-		twoGrants + "{}":            "line 4: not an audit event",
-		twoGrants + twoGrants:       "line 5: concatenated",
-		`{"event":"grant"}`:         "line 1: the begin event is missing",
-		"\x1f\x8b\x08":              "line 1: not an audit event",
+		twoGrants + `{"event":"gra`:     "line 4: the last event is incomplete",
+		twoGrants + "oops\n":            "line 4: not an audit event",
+		"":                              "contains no complete event",
+		twoGrants + `{"event":"Grant"}`: "line 4: not an audit event",
+		twoGrants + "{}":                "line 4: not an audit event",
+		twoGrants + twoGrants:           "line 5: concatenated",
+		`{"event":"grant"}`:             "line 1: the begin event is missing",
+		"\x1f\x8b\x08":                  "line 1: not an audit event",
 	} {
 		r, err := readFiles(saveAudit(t, content))
 		got := strings.Join(r.Truncated, "")
 		if err != nil {
 			got = err.Error()
 		}
-		if !strings.Contains(got, "audit-0.jsonl "+want) {
+		if !strings.Contains(got, "audit-0.jsonl") || !strings.Contains(got, want) {
 			t.Errorf("%q: got %q, want %q", content, got, want)
 		}
 	}

@@ -55,7 +55,7 @@ func parseConfig(lines []input.Line) (values, upstream map[string]given, err err
 				return nil, nil, line.Errorf("%s: %v", key, err)
 			}
 		}
-		if r != nil && r.secret && value != "" && input.IsTokenComment(value) {
+		if r != nil && r.secret && strings.HasPrefix(value, "#") && input.IsTokenComment(value) {
 			return nil, nil, line.Errorf("%s has a comment in place of a token; add the token or remove the line", key)
 		}
 		into[name] = given{value, fmt.Sprintf("%s in %s line %d", key, line.Path, line.Number)}
@@ -76,7 +76,7 @@ func joinList(value string, lines []input.Line) (string, []input.Line, error) {
 	case head == "" && isItem():
 		var items []string
 		for isItem() {
-			items = append(items, next()[1:])
+			items = append(items, input.Trim(next()[1:]))
 		}
 		value = "[" + strings.Join(items, ",") + "]"
 	case head == "[", strings.Count(head, "[") > strings.Count(head, "]") && head[0] == '[' && strings.HasSuffix(head, ","):

@@ -120,6 +120,7 @@ func TestClientTokenFileSpellings(t *testing.T) {
 		warnings      int
 	}{
 		{"\ufeff# production\r\n#eu\r\n; x\r\n// y\r\n####################\r\n\r\nT\r\n", "T - []", 0},
+		{"```text\n[production]\n;eu\n//eu\ntoken name keys\n----- ---- ----\nT\n```", "T - []", 0},
 		{"T #old", "T - []", 0}, {"T shop # all keys", "T shop []", 0}, {"T shop *", "T shop []", 0},
 		{"T shop sale/, hold/*", "T shop [sale/ hold/]", 0}, {`T "shop" "a",b/*,c # x`, "T shop [a b/ c]", 0},
 		{"T shop #chat/", "T shop [#chat/]", 1}, {"T shop a,b", "T shop [a,b]", 1},

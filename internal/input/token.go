@@ -2,6 +2,7 @@ package input
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -11,14 +12,15 @@ import (
 // token rather than a comment.
 const StrongTokenBytes = 16
 
-// IsTokenComment reports whether a line of a token file is a comment. A generated token can start with a comment marker, so
-// a first word of StrongTokenBytes or more is a token, unless it is a ruler without letters or digits.
+var (
+	commentMarker = regexp.MustCompile("^(#|;|//|```|\\[.*\\]$)")                          // includes code fences and section headings
+	decoration    = regexp.MustCompile(`(?i)^(#[^\pL\pN\s]*|[-=]{3,}|token\s+name)(\s|$)`) // rulers and column headings
+)
+
+// IsTokenComment reports whether a line of a token file is a comment or decoration. A generated token can start with a comment
+// marker, so a first word of StrongTokenBytes or more is a token, unless it is a ruler.
 func IsTokenComment(text string) bool {
-	if !strings.HasPrefix(text, "#") {
-		return isCommentStart(text)
-	}
-	word := strings.Fields(text)[0]
-	return len(word) < StrongTokenBytes || !strings.ContainsFunc(word, func(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) })
+	return decoration.MatchString(text) || commentMarker.MatchString(text) && len(strings.Fields(text)[0]) < StrongTokenBytes
 }
 
 // TokenWarning explains how a token that looks quoted, commented out or assigned is read. It returns "" for other tokens.
@@ -29,6 +31,8 @@ func TokenWarning(token string) string {
 		return "the quotes are part of the token; remove them unless clients send them too"
 	case strings.HasPrefix(token, "#"):
 		return fmt.Sprintf("a word of %d bytes or more that starts with # is a valid token; to make it a comment, put a space after the #", StrongTokenBytes)
+	case strings.HasPrefix(token, ";"), strings.HasPrefix(token, "//"):
+		return `the leading ; or // is part of the token; start a comment with "# "`
 	case assigned && strings.Contains(strings.ToUpper(name), "TOKEN"):
 		return "the NAME= prefix is part of the token; remove it unless clients send it too"
 	}
