@@ -46,7 +46,7 @@ func report(s *Settings, src *sources) []string {
 
 // summary is what the settings mean together, in a sentence.
 func summary(s *Settings) string {
-	who := fmt.Sprintf("%d client tokens", len(s.Clients))
+	who := fmt.Sprintf("client tokens: %d", len(s.Clients))
 	if len(s.Clients) == 0 {
 		who = "no client tokens (authentication is off)"
 	}

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -143,6 +144,9 @@ func (e *Error) Error() string {
 	v := e.Value
 	if len(v) > maxShownValue {
 		v = v[:maxShownValue] + "…"
+	}
+	if strings.Contains(e.Setting, " ") { // includes a file and line
+		return fmt.Sprintf("%s (%q): %s", e.Setting, v, e.Allowed)
 	}
 	return fmt.Sprintf("%s=%q: %s", e.Setting, v, e.Allowed)
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/input"
 )
 
 // Ranges of the numbers, inclusive. The hard caps are those of PROTOCOL.md section 5.
@@ -25,7 +27,7 @@ const (
 )
 
 // defaultPort is the client port of an address that has none.
-const defaultPort = 5225
+const defaultPort = input.DefaultPort
 
 // tokenAllowed is what checkToken takes.
 const tokenAllowed = "1..256 bytes, no white space or control characters"
