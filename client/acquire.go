@@ -9,19 +9,20 @@ import (
 	"github.com/ticketing-go/ticketing/codec"
 )
 
-// callOffLimit is how long after its end a call may take to hear what became of it.
-const callOffLimit = 400 * time.Millisecond
-
-// silenceLimit is how long a server may take to say that a join waits. Then its connection is given up, which costs no join
-// anything.
-const silenceLimit = 2 * time.Second
+const (
+	// timedRefresh is how often a waiter is sent again where grants report the time waited. The server deducts 0.1 % of the time
+	// since the last copy for clock drift.
+	timedRefresh = 10 * time.Minute
+	// maxSleep is how long a waiter sleeps at most: it may have moved to a server that needs more frequent copies.
+	maxSleep = time.Minute
+)
 
 // Causes of what is in doubt or too late. They name no other outcome, so that errors.Is cannot take one for another.
 var (
-	errLate  = errors.New("the grant came too late, and is given back")
-	errNoEnd = errors.New("no server has said in time what became of it")
+	errLate  = errors.New("the grant arrived too late and is being released")
+	errNoEnd = errors.New("no response before the deadline; outcome unknown")
 	// errNoLeader: it was never sent, though there are servers.
-	errNoLeader = errors.New("no leader could be asked")
+	errNoLeader = errors.New("no leader is available")
 )
 
 // Acquire takes key, and waits for it in the queue of the server, first come, first served. The option Work is required; see
@@ -30,12 +31,17 @@ var (
 // The caller has the key only if the error is nil. After ErrIndeterminate nobody can know whether it is taken; after any
 // other error this call certainly does not have it. See the errors of this package for all outcomes.
 //
-// The end of ctx ends the call. Where the server knows places, the acquire is called off. Elsewhere, if the server was asked
+// The end of ctx ends the call. Where the server knows places, the acquire is canceled, which takes one round trip and
+// at most 400 ms (longer while the server is answering a burst of more than 256 cancellations). Elsewhere, if the server was asked
 // already, that costs the connection, and the outcome is ErrIndeterminate: rather say how long to wait with Wait. There a ctx
 // with a deadline before the end of the wait shortens the wait to the whole seconds before that deadline, so that the server's
 // answer comes first.
 func (b *Broker) Acquire(ctx context.Context, key string, opts ...AcquireOption) (*Ticket, error) {
-	r := b.newRequest(codec.Acquire, key)
+	return b.run(ctx, b.newRequest(codec.Acquire, key), opts)
+}
+
+// run performs an acquire and recycles r.
+func (b *Broker) run(ctx context.Context, r *request, opts []AcquireOption) (*Ticket, error) {
 	watch, err := b.prepare(ctx, r, opts)
 	var ticket *Ticket
 	if err == nil {
@@ -84,7 +90,7 @@ func (b *Broker) concluded(ctx context.Context, r *request, err error) error {
 	took := b.now() - r.start
 	var e *Error
 	if errors.As(err, &e) {
-		e.Op, e.Key, e.After, e.Addr = "acquire", r.key, took, r.addr
+		e.Op, e.Key, e.After, e.Addr = "acquire", r.allKeys(), took, r.addr
 		if r.addr != "" {
 			e.Owner = r.owner
 		}
@@ -98,7 +104,7 @@ func (b *Broker) acquire(ctx context.Context, r *request, w watch) (*Ticket, err
 	if b.owner++; b.owner == 0 {
 		b.owner-- // for ever: an owner that was used may still be on its way
 		b.mu.Unlock()
-		return nil, &Error{Kind: ErrClosed, Cause: errors.New("all owners are used up")}
+		return nil, &Error{Kind: ErrClosed, Cause: errors.New("request IDs are exhausted; open a new broker")}
 	}
 	r.owner, r.news = b.owner, w.news()
 	b.acquires[r.owner] = r
@@ -113,8 +119,8 @@ func (b *Broker) acquire(ctx context.Context, r *request, w watch) (*Ticket, err
 	}
 	b.warnOfLease(r)
 	if r.err == nil && r.joined && r.left(b.now()) < max(r.work, leastLease) {
-		inTime, cancel := context.WithTimeout(ctx, r.deadline+callOffLimit-b.now())
-		if begins, err := b.extend(ctx, r.key, r.token, r.lease, inTime.Done()); err == nil { // its leader has died, perhaps
+		inTime, cancel := context.WithTimeout(ctx, r.deadline-b.now())
+		if begins, err := b.extend(ctx, r.grant(), r.lease, inTime.Done()); err == nil { // its leader has died, perhaps
 			r.begins = max(r.begins, begins)
 		}
 		cancel()
@@ -128,115 +134,50 @@ func (r *request) left(now instant) time.Duration { return r.lease - (now - r.be
 // queue waits for the end of an acquire, sends copies of it where that is of use, and gives it up when its time is over.
 func (b *Broker) queue(ctx context.Context, r *request, w watch) {
 	defer r.timer.Stop()
-	end := r.deadline
-	look := func(next time.Duration) { r.timer.Reset(min(next, end-b.now())) }
-	look(r.start + min(silenceLimit, r.pause()) - b.now())
-	for {
+	for news := false; ; {
+		b.mu.Lock()
+		now, ahead := b.now(), r.ahead
+		left := r.lastCall(true) - now
+		if left <= 0 {
+			left = r.lastCall(r.joined) - now
+		}
+		sleep := min(left, r.refresh(now), maxSleep)
+		b.mu.Unlock()
+		if left <= 0 {
+			b.leave(r, errWaitOver, deadlineMargin)
+			return
+		}
+		r.timer.Reset(sleep)
+		if news {
+			w.report(ahead)
+		}
 		select {
 		case <-r.done:
 			return
-		case <-r.news:
-			b.mu.Lock()
-			ahead := r.ahead
-			b.mu.Unlock()
-			w.report(ahead)
 		case <-ctx.Done():
-			b.leave(r, canceled(ctx))
+			b.leave(r, canceled(ctx), callOffLimit)
 			return
+		case <-r.news:
+			news = true
 		case <-r.timer.C:
-			if b.now() < end {
-				look(b.copy(r))
-			} else if due := b.answerDue(r); due > end {
-				end = due
-				look(callOffLimit)
-			} else {
-				b.leave(r, &Error{Kind: ErrTimeout})
-				return
-			}
+			news = false
 		}
 	}
 }
 
-// answerDue is when a strict server has answered an acquire for sure. One that was written late has its wait rounded up, so that
-// this can be after its deadline: to wait for it a little is better than to close a connection that others use.
-func (b *Broker) answerDue(r *request) instant {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if r.joined || r.written == 0 {
-		return 0
-	}
-	return min(r.written+r.told, r.deadline+callOffLimit)
-}
-
-// copy does for a join what is due: a copy is, now and then, because its lease counts from the first one and the age that the
-// server has read, so that a long wait without copies would use it up. A server that says nothing at all is gone. It returns
-// how long there is nothing to do.
-func (b *Broker) copy(r *request) time.Duration {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	pause := min(silenceLimit, r.pause())
+// refresh sends a waiting acquire again if that is due, and returns the time until it is due next. Broker.mu is held.
+func (r *request) refresh(now instant) time.Duration {
+	pause := r.pause()
 	if !r.joined || r.queued || r.over {
 		return pause
 	}
-	answered := r.heard >= r.written
-	if answered {
-		pause = r.pause()
-	}
-	if left := r.written + pause - b.now(); left > 0 {
+	if left := r.written + pause - now; left > 0 {
 		return left
 	}
-	if !answered && !r.session.ended {
-		r.session.end(errUnanswered) // which sends r again
-	} else {
-		b.offer(r)
+	if r.question.session == nil && !r.session.ended {
+		r.session.resend(r)
 	}
 	return pause
-}
-
-// leave ends an acquire from the caller's side. What was not sent is over as why says.
-func (b *Broker) leave(r *request, why *Error) {
-	b.mu.Lock()
-	switch {
-	case r.over: // the answer was quicker
-	case r.joined:
-		b.callOff(r, why)
-		b.mu.Unlock()
-		r.timer.Reset(callOffLimit)
-		select {
-		case <-r.done:
-			return
-		case <-r.timer.C:
-		}
-		b.mu.Lock()
-		if !r.over {
-			b.disown(r)
-			r.finish(ErrIndeterminate, errors.Join(why.Cause, errNoEnd, r.refused))
-		}
-	case r.written != 0:
-		s := r.session
-		s.orphans[r.owner] = r.key
-		r.finish(ErrIndeterminate, errors.Join(why.Cause, errNoEnd))
-		s.end(errAbandoned)
-	default: // it was not written, and is not any more
-		if why.Cause == nil {
-			if kind := b.unreachable(); kind != nil {
-				why.Cause = errors.Join(kind, b.lastFailure())
-			} else if r.session == nil {
-				why.Cause = errNoLeader
-			}
-		}
-		r.finish(why.Kind, why.Cause)
-	}
-	b.mu.Unlock()
-	<-r.done
-}
-
-// callOff has the server say what becomes of a join that is not wanted any more. mu is held.
-func (b *Broker) callOff(r *request, why *Error) {
-	if r.why == nil {
-		r.why = why
-		b.offer(r)
-	}
 }
 
 func (b *Broker) warnOfLease(r *request) {
@@ -248,7 +189,7 @@ func (b *Broker) warnOfLease(r *request) {
 	b.warned = true
 	b.mu.Unlock()
 	if !warned {
-		b.logger.Warn("ticketing: an acquire may wait longer than its lease less its work: a grant after that is of no use",
+		b.logger.Warn("ticketing: wait exceeds lease minus work, so a late grant is of no use in the base protocol; use a longer lease",
 			"wait", r.wait, "lease", r.lease, "work", r.work)
 	}
 }
@@ -262,7 +203,7 @@ func (b *Broker) deliver(ctx context.Context, r *request, w watch) (*Ticket, err
 		delete(b.acquires, r.owner)
 	}
 	r.drop()
-	if b.closed {
+	if b.closed && len(b.acquires) == 0 {
 		b.announce() // Close waits for it
 	}
 	if r.err != nil {
@@ -276,19 +217,24 @@ func (b *Broker) deliver(ctx context.Context, r *request, w watch) (*Ticket, err
 		err = canceled(ctx)
 	case !r.joined && (now >= r.deadline || ctx.Err() != nil):
 		err = &Error{Kind: ErrIndeterminate, Cause: errLate}
+	case b.superseded(r.sequence):
+		return nil, &Error{Kind: ErrInsufficientLease, Cause: errSuperseded}
 	case left < least:
-		err = &Error{Kind: ErrInsufficientLease, Cause: fmt.Errorf("%v of the lease of %v were left, and the work needs %v; the key is given back",
+		err = &Error{Kind: ErrInsufficientLease, Cause: fmt.Errorf("%v of the %v lease remained and the work needs %v, so the key is being released; use a longer lease",
 			max(0, left).Truncate(time.Millisecond), r.lease, least)}
+	case now > r.deadline:
+		err = &Error{Kind: ErrTimeout, Cause: errLate}
 	case b.closed:
 		err = &Error{Kind: ErrClosed, Cause: errLate}
 	default:
 		t := &Ticket{broker: b, key: r.key, token: r.token, begins: r.begins, terms: r.terms, reserve: reserve(r.work, left), parent: ctx}
+		t.keys, t.sequence = r.keys, r.sequence
 		b.held.add(t)
 		if w.keepAlive {
 			t.keepAlive()
 		}
 		return t, nil
 	}
-	b.giveBack(ctx, r.key, r.token, r.lease)
+	b.giveBack(ctx, r.grant(), r.lease)
 	return nil, err
 }

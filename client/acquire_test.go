@@ -48,13 +48,13 @@ func TestRanges(t *testing.T) {
 		{[]AcquireOption{Work(250 * s), Wait(255 * s), Lease(250 * s)}, nil, "", 255, 250},
 		{[]AcquireOption{Work(1100 * ms), Wait(1), Lease(1001 * ms)}, nil, "", 1, 2},
 		{[]AcquireOption{Wait(s)}, ErrInvalidInput, "Work", 0, 0},
-		{[]AcquireOption{Work(0), Wait(-1)}, ErrUnsupportedDuration, "wait is -1ns; allowed are 0..3600 s", 0, 0},
+		{[]AcquireOption{Work(0), Wait(-1)}, ErrUnsupportedDuration, "wait is -1ns; the range is 0..3600 s", 0, 0},
 		{[]AcquireOption{Work(0), Wait(3600*s + 1)}, ErrUnsupportedDuration, "0..3600 s", 0, 0},
-		{[]AcquireOption{Work(0), Lease(0)}, ErrUnsupportedDuration, "lease is 0s; allowed are 1..250 s", 0, 0},
+		{[]AcquireOption{Work(0), Lease(0)}, ErrUnsupportedDuration, "lease is 0s; the range is 1..250 s", 0, 0},
 		{[]AcquireOption{Work(0), Lease(250*s + 1)}, ErrUnsupportedDuration, "1..250 s", 0, 0},
-		{[]AcquireOption{Work(-s)}, ErrUnsupportedDuration, "work is -1s; allowed are 0..250 s", 0, 0},
+		{[]AcquireOption{Work(-s)}, ErrUnsupportedDuration, "work is -1s; the range is 0..250 s", 0, 0},
 		{[]AcquireOption{Work(251 * s), Lease(250 * s)}, ErrUnsupportedDuration, "work is 4m11s", 0, 0},
-		{[]AcquireOption{Work(2001 * ms), Lease(2 * s)}, ErrInsufficientLease, "work is 3s; at most the lease, 2s", 0, 0},
+		{[]AcquireOption{Work(2001 * ms), Lease(2 * s)}, ErrInsufficientLease, "work is 3s; it must not exceed the lease of 2s", 0, 0},
 	} {
 		play(t, "a:1", "", func(st *stage) {
 			st.ready()
@@ -79,7 +79,7 @@ func TestLongWait(t *testing.T) {
 		ticket, err := s.acquire("k", Wait(255*time.Second+1), Lease(10*time.Second))
 		if !s.knows {
 			s.is(err, ErrUnsupportedDuration)
-			if sent := s.saw("a:1", "acquire"); len(sent) > 0 || !strings.Contains(err.Error(), "wait is 4m16s; allowed are 0..255 s") {
+			if sent := s.saw("a:1", "acquire"); len(sent) > 0 || !strings.Contains(err.Error(), "wait is 4m16s; the range is 0..255 s") {
 				t.Errorf("%v, sent %v", err, sent)
 			}
 			return
@@ -126,11 +126,11 @@ func TestWaitCountsFromTheCall(t *testing.T) {
 			t.Errorf("sent %+v after %v of 5 s", sent, late)
 		}
 	})
-	// What was rounded up may be answered a little after the deadline, and ends the connection only later.
-	stageIt(t, "a:1", "on connect x3: delay 1100ms; challenge\non acquire: delay 2900ms; timeout", false, func(s *stage) {
+	// A wait that was rounded up does not extend the call.
+	stageIt(t, "a:1", "on connect always: delay 700ms; challenge\non acquire: delay 2900ms; timeout", false, func(s *stage) {
 		o := <-s.start(background, "k")
-		if s.is(o.err, ErrTimeout); o.took < 5*time.Second || o.took > 5*time.Second+callOffLimit || len(s.saw("a:1", "hangup")) > 0 {
-			t.Errorf("it took %v, and connections were closed: %v", o.took, s.saw("a:1", "hangup"))
+		if s.is(o.err, ErrIndeterminate); o.took != 5*time.Second {
+			t.Errorf("it took %v, want 5s", o.took)
 		}
 	})
 	// A deadline of the caller is rounded down to: so the server's no comes before it.
@@ -157,7 +157,7 @@ func TestDeadline(t *testing.T) {
 		{"one attempt, unsent", "on connect always: cut", 0, ErrTimeout, ErrTimeout, 5 * time.Second, 5 * time.Second},
 		{"one attempt, sent", "on acquire: silence", 0, ErrIndeterminate, nil, 5 * time.Second, silenceLimit},
 		{"at the deadline", "on acquire: delay 5s; granted", 5, ErrIndeterminate, nil, 5 * time.Second, silenceLimit},
-		{"nobody answers", "on acquire always: silence", 5, ErrIndeterminate, ErrIndeterminate, 5 * time.Second, 5*time.Second + callOffLimit},
+		{"nobody answers", "on acquire always: silence", 5, ErrIndeterminate, ErrIndeterminate, 5 * time.Second, 5 * time.Second},
 		{"held for ever", "on acquire: hold", 5, ErrIndeterminate, nil, 5 * time.Second, silenceLimit},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -190,7 +190,7 @@ type shortWriter struct {
 }
 
 func (w shortWriter) Write(b []byte) (int, error) {
-	if len(b) == 44 || b[0] == 'J' && b[2] == 0 || !w.failures.CompareAndSwap(0, 1) {
+	if len(b) == 44 || b[2] == 0 || !w.failures.CompareAndSwap(0, 1) {
 		return w.Conn.Write(b)
 	}
 	n, _ := w.Conn.Write(b[:w.takes])
@@ -222,8 +222,9 @@ func TestAcquireIsSentOnce(t *testing.T) {
 
 func TestCutInTheRequest(t *testing.T) {
 	for n := 1; n <= 13; n++ {
-		play(t, "a:1", fmt.Sprintf("on acquire@%d: cut", n), func(s *stage) {
+		play(t, "a:1", "", func(s *stage) {
 			s.ready()
+			s.do(fmt.Sprintf("on acquire@%d: cut", n))
 			_, err := s.acquire("k")
 			s.doubt(err)
 			s.sentOnce()
@@ -344,7 +345,7 @@ func TestTooLittleIsLeft(t *testing.T) {
 			if !errors.Is(err, c.want) {
 				t.Errorf("granted after %s with work %v: %v, want %v", c.after, c.work, err, c.want)
 			}
-			if c.after == "1ms" && !strings.Contains(err.Error(), "4.999s of the lease of 5s were left, and the work needs 5s") {
+			if c.after == "1ms" && !strings.Contains(err.Error(), "4.999s of the 5s lease remained and the work needs 5s") {
 				t.Errorf("the error does not say what is wrong: %v", err)
 			}
 			if got := len(s.saw("a:1", "release")); (got == 1) != (c.want != nil) {

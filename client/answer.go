@@ -4,11 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
 )
 
-var errNoRequest = errors.New("an answer to no request")
+var (
+	errNoRequest   = errors.New("the server sent a reply that matches no request")
+	errAtCapacity  = errors.New("the queue is full or the server is at capacity; retry later")
+	errBusyUnknown = errors.New("the server is at capacity or in its grace period; retry later")
+)
 
 // answer gives a reply to who waits for it. An error ends the session. Broker.mu is held.
 func (s *session) answer(r *codec.Reply) error {
@@ -22,7 +27,7 @@ func (s *session) answer(r *codec.Reply) error {
 		return s.answerAcquire(r)
 	case codec.Queued:
 		if a := s.acquires[r.ID]; a != nil && a.key == string(r.Key) {
-			a.heard, a.refused = s.now(), nil
+			a.refused = nil
 			a.answeredOn(s)
 			a.hear(r.Place, r.Ahead)
 		}
@@ -30,29 +35,31 @@ func (s *session) answer(r *codec.Reply) error {
 	case codec.Released, codec.NotHeld, codec.Extended:
 		return s.answerToken(r)
 	case codec.Notice:
+		if !s.admitted {
+			s.follows = r.Leader.Addr // join takes note of it
+			return nil
+		}
+		s.follows = ""
 		s.heardOfLeader(r.Leader.Addr)
 		return nil
 	case codec.Moved:
 		if r.Leader != nil {
 			s.heardOfLeader(r.Leader.Addr)
-			s.refusal = fmt.Errorf("this node does not lead; it names %s", r.Leader.Addr)
+			s.refusal = fmt.Errorf("this node is a follower; the leader is %q", r.Leader.Addr)
 			return s.refusal
 		}
 		s.node.refused = s.now() + refusalTime
-		s.refusal = errors.New("this node does not lead, and knows no leader")
+		s.refusal = errors.New("the cluster has no leader; check that a quorum of members is running")
 		return s.refusal
 	case codec.NotActive:
 		s.node.refused = s.now() + refusalTime
-		s.refusal = errors.New("this node does not serve")
+		s.refusal = errors.New("this node is starting, catching up or shutting down")
 		return s.refusal
 	}
-	switch r.Reason {
-	case codec.AuthFailed:
+	if r.Reason == codec.AuthFailed {
 		return ErrAuthFailed
-	case codec.BadOp:
-		s.node.places = unknown // it may have been started anew, as a strict server
 	}
-	s.refusal = fmt.Errorf("the server has refused a frame: %v", r.Reason)
+	s.refusal = fmt.Errorf("the server rejected a request: %v", r.Reason)
 	if r.Reason == codec.BadKey { // keys that no client may use were never sent
 		s.refusal = errForbidden
 		if s.forbid() {
@@ -68,7 +75,7 @@ func (s *session) answerAcquire(r *codec.Reply) error {
 	if key, left := s.orphans[r.ID]; left && key == string(r.Key) {
 		delete(s.orphans, r.ID)
 		if r.Kind == codec.Granted {
-			s.giveBack(context.Background(), key, r.Token, 0)
+			s.giveBack(context.Background(), grant{key, r.Token, s.sequence}, 0)
 		}
 		return nil
 	}
@@ -93,20 +100,20 @@ func (s *session) answerJoin(r *codec.Reply) error {
 		a.answeredOn(s)
 	}
 	if a == nil || a.over || !a.joined {
-		wanted := a != nil && a.over && a.err == nil && a.token == r.Token || s.held.has(r.Token, r.Key)
-		if r.Kind == codec.Granted && !wanted {
-			s.giveBack(context.Background(), string(r.Key), r.Token, 0)
+		wanted := a != nil && a.over && a.err == nil && a.token == r.Token && !a.sequence.conflicts(s.sequence)
+		if r.Kind == codec.Granted && !wanted && !s.held.has(r.Token, r.Key) {
+			s.giveBack(context.Background(), grant{string(r.Key), r.Token, s.sequence}, 0)
 		}
 		return nil
 	}
-	if a.why != nil && r.Kind != codec.Busy { // it was called off
+	if a.why != nil && a.why != errWaitOver && r.Kind != codec.Busy { // it was called off
 		if r.Kind == codec.Granted {
-			s.giveBack(context.Background(), a.key, r.Token, a.lease)
+			s.giveBack(context.Background(), grant{a.key, r.Token, s.sequence}, a.lease)
 		}
-		a.finish(a.why.Kind, errors.Join(a.why.Cause, a.refused))
+		a.finish(a.why.Kind, errors.Join(a.why.Cause, a.refused, s.gracePeriod(s.readAt)))
 		return nil
 	}
-	a.begins = a.first + r.Age
+	a.begins = min(a.first+r.Age, s.readAt)
 	s.conclude(a, r)
 	return nil
 }
@@ -115,18 +122,38 @@ func (s *session) answerJoin(r *codec.Reply) error {
 func (s *session) conclude(r *request, reply *codec.Reply) {
 	switch reply.Kind {
 	case codec.Granted:
-		r.token = reply.Token
-		s.settle(r, nil)
+		r.token, r.sequence = reply.Token, s.sequence
+		s.settle(r, nil, nil)
 	case codec.TimedOut:
-		s.settle(r, ErrTimeout)
+		s.settle(r, ErrTimeout, errors.Join(r.refused, s.gracePeriod(s.readAt)))
 	case codec.Busy:
-		s.settle(r, ErrBusy)
+		s.settle(r, ErrBusy, s.whyBusy(r))
 	}
 }
 
+// gracePeriod returns an ErrGracePeriod if the server was in its grace period at the given instant, and otherwise nil.
+func (s *session) gracePeriod(at instant) error {
+	if at >= s.graceEnds {
+		return nil
+	}
+	return fmt.Errorf("%w: the server grants no locks for another %v, until leases from before its restart have expired; retry then, or wait longer",
+		ErrGracePeriod, max(time.Second, roundUp(s.graceEnds-s.readAt)))
+}
+
+// whyBusy explains a rejection. A grace period queues resumable acquires that can wait, and rejects all others.
+func (s *session) whyBusy(r *request) error {
+	if s.hello == nil {
+		return errBusyUnknown
+	}
+	if err := s.gracePeriod(r.written); err != nil && (!r.joined || r.wait == 0) {
+		return err
+	}
+	return errAtCapacity
+}
+
 // settle ends a request that was answered. Its caller is woken when all replies of a read are dealt with: he wants Broker.mu.
-func (s *session) settle(r *request, kind error) {
-	if r.settle(kind, nil) {
+func (s *session) settle(r *request, kind, cause error) {
+	if r.settle(kind, cause) {
 		s.settled = append(s.settled, r)
 	}
 }
@@ -149,6 +176,15 @@ func (s *session) answerToken(r *codec.Reply) error {
 		about.op = codec.Release
 	}
 	a := s.tokens[about]
+	if r.Kind == codec.NotHeld && s.hello != nil && (a == nil || about.op == codec.Extend) {
+		// A server may report the end of a lease unasked, as that of package clienttest does.
+		if t := s.held.find(r.Token, r.Key); t != nil {
+			t.lose()
+		}
+		if a == nil {
+			return nil
+		}
+	}
 	if a == nil {
 		return errNoRequest
 	}
@@ -170,6 +206,6 @@ func (s *session) answerToken(r *codec.Reply) error {
 func (s *session) answerCaller(r *request, outcome error) {
 	if !r.over {
 		r.answered = true
-		s.settle(r, outcome)
+		s.settle(r, outcome, nil)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -16,7 +17,7 @@ const (
 	// transportLimit bounds an acquire that does not queue: its answer is due at once.
 	transportLimit = 5 * time.Second
 	// electionTime is how long requests wait for a leader that is gone to come back or to be replaced, before nodes are
-	// asked in turn that did not lead last. Elections take 2.5 s.
+	// asked in turn that did not lead last.
 	electionTime = 3 * time.Second
 	// refusalTime is how long a node is not asked that has said that it cannot serve and knows no leader. It may be the next
 	// leader, who is known before he can serve.
@@ -35,22 +36,31 @@ const (
 type Broker struct {
 	config
 	*clock
-	nodes   []*node
-	ctx     context.Context // ends when connections are to end
-	hangUp  context.CancelFunc
-	running sync.WaitGroup // everything that was started
-	spare   sync.Pool      // of *request
+	listed    int // how many of nodes were given to Open; they come first
+	firstAddr string
+	ctx       context.Context // ends when connections are to end
+	hangUp    context.CancelFunc
+	running   sync.WaitGroup // everything that was started
+	spare     sync.Pool      // of *request
+
+	canceling atomic.Int64 // calls that wait for a cancellation to be confirmed
+	lastBurst atomic.Int64 // the instant when they last exceeded the send window
 
 	mu         sync.Mutex
+	nodes      []*node
 	closed     bool
 	owner      uint64              // the last one given
 	acquires   map[uint64]*request // by owner, until their callers have left
 	held       registry
 	usable     []*session
-	turn       int        // where the next search in usable begins
-	pending    []*request // for which there is no connection; in order
-	leader     *node      // as last heard; nil: not known
-	leaderGone instant    // since when it cannot be reached, or may lead no longer; 0: neither
+	turn       int       // where the next search in usable begins
+	pending    sendQueue // requests without a connection
+	releases   uint64    // releases and renewals so far, for their order
+	lastAnswer instant   // when a server last answered a request
+	latest     sequence  // of the server that most recently claimed to issue tokens
+	cluster    sequence  // of the server that named the leader
+	leader     string    // its advertised address, as last heard; empty: not known
+	leaderGone instant   // since when it cannot be reached, or may lead no longer; 0: neither
 	again      *time.Timer
 	early      early
 	releasing  int           // releases that somebody waits for
@@ -68,21 +78,17 @@ type node struct {
 	failure error   // of the last try to connect; nil: it went well, or there was none
 	refused instant // until when it is passed over
 	died    bool    // it has ended the last connection, or could not be reached since
-	// places says whether it knows joins and extensions. Who connects asks, with the one value of asking, until it is known.
-	places  answer
-	asking  chan struct{}
-	unclear int // times that it has ended the connection instead
+	name    string  // the address that the server advertised in its last hello
+
+	discovered bool    // the address comes from a server, not from the list
+	added      instant // when it was discovered
+	reached    bool    // it has had a usable connection
+	// sharedCert: its certificate is verified for the first listed host, having failed for its own. Only its link uses this.
+	sharedCert bool
 }
 
-type answer uint8
-
-const (
-	unknown answer = iota
-	yes
-	no
-)
-
-// Open makes a broker for the servers in addrs, host:port with commas between: one node, or all members of a cluster. It does
+// Open makes a broker for the servers in addrs, a comma-separated list of host or host:port (port 5225 by default). Any
+// one member of a cluster is enough to find the leader; list them all to survive the loss of that member. Open does
 // not wait for the network: requests do, within their own limits, or WaitReady. An error is one of the addresses or options.
 func Open(addrs string, opts ...Option) (*Broker, error) {
 	list, err := splitAddresses(addrs)
@@ -90,14 +96,14 @@ func Open(addrs string, opts ...Option) (*Broker, error) {
 		return nil, &Error{Kind: ErrInvalidInput, Op: "connect", Cause: err}
 	}
 	b := &Broker{changed: make(chan struct{}), acquires: map[uint64]*request{}, forbidden: map[string]instant{}}
-	b.config = config{logger: slog.Default(), dial: (&net.Dialer{KeepAliveConfig: keepAlive}).DialContext, uptime: sinceBoot}
+	b.config = config{logger: slog.Default(), dial: (&net.Dialer{KeepAliveConfig: keepAlive}).DialContext, uptime: sinceBoot, maxBackground: maxGivingBack}
 	for _, o := range append([]Option{Token("")}, opts...) {
 		if err := o(&b.config); err != nil {
 			return nil, &Error{Kind: ErrInvalidInput, Op: "connect", Cause: err}
 		}
 	}
 	if b.tls != nil && b.tls.InsecureSkipVerify {
-		b.logger.Warn("ticketing: certificates of servers are not verified; anybody can pose as one")
+		b.logger.Warn("ticketing: server certificates are not verified; use this TLS mode only in tests")
 	}
 	b.clock = newClock(b.uptime)
 	b.owner = rand.Uint64N(1<<63) + 1 // far from the end, and other than that of the process before
@@ -105,15 +111,16 @@ func Open(addrs string, opts ...Option) (*Broker, error) {
 	b.again = time.AfterFunc(time.Hour, func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		b.offerPending()
+		b.reroute()
 	})
 	b.again.Stop()
 	b.early.timer = time.AfterFunc(time.Hour, b.age)
 	b.early.timer.Stop()
 	for _, addr := range list {
-		b.nodes = append(b.nodes, &node{addr: addr, asking: make(chan struct{}, 1)})
+		b.nodes = append(b.nodes, &node{addr: addr})
 	}
-	links := b.nodes
+	b.listed, b.firstAddr = len(list), list[0]
+	links := slices.Clone(b.nodes)
 	if len(links) == 1 {
 		links = []*node{links[0], links[0]} // so that a short failure of one socket interrupts nothing
 	}
@@ -124,18 +131,17 @@ func Open(addrs string, opts ...Option) (*Broker, error) {
 }
 
 // WaitReady waits until a server can be asked, or ctx is over: then the error is ErrNotConnected, or ErrAuthFailed as soon
-// as all servers have refused the client token.
+// as all servers have refused the client token. It also fails early if every address serves the wrong protocol version.
 func (b *Broker) WaitReady(ctx context.Context) error {
 	start := time.Now()
 	for {
 		b.mu.Lock()
-		kind, cause, changed := b.unreachable(), b.lastFailure(), b.changed
+		kind, cause, changed, final := b.unreachable(), b.lastFailure(), b.changed, b.closed || b.misconfigured()
 		b.mu.Unlock()
-		switch kind {
-		case nil, ErrAuthFailed, ErrClosed:
-			if kind == nil {
-				return nil
-			}
+		if kind == nil {
+			return nil
+		}
+		if final {
 			return &Error{Kind: kind, Op: "connect", After: time.Since(start), Cause: cause}
 		}
 		select {
@@ -154,7 +160,7 @@ func (b *Broker) unreachable() error {
 	if len(b.usable) > 0 {
 		return nil
 	}
-	for _, n := range b.nodes {
+	for _, n := range b.nodes[:b.listed] {
 		if !errors.Is(n.failure, ErrAuthFailed) {
 			return ErrNotConnected
 		}
@@ -162,8 +168,18 @@ func (b *Broker) unreachable() error {
 	return ErrAuthFailed
 }
 
+// misconfigured reports whether every listed server fails in a way that retrying does not fix. mu is held.
+func (b *Broker) misconfigured() bool {
+	return len(b.usable) == 0 && !slices.ContainsFunc(b.nodes[:b.listed], func(n *node) bool {
+		return !errors.Is(n.failure, ErrAuthFailed) && !errors.Is(n.failure, ErrWrongProtocol)
+	})
+}
+
 // lastFailure is why some node cannot be reached, if one cannot. mu is held.
 func (b *Broker) lastFailure() error {
+	if b.unrouted() && !b.misconfigured() {
+		return b.leaderFailure()
+	}
 	for _, n := range b.nodes {
 		if n.failure != nil {
 			return fmt.Errorf("%s: %w", n.addr, n.failure)
@@ -173,86 +189,6 @@ func (b *Broker) lastFailure() error {
 		return fmt.Errorf("%s: %w", b.nodes[0].addr, errNoGreeting)
 	}
 	return nil
-}
-
-// choose picks a connection: the leader's, or, where no leader is known, one after the other. nil: none will do now; then
-// offerPending runs when that may have changed. mu is held.
-func (b *Broker) choose() *session {
-	if len(b.usable) == 0 {
-		return nil
-	}
-	now := b.now()
-	if b.leaderGone != 0 && now >= b.leaderGone+electionTime {
-		b.leader, b.leaderGone = nil, 0
-	}
-	next := now + electionTime
-	for i := range b.usable {
-		s := b.usable[(b.turn+i)%len(b.usable)]
-		switch {
-		case b.leader != nil && (b.leader != s.node || b.leaderGone != 0 && !s.places): // with places, to ask too early costs nothing
-		case now >= s.node.refused:
-			b.turn = (b.turn + i + 1) % len(b.usable)
-			return s
-		default:
-			next = min(next, s.node.refused)
-		}
-	}
-	if b.leaderGone != 0 {
-		next = min(next, b.leaderGone+electionTime)
-	}
-	b.again.Reset(next - now)
-	return nil
-}
-
-// heardOfLeader takes the word of a server. Addresses that the broker was not given are ignored, and a single one is asked
-// whatever it says. mu is held.
-func (b *Broker) heardOfLeader(addr string) {
-	i := slices.IndexFunc(b.nodes, func(n *node) bool { return n.addr == addr })
-	if i < 0 || len(b.nodes) == 1 {
-		return
-	}
-	news := b.leader != b.nodes[i]
-	if news && b.leaderGone != 0 {
-		b.nodes[i].refused = b.now() + startTime
-	}
-	b.leader, b.leaderGone = b.nodes[i], 0
-	if !b.reaches(b.leader) {
-		b.leaderGone = b.now()
-	}
-	b.offerPending()
-	if news {
-		b.followLeader()
-	}
-}
-
-// followLeader has a new leader asked for what others were to be asked for: the host of the one before may have died without a word,
-// so that its connection looks sound, and takes nothing more once the buffers on the way are full. mu is held.
-func (b *Broker) followLeader() {
-	var behind []*request
-	for _, s := range b.usable {
-		if s.node == b.leader {
-			continue
-		}
-		for _, r := range s.queue {
-			r.queued = false
-			behind = append(behind, r)
-		}
-		s.queue = nil
-		for about := range s.tokens {
-			behind = append(behind, s.askers(about)...)
-		}
-	}
-	for _, r := range b.acquires {
-		if r.joined && r.session != nil && r.session.node != b.leader {
-			behind = append(behind, r)
-		}
-	}
-	b.offerInOrder(behind)
-}
-
-// reaches says whether a node has a usable connection. mu is held.
-func (b *Broker) reaches(n *node) bool {
-	return slices.ContainsFunc(b.usable, func(s *session) bool { return s.node == n })
 }
 
 // Close ends the broker. Calls that have sent nothing end with ErrClosed, others with ErrIndeterminate unless the server says
@@ -296,7 +232,7 @@ func (b *Broker) Close() error {
 	b.again.Stop() // offerPending may have set it
 	b.early.timer.Stop()
 	if b.unreleased > 0 {
-		return &Error{Kind: ErrReleaseUnconfirmed, Op: "close", Cause: fmt.Errorf("%d keys", b.unreleased)}
+		return &Error{Kind: ErrReleaseUnconfirmed, Op: "close", Cause: fmt.Errorf("%d keys may stay held until their leases expire", b.unreleased)}
 	}
 	return nil
 }
@@ -325,10 +261,10 @@ func (b *Broker) dismiss() {
 	}
 	for t, next := b.held.oldest, (*Ticket)(nil); t != nil; t = next {
 		next = t.newer // which t forgets when it is over
-		// What is unconfirmed is being given back already.
+		// What is unconfirmed has had its attempt.
 		if !t.left && t.state != unconfirmed && t.begin() {
 			t.over()
-			b.giveBack(t.parent, t.key, t.token, t.lease)
+			b.giveBack(t.parent, t.grant(), t.lease)
 		}
 	}
 }
@@ -343,31 +279,40 @@ func (b *Broker) announce() {
 func (b *Broker) join(s *session) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if s.isStranger() {
+		s.end(errOtherCluster)
+	}
 	if s.ended {
 		return false
 	}
-	s.node.failure = nil
+	s.admitted, s.opened = true, b.now()
+	s.node.failure, s.node.name, s.node.reached = nil, s.name, true
 	b.usable = append(b.usable, s)
-	if s.node == b.leader && !s.node.died { // else it may come back as one that does not lead
+	if s.leads() && !s.node.died { // else it may come back as one that does not lead
 		b.leaderGone = 0
 	}
 	s.node.died = false
+	if s.follows != "" {
+		s.heardOfLeader(s.follows)
+	}
+	s.adopt()
 	b.announce()
 	b.offerPending()
 	return true
 }
 
-// failed notes why a node cannot be reached, and says whether that is news: it is not while it stays so, nor where this side has
-// given a connection up.
-func (b *Broker) failed(n *node, err error) (news bool) {
+// failed notes why a node cannot be reached. news is false while that stays so, and where the client has closed the connection or
+// chosen the address. retired reports that the node is not to be dialed again.
+func (b *Broker) failed(n *node, err error) (news, retired bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	news = n.failure == nil && !errors.Is(err, errAbandoned)
+	news = n.failure == nil && !errors.Is(err, errAbandoned) && !errors.Is(err, errFollower) && (n.reached || !n.discovered)
 	n.failure = err
-	n.died = n.died || !errors.Is(err, errAbandoned) && !errors.Is(err, errUnanswered) && !errors.Is(err, errForbidden)
-	if b.unreachable() == ErrAuthFailed {
-		b.offerPending() // which ends acquires
+	n.died = n.died || !causedByClient(err) && !errors.Is(err, errUnanswered)
+	retired = b.retire(n)
+	if b.misconfigured() || n.discovered {
+		b.offerPending() // which ends acquires, or stops waiting for n
 	}
 	b.announce()
-	return news
+	return news, retired
 }

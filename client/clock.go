@@ -19,9 +19,9 @@ type clock struct {
 }
 
 func newClock(system func() time.Duration) *clock {
-	c := &clock{start: time.Now(), system: system}
+	c := &clock{start: time.Now().Add(-1), system: system} // instant 0 means "never"
 	if system != nil {
-		c.upAt = system()
+		c.upAt = system() - 1
 	}
 	return c
 }

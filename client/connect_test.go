@@ -106,9 +106,9 @@ func TestChoiceOfConnection(t *testing.T) {
 		a, b, c      int // acquires of 9, one after the other
 	}{
 		{"nobody leads", "", 3, 3, 3},
-		{"a notice names the leader", "a:1> on login: notice b:1", 0, 9, 0},
-		{"a notice names a stranger", "a:1> on login: notice x:1", 3, 3, 3},
-		{"the leader names itself", "c:1> on login: notice c:1", 0, 0, 9},
+		{"a notice names the leader", "a:1> on login x3: notice b:1", 0, 9, 0},
+		{"followers name an unreachable address", "a:1> on login x3: notice x:1\nb:1> on login x3: notice x:1", 0, 0, 9},
+		{"the leader names itself", "c:1> on login x3: notice c:1", 0, 0, 9},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			play(t, three, x.script, func(s *stage) {
@@ -145,7 +145,7 @@ func TestMovedNamesTheLeader(t *testing.T) {
 func TestAFollowerAlone(t *testing.T) {
 	play(t, "a:1", "on acquire always: moved b:1", func(s *stage) {
 		s.ready()
-		if _, err := s.acquire("k", Wait(time.Second)); err == nil || !strings.Contains(err.Error(), "does not lead; it names b:1") {
+		if _, err := s.acquire("k", Wait(time.Second)); err == nil || !strings.Contains(err.Error(), `the leader is "b:1"`) {
 			t.Errorf("%v; want the name of the leader", err)
 		}
 	})
@@ -153,14 +153,14 @@ func TestAFollowerAlone(t *testing.T) {
 
 // While nobody leads, requests wait for the next leader and are not spent on nodes that can only refuse them.
 func TestElection(t *testing.T) {
-	play(t, three, "a:1> on login: notice b:1", func(s *stage) {
+	play(t, three, "a:1> on login x3: notice b:1", func(s *stage) {
 		s.ready()
 		s.do("b:1> forget")
 		s.do("b:1> on connect always: cut")
 		s.do("b:1> now cut")
 		synctest.Wait() // else it may be sent there first, and is in doubt then
 		_, err := s.acquire("k", Wait(time.Second))
-		if s.is(err, ErrTimeout); !strings.Contains(err.Error(), "no leader could be asked") {
+		if s.is(err, ErrTimeout); !strings.Contains(err.Error(), "no leader is available") {
 			t.Errorf("%v; want the reason", err)
 		}
 		time.AfterFunc(time.Second, func() { s.do("a:1> now notice c:1") })
@@ -196,7 +196,7 @@ func TestClientToken(t *testing.T) {
 // A server keeps its greeting back where wrong client tokens came from: perhaps those of another process.
 func TestGreetingIsKeptBack(t *testing.T) {
 	play(t, "a:1", "on connect always: delay 8s; challenge", func(s *stage) {
-		_, err := s.acquire("k", Wait(20*time.Second))
+		_, err := s.acquire("k", Wait(30*time.Second))
 		s.is(err)
 	})
 	play(t, "a:1", "on connect always: silence", func(s *stage) {

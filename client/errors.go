@@ -22,7 +22,8 @@ var (
 	// ErrBusy: the server has refused for load. Try again later.
 	ErrBusy = errors.New("busy")
 	// ErrIndeterminate: the acquire may have reached the server, and its answer did not come in time or at all. The key may
-	// be taken until the lease is over. Do not enter. Where servers know places, the broker goes on calling the acquire off for 5 s.
+	// be taken until the lease is over. Do not enter. Where servers know places, the broker goes on calling the acquire off in the
+	// background for the length of the lease.
 	ErrIndeterminate = errors.New("indeterminate")
 	// ErrCanceled: the caller's context ended before anything was granted. The error is also that of the context.
 	ErrCanceled = errors.New("canceled")
@@ -40,15 +41,27 @@ var (
 	// ErrReleaseUnconfirmed: no server has confirmed the release within 5 s. The key is free when the lease is over, at the
 	// latest.
 	ErrReleaseUnconfirmed = errors.New("release unconfirmed")
-	// ErrLost is the cause of a ticket's context that ended because its lease is nearly over.
+	// ErrLost is the cause of a ticket's context that ended because its lease is nearly over, or is gone.
 	ErrLost = errors.New("lease nearly over")
 )
 
+// Causes that accompany one of the errors above, for errors.Is.
+var (
+	// ErrGracePeriod accompanies ErrBusy or ErrTimeout while a restarted server waits for earlier leases to expire.
+	ErrGracePeriod = errors.New("grace period")
+	// ErrWrongProtocol accompanies ErrNotConnected when an address is the port of another protocol version. No acquire was sent.
+	ErrWrongProtocol = errors.New("wrong protocol version")
+	// ErrSequenceChanged accompanies ErrNotHeld when the server has lost its state and may issue the ticket's token again.
+	ErrSequenceChanged = errors.New("token sequence changed")
+)
+
+var errSuperseded = fmt.Errorf("%w: the server has lost its locks, as it does in a restart without DATA_DIR", ErrSequenceChanged)
+
 // Error is what the methods of Broker and Ticket return: one of the values above as Kind, and what is known besides.
 type Error struct {
-	Kind  error  // one of the Err values
-	Op    string // "acquire", "release", "extend", "connect" or "close"
-	Key   string
+	Kind  error         // one of the Err values
+	Op    string        // "acquire", "release", "extend", "connect" or "close"
+	Key   string        // of AcquireAll, all keys, separated by spaces
 	Owner uint64        // the acquire's number on the wire; 0: it was not sent
 	Addr  string        // the server that it was sent to last; empty: it was not sent
 	After time.Duration // from the call to its end

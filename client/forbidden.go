@@ -18,7 +18,7 @@ const (
 	leaveTime = 5 * time.Second
 )
 
-var errForbidden = errors.New("the server has refused the key: this client token may not use it, or the port speaks another wire")
+var errForbidden = errors.New("the server rejected the key; check the key prefixes allowed for this client token")
 
 // question is the oldest frame of a request that has no answer yet, on the connection that it was sent on. A request has one at
 // a time: copies are sent when the one before was answered.
@@ -36,22 +36,36 @@ func (s *session) ask(r *request, now instant) {
 	}
 	r.drop()
 	r.question = question{s, s.frames, now}
+	if slots := s.slots(r); slots > 0 {
+		if s.inFlight == 0 {
+			s.quietSince = now
+			s.watch(now, silenceLimit)
+		}
+		s.inFlight += slots
+	}
 }
 
 // drop forgets a frame that nobody answers for any more.
 func (r *request) drop() {
-	if s := r.question.session; s != nil && (s.dropped == 0 || r.question.number < s.dropped) {
-		s.dropped = r.question.number
+	if s := r.question.session; s != nil {
+		if s.dropped == 0 || r.question.number < s.dropped {
+			s.dropped = r.question.number
+		}
+		if s.inFlight -= s.slots(r); s.sendable() {
+			s.ring()
+		}
 	}
 	r.question = question{}
 }
 
 // answeredOn notes that a server has answered r on s.
 func (r *request) answeredOn(s *session) {
-	if s.node == s.leader && !s.ended { // what is read after the end says nothing of now
+	s.quietSince, s.lastAnswer = s.readAt, s.readAt
+	if s.leads() && !s.ended { // what is read after the end says nothing of now
 		s.leaderGone = 0
 	}
 	if r.question.session == s {
+		s.inFlight -= s.slots(r)
 		r.question = question{}
 	}
 }
@@ -86,7 +100,7 @@ func (s *session) forbid() (found bool) {
 	case s.dropped != 0 && s.dropped < first.question.number || s.now()-first.question.asked >= leaveTime:
 		return false // perhaps it was another one: all are sent again, and the next refusal tells
 	}
-	s.remember(first.key)
+	s.remember(first.allKeys())
 	if s.places || first.op != codec.Acquire { // a strict server leaves acquires in doubt, whatever it says
 		first.forbidden()
 	}

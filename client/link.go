@@ -1,8 +1,9 @@
 package client
 
 import (
-	"context"
+	"bytes"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -30,17 +31,18 @@ const (
 )
 
 // errNoGreeting is why there is no connection though somebody listens.
-var errNoGreeting = errors.New("no greeting yet; perhaps it wants TLS, is not a port of wire 1, or makes this address wait after wrong client tokens")
+var errNoGreeting = errors.New("no greeting yet; check the port and the TLS setting (the server also delays a host after failed logins)")
 
 // keepAlive has the kernel find out about a dead peer within half a minute.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 3}
 
-// keepConnected keeps one connection to n until the broker is closed.
+// keepConnected keeps one connection to n until the broker is closed or n is retired.
 func (b *Broker) keepConnected(n *node) {
 	pause := backoffFirst
+	var baseUntil instant
 	for b.ctx.Err() == nil {
 		began := time.Now()
-		s, err := b.connect(n)
+		s, err := b.connect(n, &baseUntil)
 		lived := err == nil
 		if lived {
 			up := time.Now()
@@ -48,7 +50,7 @@ func (b *Broker) keepConnected(n *node) {
 			b.logger.Debug("ticketing: connected", "addr", n.addr)
 			<-s.gone
 			began, err = up, s.cause
-			if time.Since(up) >= provenAfter || errors.Is(err, errForbidden) || errors.Is(err, errAbandoned) { // callers' doing, not the server's
+			if time.Since(up) >= provenAfter || causedByClient(err) {
 				pause = backoffFirst
 			}
 		}
@@ -61,11 +63,21 @@ func (b *Broker) keepConnected(n *node) {
 		if b.ctx.Err() != nil {
 			return
 		}
+		if !causedByClient(err) {
+			baseUntil = 0 // the server may have been replaced
+		}
+		if n.discovered && errors.As(err, new(x509.HostnameError)) {
+			n.sharedCert = !n.sharedCert
+		}
+		news, retired := b.failed(n, err)
 		level := slog.LevelDebug
-		if b.failed(n, err) {
+		if news {
 			level = slog.LevelWarn
 		}
-		b.logger.Log(b.ctx, level, "ticketing: no connection", "addr", n.addr, "err", err)
+		b.logger.Log(b.ctx, level, "ticketing: connection failed", "addr", n.addr, "err", err)
+		if retired {
+			return
+		}
 		select {
 		case <-time.After(pause + time.Duration(rand.Int64N(int64(pause/4)))): // so that clients do not come back as one
 		case <-b.ctx.Done():
@@ -74,76 +86,15 @@ func (b *Broker) keepConnected(n *node) {
 	}
 }
 
-// connect makes a connection and a session on it that is ready for requests.
-func (b *Broker) connect(n *node) (*session, error) {
-	if b.knowsPlaces(n) == unknown {
-		select {
-		case n.asking <- struct{}{}:
-			defer func() { <-n.asking }()
-		case <-b.ctx.Done():
-			return nil, b.ctx.Err()
-		}
-	}
-	for {
-		s, err := b.tryToConnect(n)
-		if s != nil || err != nil {
-			return s, err
-		}
-	}
-}
-
-// tryToConnect returns neither a session nor an error if the server has ended the connection with a useful answer.
-func (b *Broker) tryToConnect(n *node) (*session, error) {
-	ctx, cancel := context.WithTimeout(b.ctx, dialLimit)
-	defer cancel()
-	began := time.Now()
-	conn, early, err := b.dialIn(ctx, n)
-	if err != nil {
-		return nil, err
-	}
-	if b.knowsPlaces(n) != unknown {
-		return b.begin(n, conn, early, min(max(2*time.Since(began), settleLeast), settleMost))
-	}
-	early, goesOn, err := b.ask(ctx, n, conn, early)
-	if err == nil && goesOn {
-		return b.begin(n, conn, early, 0)
-	}
-	conn.Close()
-	return nil, err
-}
-
-func (b *Broker) knowsPlaces(n *node) answer {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return n.places
-}
-
-// dialIn makes an authenticated connection. early is what the server has sent behind its challenge.
-func (b *Broker) dialIn(ctx context.Context, n *node) (conn net.Conn, early []byte, err error) {
-	raw, err := b.dial(ctx, "tcp", n.addr)
-	if err != nil {
-		return nil, nil, err
-	}
-	stop := context.AfterFunc(ctx, func() { raw.Close() }) // the handshake ends with it
-	conn = raw
-	if b.tls != nil {
-		conn = b.secure(raw, n.addr)
-	}
-	early, err = b.logIn(conn)
-	if !stop() {
-		err = errNoGreeting
-	}
-	if err != nil {
-		conn.Close()
-		return nil, nil, err
-	}
-	return conn, early, nil
+// causedByClient reports whether a connection ended through no fault of the server or the network.
+func causedByClient(err error) bool {
+	return errors.Is(err, errAbandoned) || errors.Is(err, errForbidden) || errors.Is(err, errFollower)
 }
 
 // begin makes a session, and listens to it alone for a while.
-func (b *Broker) begin(n *node, conn net.Conn, early []byte, listen time.Duration) (*session, error) {
-	s := newSession(b, n, conn, b.knowsPlaces(n) == yes)
-	b.running.Go(func() { s.read(early) }) // until the connection ends
+func (b *Broker) begin(n *node, h *handshake, listen time.Duration) (*session, error) {
+	s := newSession(b, n, h)
+	b.running.Go(func() { s.read(h.buf) }) // until the connection ends
 	b.running.Go(s.write)                  // until the session ends
 	b.running.Go(s.hangUp)                 // until the session ends
 	settle := time.NewTimer(listen)
@@ -159,68 +110,14 @@ func (b *Broker) begin(n *node, conn net.Conn, early []byte, listen time.Duratio
 	return s, nil
 }
 
-// ask finds out whether a server knows places: it calls off a join that there never was, which changes nothing (PROTOCOL.md
-// section 9). goesOn is false if the server ends the connection with its answer.
-func (b *Broker) ask(ctx context.Context, node *node, conn net.Conn, early []byte) (rest []byte, goesOn bool, err error) {
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	probe := codec.Request{Op: codec.Acquire, Flags: codec.Placed, Key: []byte("ticketing")}
-	_, _ = conn.Write(codec.ClientV1Places.AppendRequest(nil, &probe)) // likewise
-	buf := append(make([]byte, 0, 2*codec.MaxTextFrame), early...)
-	for {
-		var r codec.Reply
-		used, err := codec.ClientV1Places.DecodeReply(buf, &r)
-		if err != nil {
-			return nil, false, fmt.Errorf("a reply that no server sends: %w", err)
-		}
-		if used == 0 {
-			n, err := conn.Read(buf[len(buf):cap(buf)])
-			if buf = buf[:len(buf)+n]; n == 0 && err != nil {
-				return nil, false, b.unclear(node, err)
-			}
-			continue
-		}
-		buf = buf[:copy(buf, buf[used:])]
-		if r.Kind == codec.Rejected && r.Reason == codec.AuthFailed {
-			return nil, false, ErrAuthFailed
-		}
-		if b.learn(node, &r) {
-			return buf, r.Kind != codec.Rejected, nil
-		}
+func (b *Broker) secure(conn net.Conn, n *node) net.Conn {
+	cfg, addr := b.tls, n.addr
+	if n.sharedCert {
+		addr = b.firstAddr
 	}
-}
-
-// unclear notes that a connection has ended instead of an answer. A strict server's answer can be lost with the connection, so
-// the second time counts as one.
-func (b *Broker) unclear(n *node, err error) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if n.unclear++; n.unclear >= 2 {
-		n.places = no
-	}
-	return err
-}
-
-// learn takes from a reply what it says about a server, and says whether that settles if it knows places.
-func (b *Broker) learn(n *node, r *codec.Reply) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if r.Leader != nil {
-		b.heardOfLeader(r.Leader.Addr)
-	}
-	if r.Kind == 0 || r.Kind == codec.Notice {
-		return false
-	}
-	if n.places = yes; r.Kind == codec.Rejected && r.Reason == codec.BadOp {
-		n.places = no
-	}
-	return true
-}
-
-func (b *Broker) secure(conn net.Conn, addr string) net.Conn {
-	cfg := b.tls
 	if cfg.ServerName == "" && !cfg.InsecureSkipVerify {
 		cfg = cfg.Clone()
-		cfg.ServerName, _, _ = net.SplitHostPort(addr) // Open has seen that it can be split
+		cfg.ServerName, _, _ = net.SplitHostPort(addr) // without a name the handshake fails
 	}
 	return tls.Client(conn, cfg)
 }
@@ -229,10 +126,13 @@ func (b *Broker) secure(conn net.Conn, addr string) net.Conn {
 func (b *Broker) logIn(conn net.Conn) (early []byte, err error) {
 	buf := make([]byte, 0, codec.MaxHandshakeLine+1)
 	for {
+		if bytes.HasPrefix(buf, []byte(protocol3Greeting)) {
+			return nil, wrongProtocol("3")
+		}
 		var c codec.Challenge
 		used, err := codec.ClientV1.DecodeChallenge(buf, &c)
 		if err != nil {
-			return nil, fmt.Errorf("this is no server of Ticketing, or one that wants TLS: %w", err)
+			return nil, fmt.Errorf("not a Ticketing greeting; check the port and the TLS setting: %w", err)
 		}
 		if used > 0 {
 			_, _ = conn.Write(b.login(nil, &c)) // if that fails, the server may have said why: what is read next tells
@@ -241,7 +141,7 @@ func (b *Broker) logIn(conn net.Conn) (early []byte, err error) {
 		n, err := conn.Read(buf[len(buf):cap(buf)])
 		if buf = buf[:len(buf)+n]; n == 0 && err != nil {
 			if errors.Is(err, io.EOF) {
-				err = errors.New("the server has hung up: it is full, stopping, or wants TLS")
+				err = errors.New("the server closed the connection: it is at its connection limit, is shutting down, or requires TLS")
 			}
 			return nil, err
 		}

@@ -3,17 +3,18 @@ package client
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/input"
 )
 
 // Ranges of an acquire, in seconds (PROTOCOL.md section 2).
@@ -26,6 +27,8 @@ const (
 	defaultLease = 30 * time.Second
 )
 
+const defaultPort = 5225
+
 // Option changes a broker that Open makes.
 type Option func(*config) error
 
@@ -36,13 +39,32 @@ type config struct {
 	observer Observer
 	dial     func(ctx context.Context, network, addr string) (net.Conn, error)
 	uptime   func() time.Duration // for the clock
+
+	strict        bool
+	listedOnly    bool
+	maxBackground int // releases, and likewise cancellations, that may run in the background
+}
+
+// Strict restricts the broker to the base protocol, whatever the server supports: an acquire is sent at most once, a release
+// is retried for 5 s, and only the listed addresses are dialed. There is no renewal, Progress or key set, and a server that
+// restarts without its state goes undetected.
+func Strict() Option {
+	return func(c *config) error { c.strict = true; return nil }
+}
+
+// FollowLeader sets whether the broker connects to the leader's advertised address when no listed address is known to reach
+// it. The default is true. With TLS, the leader's certificate must be valid for the advertised host or the first listed host.
+func FollowLeader(follow bool) Option {
+	return func(c *config) error { c.listedOnly = !follow; return nil }
 }
 
 // Token sets the client token, the secret by which the servers know their clients. It goes over no wire.
+// Surrounding white space and a byte order mark, as left by reading a file, are ignored.
 func Token(secret string) Option {
+	secret = input.Trim(secret)
 	return func(c *config) error {
 		if len(secret) > 256 {
-			return fmt.Errorf("client token: %d bytes; 256 at most", len(secret))
+			return fmt.Errorf("the client token has %d bytes; the limit is 256", len(secret))
 		}
 		token := []byte(secret)
 		c.login = func(dst []byte, challenge *codec.Challenge) []byte {
@@ -57,24 +79,29 @@ func TLS(mode string) Option {
 	return func(c *config) (err error) { c.tls, err = Trust(mode); return err }
 }
 
+var trustModes = []string{"off", "system-roots", "insecure-skip-verify"}
+
 // Trust is how to trust servers: "off", or nothing, which is nil; "system-roots"; the path of a file with the certificates of the
 // authorities; or "insecure-skip-verify", which trusts anybody and is for tests.
 func Trust(mode string) (*tls.Config, error) {
-	switch mode {
-	case "", "off":
+	word := strings.ReplaceAll(strings.ToLower(input.Value(mode)), "_", "-")
+	if info, err := os.Stat(mode); err == nil && !info.IsDir() && !slices.Contains(trustModes, mode) {
+		word = "file" // a CA file never turns verification off, whatever its name
+	}
+	switch {
+	case word == "" || input.IsOff(word):
 		return nil, nil
-	case "system-roots":
+	case slices.Contains([]string{"system-roots", "on", "true", "yes", "1"}, word):
 		return &tls.Config{MinVersion: tls.VersionTLS12}, nil
-	case "insecure-skip-verify":
+	case word == "insecure-skip-verify":
 		return &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}, nil
 	}
-	pem, err := os.ReadFile(mode)
+	roots, err := input.ReadCertPool(input.Path(mode))
 	if err != nil {
-		return nil, fmt.Errorf("TLS: neither off, system-roots, insecure-skip-verify nor a file that can be read: %w", err)
-	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("TLS: %s holds no certificate", mode)
+		if like := input.Suggest(word, trustModes); like != "" {
+			err = fmt.Errorf("%w; did you mean %s?", err, like)
+		}
+		return nil, fmt.Errorf("TLS must be %s or a CA file: %w", strings.Join(trustModes, ", "), err)
 	}
 	return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}, nil
 }
@@ -121,8 +148,10 @@ const (
 	optProgress
 )
 
-// Wait is how long the acquire may take in all, from the call: up to 255 s, or an hour where the server knows places. 0 is one
-// attempt without queueing. Without this option it is the lease less the work, the longest wait after which a grant is of use
+// Wait is how long the acquire may take in all, from the call: up to 255 s, or an hour where the server knows places. It
+// leaves the queue up to 200 ms earlier, so that the outcome is known in time; only a burst of more than 256 cancellations can
+// delay the return. 0 is one attempt without queueing, limited to 5 s.
+// Without this option it is the lease less the work, the longest wait after which a grant is of use
 // on any server.
 func Wait(d time.Duration) AcquireOption { return AcquireOption{what: optWait, value: d} }
 
@@ -167,9 +196,9 @@ func newTerms(opts []AcquireOption) (t terms, w watch, err error) {
 	}
 	switch {
 	case t.work < 0:
-		return t, w, &Error{Kind: ErrInvalidInput, Cause: errors.New("the option Work is missing; it may be 0")}
+		return t, w, &Error{Kind: ErrInvalidInput, Cause: errors.New("the Work option is required; pass client.Work with the time that the work needs, or 0")}
 	case t.work > t.lease:
-		return t, w, &Error{Kind: ErrInsufficientLease, Cause: fmt.Errorf("work is %v; at most the lease, %v", t.work, t.lease)}
+		return t, w, &Error{Kind: ErrInsufficientLease, Cause: fmt.Errorf("work is %v; it must not exceed the lease of %v", t.work, t.lease)}
 	case t.wait < 0:
 		t.wait = t.lease - t.work
 	}
@@ -179,7 +208,7 @@ func newTerms(opts []AcquireOption) (t terms, w watch, err error) {
 // seconds rounds d up to whole seconds, and refuses what is out of range.
 func seconds(name string, d time.Duration, low, high int) (time.Duration, error) {
 	if d < 0 || d > time.Duration(high)*time.Second || d == 0 && low > 0 {
-		return 0, &Error{Kind: ErrUnsupportedDuration, Cause: fmt.Errorf("%s is %v; allowed are %d..%d s", name, d, low, high)}
+		return 0, &Error{Kind: ErrUnsupportedDuration, Cause: fmt.Errorf("%s is %v; the range is %d..%d s", name, d, low, high)}
 	}
 	return roundUp(d), nil
 }
@@ -193,36 +222,37 @@ func checkKey(key string) *Error {
 	why := ""
 	switch {
 	case key == "":
-		why = "it is empty"
+		why = "is empty"
 	case len(key) > codec.MaxKeyBytes:
-		why = fmt.Sprintf("it has %d bytes; %d at most", len(key), codec.MaxKeyBytes)
+		why = fmt.Sprintf("has %d bytes; the limit is %d", len(key), codec.MaxKeyBytes)
 	case strings.ContainsAny(key, " \n\r"):
-		why = "it holds a space or the end of a line"
+		why = "contains a space or a line break"
 	case !utf8.ValidString(key):
-		why = "it is not UTF-8"
+		why = "is not valid UTF-8"
 	default:
 		return nil
 	}
-	return &Error{Kind: ErrInvalidInput, Cause: errors.New("the key: " + why)}
+	return &Error{Kind: ErrInvalidInput, Cause: errors.New("the key " + why)}
 }
 
-// splitAddresses reads host:port,host:port.
+// splitAddresses parses a list of addresses into host:port form.
 func splitAddresses(list string) (out []string, err error) {
-	for addr := range strings.SplitSeq(list, ",") {
-		addr = strings.TrimSpace(addr)
+	for _, item := range input.List(input.StripComment(input.Trim(list))) {
+		addr := input.Address(item, defaultPort)
 		host, port, err := net.SplitHostPort(addr)
-		if err != nil || host == "" || port == "" {
-			return nil, fmt.Errorf("address %q: want host:port", addr)
+		if err != nil || host == "" || port == "" || strings.Contains(addr, "://") {
+			return nil, fmt.Errorf("address %q: want host or host:port", item)
 		}
 		if n, err := net.LookupPort("tcp", port); err != nil || n == 0 {
-			return nil, fmt.Errorf("address %q: want a port of 1..65535", addr)
+			return nil, fmt.Errorf("address %q: want a port of 1..65535", item)
 		}
-		for _, other := range out {
-			if other == addr {
-				return nil, fmt.Errorf("address %s is given twice", addr)
-			}
+		if slices.Contains(out, addr) {
+			return nil, fmt.Errorf("address %s is listed twice", addr)
 		}
 		out = append(out, addr)
+	}
+	if len(out) == 0 {
+		return nil, errors.New("no server address; want host or host:port")
 	}
 	return out, nil
 }

@@ -14,25 +14,6 @@ func placed(t *testing.T, addrs, script string, test func(s *stage)) {
 	stageIt(t, addrs, script, true, test)
 }
 
-// Each address is asked once, whatever happens later.
-func TestAsksOnceForPlaces(t *testing.T) {
-	play(t, "a:1", "", func(s *stage) {
-		for range 3 {
-			s.ready()
-			s.do("now cut")
-			s.pass(time.Second)
-		}
-		if n := len(s.saw("a:1", "question")); n != 1 {
-			t.Errorf("asked %d times", n)
-		}
-	})
-	// An answer that is lost with its connection: the second time counts as a strict server.
-	stageIt(t, "a:1", "on question x2: cut", false, func(s *stage) {
-		_, err := s.acquire("k")
-		s.is(err)
-	})
-}
-
 // A join keeps its place through lost connections and leaders, and its caller learns nothing of them.
 func TestJoinComesBack(t *testing.T) {
 	placed(t, three, "a:1> on login: notice a:1\na:1> on acquire: queued place=4711 ahead=3; delay 1s; moved b:1; cut\n"+
@@ -169,7 +150,7 @@ func TestExtensionEndsWithTheAcquire(t *testing.T) {
 	for _, c := range []struct {
 		cancel, took time.Duration
 		want         error
-	}{{time.Minute, 5*time.Second + callOffLimit, ErrInsufficientLease}, {3 * time.Second, 3 * time.Second, ErrCanceled}} {
+	}{{time.Minute, 5 * time.Second, ErrInsufficientLease}, {3 * time.Second, 3 * time.Second, ErrCanceled}} {
 		placed(t, "a:1", "on acquire: queued; delay 2500ms; granted token=7 age=0\non acquire always: queued\non extend always: hold", func(s *stage) {
 			s.ready()
 			ctx, cancel := context.WithCancel(background)
@@ -278,7 +259,7 @@ func TestSilentDeathOfALeader(t *testing.T) {
 
 func TestProgress(t *testing.T) {
 	var heard []Position
-	script := "on acquire: queued ahead=9; delay 1s; queued ahead=9; queued ahead=7; delay 1s; queued ahead=1; delay 1s; granted age=0"
+	script := "on acquire: queued ahead=9\non acquire: queued ahead=9; queued ahead=7\non acquire: queued ahead=1"
 	placed(t, "a:1", script, func(s *stage) {
 		s.ready()
 		_, err := s.acquire("k", Progress(func(p Position) { heard = append(heard, p) }))

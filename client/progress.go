@@ -4,9 +4,17 @@ import "time"
 
 // Position is how far an acquire has come in its queue.
 type Position struct {
-	Ahead int // acquires before this one, as of a second ago
+	// Ahead is the number of waiters before this one; for a key set, the largest over its keys. It is refreshed every second
+	// for the first 100 waiters, and further back every 10 ms times Ahead, but at least once a minute.
+	Ahead int
 	// Expected is how long that will take, judged by the pace so far; 0 while there is none.
 	Expected time.Duration
+}
+
+// progressInterval is the refresh interval that Position documents. It grows with the position, so that a long queue costs the
+// server little.
+func progressInterval(ahead uint32) time.Duration {
+	return min(max(time.Duration(ahead)*10*time.Millisecond, time.Second), time.Minute)
 }
 
 // watch is what an acquire asks for besides its terms.

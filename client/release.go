@@ -10,39 +10,42 @@ import (
 )
 
 const (
-	// releaseLimit bounds a release, reconnecting and sending again included.
+	// releaseLimit bounds a release, reconnecting and sending again included. Only a server that has confirmed the
+	// token sequence of the grant gets it later.
 	releaseLimit = 5 * time.Second
 	// releaseRetry is how long one copy of it may stay without an answer before another is sent, elsewhere if possible.
 	releaseRetry = 1700 * time.Millisecond
 	// maxGivingBack is how many releases may run in the background. What finds no room is free when its lease is over.
-	maxGivingBack = 1024
+	// Close is exempt.
+	maxGivingBack = 1 << 17
 )
 
-// Release gives a key back that some process holds with this fencing token. Where there is a Ticket, use its Release.
+// Release gives a key back that some process holds with this fencing token. Where there is a Ticket, use its Release: a bare
+// token cannot be told from an equal one issued after a restart without DATA_DIR. For a key set, pass Ticket.Key.
 func (b *Broker) Release(ctx context.Context, key string, token uint64) error {
 	if err := checkKey(key); err != nil {
 		err.Op, err.Key = "release", key
 		return err
 	}
-	return b.release(ctx, key, token)
-}
-
-// release gives a key back, and returns nil only when a server has confirmed it.
-func (b *Broker) release(ctx context.Context, key string, token uint64) error {
+	r := b.newRelease(grant{key: key, token: token})
+	r.unbound = true
 	b.mu.Lock()
-	r := b.beginRelease(key, token)
+	b.beginRelease(r)
 	b.mu.Unlock()
 	return b.endRelease(ctx, Released, r, nil)
 }
 
+func (b *Broker) newRelease(g grant) *request {
+	r := b.newRequest(codec.Release, g.key)
+	r.token, r.sequence, r.deadline = g.token, g.sequence, r.start+releaseLimit
+	return r
+}
+
 // beginRelease sends a release. mu is held.
-func (b *Broker) beginRelease(key string, token uint64) *request {
-	r := b.newRequest(codec.Release, key)
-	r.token, r.deadline = token, r.start+releaseLimit
+func (b *Broker) beginRelease(r *request) {
 	b.releasing++
 	b.offer(r)
 	b.waitEarly(r)
-	return r
 }
 
 // endRelease waits for what becomes of a release, which is t's unless t is nil.
@@ -60,8 +63,10 @@ func (b *Broker) endRelease(ctx context.Context, what EventKind, r *request, t *
 	b.mu.Lock()
 	if r.err == ErrReleaseUnconfirmed {
 		b.mayStayHeld()
-		if t != nil && !b.closed && !r.suspect {
-			b.giveBack(ctx, r.key, r.token, t.lease)
+		if t != nil && !b.closed && !r.suspect && r.sequence.id != 0 {
+			retry := b.newRelease(r.grant())
+			retry.overdue = true
+			b.releaseInBackground(ctx, retry, t.lease)
 		}
 	}
 	if b.releasing--; b.releasing == 0 && b.closed {
@@ -111,7 +116,7 @@ func (b *Broker) repeat(r *request) (next instant) {
 	case r.over: // the answer was quicker
 	case now >= r.deadline:
 		if now < r.until && !r.suspect && !b.closed {
-			r.deadline = now + releaseLimit
+			r.deadline, r.overdue = now+releaseLimit, true
 		} else {
 			b.withdraw(r)
 			r.finish(unanswered[r.op], errors.Join(b.unreachable(), b.lastFailure()))
@@ -135,29 +140,34 @@ func (b *Broker) repeat(r *request) (next instant) {
 }
 
 // extend has the lease of a token begin anew, and says from when it counts. Who cannot wait for long ends it with giveUp.
-func (b *Broker) extend(ctx context.Context, key string, token uint64, lease time.Duration, giveUp <-chan struct{}) (begins instant, err error) {
-	r := b.newRequest(codec.Extend, key)
-	r.token, r.lease, r.deadline = token, lease, r.start+releaseLimit
+func (b *Broker) extend(ctx context.Context, g grant, lease time.Duration, giveUp <-chan struct{}) (begins instant, err error) {
+	r := b.newRequest(codec.Extend, g.key)
+	r.token, r.sequence, r.lease, r.deadline = g.token, g.sequence, lease, r.start+releaseLimit
 	b.mu.Lock()
 	b.offer(r)
 	b.mu.Unlock()
 	b.await(r, giveUp)
 	took := b.now() - r.start
 	if r.err != nil {
-		err = &Error{Kind: r.err, Op: "extend", Key: key, Addr: r.addr, After: took, Cause: r.cause}
+		err = &Error{Kind: r.err, Op: "extend", Key: g.key, Addr: r.addr, After: took, Cause: r.cause}
 	}
-	b.tell(Event{What: Extended, Context: ctx, Key: key, Addr: r.addr, Token: token, Start: time.Now().Add(-took), Took: took, Err: err})
+	b.tell(Event{What: Extended, Context: ctx, Key: g.key, Addr: r.addr, Token: g.token, Start: time.Now().Add(-took), Took: took, Err: err})
 	return r.first, err // the first copy: nobody knows which one was answered
 }
 
 // errNoRoom is why a release in the background was not sent.
 var errNoRoom = errors.New("too many releases in the background")
 
-// giveBack releases in the background, for as long as the lease may last: if a cluster has no leader for more than releaseLimit, all keys that
-// are given back meanwhile would else stay held until then. ctx is only told; a lease of 0 is not known. mu is held.
-func (b *Broker) giveBack(ctx context.Context, key string, token uint64, lease time.Duration) {
-	if b.givingBack >= maxGivingBack || b.ctx.Err() != nil {
-		b.logger.Warn("ticketing: a release finds no room; its key is free when the lease is over", "token", token)
+// giveBack releases in the background, and retries for as long as the lease may last if the token sequence is known:
+// a cluster may have no leader for more than releaseLimit. ctx is only told; a lease of 0 is not known. mu is held.
+func (b *Broker) giveBack(ctx context.Context, g grant, lease time.Duration) {
+	b.releaseInBackground(ctx, b.newRelease(g), lease)
+}
+
+func (b *Broker) releaseInBackground(ctx context.Context, r *request, lease time.Duration) {
+	key, token := r.key, r.token
+	if b.givingBack >= b.maxBackground && !b.closed || b.ctx.Err() != nil {
+		b.logger.Warn("ticketing: background release dropped; the key stays held until its lease expires", "token", token)
 		err := &Error{Kind: ErrReleaseUnconfirmed, Op: "release", Key: key, Cause: errNoRoom}
 		b.tell(Event{What: Dropped, Context: ctx, Key: key, Token: token, Start: time.Now(), Err: err})
 		if b.closed {
@@ -166,12 +176,14 @@ func (b *Broker) giveBack(ctx context.Context, key string, token uint64, lease t
 		return
 	}
 	b.givingBack++
-	r := b.beginRelease(key, token)
-	r.until = r.start + lease
+	if r.sequence.id != 0 {
+		r.until = r.start + lease
+	}
+	b.beginRelease(r)
 	b.running.Go(func() { // returns soon after the lease at the latest
 		err := b.endRelease(ctx, GivenBack, r, nil)
 		if err != nil && !errors.Is(err, ErrNotHeld) {
-			b.logger.Warn("ticketing: a release in the background was not confirmed", "token", token, "err", err)
+			b.logger.Warn("ticketing: background release not confirmed; the key may stay held until its lease expires", "token", token, "err", err)
 		}
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -182,12 +194,13 @@ func (b *Broker) giveBack(ctx context.Context, key string, token uint64, lease t
 // disown goes on calling a join off in the background whose caller gives it up without an answer: a leader that has died since may
 // have granted it, and nobody but the next one can say. mu is held.
 func (b *Broker) disown(r *request) {
-	if b.disowned >= maxGivingBack || b.ctx.Err() != nil {
+	if b.disowned >= b.maxBackground || b.ctx.Err() != nil {
 		b.mayStayHeld()
 		return // its key is free when the lease is over
 	}
 	c := *r // r is its caller's
 	c.done, c.timer, c.news = make(chan struct{}, 1), time.NewTimer(releaseLimit), nil
+	c.why = &Error{Kind: r.why.Kind} // never errWaitOver: no caller is left to take a grant
 	c.start = b.now()
 	c.deadline, c.until = c.start+releaseLimit, c.start+c.lease
 	r.question = question{}
@@ -202,6 +215,7 @@ func (b *Broker) disown(r *request) {
 		b.await(&c, nil)
 		b.mu.Lock()
 		defer b.mu.Unlock()
+		b.withdraw(&c)
 		c.drop()
 		delete(b.acquires, c.owner)
 		b.disowned--

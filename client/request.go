@@ -1,10 +1,8 @@
 package client
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
@@ -14,8 +12,11 @@ import (
 type request struct {
 	op       codec.Op
 	key      string
-	token    uint64 // of a release or an extension; of an acquire once it is granted
-	terms           // of an acquire; an extension has its lease
+	token    uint64   // of a release or an extension; of an acquire once it is granted
+	sequence sequence // that token belongs to
+	unbound  bool     // of Broker.Release: the sequence is that of the first server that it is written to
+	overdue  bool     // of a release past releaseLimit: only a server that has confirmed the sequence may get it
+	terms             // of an acquire; an extension has its lease
 	start    instant
 	deadline instant
 	until    instant // of a release or a call-off without a caller: how long the deadline is put off
@@ -23,13 +24,14 @@ type request struct {
 	suspect  bool    // of a release: perhaps it is its key that a server has refused, and each refusal costs a connection
 	patience instant // when the caller's context ends; 0: it has no deadline
 
-	session *session      // where it was queued last; nil: it waits for a connection
-	queued  bool          // it is in the queue of session, or in that of the broker
-	written instant       // when its frame was written last; 0: no byte of it can have been sent
-	told    time.Duration // the wait that this frame said
-	batch   uint64        // the write that this was part of
-	offset  int           // where its frame began in that write
-	addr    string        // the server that it was written to
+	session *session // where it was queued last; nil: it waits for a connection
+	queued  bool     // it is in the queue of session, or in that of the broker
+	written instant  // when its frame was written last; 0: no byte of it can have been sent
+	rank    rank     // in that queue
+	index   int      // in that queue
+	batch   uint64   // the write that this was part of
+	offset  int      // where its frame began in that write
+	addr    string   // the server that it was written to
 
 	question
 	joining // of an acquire
@@ -49,10 +51,11 @@ type request struct {
 // joining is what an acquire has besides where servers know places (PROTOCOL.md section 9).
 type joining struct {
 	owner  uint64
-	joined bool    // it was sent as a join, and may be sent again
-	first  instant // when it was first written, as whatever
-	begins instant // once it is granted: when its lease begins, at the earliest
-	heard  instant // when the server said last that it waits
+	joined bool     // it was sent as a join, and may be sent again
+	first  instant  // when it was first written, as whatever
+	begins instant  // once it is granted: when its lease begins, at the earliest
+	keys   []string // of a key set, sorted; nil for a single key
+	set    []byte   // keys, encoded
 	place  uint64
 	ahead  uint32
 	// refused is why a server ended the last connection that carried it; nil: it did not, or has heard it since.
@@ -68,7 +71,7 @@ func (b *Broker) newRequest(op codec.Op, key string) *request {
 		r = &request{done: make(chan struct{}, 2), timer: time.NewTimer(time.Hour)}
 		r.timer.Stop()
 	}
-	r.op, r.key, r.start = op, key, b.now()
+	r.op, r.key, r.start = op, key, b.exact()
 	return r
 }
 
@@ -91,8 +94,28 @@ func (r *request) waitSeconds(now instant, places bool) uint16 {
 	return uint16(min(max(0, wait)/time.Second, maxWaitSeconds))
 }
 
-// pause is how long a join waits until it is sent again.
-func (r *request) pause() time.Duration { return max((r.lease-r.work)/4, time.Second) }
+// lastCall returns when an acquire stops asking for its key.
+func (r *request) lastCall(resumable bool) instant {
+	if resumable {
+		return r.deadline - deadlineMargin
+	}
+	return r.deadline
+}
+
+// pause returns the interval at which a waiting acquire is sent again. Unless grants report the time waited, the lease counts
+// from the last copy that the server has read. Broker.mu is held.
+func (r *request) pause() time.Duration {
+	pause := max((r.lease-r.work)/4, time.Second)
+	if r.session != nil && r.session.timed {
+		pause = timedRefresh
+	}
+	if r.news != nil {
+		return min(pause, progressInterval(r.ahead))
+	}
+	return pause
+}
+
+func (r *request) grant() grant { return grant{r.key, r.token, r.sequence} }
 
 // finish ends a request and wakes who waits for it. Broker.mu is held; nothing refers to r afterwards but its caller.
 func (r *request) finish(kind, cause error) {
@@ -120,67 +143,66 @@ func (b *Broker) offer(r *request) {
 		r.finish(ErrClosed, nil)
 		return
 	}
-	if r.why == nil && b.isForbidden(r.key) {
+	if r.why == nil && b.isForbidden(r.allKeys()) {
 		r.forbidden()
 		return
 	}
-	s := b.choose()
-	if s != nil && !s.places && r.needsPlaces() {
+	if r.op != codec.Acquire && !r.unbound && b.superseded(r.sequence) {
+		r.finish(ErrNotHeld, errSuperseded)
+		return
+	}
+	s := b.choose(r)
+	if s != nil && !s.supports(r) {
 		if r.written == 0 {
-			r.finish(ErrUnsupportedDuration, r.tooLong())
+			r.finish(r.unsupported())
 			return
 		}
 		s = nil // this server was started anew, as a strict one: only another can know what became of r
 	}
-	r.session, r.queued = s, true
+	r.session = s
 	r.offered++
 	if s != nil {
-		s.queue = append(s.queue, r)
+		b.enqueue(r)
 		s.ring()
 		return
 	}
 	switch why := b.unreachable(); {
-	case r.op == codec.Acquire && r.written == 0 && why == ErrAuthFailed:
-		r.queued = false
+	case r.op == codec.Acquire && r.written == 0 && b.misconfigured():
 		r.finish(why, b.lastFailure())
 	case b.ctx.Err() != nil:
-		if r.queued = false; r.op == codec.Acquire {
+		if r.op == codec.Acquire {
 			why = errClosing // ErrClosed would say that nothing is taken
 		}
 		r.finish(unanswered[r.op], why)
 	default:
-		b.pending = append(b.pending, r)
+		b.enqueue(r)
 	}
 }
 
 // unanswered is what requests end as to which no answer came, and none can come any more.
 var unanswered = [...]error{codec.Acquire: ErrIndeterminate, codec.Release: ErrReleaseUnconfirmed, codec.Extend: ErrIndeterminate}
 
-// needsPlaces says whether only a server that knows places can carry r.
-func (r *request) needsPlaces() bool {
-	return r.op == codec.Extend || r.joined || r.wait > maxWaitSeconds*time.Second
+// supports reports whether the server has the extensions that r needs.
+func (s *session) supports(r *request) bool {
+	if r.set != nil {
+		return s.timed
+	}
+	return s.places || r.op != codec.Extend && !r.joined && r.wait <= maxWaitSeconds*time.Second
 }
 
-// tooLong says what a strict server does not allow.
-func (r *request) tooLong() error {
-	if r.op == codec.Extend {
-		return errors.New("this server cannot extend leases")
+// unsupported returns the outcome of a request that the server does not support.
+func (r *request) unsupported() (kind, cause error) {
+	switch {
+	case r.set != nil:
+		return ErrInvalidInput, errNoKeySets
+	case r.op == codec.Extend:
+		return ErrUnsupportedDuration, errors.New("the base protocol cannot renew leases; ask for a longer lease")
 	}
-	return fmt.Errorf("wait is %v; allowed are 0..%d s on this server", r.wait, maxWaitSeconds)
+	return ErrUnsupportedDuration, fmt.Errorf("wait is %v; the range is 0..%d s in the base protocol", r.wait, maxWaitSeconds)
 }
 
 // offerAll offers requests anew that a session will not carry. mu is held.
 func (b *Broker) offerAll(all []*request) {
-	for _, r := range all {
-		r.queued = false
-		b.offer(r)
-	}
-}
-
-// offerInOrder offers requests that others have not answered, or not taken: acquires in the order of their calls. What has no owner
-// goes before them, since a release may be of the key that is asked for next. mu is held.
-func (b *Broker) offerInOrder(all []*request) {
-	slices.SortStableFunc(all, func(a, b *request) int { return cmp.Compare(a.owner, b.owner) })
 	for _, r := range all {
 		b.offer(r)
 	}
@@ -188,22 +210,5 @@ func (b *Broker) offerInOrder(all []*request) {
 
 // offerPending offers once more what waits for a connection. mu is held.
 func (b *Broker) offerPending() {
-	waiting := b.pending
-	b.pending = nil
-	b.offerAll(waiting)
-}
-
-// withdraw takes a request out of the queue where it waits to be written. mu is held.
-func (b *Broker) withdraw(r *request) {
-	if !r.queued {
-		return
-	}
-	queue := &b.pending
-	if r.session != nil {
-		queue = &r.session.queue
-	}
-	if i := slices.Index(*queue, r); i >= 0 {
-		*queue = slices.Delete(*queue, i, i+1)
-	}
-	r.queued = false
+	b.offerAll(b.pending.drain())
 }

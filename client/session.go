@@ -21,8 +21,8 @@ const (
 
 // Reasons for the end of a session.
 var (
-	errAbandoned  = errors.New("a request was given up that the server may have read")
-	errUnanswered = errors.New("the server does not answer")
+	errAbandoned  = errors.New("connection closed to cancel an acquire")
+	errUnanswered = errors.New("the server is not responding")
 	errClosing    = errors.New("the broker is closed")
 )
 
@@ -38,10 +38,24 @@ type session struct {
 	wire   codec.ClientWire
 	gone   chan struct{} // closed when the session has ended; cause is set then
 
+	hello     *codec.Hello // the last one; nil: the server sends none
+	name      string       // the server's advertised address; empty: not known
+	sequence  sequence
+	timed     bool // the server supports key sets, and reports the time waited in its grants
+	graceEnds instant
+	follows   string  // the leader that the server named on connecting, which only followers do
+	admitted  bool    // it is or was usable
+	opened    instant // when it was admitted
+
+	inFlight   int         // used slots of the acquire window
+	quietSince instant     // the last answer, or the write that ended an idle period
+	watchdog   *time.Timer // runs checkLiveness
+	checkAt    instant     // when it fires; 0: it is stopped
+
 	ended   bool
 	cause   error
 	refusal error                  // what the server found wrong with a frame, or why it serves none; nil: nothing
-	queue   []*request             // not written yet
+	queue   sendQueue              // not written yet
 	tokens  map[subject]*request   // releases and extensions that wait for an answer
 	sharing map[subject][]*request // others that ask the same, and get the same answer
 	orphans map[uint64]string      // owners and keys of acquires that nobody waits for any more, and that were no joins
@@ -50,6 +64,7 @@ type session struct {
 	filled  uint64                 // writes that were begun
 	done    uint64                 // writes that are over
 	request codec.Request          // of the writer
+	readAt  instant                // when the replies in hand were read
 	reply   codec.Reply            // of the reader, as is settled
 	settled []*request             // answered, and their callers not yet woken
 }
@@ -64,14 +79,19 @@ type subject struct {
 // about is of a release or an extension.
 func (r *request) about() subject { return subject{r.op, r.token, r.key} }
 
-func newSession(b *Broker, n *node, conn net.Conn, places bool) *session {
+func newSession(b *Broker, n *node, h *handshake) *session {
 	s := &session{
-		Broker: b, node: n, conn: conn, wake: make(chan struct{}, 1), gone: make(chan struct{}),
-		places: places, wire: codec.ClientV1, tokens: map[subject]*request{}, sharing: map[subject][]*request{}, orphans: map[uint64]string{},
+		Broker: b, node: n, conn: h.conn, follows: h.leader, wake: make(chan struct{}, 1), gone: make(chan struct{}),
+		places: h.resumes, wire: codec.ClientV1, tokens: map[subject]*request{}, sharing: map[subject][]*request{}, orphans: map[uint64]string{},
 	}
 	if s.places {
 		s.wire = codec.ClientV1Places
 	}
+	if h.hello != nil {
+		s.setHello(*h.hello)
+	}
+	s.watchdog = time.AfterFunc(time.Hour, s.checkLiveness)
+	s.watchdog.Stop()
 	return s
 }
 
@@ -99,25 +119,34 @@ func (s *session) write() {
 	}
 }
 
-// fill takes what is queued and appends its frames. From here on all of it may be sent.
+// fill takes what is queued, as far as the send windows allow, and appends its frames. From here on all of it may be sent.
 func (s *session) fill(buf, key []byte) (frames, scratch []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.ended || len(s.queue) == 0 {
+	if s.ended || !s.sendable() {
 		return buf, key
 	}
 	now := s.exact()
 	s.filled++
-	for _, r := range s.queue {
-		r.queued = false
+	for s.sendable() {
+		r := s.queue[0]
+		s.withdraw(r)
 		if r.over { // a release that was answered on another connection
 			continue
 		}
-		if r.op == codec.Acquire && r.why == nil && now >= r.deadline {
-			if r.written == 0 {
-				r.finish(ErrTimeout, nil)
-			}
+		if !s.accepts(r) || !s.supports(r) { // a hello has come since it was queued
+			s.offer(r)
 			continue
+		}
+		if r.op == codec.Acquire && r.why == nil && now >= r.lastCall(s.places) {
+			if !r.joined {
+				r.finish(ErrTimeout, nil)
+				continue
+			}
+			r.why = errWaitOver
+		}
+		if r.unbound {
+			r.sequence, r.unbound = s.sequence, false
 		}
 		if r.op != codec.Acquire && s.share(r) {
 			continue
@@ -129,8 +158,6 @@ func (s *session) fill(buf, key []byte) (frames, scratch []byte) {
 		key = append(key[:0], r.key...)
 		buf = s.append(buf, r, now, key)
 	}
-	clear(s.queue)
-	s.queue = s.queue[:0]
 	return buf, key
 }
 
@@ -160,13 +187,21 @@ func (s *session) append(buf []byte, r *request, now instant, key []byte) []byte
 		s.request = codec.Request{Op: codec.Extend, Token: r.token, Lease: r.lease, Key: key}
 	case !s.places:
 		wait := r.waitSeconds(now, false)
-		r.told = time.Duration(wait) * time.Second
 		return s.wire.AppendAcquire(buf, r.owner, wait, uint16(r.lease/time.Second), key)
 	default:
 		r.joined = true
 		s.request = codec.Request{Op: codec.Acquire, Flags: codec.Placed, ID: r.owner, Age: now - r.first, Place: r.place, Key: key}
 		if r.why == nil {
 			s.request.Wait, s.request.Lease = time.Duration(r.waitSeconds(now, true))*time.Second, r.lease
+		}
+		if s.timed {
+			s.request.Flags |= codec.Timed
+			if s.request.Wait > 0 {
+				s.request.Wait = r.deadline - deadlineMargin/2 - now
+			}
+			if r.set != nil {
+				s.request.Key, s.request.Set = nil, r.set
+			}
 		}
 	}
 	return s.wire.AppendRequest(buf, &s.request)
@@ -199,13 +234,12 @@ func (s *session) end(cause error) {
 	}
 	s.ended, s.cause = true, cause
 	s.usable = slices.DeleteFunc(s.usable, func(o *session) bool { return o == s })
-	if s.node == s.leader && (s.leaderGone == 0 || !s.places) && !s.reaches(s.node) {
+	if s.leads() && (s.leaderGone == 0 || !s.places) && !s.reachesLeader() {
 		s.leaderGone = s.now()
 	}
-	queue := s.queue
-	s.queue = nil
+	s.watchdog.Stop()
 	s.resolve()
-	s.offerAll(queue)
+	s.offerAll(s.queue.drain())
 	close(s.gone)
 }
 
@@ -233,7 +267,7 @@ func (s *session) resolve() {
 			delete(s.sharing, about)
 		}
 	}
-	s.offerInOrder(again)
+	s.offerAll(again)
 }
 
 // askers are all who wait here for one answer about a token.
@@ -252,9 +286,13 @@ func (s *session) hangUp() {
 	}
 	s.conn.SetDeadline(time.Now().Add(drainLimit))
 	half, ok := s.conn.(interface{ CloseWrite() error })
-	if s.ctx.Err() != nil || !ok || half.CloseWrite() != nil {
-		s.conn.Close()
+	if s.ctx.Err() == nil && ok && half.CloseWrite() == nil {
+		select {
+		case <-time.After(drainLimit):
+		case <-s.ctx.Done():
+		}
 	}
+	s.conn.Close()
 }
 
 func (s *session) read(early []byte) {
@@ -274,7 +312,7 @@ func (s *session) read(early []byte) {
 		n, err := s.conn.Read(buf[len(buf):cap(buf)])
 		if buf = buf[:len(buf)+n]; n == 0 && err != nil {
 			s.mu.Lock()
-			s.end(fmt.Errorf("the connection has ended: %w", err))
+			s.end(fmt.Errorf("connection lost: %w", err))
 			s.mu.Unlock()
 			return
 		}
@@ -287,20 +325,34 @@ func (s *session) take(buf []byte) (used int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(buf) > 0 {
-		s.exact() // so that now is right for the leases that begin here
+		s.readAt = s.exact() // so that now is right for the leases that begin here
 	}
 	for {
-		n, err := s.wire.DecodeReply(buf[used:], &s.reply)
+		n, err := s.takeFrame(buf[used:])
 		if err != nil {
-			s.end(fmt.Errorf("a reply that no server sends: %w", err))
+			s.end(fmt.Errorf("malformed reply: %w", err))
 			return used, err
 		}
 		if n == 0 {
+			if s.sendable() {
+				s.ring()
+			}
 			return used, nil
 		}
 		used += n
+	}
+}
+
+// takeFrame handles the frame at the start of buf and returns its length, or 0 if it is incomplete. mu is held.
+func (s *session) takeFrame(buf []byte) (int, error) {
+	if s.hello != nil && codec.StartsHello(buf) {
+		return s.takeHello(buf)
+	}
+	n, err := s.wire.DecodeReply(buf, &s.reply)
+	if n > 0 {
 		if err := s.answer(&s.reply); err != nil {
 			s.end(err)
 		}
 	}
+	return n, err
 }

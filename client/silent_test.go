@@ -138,12 +138,12 @@ func TestSilenceToReleasesOfOneToken(t *testing.T) {
 func TestCloseWaitsForWhatIsCalledOff(t *testing.T) {
 	for _, c := range []struct {
 		close time.Duration // after the cancel
-		next  string        // what the next leader says, who is named 2 s after the cancel
+		next  string        // what the next leader says, who is named 1.5 s after the cancel
 		took  time.Duration
 		want  error
 	}{
-		{time.Second, "granted token=9", time.Second, nil},
-		{0, "granted token=9", 2 * time.Second, nil}, // the call has not ended
+		{time.Second, "granted token=9", 500 * time.Millisecond, nil},
+		{0, "granted token=9", 1500 * time.Millisecond, nil}, // the call has not ended
 		{time.Second, "hold", closeLimit, ErrReleaseUnconfirmed},
 		{0, "hold", closeLimit, ErrReleaseUnconfirmed},
 		{releaseLimit + time.Second, "hold", closeLimit, ErrReleaseUnconfirmed},
@@ -157,7 +157,7 @@ func TestCloseWaitsForWhatIsCalledOff(t *testing.T) {
 			synctest.Wait()
 			s.do("a:1> on connect always: stall")
 			cancel()
-			time.AfterFunc(2*time.Second, func() { s.do("b:1> now notice c:1") })
+			time.AfterFunc(1500*time.Millisecond, func() { s.do("b:1> now notice c:1") })
 			s.pass(c.close)
 			began := time.Now()
 			err := s.Close()
@@ -193,7 +193,7 @@ func TestCloseWithFullBuffers(t *testing.T) {
 // Keys that are given back while there is no leader, for longer than anybody waits for it, are free soon after there is one: who has heard
 // that a release is not confirmed need not do anything, and neither need those who have left it to the broker.
 func TestReleasedWithoutALeader(t *testing.T) {
-	play(t, "a:1", "", func(s *stage) {
+	placed(t, "a:1", "hello", func(s *stage) {
 		s.ready()
 		tickets := []*Ticket{s.hold("told"), s.hold("closed"), s.hold("again")}
 		s.do("on connect always: cut")

@@ -67,7 +67,8 @@ func play(t *testing.T, addrs, script string, test func(s *stage), opts ...Optio
 func stageIt(t *testing.T, addrs, script string, places bool, test func(s *stage), opts ...Option) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &stage{T: t, knows: places, servers: map[string]*stagedServer{}, began: time.Now()}
-		for addr := range strings.SplitSeq(addrs, ",") {
+		listed, _, _ := strings.Cut(addrs, "+") // servers behind a + exist, but the broker is not given them
+		for addr := range strings.SplitSeq(strings.ReplaceAll(addrs, "+", ","), ",") {
 			server := &stagedServer{incoming: make(chan net.Conn), closed: make(chan struct{})}
 			server.Server = faulty.Serve(server, "secret", func(e faulty.Event) {
 				server.mu.Lock()
@@ -88,7 +89,7 @@ func stageIt(t *testing.T, addrs, script string, places bool, test func(s *stage
 			return nil
 		}}, opts...)
 		var err error
-		if s.Broker, err = Open(addrs, all...); err != nil {
+		if s.Broker, err = Open(listed, all...); err != nil {
 			t.Fatal(err)
 		}
 		defer s.Broker.Close()
@@ -170,7 +171,7 @@ func (s *stage) ready() {
 		s.Broker.mu.Lock()
 		n := len(s.usable)
 		s.Broker.mu.Unlock()
-		if n >= max(2, len(s.nodes)) {
+		if n >= max(2, s.listed) {
 			return
 		}
 		time.Sleep(10 * time.Millisecond)
@@ -179,6 +180,9 @@ func (s *stage) ready() {
 }
 
 func (s *stage) dial(ctx context.Context, _, addr string) (net.Conn, error) {
+	if s.servers[addr] == nil {
+		return nil, errors.New("no such host")
+	}
 	up, down := newPipe(), newPipe()
 	client, server := &duplex{in: down, out: up}, &duplex{in: up, out: down}
 	select {

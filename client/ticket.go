@@ -4,13 +4,17 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/ticketing-go/ticketing/client/internal/lease"
 )
 
 // Ticket is a key that is held. Any goroutine may use it.
 type Ticket struct {
-	broker *Broker // whose mu guards all that changes
-	key    string
-	token  uint64
+	broker   *Broker // whose mu guards all that changes
+	key      string
+	keys     []string // of a key set; nil for a single key
+	token    uint64
+	sequence sequence
 	terms
 	begins  instant         // the lease counts from here at the earliest, so that it is never over sooner on the server
 	reserve time.Duration   // what is left of the lease when the context ends
@@ -18,6 +22,7 @@ type Ticket struct {
 
 	state        ticketState
 	others       []chan error // calls of Release that wait for what the first one comes to
+	superseded   bool         // its token sequence has ended: nothing is sent for it any more
 	left         bool         // by Leave
 	older, newer *Ticket      // in the registry
 	ctx          context.Context
@@ -36,7 +41,9 @@ const (
 	released
 )
 
-// Key is the key that is held.
+func (t *Ticket) grant() grant { return grant{t.key, t.token, t.sequence} }
+
+// Key is the key that is held; of a key set, the first of Keys.
 func (t *Ticket) Key() string { return t.key }
 
 // Token is the fencing token: higher than that of every grant before. Check it in the transaction that does the work, as
@@ -65,12 +72,13 @@ func reserve(work, left time.Duration) time.Duration {
 // Context ends while there is still time to finish or roll back: when as much is left of the lease as the option Work has
 // said, or half of what was left at first if that is less. context.Cause is ErrLost then. It also ends with the call of Release or
 // Close, whatever comes of that: then the cause is ErrNotHeld. If the context given to Acquire ends first, the cause is that one's.
+// If the server starts a new token sequence, it ends with ErrLost as soon as the broker has reconnected.
 // Use it for everything that is done under the key.
 func (t *Ticket) Context() context.Context {
 	t.broker.mu.Lock()
 	defer t.broker.mu.Unlock()
 	if t.cancel == nil {
-		t.ctx, t.cancel = context.WithCancelCause(t.parent)
+		t.ctx, t.cancel = context.WithCancelCause(lease.NewContext(t.parent, t))
 		if t.state != holding {
 			t.cancel(ErrNotHeld)
 		}
@@ -83,10 +91,18 @@ func (t *Ticket) Context() context.Context {
 // ErrNotHeld if the key is lost, and ErrIndeterminate if no server has answered within 5 s; then the old lease runs on. The end
 // of ctx changes nothing.
 func (t *Ticket) Extend(ctx context.Context) error {
-	begins, err := t.broker.extend(ctx, t.key, t.token, t.lease, nil)
+	t.broker.mu.Lock()
+	superseded := t.superseded
+	t.broker.mu.Unlock()
+	if superseded {
+		return t.supersededError("extend")
+	}
+	begins, err := t.broker.extend(ctx, t.grant(), t.lease, nil)
 	t.broker.mu.Lock()
 	defer t.broker.mu.Unlock()
 	switch {
+	case t.superseded:
+		return t.supersededError("extend")
 	case err == nil:
 		t.begins = max(t.begins, begins)
 		if t.state != released || t.left {
@@ -94,10 +110,19 @@ func (t *Ticket) Extend(ctx context.Context) error {
 			t.broker.held.add(t) // as the newest: those behind it may go before it
 		}
 	case errors.Is(err, ErrNotHeld):
-		t.begins = -t.lease // over
-		t.look()
+		t.lose()
 	}
 	return err
+}
+
+func (t *Ticket) supersededError(op string) error {
+	return &Error{Kind: ErrNotHeld, Op: op, Key: t.key, Cause: errSuperseded}
+}
+
+// lose ends the lease and the context. Broker.mu is held.
+func (t *Ticket) lose() {
+	t.begins = -t.lease
+	t.look()
 }
 
 // keepAlive has the lease begin anew as long as the ticket is held. Broker.mu is held, as for all that follows but wake.
@@ -156,13 +181,14 @@ func (t *Ticket) renew() {
 		t.look() // which has given up if the old lease ran out meanwhile
 	case errors.Is(err, ErrUnsupportedDuration):
 		t.renews = false
-		t.broker.logger.Warn("ticketing: the server cannot extend leases; the ticket ends with the one that it has", "lease", t.lease)
+		t.broker.logger.Warn("ticketing: the base protocol cannot renew leases, so KeepAlive has no effect", "lease", t.lease)
 	}
 }
 
 // Release gives the key back; the first in the queue has it in the same step. nil means that a server has confirmed it.
 // ErrNotHeld: it was not held any more; if Error.Repeated is set, perhaps a first copy of this release has freed it, whose
-// answer was lost with its connection. ErrReleaseUnconfirmed: nobody has confirmed it within 5 s. Then it goes on in the background, and
+// answer was lost with its connection. ErrReleaseUnconfirmed: nobody has confirmed it within 5 s. Then it goes on in the background if the
+// server has identified its token sequence, and
 // KeepAlive has ended, so that the key is free when the lease is over at the latest; Release may be called again.
 // The end of ctx changes nothing: a key must not stay held because its holder was canceled. Calls at the same time share one
 // release, and what it comes to.
@@ -175,13 +201,18 @@ func (t *Ticket) Release(ctx context.Context) error {
 		b.mu.Unlock()
 		return <-outcome
 	}
+	if t.superseded {
+		b.mu.Unlock()
+		return t.supersededError("release")
+	}
 	again := t.state == unconfirmed
 	if !t.begin() {
 		b.mu.Unlock()
 		return &Error{Kind: ErrNotHeld, Op: "release", Key: t.key}
 	}
-	r := b.beginRelease(t.key, t.token)
+	r := b.newRelease(t.grant())
 	r.again = again
+	b.beginRelease(r)
 	b.mu.Unlock()
 	return b.endRelease(ctx, Released, r, t)
 }
@@ -206,7 +237,7 @@ func (t *Ticket) Close() error {
 	defer t.broker.mu.Unlock()
 	if t.begin() {
 		t.over()
-		t.broker.giveBack(t.parent, t.key, t.token, t.lease)
+		t.broker.giveBack(t.parent, t.grant(), t.lease)
 	}
 	return nil
 }
@@ -226,7 +257,7 @@ func (t *Ticket) Leave() {
 // begin says whether the caller is the one who releases. From then on another may have the key: the context ends, and the lease
 // does not begin anew.
 func (t *Ticket) begin() bool {
-	if t.state == releasing || t.state == released {
+	if t.state == releasing || t.state == released || t.superseded {
 		return false
 	}
 	t.state = releasing
@@ -280,11 +311,12 @@ func (r *registry) remove(t *Ticket) {
 }
 
 // has says whether a token is held.
-func (r *registry) has(token uint64, key []byte) bool {
-	for t := r.oldest; t != nil; t = t.newer {
-		if t.token == token && t.key == string(key) {
-			return true
-		}
+func (r *registry) has(token uint64, key []byte) bool { return r.find(token, key) != nil }
+
+func (r *registry) find(token uint64, key []byte) *Ticket {
+	t := r.newest
+	for t != nil && (t.token != token || t.key != string(key)) {
+		t = t.older
 	}
-	return false
+	return t
 }

@@ -224,7 +224,8 @@ func TestGivingBackIsBounded(t *testing.T) {
 	play(t, "a:1", "", func(s *stage) {
 		s.ready()
 		var all []*Ticket
-		for range maxGivingBack + 7 {
+		s.maxBackground = 100
+		for range s.maxBackground + 7 {
 			all = append(all, s.hold("k"))
 		}
 		s.do("on release always: hold")
@@ -239,7 +240,7 @@ func TestGivingBackIsBounded(t *testing.T) {
 				s.is(e.Err, ErrReleaseUnconfirmed)
 			}
 		}
-		if logged := strings.Count(s.logged(), "finds no room"); dropped != 7 || logged != 7 {
+		if logged := strings.Count(s.logged(), "release dropped"); dropped != 7 || logged != 7 {
 			t.Errorf("%d dropped and %d logged, want 7", dropped, logged)
 		}
 	})
@@ -422,7 +423,7 @@ func TestCloseIsBounded(t *testing.T) {
 	}
 }
 
-// Close tells of every key that may stay held: also of those whose release fails before it has ended, or finds no room.
+// Close tells of every key that may stay held: also of those whose release fails before it has ended. It releases any number.
 func TestCloseCountsWhatStaysHeld(t *testing.T) {
 	play(t, "a:1", "on release always: silence", func(s *stage) {
 		s.ready()
@@ -436,11 +437,12 @@ func TestCloseCountsWhatStaysHeld(t *testing.T) {
 	})
 	play(t, "a:1", "", func(s *stage) {
 		s.ready()
-		for range maxGivingBack + 7 {
+		s.maxBackground = 100
+		for range 3000 {
 			s.hold("k")
 		}
-		if err := s.Close(); !errors.Is(err, ErrReleaseUnconfirmed) || !strings.Contains(err.Error(), "7 keys") {
-			t.Errorf("Close: %v, want 7 keys unconfirmed", err)
+		if err := s.Close(); err != nil || len(s.saw("a:1", "release")) != 3000 {
+			t.Errorf("Close: %v after %d releases, want 3000", err, len(s.saw("a:1", "release")))
 		}
 	})
 }
@@ -454,7 +456,7 @@ func TestErrors(t *testing.T) {
 		if !errors.As(err, &e) || e.Kind != ErrBusy || e.Key != "seat-12" || e.Owner == 0 || e.Addr != "a:1" || e.After != time.Second {
 			t.Errorf("error %+v", err)
 		}
-		if want := `acquire "seat-12": busy at a:1 after 1s`; err.Error() != want {
+		if want := `acquire "seat-12": busy at a:1 after 1s: ` + errBusyUnknown.Error(); err.Error() != want {
 			t.Errorf("error %q, want %q", err, want)
 		}
 	})
@@ -479,7 +481,7 @@ func TestOpenRefuses(t *testing.T) {
 		addrs string
 		opt   Option
 	}{
-		{"", nil}, {"a", nil}, {"a:1,", nil}, {"a:1,a:1", nil}, {":5225", nil}, {"a:0", nil}, {"a:65536", nil}, {"http://a:1", nil}, {"a:1", TLS("no-such-file")}, {"a:1", TLS("ticket_test.go")},
+		{"", nil}, {",", nil}, {"a:1,a:1", nil}, {":5225", nil}, {"a:0", nil}, {"a:65536", nil}, {"http://a:1", nil}, {"a:1", TLS("no-such-file")}, {"a:1", TLS("ticket_test.go")},
 		{"a:1", Token(strings.Repeat("s", 257))},
 	} {
 		opts := []Option{}

@@ -60,7 +60,9 @@ func (t *tap) read(p []byte, n int) {
 		var r codec.Request
 		var used int
 		var err error
-		if t.answered {
+		if string(t.rest[at:]) == codec.VersionCheck { // invalid by design, and the last frame of its connection
+			used = len(codec.VersionCheck)
+		} else if t.answered {
 			used, err = codec.V1Places.Decode(t.rest[at:], &r)
 		} else {
 			_, used, err = codec.V1Places.DecodeAnswer(t.rest[at:])
