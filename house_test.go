@@ -59,7 +59,8 @@ var permitted = map[string][]string{
 		"github.com/valyala/bytebufferpool", "golang.org/x/sys/unix",
 	},
 	"server/conformance": {"server", "settings", "codec"},
-	"client":             {"client", "codec"},
+	"client":             {"client", "codec", "internal/input"},
+	"client/clienttest":  {"client", "codec", "locktable"},
 	"internal/testdb":    {},
 	"internal/webdriver": {"bench/daemon"},
 	"client/fence":       {"client", "internal/testdb", "bench/daemon", "github.com/jackc/pgx/v5", "github.com/go-sql-driver/mysql", "modernc.org/sqlite"}, // drivers in its tests' module alone
