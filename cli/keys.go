@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,13 +11,13 @@ import (
 	"os/signal"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ticketing-go/ticketing/client"
+	"github.com/ticketing-go/ticketing/internal/input"
 )
 
 const (
@@ -28,15 +29,15 @@ const (
 )
 
 const keysHelp = `
-Servers: --servers or TICKETING_ADDR, host:port with commas between; else ` + defaultServer + `. The client token: TICKETING_CLIENT_TOKEN, or
-a file that --client-token-file names; it has no flag, because command lines are seen by all. Durations are seconds, or as 1m30s.
+Servers come from --servers or TICKETING_ADDR (default ` + defaultServer + `). The client token comes from --client-token-file or
+TICKETING_CLIENT_TOKEN, never from the command line, which other users can read. Durations are seconds, or have units: 1m30s.
 
-Exit codes: 120 busy, 121 indeterminate (nobody can know whether the key is held), 122 not connected, 123 lost, 124 timed out.`
+Exit codes: 120 busy, 121 indeterminate (the lock may or may not be held), 122 not connected, 123 lock lost, 124 timed out.`
 
 // keyFlags are those of all commands that take or give back a key.
 type keyFlags struct {
 	servers, tokenFile, tls string
-	json                    bool
+	json, strict, noFollow  bool
 	wait, lease, work       seconds
 	reserve                 seconds // of a lease that is not given: more than wait and work
 	given                   func(flag string) bool
@@ -53,12 +54,16 @@ func (s *seconds) Type() string { return "duration" }
 
 // Set reads 90, 1.5 or 1m30s.
 func (s *seconds) Set(text string) error {
+	if d, ok := input.Duration(input.Value(text), time.Second); ok {
+		*s = seconds(d)
+		return nil
+	}
 	if _, err := strconv.ParseFloat(text, 64); err == nil {
 		text += "s"
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil {
-		return fmt.Errorf("%q is no time: say seconds, or as 1m30s", text)
+		return fmt.Errorf("%q is not a duration; use seconds, or units as in 1m30s", text)
 	}
 	*s = seconds(d)
 	return nil
@@ -74,18 +79,20 @@ func (s *seconds) roundUp() {
 func (f *keyFlags) add(w *World, c *cobra.Command) {
 	c.GroupID, c.ValidArgsFunction = "keys", w.completeKey
 	set := c.Flags()
-	set.StringVar(&f.servers, "servers", "", "one node, or all members of a cluster, `host:port,...`")
+	set.StringVar(&f.servers, "servers", "", "server addresses, `host:port,...`; any member of a cluster leads to the leader")
 	set.StringVar(&f.tokenFile, "client-token-file", "", "`file` with the client token")
 	set.StringVar(&f.tls, "tls", "", "off, system-roots, the `file` of a CA, or insecure-skip-verify for tests (or TICKETING_TLS)")
-	set.BoolVar(&f.json, "json", false, "say the outcome as JSON")
+	set.BoolVar(&f.json, "json", false, "print the outcome as JSON")
+	set.BoolVar(&f.strict, "strict", false, "use only the base protocol: no renewal, key sets or restart detection")
+	set.BoolVar(&f.noFollow, "no-follow", false, "connect only to --servers, not to the address that the leader advertises")
 }
 
 // addTimes adds what an acquire takes.
 func (f *keyFlags) addTimes(c *cobra.Command) {
 	f.wait, f.work, f.given = seconds(defaultWait), seconds(defaultWork), c.Flags().Changed
-	c.Flags().Var(&f.wait, "wait", "how long to queue for the key; 0: one attempt")
-	c.Flags().Var(&f.work, "work", "how long the work may take; with --lease alone as long as that leaves")
-	c.Flags().Var(&f.lease, "lease", "how long the key is held at most (default enough for wait and work)")
+	c.Flags().Var(&f.wait, "wait", "how long to wait for the lock; 0 tries once")
+	c.Flags().Var(&f.work, "work", "time that the work needs; with only --lease, what remains of it after --wait")
+	c.Flags().Var(&f.lease, "lease", "maximum time to hold the lock (default enough for wait and work)")
 	c.Flags().Lookup("lease").DefValue = ""
 }
 
@@ -111,37 +118,51 @@ func (w *World) connect(f *keyFlags) (*client.Broker, error) {
 			return nil, usage("--work %v does not fit into --lease %v: give a shorter --work, or a longer --lease", &f.work, &f.lease)
 		}
 		if f.work >= seconds(longestLease) {
-			return nil, usage("--work %v: it must be below %v; ticketing lock without --work runs longer commands, where the server can extend leases",
+			return nil, usage("--work %v: it must be below %v; for longer commands use ticketing lock without --work, which renews the lease",
 				&f.work, longestLease)
 		}
 	}
-	servers, secret, tls := f.servers, w.setting("TICKETING_CLIENT_TOKEN"), f.tls
-	if servers == "" {
-		servers = w.setting("TICKETING_ADDR")
-	}
-	if servers == "" {
-		servers = defaultServer
-	}
-	if tls == "" {
-		tls = w.setting("TICKETING_TLS")
-	}
-	if f.tokenFile != "" {
-		b, err := os.ReadFile(f.tokenFile)
-		if err != nil {
-			return nil, exit{err, exitUsage}
-		}
-		secret = strings.TrimSpace(string(b))
-		if strings.ContainsAny(secret, " \t\r\n") {
-			return nil, usage("--client-token-file %s: want one token and nothing else; this looks like the server's list", f.tokenFile)
-		}
+	secret, err := w.clientToken(f)
+	if err != nil {
+		return nil, usage("--client-token-file: %w", err)
 	}
 	f.tokenless = secret == ""
 	quiet := slog.New(slog.DiscardHandler) // errors say what there is to say
-	b, err := client.Open(servers, client.Token(secret), client.TLS(tls), client.Logger(quiet))
+	options := []client.Option{
+		client.Token(secret), client.TLS(cmp.Or(f.tls, w.setting("TICKETING_TLS"))), client.Logger(quiet), client.FollowLeader(!f.noFollow),
+	}
+	if f.strict {
+		options = append(options, client.Strict())
+	}
+	b, err := client.Open(cmp.Or(f.servers, w.setting("TICKETING_ADDR"), defaultServer), options...)
 	if err != nil {
 		return nil, exit{err, exitUsage}
 	}
 	return b, nil
+}
+
+// clientToken returns the client token. An empty file means none, which an open server accepts.
+func (w *World) clientToken(f *keyFlags) (string, error) {
+	if f.tokenFile == "" {
+		return w.setting("TICKETING_CLIENT_TOKEN"), nil
+	}
+	token, warning, err := input.ReadToken(input.Path(f.tokenFile))
+	if err != nil && isBlank(input.Path(f.tokenFile)) {
+		return "", nil
+	}
+	if warning != "" && !f.json {
+		fmt.Fprintln(w.Errs, "ticketing: warning:", warning)
+	}
+	return token, err
+}
+
+// isBlank reports whether a file has no text. A pipe does not count: it is blank once it has been read.
+func isBlank(path string) bool {
+	if info, err := os.Stat(path); err != nil || info.Mode()&os.ModeNamedPipe != 0 {
+		return false
+	}
+	lines, err := input.ReadLines(path)
+	return err == nil && len(lines) == 0
 }
 
 // outcomes are the words and exit codes for what the client says, in the order in which they are looked for.
@@ -160,12 +181,13 @@ var outcomes = []struct {
 
 // outcome is what --json prints.
 type outcome struct {
-	Key       string  `json:"key"`
-	Outcome   string  `json:"outcome"` // held, released, done, or why not
-	Token     uint64  `json:"token,omitempty"`
-	Remaining float64 `json:"remaining_seconds,omitempty"` // of the lease
-	ExitCode  int     `json:"exit_code"`                   // of this program
-	Error     string  `json:"error,omitempty"`
+	Key       string   `json:"key"`
+	Keys      []string `json:"keys,omitempty"` // of ticketing lock with several; Key is the first
+	Outcome   string   `json:"outcome"`        // held, released, done, or why not
+	Token     uint64   `json:"token,omitempty"`
+	Remaining float64  `json:"remaining_seconds,omitempty"` // of the lease
+	ExitCode  int      `json:"exit_code"`                   // of this program
+	Error     string   `json:"error,omitempty"`
 	// CommandExitCode is of the command of ticketing lock, if that has ended by itself.
 	CommandExitCode *int `json:"command_exit_code,omitempty"`
 }
@@ -173,7 +195,7 @@ type outcome struct {
 // conclude gives an error of the client its exit code, and prints o where JSON is wanted, which then says everything.
 func (w *World) conclude(f *keyFlags, o outcome, err error) error {
 	if f.tokenless && errors.Is(err, client.ErrAuthFailed) {
-		why := "no client token was given: TICKETING_CLIENT_TOKEN or --client-token-file"
+		why := "no client token was given; set TICKETING_CLIENT_TOKEN or --client-token-file"
 		if f.tokenFile != "" {
 			why = f.tokenFile + " is empty"
 		}
@@ -241,9 +263,9 @@ func (w *World) acquireCommand() *cobra.Command {
 	var f keyFlags
 	c := &cobra.Command{
 		Use: "acquire KEY", Args: exactly("KEY"),
-		Short: "Take a key, print its fencing token, and leave it held",
-		Long: "Takes a key, prints its fencing token, and leaves the key held: until the lease is over, or until it is released with\n" +
-			"ticketing release KEY TOKEN. Where one command does the work, ticketing lock is safer.\n" + keysHelp,
+		Short: "Acquire a lock, print its fencing token, and leave it held",
+		Long: "Acquires KEY, prints its fencing token, and leaves the lock held until the lease expires or it is released with\n" +
+			"ticketing release KEY TOKEN. If a single command does the work, ticketing lock is safer.\n" + keysHelp,
 		RunE: func(c *cobra.Command, args []string) error {
 			o := outcome{Key: args[0], Outcome: "invalid_input"}
 			b, err := w.connect(&f)
@@ -263,7 +285,7 @@ func (w *World) acquireCommand() *cobra.Command {
 				_, err = fmt.Fprintln(w.Out, o.Token)
 			}
 			if err != nil { // nobody could give the key back
-				return errors.Join(fmt.Errorf("the token cannot be printed, and the key is given back: %w", err), ticket.Release(ctx))
+				return errors.Join(fmt.Errorf("cannot print the fencing token, so the lock is released: %w", err), ticket.Release(ctx))
 			}
 			ticket.Leave()
 			return nil
@@ -278,14 +300,14 @@ func (w *World) releaseCommand() *cobra.Command {
 	var f keyFlags
 	c := &cobra.Command{
 		Use: "release KEY TOKEN", Args: exactly("KEY", "TOKEN"),
-		Short: "Give back a key that was taken with acquire",
-		Long: "Gives back a key that was taken with ticketing acquire, which has printed TOKEN. An operator takes a key from whoever has\n" +
-			"it with --force: see ticketing release --force --help.\n" + keysHelp,
+		Short: "Release a lock by its fencing token",
+		Long: "Releases KEY, given the TOKEN that ticketing acquire printed. A node without DATA_DIR reuses tokens after a restart, so an\n" +
+			"old TOKEN can match a new holder. To release another client's lock, see ticketing release --force --help.\n" + keysHelp,
 		RunE: func(c *cobra.Command, args []string) error {
 			o := outcome{Key: args[0], Outcome: "invalid_input"}
 			token, err := strconv.ParseUint(args[1], 10, 64)
 			if err != nil {
-				return w.conclude(&f, o, usage("token %q: want the number that ticketing acquire has printed", args[1]))
+				return w.conclude(&f, o, usage("token %q: want the number that ticketing acquire printed", args[1]))
 			}
 			b, err := w.connect(&f)
 			if err != nil {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -19,49 +20,58 @@ import (
 	"github.com/ticketing-go/ticketing/client"
 )
 
-const lockHelp = `Takes KEY, runs COMMAND, and gives the key back when it has ended. COMMAND finds TICKETING_KEY and TICKETING_FENCING_TOKEN in
-its environment; let what it writes to check the token.
+const lockHelp = `Acquires KEY, runs COMMAND, and releases the lock when COMMAND exits. Up to 16 keys are acquired together, all or none, in
+any order and without deadlock.
 
-COMMAND may take as long as it likes, where the server can extend leases and no --lease is given; elsewhere as long as --work says.
+COMMAND's environment has TICKETING_FENCING_TOKEN (valid for every key), TICKETING_KEYS (all keys, sorted and separated by
+spaces) and TICKETING_KEY (the first of them), but not the client token. Pass the fencing token to the protected resource,
+which must reject stale tokens.
 
-Nothing of COMMAND outlives the key: it and all that it has started get SIGTERM when the lease is nearly over, and SIGKILL before
-anybody else can have the key; also when this program is killed or stopped. What COMMAND leaves running is ended before the key is
-given back. The client token does not reach COMMAND.
+The lease is renewed while COMMAND runs. With --lease, or if the server cannot renew leases, COMMAND must finish within --work.
 
-What has left COMMAND's process group, as timeout and setsid do, is found on Linux alone, by TICKETING_LOCKS in its environment. Start
-a daemon that is to stay with env -u TICKETING_LOCKS setsid. What sudo starts cannot be ended.
+COMMAND and its children get SIGTERM when the lease is about to expire and SIGKILL before it does, even if this program is
+killed or suspended. They get SIGKILL as soon as a server is found to have lost the lock. Processes that COMMAND leaves
+running are terminated before the release.
 
-COMMAND has the terminal if it reads and writes there, or else when it asks there. Ctrl-Z does not stop its work: if the shell says
-"Stopped", let fg or bg follow before the lease is over.
+Processes that leave COMMAND's process group (timeout, setsid) are found only on Linux, by TICKETING_LOCKS in their environment.
+To start a daemon that outlives the lock, use env -u TICKETING_LOCKS setsid. Processes started by sudo cannot be terminated.
+
+COMMAND can use the terminal. Ctrl-Z does not suspend it: if the shell prints "Stopped", run fg or bg before the lease expires.
 ` + keysHelp + `
-Else the exit code is COMMAND's: 126 if it cannot be run, 127 if it is not there, 128 and more if a signal has ended it. After 120, 121,
-122 and 124 COMMAND has not run, unless the code is its own: --json tells, on standard error, by command_exit_code.`
+Otherwise the exit code is COMMAND's: 126 if it cannot be run, 127 if it is not found, 128+N if signal N killed it. After 120,
+121, 122 and 124, COMMAND has not run, unless it returned that code itself: see command_exit_code in --json (on standard error).`
 
 func (w *World) lockCommand() *cobra.Command {
 	var f keyFlags
 	c := &cobra.Command{
-		Use:   "lock KEY [flags] -- COMMAND [ARGUMENT...]",
-		Short: "Run a command while a key is held",
+		Use:   "lock KEY... [flags] -- COMMAND [ARGUMENT...]",
+		Short: "Run a command while holding a lock on one or more keys",
 		Long:  lockHelp,
 
 		DisableFlagsInUseLine: true,
 		Example: "  ticketing lock nightly-report -- ./report.sh\n" +
-			"  ticketing lock seat-12 --wait 5 --work 2m -- ./sell.sh 12",
+			"  ticketing lock seat-12 seat-13 --wait 5 --work 2m -- ./sell.sh 12 13",
 		Args: func(c *cobra.Command, args []string) error {
-			if c.ArgsLenAtDash() != 1 || len(args) < 2 {
-				return usage("%s takes KEY -- COMMAND", c.CommandPath())
+			if keys := c.ArgsLenAtDash(); keys < 1 || keys == len(args) {
+				return usage("%s takes KEY -- COMMAND, with one or more keys", c.CommandPath())
 			}
 			return nil
 		},
-		RunE: func(c *cobra.Command, args []string) error { return w.lock(c.Context(), &f, args[0], args[1:]) },
+		RunE: func(c *cobra.Command, args []string) error {
+			return w.lock(c.Context(), &f, args[:c.ArgsLenAtDash()], args[c.ArgsLenAtDash():])
+		},
 	}
 	f.add(w, c)
 	f.addTimes(c)
 	return c
 }
 
-func (w *World) lock(ctx context.Context, f *keyFlags, key string, command []string) error {
-	o := outcome{Key: key, Outcome: "not_run"}
+func (w *World) lock(ctx context.Context, f *keyFlags, keys, command []string) error {
+	keys = slices.Compact(slices.Sorted(slices.Values(keys)))
+	o := outcome{Key: keys[0], Outcome: "not_run"}
+	if len(keys) > 1 {
+		o.Keys = keys
+	}
 	path, err := exec.LookPath(command[0])
 	if err != nil { // before the key is taken
 		code := exitCannotRun
@@ -77,7 +87,7 @@ func (w *World) lock(ctx context.Context, f *keyFlags, key string, command []str
 	defer b.Close()
 	guard, err := startGuard()
 	if err != nil {
-		return w.report(f, o, exit{fmt.Errorf("the process that ends COMMAND if this one cannot: %w", err), exitCannotRun})
+		return w.report(f, o, exit{fmt.Errorf("cannot start the watchdog process: %w", err), exitCannotRun})
 	}
 	defer guard.dismiss()
 	seclude()
@@ -87,7 +97,7 @@ func (w *World) lock(ctx context.Context, f *keyFlags, key string, command []str
 	waiting, cancel := interruptible(ctx)
 	options, done := w.lockOptions(f)
 	w.lookForServer(waiting, b)
-	ticket, err := b.Acquire(waiting, key, options...)
+	ticket, err := b.AcquireAll(waiting, keys, options...)
 	cancel()
 	done()
 	if err != nil {
@@ -97,6 +107,9 @@ func (w *World) lock(ctx context.Context, f *keyFlags, key string, command []str
 	code, err := w.runHolding(ticket, guard, signals, time.Duration(f.work), path, command)
 	left := ticket.Remaining()
 	released := ticket.Release(ctx)
+	if errors.Is(err, client.ErrLost) && errors.Is(released, client.ErrSequenceChanged) {
+		err = fmt.Errorf("the lock was lost and the command was killed: %w", released)
+	}
 	if err != nil {
 		return w.report(f, o, err)
 	}
@@ -107,7 +120,7 @@ func (w *World) lock(ctx context.Context, f *keyFlags, key string, command []str
 	}
 	o.ExitCode = code
 	if left > 0 && inDoubt(released) {
-		return w.report(f, o, exit{fmt.Errorf("the command has ended in time, and its key is free when the lease is over, at the latest: %w", released), code})
+		return w.report(f, o, exit{fmt.Errorf("the command finished in time, but the lock may stay held until its lease expires: %w", released), code})
 	}
 	if err := w.report(f, o, released); err != nil || code == exitGood {
 		return err
@@ -131,6 +144,9 @@ func interrupted(signals chan os.Signal) bool {
 
 // inDoubt says whether a release may have failed only because an answer was lost.
 func inDoubt(released error) bool {
+	if errors.Is(released, client.ErrSequenceChanged) {
+		return false
+	}
 	var e *client.Error
 	return errors.Is(released, client.ErrReleaseUnconfirmed) || errors.As(released, &e) && e.Repeated
 }
@@ -162,7 +178,7 @@ func (w *World) lockOptions(f *keyFlags) (options []client.AcquireOption, done f
 		options = append(options, client.Progress(func(p client.Position) {
 			text := "waiting: you are next"
 			if p.Ahead > 0 {
-				text = fmt.Sprintf("waiting: %d before you", p.Ahead)
+				text = fmt.Sprintf("waiting: %d ahead of you", p.Ahead)
 			}
 			if p.Expected > 0 {
 				text += fmt.Sprintf(", about %v", p.Expected.Round(time.Second))
@@ -220,7 +236,8 @@ func (w *World) runHolding(ticket *client.Ticket, guard *guard, signals chan os.
 			group.clear()
 			byGuard := code == exitSignal+int(syscall.SIGKILL) && ticket.Remaining() <= kill // where this process was not run in time
 			if asked || byGuard {
-				return 0, fmt.Errorf("%s: %w, and the command was ended", ticket.Key(), client.ErrLost)
+				return 0, fmt.Errorf("%q: %w, so the command was terminated; check the server, or allow more time with --work or --lease",
+					strings.Join(ticket.Keys(), " "), client.ErrLost)
 			}
 			return code, err
 		case s := <-signals:
@@ -272,5 +289,5 @@ next:
 		env = append(env, entry)
 	}
 	return append(env, "TICKETING_KEY="+ticket.Key(), "TICKETING_FENCING_TOKEN="+strconv.FormatUint(ticket.Token(), 10),
-		markName+"="+os.Getenv(markName)+mark)
+		"TICKETING_KEYS="+strings.Join(ticket.Keys(), " "), markName+"="+os.Getenv(markName)+mark)
 }

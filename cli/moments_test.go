@@ -40,7 +40,7 @@ func TestAcquireIntoAClosedPipe(t *testing.T) {
 		cmd.Stdout = writer
 		cmd.Run()
 		writer.Close()
-		if code := cmd.ProcessState.ExitCode(); code != exitBad || released.Load() != 1 || !strings.Contains(out.String(), "given back") {
+		if code := cmd.ProcessState.ExitCode(); code != exitBad || released.Load() != 1 || !strings.Contains(out.String(), "is released") {
 			t.Errorf("%q: exit code %d, %d releases, %q", flags, code, released.Load(), out)
 		}
 	}

@@ -100,7 +100,7 @@ func TestTerminal(t *testing.T) {
 	user := onTerminal(t, cmd)
 	defer cmd.Wait()
 	defer cmd.Process.Kill()
-	user.expect("waiting: 3 before you")
+	user.expect("waiting: 3 ahead of you")
 	do("forget")
 	for s.Do("answer granted") != nil { // the place is told before the request is on hold
 		<-time.After(time.Millisecond)
