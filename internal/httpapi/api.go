@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"path"
 	"sync/atomic"
 	"time"
 
@@ -116,7 +117,10 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	who, rejected := a.authenticate(r)
 	if rejected == nil {
-		rejected = screenQuery(r.URL.RawQuery)
+		rejected = screenQuery(r.URL)
+	}
+	if rejected == nil && path.Clean(r.URL.Path) != r.URL.Path { // the mux would redirect an empty ID to another route
+		rejected = errUnknownRoute
 	}
 	r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
 	if rejected == nil && who != nil && r.ContentLength != 0 {

@@ -2,13 +2,16 @@ package httpapi
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -18,11 +21,11 @@ import (
 // would silently reinterpret.
 
 // screenQuery rejects parameters that would be read as absent. A DELETE with an empty serial must not end any reservation.
-func screenQuery(raw string) *problem {
-	if raw == "" {
+func screenQuery(u *url.URL) *problem {
+	if u.RawQuery == "" {
 		return nil
 	}
-	query, err := url.ParseQuery(raw)
+	query, err := url.ParseQuery(u.RawQuery)
 	if err != nil {
 		return malformed("query", err.Error())
 	}
@@ -31,6 +34,7 @@ func screenQuery(raw string) *problem {
 			return invalid("query."+name, "expected exactly one non-empty value")
 		}
 	}
+	u.RawQuery = query.Encode() // huma does not decode names
 	return nil
 }
 
@@ -58,23 +62,43 @@ func (a *API) bufferBody(r *http.Request) (large bool, _ *problem) {
 		return large, malformed("body", "truncated or incorrectly chunked")
 	case len(body) > maxBodyBytes:
 		return large, errTooLarge
+	case ignoresBody(r) && !slices.Contains([]string{"", "{}", "[]", "null"}, string(bytes.TrimSpace(body))):
+		return large, invalid("body", "this request takes no body: wait and serial are query parameters")
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	r.Header.Del("Content-Type") // every body is JSON, although curl -d labels it as a form
 	return large, screenJSON(body)
 }
 
+func ignoresBody(r *http.Request) bool {
+	return r.Method == http.MethodDelete || r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/wait")
+}
+
 // screenJSON bounds the number of values, each of which may cost a validation error. It also rejects text that encoding/json
-// would replace with U+FFFD, which would make different keys equal. Syntax is left to the decoder.
+// would replace with U+FFFD, which would make different keys equal, and repeated fields, of which only the last
+// would be validated. Syntax is left to the decoder.
 func screenJSON(body []byte) *problem {
 	if !utf8.Valid(body) {
 		return malformed("body", "expected UTF-8")
 	}
-	values, quoted := 0, false
-	for i := 0; i < len(body); i++ {
+	values, quoted, opened := 0, false, 0
+	fields := map[string]bool{} // request bodies have no nested objects
+	for i := 0; i < len(body) && values <= maxBodyValues; i++ {
 		switch c := body[i]; {
 		case c == '"':
-			quoted = !quoted
+			if quoted = !quoted; quoted {
+				opened = i
+			}
+		case c == ':' && !quoted:
+			var name string
+			if json.Unmarshal(body[opened:i], &name) != nil {
+				return nil // a syntax error
+			}
+			if fields[name] {
+				return invalid("body."+name, "duplicate field")
+			}
+			fields[name] = true
+			values++
 		case c == '\\':
 			if first := escapedRune(body[i:]); utf16.IsSurrogate(first) {
 				if i += escapeBytes; utf16.DecodeRune(first, escapedRune(body[i:])) == utf8.RuneError {
