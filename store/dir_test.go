@@ -121,7 +121,7 @@ func TestDirectoriesThatMustNotBeUsed(t *testing.T) {
 
 // What a newer version has written is whole: who goes back by mistake is not told to move it away.
 func TestDirectoriesOfANewerVersion(t *testing.T) {
-	for _, text := range []string{`{"version":2,"starts":1}`, `{"version":2,"starts":"one"}`} {
+	for _, text := range []string{`{"version":3,"starts":1}`, `{"version":3,"starts":"one"}`} {
 		single, member := t.TempDir(), t.TempDir()
 		if err := errors.Join(os.WriteFile(filepath.Join(single, singleName), []byte(text), 0o600),
 			os.WriteFile(filepath.Join(member, identityName), []byte(text), 0o600)); err != nil {

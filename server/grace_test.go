@@ -1,0 +1,137 @@
+package server
+
+import (
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/settings"
+	"github.com/ticketing-go/ticketing/store"
+)
+
+// grantLog is a table's sink that remembers the last token granted.
+type grantLog struct{ token locktable.Token }
+
+func (g *grantLog) Reply(r *locktable.Reply) {
+	if r.Kind == locktable.Granted {
+		g.token = r.Token
+	}
+}
+
+// tokenNode is a node with PERSIST=tokens and no listeners, for virtual time.
+type tokenNode struct {
+	*Server
+	grantLog
+	t *testing.T
+}
+
+func startTokenNode(t *testing.T, dir string) *tokenNode {
+	cfg, _, err := settings.Load(nil, []string{"DATA_DIR=" + dir})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := &tokenNode{t: t, Server: &Server{settings: cfg, log: slog.New(slog.DiscardHandler), host: newHost(1)}}
+	n.decider = newDecider(n.host, n.limits(), 1)
+	n.decider.table = newTable(n.limits(), 1, &n.grantLog)
+	if err := n.beginAlone(); err != nil {
+		t.Fatal(err)
+	}
+	n.decider.start()
+	return n
+}
+
+func (n *tokenNode) stop() {
+	close(n.decider.quit)
+	<-n.decider.ended
+	n.kept.stop()
+}
+
+// acquire takes a key, and returns a function that renews its lease, or releases it when given 0.
+func (n *tokenNode) acquire(key string, lease time.Duration) func(time.Duration) {
+	d, keys := n.decider, append(locktable.KeySet{byte(len(key))}, key...)
+	d.do(func() { d.table.Acquire(d.now(), &locktable.Acquire{Session: 1, ID: 1, Keys: keys, Lease: lease}) })
+	synctest.Wait()
+	held := locktable.Release{Session: 1, ID: 1, Keys: keys}
+	d.do(func() { held.Token = n.token })
+	return func(lease time.Duration) {
+		d.do(func() {
+			if lease == 0 {
+				d.table.Release(d.now(), &held)
+			} else {
+				d.table.Extend(d.now(), &held, lease)
+			}
+		})
+		synctest.Wait()
+	}
+}
+
+// wantGrace checks the grace period that would follow a crash at this moment.
+func (n *tokenNode) wantGrace(least, most time.Duration) {
+	n.t.Helper()
+	synctest.Wait()
+	image := n.t.TempDir()
+	if err := os.CopyFS(image, os.DirFS(n.settings.DataDir)); err != nil {
+		n.t.Fatal(err)
+	}
+	f, err := store.OpenTokenFile(image, 1)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	defer f.Close()
+	if got := f.Grace(); got < least || got > most {
+		n.t.Errorf("the grace period would be %v, want %v to %v", got, least, most)
+	}
+}
+
+func TestGracePeriodShrinksWithTheLeases(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		n := startTokenNode(t, dir)
+		mistake := n.acquire("mistake", 8*time.Hour)
+		n.acquire("seat", 100*time.Second)
+		<-time.After(20 * time.Second)
+		n.wantGrace(8*time.Hour-20*time.Second, 9*time.Hour)
+		mistake(0)
+		<-time.After(10 * time.Second)
+		n.wantGrace(70*time.Second, 80*time.Second)
+		n.stop()
+
+		n = startTokenNode(t, dir) // has forgotten the seat, whose lease still runs
+		<-time.After(40 * time.Second)
+		n.wantGrace(30*time.Second, 45*time.Second)
+		<-time.After(time.Minute)
+		n.wantGrace(0, 0)
+		n.acquire("mistake", 8*time.Hour)(0)
+		n.stop()
+		n.wantGrace(0, 0)
+	})
+}
+
+func TestGracePeriodCoversEveryRunningLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, rnd := startTokenNode(t, t.TempDir()), rand.New(rand.NewPCG(1, 2))
+		defer n.stop()
+		var lastExpiry time.Time
+		covered := func(lease time.Duration) {
+			if time.Until(lastExpiry) < lease {
+				lastExpiry = time.Now().Add(lease)
+			}
+			n.wantGrace(time.Until(lastExpiry), time.Minute)
+		}
+		for i := range 15 {
+			lease, renewed := time.Duration(1+rnd.IntN(30))*time.Second, time.Duration(1+rnd.IntN(40))*time.Second
+			renew := n.acquire(fmt.Sprint("seat", i), lease)
+			covered(lease)
+			<-time.After(lease * 3 / 4)
+			renew(renewed)
+			covered(renewed)
+			<-time.After(time.Duration(rnd.IntN(8)) * graceReview)
+			covered(0)
+		}
+	})
+}
