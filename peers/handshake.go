@@ -29,6 +29,8 @@ const (
 	KindAsk  = 'A' // one question, one answer
 	// KindVisit is for HTTP requests to the admin pages, from a member that has let in whoever asks, until one side closes.
 	KindVisit = 'V'
+	// KindAppend is for Raft's AppendEntries in a compact encoding. Only a peer whose Reply has Appends set accepts it.
+	KindAppend = 'E'
 )
 
 // Start tells the starts of one incarnation apart. Only a data directory keeps an incarnation beyond a start; its count
@@ -125,7 +127,7 @@ func readPreface(r io.Reader) (p Preface, raw []byte, err error) {
 	p.Start = Start{binary.BigEndian.Uint64(raw[49:]), binary.BigEndian.Uint64(raw[57:])}
 	p.Slot = int(int8(raw[65]))
 	n := int(binary.BigEndian.Uint16(raw[66:]))
-	if n > MaxAddressesBytes || p.Kind != KindRaft && p.Kind != KindAsk && p.Kind != KindVisit {
+	if n > MaxAddressesBytes || p.Kind != KindRaft && p.Kind != KindAsk && p.Kind != KindVisit && p.Kind != KindAppend {
 		return p, nil, errBadPreface
 	}
 	raw = append(raw, make([]byte, n)...)

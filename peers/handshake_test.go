@@ -257,7 +257,7 @@ func TestAPeerThatFallsSilent(t *testing.T) {
 			}()
 			const limit = 300 * time.Millisecond
 			start := time.Now()
-			_, err := Dialer{m.Host("10.0.0.0"), testToken, nil}.Ask(at, Preface{Slot: -1}, &Question{Op: OpHello}, limit)
+			_, err := Dialer{Network: m.Host("10.0.0.0"), Token: testToken, TLS: nil}.Ask(at, Preface{Slot: -1}, &Question{Op: OpHello}, limit)
 			if took := time.Since(start); err == nil || took != limit {
 				t.Errorf("silent %s: %v after %v, want an error after %v", c.name, err, took, limit)
 			}

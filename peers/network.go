@@ -85,7 +85,7 @@ func (cl Dialer) DialContext(ctx context.Context, address string, p Preface) (ne
 	if err != nil {
 		return nil, Verdict{}, err
 	}
-	c, err := tlsDial(ctx, raw, cl.TLS, address)
+	c, err := tlsDial(ctx, withRawIO(raw), cl.TLS, address)
 	if err != nil {
 		raw.Close()
 		return nil, Verdict{}, err

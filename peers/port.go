@@ -20,6 +20,7 @@ type PortConfig struct {
 	Raft    func(net.Conn)                            // takes a connection of KindRaft, or closes it
 	Visit   func(net.Conn)                            // takes a connection of KindVisit, or closes it; nil: all are closed
 	Refused func(from net.Addr, p Preface, err error) // p is empty where none came
+	Append  func(net.Conn)                            // serves a connection of KindAppend until it ends; nil: all are closed
 
 	// GetToken, if not nil, is called for each handshake and overrides Token.
 	GetToken func() []byte
@@ -196,7 +197,10 @@ func (p *Port) begin(raw net.Conn) {
 		serveAsk(pc, p.Answer)
 	case pre.Kind == KindRaft:
 		p.Raft(pc)
-	case p.Visit != nil:
+	case pre.Kind == KindAppend && p.Append != nil:
+		defer pc.Close()
+		p.Append(pc)
+	case pre.Kind == KindVisit && p.Visit != nil:
 		p.Visit(pc)
 	default:
 		pc.Close()
@@ -204,11 +208,11 @@ func (p *Port) begin(raw net.Conn) {
 }
 
 func (p *Port) handshake(raw net.Conn, deadline time.Time) (net.Conn, Preface, error) {
-	c := raw
+	c := withRawIO(raw)
 	if cfg := p.TLS; cfg != nil {
 		ctx, cancel := context.WithDeadline(context.Background(), deadline)
 		defer cancel()
-		tc := tls.Server(raw, cfg)
+		tc := tls.Server(c, cfg)
 		if err := tc.HandshakeContext(ctx); err != nil {
 			return nil, Preface{}, fmt.Errorf("TLS: %w", err)
 		}

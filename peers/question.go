@@ -56,7 +56,8 @@ type Reply struct {
 	Size    int       `json:"size,omitempty"`
 	Applied uint64    `json:"applied,omitempty"`
 	Agreed  uint64    `json:"settled,omitempty"`
-	Reads   uint8     `json:"reads,omitempty"` // the newest version of a record that who answers reads; 0: 1
+	Reads   uint8     `json:"reads,omitempty"`   // the newest version of a record that who answers reads; 0: 1
+	Appends bool      `json:"appends,omitempty"` // the peer accepts KindAppend
 	Yes     bool      `json:"yes,omitempty"`
 	Status  *Status   `json:"status,omitempty"`
 }

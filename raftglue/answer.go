@@ -31,7 +31,7 @@ func (n *Node) answer(q *peers.Question) *peers.Reply {
 		if !c.leading.Load() {
 			n.setReads(c, q.Reads)
 		}
-		return &peers.Reply{Applied: c.raft.AppliedIndex(), Reads: n.cfg.Reads}
+		return &peers.Reply{Applied: c.raft.AppliedIndex(), Reads: n.cfg.Reads, Appends: true}
 	case peers.OpAgreed:
 		c, no := n.leading()
 		if no != nil {

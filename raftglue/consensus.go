@@ -94,9 +94,7 @@ func (n *Node) startConsensus(st *store.State, begin []peers.Member) error {
 	if err != nil {
 		return fmt.Errorf("starting Raft: %w", err)
 	}
-	c.trans = &transport{NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: c.stream, MaxPool: maxIdle, MaxRPCsInFlight: 1, Timeout: n.peerTimeout(), Logger: cfg.Logger,
-	}), heard: c.heard, back: c.back, terms: kept, stores: st}
+	c.trans = newTransport(c, kept, n.peerTimeout(), cfg.Logger)
 	if begin != nil {
 		if err := raft.BootstrapCluster(cfg, st.Log, kept, st.Snapshots, c.trans, allVoters(begin)); err != nil {
 			return fmt.Errorf("forming the cluster: %w", err)

@@ -89,6 +89,7 @@ func (n *Node) runMembership(c *consensus) {
 		}
 		if !c.leading.Load() {
 			n.membership.lost()
+			c.trans.appends.setMembers(nil)
 			continue
 		}
 		n.memberStep(c)
@@ -220,6 +221,13 @@ func (n *Node) probe(c *consensus) (*view, error) {
 		})
 	}
 	wg.Wait()
+	var appending []raft.ServerAddress
+	for i, s := range cfg.Servers {
+		if answers[i] != nil && answers[i].Appends {
+			appending = append(appending, s.Address)
+		}
+	}
+	c.trans.appends.setMembers(appending)
 	ms := &n.membership
 	ms.mu.Lock()
 	defer ms.mu.Unlock()

@@ -23,6 +23,7 @@ func (n *Node) openPort() (err error) {
 	}
 	n.port, err = peers.Listen(n.net, n.cfg.PeerBind, peers.PortConfig{
 		GetToken: n.peerToken, TLS: n.cfg.PeerTLSServer, Judge: judge, Answer: n.answer, Raft: n.takeRaft, Visit: n.cfg.Visit, Refused: n.refusedPeer,
+		Append: n.serveAppends,
 	})
 	return err
 }
@@ -40,6 +41,13 @@ func (n *Node) takeRaft(conn net.Conn) {
 		conn.Close()
 	case <-n.stop:
 		conn.Close()
+	}
+}
+
+// serveAppends serves an accepted connection of peers.KindAppend until it ends.
+func (n *Node) serveAppends(conn net.Conn) {
+	if c := n.consensus.Load(); c != nil {
+		newAppendConn(conn).serve(c.trans.rpcs, c.stream.closed)
 	}
 }
 
@@ -98,7 +106,7 @@ func (n *Node) judge(p *peers.Preface) peers.Verdict {
 		}
 		return v
 	}
-	if p.Kind != peers.KindRaft {
+	if p.Kind != peers.KindRaft && p.Kind != peers.KindAppend {
 		return v
 	}
 	switch {
@@ -189,6 +197,10 @@ func (s *raftStream) Addr() net.Addr {
 
 // Dial opens a connection to one incarnation of a peer.
 func (s *raftStream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	return s.dial(peers.KindRaft, address, timeout)
+}
+
+func (s *raftStream) dial(kind byte, address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	select {
 	case <-s.closed:
 		return nil, net.ErrClosed
@@ -198,7 +210,7 @@ func (s *raftStream) Dial(address raft.ServerAddress, timeout time.Duration) (ne
 	if err != nil {
 		return nil, err
 	}
-	c, err := s.node.dial(peers.KindRaft, peer, inc, timeout)
+	c, err := s.node.dial(kind, peer, inc, timeout)
 	if err != nil {
 		return nil, err
 	}

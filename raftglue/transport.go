@@ -3,18 +3,22 @@ package raftglue
 import (
 	"errors"
 	"io"
+	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/ticketing-go/ticketing/peers"
 	"github.com/ticketing-go/ticketing/store"
 )
 
-// transport is hashicorp/raft's network transport with three changes. It notes which peer has acknowledged what (heard). It lets
+// transport is hashicorp/raft's network transport with four changes. It sends entries in a cheaper encoding (appendConns).
+// It notes which peer has acknowledged what (heard). It lets
 // a candidate be elected by voters that do not know it yet (RequestVote). And it closes shortcuts of the library that are not
 // safe (AppendEntries, terms). Every AppendEntries passes here, since pipelining is off: one request at a time to a peer was
 // also the fastest.
@@ -25,8 +29,40 @@ type transport struct {
 	terms  *terms
 	stores *store.State
 
+	appends appendConns
+	rpcs    chan raft.RPC // to Raft's main loop, from both kinds of connection
+
 	installing atomic.Int32              // snapshots being sent
 	installed  atomic.Pointer[time.Time] // when the last of them ended
+}
+
+func newTransport(c *consensus, kept *terms, timeout time.Duration, log hclog.Logger) *transport {
+	t := &transport{heard: c.heard, back: c.back, terms: kept, stores: c.stores, rpcs: make(chan raft.RPC)}
+	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream: c.stream, MaxPool: maxIdle, MaxRPCsInFlight: 1, Timeout: timeout, Logger: log,
+	})
+	t.appends.timeout = timeout
+	t.appends.dial = func(to raft.ServerAddress) (net.Conn, error) { return c.stream.dial(peers.KindAppend, to, timeout) }
+	go t.forward(c.stream.closed) // until Close
+	return t
+}
+
+// Consumer is part of raft.Transport.
+func (t *transport) Consumer() <-chan raft.RPC { return t.rpcs }
+
+// forward passes on the requests that arrive through Raft's own transport.
+func (t *transport) forward(closed <-chan struct{}) {
+	for {
+		select {
+		case rpc := <-t.NetworkTransport.Consumer():
+			select {
+			case t.rpcs <- rpc:
+			case <-closed:
+			}
+		case <-closed:
+			return
+		}
+	}
 }
 
 // SetHeartbeatHandler is part of raft.Transport.
@@ -81,7 +117,14 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	}
 	heartbeat := args.PrevLogEntry == 0 && args.LeaderCommitIndex == 0 && len(args.Entries) == 0
 	sent := time.Now()
-	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
+	var tried bool
+	var err error
+	if !heartbeat { // heartbeats need Raft's own transport, which handles them outside the main loop
+		tried, err = t.appends.call(target, args, resp)
+	}
+	if !tried {
+		err = t.NetworkTransport.AppendEntries(id, target, args, resp)
+	}
 	if err == nil {
 		// Only a voter whose term is rising refuses a heartbeat of the same term (terms): it follows nobody any more.
 		if resp.Term == args.Term && (resp.Success || !heartbeat) {

@@ -1,0 +1,91 @@
+package peers
+
+import (
+	"io"
+	"net"
+	"os"
+	"sync"
+	"syscall"
+	"unsafe"
+)
+
+// rawWriteBytes bounds one write system call, during which the goroutine cannot be preempted.
+const rawWriteBytes = 256 << 10
+
+// rawConn reads and writes a TCP connection without notifying Go's scheduler, which is safe because the socket never blocks.
+// An ordinary system call in an idle process wakes the runtime's monitor thread, and a member is idle between any two commits.
+type rawConn struct {
+	net.Conn
+	socket  syscall.RawConn
+	in, out transfer
+}
+
+// transfer is one direction of a rawConn. It holds the state of the current call, so that calls do not allocate.
+type transfer struct {
+	mu    sync.Mutex
+	try   func(fd uintptr) (finished bool)
+	buf   []byte
+	n     int
+	errno syscall.Errno
+}
+
+// withRawIO returns c as a rawConn if it is a TCP connection.
+func withRawIO(c net.Conn) net.Conn {
+	tcp, ok := c.(*net.TCPConn)
+	if !ok {
+		return c
+	}
+	socket, err := tcp.SyscallConn()
+	if err != nil {
+		return c
+	}
+	raw := &rawConn{Conn: c, socket: socket}
+	raw.in.try, raw.out.try = raw.in.read, raw.out.write
+	return raw
+}
+
+// Read implements net.Conn.
+func (c *rawConn) Read(b []byte) (int, error) {
+	n, err := c.in.run("read", c.socket.Read, b)
+	if err == nil && n == 0 && len(b) > 0 {
+		err = io.EOF
+	}
+	return n, err
+}
+
+// Write implements net.Conn.
+func (c *rawConn) Write(b []byte) (int, error) { return c.out.run("write", c.socket.Write, b) }
+
+func (t *transfer) run(op string, poll func(func(uintptr) bool) error, b []byte) (int, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.buf, t.n, t.errno = b, 0, 0
+	err := poll(t.try)
+	t.buf = nil
+	if err == nil && t.errno != 0 {
+		err = &net.OpError{Op: op, Net: "tcp", Err: os.NewSyscallError(op, t.errno)}
+	}
+	return t.n, err
+}
+
+func (t *transfer) read(fd uintptr) bool {
+	t.call(syscall.SYS_READ, fd, t.buf)
+	return t.errno != syscall.EAGAIN
+}
+
+func (t *transfer) write(fd uintptr) bool {
+	for t.errno = 0; t.errno == 0 && t.n < len(t.buf); {
+		t.call(syscall.SYS_WRITE, fd, t.buf[t.n:min(len(t.buf), t.n+rawWriteBytes)])
+	}
+	return t.errno != syscall.EAGAIN
+}
+
+func (t *transfer) call(trap, fd uintptr, b []byte) {
+	var n uintptr
+	for t.errno = syscall.EINTR; t.errno == syscall.EINTR; {
+		n, _, t.errno = syscall.RawSyscall(trap, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)))
+	}
+	if t.errno == 0 {
+		t.n += int(n)
+	}
+}
