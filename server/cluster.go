@@ -23,8 +23,11 @@ type member struct {
 	node    atomic.Pointer[raftglue.Node]
 	ready   chan struct{} // closed once node is set
 	highest atomic.Uint64 // token issued so far
+	procs   processors
 	// notice tells the clients who leads.
 	notice func(l *codec.Leader, self bool)
+	// skipped, if set, is told that a raised FIRST_TOKEN has skipped the tokens before next.
+	skipped func(next locktable.Token)
 	// terms returns the token floor and the grace period for a start entry.
 	terms func(*raftglue.Node) (uint64, time.Duration)
 
@@ -91,9 +94,13 @@ func (m *member) Apply(records [][]byte) (err error) {
 				err = fmt.Errorf("%w: %w", errLog, err)
 				return
 			}
+			next := m.decider.table.NextToken()
 			m.decider.table.Commit(m.decider.now(), &m.record)
 			if e := m.record.Entries; len(e) > 0 && e[0].Kind == locktable.Start {
 				m.starter, m.unsure = m.record.By.Incarnation, false
+				if first := m.record.Start.FirstToken; m.skipped != nil && next > 1 && first > next {
+					m.skipped(first)
+				}
 				m.tellClients()
 			}
 		}
@@ -107,37 +114,6 @@ func (m *member) Apply(records [][]byte) (err error) {
 			m.notice(&self, true)
 		}
 	})
-	return err
-}
-
-// Snapshot is raftglue.Machine's. The table is free between its parts.
-func (m *member) Snapshot() func() []byte {
-	var c *locktable.Capture
-	taken := m.decider.call(func() { c = m.decider.table.Capture() })
-	return func() []byte {
-		if !taken {
-			return nil
-		}
-		for done := false; !done; {
-			if !m.decider.call(func() { done = c.Gather() }) {
-				return nil // the node has stopped
-			}
-		}
-		return c.Append(nil)
-	}
-}
-
-// Restore is raftglue.Machine's.
-func (m *member) Restore(snapshot []byte) (err error) {
-	m.decider.call(func() {
-		err = m.decider.table.Restore(m.decider.now(), snapshot)
-		m.unsure = true
-		m.tellClients()
-		m.highest.Store(uint64(m.decider.table.NextToken()) - 1)
-	})
-	if err != nil {
-		err = fmt.Errorf("%w: %w", errLog, err)
-	}
 	return err
 }
 
@@ -181,6 +157,7 @@ func (m *member) ShortenGrace(ctx context.Context, left time.Duration) error {
 func (m *member) Role(r raftglue.Role) {
 	<-m.ready // Start's caller closes it, at once
 	m.decider.call(func() { m.become(r) })
+	m.procs.setRole(r)
 }
 
 func (m *member) become(r raftglue.Role) {
@@ -260,7 +237,7 @@ func (s *Server) join() error {
 		PeerPortOffset: s.settings.PeerPortOffset, PeerToken: s.settings.PeerToken.Bytes(),
 		Election: s.settings.Election, DataDir: s.settings.DataDir, Form: "explicit", NodeName: s.settings.NodeName,
 		Addresses: addresses(&m.self), MaxLease: s.longestLease(), Log: s.log, Machine: m,
-		Reads: locktable.RecordVersion, Visit: s.admin.Visit,
+		Reads: locktable.LatestFormat(), Visit: s.admin.Visit,
 	}
 	if s.settings.FormAuto {
 		cfg.Form = "auto"
@@ -273,6 +250,9 @@ func (s *Server) join() error {
 		certs.Watch(s.workers.ShouldStop())
 		s.peerCerts = certs
 		cfg.PeerTLSServer, cfg.PeerTLSClient = certs.ServerConfig(), certs.ClientConfig("")
+	}
+	if mayFollowOnOneProcessor(&s.settings) {
+		m.procs.enable()
 	}
 	node, err := raftglue.Start(cfg)
 	if err != nil {

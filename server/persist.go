@@ -25,10 +25,13 @@ func (s *Server) beginPersistent() error {
 		}
 		return max(first, s.settings.FirstToken), grace
 	}
+	if s.audit != nil {
+		m.skipped = s.audit.Restored // records a gap, or the audit check would report missing grants
+	}
 	s.member = m
 	s.decider.start()
 	node, err := raftglue.StartStandalone(raftglue.Config{
-		DataDir: s.settings.DataDir, NodeName: s.settings.NodeName, Log: s.log, Machine: m, Reads: locktable.RecordVersion,
+		DataDir: s.settings.DataDir, NodeName: s.settings.NodeName, Log: s.log, Machine: m, Reads: locktable.LatestFormat(),
 	})
 	if err != nil {
 		return err

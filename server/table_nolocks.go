@@ -79,7 +79,7 @@ func (t *lockTable) GraceLeft(time.Duration) time.Duration { return 0 }
 
 func (t *lockTable) Undelivered(time.Duration, locktable.Session, []byte, locktable.Token) {}
 
-func (t *lockTable) Restore(time.Duration, []byte) error {
+func (t *lockTable) Install(time.Duration, *locktable.Snapshot) error {
 	return errors.New("server: the reference without locks has no snapshots")
 }
 

@@ -55,6 +55,7 @@ func run(args, environ []string, out, errs io.Writer) int {
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
 	defer signal.Stop(signals)
 	log, endLog := server.OpenLog(&cfg, errs)
+	cfg.OwnsProcess = true
 	err = server.Run(cfg, log, warnings, signals)
 	switch written := endLog(); {
 	case err == nil:

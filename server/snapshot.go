@@ -1,0 +1,62 @@
+package server
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/raftglue"
+)
+
+var _ raftglue.SnapshotStreamer = (*member)(nil)
+
+var errSnapshotAfterStop = errors.New("server: cannot take a snapshot: the server has stopped")
+
+// CaptureSnapshot implements raftglue.SnapshotStreamer. write holds the table only for short steps.
+func (m *member) CaptureSnapshot() (write func(io.Writer) error, release func()) {
+	var c *locktable.Capture
+	if !m.decider.call(func() { c = m.decider.table.Capture() }) {
+		return func(io.Writer) error { return errSnapshotAfterStop }, func() {}
+	}
+	write = func(w io.Writer) error {
+		defer m.procs.duringSnapshot()()
+		return c.Stream(w, m.decider.call)
+	}
+	return write, func() { m.decider.call(c.Release) }
+}
+
+// RestoreSnapshot implements raftglue.SnapshotStreamer. It holds the table only to swap in the finished state.
+func (m *member) RestoreSnapshot(r io.Reader) error {
+	defer m.procs.duringSnapshot()()
+	state, err := locktable.ReadSnapshot(r)
+	if err == nil {
+		m.decider.call(func() {
+			err = m.decider.table.Install(m.decider.now(), state)
+			m.unsure = true
+			m.tellClients()
+			m.highest.Store(uint64(m.decider.table.NextToken()) - 1)
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", errLog, err)
+	}
+	return nil
+}
+
+// Snapshot implements raftglue.Machine.
+func (m *member) Snapshot() func() []byte {
+	write, release := m.CaptureSnapshot()
+	return func() []byte {
+		defer release()
+		var b bytes.Buffer
+		if write(&b) != nil {
+			return nil
+		}
+		return b.Bytes()
+	}
+}
+
+// Restore implements raftglue.Machine.
+func (m *member) Restore(snapshot []byte) error { return m.RestoreSnapshot(bytes.NewReader(snapshot)) }
