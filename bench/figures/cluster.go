@@ -54,7 +54,7 @@ func (c *command) cluster(r *report, i int) error {
 	})
 }
 
-// withLeader starts a cluster, calls measure with its leader, and ends it.
+// withLeader starts a cluster, calls measure with its leader, and ends it. The target's CPU is that of all members.
 func withLeader(bin string, measure func(leader load.Target) error) (err error) {
 	dir, err := os.MkdirTemp("", "ticketing-figures-")
 	if err != nil {
@@ -75,5 +75,9 @@ func withLeader(bin string, measure func(leader load.Target) error) (err error) 
 	if leader == nil {
 		return errNoLeader
 	}
-	return measure(load.Target{Addr: leader.Addr, Token: []byte(f.Token), CPU: load.CPUOf(leader.PID())})
+	var pids []int
+	for _, n := range f.Nodes {
+		pids = append(pids, n.PID())
+	}
+	return measure(load.Target{Addr: leader.Addr, Token: []byte(f.Token), CPU: load.CPUOf(pids...)})
 }
