@@ -82,7 +82,7 @@ func (w *World) admin() (a peers.Admin, err error) {
 		if len(a.Token) > 0 {
 			return a, errors.New("PEER_TOKEN and PEER_TOKEN_FILE are both given")
 		}
-		token, err := w.tokenFromFile(file)
+		token, err := w.warned(input.ReadPassphrase(file)) // an embedded node's secret may contain spaces
 		if err != nil {
 			return a, fmt.Errorf("PEER_TOKEN_FILE: %w", err)
 		}
@@ -119,7 +119,10 @@ func readKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 
 // tokenFromFile reads a file that holds one token, and prints any warning about it.
 func (w *World) tokenFromFile(path string) (string, error) {
-	token, warning, err := input.ReadToken(input.Path(path))
+	return w.warned(input.ReadToken(input.Path(path)))
+}
+
+func (w *World) warned(token, warning string, err error) (string, error) {
 	if warning != "" {
 		fmt.Fprintln(w.Errs, "ticketing: warning:", warning)
 	}

@@ -17,7 +17,7 @@ const tokenA, tokenB = "hunter2-aaaaaaaaaaaa", "hunter2-bbbbbbbbbbbb"
 func loadText(t *testing.T, content string) (s Settings, message string, err error) {
 	t.Helper()
 	content = strings.NewReplacer("$A", tokenA, "$B", tokenB).Replace(content)
-	s, warnings, err := Load([]string{"--config", writeFile(t, "conf", content)}, []string{"HOME=/home/shop"})
+	s, warnings, err := Load([]string{"--config", writeFile(t, "conf", content)}, []string{"HOME=/srv/shop"})
 	if message = strings.Join(warnings, "\n"); err != nil {
 		message = err.Error()
 	}
@@ -45,7 +45,7 @@ func TestSpellingsMatchTheirCleanForm(t *testing.T) {
 		"bind=127.0.0.1:7000":                        {"bind = tcp://127.0.0.1:7000/", "bind = 7000\nadmin_bind = 127.0.0.1\nadvertise = 127.0.0.1"},
 		"":                                           {"bind = 127.0.0.1", `data_dir = ""`, "data_dir = # none yet"},
 		"admin_bind=":                                {"admin_bind = off", "admin_bind = None"},
-		"data_dir=/home/shop/x#1":                    {"data_dir = ~/x#1 # disk", `data_dir = "$HOME/x#1" ; disk`, "data_dir = “/home/shop/x#1”"},
+		"data_dir=/srv/shop/x#1":                    {"data_dir = ~/x#1 # disk", `data_dir = "$HOME/x#1" ; disk`, "data_dir = “/srv/shop/x#1”"},
 		"client_tokens=$A,$B": {
 			"client_tokens = $A, $B, # two", "client_tokens: [$A,$B]", `client_tokens = ["$A", "$B"]`, "client_tokens: # two\n - $A # old\n - '$B'",
 		},

@@ -39,7 +39,7 @@ func TestStatus(t *testing.T) {
 	env.must(t, "", "status", exitBad, "leader    7          41       ready", "not ready: grace", "no answer: ", "of 3 members, not ready: 1, no answer: 1")
 	env.must(t, "", "status --json", exitBad, `"member": "`+second+`"`, `"error": `)
 	console{"CLUSTER": first}.must(t, "", "status", exitGood, "ready")
-	console{"CLUSTER": "nowhere"}.must(t, "", "status", exitUsage, "CLUSTER")
+	console{"CLUSTER": "127.0.0.1:x"}.must(t, "", "status", exitUsage, "CLUSTER")
 }
 
 // The admin pages of members are on loopback unless ADMIN_BIND says otherwise: a healthy cluster is not called broken for that.

@@ -42,6 +42,15 @@ func TokenWarning(token string) string {
 // ReadToken reads a file that holds one token, ignoring blank lines and comments. The warning, if not empty, names the file
 // and line and should be shown to the user. A file with no token or several is an *Error.
 func ReadToken(path string) (token, warning string, err error) {
+	return readSecret(path, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) })
+}
+
+// ReadPassphrase is ReadToken for a secret that may contain spaces.
+func ReadPassphrase(path string) (secret, warning string, err error) {
+	return readSecret(path, unicode.IsControl)
+}
+
+func readSecret(path string, forbidden func(rune) bool) (token, warning string, err error) {
 	lines, err := ReadLines(path)
 	if err != nil {
 		return "", "", err
@@ -57,7 +66,7 @@ func ReadToken(path string) (token, warning string, err error) {
 		return "", "", lines[1].Errorf("second token found; the file must contain one token and nothing else")
 	}
 	token = StripComment(lines[0].Text)
-	if strings.ContainsFunc(token, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }) {
+	if strings.ContainsFunc(token, forbidden) {
 		return "", "", lines[0].Errorf("token contains white space or a control character; the file must contain one token and nothing else")
 	}
 	if cause := TokenWarning(token); cause != "" {
