@@ -31,7 +31,7 @@ var permitted = map[string][]string{
 	"penalty":            {},
 	"internal/input":     {},
 	"internal/connlimit": {},
-	"internal/httpapi":   {"internal/connlimit", "locktable", "penalty", "github.com/danielgtaylor/huma/v2"},
+	"internal/httpapi":   {"bench", "internal/connlimit", "locktable", "penalty", "github.com/danielgtaylor/huma/v2"}, // bench in tests alone
 	"eventloop": {
 		"codec", "penalty", "github.com/panjf2000/gnet/v2", "github.com/valyala/bytebufferpool", "golang.org/x/sys/unix",
 	},
@@ -55,7 +55,7 @@ var permitted = map[string][]string{
 	"admin/dashboard":         {"admin/chart", "locktable"},
 	"admin/dashboard/browser": {"bench", "internal/webdriver"}, // of tests
 	"server": {
-		"admin", "audit", "codec", "eventloop", "locktable", "peers", "raftglue", "ring", "settings", "store", "github.com/lni/goutils/syncutil",
+		"admin", "audit", "codec", "eventloop", "internal/httpapi", "locktable", "peers", "raftglue", "ring", "settings", "store", "github.com/lni/goutils/syncutil",
 		"github.com/valyala/bytebufferpool", "golang.org/x/sys/unix",
 	},
 	"server/conformance": {"server", "settings", "codec"},

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/httpapi"
 	"github.com/ticketing-go/ticketing/locktable"
 	"github.com/ticketing-go/ticketing/raftglue"
 	"github.com/ticketing-go/ticketing/settings"
@@ -26,6 +27,7 @@ type member struct {
 	procs   processors
 	// notice tells the clients who leads.
 	notice func(l *codec.Leader, self bool)
+	api    *httpapi.API // told who leads; nil: none
 	// skipped, if set, is told that a raised FIRST_TOKEN has skipped the tokens before next.
 	skipped func(next locktable.Token)
 	// terms returns the token floor and the grace period for a start entry.
@@ -46,7 +48,7 @@ type member struct {
 }
 
 func newMember(s *Server) *member {
-	m := &member{decider: s.decider, log: s.log, ready: make(chan struct{}), terms: (*raftglue.Node).Terms}
+	m := &member{decider: s.decider, log: s.log, api: s.api, ready: make(chan struct{}), terms: (*raftglue.Node).Terms}
 	m.self = codec.Leader{
 		Addr: s.settings.Advertise, Addr03: s.settings.Advertise03, Addr01: s.settings.Advertise01,
 	}
@@ -157,6 +159,9 @@ func (m *member) ShortenGrace(ctx context.Context, left time.Duration) error {
 func (m *member) Role(r raftglue.Role) {
 	<-m.ready // Start's caller closes it, at once
 	m.decider.call(func() { m.become(r) })
+	if m.api != nil {
+		m.api.SetLeader(httpapi.Leader{Self: r.Leading, Incarnation: r.Leader.Incarnation})
+	}
 	m.procs.setRole(r)
 }
 

@@ -21,6 +21,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
 	"os"
 	"runtime"
 	"slices"
@@ -34,6 +35,7 @@ import (
 	"github.com/ticketing-go/ticketing/audit"
 	"github.com/ticketing-go/ticketing/codec"
 	"github.com/ticketing-go/ticketing/eventloop"
+	"github.com/ticketing-go/ticketing/internal/httpapi"
 	"github.com/ticketing-go/ticketing/locktable"
 	"github.com/ticketing-go/ticketing/raftglue"
 	"github.com/ticketing-go/ticketing/settings"
@@ -54,6 +56,7 @@ type Server struct {
 	engine   *eventloop.Engine
 	certs    *settings.Certificates
 	admin    *admin.Pages
+	api      *httpapi.API
 	claims   []*Claimed
 	workers  *syncutil.Stopper
 	started  time.Time
@@ -164,6 +167,9 @@ func Start(cfg settings.Settings, log *slog.Logger) (_ *Server, err error) {
 		}
 		s.certs.Watch(s.workers.ShouldStop())
 	}
+	if err := s.listenHTTP(loops); err != nil {
+		return nil, err
+	}
 	s.ownSequence = newSequence()
 	s.host = newHost(loops)
 	// The start entry says what the first token is: members whose tables began at tokens of their own would issue others.
@@ -190,6 +196,7 @@ func Start(cfg settings.Settings, log *slog.Logger) (_ *Server, err error) {
 		}
 	}
 	s.admin.Serve(s, s.adminConfig())
+	s.api.Serve()
 	s.watchRefusals()
 	go s.settings.WatchTokenFiles(s.workers.ShouldStop(), s.reloadTokens) // ends with Stop, which must not wait for a hung file system
 	s.announce()
@@ -230,6 +237,7 @@ func (s *Server) limits() locktable.Limits {
 		MaxKeys: s.settings.MaxKeys, MaxWaiters: s.settings.MaxWaiters, MaxTotalWaiters: s.settings.MaxTotalWaiters,
 		ReturnWaiters: settings.MostWaiters, ReturnTotalWaiters: settings.MostTotalWaiters, MaxResumableWaiters: s.settings.MaxResumableWaiters,
 		MaxRecords: maxRecords, MaxEntries: maxEntries,
+		MaxReservations: s.settings.MaxReservations, MaxReservationLease: s.settings.MaxReservationLease,
 	}
 	if s.settings.Clustered() {
 		l.MaxKeys = maxClusterKeys
@@ -316,6 +324,7 @@ func (s *Server) adminConfig() admin.Config {
 	cfg := admin.Config{
 		Token: s.settings.AdminToken.Bytes(), Names: []string{s.settings.NodeName}, Log: s.log,
 		AuditDir: s.settings.AuditDir, StuckAfter: s.settings.StuckAfter,
+		Semaphores: semaphores{s}, MemberRoutes: map[string]http.HandlerFunc{"GET " + httpapi.ForwardPath: s.api.ServeMember},
 	}
 	for _, at := range []string{s.settings.AdminBind, s.settings.Advertise} {
 		if host, _, err := net.SplitHostPort(at); err == nil {
@@ -336,6 +345,9 @@ func (s *Server) announce() {
 	}
 	if at := s.admin.Addr(); at != "" {
 		attrs = append(attrs, "admin", at)
+	}
+	if at := s.api.Addr(); at != "" {
+		attrs = append(attrs, "http", at)
 	}
 	s.log.Info("listening", attrs...)
 }
@@ -359,6 +371,7 @@ func (s *Server) reloadTokens() {
 			s.log.Error("cannot reload client tokens: an empty list would turn authentication off")
 		} else {
 			s.engine.SetClients(clientsOf(clients))
+			s.api.SetClients(httpClients(clients))
 		}
 	}
 	if token, ok := s.settings.ReloadAdminToken(s.log); ok {

@@ -11,6 +11,7 @@ const (
 	finishTimeout   = 2 * time.Second        // the last words to the clients, which the loops bound by themselves
 	transferTimeout = 500 * time.Millisecond // handing leadership over
 	nodeTimeout     = 500 * time.Millisecond
+	httpTimeout     = 500 * time.Millisecond
 	adminTimeout    = 500 * time.Millisecond
 	auditTimeout    = 500 * time.Millisecond
 	inFlightPoll    = 2 * time.Millisecond
@@ -22,6 +23,11 @@ const (
 func (s *Server) Stop() {
 	if s.engine != nil {
 		s.engine.Refuse()
+	}
+	if s.api != nil { // while the table and Raft can still complete its requests
+		ctx, cancel := context.WithTimeout(context.Background(), httpTimeout)
+		s.api.Stop(ctx)
+		cancel()
 	}
 	if s.decider != nil && s.decider.running {
 		s.decider.do(s.decider.stop)

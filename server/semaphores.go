@@ -1,0 +1,65 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/ticketing-go/ticketing/locktable"
+)
+
+// semaphoreRetry is how often a change is retried on a leader that cannot serve it yet.
+const semaphoreRetry = 20 * time.Millisecond
+
+var errSemaphoresNotStored = fmt.Errorf("%w: a standalone node with DATA_DIR needs PERSIST=all for semaphores", locktable.ErrRejected)
+
+// semaphores implements admin.Semaphores.
+type semaphores struct{ server *Server }
+
+func (s semaphores) List() (all []locktable.SemaphoreView) {
+	d := s.server.decider
+	d.call(func() { all = d.table.Semaphores(d.now()) })
+	return all
+}
+
+func (s semaphores) Get(name string) (v locktable.SemaphoreView, ok bool) {
+	d := s.server.decider
+	d.call(func() { v, ok = d.table.Semaphore(d.now(), name) })
+	return v, ok
+}
+
+func (s semaphores) Change(ctx context.Context, q locktable.SemaphoreRequest) (locktable.SemaphoreView, error) {
+	if s.server.member == nil && s.server.settings.DataDir != "" {
+		return locktable.SemaphoreView{}, errSemaphoresNotStored
+	}
+	for {
+		v, err := s.submit(ctx, q)
+		if !errors.Is(err, locktable.ErrNotLeader) || !s.server.Leads() {
+			return v, err
+		}
+		select {
+		case <-time.After(semaphoreRetry):
+		case <-ctx.Done():
+			return v, err
+		}
+	}
+}
+
+func (s semaphores) submit(ctx context.Context, q locktable.SemaphoreRequest) (locktable.SemaphoreView, error) {
+	var view locktable.SemaphoreView
+	d, done := s.server.decider, make(chan error, 1)
+	q.Done = func(v locktable.SemaphoreView, err error) {
+		view = v
+		done <- d.unlessProbing(err)
+	}
+	if !d.inTouch() || !d.call(func() { d.table.SubmitSemaphore(d.now(), &q) }) {
+		return view, locktable.ErrNotLeader
+	}
+	select {
+	case err := <-done:
+		return view, err
+	case <-ctx.Done():
+		return locktable.SemaphoreView{}, fmt.Errorf("the change was not committed in time; outcome unknown: %w", ctx.Err())
+	}
+}
