@@ -146,18 +146,23 @@ func (p *Process) FDs() (int, error) {
 }
 
 // RSS is the resident memory in bytes.
-func (p *Process) RSS() (int64, error) {
-	rollup, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", p.PID))
+func (p *Process) RSS() (int64, error) { return p.memory("smaps_rollup", "Rss") }
+
+// PeakRSS is the highest resident memory since the start, in bytes.
+func (p *Process) PeakRSS() (int64, error) { return p.memory("status", "VmHWM") }
+
+func (p *Process) memory(file, field string) (int64, error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", p.PID, file))
 	if err != nil {
 		return 0, err
 	}
-	for line := range bytes.Lines(rollup) {
-		if rest, ok := bytes.CutPrefix(line, []byte("Rss:")); ok {
+	for line := range bytes.Lines(text) {
+		if rest, ok := bytes.CutPrefix(line, []byte(field+":")); ok {
 			kib, err := strconv.ParseInt(string(bytes.TrimSuffix(bytes.TrimSpace(rest), []byte(" kB"))), 10, 64)
 			return kib << 10, err
 		}
 	}
-	return 0, fmt.Errorf("daemon: no Rss in smaps_rollup of %d", p.PID)
+	return 0, fmt.Errorf("daemon: no %s in %s of %d", field, file, p.PID)
 }
 
 // HeapFloor is the heap in use right after a collection: the lowest value seen while some collections pass. An idle Go

@@ -55,7 +55,18 @@ func (c *command) cluster(r *report, i int) error {
 }
 
 // withLeader starts a cluster, calls measure with its leader, and ends it. The target's CPU is that of all members.
-func withLeader(bin string, measure func(leader load.Target) error) (err error) {
+func withLeader(bin string, measure func(leader load.Target) error) error {
+	return withFleet(bin, func(f *fleet.Fleet, leader *fleet.Node) error {
+		var pids []int
+		for _, n := range f.Nodes {
+			pids = append(pids, n.PID())
+		}
+		return measure(load.Target{Addr: leader.Addr, Token: []byte(f.Token), CPU: load.CPUOf(pids...)})
+	})
+}
+
+// withFleet is withLeader for a measurement that needs the processes.
+func withFleet(bin string, measure func(f *fleet.Fleet, leader *fleet.Node) error) (err error) {
 	dir, err := os.MkdirTemp("", "ticketing-figures-")
 	if err != nil {
 		return err
@@ -75,9 +86,5 @@ func withLeader(bin string, measure func(leader load.Target) error) (err error) 
 	if leader == nil {
 		return errNoLeader
 	}
-	var pids []int
-	for _, n := range f.Nodes {
-		pids = append(pids, n.PID())
-	}
-	return measure(load.Target{Addr: leader.Addr, Token: []byte(f.Token), CPU: load.CPUOf(pids...)})
+	return measure(f, leader)
 }

@@ -32,7 +32,10 @@ const token = "bench-figures-client-token"
 const place = "figures: written by scripts/bench"
 
 // ownPlaces are the places of parts that have a table of their own, and are measured when they are asked for.
-var ownPlaces = map[string]string{"growth": growthPlace, "places": placesPlace, "operator": operatorPlace, "http": httpPlace, "reservations": reservationsPlace}
+var ownPlaces = map[string]string{
+	"growth": growthPlace, "places": placesPlace, "operator": operatorPlace, "http": httpPlace, "reservations": reservationsPlace,
+	"waiters": "waiters: written by scripts/bench", "waiters-10x": "waiters-10x: written by scripts/bench", "waiters-return": "waiters-return: written by scripts/bench",
+}
 
 // scale is how large and long a measurement is.
 type scale struct {
@@ -41,6 +44,7 @@ type scale struct {
 	ballastKeys    int
 	ballastWaiters int
 	idle           int // connections
+	waiters        int // resumable ones
 	pollers        int
 	reservations   int
 	heapWait       time.Duration
@@ -48,11 +52,11 @@ type scale struct {
 
 var (
 	whole = scale{
-		warm: time.Second, measure: 3 * time.Second, rounds: 9,
+		warm: time.Second, measure: 3 * time.Second, rounds: 9, waiters: 1_000_000,
 		ballastKeys: 1_000_000, ballastWaiters: 58_000, idle: 4000, pollers: 10_000, reservations: 1_000_000, heapWait: time.Minute,
 	}
 	quick = scale{
-		warm: 100 * time.Millisecond, measure: 300 * time.Millisecond, rounds: 1,
+		warm: 100 * time.Millisecond, measure: 300 * time.Millisecond, rounds: 1, waiters: 20_000,
 		ballastKeys: 20_000, ballastWaiters: 2000, idle: 500, pollers: 500, reservations: 20_000, heapWait: time.Minute,
 	}
 )
@@ -77,7 +81,7 @@ func main() {
 	flag.StringVar(&c.ceiling, "ceiling", "", "ceiling server, `BIN`; built from this tree if not given")
 	flag.IntVar(&c.runs, "runs", 5, "runs of each measurement")
 	flag.IntVar(&c.readBuffer, "read-buffer", 64<<10, "read buffer of the ceiling, `bytes`; the product's own by default")
-	flag.StringVar(&c.only, "only", "", "only `PART`: loads, ballast, memory, cluster, growth, http, reservations, places or operator")
+	flag.StringVar(&c.only, "only", "", "only `PART`: loads, 64x1, waiters, waiters-10x, waiters-return, ballast, memory, cluster, growth, http, reservations, places or operator")
 	flag.StringVar(&c.write, "write", "", "put the table between the marks in `FILE`, instead of printing it")
 	flag.Parse()
 	c.scale = whole
@@ -171,14 +175,21 @@ func (c *command) build(ctx context.Context, dir string) (err error) {
 
 // measure runs all parts that were asked for.
 func (c *command) measure(ctx context.Context) (*report, error) {
-	r := newReport(c.old != "")
+	r, only := newReport(c.old != ""), c.only
+	if only == onlyShallow {
+		only = "loads"
+	}
+	if strings.HasPrefix(only, "waiters") {
+		r.sides[1] = "reference"
+	}
 	for i := range c.runs {
 		for _, part := range []struct {
 			name string
 			run  func(*report, int) error
 		}{{"loads", c.loads}, {"ballast", c.ballast}, {"memory", c.memory}, {"cluster", c.cluster}, {"places", c.places}, {"operator", c.operator},
-			{"http", c.httpAPI}, {"reservations", c.reservations}} {
-			if c.only != part.name && (c.only != "" || ownPlaces[part.name] != "") || c.old != "" && part.name != "loads" && part.name != "cluster" {
+			{"http", c.httpAPI}, {"reservations", c.reservations},
+			{"waiters", c.waiters}, {"waiters-10x", c.tenfold}, {"waiters-return", c.waitersReturn}} {
+			if only != part.name && (c.only != "" || ownPlaces[part.name] != "") || c.old != "" && part.name != "loads" && part.name != "cluster" {
 				continue
 			}
 			if err := ctx.Err(); err != nil {

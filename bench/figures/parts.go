@@ -121,12 +121,29 @@ func (c *command) loads(r *report, i int) (err error) {
 	}
 	short := c.inRounds(c.scale.rounds)
 	return r.middle(c.scale.rounds, func(r *report, n int) error {
+		if err := short.shallow(r, i+n, sides); err != nil || c.only == onlyShallow {
+			return err
+		}
 		single, err := short.own(r, i+n, sides)
 		if err != nil {
 			return err
 		}
 		return short.hotKeys(r, i+n, hot, single)
 	})
+}
+
+// onlyShallow selects shallow alone among the loads.
+const onlyShallow = "64x1"
+
+// shallow measures many connections with one request in flight each.
+func (c *command) shallow(r *report, round int, sides contest) error {
+	at1, err := c.pair(sides, c.ownKeys(64, 1), round, r)
+	if err != nil {
+		return err
+	}
+	r.add(rate1, at1[1].RepliesPerSecond, at1[0].RepliesPerSecond)
+	r.add(cpu1, at1[1].ServerCPUPerOp, at1[0].ServerCPUPerOp)
+	return nil
 }
 
 // own measures keys that nobody else wants, and returns what a lone client came to.

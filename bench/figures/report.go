@@ -20,6 +20,8 @@ type definition struct {
 }
 
 var (
+	rate1         = &definition{load: "64 × 1", figure: "replies/s"}
+	cpu1          = &definition{load: "64 × 1", figure: "server CPU per reply, µs", digits: 3}
 	rate16        = &definition{load: "64 connections × 16 in flight, acquire+release of own keys", figure: "replies/s", goal: 0.85, atLeast: true}
 	rate48        = &definition{load: "64 × 48", figure: "replies/s", goal: 0.85, atLeast: true}
 	cpu16         = &definition{load: "64 × 16", figure: "server CPU per reply, µs", goal: 1.25, digits: 3}

@@ -22,6 +22,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
+	"time"
 )
 
 // MaxBytes is the longest frame with its LF; a longer reply is a fault of the server.
@@ -46,6 +47,7 @@ const (
 	Join      Op = 'J' // PROTOCOL.md section 9, as are the next two
 	Queued    Op = 'Q'
 	Placed    Op = 'G' // a join's Granted
+	Timed     Op = 'W' // a resumable acquire that needs no re-sends, and its grant
 )
 
 // Errors of Decode and AppendAnswer.
@@ -57,9 +59,10 @@ var (
 // Reply is one frame from the server. Text borrows the buffer it was decoded from.
 type Reply struct {
 	Op    Op
-	Token uint64 // Granted, Placed, Released, NotHeld
-	Owner uint64 // Granted, Placed, Queued, TimedOut, Busy
+	Token uint64 // Granted, Placed, Timed, Released, NotHeld
+	Owner uint64 // Granted, Placed, Timed, Queued, TimedOut, Busy
 	Text  []byte // the key, the address (Moved, Leader) or the reason (Error)
+	Place uint64 // Queued
 }
 
 // Decode decodes the frame at the start of buf into r. n is 0 while buf holds only a part of it, else the bytes it
@@ -77,7 +80,7 @@ func Decode(buf []byte, r *Reply) (n int, err error) {
 		header = 17
 	case Placed:
 		header = 19
-	case Queued:
+	case Queued, Timed:
 		header = 21
 	case Released, NotHeld, TimedOut, Busy:
 		header = 9
@@ -97,11 +100,13 @@ func Decode(buf []byte, r *Reply) (n int, err error) {
 	}
 	*r = Reply{Op: Op(buf[0]), Text: buf[header : header+end]}
 	switch r.Op {
-	case Granted, Placed:
+	case Granted, Placed, Timed:
 		r.Token, r.Owner = binary.BigEndian.Uint64(buf[1:]), binary.BigEndian.Uint64(buf[9:])
 	case Released, NotHeld:
 		r.Token = binary.BigEndian.Uint64(buf[1:])
-	case TimedOut, Busy, Queued:
+	case Queued:
+		r.Owner, r.Place = binary.BigEndian.Uint64(buf[1:]), binary.BigEndian.Uint64(buf[9:])
+	case TimedOut, Busy:
 		r.Owner = binary.BigEndian.Uint64(buf[1:])
 	}
 	return header + end + 1, nil
@@ -122,6 +127,16 @@ func AppendJoin[K []byte | string](dst []byte, wait, lease uint8, owner uint64, 
 	dst = binary.BigEndian.AppendUint64(dst, 0)
 	dst = append(dst, key...)
 	return append(dst, '\n')
+}
+
+// AppendTimed appends a W frame for one key. lease is in seconds; age and place are 0 when it is sent for the first time.
+func AppendTimed[K []byte | string](dst []byte, wait time.Duration, lease uint8, age time.Duration, owner, place uint64, key K) []byte {
+	dst = binary.BigEndian.AppendUint32(append(dst, byte(Timed)), uint32(wait.Milliseconds()))
+	dst = binary.BigEndian.AppendUint32(append(dst, lease), uint32(age.Milliseconds()))
+	dst = binary.BigEndian.AppendUint64(dst, owner)
+	dst = binary.BigEndian.AppendUint64(dst, place)
+	dst = append(dst, 1, byte(len(key)))
+	return append(append(dst, key...), '\n')
 }
 
 // AppendRelease appends a release.
