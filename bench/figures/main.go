@@ -33,7 +33,7 @@ const place = "figures: written by scripts/bench"
 
 // ownPlaces are the places of parts that have a table of their own, and are measured when they are asked for.
 var ownPlaces = map[string]string{
-	"growth": growthPlace, "places": placesPlace, "operator": operatorPlace, "http": httpPlace, "reservations": reservationsPlace,
+	"growth": growthPlace, "commit": commitPlace, "places": placesPlace, "operator": operatorPlace, "http": httpPlace, "reservations": reservationsPlace,
 	"waiters": "waiters: written by scripts/bench", "waiters-10x": "waiters-10x: written by scripts/bench", "waiters-return": "waiters-return: written by scripts/bench",
 }
 
@@ -81,7 +81,7 @@ func main() {
 	flag.StringVar(&c.ceiling, "ceiling", "", "ceiling server, `BIN`; built from this tree if not given")
 	flag.IntVar(&c.runs, "runs", 5, "runs of each measurement")
 	flag.IntVar(&c.readBuffer, "read-buffer", 64<<10, "read buffer of the ceiling, `bytes`; the product's own by default")
-	flag.StringVar(&c.only, "only", "", "only `PART`: loads, 64x1, waiters, waiters-10x, waiters-return, ballast, memory, cluster, growth, http, reservations, places or operator")
+	flag.StringVar(&c.only, "only", "", "only `PART`: loads, 64x1, waiters, waiters-10x, waiters-return, ballast, memory, cluster, commit, growth, http, reservations, places or operator")
 	flag.StringVar(&c.write, "write", "", "put the table between the marks in `FILE`, instead of printing it")
 	flag.Parse()
 	c.scale = whole
@@ -186,10 +186,10 @@ func (c *command) measure(ctx context.Context) (*report, error) {
 		for _, part := range []struct {
 			name string
 			run  func(*report, int) error
-		}{{"loads", c.loads}, {"ballast", c.ballast}, {"memory", c.memory}, {"cluster", c.cluster}, {"places", c.places}, {"operator", c.operator},
+		}{{"loads", c.loads}, {"ballast", c.ballast}, {"memory", c.memory}, {"cluster", c.cluster}, {"commit", c.commit}, {"places", c.places}, {"operator", c.operator},
 			{"http", c.httpAPI}, {"reservations", c.reservations},
 			{"waiters", c.waiters}, {"waiters-10x", c.tenfold}, {"waiters-return", c.waitersReturn}} {
-			if only != part.name && (c.only != "" || ownPlaces[part.name] != "") || c.old != "" && part.name != "loads" && part.name != "cluster" {
+			if only != part.name && (c.only != "" || ownPlaces[part.name] != "") || c.old != "" && part.name != "loads" && part.name != "cluster" && part.name != "commit" {
 				continue
 			}
 			if err := ctx.Err(); err != nil {
