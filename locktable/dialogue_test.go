@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -91,6 +90,7 @@ type person struct {
 	gone     bool
 	finished bool // sends no more, and its connection has not ended
 	node     *speakerNode
+	poll     *locktable.ReservationRequest // the latest
 }
 
 func (p *person) session() locktable.Session { return session(0, p.place, p.gen) }
@@ -193,6 +193,10 @@ func (d *dialogue) reset(words []string) {
 			d.limits.MaxRecords = int(number(v))
 		case "entries":
 			d.limits.MaxEntries = int(number(v))
+		case "reservations":
+			d.limits.MaxReservations = int(number(v))
+		case "max-lease":
+			d.limits.MaxReservationLease = span(v)
 		case "first":
 			d.first = locktable.Token(number(v))
 		case "grace":
@@ -264,6 +268,7 @@ func (d *dialogue) say(words []string) error {
 				d.out = append(d.out, strings.Split(strings.TrimSuffix(b.String(), "\n"), "\n")...)
 			}
 		}
+	case d.saySale(words):
 	case n != nil:
 		err = d.raft(n, words[1], words[2:])
 	default:
@@ -547,49 +552,4 @@ func (d *dialogue) person(name string) *person {
 	p := &person{name: name, place: len(d.people), gen: 1, node: d.nodes[0]}
 	d.people = append(d.people, p)
 	return p
-}
-
-// keysAndFlags tells the words that are flags from those that are keys.
-func keysAndFlags(names []string) (keys []string, flags locktable.Flags) {
-	for _, w := range names {
-		switch w {
-		case "by-key":
-			flags |= locktable.ByKey
-		case "in-order":
-			flags |= locktable.InOrder
-		case "as-set":
-			flags |= locktable.AsSet
-		default:
-			keys = append(keys, w)
-		}
-	}
-	return keys, flags
-}
-
-func options(words []string) (opts map[string]string, names []string) {
-	opts = map[string]string{}
-	for _, w := range words {
-		if k, v, ok := strings.Cut(w, "="); ok {
-			opts[k] = v
-		} else {
-			names = append(names, w)
-		}
-	}
-	return opts, names
-}
-
-func number(s string) uint64 {
-	n, err := strconv.ParseUint(s, 10, 64)
-	if err != nil {
-		panic(err)
-	}
-	return n
-}
-
-func span(s string) time.Duration {
-	d, err := time.ParseDuration(s)
-	if err != nil {
-		panic(err)
-	}
-	return d
 }

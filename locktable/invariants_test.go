@@ -78,7 +78,7 @@ func (t *Table) Check() error {
 	case !t.leading && len(waiting) > 0:
 		return broken("%d waiters without a stint", len(waiting))
 	}
-	return t.checkFlights()
+	return errors.Join(t.checkFlights(), t.checkSales())
 }
 
 func (t *Table) checkGrant(k *key, g *grant) error {

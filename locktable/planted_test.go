@@ -36,6 +36,25 @@ func TestPlantedFaultsAreCaught(t *testing.T) {
 	}
 }
 
+func TestPlantedSaleFaultsAreCaught(t *testing.T) {
+	seed := seedOf(t)
+	for _, name := range []string{"capacity-plus-one", "reservation-forgotten", "stale-not-found", "serial-ignored"} {
+		t.Run(name, func(t *testing.T) {
+			if err := locktable.Plant(name); err != nil {
+				t.Fatal(err)
+			}
+			defer locktable.Plant("")
+			for s := range uint64(*traces) {
+				if err := playSaleTrace(seed+s, map[string]int{}); err != nil {
+					t.Logf("trace %d: %v", s+1, err)
+					return
+				}
+			}
+			t.Error("no trace catches it")
+		})
+	}
+}
+
 func caughtByHistory(seed uint64) string {
 	for s := seed; s < seed+uint64(*histories); s++ {
 		if lines, err := newMix(s, s%2 == 0).play(); err != nil {

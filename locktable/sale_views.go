@@ -14,6 +14,8 @@ const (
 	pollSpacing = 100 * time.Microsecond
 	// longestEstimate caps an expected wait, which could otherwise overflow.
 	longestEstimate = 365 * 24 * time.Hour
+	// assumedHold stands in for an unknown holding time. It is low, because advice that is too long leaves offers unclaimed.
+	assumedHold = 10 * time.Second
 	// holdSamples is the weight of the past in semaphore.meanHold.
 	holdSamples = 16
 )
@@ -123,13 +125,13 @@ func (t *Table) viewWaiting(now time.Duration, r *reservation) Reservation {
 	switch sem := t.sales.byNumber[r.semaphore]; {
 	case sem == nil:
 		v.Ahead = t.aheadOfKeys(r)
-		v.PollAfter = estimate(v.Ahead, r.lease.duration()) / pollsPerWait
+		v.PollAfter = estimate(v.Ahead, min(r.lease.duration(), assumedHold)) / pollsPerWait
 	case !sem.opened: // nothing here may depend on the position
 		v.Ahead, v.Blocked, v.OpenAt = -1, sem.state(), sem.openTime()
 		v.PollAfter = max(t.untilOpening(now, sem, 2*maxPollAfter)/2, estimate(sem.queue.size, pollSpacing))
 	default:
 		v.Ahead, v.Blocked = sem.queue.below(r.rank()), sem.state()
-		v.PollAfter = sem.timeToGrant(v.Ahead, cmp.Or(sem.meanHold, r.lease.duration())) / pollsPerWait
+		v.PollAfter = sem.timeToGrant(v.Ahead, cmp.Or(sem.meanHold, min(r.lease.duration(), assumedHold))) / pollsPerWait
 		if v.Blocked == SemaphoreOpen && sem.capacity > 0 && (sem.meanHold > 0 || sem.inside+v.Ahead < sem.capacity) {
 			v.ETA = sem.timeToGrant(v.Ahead+1, sem.meanHold)
 		}

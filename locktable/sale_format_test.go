@@ -1,0 +1,131 @@
+package locktable_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"testing"
+	"testing/iotest"
+	"time"
+
+	"github.com/ticketing-go/ticketing/locktable"
+)
+
+// goldenSale is a table whose log has every entry kind and field of format 3.
+type goldenSale struct {
+	*saleTable
+	log [][]byte
+}
+
+func newGoldenSale() *goldenSale {
+	g := &goldenSale{saleTable: newSaleTable(roomy)}
+	g.recorded = func(r *locktable.Record) { g.log = append(g.log, locktable.AppendRecord(nil, r)) }
+	g.play("op sets door capacity=2 rate=50 open-at=1s shuffle=on", "a puts sem=door queue lot=900 as=web idle=1m claim=5s",
+		"b puts sem=door queue lot=300", "c puts sem=door queue lot=600", "d puts s1 s2 lease=15m", "e puts s2 queue",
+		"f puts s1 queue", "f deletes")
+	g.run(1100 * time.Millisecond)
+	g.play("b waits", "op closes door reason=sold-out")
+	return g
+}
+
+func TestGoldenSale(t *testing.T) {
+	g, replica := newGoldenSale(), newSaleTable(roomy)
+	replica.Lose(0)
+	stored := func(name string, got []byte) []byte {
+		want := goldenBytes(t, goldenFile(locktable.FormatReservations, name), got)
+		if !bytes.Equal(got, want) {
+			t.Fatalf("%s: got\n%x\nwant\n%x", name, got, want)
+		}
+		return want
+	}
+	stored("log", bytes.Join(g.log, nil))
+	for _, b := range g.log {
+		commit(t, replica.Table, b)
+		for n := range b {
+			if err := locktable.DecodeRecord(b[:n], &locktable.Record{}); !errors.Is(err, locktable.ErrRecord) {
+				t.Fatalf("%d bytes of record %x: got %v", n, b, err)
+			}
+		}
+	}
+	snapshot := stored("snapshot", replica.Snapshot(nil))
+	if g.failover(); g.Restore(0, snapshot) != nil || !bytes.Equal(g.Snapshot(nil), snapshot) {
+		t.Error("the snapshot does not restore to itself")
+	}
+	for n := range snapshot {
+		if _, err := locktable.ReadSnapshot(bytes.NewReader(snapshot[:n])); !errors.Is(err, locktable.ErrRecord) {
+			t.Fatalf("%d bytes of the snapshot: got %v", n, err)
+		}
+	}
+	g.log[0][0] = locktable.FormatResumable
+	if err := locktable.DecodeRecord(g.log[0], &locktable.Record{}); !errors.Is(err, locktable.ErrRecord) {
+		t.Errorf("a semaphore entry in format 2: got %v", err)
+	}
+}
+
+// FuzzSaleRecord replaces one record of a valid log. Whatever decodes must leave a consistent state that restores.
+func FuzzSaleRecord(f *testing.F) {
+	log := newGoldenSale().log
+	for i, b := range log {
+		f.Add(uint8(i), b)
+	}
+	f.Fuzz(func(t *testing.T, at uint8, in []byte) {
+		var r locktable.Record
+		if locktable.DecodeRecord(in, &r) != nil || r.Advance > time.Hour || r.Start.Grace > time.Hour {
+			return
+		}
+		s := newSaleTable(roomy)
+		s.Lose(0)
+		for i, b := range log {
+			if i == int(at)%len(log) {
+				b = locktable.AppendRecord(nil, &r)
+			}
+			commit(t, s.Table, b)
+		}
+		if err := errors.Join(s.Check(), s.Restore(0, s.Snapshot(nil)), s.Check()); err != nil {
+			t.Fatal(err)
+		}
+	})
+}
+
+func TestStreamedSnapshotIgnoresLaterChanges(t *testing.T) {
+	const buyers = 10_000
+	s, random := newSaleTable(roomy), rand.New(rand.NewPCG(1, 3))
+	s.play("op sets door capacity=3000 open-at=1s shuffle=on")
+	s.crowd(0, buyers)
+	s.advance(time.Second)
+	want, steps := s.Snapshot(nil), 0
+	var got bytes.Buffer
+	err := s.Capture().Stream(&got, func(step func()) bool {
+		for range 200 {
+			s.play(buyerID(random.IntN(buyers))+" deletes", buyerID(random.IntN(buyers))+" puts sem=door queue")
+		}
+		s.play(fmt.Sprintf("op sets other%d capacity=1", steps))
+		if steps++; steps == 10 {
+			must(s.Restore(s.now, s.Snapshot(nil)) == nil, "a snapshot cannot be restored")
+			s.lead()
+		}
+		return unlocked(step)
+	})
+	if err != nil || steps <= 10 || !bytes.Equal(got.Bytes(), want) {
+		t.Fatalf("streamed %d bytes in %d steps (%v), want the %d bytes of the captured state", got.Len(), steps, err, len(want))
+	}
+	if _, err := locktable.ReadSnapshot(iotest.DataErrReader(iotest.HalfReader(&got))); err != nil {
+		t.Errorf("short reads: %v", err)
+	}
+}
+
+func TestSnapshotStreamsReportFailures(t *testing.T) {
+	g := newGoldenSale()
+	r, w := io.Pipe()
+	if err := errors.Join(r.Close(), g.Capture().Stream(w, unlocked)); !errors.Is(err, io.ErrClosedPipe) {
+		t.Errorf("a failing writer: got %v", err)
+	}
+	if g.Capture().Stream(io.Discard, func(func()) bool { return false }) == nil {
+		t.Error("a stopped table: got no error")
+	}
+	if _, err := locktable.ReadSnapshot(io.MultiReader(bytes.NewReader(g.Snapshot(nil)), r)); !errors.Is(err, io.ErrClosedPipe) {
+		t.Errorf("a reader that fails after the last byte: got %v", err)
+	}
+}
