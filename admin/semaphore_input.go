@@ -105,17 +105,25 @@ func formatRate(r locktable.Rate) string {
 	return strconv.Itoa(r.Grants) + "/s"
 }
 
+// maxOpenYears keeps a countdown within the range of time.Duration.
+const maxOpenYears = 100
+
 // parseOpenAt returns the zero time for "now", which opens the semaphore whatever the clock shows.
 func parseOpenAt(text string, now time.Time) (time.Time, error) {
 	if text == "now" {
 		return time.Time{}, nil
 	}
-	if delay, err := time.ParseDuration(text); err == nil && strings.HasPrefix(text, "+") {
-		return now.Add(delay).Truncate(time.Millisecond), nil
-	}
 	at, err := time.Parse(time.RFC3339, text)
+	if strings.HasPrefix(text, "+") {
+		var delay time.Duration
+		delay, err = time.ParseDuration(text)
+		at = now.Add(delay).Truncate(time.Millisecond)
+	}
 	if err != nil {
 		return at, fmt.Errorf("open_at %.40q must be RFC 3339 with a zone (2027-01-10T10:00:00+01:00), a delay (+10m) or now", text)
+	}
+	if at.After(now.AddDate(maxOpenYears, 0, 0)) {
+		return at, fmt.Errorf("open_at %.40q is more than %d years ahead", text, maxOpenYears)
 	}
 	return at, nil
 }

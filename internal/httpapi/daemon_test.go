@@ -191,7 +191,7 @@ func TestParkedPollsSurviveTheLeaderInOrder(t *testing.T) {
 	}
 }
 
-// Running out of descriptors would take the lock service down with the HTTP API.
+// HTTP clients must leave descriptors for the other listeners and the data directory.
 func TestConnectionsStayWithinTheDescriptorLimit(t *testing.T) {
 	bin, err := buildDaemon()
 	must(t, err)

@@ -11,7 +11,6 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -62,7 +61,7 @@ func (a *API) bufferBody(r *http.Request) (large bool, _ *problem) {
 		return large, malformed("body", "truncated or incorrectly chunked")
 	case len(body) > maxBodyBytes:
 		return large, errTooLarge
-	case ignoresBody(r) && !slices.Contains([]string{"", "{}", "[]", "null"}, string(bytes.TrimSpace(body))):
+	case a.ignoresBody(r) && !slices.Contains([]string{"", "{}", "[]", "null"}, string(bytes.TrimSpace(body))):
 		return large, invalid("body", "this request takes no body: wait and serial are query parameters")
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
@@ -70,8 +69,9 @@ func (a *API) bufferBody(r *http.Request) (large bool, _ *problem) {
 	return large, screenJSON(body)
 }
 
-func ignoresBody(r *http.Request) bool {
-	return r.Method == http.MethodDelete || r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/wait")
+func (a *API) ignoresBody(r *http.Request) bool {
+	_, pattern := a.mux.Handler(r)
+	return pattern == "DELETE "+reservationPath || pattern == "POST "+waitPath
 }
 
 // screenJSON bounds the number of values, each of which may cost a validation error. It also rejects text that encoding/json

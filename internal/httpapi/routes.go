@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +16,7 @@ import (
 const (
 	descriptionPath = "/v1/openapi.json"
 	reservationPath = "/v1/reservations/{id}"
+	waitPath        = reservationPath + "/wait"
 )
 
 // huma takes these options only as package variables.
@@ -43,7 +45,7 @@ func (a *API) routes() *http.ServeMux {
 		Errors:      []int{http.StatusConflict, http.StatusGone},
 	})
 	route(t, a.wait, huma.Operation{
-		Method: http.MethodPost, Path: reservationPath + "/wait", OperationID: "waitForReservation", Summary: "Wait for the grant",
+		Method: http.MethodPost, Path: waitPath, OperationID: "waitForReservation", Summary: "Wait for the grant",
 		Description: "Keeps a waiter alive and claims an offer. Never creates a reservation. May return 202 before the wait is over.",
 		Errors:      []int{http.StatusGone},
 	})
@@ -64,12 +66,7 @@ func (a *API) routes() *http.ServeMux {
 		Description: "The result may be stale.",
 	})
 	setLimits(spec.Components.Schemas, a.cfg.MaxLease)
-	for _, op := range []*huma.Operation{spec.Paths[reservationPath].Put, spec.Paths[reservationPath].Get, spec.Paths[reservationPath+"/wait"].Post} {
-		op.Responses["200"].Description = "Held"
-		op.Responses["202"] = &huma.Response{Description: "Not held yet", Content: op.Responses["200"].Content}
-	}
-	spec.Paths[reservationPath].Put.RequestBody.Content["application/json"].Example = newReservation{Keys: []key{"seat-12", "seat-13"}}
-	description, _ := json.Marshal(spec) // holds only plain values
+	description := describe(spec)
 	mux.HandleFunc("GET "+descriptionPath, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = w.Write(description)
@@ -98,6 +95,26 @@ func newDescription(open bool) *huma.OpenAPI {
 		spec.Security = append(spec.Security, map[string][]string{})
 	}
 	return spec
+}
+
+// describe completes the description with what huma cannot derive, and encodes it.
+func describe(spec *huma.OpenAPI) []byte {
+	for _, op := range []*huma.Operation{spec.Paths[reservationPath].Put, spec.Paths[reservationPath].Get, spec.Paths[waitPath].Post} {
+		op.Responses["200"].Description = "Held"
+		op.Responses["202"] = &huma.Response{Description: "Not held yet", Content: op.Responses["200"].Content}
+	}
+	spec.Paths[reservationPath].Put.RequestBody.Content["application/json"].Example = newReservation{Keys: []key{"seat-12", "seat-13"}}
+
+	// API.create enforces these two rules. huma's error for oneOf names no field, and its uniqueItems is quadratic.
+	create := spec.Components.Schemas.Schema(reflect.TypeFor[newReservation](), false, "")
+	with := func(field, kind string) *huma.Schema {
+		return &huma.Schema{Required: []string{field}, Properties: map[string]*huma.Schema{field: {Type: kind}}}
+	}
+	create.Extensions = map[string]any{"oneOf": []*huma.Schema{with("keys", huma.TypeArray), with("semaphore", huma.TypeString)}}
+	create.Properties["keys"].Extensions = map[string]any{"uniqueItems": true}
+
+	description, _ := json.Marshal(spec) // holds only plain values
+	return description
 }
 
 // route registers an operation with the options and errors that all have in common.

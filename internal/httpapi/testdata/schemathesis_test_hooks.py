@@ -1,0 +1,27 @@
+"""Steers generated requests towards existing state without changing whether they are valid."""
+
+import re
+
+import schemathesis
+
+
+def fit(text, limit):
+    """Applies the limit in bytes, which JSON Schema can state only in characters."""
+    if isinstance(text, str) and len(text) <= limit < len(text.encode(errors="ignore")):
+        return text.encode(errors="ignore")[:limit].decode(errors="ignore")
+    return text
+
+
+@schemathesis.hook
+def before_call(_context, case, _kwargs):
+    path, query, body = case.path_parameters or {}, case.query or {}, case.body
+    if re.fullmatch(r"[A-Za-z0-9_-]{2,32}", str(path.get("id", ""))):
+        path["id"] = f"cart-{len(str(path['id'])) % 4}"
+    if re.fullmatch(r"[0-9]+(\.[0-9]+)?", str(query.get("wait"))) and float(query["wait"]) <= 30:
+        query["wait"] = 0.01
+    if not isinstance(body, dict):
+        return
+    if isinstance(body.get("keys"), list):
+        body["keys"] = [fit(key, 128) for key in body["keys"]]
+    if isinstance(name := body.get("semaphore"), str):
+        body["semaphore"] = "door" if re.fullmatch(r"[^ \n]{1,8}", name) else fit(name, 120)
