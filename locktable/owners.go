@@ -3,18 +3,22 @@ package locktable
 import "hash/maphash"
 
 // owners finds a queued waiter by its first key and its identity. It is a linear-probing table in shards, which grow and shrink one
-// at a time. A Go map would take three times the memory, and keep it after the sale. The zero value is empty.
+// at a time. A Go map would take twice the memory, and keep it after the sale. The zero value is empty.
 type owners struct {
 	seed   maphash.Seed
 	shards []ownerShard
 }
 
-// ownerShard has a power of two of cells, at most three quarters of them used. The hashes are kept apart from the pointers, so that
-// probing and resizing touch no waiter.
+// ownerShard has a power of two of cells, at most three quarters of them used.
 type ownerShard struct {
-	hashes  []uint32 // 0: free
-	waiters []*waiter
-	count   int
+	cells []ownerCell
+	count int
+}
+
+// ownerCell keeps the hash, so that probing and resizing touch no waiter.
+type ownerCell struct {
+	waiter *waiter // nil: free
+	hash   uint32
 }
 
 const (
@@ -27,20 +31,17 @@ func (o *owners) locate(k *key, owner uint64) (s *ownerShard, hash uint32) {
 		o.seed, o.shards = maphash.MakeSeed(), make([]ownerShard, ownerShards)
 	}
 	sum := maphash.Comparable(o.seed, k.hash^owner)
-	if s = &o.shards[sum>>32%ownerShards]; s.hashes == nil {
+	if s = &o.shards[sum>>32%ownerShards]; s.cells == nil {
 		s.resize(shardCellsMin)
 	}
-	return s, uint32(sum) | 1<<31
+	return s, uint32(sum)
 }
 
 func (o *owners) find(k *key, who identity) *waiter {
 	s, hash := o.locate(k, who.owner)
-	mask := uint32(len(s.hashes) - 1)
-	for i := hash & mask; s.hashes[i] != 0; i = (i + 1) & mask {
-		if s.hashes[i] != hash {
-			continue
-		}
-		if w := s.waiters[i]; w.first.key == k && w.identity() == who {
+	mask := uint32(len(s.cells) - 1)
+	for i := hash & mask; s.cells[i].waiter != nil; i = (i + 1) & mask {
+		if w := s.cells[i].waiter; s.cells[i].hash == hash && w.first.key == k && w.identity() == who {
 			return w
 		}
 	}
@@ -49,46 +50,46 @@ func (o *owners) find(k *key, who identity) *waiter {
 
 func (o *owners) add(w *waiter) {
 	s, hash := o.locate(w.first.key, w.id)
-	if s.count++; s.count*4 > len(s.hashes)*3 {
-		s.resize(2 * len(s.hashes))
+	if s.count++; s.count*4 > len(s.cells)*3 {
+		s.resize(2 * len(s.cells))
 	}
-	s.put(hash, w)
+	s.put(ownerCell{w, hash})
 }
 
 // remove takes out w, which must have been added.
 func (o *owners) remove(w *waiter) {
 	s, hash := o.locate(w.first.key, w.id)
-	mask := uint32(len(s.hashes) - 1)
+	mask := uint32(len(s.cells) - 1)
 	i := hash & mask
-	for s.waiters[i] != w {
+	for s.cells[i].waiter != w {
 		i = (i + 1) & mask
 	}
-	for j := (i + 1) & mask; s.hashes[j] != 0; j = (j + 1) & mask { // entries that probed past the gap move back into it
-		if (j-s.hashes[j])&mask >= (j-i)&mask {
-			s.hashes[i], s.waiters[i], i = s.hashes[j], s.waiters[j], j
+	for j := (i + 1) & mask; s.cells[j].waiter != nil; j = (j + 1) & mask { // entries that probed past the gap move back into it
+		if (j-s.cells[j].hash)&mask >= (j-i)&mask {
+			s.cells[i], i = s.cells[j], j
 		}
 	}
-	s.hashes[i], s.waiters[i] = 0, nil
-	if s.count--; len(s.hashes) > ownerCellsKept && s.count*8 < len(s.hashes) {
-		s.resize(len(s.hashes) / 2)
+	s.cells[i] = ownerCell{}
+	if s.count--; len(s.cells) > ownerCellsKept && s.count*8 < len(s.cells) {
+		s.resize(len(s.cells) / 2)
 	}
 }
 
-func (s *ownerShard) put(hash uint32, w *waiter) {
-	mask := uint32(len(s.hashes) - 1)
-	i := hash & mask
-	for s.hashes[i] != 0 {
+func (s *ownerShard) put(c ownerCell) {
+	mask := uint32(len(s.cells) - 1)
+	i := c.hash & mask
+	for s.cells[i].waiter != nil {
 		i = (i + 1) & mask
 	}
-	s.hashes[i], s.waiters[i] = hash, w
+	s.cells[i] = c
 }
 
 func (s *ownerShard) resize(cells int) {
-	old := *s
-	s.hashes, s.waiters = make([]uint32, cells), make([]*waiter, cells)
-	for i, hash := range old.hashes {
-		if hash != 0 {
-			s.put(hash, old.waiters[i])
+	old := s.cells
+	s.cells = make([]ownerCell, cells)
+	for _, c := range old {
+		if c.waiter != nil {
+			s.put(c)
 		}
 	}
 }

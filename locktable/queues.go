@@ -10,10 +10,10 @@ import (
 // memory is given out: with a word more it would take 144.
 type waiter struct {
 	first   link
-	sender  sender
 	tm      timer[*waiter]
 	place   uint64 // the queues are in the order of places, and of order where these are equal
 	order   uint64 // of its arrival among all commands
+	sender  sender // starts the second cache line: walking a queue or the wheel needs only the first
 	id      uint64
 	arrived time.Duration // with Timed: the latest moment at which its first copy can have been sent
 	client  uint32        // its number in Table.clients

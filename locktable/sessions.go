@@ -242,7 +242,7 @@ func (t *Table) Leave(now time.Duration, s Session, answer bool) {
 	t.now = now
 	x.silent, x.leaving, x.ended = true, answer, x.ended || !answer
 	t.orphan(&x.plain, math.MaxInt)
-	t.orphan(&x.resumable, sweepInline)
+	t.orphan(&x.resumable, sweepInline/(1+len(t.orphans))) // in a mass disconnect, Tick does it all
 	if answer && x.undecided == 0 {
 		t.leavers = append(t.leavers, s)
 	}
