@@ -10,9 +10,16 @@ import (
 // into chunks: about 20 bytes per member, no step that copies more than a chunk or the chunk directory, and, unlike a map,
 // memory that shrinks with it. The zero value is empty.
 type reservationList struct {
-	chunks [][]ranked // none is empty
+	chunks []chunk
 	size   int
 }
+
+type chunk struct {
+	members []ranked // never empty
+	last    ranked   // a copy, so that searching the directory touches no chunk
+}
+
+func chunkOf(members []ranked) chunk { return chunk{members, members[len(members)-1]} }
 
 type ranked struct {
 	rank uint64
@@ -26,14 +33,14 @@ func (m ranked) atLeast(rank, serial uint64) bool {
 	return m.rank > rank || m.rank == rank && m.r.serial >= serial
 }
 
-// search returns the position of the first member at or after (rank, serial); chunk is len(l.chunks) if there is none.
-func (l *reservationList) search(rank, serial uint64) (chunk, offset int) {
-	chunk = sort.Search(len(l.chunks), func(i int) bool { return l.chunks[i][len(l.chunks[i])-1].atLeast(rank, serial) })
-	if chunk == len(l.chunks) {
-		return chunk, 0
+// search returns the chunk and offset of the first member at or after (rank, serial); i is len(l.chunks) if there is none.
+func (l *reservationList) search(rank, serial uint64) (i, offset int) {
+	i = sort.Search(len(l.chunks), func(i int) bool { return l.chunks[i].last.atLeast(rank, serial) })
+	if i == len(l.chunks) {
+		return i, 0
 	}
-	c := l.chunks[chunk]
-	return chunk, sort.Search(len(c), func(i int) bool { return c[i].atLeast(rank, serial) })
+	members := l.chunks[i].members
+	return i, sort.Search(len(members), func(j int) bool { return members[j].atLeast(rank, serial) })
 }
 
 func (l *reservationList) insert(rank uint64, r *reservation) {
@@ -41,36 +48,40 @@ func (l *reservationList) insert(rank uint64, r *reservation) {
 	i, offset := l.search(rank, r.serial)
 	switch {
 	case i < len(l.chunks):
-	case i == 0 || len(l.chunks[i-1]) == chunkMembers: // appending leaves full chunks behind
-		l.chunks = append(l.chunks, nil)
+	case i == 0 || len(l.chunks[i-1].members) == chunkMembers: // appending leaves full chunks behind
+		l.chunks = append(l.chunks, chunk{})
 	default:
-		i, offset = i-1, len(l.chunks[i-1])
+		i, offset = i-1, len(l.chunks[i-1].members)
 	}
-	if c, half := l.chunks[i], chunkMembers/2; len(c) == chunkMembers {
-		l.chunks = slices.Replace(l.chunks, i, i+1, slices.Clone(c[:half]), slices.Clone(c[half:]))
+	if m, half := l.chunks[i].members, chunkMembers/2; len(m) == chunkMembers {
+		l.chunks = slices.Replace(l.chunks, i, i+1, chunkOf(slices.Clone(m[:half])), chunkOf(slices.Clone(m[half:])))
 		if offset > half {
 			i, offset = i+1, offset-half
 		}
 	}
-	l.chunks[i] = slices.Insert(l.chunks[i], offset, ranked{rank, r})
+	l.chunks[i] = chunkOf(slices.Insert(l.chunks[i].members, offset, ranked{rank, r}))
 }
 
 // remove deletes r, which must have been inserted with that rank.
 func (l *reservationList) remove(rank uint64, r *reservation) {
 	l.size--
 	i, offset := l.search(rank, r.serial)
-	if l.chunks[i] = slices.Delete(l.chunks[i], offset, offset+1); len(l.chunks[i]) == 0 {
+	if len(l.chunks[i].members) == 1 {
 		l.chunks = slices.Delete(l.chunks, i, i+1)
 		return
 	}
+	l.chunks[i] = chunkOf(slices.Delete(l.chunks[i].members, offset, offset+1))
 	l.merge(i)
 	l.merge(i - 1)
 }
 
-// merge joins chunks i and i+1 if together they fill at most half a chunk.
+// merge joins chunks i and i+1 if both exist and together fill at most half a chunk.
 func (l *reservationList) merge(i int) {
-	if i >= 0 && i+1 < len(l.chunks) && len(l.chunks[i])+len(l.chunks[i+1]) <= chunkMembers/2 {
-		l.chunks = slices.Replace(l.chunks, i, i+2, slices.Concat(l.chunks[i], l.chunks[i+1]))
+	if i < 0 || i+1 >= len(l.chunks) {
+		return
+	}
+	if a, b := l.chunks[i].members, l.chunks[i+1].members; len(a)+len(b) <= chunkMembers/2 {
+		l.chunks = slices.Replace(l.chunks, i, i+2, chunkOf(slices.Concat(a, b)))
 	}
 }
 
@@ -79,14 +90,21 @@ func (l *reservationList) first() *reservation {
 	if l.size == 0 {
 		return nil
 	}
-	return l.chunks[0][0].r
+	return l.chunks[0].members[0].r
 }
 
 // below counts the members with a lower rank.
 func (l *reservationList) below(rank uint64) int {
-	chunk, n := l.search(rank, 0)
-	for _, c := range l.chunks[:chunk] {
-		n += len(c)
+	i, offset := l.search(rank, 0)
+	if i > len(l.chunks)/2 {
+		return l.size - countMembers(l.chunks[i:]) + offset
+	}
+	return countMembers(l.chunks[:i]) + offset
+}
+
+func countMembers(chunks []chunk) (n int) {
+	for i := range chunks {
+		n += len(chunks[i].members)
 	}
 	return n
 }
@@ -95,7 +113,7 @@ func (l *reservationList) below(rank uint64) int {
 func (l *reservationList) from(rank uint64) iter.Seq2[uint64, *reservation] {
 	return func(yield func(uint64, *reservation) bool) {
 		for i, offset := l.search(rank, 0); i < len(l.chunks); i, offset = i+1, 0 {
-			for _, m := range l.chunks[i][offset:] {
+			for _, m := range l.chunks[i].members[offset:] {
 				if !yield(m.rank, m.r) {
 					return
 				}
@@ -106,8 +124,8 @@ func (l *reservationList) from(rank uint64) iter.Seq2[uint64, *reservation] {
 
 // get returns the first member of that rank, or nil.
 func (l *reservationList) get(rank uint64) *reservation {
-	if i, offset := l.search(rank, 0); i < len(l.chunks) && l.chunks[i][offset].rank == rank {
-		return l.chunks[i][offset].r
+	if i, offset := l.search(rank, 0); i < len(l.chunks) && l.chunks[i].members[offset].rank == rank {
+		return l.chunks[i].members[offset].r
 	}
 	return nil
 }
@@ -115,7 +133,7 @@ func (l *reservationList) get(rank uint64) *reservation {
 // ceiling returns the first member of at least that rank, or nil.
 func (l *reservationList) ceiling(rank uint64) *reservation {
 	if i, offset := l.search(rank, 0); i < len(l.chunks) {
-		return l.chunks[i][offset].r
+		return l.chunks[i].members[offset].r
 	}
 	return nil
 }

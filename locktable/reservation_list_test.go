@@ -7,6 +7,13 @@ import (
 	"testing"
 )
 
+func (l *reservationList) members() (all []ranked) {
+	for rank, r := range l.from(0) {
+		all = append(all, ranked{rank, r})
+	}
+	return all
+}
+
 func TestReservationListMatchesASortedSlice(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	order := func(a, b ranked) int { return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.r.serial, b.r.serial)) }
@@ -28,7 +35,7 @@ func TestReservationListMatchesASortedSlice(t *testing.T) {
 		if list.size != len(want) || list.below(rank) != below || below < len(want) && list.ceiling(rank) != want[below].r {
 			t.Fatalf("step %d: %d of %d are below rank %d, want %d of %d", step, list.below(rank), list.size, rank, below, len(want))
 		}
-		if step%100 == 0 && !slices.Equal(slices.Concat(list.chunks...), want) {
+		if step%100 == 0 && !slices.Equal(list.members(), want) {
 			t.Fatalf("step %d: the members differ", step)
 		}
 		if len(list.chunks) > 2+4*len(want)/chunkMembers {
