@@ -1,0 +1,106 @@
+"""Exceptions, and their mapping from error responses."""
+
+from collections.abc import Sequence
+
+import httpx
+
+
+class TicketingError(Exception):
+    """Base class. The attributes are set when the server's response has them."""
+
+    status: int | None = None
+    code: str | None = None
+    keys: Sequence[str] = ()
+    reason: str = ""
+    retry_after: float = 0
+
+
+class NotFoundError(TicketingError):
+    """The reservation has ended, or never existed."""
+
+
+class UnknownSemaphoreError(TicketingError):
+    """The semaphore has not been created."""
+
+
+class ConflictError(TicketingError):
+    """The ID is in use for a different request."""
+
+
+class UnavailableError(TicketingError):
+    """A request that does not queue cannot be granted. `keys` names the taken keys."""
+
+
+class NotHeldError(TicketingError):
+    """A waiting reservation cannot be renewed."""
+
+
+class ClosedError(TicketingError):
+    """The semaphore is closed. `reason` says why."""
+
+
+class BusyError(TicketingError):
+    """The server is at a limit. Retry after `retry_after` seconds."""
+
+
+class UnauthorizedError(TicketingError):
+    """The client token is missing or wrong."""
+
+
+class ForbiddenError(TicketingError):
+    """The client may not use the key or semaphore."""
+
+
+class InvalidError(TicketingError, ValueError):
+    """An argument was rejected."""
+
+
+class TLSError(TicketingError):
+    """No address presented a trusted certificate."""
+
+
+class IndeterminateError(TicketingError):
+    """No leader responded in time. The call may have taken effect, and is safe to repeat."""
+
+
+class WaitTimeoutError(TicketingError, TimeoutError):
+    """The reservation was not granted within the timeout."""
+
+
+class LeaseLostError(TicketingError):
+    """The lease ended, or could not be renewed in time, inside `hold`."""
+
+
+_BY_CODE: dict[str | None, type[TicketingError]] = {
+    "not_found": NotFoundError,
+    "unknown_semaphore": UnknownSemaphoreError,
+    "conflict": ConflictError,
+    "unavailable": UnavailableError,
+    "not_held": NotHeldError,
+    "closed": ClosedError,
+    "unauthorized": UnauthorizedError,
+    "forbidden": ForbiddenError,
+    "invalid": InvalidError,
+    "too_large": InvalidError,
+}
+
+
+def from_response(response: httpx.Response) -> TicketingError:
+    """Return the exception for an error response, which may come from a proxy."""
+    try:
+        problem = response.json()
+        code = str(problem["code"])
+        message = f"{code}: {problem.get('detail', '')}"
+        for field in problem.get("errors") or ():
+            if field["message"] not in message:
+                message += f"; {field.get('location')}: {field['message']}"
+    except (ValueError, KeyError, TypeError):
+        problem, code = {}, None
+        message = f"unexpected response (HTTP {response.status_code}); check that the address leads to HTTP_BIND"
+    kind = BusyError if response.status_code == httpx.codes.TOO_MANY_REQUESTS else _BY_CODE.get(code, TicketingError)
+    error = kind(message)
+    error.status, error.code = response.status_code, code
+    error.keys, error.reason = problem.get("keys", ()), problem.get("reason", "")
+    if (after := response.headers.get("Retry-After", "")).isdecimal():
+        error.retry_after = int(after)
+    return error

@@ -1,0 +1,148 @@
+import asyncio
+import subprocess
+from datetime import UTC, datetime, timedelta
+
+import pytest
+from conftest import PATIENCE, TOKEN, Node, free_addresses
+
+import ticketing_reservations as tr
+
+
+def test_another_client_renews_and_ends_by_id(node, client):
+    cart = client.create("cart", keys=["a", "좌석"], lease=timedelta(minutes=1))
+    with tr.Client([*free_addresses(1), node.address], token=TOKEN + "\n") as other:
+        same = other.get("cart")
+        assert (same.serial, same.token, same.keys) == (cart.serial, cart.token, ("a", "좌석"))
+        same.renew(600)
+        assert 60 < same.remaining <= 600
+        states = other.lookup([*map(str, range(1500)), "좌석"])
+        assert (len(states), states["7"], states["좌석"]) == (1501, "free", "held")
+        same.end()
+    successor = client.create("cart", keys="seat")
+    with pytest.raises(tr.NotFoundError):
+        cart.renew()
+    assert cart.remaining == 0
+    cart.end()
+    assert (successor.poll().state, successor.keys) == ("held", ("seat",))
+
+
+def test_errors(node, client):
+    client.create("cart", keys="a")
+    with pytest.raises(tr.UnavailableError) as taken:
+        client.create("other", keys=["a", "b"])
+    assert taken.value.keys == ["a"]
+    for kind, text, call in [
+        (tr.ConflictError, "conflict", lambda: client.create("cart", keys="b")),
+        (tr.NotHeldError, "not_held", lambda: client.create("waiter", keys="a", queue=True).renew()),
+        (tr.UnknownSemaphoreError, "semaphore", lambda: client.create("x", semaphore="none")),
+        (tr.InvalidError, "lease_seconds", lambda: client.create("x", keys="b", lease=99999)),
+        (tr.InvalidError, "an ID", lambda: client.get("../x")),
+        (tr.InvalidError, "credentials", lambda: tr.Client("http://user:secret@127.0.0.1")),
+        (tr.InvalidError, "tls", lambda: tr.Client("http://127.0.0.1", tls=True)),
+        (TypeError, "'ttl'", lambda: client.create("x", keys="b", ttl=1)),
+        (tr.UnauthorizedError, "unauthorized", lambda: tr.Client(node.address).get("cart")),
+        (tr.TicketingError, "HTTP_BIND", lambda: tr.Client(node.admin).get("cart")),
+        (tr.IndeterminateError, "127.0.0.1", lambda: tr.Client(free_addresses(1), retry_for=0).get("cart")),
+    ]:
+        with pytest.raises(kind, match=text):
+            call()
+
+
+def test_semaphore(node, client):
+    node.semaphore("PATCH", "door", capacity=1, open_at="+10m")
+    first, second = (client.create(id, semaphore="door") for id in "ab")
+    assert first.status.blocked == "not_open"
+    assert first.status.open_at > datetime.now(UTC)
+    with pytest.raises(tr.WaitTimeoutError):
+        first.wait(0.1)
+    first.wait(PATIENCE, progress=lambda _: node.semaphore("PATCH", "door", open_at="now"))
+    assert first.keys == ("door#0",)
+    node.semaphore("POST", "door/close", reason="sold out")
+    with pytest.raises(tr.ClosedError) as closed:
+        second.wait(PATIENCE)
+    assert closed.value.reason == "sold out"
+
+
+def test_tls(program, tmp_path):
+    command = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=test"
+    command += " -addext subjectAltName=IP:127.0.0.1 -keyout key -out cert"
+    subprocess.run(command.split(), cwd=tmp_path, check=True)
+    with Node(program, TLS_CERT=tmp_path / "cert", TLS_KEY=tmp_path / "key") as node:
+        assert tr.Client(node.address, tls=tmp_path / "cert").create("a", keys="a").token
+        assert asyncio.run(tr.AsyncClient(node.address, tls=tmp_path / "cert").get("a")).token
+        with pytest.raises(tr.TLSError):
+            tr.Client(node.address, tls=True).get("a")
+        with pytest.raises(tr.TLSError):
+            asyncio.run(tr.AsyncClient(node.address, tls=True).get("a"))
+
+
+def test_hold_releases_on_every_exit(client):
+    with pytest.raises(KeyboardInterrupt), client.hold(keys="a"):
+        raise KeyboardInterrupt
+    with client.hold(keys="a") as early:
+        early.end()
+    with client.hold(keys="a"), pytest.raises(tr.WaitTimeoutError), client.hold(keys="a", queue=True, timeout=0):
+        pass
+    assert client.create("next", keys="a").token
+
+
+def test_hold_reports_a_lost_lease(client):
+    with pytest.raises(tr.LeaseLostError), client.hold(keys="a", lease=3) as held:
+        client.ref(held.id).end()
+        assert held.lost.wait(PATIENCE)
+
+
+def run(node, scenario):
+    async def main():
+        async with asyncio.timeout(PATIENCE), tr.AsyncClient(node.address, token=TOKEN) as client:
+            await scenario(client)
+
+    asyncio.run(main())
+
+
+def test_async_holders_exclude_each_other(node):
+    tokens = []
+
+    async def work(client):
+        async with client.hold(keys="a", queue=True) as held:
+            tokens.append(held.token)
+            await held.renew()
+            assert await client.lookup("a") != {"a": "free"}
+            assert tokens[-1] == held.token
+
+    run(node, lambda client: asyncio.gather(*(work(client) for _ in range(10))))
+    assert len(tokens) == 10
+    assert tokens == sorted(set(tokens))
+
+
+def test_async_loss_cancels_the_block(node):
+    async def scenario(client):
+        async with client.hold(keys="a", lease=3) as held:
+            await client.ref(held.id).end()
+            await asyncio.Future()
+
+    with pytest.raises(tr.LeaseLostError):
+        run(node, scenario)
+
+
+@pytest.mark.parametrize("phase", ["creating", "waiting", "holding"])
+def test_async_cancellation_releases(node, phase):
+    async def scenario(client):
+        reached = {name: asyncio.Event() for name in ("creating", "waiting", "holding")}
+
+        async def work():
+            reached["creating"].set()
+            async with client.hold(keys="a", queue=True, progress=lambda _: reached["waiting"].set()):
+                reached["holding"].set()
+                await asyncio.Future()
+
+        blocker = await client.create("blocker", keys="a" if phase == "waiting" else "b")
+        task = asyncio.create_task(work())
+        await reached[phase].wait()
+        while task.cancel():  # repeatedly, as anyio's cancel scopes do
+            await asyncio.wait([task], timeout=0.001)
+        assert task.cancelled()
+        await blocker.end()
+        assert (await client.create("next", keys="a")).token
+
+    run(node, scenario)

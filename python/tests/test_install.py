@@ -1,0 +1,34 @@
+import re
+import shutil
+import subprocess
+import sys
+
+import pytest
+from conftest import ROOT, Node
+
+
+@pytest.mark.parametrize("source", ["wheel", "git"])
+def test_readme_example_runs_outside_the_checkout(source, program, tmp_path):
+    repository, site = tmp_path / "repository", tmp_path / "site"
+    shutil.copytree(ROOT / "python", repository / "python")
+
+    def run(*command, cwd=repository):
+        return subprocess.check_output(command, cwd=cwd, text=True)
+
+    if source == "wheel":
+        run(sys.executable, "-m", "build", "--no-isolation", "python")  # builds the wheel from the sdist
+        [package] = repository.glob("python/dist/*.whl")
+    else:
+        run("git", "init", "-q")
+        run("git", "add", ".")
+        run("git", "-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "--no-gpg-sign", "-m", "test")
+        package = f"git+{repository.as_uri()}#subdirectory=python"
+    run(sys.executable, "-m", "pip", "install", "--no-index", "--no-deps", "--no-build-isolation", "-t", site, package)
+    shutil.rmtree(repository)
+
+    assert (site / "ticketing_reservations/py.typed").exists()
+    assert "Requires-Dist: httpx" in next(site.glob("*.dist-info/METADATA")).read_text()
+    example = re.search(r"```python\n(.*?)```", (ROOT / "python/README.md").read_text(), re.DOTALL)[1]
+    with Node(program) as node:
+        output = run(sys.executable, "-c", example.replace("127.0.0.1:8225", node.address), cwd=site)
+    assert output == "holding ('seat-12', 'seat-13') with token 1\n"

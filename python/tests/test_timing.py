@@ -1,0 +1,63 @@
+"""Polling and renewal in virtual time."""
+
+import httpx
+import pytest
+
+from ticketing_reservations import Client, _core, _transport
+
+HELD = {"serial": "7", "state": "held", "keys": ["a"], "token": "9", "expires_in_seconds": 9}
+
+
+class Clock:
+    now = 0
+
+    def play(self, steps, respond):
+        outcome = None
+        while True:
+            try:
+                step = steps.send(outcome)
+            except StopIteration:
+                return
+            if not isinstance(step, httpx.Request):
+                self.now += max(0, step)
+            elif body := respond(step):
+                outcome = httpx.Response(200, json=body)
+            else:
+                self.now += step.extensions["timeout"]["read"]
+                outcome = httpx.ReadTimeout("silent")
+
+
+@pytest.fixture
+def clock(monkeypatch):
+    clock = Clock()
+    for module in _core, _transport:
+        monkeypatch.setattr(module, "now", lambda: clock.now)
+    return clock
+
+
+@pytest.mark.parametrize("parks", [True, False])
+def test_wait_follows_the_hint(clock, parks):
+    polls = []
+
+    def respond(request):
+        assert request.url.params["serial"] == "7"
+        polls.append(round(clock.now))
+        clock.now += parks * float(request.url.params.get("wait", 0))
+        return HELD if len(polls) > 3 else {"serial": "7", "state": "waiting", "poll_after_seconds": 50}
+
+    reservation = Client("127.0.0.1:1").ref("a", "7")
+    clock.play(reservation._wait(None, None), respond)
+    assert polls[:4] == [0, 20, 70, 120]
+    assert reservation.remaining == pytest.approx(9)
+
+
+def test_renewal_survives_one_silent_server_and_reports_loss_before_expiry(clock):
+    def respond(request):
+        return HELD if clock.now < {1: 20, 2: 100}[request.url.port] else None
+
+    reservation = Client("127.0.0.1:1, 127.0.0.1:2").ref("a")
+    clock.play(reservation._poll(), respond)
+    clock.play(reservation._keep_alive(reservation.lost.set), respond)
+    assert reservation.lost.is_set()
+    assert clock.now > 100
+    assert reservation.remaining > 0
