@@ -68,7 +68,10 @@ func New(addresses string, o Options) (*Client, error) {
 		c.retryFor = defaultRetryFor
 	}
 	if o.Transport == nil {
-		o.Transport = &http.Transport{TLSClientConfig: o.TLS.Clone(), MaxIdleConnsPerHost: maxIdleConnections, IdleConnTimeout: time.Minute}
+		if o.TLS = o.TLS.Clone(); o.TLS != nil {
+			o.TLS.NextProtos = nil // HTTP/1.1: a timeout then discards the silent connection
+		}
+		o.Transport = &http.Transport{TLSClientConfig: o.TLS, MaxIdleConnsPerHost: maxIdleConnections, IdleConnTimeout: time.Minute}
 	}
 	// Following a redirect would turn a DELETE into a GET that succeeds.
 	c.http = &http.Client{Transport: o.Transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}

@@ -1,0 +1,109 @@
+package reservation
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+const heldFor9s = `{"serial":"7","state":"held","keys":["a"],"token":"18446744073709551615","expires_in_seconds":9}`
+
+// script is a server in virtual time. Status 0 means silence.
+type script func(*http.Request) (status int, body string)
+
+func (s script) RoundTrip(r *http.Request) (*http.Response, error) {
+	status, body := s(r)
+	if status == 0 {
+		<-r.Context().Done()
+		return nil, r.Context().Err()
+	}
+	return &http.Response{StatusCode: status, Header: http.Header{"Retry-After": {"2"}}, Body: io.NopCloser(strings.NewReader(body))}, nil
+}
+
+func scripted(t *testing.T, s script) *Client {
+	return connect(t, "127.0.0.1:1, 127.0.0.1:2", Options{Transport: s})
+}
+
+func TestWaitFollowsTheHint(t *testing.T) {
+	for _, parks := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			var polls []int
+			r := scripted(t, func(r *http.Request) (int, string) {
+				if polls = append(polls, int(time.Since(start).Seconds())); len(polls) == 4 {
+					return 429, `{"code":"busy"}`
+				}
+				if wait, _ := time.ParseDuration(r.FormValue("wait") + "s"); parks {
+					time.Sleep(wait)
+				}
+				if len(polls) > 5 {
+					return 200, heldFor9s
+				}
+				return 202, `{"serial":"7","state":"waiting","poll_after_seconds":50}`
+			}).Ref("a", "7")
+			must(t, r.Wait(t.Context(), nil))
+			if want := []int{0, 20, 70, 120, 122, 142}; !slices.Equal(polls[:6], want) || r.Remaining() != 9*time.Second {
+				t.Errorf("parks = %v: polls at %v, want %v; %v remaining", parks, polls, want, r.Remaining())
+			}
+		})
+	}
+}
+
+func TestHoldSurvivesOneSilentServerAndReportsLossBeforeExpiry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start, silentAfter := time.Now(), map[string]time.Duration{"1": 20 * time.Second, "2": 100 * time.Second}
+		c := scripted(t, func(r *http.Request) (int, string) {
+			if time.Since(start) > silentAfter[r.URL.Port()] {
+				return 0, ""
+			}
+			return 200, heldFor9s
+		})
+		is(t, ErrLost, c.Hold(t.Context(), keys("a"), func(ctx context.Context, r *Reservation) error {
+			<-ctx.Done()
+			is(t, ErrLost, context.Cause(ctx))
+			if time.Since(start) < silentAfter["2"] || r.Remaining() == 0 {
+				t.Errorf("lost after %v with %v remaining", time.Since(start), r.Remaining())
+			}
+			return nil
+		}))
+	})
+}
+
+func TestCanceledWorkKeepsItsLeaseUntilItReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		c := scripted(t, func(*http.Request) (int, string) { return 200, heldFor9s })
+		must(t, c.Hold(ctx, keys("a"), func(context.Context, *Reservation) error {
+			cancel()
+			time.Sleep(time.Minute)
+			return nil
+		}))
+	})
+}
+
+func TestLeaseCountsFromTheRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, err := scripted(t, func(*http.Request) (int, string) { time.Sleep(4 * time.Second); return 200, heldFor9s }).Get(t.Context(), "a")
+		if must(t, err); r.Remaining() != 5*time.Second || r.Token() != 1<<64-1 {
+			t.Errorf("%v remaining, token %d", r.Remaining(), r.Token())
+		}
+	})
+}
+
+func TestProxyPages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, status := range []int{200, 404, 502} {
+			_, err := scripted(t, func(*http.Request) (int, string) { return status, "<html>" }).Get(t.Context(), "a")
+			if err == nil || errors.Is(err, ErrNotFound) || errors.Is(err, ErrIndeterminate) != (status == 502) {
+				t.Errorf("HTTP %d: %v", status, err)
+			}
+		}
+	})
+}
