@@ -15,7 +15,7 @@ const notInstalled = 77
 
 // Start returns the URL of an empty database that lives until the test ends. kind is "postgresql", "mariadb" or "mysql".
 // It skips the test if that server is not installed.
-func Start(t *testing.T, kind string) *url.URL {
+func Start(t testing.TB, kind string) *url.URL {
 	t.Helper()
 	must := func(err error) {
 		t.Helper()

@@ -1,0 +1,120 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/ticketing-go/ticketing/internal/webdriver"
+)
+
+type phone struct{ *webdriver.Page }
+
+func openPhone(t *testing.T, url string) phone {
+	p := phone{webdriver.Open(t, url)}
+	p.Command("Emulation.setDeviceMetricsOverride", map[string]any{"width": 390, "height": 780, "deviceScaleFactor": 2, "mobile": true})
+	t.Cleanup(func() {
+		for _, entry := range p.Console("/api/") { // requests may fail while servers are killed
+			t.Errorf("console: %s", entry)
+		}
+	})
+	return p
+}
+
+func (p phone) visit(url string) { p.Ask("/url", map[string]any{"url": url}, nil) }
+
+func (p phone) shows(stage string) {
+	p.Await(fmt.Sprintf("!document.getElementById(%q).hidden", stage))
+	p.Await("document.documentElement.scrollWidth <= 390 && document.cookie === ''")
+	p.Shoot("shop-" + stage)
+}
+
+func (p phone) choose(seats ...int) {
+	for _, seat := range seats {
+		p.Click(fmt.Sprintf("#map :nth-child(%d)", seat+1))
+	}
+}
+
+func TestBrowserKeepsItsPositionAndBuys(t *testing.T) {
+	const flags = "-capacity 4 -open-in 10m -cart 10m -claim 5m"
+	d := deploy(t, 3, filepath.Join(t.TempDir(), "db"))
+	first, firstServer := d.webServer(flags)
+	second, _ := d.webServer(flags)
+	var ahead []visitor
+	for i := range 15 {
+		ahead = append(ahead, newVisitor(t, second))
+		ahead[i].expect("countdown", "", "join")
+	}
+	p := openPhone(t, first)
+	p.shows("welcome")
+	p.Click("[data-action=join]")
+	p.shows("countdown")
+	p.Text("#countdown .timer", `^[5-9]:\d\d$`)
+	behind := newVisitor(t, second)
+	behind.expect("countdown", "", "join")
+	eventually(t, "the opening", func() bool {
+		_, err := d.controlDoor(t.Context(), http.MethodPatch, "", `{"open_at":"now"}`)
+		return err == nil
+	})
+	ahead[3].await("seats", "view")
+
+	p.visit(first)
+	p.Text("#position", "^12$")
+	firstServer.Kill()
+	p.visit(second)
+	p.Text("#position", "^12$")
+	d.killLeader()
+	p.Eval("document.getElementById('position').textContent = '', performance.clearResourceTimings()", nil)
+	p.Await("performance.getEntriesByType('resource').some(request => request.responseStatus === 200)")
+	p.Text("#position", "^12$")
+	p.shows("queue")
+
+	for i, seats := range [][]int{
+		{2, 3, 4}, {5, 6, 7, 8}, {13, 14}, {15, 16, 17}, {20, 21}, {23, 24, 25, 26}, {35, 36}, {48, 49}, {53, 54}, {65, 66, 67}, {70, 71},
+		{83, 84, 85}, {11, 12}, {37, 38, 39}, {61, 62},
+	} {
+		if ahead[i].await("cart", "reserve", seats...); i < 12 {
+			ahead[i].expect("bought", "", "pay", seats...)
+		}
+	}
+	behind.expect("queue", "", "view")
+	p.Await("document.querySelectorAll('#map .c').length === 7")
+	p.choose(42, 43, 44, 45, 46)
+	p.Text("#notice", "up to four")
+	p.choose(45)
+	p.shows("seats")
+	p.Click("[data-action=reserve]")
+	p.shows("cart")
+	p.visit(second)
+	p.Text("#cart .timer", `^[5-9]:\d\d$`)
+	p.Click("[data-action=pay]")
+	p.shows("bought")
+	p.Text("#bought", "5C.*5D.*5E")
+	if sold, err := d.store.sold(t.Context()); err != nil || !slices.Contains(sold, 42) || slices.Contains(sold, 45) {
+		t.Errorf("sold %v, error %v", sold, err)
+	}
+	behind.await("seats", "view")
+}
+
+func TestBrowserCannotPayForAnExpiredCart(t *testing.T) {
+	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	short, _ := d.webServer("-capacity 0 -seats 2 -cart 4s")
+	long, _ := d.webServer("-capacity 0 -seats 2")
+	p := openPhone(t, short)
+	p.Text("#seats .free", "2 available")
+	p.choose(0, 1)
+	p.Eval("void (window.setTimeout = () => 0)", nil) // a suspended page does not poll
+	p.Click("[data-action=reserve]")
+	p.Await("!document.getElementById('cart').hidden")
+
+	rival := newVisitor(t, long)
+	rival.await("cart", "reserve", 0, 1)
+	p.Click("[data-action=pay]")
+	p.Text("#notice", string(errExpired))
+	p.visit(short)
+	p.shows("all-in-carts")
+	rival.expect("bought", "", "pay", 0, 1)
+	p.shows("sold-out")
+}

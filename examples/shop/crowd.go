@@ -1,0 +1,104 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	cryptorand "crypto/rand"
+	"encoding/json"
+	"errors"
+	"math/rand/v2"
+	"net/http"
+	"time"
+)
+
+// crowdConnections is the limit per web server. Further requests wait for a connection, as behind a load balancer.
+const crowdConnections = 512
+
+var crowdClient = &http.Client{
+	Transport: &http.Transport{MaxConnsPerHost: crowdConnections, MaxIdleConnsPerHost: crowdConnections, IdleConnTimeout: 30 * time.Second},
+	Timeout:   3 * requestTimeout,
+}
+
+// A bot is a simulated buyer. It sends the same requests as the page.
+type bot struct {
+	cookie   string
+	servers  []string
+	server   int
+	wants    int           // seats
+	think    time.Duration // mean time per decision
+	abandons string        // the stage at which it walks away, if any
+	observe  func(action string, sent time.Time, v view, err error)
+}
+
+// newBot returns the nth buyer. One in ten abandons the sale: half of those in the queue, if there is one, and the rest with a cart.
+func newBot(n int, servers []string, think time.Duration) *bot {
+	abandons := map[int]string{9: "queue", 18: "cart"}[n%20]
+	return &bot{cryptorand.Text(), servers, n, 1 + n%maxCartSeats, think, abandons, func(string, time.Time, view, error) {}}
+}
+
+// shop returns the last view, once the bot has bought, abandoned or seen the sale end.
+func (b *bot) shop(ctx context.Context) view {
+	v := b.send(ctx, "join", nil)
+	for ctx.Err() == nil {
+		switch v.Stage {
+		case "bought", "sold-out", b.abandons:
+			return v
+		case "welcome":
+			v = b.send(ctx, "join", nil)
+		case "seats":
+			sleep(ctx, b.think/2+rand.N(b.think))
+			v = b.send(ctx, "reserve", b.choose(v.Map))
+		case "cart":
+			if b.abandons != "" {
+				return v
+			}
+			sleep(ctx, b.think/2+rand.N(b.think))
+			v = b.send(ctx, "pay", v.Seats)
+		default:
+			sleep(ctx, time.Duration(v.PollAfter*float64(time.Second)))
+			v = b.send(ctx, "view", nil)
+		}
+	}
+	return v
+}
+
+// choose picks the next free seats from a random point of the map.
+func (b *bot) choose(seatMap string) (seats []int) {
+	for i, start := 0, rand.N(len(seatMap)); i < len(seatMap) && len(seats) < b.wants; i++ {
+		if seat := (start + i) % len(seatMap); seatMap[seat] == seatFree {
+			seats = append(seats, seat)
+		}
+	}
+	return seats
+}
+
+// send repeats a request, moving to the next web server, until it succeeds or ctx ends.
+func (b *bot) send(ctx context.Context, action string, seats []int) view {
+	for ; ; b.server++ {
+		sent := time.Now()
+		v, err := b.post(ctx, action, seats)
+		b.observe(action, sent, v, err)
+		if err == nil || !sleep(ctx, rand.N(time.Second)) {
+			return v
+		}
+	}
+}
+
+func (b *bot) post(ctx context.Context, action string, seats []int) (v view, err error) {
+	body, _ := json.Marshal(seats)
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, b.servers[b.server%len(b.servers)]+"/api/"+action, bytes.NewReader(body))
+	if err != nil {
+		return v, err
+	}
+	req.AddCookie(&http.Cookie{Name: cookieName, Value: b.cookie})
+	resp, err := crowdClient.Do(req)
+	if err != nil {
+		return v, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return v, errors.New(resp.Status)
+	}
+	err = json.NewDecoder(resp.Body).Decode(&v)
+	return v, err
+}

@@ -1,0 +1,131 @@
+// Command shop is a ticket shop built on Ticketing: a waiting room, a seat map, timed carts and a fenced purchase.
+// Start reading at sale.go.
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"flag"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/ticketing-go/ticketing/client/reservation"
+)
+
+const (
+	maxSeats    = 10_000
+	maxCartTime = 15 * time.Minute // a visit lasts twice as long, and MAX_RESERVATION_LEASE defaults to 30 minutes
+)
+
+type config struct {
+	listen, database            string
+	ticketing, clientToken      string
+	admin, adminToken           string
+	name                        string
+	seats, capacity, crowd      int
+	openIn, cartTime, claimTime time.Duration
+}
+
+func main() {
+	c := config{clientToken: os.Getenv("TICKETING_CLIENT_TOKEN"), adminToken: os.Getenv("TICKETING_ADMIN_TOKEN")}
+	flag.StringVar(&c.listen, "listen", "127.0.0.1:8080", "`address` of the web server")
+	flag.StringVar(&c.database, "database", "", "PostgreSQL `URL` or SQLite file (default: a temporary file)")
+	flag.StringVar(&c.ticketing, "ticketing", "", "HTTP_BIND `addresses` of an existing cluster (default: start a node)")
+	flag.StringVar(&c.admin, "admin", "", "ADMIN_BIND `addresses` of that cluster, to create and close the semaphore")
+	flag.StringVar(&c.name, "sale", "concert", "`name` of the semaphore, and prefix of the seat keys")
+	flag.IntVar(&c.seats, "seats", 200, "number of seats")
+	flag.IntVar(&c.capacity, "capacity", 12, "buyers admitted at a time; 0 turns admission off")
+	flag.IntVar(&c.crowd, "crowd", 0, "number of simulated buyers")
+	flag.DurationVar(&c.openIn, "open-in", 15*time.Second, "time until a new sale opens")
+	flag.DurationVar(&c.cartTime, "cart", 2*time.Minute, "how long a cart holds its seats")
+	flag.DurationVar(&c.claimTime, "claim", 30*time.Second, "how long an absent buyer's admission is kept")
+	flag.Parse()
+
+	if err := run(c); err != nil {
+		fmt.Fprintln(os.Stderr, "shop:", err)
+		os.Exit(1)
+	}
+}
+
+func run(c config) error {
+	switch {
+	case c.seats < 1 || c.seats > maxSeats:
+		return fmt.Errorf("-seats must be from 1 to %d", maxSeats)
+	case c.cartTime < time.Second || c.cartTime > maxCartTime:
+		return fmt.Errorf("-cart must be from 1s to %v", maxCartTime)
+	case c.capacity < 0 || c.crowd < 0 || c.claimTime < 0:
+		return errors.New("-capacity, -crowd and -claim must not be negative")
+	case c.ticketing != "" && c.capacity > 0 && (c.admin == "" || c.adminToken == ""):
+		return errors.New("-ticketing needs -admin and TICKETING_ADMIN_TOKEN, to create the semaphore")
+	case c.ticketing != "" && c.database == "":
+		return errors.New("-ticketing needs -database: all web servers of a sale must share one")
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if c.ticketing != "" {
+		return serve(ctx, c)
+	}
+	dir, err := os.MkdirTemp("", "ticketing-shop")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	c.clientToken, c.adminToken = rand.Text(), rand.Text()
+	node, err := startNode(ctx, dir, c)
+	if err != nil {
+		return err
+	}
+	defer node.Kill()
+	fmt.Printf("Dashboard: http://%s\n", node.Admin)
+	c.ticketing, c.admin = node.HTTP, node.Admin
+	if c.database != "" { // this node's tokens start at 1, so it needs keys that the database has not fenced before
+		c.name += time.Now().Format("-20060102-150405")
+	}
+	c.database = cmp.Or(c.database, filepath.Join(dir, "shop.db"))
+	return serve(ctx, c)
+}
+
+// serve runs one web server until ctx ends.
+func serve(ctx context.Context, c config) (err error) {
+	s := &sale{config: c}
+	if s.reservations, err = reservation.New(c.ticketing, reservation.Options{Token: c.clientToken}); err != nil {
+		return err
+	}
+	if s.store, err = openStore(ctx, c.database, c.name); err != nil {
+		return fmt.Errorf("open the database: %w", err)
+	}
+	defer func() { _ = s.store.db.Close() }()
+	if err := errors.Join(s.openDoor(ctx), s.refreshStock(ctx)); err != nil {
+		return err
+	}
+	listener, err := net.Listen("tcp", c.listen)
+	if err != nil {
+		return fmt.Errorf("%w; choose another address with -listen", err)
+	}
+	url := "http://" + listener.Addr().String()
+	fmt.Println("Shop:     ", url)
+
+	var background sync.WaitGroup // its goroutines end with ctx
+	defer background.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	background.Go(func() { s.watchStock(ctx) })
+	for i := range c.crowd {
+		background.Go(func() { newBot(i, []string{url}, 2*time.Second).shop(ctx) })
+	}
+	server := &http.Server{Handler: s.routes(), ReadTimeout: time.Minute}
+	context.AfterFunc(ctx, func() { _ = server.Close() })
+	if err := server.Serve(listener); ctx.Err() == nil {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ticketing-go/ticketing/client/reservation"
+)
+
+const stockInterval = 250 * time.Millisecond
+
+// Letters of the seat map.
+const (
+	seatFree   = 'f'
+	seatInCart = 'c'
+	seatSold   = 's'
+)
+
+// stock is a cached seat map. It is only displayed, and never decides a sale.
+type stock struct {
+	seats   string // one letter per seat
+	free    int
+	soldOut bool
+}
+
+// watchStock refreshes the seat map until it has closed a sold-out sale, or ctx ends.
+func (s *sale) watchStock(ctx context.Context) {
+	for sleep(ctx, stockInterval) {
+		err := s.refreshStock(ctx)
+		if s.stock.Load().soldOut {
+			if err = s.closeDoor(ctx); err == nil {
+				return
+			}
+		}
+		if err != nil && ctx.Err() == nil {
+			slog.Warn("cannot update the stock", "error", err)
+		}
+	}
+}
+
+func (s *sale) refreshStock(ctx context.Context) error {
+	all := make([]int, s.seats)
+	for seat := range all {
+		all[seat] = seat
+	}
+	// Keys first: a sale is recorded before its keys are released, so a seat sold in between never shows as free.
+	keys := s.keysOf(all)
+	states, err := s.reservations.Lookup(ctx, keys)
+	if err != nil {
+		return err
+	}
+	sold, err := s.store.sold(ctx)
+	if err != nil {
+		return err
+	}
+	seats := bytes.Repeat([]byte{seatFree}, s.seats)
+	for seat, key := range keys {
+		if _, found := slices.BinarySearch(sold, seat); found {
+			seats[seat] = seatSold
+		} else if states[key] != reservation.KeyFree {
+			seats[seat] = seatInCart
+		}
+	}
+	s.stock.Store(&stock{string(seats), bytes.Count(seats, []byte{seatFree}), bytes.Count(seats, []byte{seatSold}) == s.seats})
+	return nil
+}
+
+func (s *sale) keysOf(seats []int) (keys []string) {
+	for _, seat := range seats {
+		keys = append(keys, s.name+"/seat-"+strconv.Itoa(seat))
+	}
+	return keys
+}
+
+func (s *sale) seatsOf(keys []string) (seats []int) {
+	for _, key := range keys {
+		seat, _ := strconv.Atoi(strings.TrimPrefix(key, s.name+"/seat-"))
+		seats = append(seats, seat)
+	}
+	slices.Sort(seats)
+	return seats
+}
+
+// sleep waits for d, and returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return ctx.Err() == nil
+	case <-ctx.Done():
+		return false
+	}
+}
