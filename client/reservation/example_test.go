@@ -11,7 +11,7 @@ import (
 )
 
 func ExampleClient_Create() {
-	client, err := reservation.New("127.0.0.1:8225", reservation.Options{})
+	client, err := reservation.New("127.0.0.1:5290", reservation.Options{})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -27,7 +27,7 @@ func ExampleClient_Create() {
 }
 
 func ExampleClient_Hold() {
-	client, err := reservation.New("127.0.0.1:8225", reservation.Options{})
+	client, err := reservation.New("127.0.0.1:5290", reservation.Options{})
 	if err != nil {
 		log.Fatal(err)
 	}

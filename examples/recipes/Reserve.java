@@ -11,7 +11,7 @@ import java.util.regex.Pattern;
 public class Reserve {
     private static final HttpClient CLIENT = HttpClient.newHttpClient();
     private static final String URL =
-            System.getenv().getOrDefault("TICKETING_URL", "http://127.0.0.1:8225") + "/v1/reservations/" + UUID.randomUUID();
+            System.getenv().getOrDefault("TICKETING_URL", "http://127.0.0.1:5290") + "/v1/reservations/" + UUID.randomUUID();
 
     public static void main(String[] args) throws IOException, InterruptedException {
         String cart = call("PUT", "", """

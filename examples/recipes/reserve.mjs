@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import { env } from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 
-const url = `${env.TICKETING_URL ?? "http://127.0.0.1:8225"}/v1/reservations/${randomUUID()}`;
+const url = `${env.TICKETING_URL ?? "http://127.0.0.1:5290"}/v1/reservations/${randomUUID()}`;
 const headers = { Authorization: `Bearer ${env.TICKETING_CLIENT_TOKEN ?? ""}`, "Content-Type": "application/json" };
 
 /**

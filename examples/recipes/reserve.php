@@ -37,7 +37,7 @@ function call(string $method, string $url, array $body = []): array
     }
 }
 
-$url = (getenv('TICKETING_URL') ?: 'http://127.0.0.1:8225') . '/v1/reservations/' . bin2hex(random_bytes(16));
+$url = (getenv('TICKETING_URL') ?: 'http://127.0.0.1:5290') . '/v1/reservations/' . bin2hex(random_bytes(16));
 $cart = call('PUT', $url, ['keys' => ['seat-12', 'seat-13'], 'queue' => true, 'lease_seconds' => 60]);
 $query = "?serial={$cart['serial']}";
 try {

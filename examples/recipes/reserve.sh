@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Queues for two seats, renews the lease and releases them. Needs curl 7.76 and jq.
 set -euo pipefail
-url=${TICKETING_URL:-http://127.0.0.1:8225}/v1/reservations/$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')
+url=${TICKETING_URL:-http://127.0.0.1:5290}/v1/reservations/$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')
 response=$(mktemp)
 trap 'rm "$response"' EXIT
 

@@ -142,7 +142,9 @@ func (s *sale) view(ctx context.Context, b buyer) (view, error) {
 		opensIn := max(0, time.Until(door.OpenAt).Seconds())
 		return view{Stage: "countdown", Timer: opensIn, PollAfter: min(door.PollAfter.Seconds(), opensIn+1)}, nil
 	case door.State == reservation.Waiting:
-		return view{Stage: "queue", Position: door.Ahead + 1, Estimate: door.ETA.Seconds(), PollAfter: door.PollAfter.Seconds(), Free: stock.free}, nil
+		// The hint is an upper bound. Buyers near the front poll sooner, so that they see the queue move.
+		poll := min(door.PollAfter.Seconds(), refreshSeconds+float64(door.Ahead)/100)
+		return view{Stage: "queue", Position: door.Ahead + 1, Estimate: door.ETA.Seconds(), PollAfter: poll, Free: stock.free}, nil
 	}
 
 	switch tickets, err := s.store.ticketsOf(ctx, b); {

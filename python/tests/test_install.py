@@ -30,5 +30,5 @@ def test_readme_example_runs_outside_the_checkout(source, program, tmp_path):
     assert "Requires-Dist: httpx" in next(site.glob("*.dist-info/METADATA")).read_text()
     example = re.search(r"```python\n(.*?)```", (ROOT / "python/README.md").read_text(), re.DOTALL)[1]
     with Node(program) as node:
-        output = run(sys.executable, "-c", example.replace("127.0.0.1:8225", node.address), cwd=site)
+        output = run(sys.executable, "-c", example.replace("127.0.0.1:5290", node.address), cwd=site)
     assert output == "holding ('seat-12', 'seat-13') with token 1\n"
