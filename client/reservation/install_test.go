@@ -31,7 +31,7 @@ func main() {
 // the first run built. No other source is available, so it also shows that both packages need no dependency.
 const installScript = `
 module=github.com/ticketing-go/ticketing
-export GIT_CONFIG_GLOBAL=$PWD/gitconfig GIT_ALLOW_PROTOCOL=file GOSUMDB=off GOFLAGS='-modcacherw -mod=mod' GOWORK=off
+export GIT_CONFIG_GLOBAL=$PWD/gitconfig GIT_ALLOW_PROTOCOL=file GOSUMDB=off GOFLAGS="$(go env GOFLAGS) -modcacherw -mod=mod" GOWORK=off
 git config --global "url.file://$PWD/repository.insteadOf" https://$module
 mkdir repository
 cp -R "$ROOT/go.mod" "$ROOT/client" repository
