@@ -63,9 +63,14 @@ var permitted = map[string][]string{
 	"client/clienttest":  {"client", "codec", "locktable"},
 	"internal/testdb":    {},
 	"internal/webdriver": {"bench/daemon"},
-	"client/fence":       {"client", "internal/testdb", "bench/daemon", "github.com/jackc/pgx/v5", "github.com/go-sql-driver/mysql", "modernc.org/sqlite"}, // drivers in its tests' module alone
-	"client/metrics":     {"client", "github.com/prometheus/client_golang"},                                                                                // a module of its own
-	"client/tracing":     {"client", "go.opentelemetry.io/otel"},                                                                                           // likewise
+	"client/reservation": {"client/internal/lease", "bench/daemon"}, // bench in tests alone
+	"examples/recipes":   {"client/reservation", "bench/daemon"},
+	"examples/shop": { // a module of its own
+		"client/fence", "client/reservation", "bench", "internal/testdb", "internal/webdriver", "github.com/jackc/pgx/v5", "modernc.org/sqlite",
+	},
+	"client/fence":   {"client", "internal/testdb", "bench/daemon", "github.com/jackc/pgx/v5", "github.com/go-sql-driver/mysql", "modernc.org/sqlite"}, // drivers in its tests' module alone
+	"client/metrics": {"client", "github.com/prometheus/client_golang"},                                                                                // a module of its own
+	"client/tracing": {"client", "go.opentelemetry.io/otel"},                                                                                           // likewise
 	"bench": {
 		"bench", "client", "codec", "admin/answer", "admin/chart", // a report draws with it
 		"github.com/HdrHistogram/hdrhistogram-go", "github.com/vbauerster/mpb/v8", "golang.org/x/sys/unix",
