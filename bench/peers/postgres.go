@@ -69,7 +69,7 @@ func (p *postgres) start(ctx context.Context, dir string) error {
 
 // bin is the folder of its programs.
 func (p *postgres) bin() string {
-	found, _ := filepath.Glob(filepath.Join(p.programs, "usr/lib/postgresql/*/bin"))
+	found, _ := globIn(p.programs, "usr/lib/postgresql/*/bin")
 	return strings.Join(found[max(0, len(found)-1):], "") // none: the start says so
 }
 

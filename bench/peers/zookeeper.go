@@ -24,7 +24,7 @@ type zookeeper struct {
 
 func (z *zookeeper) name() string { return "ZooKeeper" }
 func (z *zookeeper) version() string {
-	jar, _ := filepath.Glob(filepath.Join(z.programs, "usr/share/java/zookeeper-[0-9]*.jar"))
+	jar, _ := globIn(z.programs, "usr/share/java/zookeeper-[0-9]*.jar")
 	return string(versionNumber.Find([]byte(filepath.Base(strings.Join(jar, "")))))
 }
 func (z *zookeeper) how() string {
@@ -42,7 +42,7 @@ func (z *zookeeper) start(ctx context.Context, dir string) error {
 	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
 		return err
 	}
-	jars, err := filepath.Glob(filepath.Join(z.programs, "usr/share/java/*.jar"))
+	jars, err := globIn(z.programs, "usr/share/java/*.jar")
 	if err != nil {
 		return err
 	}
