@@ -121,12 +121,12 @@ func TestClusterCommands(t *testing.T) {
 		args, says string
 		code       int
 	}{
-		{"members", "not ready: part of no cluster: run", exitGood},
+		{"members", "not ready: not part of a cluster: run", exitGood},
 		{"init --abandon", "cleared", exitGood},
 		{"init --first-token 77 --grace 0 --json", `"first_token":77,"grace_ns":0}`, exitGood},
 		{"init", "already", exitBad},
 		{"init --abandon", "part of cluster", exitBad},
-		{"members remove 4", "nobody is in slot 4", exitBad},
+		{"members remove 4", "slot 4 is empty", exitBad},
 		{"members remove 1 --json", members[2], exitGood},
 		{"grace 0 --json", `{"ends_within_seconds":0}`, exitGood},
 		{"members remove 2", "too few", exitBad},

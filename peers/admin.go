@@ -70,7 +70,7 @@ func (a Admin) Members() (Status, error) {
 	return *r.Status, nil
 }
 
-var errNoStatus = errors.New("peers: the answer has no status")
+var errNoStatus = errors.New("peers: the response has no status")
 
 // Replace gives a slot to the node with this client address, which must be running, and waits until it is a voter.
 func (a Admin) Replace(slot int, address string) error {

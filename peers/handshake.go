@@ -78,7 +78,7 @@ var (
 	ErrStartsFell       = errors.New("the start count fell: a data directory was restored from a backup and has forgotten " +
 		"votes; empty the directory, and the node comes back as a new member")
 	errTooMany = errors.New("the node has too many peer connections")
-	errNoPeer  = errors.New("the other side is no Ticketing peer")
+	errNoPeer  = errors.New("the remote end is not a Ticketing peer")
 )
 
 func (c VerdictCode) err() error {

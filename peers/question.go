@@ -98,7 +98,7 @@ type Hello struct {
 	HasLeader bool        `json:"has_leader"`
 }
 
-var errMessageSize = errors.New("peers: message between peers too large")
+var errMessageSize = errors.New("peers: message too large")
 
 func writeMessage(w io.Writer, v any) error {
 	body, err := json.Marshal(v)
@@ -138,7 +138,7 @@ type Refused struct {
 func (e *Refused) Error() string { return e.Text }
 
 // errUnreached says that a question has not been asked.
-var errUnreached = errors.New("not reached")
+var errUnreached = errors.New("peer unreachable")
 
 // Ask opens a connection, asks one question and returns the answer; an answer that says no comes as a *Refused beside
 // it.

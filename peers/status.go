@@ -79,7 +79,7 @@ func (s *Status) String() string {
 			m.Incarnation)
 	}
 	if old := s.readLess(); len(old) > 0 {
-		out += "an upgrade is not finished: older versions run in slot " + strings.Join(old, ", ") + "\n"
+		out += "upgrade incomplete: older versions run in slot " + strings.Join(old, ", ") + "\n"
 	}
 	if s.HighestToken > 0 {
 		out += fmt.Sprintf("highest token issued: %d\n", s.HighestToken)

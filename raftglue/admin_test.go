@@ -65,7 +65,7 @@ func TestNobodyOfTheListIsAMember(t *testing.T) {
 		defer w.stopAll()
 		w.kill(0)
 		nobody := w.operator([]string{"10.0.2.0:5225", "10.0.2.1:5225"})
-		for want, a := range map[string]peers.Admin{"ticketing init": w.operator(w.members), "not reached": nobody} { // order does not matter: each is asked once
+		for want, a := range map[string]peers.Admin{"ticketing init": w.operator(w.members), "peer unreachable": nobody} { // order does not matter: each is asked once
 			began := time.Now()
 			err := a.Remove(1)
 			if err == nil || !strings.Contains(fmt.Sprint(err), want) || time.Since(began) > 15*time.Second {

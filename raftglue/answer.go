@@ -26,7 +26,7 @@ func (n *Node) answer(q *peers.Question) *peers.Reply {
 	case peers.OpPing:
 		c := n.consensus.Load()
 		if c == nil {
-			return &peers.Reply{Error: "part of no cluster", Retry: true}
+			return &peers.Reply{Error: "not part of a cluster", Retry: true}
 		}
 		if !c.leading.Load() {
 			n.setReads(c, q.Reads)
@@ -58,7 +58,7 @@ func (n *Node) answer(q *peers.Question) *peers.Reply {
 	case peers.OpRemove:
 		return n.answerRemove(q)
 	}
-	return &peers.Reply{Error: fmt.Sprintf("unknown question %q: is that the same version?", q.Op)}
+	return &peers.Reply{Error: fmt.Sprintf("unknown request %q: check that both sides run the same version", q.Op)}
 }
 
 func errorReply(err error) *peers.Reply {
@@ -102,27 +102,27 @@ func (n *Node) leaderPeer() string {
 func (n *Node) leading() (*consensus, *peers.Reply) {
 	c := n.consensus.Load()
 	if c == nil {
-		return nil, &peers.Reply{Error: n.cfg.Self + " is part of no cluster: ask a member of one, or, if there is none yet, " + adviceInit,
+		return nil, &peers.Reply{Error: n.cfg.Self + " is not part of a cluster: contact a cluster member or, if there is none yet, " + adviceInit,
 			Outside: true}
 	}
 	if c.raft.State() != raft.Leader {
 		leader := n.leaderPeer()
 		if leader == "" {
-			return nil, &peers.Reply{Error: n.cfg.Self + " knows no leader: look at the members that are down, and ask again", Retry: true}
+			return nil, &peers.Reply{Error: n.cfg.Self + " has no leader: start the members that are down, then retry", Retry: true}
 		}
-		return nil, &peers.Reply{Error: n.cfg.Self + " does not lead: ask " + leader, Retry: true, Leader: leader}
+		return nil, &peers.Reply{Error: n.cfg.Self + " is not the leader: contact " + leader, Retry: true, Leader: leader}
 	}
 	return c, nil
 }
 
-const adviceInit = "run `ticketing init` once, when all members are up; after an earlier cluster with --first-token N --grace SECONDS: " +
-	"N above its tokens, SECONDS the longest lease that its clients asked for"
+const adviceInit = "run `ticketing init` once, when all members are up; to replace an earlier cluster, add --first-token N --grace SECONDS: " +
+	"N above its tokens, SECONDS the longest lease that its clients requested"
 
 func (n *Node) answerPromise(q *peers.Question) *peers.Reply {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if q.Promise == nil {
-		return &peers.Reply{Error: "no promise named"}
+		return &peers.Reply{Error: "the bootstrap request is empty"}
 	}
 	before := n.formation.promised
 	if err := n.formation.promise(q.Promise); err != nil {
@@ -165,7 +165,7 @@ func (n *Node) answerInit(q *peers.Question) *peers.Reply {
 	var grace *time.Duration
 	if q.Grace != nil {
 		if *q.Grace > maxGraceSeconds {
-			return &peers.Reply{Error: fmt.Sprintf("grace of %d s: at most %d", *q.Grace, maxGraceSeconds)}
+			return &peers.Reply{Error: fmt.Sprintf("grace period of %d s: must be at most %d", *q.Grace, maxGraceSeconds)}
 		}
 		d := time.Duration(*q.Grace) * time.Second
 		grace = &d
@@ -201,13 +201,13 @@ func (n *Node) answerGrace(q *peers.Question) *peers.Reply {
 		return no
 	}
 	if q.Grace == nil || *q.Grace > maxGraceSeconds {
-		return &peers.Reply{Error: fmt.Sprintf("the grace ends in 0 to %d seconds", maxGraceSeconds)}
+		return &peers.Reply{Error: fmt.Sprintf("the grace period must be 0 to %d seconds", maxGraceSeconds)}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), peers.AskTimeout)
 	defer cancel()
 	err := n.cfg.Machine.ShortenGrace(ctx, time.Duration(*q.Grace)*time.Second)
 	if errors.Is(err, context.DeadlineExceeded) {
-		return &peers.Reply{Error: "the members have not agreed on another end of the grace: ask again", Retry: true}
+		return &peers.Reply{Error: "the new grace period was not committed in time: retry", Retry: true}
 	}
 	return errorReply(err)
 }
@@ -234,7 +234,7 @@ func (n *Node) answerReplace(q *peers.Question) *peers.Reply {
 	}
 	size := n.now.Load().size
 	if q.Slot < 0 || q.Slot >= size {
-		return &peers.Reply{Error: fmt.Sprintf("slot %d: allowed are 0..%d", q.Slot, size-1)}
+		return &peers.Reply{Error: fmt.Sprintf("slot %d: must be in 0..%d", q.Slot, size-1)}
 	}
 	peer, err := peers.PeerAddress(q.Address, n.cfg.PeerPortOffset)
 	if err != nil {
@@ -242,7 +242,7 @@ func (n *Node) answerReplace(q *peers.Question) *peers.Reply {
 	}
 	for _, m := range c.table() {
 		if m.Client == q.Address && m.Slot != q.Slot {
-			return &peers.Reply{Error: fmt.Sprintf("%s has slot %d already: give another address", q.Address, m.Slot)}
+			return &peers.Reply{Error: fmt.Sprintf("%s already has slot %d: use another address", q.Address, m.Slot)}
 		}
 	}
 	before := c.table()
@@ -254,9 +254,9 @@ func (n *Node) answerReplace(q *peers.Question) *peers.Reply {
 		if m.Slot == q.Slot && serverID(m) == n.raftID() && m.Client != q.Address {
 			// A leader does not remove itself: its successor does.
 			if err := n.handOver(c); err != nil {
-				return &peers.Reply{Error: err.Error() + ": ask again"}
+				return &peers.Reply{Error: err.Error() + ": retry"}
 			}
-			return &peers.Reply{Error: "leadership is handed over first; ask again", Retry: true}
+			return &peers.Reply{Error: "transferring leadership first; retry", Retry: true}
 		}
 	}
 	n.membership.mu.Lock()
@@ -277,7 +277,7 @@ func (n *Node) answerReplace(q *peers.Question) *peers.Reply {
 	done := func() bool { return movedUntrue() || c.onlyVoter(q.Slot, counts) && n.membership.hasAgreed(c) }
 	if !n.waitLeading(c, done) {
 		return &peers.Reply{Error: fmt.Sprintf("%s is not yet a voter in slot %d: start a node there whose CLUSTER names it in that "+
-			"slot, and ask again (ticketing members shows how far it is)", q.Address, q.Slot), Retry: !c.leading.Load()}
+			"slot, and retry (ticketing members shows its progress)", q.Address, q.Slot), Retry: !c.leading.Load()}
 	}
 	return &peers.Reply{}
 }
@@ -300,7 +300,7 @@ func (n *Node) whoIs(peer string) (r *peers.Reply, err error) {
 	}
 }
 
-var errNoHello = errors.New("it does not say who it is")
+var errNoHello = errors.New("its response has no identity")
 
 // mayCome asks a node that is to take a slot whether it is there and may. Before that nothing is changed, and no leadership
 // handed over. It returns which life of that node has answered.
@@ -308,20 +308,20 @@ func (n *Node) mayCome(c *consensus, client, peer string) (who peers.Incarnation
 	r, err := n.whoIs(peer)
 	switch reads := n.formatInUse(c); {
 	case err != nil:
-		return who, fmt.Errorf("no node answers at %s (%w): start one there with this cluster in its CLUSTER, and ask again; nothing was "+
+		return who, fmt.Errorf("no node responds at %s (%w): start one there with this cluster in its CLUSTER, and retry; nothing was "+
 			"changed", client, err)
 	case r.Hello.Self != client:
-		return who, fmt.Errorf("the node at %s says that it is %s: check its ADVERTISE; nothing was changed", client, r.Hello.Self)
+		return who, fmt.Errorf("the node at %s identifies itself as %s: check its ADVERTISE; nothing was changed", client, r.Hello.Self)
 	case r.Hello.Formed && r.Hello.Cluster != n.now.Load().cluster:
-		return who, fmt.Errorf("%s is part of cluster %s: give a node that is part of none; nothing was changed", client, r.Hello.Cluster)
+		return who, fmt.Errorf("%s is part of cluster %s: use an uninitialized node; nothing was changed", client, r.Hello.Cluster)
 	case max(r.Hello.Reads, 1) < reads:
-		return who, fmt.Errorf("%s reads records up to version %d, and the members write version %d: install their version there; "+
+		return who, fmt.Errorf("%s reads log formats up to %d, but the cluster writes format %d: upgrade that node; "+
 			"nothing was changed", client, max(r.Hello.Reads, 1), reads)
 	case !r.Hello.Formed && !slices.ContainsFunc(c.table(), func(m peers.Member) bool {
 		return m.Client != client && slices.Contains(r.Hello.Members, m.Client)
 	}):
-		return who, fmt.Errorf("CLUSTER of the node at %s names no member of this cluster, so it would never ask to be taken in: correct "+
-			"it there, start the node again, and ask again; nothing was changed", client)
+		return who, fmt.Errorf("CLUSTER of the node at %s names no member of this cluster, so it cannot join: correct "+
+			"it, restart that node, and retry; nothing was changed", client)
 	}
 	return r.Hello.Inc, nil
 }
@@ -382,9 +382,9 @@ func (n *Node) handOver(c *consensus) error {
 	}
 	c.handedTo.Store(nil)
 	if n.transferHangs(c) {
-		n.fail(fmt.Errorf("a transfer of leadership hangs: %w", err))
+		n.fail(fmt.Errorf("leadership transfer is stuck: %w", err))
 	}
-	return fmt.Errorf("handing leadership over: %w", err)
+	return fmt.Errorf("leadership transfer failed: %w", err)
 }
 
 // transferHangs says whether a transfer that has failed makes this leader refuse everything for good (hashicorp/raft#696). One that
@@ -415,7 +415,7 @@ func (n *Node) answerRemove(q *peers.Question) *peers.Reply {
 	defer n.membership.changing.Unlock()
 	v, err := n.probe(c)
 	if err != nil || !v.agreed() {
-		return &peers.Reply{Error: "a change of members is pending: ask again", Retry: true}
+		return &peers.Reply{Error: "a membership change is pending: retry", Retry: true}
 	}
 	found, voterGone := false, false
 	for _, s := range v.seats {
@@ -424,25 +424,25 @@ func (n *Node) answerRemove(q *peers.Question) *peers.Reply {
 		}
 		found = true
 		if s.voter && voterGone { // what is known of the members is from before that removal
-			return &peers.Reply{Error: "one of two voters in that slot was removed: ask again", Retry: true}
+			return &peers.Reply{Error: "one of two voters in that slot was removed: retry", Retry: true}
 		}
 		if s.voter && v.liveVoters(serverID(s.Member)) < majority(v.size) {
-			return &peers.Reply{Error: fmt.Sprintf("without slot %d only %d voters would live, of %d members: too few to go on; "+
-				"bring another back first", q.Slot, v.liveVoters(serverID(s.Member)), v.size)}
+			return &peers.Reply{Error: fmt.Sprintf("removing slot %d would leave %d live voters of %d members, too few for a quorum; "+
+				"restore another member first", q.Slot, v.liveVoters(serverID(s.Member)), v.size)}
 		}
 		if serverID(s.Member) == v.self {
 			if err := n.handOver(c); err != nil {
-				return &peers.Reply{Error: err.Error() + ": ask again"}
+				return &peers.Reply{Error: err.Error() + ": retry"}
 			}
-			return &peers.Reply{Error: "leadership is handed over first; ask again", Retry: true}
+			return &peers.Reply{Error: "transferring leadership first; retry", Retry: true}
 		}
 		if err := n.change(c, change{kind: removeMember, id: serverID(s.Member)}); err != nil {
-			return &peers.Reply{Error: err.Error() + ": ask again", Retry: true}
+			return &peers.Reply{Error: err.Error() + ": retry", Retry: true}
 		}
 		voterGone = voterGone || s.voter
 	}
 	if !found {
-		return &peers.Reply{Error: fmt.Sprintf("nobody is in slot %d (ticketing members shows who is where)", q.Slot)}
+		return &peers.Reply{Error: fmt.Sprintf("slot %d is empty (see `ticketing members`)", q.Slot)}
 	}
 	return &peers.Reply{}
 }

@@ -22,11 +22,11 @@ func TestAJoinerThatCannotBeCalledBack(t *testing.T) {
 		p := w.start(slot)
 		w.within(5*time.Second, "it says where it was looked for", func() bool {
 			_, why := p.Ready()
-			return strings.Contains(why, "does not reach this node at "+peer)
+			return strings.Contains(why, "cannot reach this node at "+peer)
 		})
 		posing := peers.Member{Slot: other, Client: w.members[other], Peer: w.procs[other].peerAddress, Inc: p.inc}
 		r := l.answer(&peers.Question{Op: peers.OpJoin, Reads: 255, Join: &posing, Members: w.members})
-		if !strings.Contains(r.Error, "another node answers at "+posing.Peer) {
+		if !strings.Contains(r.Error, "another node responds at this node's peer address "+posing.Peer) {
 			t.Errorf("under the address of another: %+v", r)
 		}
 		for end := time.Now().Add(10 * time.Second); time.Now().Before(end); wait(5 * time.Millisecond) {

@@ -44,7 +44,7 @@ const (
 
 // String names the change in the log.
 func (k changeKind) String() string {
-	return [...]string{"none", "add learner", "remove", "make voter", "hand over the lead"}[k]
+	return [...]string{"none", "add learner", "remove", "promote to voter", "transfer leadership"}[k]
 }
 
 type change struct {

@@ -48,7 +48,7 @@ func (n *Node) compact(c *consensus) {
 		rc := c.raft.ReloadableConfig()
 		rc.TrailingLogs = uint64(keep)
 		if err := c.raft.ReloadConfig(rc); err != nil {
-			n.log.Warn("log compaction", "error", err)
+			n.log.Warn("log compaction failed", "error", err)
 			continue
 		}
 		err := n.await(c.raft.Snapshot())

@@ -97,7 +97,7 @@ func (n *Node) startConsensus(st *store.State, begin []peers.Member) error {
 	c.trans = newTransport(c, kept, n.peerTimeout(), cfg.Logger)
 	if begin != nil {
 		if err := raft.BootstrapCluster(cfg, st.Log, kept, st.Snapshots, c.trans, allVoters(begin)); err != nil {
-			return fmt.Errorf("forming the cluster: %w", err)
+			return fmt.Errorf("bootstrapping the cluster: %w", err)
 		}
 	}
 	c.fsm = &fsm{

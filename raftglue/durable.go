@@ -53,7 +53,7 @@ func (n *Node) recover(d *store.Dir) (_ *store.State, err error) {
 }
 
 func (n *Node) diskOptions() store.Options {
-	return store.Options{Limit: max(5*n.cfg.Election, time.Second), Fail: func(err error) { n.fail(fmt.Errorf("the disk: %w", err)) },
+	return store.Options{Limit: max(5*n.cfg.Election, time.Second), Fail: func(err error) { n.fail(fmt.Errorf("disk failure: %w", err)) },
 		Log: newRaftLog(n.log), Files: n.cfg.files}
 }
 

@@ -324,7 +324,7 @@ func TestAMajorityOfDirectoriesIsLost(t *testing.T) {
 			wait(20 * time.Second)
 			for slot, p := range w.procs {
 				ok, why := p.Ready()
-				if ok || !strings.Contains(why, "stop all nodes and move their data directories away, start them again") ||
+				if ok || !strings.Contains(why, "stop all nodes and move their data directories away, restart them") ||
 					strings.Contains(why, "with FORM=explicit") != (form == "auto") {
 					t.Errorf("FORM=%s, slot %d: ready %v, %q", form, slot, ok, why)
 				}

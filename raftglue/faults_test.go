@@ -463,7 +463,7 @@ func TestAStrangerIsNotTakenIn(t *testing.T) {
 		defer q.kill(t)
 		w.within(5*time.Second, "it says why", func() bool {
 			_, why := q.Ready()
-			return strings.Contains(why, "the table of members has")
+			return strings.Contains(why, "but its CLUSTER setting has")
 		})
 		w.mustCommit(time.Second)
 	})

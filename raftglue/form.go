@@ -26,7 +26,7 @@ func (n *Node) askAll(q *peers.Question, timeout time.Duration) (out []*peers.Re
 	}
 	wg.Wait()
 	if i := slices.IndexFunc(errs, isStranger); i >= 0 {
-		stranger = fmt.Errorf("%w: give all nodes the same PEER_TOKEN, and certificates of one authority or no TLS", errs[i])
+		stranger = fmt.Errorf("%w: use the same PEER_TOKEN on all nodes, and either certificates from one CA or no TLS", errs[i])
 	}
 	return out, stranger
 }
@@ -71,7 +71,7 @@ func (n *Node) form(firstToken uint64, grace *time.Duration) (peers.ClusterID, e
 	return n.coordinate(firstToken, grace)
 }
 
-var errForming = errors.New("this node is forming a cluster at this moment")
+var errForming = errors.New("this node is already bootstrapping a cluster")
 
 // coordinate is form; n.forming is held.
 func (n *Node) coordinate(firstToken uint64, grace *time.Duration) (peers.ClusterID, error) {
@@ -111,10 +111,10 @@ func (n *Node) promises(p *peers.Promise, replies []*peers.Reply) error {
 	for slot, r := range replies {
 		switch {
 		case r == nil:
-			return fmt.Errorf("%s did not answer when asked for its promise: try again; if it says that it has promised "+
-				"another cluster, clear that with `ticketing init --abandon`", p.Members[slot])
+			return fmt.Errorf("%s did not respond to the bootstrap request: retry; if it reports "+
+				"another pending bootstrap, clear that with `ticketing init --abandon`", p.Members[slot])
 		case r.Error != "":
-			return fmt.Errorf("%s refused to promise: %s", p.Members[slot], r.Error)
+			return fmt.Errorf("%s rejected the bootstrap: %s", p.Members[slot], r.Error)
 		}
 	}
 	return nil
@@ -149,10 +149,10 @@ func (n *Node) abandon() error {
 	for slot, h := range hellos {
 		switch {
 		case h == nil:
-			return orStranger(fmt.Errorf("%s %w: promises are cleared only when all members say that they are part of no "+
+			return orStranger(fmt.Errorf("%s %w: a pending bootstrap can be cleared only when every member confirms that it is not in a "+
 				"cluster", n.cfg.Members[slot], errSilent), stranger)
 		case h.Formed:
-			return fmt.Errorf("%s is part of cluster %s: nothing to abandon; the others join it by themselves",
+			return fmt.Errorf("%s is part of cluster %s: nothing to abandon; the other nodes join it automatically",
 				n.cfg.Members[slot], h.Cluster)
 		}
 	}
@@ -177,7 +177,7 @@ func (n *Node) abandon() error {
 func (n *Node) withdrew(slot int, r *peers.Reply) error {
 	switch {
 	case r == nil:
-		return fmt.Errorf("%s did not answer: ask again", n.cfg.Members[slot])
+		return fmt.Errorf("%s did not respond: retry", n.cfg.Members[slot])
 	case r.Error != "":
 		return fmt.Errorf("%s: %s", n.cfg.Members[slot], r.Error)
 	}
@@ -215,4 +215,4 @@ func (n *Node) formByItself(hellos []*peers.Hello) error {
 	return err
 }
 
-var errNotAll = errors.New("raftglue: not all members are there, or one is part of a cluster")
+var errNotAll = errors.New("raftglue: a member is unreachable or already in a cluster")

@@ -30,14 +30,14 @@ type formation struct {
 }
 
 var (
-	errFormed       = errors.New("this node is part of a cluster already")
-	errPromised     = errors.New("this node has promised another cluster; `ticketing init --abandon` clears that where no node is formed")
-	errOtherLife    = errors.New("this node has started anew since")
-	errOtherMembers = errors.New("this node has another list of members")
-	errWithdrawn    = errors.New("that cluster has been withdrawn")
+	errFormed       = errors.New("this node is already part of a cluster")
+	errPromised     = errors.New("this node has another pending bootstrap; if no node is in a cluster, clear it with `ticketing init --abandon`")
+	errOtherLife    = errors.New("this node restarted during the bootstrap")
+	errOtherMembers = errors.New("this node has a different member list")
+	errWithdrawn    = errors.New("that bootstrap was abandoned")
 	errStopping     = errors.New("this node is stopping")
-	errSilent       = errors.New("does not answer")
-	errNoPromise    = errors.New("the promise of this cluster has been withdrawn")
+	errSilent       = errors.New("is not responding")
+	errNoPromise    = errors.New("the bootstrap was abandoned before it completed")
 )
 
 func (f *formation) promise(p *peers.Promise) error {
@@ -162,23 +162,23 @@ func (f *formation) plan(hellos []*peers.Hello, firstToken uint64, grace *time.D
 			}
 			again := ""
 			if f.auto {
-				again = ", and start them with FORM=explicit: with auto they form one by themselves"
+				again = ", and start them with FORM=explicit: with auto they bootstrap one automatically"
 			}
-			return nil, fmt.Errorf("%w: nodes without one join it by themselves; to form another, %s first%s", err,
+			return nil, fmt.Errorf("%w: uninitialized nodes join it automatically; to bootstrap another, %s first%s", err,
 				stopAll(h.Durable), again)
 		case !slices.Equal(h.Members, f.members):
-			return nil, fmt.Errorf("%s has another list of members: give all nodes the same CLUSTER, in the same order", who)
+			return nil, fmt.Errorf("%s has a different member list: give all nodes the same CLUSTER, in the same order", who)
 		case h.Slot != slot:
-			return nil, fmt.Errorf("the node at %s says that it is %s: check ADVERTISE", who, h.Self)
+			return nil, fmt.Errorf("the node at %s identifies itself as %s: check ADVERTISE", who, h.Self)
 		case h.Promised:
-			return nil, fmt.Errorf("%s has promised another cluster: try again, or clear it with `ticketing init --abandon`", who)
+			return nil, fmt.Errorf("%s has another pending bootstrap: retry, or clear it with `ticketing init --abandon`", who)
 		}
 		p.Incs = append(p.Incs, h.Inc)
 		longest = max(longest, time.Duration(h.MaxLease))
 	}
 	for i, inc := range p.Incs {
 		if slices.Contains(p.Incs[:i], inc) {
-			return nil, fmt.Errorf("%s and another member are one process", f.members[i])
+			return nil, fmt.Errorf("%s and another member are the same process: check CLUSTER", f.members[i])
 		}
 	}
 	if firstToken > 0 {

@@ -404,15 +404,15 @@ func TestPlanRefusals(t *testing.T) {
 		why  string
 		edit func(hs []*peers.Hello)
 	}{
-		{"does not answer", func(hs []*peers.Hello) { hs[1] = nil }},
+		{"is not responding", func(hs []*peers.Hello) { hs[1] = nil }},
 		{"part of cluster", func(hs []*peers.Hello) { hs[1].Formed = true }},
-		{"part of a cluster already", func(hs []*peers.Hello) { hs[0].Formed = true }},
-		{"to form another, stop all nodes first", func(hs []*peers.Hello) { hs[0].Formed = true }},
+		{"already part of a cluster", func(hs []*peers.Hello) { hs[0].Formed = true }},
+		{"to bootstrap another, stop all nodes first", func(hs []*peers.Hello) { hs[0].Formed = true }},
 		{"move their data directories away first", func(hs []*peers.Hello) { hs[2].Formed, hs[2].Durable = true, true }},
-		{"another list", func(hs []*peers.Hello) { hs[2].Members = []string{"a:1", "c:1", "b:1"} }},
+		{"different member list", func(hs []*peers.Hello) { hs[2].Members = []string{"a:1", "c:1", "b:1"} }},
 		{"check ADVERTISE", func(hs []*peers.Hello) { hs[2].Slot = 1 }},
 		{"init --abandon", func(hs []*peers.Hello) { hs[2].Promised = true }},
-		{"one process", func(hs []*peers.Hello) { hs[2].Inc = hs[1].Inc }},
+		{"same process", func(hs []*peers.Hello) { hs[2].Inc = hs[1].Inc }},
 	} {
 		hs := good()
 		c.edit(hs)

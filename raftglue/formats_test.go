@@ -28,7 +28,7 @@ func TestRollbackIsPossibleUntilAFormatIsUsed(t *testing.T) {
 		if err := w.led().propose(record(3, "a"), time.Second); err != nil {
 			t.Fatal(err)
 		}
-		if ok, why := restart(2); ok || !strings.Contains(why, "version 3") {
+		if ok, why := restart(2); ok || !strings.Contains(why, "format 3") {
 			t.Errorf("an old member after format 3 was written: ready %v, %q", ok, why)
 		}
 	})

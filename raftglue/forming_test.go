@@ -77,7 +77,7 @@ func TestANodeWithAnotherPeerToken(t *testing.T) {
 		}
 		w.startAll()
 		defer w.stopAll()
-		const advice = "give all nodes the same PEER_TOKEN"
+		const advice = "use the same PEER_TOKEN"
 		for slot, p := range w.procs {
 			if _, err := p.form(0, nil); err == nil || !strings.Contains(err.Error(), advice) {
 				t.Errorf("init on slot %d: %v", slot, err)
@@ -114,7 +114,7 @@ func TestAListOfAnotherLength(t *testing.T) {
 		w.start(2)
 		w.within(5*time.Second, "all ready again", w.allReady)
 		w.kill(2) // nobody writes to the log any more
-		if !strings.Contains(log.String(), "CLUSTER differs from the table of members") {
+		if !strings.Contains(log.String(), "CLUSTER differs from the current membership") {
 			t.Errorf("it says nothing of its list:\n%s", log.String())
 		}
 	})

@@ -61,7 +61,7 @@ func (f *fsm) readable(b []byte) error {
 		return nil // the Machine says what that is
 	}
 	if b[0] > f.reads {
-		return fmt.Errorf("%w (version %d; this one reads up to %d)", ErrNewerVersion, b[0], f.reads)
+		return fmt.Errorf("%w (log format %d; this node reads up to %d)", ErrNewerVersion, b[0], f.reads)
 	}
 	f.version.Store(max(f.version.Load(), uint32(b[0])))
 	return nil

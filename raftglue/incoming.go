@@ -20,6 +20,7 @@ type incomingSnapshots struct {
 	hangUp   func()
 }
 
+// errLate crosses the network as text, which leaders of every release match: it must not change.
 var errLate = errors.New("raftglue: a snapshot of what is applied already")
 
 // Create is part of raft.SnapshotStore.

@@ -85,12 +85,12 @@ func (n *Node) patience() time.Duration { return 10 * n.cfg.Election }
 // members.
 func (n *Node) compareList(c *consensus) {
 	if size := n.now.Load().size; size != len(n.cfg.Members) {
-		n.log.Warn("CLUSTER differs from the table of members, which counts: bring it up to date before the next start",
+		n.log.Warn("CLUSTER differs from the current membership, which takes precedence; update it before the next restart",
 			"listed", len(n.cfg.Members), "members", size)
 	}
 	for _, m := range c.table() {
 		if m.Slot >= len(n.cfg.Members) || n.cfg.Members[m.Slot] != m.Client {
-			n.log.Warn("CLUSTER differs from the table of members, which counts: bring it up to date before the next start",
+			n.log.Warn("CLUSTER differs from the current membership, which takes precedence; update it before the next restart",
 				"slot", m.Slot, "table", m.Client)
 		}
 	}
@@ -126,9 +126,9 @@ func (n *Node) askWhetherRemoved(c *consensus, leader string) {
 		return
 	}
 	c.removed.Store(true)
-	advice := "start it again to have it ask for its slot anew"
+	advice := "restart it to rejoin"
 	if n.dir != nil {
-		advice = "to come back as a new member, move its data directory away and start it again"
+		advice = "to rejoin as a new member, move its data directory away and restart it"
 	}
 	n.say("this node was removed from the cluster: " + advice)
 	c.wake()
@@ -148,7 +148,7 @@ func (n *Node) joinFromOutside() {
 			n.joinAt(h.Leader)
 			return
 		}
-		formed = fmt.Sprintf("%s is part of cluster %s, but knows no leader: this node is taken in when there is one",
+		formed = fmt.Sprintf("%s is part of cluster %s, which has no leader: this node will join once one is elected",
 			n.cfg.Members[i], h.Cluster)
 		highest = max(highest, h.Highest)
 	}
@@ -157,7 +157,7 @@ func (n *Node) joinFromOutside() {
 			n.ready.leaderless = time.Now()
 		}
 		if time.Since(n.ready.leaderless) > n.patience() {
-			formed += ". If a majority of the members has lost its memory, " + n.adviceNew(highest)
+			formed += ". If a majority of the members has lost its state, " + n.adviceNew(highest)
 		}
 		n.say(formed)
 		return
@@ -171,15 +171,15 @@ func (n *Node) joinFromOutside() {
 	n.mu.Unlock()
 	switch {
 	case stranger != nil:
-		n.say("part of no cluster: " + stranger.Error())
+		n.say("not part of a cluster: " + stranger.Error())
 	case n.cfg.Form == "auto" && slot == 0:
 		if err := n.formByItself(hellos); err != nil && !errors.Is(err, errNotAll) {
-			n.log.Info("forming a cluster", "error", err)
+			n.log.Info("cluster bootstrap failed; retrying", "error", err)
 		}
 	case n.cfg.Form == "auto":
-		n.say("part of no cluster: waiting for the member in slot 0 to form one, since FORM is auto")
+		n.say("not part of a cluster: waiting for the member in slot 0 to bootstrap one (FORM=auto)")
 	default:
-		n.say("part of no cluster: " + adviceInit)
+		n.say("not part of a cluster: " + adviceInit)
 	}
 }
 
@@ -192,10 +192,10 @@ func (n *Node) adviceNew(highest uint64) string {
 	}
 	remembered := ""
 	if highest = max(highest, n.cfg.Machine.HighestToken()); highest > 0 {
-		remembered = fmt.Sprintf(" and above %d, the highest that a member remembers", highest)
+		remembered = fmt.Sprintf(" and above %d, the highest known to a member", highest)
 	}
-	return stopAll(n.dir != nil) + ", start them again" + explicit + ", and run `ticketing init --first-token N --grace SECONDS`: " +
-		"N above the highest token that the database has seen" + remembered + ", SECONDS the longest lease that clients ask for " +
+	return stopAll(n.dir != nil) + ", restart them" + explicit + ", and run `ticketing init --first-token N --grace SECONDS`: " +
+		"N above the highest token that the database has seen" + remembered + ", SECONDS the longest lease that clients request " +
 		"(OPERATIONS.md, \"The majority is lost\")"
 }
 
@@ -219,7 +219,7 @@ func (n *Node) joinAt(leader string) {
 	}
 	if before {
 		// Raft runs under an id that names the slot, so neither can change any more.
-		n.say(fmt.Sprintf("cluster %s has this address in slot %d: start this node again", r.Cluster, r.Hello.Slot))
+		n.say(fmt.Sprintf("cluster %s has this address in slot %d: restart this node", r.Cluster, r.Hello.Slot))
 		return
 	}
 	if err := n.formation.join(r.Cluster, r.Hello.Slot, r.Size, r.Terms); err != nil {
@@ -260,11 +260,11 @@ func (n *Node) diagnose(c *consensus) {
 		}
 	}
 	if voters-lost < majority(voters) {
-		n.say(fmt.Sprintf("%d of %d members have lost their memory: this cluster cannot go on, and what it held is unknown. "+
-			"To form a new one, %s", lost, voters, n.adviceNew(highest)))
+		n.say(fmt.Sprintf("%d of %d members have lost their state: the cluster cannot regain a quorum, and its holders are unknown. "+
+			"To bootstrap a new one, %s", lost, voters, n.adviceNew(highest)))
 		return
 	}
-	n.say("no leader: a majority of the members cannot be reached: start those that are down")
+	n.say("no leader: a quorum is unreachable: start the members that are down")
 }
 
 // agreed says whether every live voter is known to have applied a configuration: this leader has seen to it, or an
@@ -292,7 +292,7 @@ func (n *Node) Ready() (bool, string) {
 	}
 	c := n.consensus.Load()
 	if c == nil {
-		return false, or("part of no cluster: " + adviceInit)
+		return false, or("not part of a cluster: " + adviceInit)
 	}
 	if n.standalone {
 		return c.standaloneReady()
@@ -315,7 +315,7 @@ func (n *Node) Ready() (bool, string) {
 	case n.leaderPeer() == "":
 		return false, or("no leader known")
 	case learners > 0 || !n.agreed(c, cfg):
-		return false, "a change of members is pending"
+		return false, "a membership change is pending"
 	}
 	return true, ""
 }

@@ -136,10 +136,10 @@ func (n *Node) memberStep(c *consensus) {
 		return
 	}
 	if err := n.change(c, ch); err != nil {
-		n.log.Debug("change of members", "change", ch.kind.String(), "member", string(ch.id), "error", err)
+		n.log.Debug("membership change failed", "change", ch.kind.String(), "member", string(ch.id), "error", err)
 		return
 	}
-	n.log.Info("change of members", "change", ch.kind.String(), "member", string(ch.id))
+	n.log.Info("membership changed", "change", ch.kind.String(), "member", string(ch.id))
 	n.wakeMembership()
 }
 
@@ -174,7 +174,7 @@ func (ms *membership) forget(id raft.ServerID) {
 	maps.DeleteFunc(ms.joiners, func(_ int, j joiner) bool { return serverID(j.Member) == id })
 }
 
-var errNoChange = errors.New("raftglue: no such change of members")
+var errNoChange = errors.New("raftglue: unknown membership change")
 
 // committed makes sure that the latest configuration is committed, and returns it with a commit index that includes it.
 // ms.changing is held.
@@ -193,7 +193,7 @@ func (n *Node) committed(c *consensus) (raft.Configuration, uint64, error) {
 	return cfg, ms.index, nil
 }
 
-var errChanging = errors.New("raftglue: a change of members is under way")
+var errChanging = errors.New("raftglue: a membership change is in progress")
 
 // probe asks all members what they have applied, and returns the view on which the next change is decided. ms.changing
 // is held.
@@ -269,9 +269,9 @@ func (n *Node) see(id raft.ServerID, answer *peers.Reply, failure error, round t
 	}
 	switch {
 	case !s.live && (was.live || !seen):
-		n.log.Warn("a member does not answer", "member", string(id), "error", failure)
+		n.log.Warn("member is unreachable", "member", string(id), "error", failure)
 	case s.live && seen && !was.live:
-		n.log.Info("a member answers again", "member", string(id), "after", now.Sub(later(was.answered, was.since)))
+		n.log.Info("member is reachable again", "member", string(id), "after", now.Sub(later(was.answered, was.since)))
 	}
 	ms.sights[id] = s
 	return s
@@ -353,13 +353,13 @@ func (n *Node) register(c *consensus, q *peers.Question, reached bool) (r *peers
 		return &peers.Reply{Error: err.Error()}, false
 	}
 	if reads := n.formatInUse(c); max(q.Reads, 1) < reads {
-		return &peers.Reply{Error: fmt.Sprintf("the members write records of version %d, and this node reads up to %d: install the "+
-			"version of the others here", reads, max(q.Reads, 1))}, false
+		return &peers.Reply{Error: fmt.Sprintf("the cluster writes log format %d, but this node reads up to %d: upgrade it to the "+
+			"version of the other members", reads, max(q.Reads, 1))}, false
 	}
 	j.Slot = slot
 	old, ok := ms.joiners[slot]
 	if ok && old.Inc != j.Inc && old.Client != j.Client && ms.replacing[slot] != j.Client && time.Since(old.asked) < n.joinerStays() {
-		return &peers.Reply{Error: fmt.Sprintf("%s asks for slot %d as well", old.Client, slot), Retry: true}, false
+		return &peers.Reply{Error: fmt.Sprintf("%s is also requesting slot %d", old.Client, slot), Retry: true}, false
 	}
 	known = slices.Contains(table, j)
 	if known || reached {
@@ -374,13 +374,13 @@ func (n *Node) register(c *consensus, q *peers.Question, reached bool) (r *peers
 func (n *Node) callBack(j *peers.Member) error {
 	_, err := n.ask(j.Peer, j.Inc, &peers.Question{Op: peers.OpHello}, newcomerAnswers)
 	if errors.Is(err, peers.ErrOtherIncarnation) {
-		return fmt.Errorf("another node answers at %s, which this one gives as its peer address: correct its ADVERTISE", j.Peer)
+		return fmt.Errorf("another node responds at this node's peer address %s: correct its ADVERTISE", j.Peer)
 	}
 	if op := (*net.OpError)(nil); errors.As(err, &op) {
 		err = op.Err // without the port that it was tried from, which is another each time
 	}
 	if err != nil {
-		return fmt.Errorf("the leader, %s, does not reach this node at %s (%w): check its ADVERTISE, and that no firewall is between",
+		return fmt.Errorf("the leader, %s, cannot reach this node at %s (%w): check ADVERTISE and any firewall",
 			n.cfg.Self, j.Peer, err)
 	}
 	return nil
@@ -408,8 +408,8 @@ func slotFor(table []peers.Member, j peers.Member, listed, size int, replacing m
 			continue
 		}
 		if m.Client == j.Client && m.Slot != j.Slot {
-			return 0, fmt.Errorf("the table of members has %s in slot %d, its own CLUSTER in slot %d: put the list in the "+
-				"table's order (ticketing members)", j.Client, m.Slot, j.Slot)
+			return 0, fmt.Errorf("the cluster has %s in slot %d, but its CLUSTER setting has it in slot %d: use the "+
+				"order shown by `ticketing members`", j.Client, m.Slot, j.Slot)
 		}
 		if m.Client == j.Client {
 			return m.Slot, nil
@@ -417,7 +417,7 @@ func slotFor(table []peers.Member, j peers.Member, listed, size int, replacing m
 		taken = taken || m.Slot == j.Slot
 	}
 	if taken || listed != size || j.Slot < 0 || j.Slot >= size {
-		return 0, fmt.Errorf("%s is no member: give it a slot with `ticketing members replace SLOT %s`", j.Client, j.Client)
+		return 0, fmt.Errorf("%s is not a member: assign it a slot with `ticketing members replace SLOT %s`", j.Client, j.Client)
 	}
 	return j.Slot, nil
 }

@@ -107,19 +107,19 @@ type identityNow struct {
 func (cfg *Config) validate() error {
 	switch {
 	case len(cfg.Members) != 3 && len(cfg.Members) != 5:
-		return fmt.Errorf("CLUSTER: %d members given; allowed are 3 or 5", len(cfg.Members))
+		return fmt.Errorf("CLUSTER: %d members listed; must be 3 or 5", len(cfg.Members))
 	case !slices.Contains(cfg.Members, cfg.Self):
-		return fmt.Errorf("ADVERTISE: %s is none of the members in CLUSTER", cfg.Self)
+		return fmt.Errorf("ADVERTISE: %s is not listed in CLUSTER", cfg.Self)
 	case cfg.Form != "explicit" && cfg.Form != "auto":
-		return fmt.Errorf("FORM: %q; allowed are explicit and auto", cfg.Form)
+		return fmt.Errorf("FORM: %q; must be explicit or auto", cfg.Form)
 	case cfg.Election < 10*time.Millisecond:
-		return fmt.Errorf("ELECTION_MS: %v; at least 10 ms", cfg.Election)
+		return fmt.Errorf("ELECTION_MS: %v; must be at least 10 ms", cfg.Election)
 	case len(cfg.Addresses) > peers.MaxAddressesBytes:
-		return fmt.Errorf("the client addresses take %d bytes; allowed are %d", len(cfg.Addresses), peers.MaxAddressesBytes)
+		return fmt.Errorf("the client addresses take %d bytes; the limit is %d", len(cfg.Addresses), peers.MaxAddressesBytes)
 	}
 	for i, m := range cfg.Members {
 		if slices.Contains(cfg.Members[:i], m) {
-			return fmt.Errorf("CLUSTER: %s stands there twice", m)
+			return fmt.Errorf("CLUSTER: %s is listed twice", m)
 		}
 		if _, err := peers.PeerAddress(m, cfg.PeerPortOffset); err != nil {
 			return fmt.Errorf("CLUSTER: %w", err)
@@ -160,8 +160,8 @@ func Start(cfg Config) (*Node, error) {
 			return nil, &store.DirError{Dir: n.dir.Path, Err: err}
 		}
 	} else if cfg.Form == "auto" && cfg.DataDir == "" {
-		n.log.Warn("FORM=auto without DATA_DIR cannot tell a first start from the loss of all nodes at once: after such " +
-			"a loss tokens start again, and locks still held are granted again")
+		n.log.Warn("FORM=auto without DATA_DIR cannot distinguish a first start from a restart of all nodes: after such " +
+			"a restart, tokens repeat and held locks are granted again")
 	}
 	n.port.Serve()
 	n.done.Add(1)
@@ -236,7 +236,7 @@ func (n *Node) Failed() <-chan error { return n.failed }
 // fail takes this node out of the cluster at once: its peers hear nothing more from it and elect another leader.
 func (n *Node) fail(err error) {
 	if n.leave(err) {
-		n.log.Error("this node takes part no more", "error", err)
+		n.log.Error("node failed and is shutting down", "error", err)
 	}
 }
 
@@ -345,7 +345,7 @@ func (n *Node) enter(begin []peers.Member) error {
 		return err
 	}
 	n.ready.why.Store(nil) // that it was part of none
-	n.log.Info("this node is part of a cluster", "cluster", n.formation.cluster.String(), "slot", n.formation.slot)
+	n.log.Info("joined the cluster", "cluster", n.formation.cluster.String(), "slot", n.formation.slot)
 	return nil
 }
 
@@ -386,7 +386,7 @@ func (n *Node) shutdown() {
 	n.done.Wait()
 	if c != nil {
 		if err := c.stores.Close(); err != nil {
-			n.log.Warn("closing the log", "error", err)
+			n.log.Warn("cannot close the log", "error", err)
 		}
 	}
 	n.closeDir(nil)
@@ -410,7 +410,7 @@ func (n *Node) Transfer(ctx context.Context) error {
 		err = ctx.Err()
 	}
 	if err != nil && c.raft.State() == raft.Leader {
-		err = fmt.Errorf("handing leadership over: %w", err)
+		err = fmt.Errorf("leadership transfer failed: %w", err)
 		n.leave(err)
 		return err
 	}

@@ -133,8 +133,8 @@ func TestRefusalsOfReplace(t *testing.T) {
 			slot         int
 			address, why string
 		}{
-			{-1, "10.0.1.9:5225", "allowed are 0..2"}, {3, "10.0.1.9:5225", "allowed are 0..2"}, {next, "10.0.1.9", "want host:port"},
-			{next, w.members[dead], "already"}, {next, "10.0.1.9:5225", "no node answers"},
+			{-1, "10.0.1.9:5225", "must be in 0..2"}, {3, "10.0.1.9:5225", "must be in 0..2"}, {next, "10.0.1.9", "want host:port"},
+			{next, w.members[dead], "already"}, {next, "10.0.1.9:5225", "no node responds"},
 			{next, "10.0.1.8:5225", "is not yet a voter"},
 		} {
 			r := l.answer(&peers.Question{Op: peers.OpReplace, Slot: c.slot, Address: c.address})
@@ -198,13 +198,13 @@ func TestWhoAsksForAFreeSlot(t *testing.T) {
 			ports = append(ports, w.pretender(host, func() uint64 { return 0 }))
 		}
 		g.changing.Lock() // nobody is taken in meanwhile
-		if r := ask("10.0.1.1:5225", 5); !strings.Contains(r.Error, "is no member") {
+		if r := ask("10.0.1.1:5225", 5); !strings.Contains(r.Error, "is not a member") {
 			t.Errorf("with a list of five: %q", r.Error)
 		}
 		if r := ask("10.0.1.1:5225", 3); r.Error != "" || r.Hello == nil || r.Hello.Slot != free {
 			t.Errorf("the first: %+v", r)
 		}
-		if r := ask("10.0.1.2:5225", 3); !r.Retry || !strings.Contains(r.Error, "asks for slot") {
+		if r := ask("10.0.1.2:5225", 3); !r.Retry || !strings.Contains(r.Error, "requesting slot") {
 			t.Errorf("the second: %q, again %v", r.Error, r.Retry)
 		}
 		g.mu.Lock()

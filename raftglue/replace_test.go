@@ -27,7 +27,7 @@ func (h *changeWatch) Enabled(context.Context, slog.Level) bool { return true }
 
 func (h *changeWatch) Handle(_ context.Context, r slog.Record) error {
 	switch {
-	case r.Message == "change of members" && r.Level == slog.LevelInfo:
+	case r.Message == "membership changed" && r.Level == slog.LevelInfo:
 		h.made()
 	case r.Message == "raft: updating configuration" && h.begun != nil:
 		h.begun()
@@ -239,7 +239,7 @@ func TestNobodyIsThereToTakeASlot(t *testing.T) {
 		for slot := range w.procs {
 			// order does not matter: nothing is changed
 			for address, says := range map[string]string{
-				"10.0.8.0:5225": "no node answers", "10.0.7.0:5225": "is part of cluster", "10.0.7.1:5225": "install their version there",
+				"10.0.8.0:5225": "no node responds", "10.0.7.0:5225": "is part of cluster", "10.0.7.1:5225": "upgrade that node",
 				"10.0.7.4:5225": "names no member of this cluster",
 			} {
 				began := time.Now()
@@ -300,7 +300,7 @@ func TestASlowTransferIsNoFailure(t *testing.T) {
 				links(false)
 				w.net.Cut(hostOf(slot), hostOf(int(target[0]-'0'))) // the third member keeps the leader in office
 				for range commands {
-					if r := <-replies; !strings.Contains(r.Error, "ask again") {
+					if r := <-replies; !strings.Contains(r.Error, "retry") {
 						t.Errorf("answered %q", r.Error)
 					}
 				}
@@ -329,7 +329,7 @@ func TestADeadMemberDoesNotReplaceItself(t *testing.T) {
 		}
 		slot := (w.led().slotNow() + 1) % 3
 		w.kill(slot)
-		if err := w.operator(w.members).Replace(slot, w.members[slot]); err == nil || !strings.Contains(err.Error(), "no node answers") {
+		if err := w.operator(w.members).Replace(slot, w.members[slot]); err == nil || !strings.Contains(err.Error(), "no node responds") {
 			t.Errorf("nobody is there: %v", err)
 		}
 		next := w.start(slot)

@@ -113,7 +113,7 @@ func TestAMemberOfAnotherAuthority(t *testing.T) {
 	w.startAll()
 	defer w.stopAll()
 	for slot, p := range w.procs {
-		if _, err := p.form(0, nil); err == nil || !strings.Contains(err.Error(), "certificates of one authority") {
+		if _, err := p.form(0, nil); err == nil || !strings.Contains(err.Error(), "certificates from one CA") {
 			t.Errorf("init on slot %d: %v", slot, err)
 		}
 	}

@@ -66,7 +66,7 @@ func (n *Node) refusedPeer(from net.Addr, p peers.Preface, err error) {
 	if unsaid > 0 {
 		line = append(line, "left_out", unsaid)
 	}
-	n.log.Log(context.Background(), level, "peer refused", line...)
+	n.log.Log(context.Background(), level, "peer connection rejected", line...)
 }
 
 // wrongProofs are those who try to find the peer token out, as fast as they like: the log has a line a second of them.

@@ -75,7 +75,7 @@ func TestStrangersDoNotFillTheLog(t *testing.T) {
 			}
 		}
 		hello, preface := "TKP1"+strings.Repeat("n", 16), "A"+strings.Repeat("\x00", 67)+strings.Repeat("w", 32)
-		for i, want := range []string{"peer refused", "", "", "left_out=2"} {
+		for i, want := range []string{"peer connection rejected", "", "", "left_out=2"} {
 			if i == 3 {
 				wait(time.Second)
 			}

@@ -56,32 +56,32 @@ func (s *succession) gained() {
 		s.note(<-s.observed)
 	}
 	s.term = s.c.raft.CurrentTerm()
-	reason := fmt.Sprintf("%s had not been heard for %v", slotOf(s.before), s.silent.Round(time.Millisecond))
+	reason := fmt.Sprintf("no heartbeat from %s for %v", slotOf(s.before), s.silent.Round(time.Millisecond))
 	switch {
 	case s.before == "":
 		reason = "there was no leader"
 	case s.before == s.node.raftID():
-		reason = "it led before, and nobody else was elected"
+		reason = "re-elected"
 	case s.silent < s.node.cfg.Election:
-		reason = slotOf(s.before) + " handed over"
+		reason = slotOf(s.before) + " transferred leadership"
 	}
-	s.node.log.Info("this node leads", "term", s.term, "reason", reason)
+	s.node.log.Info("became leader", "term", s.term, "reason", reason)
 }
 
 // lost logs that this node leads no longer, and why.
 func (s *succession) lost() {
 	s.before = s.node.raftID()
 	s.look()
-	level, reason := slog.LevelWarn, "no majority has answered in time"
+	level, reason := slog.LevelWarn, "lost contact with the quorum"
 	if to := s.c.handedTo.Swap(nil); to != nil {
-		level, reason = slog.LevelInfo, "it handed over to "+slotOf(*to)
+		level, reason = slog.LevelInfo, "transferred leadership to "+slotOf(*to)
 	} else {
 		if now := s.c.raft.CurrentTerm(); now > s.term {
-			reason = fmt.Sprintf("another node stood for election in term %d", now)
+			reason = fmt.Sprintf("another node started an election in term %d", now)
 		}
 		reason += ": " + s.c.lastHeard(s.node.raftID())
 	}
-	s.node.log.Log(context.Background(), level, "this node leads no longer", "led_term", s.term, "reason", reason)
+	s.node.log.Log(context.Background(), level, "lost leadership", "led_term", s.term, "reason", reason)
 }
 
 // lastHeard says when this node, as leader, last heard each of the others, and whether it stood still itself.
@@ -90,14 +90,14 @@ func (c *consensus) lastHeard(self raft.ServerID) string {
 	voters, _ := c.voters(self)
 	for _, v := range voters {
 		if ago, ok := c.heard.peer(v); ok {
-			heard = append(heard, fmt.Sprintf("%s has acknowledged what was sent %v ago", slotOf(v), ago.Round(time.Millisecond)))
+			heard = append(heard, fmt.Sprintf("%s last acknowledged a message sent %v ago", slotOf(v), ago.Round(time.Millisecond)))
 		} else {
-			heard = append(heard, slotOf(v)+" has never answered")
+			heard = append(heard, slotOf(v)+" has never responded")
 		}
 	}
 	out := strings.Join(heard, ", ")
 	if paused := c.paused.lately(time.Second); paused > 0 {
-		out += fmt.Sprintf("; this process was not run for %v", paused.Round(time.Millisecond))
+		out += fmt.Sprintf("; this process was paused for %v", paused.Round(time.Millisecond))
 	}
 	return out
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"regexp"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -23,7 +22,7 @@ func (r *reasons) Enabled(context.Context, slog.Level) bool { return true }
 
 func (r *reasons) Handle(_ context.Context, rec slog.Record) error {
 	rec.Attrs(func(a slog.Attr) bool {
-		if a.Key == "reason" && strings.HasPrefix(rec.Message, "this node leads") {
+		if a.Key == "reason" && (rec.Message == "became leader" || rec.Message == "lost leadership") {
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			r.said = append(r.said, rec.Message+": "+a.Value.String())
@@ -63,15 +62,15 @@ func TestWhyTheLeaderChanged(t *testing.T) {
 			}
 		}
 		first := w.led().slotNow()
-		says(first, "^this node leads: there was no leader$")
+		says(first, "^became leader: there was no leader$")
 
 		// It hands over.
 		next := (first + 1) % 3
 		if err := w.procs[first].handOverTo(next, w); err != nil {
 			t.Fatal(err)
 		}
-		says(first, "^this node leads no longer: it handed over to slot "+string(rune('0'+next))+"$")
-		says(next, "^this node leads: slot "+string(rune('0'+first))+" handed over$")
+		says(first, "^lost leadership: transferred leadership to slot "+string(rune('0'+next))+"$")
+		says(next, "^became leader: slot "+string(rune('0'+first))+" transferred leadership$")
 		w.within(3*time.Second, "all ready", w.allReady)
 
 		// It is cut off.
@@ -82,9 +81,9 @@ func TestWhyTheLeaderChanged(t *testing.T) {
 				w.net.Cut(hostOf(slot), hostOf(next))
 			}
 		}
-		says(next, `^this node leads no longer: no majority has answered in time: slot . has acknowledged what was sent 2..ms ago, slot`)
+		says(next, `^lost leadership: lost contact with the quorum: slot . last acknowledged a message sent 2..ms ago, slot`)
 		w.within(3*time.Second, "another leads", func() bool { l := w.leader(); return l != nil && l != w.procs[next] })
-		says(w.led().slotNow(), "^this node leads: slot "+string(rune('0'+next))+` had not been heard for \d+ms$`)
+		says(w.led().slotNow(), "^became leader: no heartbeat from slot "+string(rune('0'+next))+` for \d+ms$`)
 	})
 }
 

@@ -71,9 +71,9 @@ func (t *transport) SetHeartbeatHandler(take func(raft.RPC)) {
 }
 
 var (
-	errDeposed   = errors.New("raftglue: that leadership is over")
+	errDeposed   = errors.New("raftglue: no longer the leader of that term")
 	errStalled   = errors.New("raftglue: the log is waiting for a file descriptor")
-	errRemovedIt = errors.New("raftglue: it is not certain yet that this member goes")
+	errRemovedIt = errors.New("raftglue: the member's removal is not committed yet")
 )
 
 // removes says whether there is a configuration among entries, after what is committed, in which a member has no seat.

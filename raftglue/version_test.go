@@ -56,7 +56,7 @@ func TestARecordThatCannotBeRead(t *testing.T) {
 				}
 			}
 			err := stopped(t, old)
-			if newer && (!errors.Is(err, ErrNewerVersion) || !strings.Contains(err.Error(), "version 2; this one reads up to 1")) || !newer && !errors.Is(err, bad) {
+			if newer && (!errors.Is(err, ErrNewerVersion) || !strings.Contains(err.Error(), "log format 2; this node reads up to 1")) || !newer && !errors.Is(err, bad) {
 				t.Errorf("it stopped with %v", err)
 			}
 			c := old.consensus.Load()
@@ -217,7 +217,7 @@ func TestAnUpgradeOneByOne(t *testing.T) {
 		reads[dead] = 1
 		w.start(dead)
 		wait(3 * time.Second)
-		if ok, why := w.procs[dead].Ready(); ok || !strings.Contains(why, "records of version 2") {
+		if ok, why := w.procs[dead].Ready(); ok || !strings.Contains(why, "log format 2") {
 			t.Errorf("a member of the old version: ready %v, %q", ok, why)
 		}
 		for _, m := range w.led().consensus.Load().table() {

@@ -36,7 +36,7 @@ func (v visit) Read(b []byte) (int, error) {
 	}
 }
 
-var errReplaced = errors.New("another member leads now")
+var errReplaced = errors.New("the leader has changed")
 
 // VisitLeader opens a connection to whoever leads, which ends when another one does: there Config.Visit takes it. Both sides have
 // proved that they know the peer token.

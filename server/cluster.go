@@ -61,7 +61,7 @@ func newMember(s *Server) *member {
 }
 
 // errLog is a committed record or a snapshot that this node cannot read: it must not go on with a state of its own.
-var errLog = errors.New("server: the log holds what this node cannot read")
+var errLog = errors.New("server: cannot read a log record or snapshot")
 
 // propose is committer's.
 func (m *member) propose(_ time.Duration, r *locktable.Record) { m.send(r) }
@@ -122,7 +122,7 @@ func (m *member) Apply(records [][]byte) (err error) {
 // HighestToken is raftglue.Machine's.
 func (m *member) HighestToken() uint64 { return m.highest.Load() }
 
-var errGraceSooner = errors.New("there is no grace that would last longer")
+var errGraceSooner = errors.New("nothing to shorten: no grace period is running, or it already ends sooner")
 
 // gracePoll is how often ShortenGrace looks whether the members have agreed.
 const gracePoll = 10 * time.Millisecond
@@ -144,7 +144,7 @@ func (m *member) ShortenGrace(ctx context.Context, left time.Duration) error {
 	for {
 		d.call(func() { agreed = d.table.Leading() && d.table.GraceLeft(d.now()) <= left })
 		if agreed {
-			m.log.Warn("the operator has shortened the grace", "left", left)
+			m.log.Warn("grace period shortened by the operator", "left", left)
 			return nil
 		}
 		select {

@@ -153,7 +153,7 @@ func (k *kept) write() {
 // store writes p, and then has the records committed that waited for it.
 func (k *kept) store(p promise) error {
 	late := time.AfterFunc(diskPatience, func() {
-		k.log.Warn("the data directory does not answer; nothing is granted when the tokens kept ahead are used up")
+		k.log.Warn("the data directory is not responding; grants that need a write wait until it does")
 	})
 	defer late.Stop()
 	now, err := k.keep(p)
@@ -204,7 +204,7 @@ func (k *kept) stop() {
 	select {
 	case <-k.ended:
 	case <-late.C:
-		k.log.Warn("the data directory does not answer, and is not given up")
+		k.log.Warn("the data directory is not responding; it stays locked until the process exits")
 	}
 }
 
@@ -253,5 +253,5 @@ func (s *Server) logGrace() {
 
 // diskReason is why a node is not ready whose records wait for the disk.
 func diskReason(stalled time.Duration) string {
-	return fmt.Sprintf("grants wait for the data directory, which has not answered for %d s", stalled/time.Second)
+	return fmt.Sprintf("grants are waiting for the data directory, which has not responded for %d s", stalled/time.Second)
 }

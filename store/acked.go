@@ -28,8 +28,8 @@ const (
 
 var (
 	errMarkMissing = errors.New("it has a log, but " + ackedName + " is missing")
-	errMarkSpoilt  = errors.New(ackedName + " has another content than was written")
-	errLogCut      = errors.New("its log ends before what it acknowledged")
+	errMarkSpoilt  = errors.New(ackedName + " is corrupt")
+	errLogCut      = errors.New("its log is missing acknowledged entries")
 )
 
 // makeAckedMark makes the mark of a log that is to be made; it is on disk before the log.
@@ -72,7 +72,7 @@ func ackedNothing(dir string) bool {
 // check holds the end of a log that was opened to the mark.
 func (m *ackedMark) check(last uint64) error {
 	if last < m.index {
-		return fmt.Errorf("%w: at %d of %d", errLogCut, last, m.index)
+		return fmt.Errorf("%w: it ends at %d, expected %d", errLogCut, last, m.index)
 	}
 	return nil
 }

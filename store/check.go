@@ -62,7 +62,7 @@ func CheckWritable(setting, path string) error {
 		at = filepath.Dir(at)
 	}
 	if info, err := os.Stat(at); err != nil || !info.IsDir() {
-		return errors.Join(err, fmt.Errorf("%s: %s is no directory", setting, at))
+		return errors.Join(err, fmt.Errorf("%s: %s is not a directory", setting, at))
 	}
 	if err := unix.Access(at, unix.R_OK|unix.W_OK|unix.X_OK); err != nil {
 		return fmt.Errorf("%s: %s: %w", setting, at, err)

@@ -19,7 +19,7 @@ func TestCheckDoesAsAStartWould(t *testing.T) {
 		if err := Check(fresh, client); err != nil {
 			t.Errorf("client %q, a directory that a start would make: %v", client, err)
 		}
-		if err := Check(file, client); err == nil || !strings.Contains(err.Error(), "no directory") {
+		if err := Check(file, client); err == nil || !strings.Contains(err.Error(), "not a directory") {
 			t.Errorf("client %q, a file: %v", client, err)
 		}
 	}

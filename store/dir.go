@@ -67,8 +67,8 @@ type DirError struct {
 }
 
 func (e *DirError) Error() string {
-	return fmt.Sprintf("DATA_DIR %s: %v: this node must not go on as who it was. To come back as a new member, move the "+
-		"directory away and start again: a cluster whose majority lives takes it in", e.Dir, e.Err)
+	return fmt.Sprintf("DATA_DIR %s: %v: this node cannot resume its former identity. To rejoin as a new member, move the "+
+		"directory away and restart; the cluster adds it if it has a quorum", e.Dir, e.Err)
 }
 
 // Unwrap is the cause.
@@ -82,16 +82,16 @@ var (
 	errPeersMissing = errors.New("it has an identity, but " + peersName + " is missing")
 	errStateForeign = errors.New("its log belongs to another identity")
 	errStateNoName  = errors.New("it has a log, but no identity")
-	errSingleDir    = errors.New("it belongs to a single node")
+	errSingleDir    = errors.New("it belongs to a standalone node")
 	errElsewhere    = errors.New("it belongs to the member at")
-	errRefused      = errors.New("the peers have refused it: it was restored from a backup and has forgotten votes")
-	errClusterDir   = errors.New("it belongs to a member of a cluster")
+	errRefused      = errors.New("its peers rejected it: it was restored from a backup and may have lost votes")
+	errClusterDir   = errors.New("it belongs to a cluster member")
 	errMalformed    = errors.New("malformed")
 )
 
 // newerFile refuses a start and gives no advice to move the directory away: all in it is good.
 func newerFile(dir, name string) error {
-	return fmt.Errorf("DATA_DIR %s: a newer version has written %s: install that version", dir, name)
+	return fmt.Errorf("DATA_DIR %s: %s was written by a newer version: install that version", dir, name)
 }
 
 func lockDir(path string) (*os.File, error) {

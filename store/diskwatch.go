@@ -194,8 +194,8 @@ func (d *diskWatch) overtaken(snaps raft.SnapshotStore) error {
 }
 
 var (
-	errHangs  = errors.New("no answer")
-	errSpoilt = errors.New("the log has another content than was written")
+	errHangs  = errors.New("no response")
+	errSpoilt = errors.New("the log is corrupt")
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

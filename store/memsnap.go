@@ -26,7 +26,7 @@ var errNoSnapshot = errors.New("store: no such snapshot")
 func (m *memSnapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
 	configurationIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
 	if version != 1 {
-		return nil, fmt.Errorf("store: snapshot version %d", version)
+		return nil, fmt.Errorf("store: unsupported snapshot version %d", version)
 	}
 	m.mu.Lock()
 	// Two of one millisecond must not have one name.

@@ -239,7 +239,7 @@ func (c *memberChange) running() *fleet.Node {
 
 // done says whether a refusal shows that an earlier command had its effect before its answer was lost.
 func (c *memberChange) done(s fleet.Said) bool {
-	return c.kind == takeOut && c.victim != "" && strings.Contains(s.Errors, "nobody is in slot")
+	return c.kind == takeOut && c.victim != "" && strings.Contains(s.Errors, "is empty")
 }
 
 // advice is what a refusal must have: what to do.

@@ -46,10 +46,10 @@ func TestHungDisk(t *testing.T) {
 	if code, _ := d.page("/metrics"); code != 200 {
 		t.Errorf("/metrics: %d", code)
 	}
-	eventually(t, answerLimit, "a line in the log", func() bool { return d.logged("level=WARN", "data directory does not answer") })
+	eventually(t, answerLimit, "a line in the log", func() bool { return d.logged("level=WARN", "data directory is not responding") })
 	begin := time.Now()
 	d.signal(t, syscall.SIGTERM)
-	eventually(t, 5*time.Second+late.Slack(begin), "the last word", func() bool { return d.logged("level=WARN", "is not given up") })
+	eventually(t, 5*time.Second+late.Slack(begin), "the last word", func() bool { return d.logged("level=WARN", "stays locked") })
 	_ = hang.Process.Kill() // the system keeps a process whose threads are traced
 	if code := d.exits(t, 5*time.Second+late.Slack(begin)); code != 0 {
 		t.Errorf("the exit code is %d, want 0: %s", code, d.log.String())
