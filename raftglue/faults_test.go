@@ -361,7 +361,7 @@ func TestReplacingAndRemovingMembers(t *testing.T) {
 		}
 		w.start(gone)
 		w.within(5*time.Second, "all ready again", w.allReady)
-		if no := w.remove(4); !strings.Contains(no, "nobody") {
+		if no := w.remove(4); !strings.Contains(no, "slot 4 is empty") {
 			t.Errorf("removing nobody: %q", no)
 		}
 		w.check()
