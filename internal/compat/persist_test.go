@@ -12,7 +12,7 @@ import (
 
 func TestMigratedDirectoryIsRejectedByTheRelease(t *testing.T) {
 	f := startReleased(t, 1)
-	dir := "DATA_DIR=" + filepath.Join(f.Dir, "data-0")
+	dir := "DATA_DIR=" + filepath.Join(f.Dir, "data-slot-0")
 	before := acquire(t, connect(t, f), "seat", 1)
 	f.Kill()
 	f.Env = append(f.Env, "PERSIST=all")
