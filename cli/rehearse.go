@@ -158,6 +158,7 @@ func (w *World) drillCommand() *cobra.Command {
 	set.Var(countFlag[int]{&o.Seats}, "seats", "in stock, over all sections (default 80 % of the buyers)")
 	set.Var(countFlag[int]{&o.Conns}, "connections", "that carry all buyers; 8192 at most")
 	set.StringVar((*string)(&o.Arrive), "arrive", string(o.Arrive), "burst: all within a second; ramp: more and more; poisson: at chance")
+	set.StringVar(&o.Admin, "admin", "", "with --servers: their admin listeners, `host:port,...`, to report the peak of waiters")
 	set.Float64Var(&o.Die, "die", o.Die, "share of the buyers that die while they hold a key")
 	set.Uint64Var(&o.Seed, "seed", o.Seed, "decides what chance decides (default another each time)")
 	set.Lookup("seed").DefValue = "0"

@@ -33,11 +33,19 @@ type watched struct {
 	// placed are grants that were known to be queued: Return, and the earliest Queued from there on. For Report.Pairs.
 	placed []rise
 	node   int32 // whose grants latest is about: each leader has queues of its own
+	// served are the grants of resumable acquires that are not known to have overtaken another, by rising position.
+	served []position
 }
 
 type hold struct {
 	Op
 	release Op // Kind 0: not known yet
+}
+
+// position is the resume token of a grant, and the earliest instant at which it can have been made.
+type position struct {
+	place uint64
+	from  time.Duration
 }
 
 type rise struct{ at, call time.Duration }
@@ -168,6 +176,7 @@ func (m *Monitor) settle(k *watched, all bool) {
 			m.report.add(HoldLost, "%v of %v, whose lease cannot end before %v", r, &h.Op, k.free)
 		}
 		m.order(k, &h.Op)
+		m.positions(k, &h.Op, from)
 		k.last = h.Op
 		k.open = k.open[1:]
 	}
@@ -199,6 +208,23 @@ func (m *Monitor) order(k *watched, op *Op) {
 		}
 		k.placed = append(k.placed[:n], rise{op.Return, op.Queued})
 	}
+}
+
+// positions holds resumable acquires to the order of their resume tokens, across leaders. A grant may overtake only a waiter that is
+// still reconnecting.
+func (m *Monitor) positions(k *watched, op *Op, from time.Duration) {
+	if len(op.Stood) == 0 {
+		return
+	}
+	m.report.Joins++
+	place, n := op.Stood[len(op.Stood)-1].Place, len(k.served)
+	for ; n > 0 && k.served[n-1].place > place; n-- {
+		m.report.Overtook++
+		if later := k.served[n-1]; op.Queued > 0 && op.Queued < later.from {
+			m.report.add(OutOfOrder, "%v was queued at %v, and a later position was granted after %v", op, op.Queued, later.from)
+		}
+	}
+	k.served = append(k.served[:n], position{place, from})
 }
 
 // overtook says whether one that was called after queued had been granted by an instant.

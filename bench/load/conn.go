@@ -33,6 +33,8 @@ type conn struct {
 	node    int32 // number of addr
 	dirty   bool  // in Crowd.dirty
 	leaving bool  // to another leader, when its line is empty
+
+	unacknowledged int // resumable acquires without a first reply
 }
 
 // connect connects to the i-th address, or to the next that is not down, and notes which are.

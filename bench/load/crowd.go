@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -59,12 +60,15 @@ type Crowd struct {
 	heard   int // replies since then
 	alive   int // seconds in a row with replies
 	redial  redial
+	unsent  [][]int32 // resumable acquires by connection, oldest first; nil without UseResumable
+	resumed int
 }
 
 // actor is one place for a request.
 type actor struct {
 	sent, queued time.Duration // queued: when it was known that the server had taken it; 0: not yet
 	token        uint64
+	place        uint64 // resume token
 	tries        uint32 // makes each owner another one
 	number       uint32 // of the request, on its connection
 	key          int32
@@ -72,6 +76,8 @@ type actor struct {
 	before, next int32 // in that line
 	wait, lease  uint8 // seconds
 	releasing    bool
+
+	unacknowledged bool // counts against the window of its connection
 }
 
 const none = -1
@@ -144,15 +150,20 @@ func (c *Crowd) Later(at time.Duration, actor int) { c.late.add(at, int32(actor)
 // until all have been sent.
 const atOnce = 64
 
-// Acquire sends an acquire; wait and lease are in seconds. It returns false, and sends nothing, while no connection is up.
+// Acquire sends an acquire; wait and lease are in seconds. It returns false, and sends nothing, while no connection is up;
+// a resumable acquire waits for its connection instead.
 func (c *Crowd) Acquire(actor, key int, wait, lease uint8) bool {
+	a := &c.actors[actor]
+	a.key, a.wait, a.lease, a.releasing = int32(key), wait, lease, false
+	a.tries++
+	if c.resumable() {
+		c.enqueue(actor)
+		return true
+	}
 	k := c.route(actor)
 	if k == nil {
 		return false
 	}
-	a := &c.actors[actor]
-	a.key, a.wait, a.lease, a.releasing = int32(key), wait, lease, false
-	a.tries++
 	send := frames.AppendAcquire[string]
 	if c.joins {
 		send = frames.AppendJoin[string]
@@ -217,7 +228,7 @@ func (c *Crowd) taken(l *line, actor int32) {
 	}
 	l.taken = number
 	for l.fresh != none && c.actors[l.fresh].number < number {
-		c.actors[l.fresh].queued = c.at
+		c.actors[l.fresh].queued = cmp.Or(c.actors[l.fresh].queued, c.at)
 		l.fresh = c.actors[l.fresh].next
 	}
 }
@@ -252,18 +263,19 @@ func (c *Crowd) match(k *conn, r *frames.Reply) error {
 	switch r.Op {
 	case frames.Leader, frames.Moved, frames.Error:
 		return c.led(k, r)
-	case frames.Granted, frames.Placed, frames.TimedOut, frames.Busy, frames.Queued:
+	case frames.Granted, frames.Placed, frames.Timed, frames.TimedOut, frames.Busy, frames.Queued:
 		actor = int32(uint32(r.Owner))
 		if uint32(r.Owner) >= uint32(len(c.actors)) || c.actors[actor].tries != uint32(r.Owner>>32) || c.actors[actor].releasing {
 			return c.stray(k, r)
 		}
+		c.acknowledge(k, &c.actors[actor])
 		switch answer = Busy; r.Op {
 		case frames.TimedOut:
 			answer = TimedOut
-		case frames.Granted, frames.Placed:
+		case frames.Granted, frames.Placed, frames.Timed:
 			answer, c.actors[actor].token = Granted, r.Token
 		case frames.Queued:
-			c.actors[actor].queued = c.at
+			c.actors[actor].queued, c.actors[actor].place = c.at, r.Place
 			return nil
 		}
 	default:
@@ -306,6 +318,8 @@ func (c *Crowd) answered(k *conn, actor int32, o history.Outcome, answer Answer)
 			Queued: a.queued, Session: int32(k.index), Node: k.node, Outcome: o}
 		if a.releasing {
 			op.Kind, op.Wait, op.Lease = history.Release, 0, 0
+		} else if c.resumable() && a.place != 0 {
+			op.Stood = []history.Stand{{Window: history.Window{From: cmp.Or(a.queued, c.at), To: c.at}, Place: a.place, Node: k.node}}
 		}
 		if answer == Lost {
 			op.Return, op.Gone = history.Never, c.at

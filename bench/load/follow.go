@@ -93,7 +93,14 @@ func (c *Crowd) lost(k *conn, err error) error {
 func (c *Crowd) drop(k *conn) {
 	c.remove(k.fd)
 	c.conns[k.index] = nil
-	c.redial.due = append(c.redial.due, again{index: k.index, pause: redialFirst})
+	next := again{index: k.index, pause: redialFirst}
+	if c.resumable() {
+		c.suspend(k)
+		if c.redial.leader == "" {
+			next.at = c.at + electionPause
+		}
+	}
+	c.redial.due = append(c.redial.due, next)
 	for k.line.first != none {
 		actor := k.line.first
 		if c.actors[actor].releasing {
@@ -124,6 +131,7 @@ func (c *Crowd) connectAgain() {
 		r.made++
 		a.conn.index, a.conn.node = a.index, r.node(a.addr)
 		c.conns[a.index] = a.conn
+		c.fillWindow(a.conn)
 	}
 	kept := r.due[:0]
 	for _, a := range r.due {

@@ -116,7 +116,7 @@ func Bench(ctx context.Context, o BenchOptions) (*load.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	service, err := o.Stage.start(ctx)
+	service, err := o.Stage.start(ctx, o.Conns, "MAX_WAITERS=16384", "MAX_TOTAL_WAITERS=65536")
 	if err != nil {
 		return nil, err
 	}

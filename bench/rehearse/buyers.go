@@ -50,15 +50,17 @@ type buyer struct {
 	seen    int32 // seats left, as he has read under the lock
 	state   state
 	again   bool // his write was refused: he has no answer yet
+	outside bool // had to wait in its event server, because the service was full
 }
 
 // counts are what has happened so far.
 type counts struct {
 	Grants   int `json:"grants"`
-	Busy     int `json:"busy"`      // B: came again
-	TimedOut int `json:"timed_out"` // T: came again
-	Lost     int `json:"lost"`      // requests whose connection ended: came again
-	Late     int `json:"late"`      // writes under a token that was over: refused by the fence, came again
+	Busy     int `json:"busy"`           // B: came again
+	TimedOut int `json:"timed_out"`      // T: came again
+	Lost     int `json:"lost"`           // requests whose connection ended: came again
+	Outside  int `json:"waited_outside"` // buyers that the service could not queue on arrival
+	Late     int `json:"late"`           // writes under a token that was over: refused by the fence, came again
 }
 
 func newBuyers(o *DrillOptions, c *load.Crowd, rnd *rand.Rand) *buyers {
@@ -68,7 +70,7 @@ func newBuyers(o *DrillOptions, c *load.Crowd, rnd *rand.Rand) *buyers {
 		b.each[i].section = int32(rnd.IntN(o.Sections))
 	}
 	for k := range b.servers {
-		b.servers[k].room = firstRoom
+		b.servers[k].room = MaxBuyers
 	}
 	b.Later(0, o.Buyers) // the clock of arrivals is an actor of its own
 	return b
@@ -86,7 +88,9 @@ func (b *buyers) Due(i int) {
 		k := b.here % len(b.servers)
 		b.servers[k].line = append(b.servers[k].line, int32(b.here))
 		b.comes(b.arrives[b.here])
-		b.send(k)
+		if b.send(k); b.each[b.here].state == away && b.counts.Busy > 0 {
+			b.waitsOutside(b.here)
+		}
 		if b.here++; b.here < len(b.each) {
 			b.Later(b.arrives[b.here], i)
 		}
@@ -124,7 +128,7 @@ func (b *buyers) Answered(i int, a load.Answer) {
 	}
 	s.under--
 	if a == load.Granted {
-		s.tries, s.room = 0, min(s.room+1, mostRoom)
+		s.tries, s.room = 0, s.room+1
 		b.hold(i)
 		b.send(k)
 		return
@@ -134,6 +138,10 @@ func (b *buyers) Answered(i int, a load.Answer) {
 	switch a {
 	case load.Busy:
 		b.counts.Busy++
+		b.waitsOutside(i)
+		if !s.pauses {
+			s.room = max(1, s.under/2)
+		}
 		b.pause(k)
 	case load.TimedOut:
 		b.counts.TimedOut++
@@ -144,17 +152,22 @@ func (b *buyers) Answered(i int, a load.Answer) {
 	}
 }
 
+func (b *buyers) waitsOutside(i int) {
+	if !b.each[i].outside {
+		b.each[i].outside = true
+		b.counts.Outside++
+	}
+}
+
 // eventServer is what a team runs in front of a sale: it has buyers of its own, and asks for as many at a time as the service takes. Who
 // is told B comes again, with a new owner, when his event server has made a pause.
 type eventServer struct {
 	line, again []int32 // buyers who have yet to be asked for; again: who come before them
-	room        int     // how many may be under way: one more after each grant, half after a B
+	room        int     // how many may be under way: all at first, half after a B, one more after each grant
 	under       int
 	tries       int // pauses in a row
 	pauses      bool
 }
-
-const firstRoom, mostRoom = 16, 1 << 16
 
 // send asks for buyers as far as there is room.
 func (b *buyers) send(k int) {
@@ -175,13 +188,13 @@ func (b *buyers) send(k int) {
 	}
 }
 
-// pause has an event server ask for nobody for a while, and for fewer then. Several answers of one moment are one reason.
+// pause has an event server ask for nobody for a while. Several answers of one moment are one reason.
 func (b *buyers) pause(k int) {
 	s := &b.servers[k]
 	if s.pauses {
 		return
 	}
-	s.pauses, s.room = true, max(1, s.room/2)
+	s.pauses = true
 	b.Later(b.Now()+pauseAfter(b.rnd, s.tries), len(b.each)+1+k)
 	s.tries++
 }

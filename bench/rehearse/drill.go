@@ -57,6 +57,7 @@ type DrillOptions struct {
 	Die      float64       // share of the buyers that die while they hold a key
 	Seed     uint64
 	Output   Output
+	Admin    string // admin addresses of Stage.Target, comma-separated, for Outcome.PeakWaiters
 
 	patience time.Duration // how much longer than a lease nobody may be served
 }
@@ -64,7 +65,7 @@ type DrillOptions struct {
 // DrillDefaults is the sale that the documents speak of.
 func DrillDefaults() DrillOptions {
 	return DrillOptions{Buyers: 1_000_000, Sections: 64, Conns: 1000, Arrive: Ramp, Over: 20 * time.Second, Hold: time.Millisecond,
-		Lease: 5 * time.Second, Wait: 60 * time.Second, Die: 0.00002, Seed: rand.Uint64(), patience: 30 * time.Second}
+		Lease: 5 * time.Second, Wait: 255 * time.Second, Die: 0.00002, Seed: rand.Uint64(), patience: 30 * time.Second}
 }
 
 func (o *DrillOptions) check() error {
@@ -127,7 +128,7 @@ func Drill(ctx context.Context, o DrillOptions) (*Outcome, error) {
 	if err := o.check(); err != nil {
 		return nil, err
 	}
-	service, err := o.Stage.start(ctx)
+	service, err := o.Stage.start(ctx, o.Conns)
 	if err != nil {
 		return nil, err
 	}
@@ -144,6 +145,11 @@ func Drill(ctx context.Context, o DrillOptions) (*Outcome, error) {
 		return nil, fmt.Errorf("%w%s", err, service.hint(o.Conns))
 	}
 	defer crowd.Close()
+	resumable := crowd.UseResumable()
+	peak, err := service.watchWaiters(o.Admin)
+	if err != nil {
+		return nil, err
+	}
 	b := newBuyers(&o, crowd, rnd)
 	crowd.Play(b)
 	service.watch(crowd.Begun())
@@ -151,6 +157,7 @@ func Drill(ctx context.Context, o DrillOptions) (*Outcome, error) {
 	err = b.sell(ctx, service, shown)
 	shown.end()
 	out := b.outcome(service, monitor)
+	out.Resumable, out.PeakWaiters = resumable, peak()
 	out.err(err)
 	return out, errors.Join(o.Output.write(out), out.Err)
 }

@@ -79,6 +79,11 @@ type Outcome struct {
 	Err      error     `json:"-"`
 	waits    *hdrhistogram.Histogram
 	overtake int // pairs of waiters whose order was looked at
+
+	Resumable   bool `json:"resumable"`                     // the server supports the W frame, so buyers keep their positions
+	PeakWaiters *int `json:"server_peak_waiters,omitempty"` // from the server's metrics; nil if they were not read
+	Resumed     int  `json:"resumed"`                       // acquires re-sent on a new connection
+	Overtook    int  `json:"overtook_reconnecting"`         // grants made ahead of an earlier buyer that was still reconnecting
 }
 
 func (b *buyers) outcome(s *running, m *history.Monitor) *Outcome {
@@ -89,6 +94,7 @@ func (b *buyers) outcome(s *running, m *history.Monitor) *Outcome {
 		WaitP50: load.Microseconds(b.waits, 50) / 1e3, WaitP90: load.Microseconds(b.waits, 90) / 1e3,
 		WaitP99: load.Microseconds(b.waits, 99) / 1e3, WaitMax: load.Microseconds(b.waits, 100) / 1e3,
 		Rate: float64(b.counts.Grants) / now, Silence: b.silent().Seconds() * 1e3, Nodes: s.Nodes, Machine: machine(), Taken: time.Now().UTC().Truncate(time.Second)}
+	o.Resumed, o.Overtook = b.Resumed(), report.Overtook
 	for i := range b.stock {
 		k := &b.stock[i]
 		o.Stock, o.Sold, o.TurnedAway = o.Stock+k.seats, o.Sold+k.sold, o.TurnedAway+k.turnedAway
@@ -135,14 +141,15 @@ func (o *Outcome) Text() string {
 	line("wait for the key", "half %s, 99 %% %s, longest %s", seconds(o.WaitP50), seconds(o.WaitP99), seconds(o.WaitMax))
 	line("grants", "%s a second; at most %s without one", grouped(int(o.Rate)), seconds(o.Silence))
 	line("seats", "%s sold of %s; %s buyers found none left", grouped(o.Sold), grouped(o.Stock), grouped(o.TurnedAway))
-	line("sent away (B)", "%s", o.sentAway())
+	line("in the server", "%s", o.peak())
+	line("waited outside", "%s", o.sentAway())
 	if o.TimedOut+o.Lost+o.Late > 0 {
 		line("came again too", "%s after a T, %s after a lost connection, %s whose write came too late", grouped(o.TimedOut), grouped(o.Lost), grouped(o.Late))
 	}
 	if o.Died > 0 {
 		line("died holding", "%s; their keys came free with the lease", grouped(o.Died))
 	}
-	line("order", "looked at for %s waiters that came behind a known one", grouped(o.overtake))
+	line("order", "%s", o.order())
 	line("connections", "%s for all buyers: a buyer is an entry in a queue, not a connection", grouped(o.Conns))
 	if o.PeakRSS > 0 {
 		line("server memory", "%d MiB at most", o.PeakRSS>>20)
@@ -163,9 +170,27 @@ func (o *Outcome) Text() string {
 
 func (o *Outcome) sentAway() string {
 	if o.Busy == 0 {
-		return "nobody"
+		return "none"
 	}
-	return grouped(o.Busy) + " times; all came again"
+	return fmt.Sprintf("%s buyers, not in FIFO order; the server replied busy %s times", grouped(o.Outside), grouped(o.Busy))
+}
+
+func (o *Outcome) peak() string {
+	if o.PeakWaiters == nil {
+		return "unknown; pass --admin to read the server's metrics"
+	}
+	return grouped(*o.PeakWaiters) + " waiters at the peak, by its metrics"
+}
+
+func (o *Outcome) order() string {
+	if !o.Resumable {
+		return fmt.Sprintf("checked for %s buyers; this server does not support the W frame", grouped(o.overtake))
+	}
+	checked := fmt.Sprintf("checked for all %s grants", grouped(o.Grants))
+	if o.Resumed > 0 {
+		checked += fmt.Sprintf("; %s overtook a buyer that was reconnecting", grouped(o.Overtook))
+	}
+	return checked
 }
 
 // seconds writes milliseconds with the unit and the digits that a reader wants.

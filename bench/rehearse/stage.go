@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -53,7 +54,11 @@ type running struct {
 	err    error
 }
 
-func (s Stage) start(ctx context.Context) (*running, error) {
+// defaultConns is how many connections fit a server with default settings.
+const defaultConns = 1000
+
+// start starts the servers, if any, with default limits except for env and the room that conns connections need.
+func (s Stage) start(ctx context.Context, conns int, env ...string) (*running, error) {
 	r := &running{Stage: s, target: s.Target, quit: make(chan struct{})}
 	switch {
 	case s.KillLeader != 0 && s.KillLeader < 5*time.Second:
@@ -65,16 +70,17 @@ func (s Stage) start(ctx context.Context) (*running, error) {
 	case s.Nodes != 1 && s.Nodes != 3 && s.Nodes != 5:
 		return nil, fmt.Errorf("%w: nodes: 1, 3 or 5, not %d", ErrOptions, s.Nodes)
 	}
-	server, err := s.program()
-	if err != nil {
-		return nil, err
-	}
+	var err error
 	if r.dir, err = os.MkdirTemp("", "ticketing-rehearsal-"); err != nil {
 		return nil, err
 	}
-	r.fleet, err = fleet.New(fleet.Options{Bin: server, Nodes: s.Nodes, Dir: r.dir, Env: []string{
-		"LOG_LEVEL=warn", "MAX_CONNECTIONS=8192", "MAX_WAITERS=16384", "MAX_TOTAL_WAITERS=65536",
-	}})
+	if conns > defaultConns {
+		env = append(env, fmt.Sprint("MAX_CONNECTIONS=", MaxConns))
+	}
+	server, err := s.program(ctx, r.dir)
+	if err == nil {
+		r.fleet, err = fleet.New(fleet.Options{Bin: server, Nodes: s.Nodes, Dir: r.dir, Env: append(env, "LOG_LEVEL=warn")})
+	}
 	if err == nil {
 		starting, cancel := context.WithTimeout(ctx, startWithin)
 		defer cancel()
@@ -94,14 +100,22 @@ func (s Stage) start(ctx context.Context) (*running, error) {
 	return r, nil
 }
 
-// program finds ticketingd.
-func (s Stage) program() (string, error) {
+// goRunDir matches where "go run" puts a program: its work directory, or the build cache.
+var goRunDir = regexp.MustCompile(`/(b\d+/exe|[0-9a-f]{64}-d)$`)
+
+// program finds ticketingd. Under "go run" it builds it into dir, from the same source as this program.
+func (s Stage) program(ctx context.Context, dir string) (string, error) {
 	if s.Server != "" {
 		return exec.LookPath(s.Server)
 	}
 	if self, err := os.Executable(); err == nil {
 		if beside, err := exec.LookPath(filepath.Join(filepath.Dir(self), "ticketingd")); err == nil {
 			return beside, nil
+		}
+		if goRunDir.MatchString(filepath.Dir(self)) {
+			if built, err := daemon.Build(ctx, daemon.Product, dir); err == nil {
+				return built, nil
+			}
 		}
 	}
 	found, err := exec.LookPath("ticketingd")
@@ -113,7 +127,7 @@ func (s Stage) program() (string, error) {
 
 // hint says what may help where connections were refused.
 func (r *running) hint(conns int) string {
-	if r.fleet == nil && conns > 1000 {
+	if r.fleet == nil && conns > defaultConns {
 		return fmt.Sprintf("; a server takes 1,024 connections unless MAX_CONNECTIONS says more than the %s asked for", grouped(conns))
 	}
 	return ""
