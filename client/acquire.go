@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// timedRefresh is how often a waiter is sent again where grants report the time waited. The server deducts 0.1 % of the time
+	// timedRefresh is the shortest interval between copies where grants report the time waited. The server deducts 0.1 % of the time
 	// since the last copy for clock drift.
 	timedRefresh = 10 * time.Minute
 	// maxSleep is how long a waiter sleeps at most: it may have moved to a server that needs more frequent copies.

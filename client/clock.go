@@ -16,6 +16,7 @@ type clock struct {
 	system func() time.Duration
 	upAt   time.Duration // system at start
 	slept  atomic.Int64  // nanoseconds of sleep since start, as last seen by exact
+	wall   atomic.Int64  // the wall clock at the last call of exact, in Unix nanoseconds
 }
 
 func newClock(system func() time.Duration) *clock {
@@ -29,13 +30,25 @@ func newClock(system func() time.Duration) *clock {
 // now is cheap, and does not know of a sleep since the last call of exact.
 func (c *clock) now() instant { return time.Since(c.start) + time.Duration(c.slept.Load()) }
 
+// fresh is exact for the start of a call. It saves the system call if one was made within the last millisecond by the wall
+// clock, which advances during a suspend.
+func (c *clock) fresh() instant {
+	now := time.Now()
+	if since := time.Duration(now.UnixNano() - c.wall.Load()); since > 0 && since < time.Millisecond {
+		return now.Sub(c.start) + time.Duration(c.slept.Load())
+	}
+	return c.exact()
+}
+
 // exact asks the system, which costs about as much as a short read.
 func (c *clock) exact() instant {
 	if c.system == nil {
 		return time.Since(c.start)
 	}
-	awake := time.Since(c.start)
+	now := time.Now()
+	awake := now.Sub(c.start)
 	up := c.system() - c.upAt
 	c.slept.Store(int64(max(0, up-awake)))
+	c.wall.Store(now.UnixNano())
 	return max(up, awake)
 }

@@ -71,7 +71,7 @@ func (b *Broker) newRequest(op codec.Op, key string) *request {
 		r = &request{done: make(chan struct{}, 2), timer: time.NewTimer(time.Hour)}
 		r.timer.Stop()
 	}
-	r.op, r.key, r.start = op, key, b.exact()
+	r.op, r.key, r.start = op, key, b.fresh()
 	return r
 }
 
@@ -107,7 +107,7 @@ func (r *request) lastCall(resumable bool) instant {
 func (r *request) pause() time.Duration {
 	pause := max((r.lease-r.work)/4, time.Second)
 	if r.session != nil && r.session.timed {
-		pause = timedRefresh
+		pause = max(timedRefresh, 100*r.lease) // the drift allowance stays within a tenth of the lease
 	}
 	if r.news != nil {
 		return min(pause, progressInterval(r.ahead))

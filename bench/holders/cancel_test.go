@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"errors"
+	"runtime/debug"
+	"slices"
 	"testing"
 	"time"
 
@@ -12,7 +14,8 @@ import (
 
 func TestMassCancellationIsDefinite(t *testing.T) {
 	callers := 100_000
-	if testing.Short() {
+	build, _ := debug.ReadBuildInfo()
+	if testing.Short() || slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
 		callers = 5_000
 	}
 	bin, err := daemon.Build(t.Context(), daemon.Product, t.TempDir())
