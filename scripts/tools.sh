@@ -4,6 +4,10 @@
 # Tools that do not come from Debian's packages are kept here between runs.
 tools=${TICKETING_TOOLS:-${TMPDIR:-/tmp}/ticketing-tools}
 
+# With -trimpath, all clones of the repository and the unpacked releases share one build cache.
+[[ ${GOFLAGS-} == *-trimpath* ]] || GOFLAGS="$(go env GOFLAGS 2>/dev/null) -trimpath"
+export GOFLAGS
+
 # install_missing PROBE:PACKAGE... installs each Debian package whose probe fails. A probe is the name of a program, or a command with
 # arguments.
 install_missing() {
