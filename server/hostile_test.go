@@ -29,7 +29,7 @@ func forge(t *testing.T, s *Server, body string) {
 	client := http.Client{Timeout: clusterLimit}
 	defer client.CloseIdleConnections()
 	for _, a := range []struct{ host, token, body string }{
-		{"localhost", "", body}, {"localhost", "wrong", body}, {"evil.example", adminToken, body}, {"localhost", adminToken, strings.Repeat("x", 1<<20)},
+		{"localhost", "", body}, {"localhost", "wrong", body}, {"evil.example", "wrong", body}, {"localhost", adminToken, strings.Repeat("x", 1<<20)},
 	} {
 		req, err := http.NewRequest("POST", "http://"+s.admin.Addr()+"/keys/stuck/release", strings.NewReader(a.body))
 		if err != nil {

@@ -224,7 +224,10 @@ func (d *drill) hotKey() string { return session.Load{Prefix: fmt.Sprintf("c%d",
 
 // end ends a chapter and checks it. Tokens of the next one must be above.
 func (d *drill) end() {
-	if d.sale != nil {
+	if d.sale != nil && d.expectCaught { // an injected bug may block the queue, so do not wait for it
+		d.sale.cancel()
+		_ = d.sale.stop()
+	} else if d.sale != nil {
 		if err := errors.Join(d.sale.awaitAdmission(), d.sale.stop()); err != nil {
 			d.result.failures = append(d.result.failures, err.Error())
 		}
