@@ -20,6 +20,8 @@ import (
 // maxSemaphoreListBytes fits 10,000 semaphores whose names and reasons JSON escapes throughout.
 const maxSemaphoreListBytes = 32 << 20
 
+const leaderRetry = 100 * time.Millisecond
+
 // SemaphoreCommands returns the subcommands of ticketing semaphore, which Run also executes.
 func SemaphoreCommands(w *World) []*Command {
 	post := func(action string) func(context.Context, *pages, []string) error {
@@ -147,9 +149,9 @@ func semaphorePath(name string) (string, error) {
 
 // exchange sends one request and decodes the response into result, unless that is nil. A rejected value is a usage error.
 func (p *pages) exchange(ctx context.Context, method, path string, body, result any) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*adminTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 3*adminTimeout)
 	defer cancel()
-	response, err := p.send(ctx, method, path, body)
+	response, err := p.sendToLeader(ctx, method, path, body)
 	if rejected, ok := errors.AsType[*refusal](err); ok && rejected.code == http.StatusBadRequest {
 		return usage("%v", err)
 	} else if err != nil {
@@ -163,6 +165,16 @@ func (p *pages) exchange(ctx context.Context, method, path string, body, result 
 		return fmt.Errorf("%s: incomplete response from the admin API: %w", p.nodes[0], err)
 	}
 	return nil
+}
+
+// sendToLeader waits out an election: it retries for adminTimeout after 503, which means that nothing was changed.
+func (p *pages) sendToLeader(ctx context.Context, method, path string, body any) (io.ReadCloser, error) {
+	for giveUp := time.Now().Add(adminTimeout); ; time.Sleep(leaderRetry) {
+		response, err := p.send(ctx, method, path, body)
+		if rejected, ok := errors.AsType[*refusal](err); !ok || rejected.code != http.StatusServiceUnavailable || time.Now().After(giveUp) {
+			return response, err
+		}
+	}
 }
 
 func printSemaphore(out io.Writer, s *answer.Semaphore) error {
