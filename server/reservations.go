@@ -68,12 +68,16 @@ func (b *reservations) Execute(ctx context.Context, r *httpapi.Request) httpapi.
 		}
 		d.call(func() { d.table.Unpark(d.now(), q) })
 	}
+	if len(done) > 0 { // most polls need no commit, and so no timer
+		return <-done
+	}
 	select {
 	case result := <-done:
 		return result
+	case <-time.After(r.Timeout):
 	case <-ctx.Done():
-		return httpapi.Result{Outcome: httpapi.Unknown}
 	}
+	return httpapi.Result{Outcome: httpapi.Unknown}
 }
 
 // submit runs with the turn. It sends exactly one result to done, which must have room for it.

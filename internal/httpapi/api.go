@@ -114,7 +114,9 @@ type Stats struct {
 func (a *API) Stats() Stats { return Stats{len(a.parked), a.wrongTokens.Load()} }
 
 func (a *API) serve(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Cache-Control", "no-store")
+	if r.Method == http.MethodGet || r.Method == http.MethodHead { // the only cacheable methods
+		w.Header().Set("Cache-Control", "no-store")
+	}
 	who, rejected := a.authenticate(r)
 	if rejected == nil {
 		rejected = screenQuery(r.URL)

@@ -10,7 +10,7 @@ import (
 
 // Backend is the node behind the API. Its methods are called concurrently.
 type Backend interface {
-	// Execute runs a request on this node's lock table. It returns Unknown if ctx ends first.
+	// Execute runs a request on this node's lock table. It returns Unknown if ctx or r.Timeout ends first.
 	Execute(ctx context.Context, r *Request) Result
 	// DialLeader opens an authenticated connection to the leader, whose HTTP server for members routes ForwardPath to
 	// API.ServeMember.
@@ -42,6 +42,7 @@ type Request struct {
 	ID       string
 	Serial   uint64        // 0: any
 	Wait     time.Duration // Poll: how long to block while the reservation waits
+	Timeout  time.Duration // for a commit, beyond Wait
 
 	Keys        []string // Create: sorted and distinct; Lookup
 	Semaphore   string

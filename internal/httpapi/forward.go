@@ -124,8 +124,8 @@ func (l *link) execute(ctx context.Context, r *Request) Result {
 		return result
 	case <-l.ctx.Done():
 	case <-ctx.Done():
-		if errors.Is(ctx.Err(), context.DeadlineExceeded) && l.replies.Load() == heard {
-			l.fail(ctx.Err()) // a silent connection may be half-open
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) && l.replies.Load() == heard && r.Timeout > leaderWait/2 {
+			l.fail(ctx.Err()) // a silent connection may be half-open; the last moments of a retry prove nothing
 		}
 		// An abandoned poll must not claim an offer. Closing the connection also cancels it.
 		prompt, cancel := context.WithTimeout(l.ctx, leaderWait)

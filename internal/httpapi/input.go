@@ -70,6 +70,9 @@ func (a *API) bufferBody(r *http.Request) (large bool, _ *problem) {
 }
 
 func (a *API) ignoresBody(r *http.Request) bool {
+	if r.Method == http.MethodPut {
+		return false
+	}
 	_, pattern := a.mux.Handler(r)
 	return pattern == "DELETE "+reservationPath || pattern == "POST "+waitPath
 }
@@ -90,8 +93,8 @@ func screenJSON(body []byte) *problem {
 				opened = i
 			}
 		case c == ':' && !quoted:
-			var name string
-			if json.Unmarshal(body[opened:i], &name) != nil {
+			name, ok := fieldName(body[opened:i])
+			if !ok {
 				return nil // a syntax error
 			}
 			if fields[name] {
@@ -114,6 +117,16 @@ func screenJSON(body []byte) *problem {
 		return invalid("body", fmt.Sprintf("too many values: keys takes at most %d in a lookup and %d in a reservation", maxLookupKeys, maxKeys))
 	}
 	return nil
+}
+
+// fieldName decodes a JSON string that may be followed by white space.
+func fieldName(literal []byte) (string, bool) {
+	if n := len(literal); n >= 2 && literal[n-1] == '"' && bytes.IndexByte(literal, '\\') < 0 {
+		return string(literal[1 : n-1]), true
+	}
+	var name string
+	err := json.Unmarshal(literal, &name)
+	return name, err == nil
 }
 
 const escapeBytes = len(`\u0000`)

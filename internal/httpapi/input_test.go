@@ -53,7 +53,7 @@ func TestBadInputNamesTheFieldAndChangesNothing(t *testing.T) {
 		{`PUT a {"keys":["k","j","k"]}`, 422, "duplicate"},
 		{`PUT a {"keys":["k"],"Keys":["a b"]}`, 422, "body.Keys"},
 		{`PUT a {"keys":["k"],"lease_seconds":9999,"lease_seconds":null}`, 422, "body.lease_seconds"},
-		{`PUT a {"semaphore":"a b","semaphore":null}`, 422, "body.semaphore"},
+		{`PUT a {"semaphore":"a b","\u0073emaphore" :null}`, 422, "body.semaphore"},
 		{`PUT a {"keys":["` + strings.Repeat("é", 65) + `"]}`, 422, "128 bytes"},
 		{`PUT a {"semaphore":"` + strings.Repeat("é", 61) + `"}`, 422, "120 bytes"},
 		{`PUT a ` + keysBody(17), 422, "body.keys"},
@@ -92,7 +92,7 @@ func TestRequestsAreNormalized(t *testing.T) {
 		seen <- r
 		return Result{Outcome: Held, Token: 1<<64 - 2, ExpiresIn: 1999999 * time.Microsecond}
 	}).Addr())
-	want := &Request{Op: Create, Client: "-", ID: "a", Keys: []string{"k", "😀"}, Lease: 30 * time.Second, Idle: 300 * time.Second, Claim: 30 * time.Second}
+	want := &Request{Op: Create, Client: "-", ID: "a", Timeout: leaderWait, Keys: []string{"k", "😀"}, Lease: 30 * time.Second, Idle: 300 * time.Second, Claim: 30 * time.Second}
 	for _, body := range []string{
 		`{"keys":["k","😀"]}`,
 		`{"keys":["\ud83d\ude00","k"],"semaphore":null,"queue":false,"lease_seconds":30.0,"idle_seconds":300,"claim_seconds":null}`,

@@ -60,8 +60,7 @@ func (r *router) setLeader(l Leader) {
 func (r *router) execute(ctx context.Context, req *Request) Result {
 	began := time.Now()
 	until, giveUp := began.Add(req.Wait), began.Add(leaderWait)
-	ctx, cancel := context.WithDeadline(ctx, until.Add(leaderWait))
-	defer cancel()
+	req.Timeout = leaderWait
 	for backoff := firstRetry; ; began = time.Now() {
 		e := r.epoch.Load()
 		result := r.attempt(ctx, e, req)
@@ -74,15 +73,16 @@ func (r *router) execute(ctx context.Context, req *Request) Result {
 		select {
 		case <-e.ctx.Done():
 			backoff = firstRetry
-		case <-time.After(backoff/2 + rand.N(backoff/2)):
+		case <-time.After(min(backoff/2+rand.N(backoff/2), time.Until(giveUp))):
 			backoff = min(2*backoff, lastRetry)
 		case <-ctx.Done():
 		}
-		if ctx.Err() != nil || r.open.Err() != nil || time.Now().After(giveUp) {
-			return Result{Outcome: Unknown}
-		}
 		req = new(*req) // the abandoned attempt may still be reading the original
 		req.Wait = max(0, time.Until(until))
+		req.Timeout = leaderWait - max(0, time.Since(until))
+		if ctx.Err() != nil || r.open.Err() != nil || req.Timeout <= 0 || !time.Now().Before(giveUp) {
+			return Result{Outcome: Unknown}
+		}
 	}
 }
 
@@ -99,5 +99,7 @@ func (r *router) attempt(ctx context.Context, e *epoch, req *Request) Result {
 	}
 	l := e.link
 	e.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, req.Wait+req.Timeout)
+	defer cancel()
 	return l.execute(ctx, req)
 }
