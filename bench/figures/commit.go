@@ -9,8 +9,8 @@ import (
 const commitPlace = "commit: written by scripts/bench"
 
 var (
-	commitCPU  = &definition{load: "cluster of three, one hot key, 64 waiters", figure: "CPU of all members per handoff, µs", digits: 1}
-	commitRate = &definition{load: "cluster of three, one hot key, 64 waiters", figure: "handoffs/s"}
+	commitCPU  = &definition{load: "3 nodes, one hot key, 64 waiters", figure: "CPU of all members per handoff, µs", digits: 1}
+	commitRate = &definition{load: "3 nodes, one hot key, 64 waiters", figure: "handoffs/s"}
 )
 
 // commit compares the cost of a commit with that in an older release. On one hot key, each handoff is one commit.

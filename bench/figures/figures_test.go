@@ -42,40 +42,23 @@ func TestQuick(t *testing.T) {
 	}
 }
 
-func TestMet(t *testing.T) {
-	least := &definition{load: "a", goal: 0.8, atLeast: true}
-	most := &definition{load: "b", goal: 1.6}
-	absolute := &definition{load: "c", goal: 150, absolute: true}
-	cases := []struct {
-		d                  *definition
-		product, reference []float64
-		met                bool
-		ratio              string
-	}{
-		{least, []float64{8, 1, 9}, []float64{10, 10, 10}, true, "0.80 (0.10–0.90)"},
-		{least, []float64{7.9, 7.9, 20}, []float64{10, 10, 10}, false, "0.79 (0.79–2.00)"},
-		{most, []float64{16, 20}, []float64{10, 20}, true, "1.30 (1.00–1.60)"},
-		{most, []float64{17}, []float64{10}, false, "1.70 (1.70–1.70)"},
-		{absolute, []float64{150}, []float64{0}, true, "–"},
-		{absolute, []float64{151}, []float64{0}, false, "–"},
+func TestBaselineColumnsAppearOnlyWhenFilled(t *testing.T) {
+	r := newReport(false)
+	r.add(&definition{load: "a", figure: "MiB", absolute: true}, 150, 0)
+	if got, want := r.markdown(), "| workload | metric | Ticketing |\n| --- | --- | --- |\n| a | MiB | 150 (150–150) |\n"; got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
 	}
-	for _, c := range cases {
-		r := newReport(false)
-		for i := range c.product {
-			r.add(c.d, c.product[i], c.reference[i])
-		}
-		if got := r.rows[0].met(); got != c.met {
-			t.Errorf("%s of %v to %v: met %v, want %v", c.d.load, c.product, c.reference, got, c.met)
-		}
-		if got := paper.Spread(r.rows[0].ratios, 2); got != c.ratio {
-			t.Errorf("%s of %v to %v: ratio %s, want %s", c.d.load, c.product, c.reference, got, c.ratio)
-		}
+	compared := &definition{load: "b", figure: "µs"}
+	r.add(compared, 16, 10)
+	r.add(compared, 20, 20)
+	if got, want := r.markdown(), "| 150 (150–150) | – | – |\n| b | µs | 18 (16–20) | 15 (10–20) | 1.30 (1.00–1.60) |\n"; !strings.HasSuffix(got, want) {
+		t.Errorf("got\n%swant it to end in\n%s", got, want)
 	}
 }
 
 // Of a run that is made of rounds the one in the middle counts, with what both sides had in it.
 func TestMiddle(t *testing.T) {
-	d := &definition{load: "a", goal: 0.8, atLeast: true}
+	d := &definition{load: "a"}
 	rounds := [][2]float64{{90, 100}, {10, 100}, {40, 50}, {99, 100}, {70, 100}}
 	r := newReport(false)
 	for range 2 {

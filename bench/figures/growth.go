@@ -70,16 +70,16 @@ func (c *command) growthPoints() (all []*point) {
 		add("other keys held", n, load.Ballast{Keys: n, Conns: 64, KeyBytes: keyBytes}, usual)
 	}
 	for _, n := range []int{64, 512, 4096, 8100} { // some are the others' in the process's limit
-		add("connections, 1,024 requests under way in all, or one each", n, load.Ballast{}, c.ownKeys(n, max(1, 1024/n)))
+		add("connections, 1,024 requests in flight in total, at least one each", n, load.Ballast{}, c.ownKeys(n, max(1, 1024/n)))
 	}
 	for _, n := range []int{24, 64, 128} {
 		l := usual
 		l.KeyBytes = n
-		add("bytes of a key", n, load.Ballast{}, l)
+		add("key length, bytes", n, load.Ballast{}, l)
 	}
 	for _, n := range []int{0, 11, 15} {
 		l := load.Visits{Conns: 64, Depth: 4, KeyBytes: keyBytes, Keys: 100_000, Skew: float64(n) / 10, Wait: 60, Lease: 60, Warm: c.scale.warm, Measure: c.scale.measure}
-		add("100,000 shared keys, 10 × the exponent of Zipf's law", n, load.Ballast{}, l)
+		add("100,000 shared keys, Zipf exponent × 10", n, load.Ballast{}, l)
 	}
 	return all
 }
@@ -87,7 +87,7 @@ func (c *command) growthPoints() (all []*point) {
 // growthTable has a line for each thing that grows.
 func growthTable(points []*point) string {
 	var b strings.Builder
-	b.WriteString("| what grows | server CPU for a reply, compared with the first: size → ratio |\n| --- | --- |\n")
+	b.WriteString("| variable | server CPU per reply at the first value; then value → ratio |\n| --- | --- |\n")
 	var first *point
 	for _, p := range points {
 		if first == nil || first.what != p.what {

@@ -24,11 +24,11 @@ const (
 )
 
 var (
-	leaderPolls     = &definition{load: "cluster of three, 64 connections to the leader", figure: "polls/s", reference: "constant net/http handler", goal: 0.6, atLeast: true}
-	followerPolls   = &definition{load: "cluster of three, 64 connections to a follower", figure: "polls/s", reference: "constant net/http handler"}
-	closeTime       = &definition{load: "10,000 parked polls, nginx and a follower", figure: "`close` sent → last 410 read, ms", goal: 1000, absolute: true}
+	leaderPolls     = &definition{load: "3 nodes, 64 connections to the leader", figure: "polls/s", reference: "constant net/http handler"}
+	followerPolls   = &definition{load: "3 nodes, 64 connections to a follower", figure: "polls/s", reference: "constant net/http handler"}
+	closeTime       = &definition{load: "10,000 parked polls, nginx and a follower", figure: "`close` sent → last 410 read, ms", absolute: true}
 	parkedElections = &definition{load: closeTime.load, figure: "elections", absolute: true}
-	parkedMemory    = &definition{load: closeTime.load, figure: "highest resident memory of a node, MiB", absolute: true}
+	parkedMemory    = &definition{load: closeTime.load, figure: "peak RSS per node, MiB", absolute: true}
 )
 
 // sale is a cluster with a semaphore, door, that has no permits yet.

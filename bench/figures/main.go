@@ -75,12 +75,12 @@ type command struct {
 func main() {
 	runtime.GOMAXPROCS(1) // the generator is one goroutine; the servers need the cores
 	var c command
-	short := flag.Bool("quick", false, "one short run with little ballast: does it work at all")
+	short := flag.Bool("quick", false, "smoke test: one short run, at smaller sizes than the row labels state")
 	flag.StringVar(&c.server, "server", "", "ticketingd to measure, `BIN`; built from this tree if not given")
-	flag.StringVar(&c.old, "old", "", "older ticketingd to compare with, `BIN`, instead of the ceiling")
-	flag.StringVar(&c.ceiling, "ceiling", "", "ceiling server, `BIN`; built from this tree if not given")
+	flag.StringVar(&c.old, "old", "", "older ticketingd to compare with, `BIN`, instead of the no-op baseline")
+	flag.StringVar(&c.ceiling, "ceiling", "", "no-op baseline server, `BIN`; built from this tree if not given")
 	flag.IntVar(&c.runs, "runs", 5, "runs of each measurement")
-	flag.IntVar(&c.readBuffer, "read-buffer", 64<<10, "read buffer of the ceiling, `bytes`; the product's own by default")
+	flag.IntVar(&c.readBuffer, "read-buffer", 64<<10, "read buffer of the no-op baseline in `bytes`; the default matches ticketingd")
 	flag.StringVar(&c.only, "only", "", "only `PART`: loads, 64x1, waiters, waiters-10x, waiters-return, ballast, memory, cluster, commit, growth, http, reservations, places or operator")
 	flag.StringVar(&c.write, "write", "", "put the table between the marks in `FILE`, instead of printing it")
 	flag.Parse()
@@ -98,7 +98,7 @@ func main() {
 
 func (c *command) run(ctx context.Context) error {
 	if c.runs < 1 {
-		return fmt.Errorf("%d runs", c.runs)
+		return fmt.Errorf("--runs is %d: must be at least 1", c.runs)
 	}
 	dir, err := os.MkdirTemp("", "ticketing-figures-")
 	if err != nil {
@@ -116,12 +116,12 @@ func (c *command) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.say(cmp.Or(ownPlaces[c.only], place), started, report.markdown())
+	return c.say(cmp.Or(ownPlaces[c.only], place), started, report.runs(), report.markdown())
 }
 
 // say writes a table with its head into its place in a document, or prints it.
-func (c *command) say(place string, started time.Time, table string) error {
-	text := paper.Head(strings.Join(append([]string{"scripts/bench"}, os.Args[1:]...), " "), started) + table
+func (c *command) say(place string, started time.Time, runs int, table string) error {
+	text := paper.Caption(strings.Join(append([]string{"scripts/bench"}, os.Args[1:]...), " "), started, runs) + table
 	if c.write != "" {
 		return paper.Replace(c.write, place, text)
 	}
@@ -139,7 +139,7 @@ func (c *command) showGrowth(ctx context.Context, started time.Time) error {
 			return err
 		}
 	}
-	return c.say(growthPlace, started, growthTable(points))
+	return c.say(growthPlace, started, c.runs, growthTable(points))
 }
 
 // inRounds is the command with runs that are so many times shorter, for two sides that alternate: what is at work besides changes
@@ -178,9 +178,6 @@ func (c *command) measure(ctx context.Context) (*report, error) {
 	r, only := newReport(c.old != ""), c.only
 	if only == onlyShallow {
 		only = "loads"
-	}
-	if strings.HasPrefix(only, "waiters") {
-		r.sides[1] = "reference"
 	}
 	for i := range c.runs {
 		for _, part := range []struct {

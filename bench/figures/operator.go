@@ -34,15 +34,15 @@ var (
 	cpu     = func(r load.Result) float64 { return r.ServerCPUPerOp }
 	p99     = func(r load.Result) float64 { return r.AcquireP99 }
 
-	pageRate = &definition{load: "64 × 16, a dashboard's figures and lists", figure: "replies/s", goal: 0.95, atLeast: true}
-	pageCPU  = &definition{load: "64 × 16, a dashboard's figures and lists", figure: "server CPU per reply, µs", digits: 3}
-	mapRate  = &definition{load: "64 × 16, a dashboard with its map", figure: "replies/s"}
-	mapCPU   = &definition{load: "64 × 16, a dashboard with its map", figure: "server CPU per reply, µs", digits: 3}
-	saleRate = &definition{load: "50,000 pairs/s of 100,000 keys, a dashboard and an audit", figure: "replies/s", goal: 0.95, atLeast: true}
-	saleCPU  = &definition{load: "50,000 pairs/s of 100,000 keys, a dashboard and an audit", figure: "server CPU per reply, µs", digits: 3}
-	allRate  = &definition{load: "64 × 16, a dashboard and an audit", figure: "replies/s"}
-	allCPU   = &definition{load: "64 × 16, a dashboard and an audit", figure: "server CPU per reply, µs", digits: 3}
-	lookedAt = &definition{load: "1 × 1 beside many keys and waiters, which are looked at all the time", figure: "acquire p99, µs", digits: 1}
+	pageRate = &definition{load: "64 × 16, dashboard without key map", figure: "replies/s"}
+	pageCPU  = &definition{load: "64 × 16, dashboard without key map", figure: "server CPU per reply, µs", digits: 3}
+	mapRate  = &definition{load: "64 × 16, dashboard", figure: "replies/s"}
+	mapCPU   = &definition{load: "64 × 16, dashboard", figure: "server CPU per reply, µs", digits: 3}
+	saleRate = &definition{load: "50,000 pairs/s on 100,000 keys, dashboard and audit log", figure: "replies/s"}
+	saleCPU  = &definition{load: "50,000 pairs/s on 100,000 keys, dashboard and audit log", figure: "server CPU per reply, µs", digits: 3}
+	allRate  = &definition{load: "64 × 16, dashboard and audit log", figure: "replies/s"}
+	allCPU   = &definition{load: "64 × 16, dashboard and audit log", figure: "server CPU per reply, µs", digits: 3}
+	lookedAt = &definition{load: "1 × 1, continuous scans of 1,000,000 keys", figure: "acquire p99, µs", digits: 1}
 )
 
 // sight is a load that a server is under once while nobody looks, and once while somebody does.

@@ -19,7 +19,7 @@ const (
 	crowd      = 1000 // waiters of one key, each with a connection
 )
 
-var errVoid = errors.New("every try was void")
+var errVoid = errors.New("every attempt was invalid")
 
 // loadRun is one load that a server can be put under.
 type loadRun interface {
@@ -302,7 +302,7 @@ const placesRound = 100 * time.Millisecond
 
 // places compares joins with plain acquires, on one server.
 func (c *command) places(r *report, _ int) (err error) {
-	r.sides = [2]string{"`J`", "`A`"}
+	r.sides = [2]string{"resumable (`J`)", "plain (`A`)"}
 	p, err := c.product()
 	if err != nil {
 		return err

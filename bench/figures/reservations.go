@@ -14,9 +14,9 @@ import (
 const reservationsPlace = "reservations: written by scripts/bench"
 
 var (
-	queueRate      = &definition{load: "cluster of three, 1,000,000 waiting reservations", figure: "creations/s", absolute: true}
-	queueMemory    = &definition{load: queueRate.load, figure: "highest resident memory of a node, MiB", goal: 800, absolute: true}
-	queueFailover  = &definition{load: queueRate.load, figure: "leader killed → first grant, ms", goal: 1500, absolute: true}
+	queueRate      = &definition{load: "3 nodes, 1,000,000 waiting reservations", figure: "creations/s", absolute: true}
+	queueMemory    = &definition{load: queueRate.load, figure: "peak RSS per node, MiB", absolute: true}
+	queueFailover  = &definition{load: queueRate.load, figure: "leader killed → first grant, ms", absolute: true}
 	queueCatchUp   = &definition{load: queueRate.load, figure: "empty replacement started → ready, under polls and grants, s", absolute: true, digits: 1}
 	queueElections = &definition{load: queueRate.load, figure: "unforced elections", absolute: true}
 )

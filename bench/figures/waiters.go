@@ -26,9 +26,9 @@ type waiterFigures struct{ arrival, bystander, overtaking, memory *definition }
 func newWaiterFigures(name string) waiterFigures {
 	return waiterFigures{
 		arrival:    &definition{load: name, figure: "time until all are queued, none rejected, s", absolute: true, digits: 2},
-		bystander:  &definition{load: name, figure: "another client's p99 during the arrival, ms", goal: 100, absolute: true, digits: 1},
-		overtaking: &definition{load: name, figure: "grants out of order", absolute: true},
-		memory:     &definition{load: name, figure: "peak RSS, MiB", goal: 450, absolute: true},
+		bystander:  &definition{load: name, figure: "another client's p99 during the arrival, ms", absolute: true, digits: 1},
+		overtaking: &definition{load: name, figure: "grants out of FIFO order", absolute: true},
+		memory:     &definition{load: name, figure: "peak RSS, MiB", absolute: true},
 	}
 }
 
@@ -36,13 +36,13 @@ var (
 	onOneKey   = newWaiterFigures("1,000,000 waiters, 1 key")
 	onManyKeys = newWaiterFigures("1,000,000 waiters, 64 keys")
 
-	waitingCPU    = &definition{load: "1,000,000 only wait", figure: "server CPU, % of a core", goal: 5, absolute: true, digits: 1}
-	disconnectP99 = &definition{load: "1,000,000 disconnect", figure: "another client's p99, ms", goal: 100, absolute: true, digits: 1}
-	longQueueRate = &definition{load: "1,000,000 waiters, 1 key, 1 connection", figure: "handoffs/s", reference: "with 1,000", goal: 0.9, atLeast: true}
-	tenfoldTime   = &definition{load: "10,000,000 waiters, 1 key", figure: "time to queue one, µs", reference: "with 1,000,000", goal: 1.5, digits: 2}
-	tenfoldMemory = &definition{load: "10,000,000 waiters, 1 key", figure: "peak RSS per waiter, bytes", reference: "with 1,000,000", goal: 1.5}
-	returnTime    = &definition{load: "leader killed, 1,000,000 waiters, 64 keys", figure: "time until all are back, none lost, s", goal: 5, absolute: true, digits: 2}
-	returnOrder   = &definition{load: "the same, keys held for 250 ms", figure: "overtaking grants of the worst key", goal: 1, absolute: true}
+	waitingCPU    = &definition{load: "1,000,000 idle waiters", figure: "server CPU, % of a core", absolute: true, digits: 1}
+	disconnectP99 = &definition{load: "1,000,000 waiters disconnect", figure: "another client's p99, ms", absolute: true, digits: 1}
+	longQueueRate = &definition{load: "1,000,000 waiters, 1 key, 1 connection", figure: "handoffs/s", reference: "with 1,000"}
+	tenfoldTime   = &definition{load: "10,000,000 waiters, 1 key", figure: "time to queue one, µs", reference: "with 1,000,000", digits: 2}
+	tenfoldMemory = &definition{load: "10,000,000 waiters, 1 key", figure: "peak RSS per waiter, bytes", reference: "with 1,000,000"}
+	returnTime    = &definition{load: "leader killed, 1,000,000 waiters, 64 keys", figure: "time until all have resumed, none lost, s", absolute: true, digits: 2}
+	returnOrder   = &definition{load: "leader killed, keys held for 250 ms", figure: "grants out of FIFO order, worst key", absolute: true}
 )
 
 // waiters measures a standalone node with default settings and a million waiters.

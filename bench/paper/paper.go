@@ -31,13 +31,19 @@ func Spread(values []float64, digits int) string {
 	return fmt.Sprintf("%.*f (%.*f–%.*f)", digits, Median(values), digits, slices.Min(values), digits, slices.Max(values))
 }
 
-// Head says where and how figures were taken: the command with its arguments, and when it was started.
+// Head returns a one-line paragraph with the command, machine, commit and date of a measurement.
 func Head(command string, started time.Time) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "- machine: %s, %d cores, %s/%s, %s; load before: %s\n", firstOf("/proc/cpuinfo", "model name"), runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, kernel(), Load())
-	fmt.Fprintf(&b, "- commit: %s, %s\n- command: `%s`\n", commit(), runtime.Version(), command)
-	fmt.Fprintf(&b, "- taken: %s, in %s; servers and load share the machine\n\n", started.UTC().Format(time.DateTime+" UTC"), time.Since(started).Round(time.Second))
-	return b.String()
+	return fmt.Sprintf("`%s`: %s, %d cores, %s, %s, load %s; commit %s, %s, %s.\n\n", command,
+		firstOf("/proc/cpuinfo", "model name"), runtime.NumCPU(), runtime.GOARCH, kernel(), Load(), commit(), runtime.Version(), started.UTC().Format(time.DateOnly))
+}
+
+// Caption is Head with the number of runs.
+func Caption(command string, started time.Time, runs int) string {
+	count := fmt.Sprintf("median of %d runs", runs)
+	if runs == 1 {
+		count = "1 run"
+	}
+	return strings.TrimSuffix(Head(command, started), ".\n\n") + "; " + count + ".\n\n"
 }
 
 // loadAtStart is the machine's load when the program began: its own is not in it.

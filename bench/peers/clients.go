@@ -34,7 +34,7 @@ type raw struct{ of *ours }
 func (r *raw) name() string    { return "load generator" }
 func (r *raw) version() string { return r.of.version() }
 func (r *raw) how() string {
-	return "frames by 64 connections of `bench/load`, on the same server as the Go client"
+	return "raw frames on 64 connections of `bench/load`, on the same server as the Go client"
 }
 func (r *raw) start(context.Context, string) error { return nil }
 func (r *raw) stop()                               {}

@@ -38,7 +38,7 @@ func (e *etcd) name() string {
 func (e *etcd) version() string { return versionOf(e.programs, e.bin()) }
 func (e *etcd) bin() string     { return filepath.Join(e.programs, "usr/bin/etcd") }
 
-func (e *etcd) how() string { return "`concurrency.Mutex`, first come, first served" }
+func (e *etcd) how() string { return "`concurrency.Mutex`, FIFO" }
 
 func (e *etcd) start(ctx context.Context, dir string) error {
 	ports, err := daemon.FreePorts(e.nodes)

@@ -61,6 +61,7 @@ type measure struct {
 
 // measures are those whose name contains a word.
 func measures(word string) []measure {
+	word = strings.Replace(word, "hand-over", "handoff", 1) // --figures accepts both spellings
 	pairs := func(name string, conns, depth int) measure {
 		return measure{name, false, func(p peer, d time.Duration) (load.Result, error) { return p.pairs(conns, depth, d) }}
 	}
@@ -69,7 +70,7 @@ func measures(word string) []measure {
 	}
 	all := []measure{
 		pairs("pairs/s, 64 × 16", 64, 16), pairs("pairs/s, 64 × 1", 64, 1), pairs("pairs/s, 1 × 1", 1, 1), pairs("pairs/s, 1,024 × 1", 1024, 1),
-		hot("hand-overs/s, 64 wait", 64), hot("hand-overs/s, 1,000 wait", 1000),
+		hot("handoffs/s, 64 waiters", 64), hot("handoffs/s, 1,000 waiters", 1000),
 	}
 	return slices.DeleteFunc(all, func(m measure) bool { return !strings.Contains(m.name, word) })
 }
@@ -80,7 +81,7 @@ func main() {
 	runs := flag.Int("runs", 5, "runs of each measurement")
 	length := flag.Duration("measure", time.Second, "time of one measurement")
 	only := flag.String("only", "", "only peers whose name contains one of these `WORDS`, with commas")
-	figures := flag.String("figures", "", "only figures whose name contains this `WORD`: pairs, hand-overs")
+	figures := flag.String("figures", "", "only figures whose name contains this `WORD`: pairs, handoffs")
 	libraries := flag.Bool("clients", false, "compare clients for Go, with many callers on each")
 	overHTTP := flag.Bool("http", false, "compare creating reservations with etcd's HTTP put")
 	write := flag.String("write", "", "put the table into its place in `FILE`, instead of printing it")
@@ -105,7 +106,8 @@ func main() {
 		err = os.WriteFile(*picture, []byte(paper.Bars(t.bars())), 0o644)
 	}
 	if err == nil {
-		text := paper.Head(strings.Join(append([]string{"scripts/peers"}, os.Args[5:]...), " "), began) + t.markdown()
+		fmt.Fprintln(os.Stderr, "\n"+t.details())
+		text := paper.Caption(strings.Join(append([]string{"scripts/peers"}, os.Args[5:]...), " "), began, t.runs) + t.markdown()
 		if *write != "" {
 			err = paper.Replace(*write, place, text)
 		} else {
@@ -173,10 +175,11 @@ func compare(ctx context.Context, peers []peer, all []measure, only string, runs
 	clear(t.results)
 	for run, begun := 1, time.Now(); run <= runs && ctx.Err() == nil; run++ {
 		if done, taken := run-1, time.Since(begun); done > 0 && taken+taken/time.Duration(done) > longest {
-			fmt.Fprintf(os.Stderr, "%d runs took %v: no further one\n", done, taken.Round(time.Second))
+			fmt.Fprintf(os.Stderr, "%d runs took %v: skipping the rest\n", done, taken.Round(time.Second))
 			break
 		}
 		t.run(ctx, run, length)
+		t.runs++
 	}
 	return t, ctx.Err()
 }

@@ -17,11 +17,11 @@ type noLocks struct {
 	plain, relay *daemon.Process
 }
 
-func (n *noLocks) name() string    { return "No locks" }
+func (n *noLocks) name() string    { return "No-op baseline" }
 func (n *noLocks) version() string { return "this tree" }
 
 func (n *noLocks) how() string {
-	return "no service, but what Ticketing cannot exceed: its event loop and its frames, and every acquire granted; a hot key goes to whoever has asked first, and nobody checks who gives it back"
+	return "Ticketing's event loop and frames without a lock table; a hot key is relayed in FIFO order, and releases are not checked"
 }
 
 func (n *noLocks) start(context.Context, string) (err error) {

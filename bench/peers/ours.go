@@ -38,7 +38,7 @@ func (o *ours) how() string {
 	if o.http {
 		return "`PUT` of a new waiting reservation, with `DATA_DIR`"
 	}
-	return "acquire, release; first come, first served, with lease and fencing token"
+	return "acquire, release; FIFO, with lease and fencing token"
 }
 
 func (o *ours) start(ctx context.Context, dir string) (err error) {

@@ -34,7 +34,7 @@ type postgres struct {
 func (p *postgres) name() string    { return "PostgreSQL" }
 func (p *postgres) version() string { return versionOf(p.programs, filepath.Join(p.bin(), "postgres")) }
 func (p *postgres) how() string {
-	return "`pg_advisory_lock`, first come, first served; held until the session ends: no lease, no fencing token"
+	return "`pg_advisory_lock`, FIFO; held until the session ends: no lease, no fencing token"
 }
 
 // nobody is whom the server runs as: it refuses to be root.

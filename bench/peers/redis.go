@@ -56,13 +56,13 @@ func (r *redis) bin() string {
 
 func (r *redis) how() string {
 	return map[recipe]string{
-		plain:  "`SET NX PX`, a script deletes one's own value; no queue",
+		plain:  "`SET NX PX`, a script deletes the key if the owner matches; no queue",
 		fenced: "the same, and `INCR` in the script for a fencing token; no queue",
-		fair: "what Redisson's fair lock does: a list of waiters, a sorted set of their time limits, all of which move with each grant, `PUBLISH` to the next, " +
-			"who subscribes for each lock",
-		lean:   "a queue with fewer steps that we wrote for this comparison: time limits stay as they are, and one subscription hears all",
-		list:   "one element goes round by `BLPOP`: no lease, no owner",
-		valkey: "`SET NX PX`, `DELIFEQ` deletes one's own value; no queue",
+		fair: "Redisson's fair lock algorithm: a list of waiters, a sorted set of timeouts that each grant updates, and `PUBLISH` to the next waiter, " +
+			"which subscribes per acquire",
+		lean:   "a minimal FIFO lock written for this comparison, with fixed timeouts and one shared subscription",
+		list:   "one list element circulates through `BLPOP`: no lease, no owner",
+		valkey: "`SET NX PX`, `DELIFEQ` deletes the key if the owner matches; no queue",
 	}[r.recipe]
 }
 
@@ -154,7 +154,7 @@ func command(dst []byte, words ...string) []byte {
 	return dst
 }
 
-var errTaken = errors.New("a key of one's own was taken, or lost")
+var errTaken = errors.New("an uncontended key was already held, or was lost")
 
 // granted finds the end of a reply that must not say no.
 func granted(buf []byte) (int, error) {

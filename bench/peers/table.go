@@ -17,6 +17,7 @@ import (
 type table struct {
 	peers    []peer
 	measures []measure
+	runs     int // completed
 	results  map[string]map[string][]load.Result
 }
 
@@ -69,28 +70,26 @@ func (t *table) of(p peer, m measure, value func(load.Result) float64) (values [
 
 func perSecond(r load.Result) float64 { return r.GrantsPerSecond }
 
-// markdown has a table of rates, one of how often as much Ticketing did in the same run, and what the rates cost.
+// markdown returns the table to publish. Each cell has a rate and, below it, Ticketing's rate divided by that rate within a run.
 func (t *table) markdown() string {
 	var b strings.Builder
-	t.rows(&b, t.peers, "", func(p peer, m measure) string {
-		values, void := t.of(p, m, perSecond)
-		if void {
-			return rate(values) + " *client*"
+	t.rows(&b, "service: rate<br>Ticketing ÷ service", func(p peer, m measure) string {
+		values, limited := t.of(p, m, perSecond)
+		switch {
+		case limited:
+			return rate(values) + "<br>client-bound"
+		case len(values) == 0 || t.reference(p) == p:
+			return rate(values)
 		}
-		return rate(values)
+		return rate(values) + "<br>" + t.ratio(p, m)
 	})
-	b.WriteString("\nTicketing with as many nodes, divided by the peer within a run: median (lowest–highest).\n\n")
-	var others []peer
-	for _, p := range t.peers {
-		if t.reference(p) != p {
-			others = append(others, p)
-		}
-	}
-	t.rows(&b, others, "÷ ", t.ratio)
-	fmt.Fprintf(&b, "\nCPU for a lock, taken and given back, in µs: server + client. Where a rate is marked *client*, the client had no time left while the server "+
-		"had: the service could do more, and its ratio is void. So is that of a service that took more than %.0f s to grant each client a lock: "+
-		"its start was measured.\n\n", settling.Seconds())
-	t.rows(&b, t.peers, "", func(p peer, m measure) string {
+	return b.String()
+}
+
+// details returns the CPU cost, fairness, version and lock recipe of each service.
+func (t *table) details() string {
+	var b strings.Builder
+	t.rows(&b, "CPU per grant in µs, server + client", func(p peer, m measure) string {
 		server, _ := t.of(p, m, func(r load.Result) float64 { return 1e6 * r.ServerCores / r.GrantsPerSecond })
 		client, _ := t.of(p, m, func(r load.Result) float64 { return 1e6 * r.GeneratorCores / r.GrantsPerSecond })
 		if len(server) == 0 {
@@ -99,10 +98,9 @@ func (t *table) markdown() string {
 		return digits(paper.Median(server)) + " + " + digits(paper.Median(client))
 	})
 	if queues := t.waits(); queues != "" {
-		b.WriteString("\nHow evenly a hot key is served, in the median run: for how many others somebody had to wait at most, divided by the median, and the same of " +
-			"the time, which is longer too when the machine does something else. 1: all wait alike. " + queues + "\n")
+		b.WriteString("\nFairness on a hot key (max ÷ p50 of the wait, in grants and in time; 1 is even): " + queues + "\n")
 	}
-	b.WriteString("\nWhat is done for a lock:\n\n")
+	fmt.Fprintf(&b, "\nA ratio is invalid if the service took more than %v to grant each client its first lock.\n\n", settling)
 	for _, p := range t.peers {
 		fmt.Fprintf(&b, "- %s (%s): %s.\n", p.name(), p.version(), p.how())
 	}
@@ -110,14 +108,14 @@ func (t *table) markdown() string {
 }
 
 // rows write a table with a row for each peer.
-func (t *table) rows(b *strings.Builder, peers []peer, prefix string, cell func(peer, measure) string) {
-	b.WriteString("| service |")
+func (t *table) rows(b *strings.Builder, title string, cell func(peer, measure) string) {
+	b.WriteString("| " + title + " |")
 	for _, m := range t.measures {
 		fmt.Fprintf(b, " %s |", m.name)
 	}
 	b.WriteString("\n| --- |" + strings.Repeat(" --- |", len(t.measures)) + "\n")
-	for _, p := range peers {
-		fmt.Fprintf(b, "| %s%s |", prefix, p.name())
+	for _, p := range t.peers {
+		fmt.Fprintf(b, "| %s |", p.name())
 		for _, m := range t.measures {
 			b.WriteString(" " + cell(p, m) + " |")
 		}
@@ -159,8 +157,8 @@ func uneven(h interface{ ValueAtPercentile(float64) int64 }) float64 {
 // bars are the figures of the picture: what a single node does for a hot key, and for own keys.
 func (t *table) bars() map[string][]paper.Bar {
 	groups := map[string][]paper.Bar{}
-	for title, name := range map[string]string{"One key that 1,000 want: hand-overs a second": "hand-overs/s, 1,000 wait",
-		"Own keys, 64 connections: locks taken and given back a second": "pairs/s, 64 × 1"} { // order does not matter
+	for title, name := range map[string]string{"One hot key, 1,000 waiters: handoffs per second": "handoffs/s, 1,000 waiters",
+		"Uncontended keys, 64 connections: acquire/release pairs per second": "pairs/s, 64 × 1"} { // order does not matter
 		for _, p := range t.peers {
 			if _, is := p.(*noLocks); is {
 				continue
@@ -210,7 +208,7 @@ func (t *table) ratio(p peer, m measure) string {
 		}
 	}
 	if limited || void > len(ratios) {
-		return "void"
+		return "invalid"
 	}
 	if more && len(ratios) > 0 {
 		return "≥ " + paper.Spread(ratios, 1)

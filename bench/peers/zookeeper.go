@@ -28,7 +28,7 @@ func (z *zookeeper) version() string {
 	return string(versionNumber.Find([]byte(filepath.Base(strings.Join(jar, "")))))
 }
 func (z *zookeeper) how() string {
-	return "ephemeral sequential nodes, each watches the one before, as Curator's lock"
+	return "ephemeral sequential nodes, each watching its predecessor, as in Curator's lock"
 }
 
 func (z *zookeeper) start(ctx context.Context, dir string) error {
