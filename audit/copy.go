@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Copy writes the lines of the audit in dir to w that are not older than since and name a key that begins with prefix; gaps and
+// Copy writes the lines of the audit in dir to w that are not older than since and name a key or semaphore that begins with prefix; gaps and
 // restarts always. What a node writes at the moment may be missing at the end.
 func Copy(w io.Writer, dir, prefix string, since time.Time) error {
 	from := since.UTC().Format("2006-01-02T15:04:05.000000Z")
@@ -38,7 +38,7 @@ func copyFile(w io.Writer, path, prefix, from string, since time.Time) error {
 			return err
 		}
 		begins := func(key string) bool { return strings.HasPrefix(key, prefix) }
-		if e.Event == Begin || e.Time != "" && (e.Time < from || !slices.ContainsFunc(e.Keys, begins)) {
+		if e.Event == Begin || e.Time != "" && (e.Time < from || !slices.ContainsFunc(e.names(), begins)) {
 			continue
 		}
 		if _, err := io.WriteString(w, in.line.Text+"\n"); err != nil {

@@ -29,6 +29,10 @@ type Event struct {
 	Note   string   `json:"note,omitempty"`     // of forced: who it was, and why
 	From   uint64   `json:"from,omitempty"`     // of a gap: what happened from this token on up to Next is missing
 	Domain string   `json:"domain,omitempty"`   // of begin: what the tokens of the file belong to
+
+	Serial    uint64           `json:"serial,omitempty"` // of the reservation that received a grant
+	Seq       uint64           `json:"seq,omitempty"`    // numbers the changes to all semaphores, from 1
+	Semaphore *SemaphoreChange `json:"semaphore,omitempty"`
 }
 
 // What events are called.
@@ -42,6 +46,8 @@ const (
 	Restart = "restart" // of a node alone: it has forgotten who held what
 	Stop    = "stop"    // of a node alone, in order: what it did is all there
 	Begin   = "begin"   // the first line of each file
+
+	Semaphore = "semaphore" // a change to a semaphore; positioned by Next, like an end
 )
 
 var endNames = [...]string{

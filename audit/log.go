@@ -125,6 +125,7 @@ const (
 	aRestore
 	aRestart
 	aLoss
+	aSemaphore
 )
 
 // add makes room for one event at a position, or notes that there is none; after is the position that the next event may have. mu is
@@ -180,7 +181,7 @@ const (
 func (l *Log) Granted(g *locktable.GrantEvent) {
 	defer l.mu.Unlock()
 	if l.add(uint64(g.Token), uint64(g.Token)+1, headBytes+len(g.Keys)+len(g.Client)) {
-		b := appendNumbers(append(l.waiting, aGrant), uint64(g.Token), g.Micros, uint64(g.Waited))
+		b := appendNumbers(append(l.waiting, aGrant), uint64(g.Token), g.Micros, uint64(g.Waited), g.Serial)
 		l.waiting = appendText(appendText(b, g.Keys), g.Client)
 	}
 }

@@ -19,7 +19,7 @@ type Filter struct {
 
 // Wants says whether an event is one of them.
 func (f *Filter) Wants(e *Event) bool {
-	return (f.Key == "" || slices.Contains(e.Keys, f.Key)) && (f.Client == "" || e.Client == f.Client) && (f.Token == 0 || e.Token == f.Token)
+	return (f.Key == "" || slices.Contains(e.names(), f.Key)) && (f.Client == "" || e.Client == f.Client) && (f.Token == 0 || e.Token == f.Token)
 }
 
 // Report is what Read has found.
@@ -166,6 +166,7 @@ type checker struct {
 	spans []span // what the files tell of together, in order
 	held  map[string]holder
 	last  uint64 // token granted last
+	seq   uint64 // of the last semaphore change
 
 	events []Event // of the present position
 	told   map[subject]teller
@@ -175,6 +176,7 @@ type checker struct {
 type subject struct {
 	token uint64
 	grant bool
+	seq   uint64
 }
 
 // teller is what a line says, and the file that said so last.
@@ -216,7 +218,7 @@ func join(list []span) (joined []span) {
 }
 
 func (c *checker) domain(paths []string) error {
-	c.spans, c.held, c.last = nil, map[string]holder{}, 0
+	c.spans, c.held, c.last, c.seq = nil, map[string]holder{}, 0, 0
 	var sources []*source
 	defer func() {
 		for _, s := range sources {
@@ -271,16 +273,16 @@ func (c *checker) position(sources []*source, at uint64) error {
 	clear(c.told)
 	for _, s := range sources {
 		for !s.done && s.next.position() == at {
-			id := subject{s.next.Token, s.next.Event == Grant}
+			id := subject{s.next.Token, s.next.Event == Grant, s.next.Seq}
 			switch was, twice := c.told[id]; {
 			case s.next.Event == Gap:
 			case !twice:
 				c.told[id] = teller{s.text, s}
 				events = append(events, s.next)
 			case was.by == s && s.next.Event != Restart: // a node may start again and again between two tokens
-				c.fault("token %d is in %s twice: %s", s.next.Token, s.path, s.text)
+				c.fault("%v is in %s twice: %s", id, s.path, s.text)
 			case !sameEvent(was.text, s.text):
-				c.fault("token %d: members disagree: %s and %s", s.next.Token, was.text, s.text)
+				c.fault("%v: members disagree: %s and %s", id, was.text, s.text)
 			default:
 				c.told[id] = teller{s.text, s}
 			}
@@ -298,6 +300,7 @@ func (c *checker) position(sources []*source, at uint64) error {
 		}
 		return 0
 	})
+	orderChanges(events)
 	c.events = events
 	for i := range events {
 		c.check(&events[i])
@@ -313,7 +316,9 @@ func (c *checker) position(sources []*source, at uint64) error {
 func (c *checker) check(e *Event) {
 	switch e.Event {
 	case Restart: // nobody holds anything, and tokens may have been left out
-		c.held, c.last = map[string]holder{}, e.Next-1
+		c.held, c.last, c.seq = map[string]holder{}, e.Next-1, 0
+	case Semaphore:
+		c.checkChange(e)
 	case Grant:
 		c.Grants++
 		if e.Token <= c.last {

@@ -60,6 +60,7 @@ func replay(s *scanner) (seen resume, size int64, last string, err error) {
 		} else {
 			seen.tokens[e.Token] = true
 		}
+		seen.seq = max(seen.seq, e.Seq)
 		seen.stopped = e.Event == Stop
 	}
 }

@@ -42,7 +42,7 @@ func (l *Log) event(in *reader) {
 	out := &l.out
 	switch kind := in.byte(); kind {
 	case aGrant:
-		token, micros, waited := in.number(), in.number(), in.number()
+		token, micros, waited, serial := in.number(), in.number(), in.number(), in.number()
 		keys, client := in.text(), in.text()
 		if l.known(token, token, true) {
 			return
@@ -52,6 +52,10 @@ func (l *Log) event(in *reader) {
 		out.keys(locktable.KeySet(keys))
 		out.text("client", client)
 		out.seconds("waited_s", time.Duration(waited))
+		out.number("serial", serial)
+	case aSemaphore:
+		l.writeSemaphore(in)
+		return
 	case anEnd:
 		why := in.byte()
 		token, next, micros, held := in.number(), in.number(), in.number(), in.number()
@@ -123,6 +127,7 @@ func (l *Log) gap(from, to uint64) {
 type resume struct {
 	position uint64
 	tokens   map[uint64]bool // nil once something new has come
+	seq      uint64          // of the last semaphore change at position, if any
 	stopped  bool            // the last line is a Stop
 }
 

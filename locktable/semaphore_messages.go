@@ -1,6 +1,9 @@
 package locktable
 
-import "time"
+import (
+	"strconv"
+	"time"
+)
 
 // Limits of semaphores.
 const (
@@ -36,6 +39,17 @@ func (op SemaphoreOp) String() string {
 type Rate struct {
 	Grants int
 	Per    time.Duration // time.Second or time.Minute
+}
+
+// String returns the rate as in 50/s or 600/m, or "" for no limit.
+func (r Rate) String() string {
+	switch {
+	case r.Grants == 0:
+		return ""
+	case r.Per == time.Minute:
+		return strconv.Itoa(r.Grants) + "/m"
+	}
+	return strconv.Itoa(r.Grants) + "/s"
 }
 
 // SemaphoreRequest is one change to a semaphore. It is submitted once, and belongs to the table until Done is called.
