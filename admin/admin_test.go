@@ -65,7 +65,8 @@ func (s *pageSource) Numbers() Numbers {
 			HandshakeFailures: map[string]uint64{"wrong_answer": 1050}, FrameFaults: map[string]uint64{"bad_key": 1051},
 			RunBounds: []int{1, 64}, RepliesPerWrite: []uint64{3, 4}, Busy: []time.Duration{time.Second, 2 * time.Second},
 		},
-		Leader03: "a:3", Leader01: "a:4",
+		Semaphores: manySemaphores(),
+		Leader03:   "a:3", Leader01: "a:4",
 		Cluster: &raftglue.Status{Status: peers.Status{
 			Role: "leader", Term: 1060, Leader: "a:1", LeaderSlot: 2, CommitIndex: 1062, AppliedIndex: 1061, LastIndex: 1063, LogEntries: 1064,
 			LogBytes: 1065, SnapshotIndex: 1000, Elections: 1066, RecordsInFlight: 1067, SinceContact: time.Second, SnapshotAge: -1,

@@ -43,7 +43,7 @@ func alerts(t *testing.T) (all []alert) {
 // The table of what to alert on is that of the rules, and each rule has a page in the runbook.
 func TestAlertsTable(t *testing.T) {
 	var b strings.Builder
-	b.WriteString("| alert | condition | means | do |\n| --- | --- | --- | --- |\n")
+	b.WriteString("| alert | condition | meaning |\n| --- | --- | --- |\n")
 	headings := make(map[string]bool)
 	for _, m := range regexp.MustCompile(`(?m)^##+ (.+)$`).FindAllStringSubmatch(text(t, "../docs/RUNBOOK.md"), -1) {
 		anchor := regexp.MustCompile(`[^a-z0-9 -]`).ReplaceAllString(strings.ToLower(m[1]), "")
@@ -54,13 +54,13 @@ func TestAlertsTable(t *testing.T) {
 		if a.lasts != "" {
 			condition += " for " + a.lasts
 		}
-		fmt.Fprintf(&b, "| [%s](%s) | %s | %s | %s |\n", strings.TrimPrefix(a.name, "Ticketing"), strings.TrimPrefix(a.runbook, "docs/"),
-			condition, a.means, a.act)
+		fmt.Fprintf(&b, "| [%s](%s) | %s | %s |\n", strings.TrimPrefix(a.name, "Ticketing"), strings.TrimPrefix(a.runbook, "docs/"),
+			condition, a.means)
 		if !headings[a.runbook] {
 			t.Errorf("%s: there is no %s", a.name, a.runbook)
 		}
 	}
-	tables.Check(t, "../docs/OPERATIONS.md", "alerts", b.String())
+	tables.Check(t, "../docs/MONITORING.md", "alerts", b.String())
 }
 
 // Alerts, their tests and the dashboard for Grafana use metrics that exist, and queries that Prometheus takes.

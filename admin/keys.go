@@ -32,15 +32,17 @@ const (
 
 // orders are the ways in which keys can be asked for: a negative number says that a comes first.
 var orders = map[string]func(a, b *locktable.KeyView) int{
-	"waiters": func(a, b *locktable.KeyView) int { return cmp.Compare(b.Waiters, a.Waiters) },
-	"oldest":  func(a, b *locktable.KeyView) int { return cmp.Compare(b.OldestWait, a.OldestWait) },
-	"held":    func(a, b *locktable.KeyView) int { return cmp.Compare(b.Held, a.Held) },
-	"stuck":   func(a, b *locktable.KeyView) int { return cmp.Compare(waitedFor(b), waitedFor(a)) },
+	"waiters": func(a, b *locktable.KeyView) int {
+		return cmp.Compare(b.Waiters+b.Reservations, a.Waiters+a.Reservations)
+	},
+	"oldest": func(a, b *locktable.KeyView) int { return cmp.Compare(b.OldestWait, a.OldestWait) },
+	"held":   func(a, b *locktable.KeyView) int { return cmp.Compare(b.Held, a.Held) },
+	"stuck":  func(a, b *locktable.KeyView) int { return cmp.Compare(waitedFor(b), waitedFor(a)) },
 }
 
-// waitedFor is for how long the holder of a key has had it, if anybody waits for it.
+// waitedFor is for how long the holder of a key has had it, if anybody waits for it and the holder is not a reservation.
 func waitedFor(v *locktable.KeyView) time.Duration {
-	if v.Waiters == 0 {
+	if v.Waiters == 0 || v.Reserved {
 		return 0
 	}
 	return v.Held
@@ -149,7 +151,7 @@ func (ss *surveys) of(prefix string, limit int) (s *survey, ok bool) {
 
 // answerOf is a key as it is told; age is how long ago it was seen, who is connected where it was granted.
 func answerOf(k string, v *locktable.KeyView, age time.Duration, who Connection) answer.Key {
-	a := answer.Key{Key: k, Token: uint64(v.Token), Waiters: v.Waiters}
+	a := answer.Key{Key: k, Token: uint64(v.Token), Waiters: v.Waiters, Reserved: v.Reserved, Reservations: v.Reservations}
 	if v.Token != 0 {
 		a.Holder, a.Address = v.Client, who.Address
 		a.Held, a.LeaseLeft = (v.Held + age).Seconds(), max(0, v.LeaseLeft-age).Seconds()
@@ -167,18 +169,14 @@ func (p *pages) keys(w http.ResponseWriter, r *http.Request) {
 		p.key(w, r)
 		return
 	}
-	sort, limit := cmp.Or(q.Get("sort"), "waiters"), keysShown
+	sort := cmp.Or(q.Get("sort"), "waiters")
 	if orders[sort] == nil {
 		http.Error(w, "sort must be waiters, oldest, held or stuck", http.StatusBadRequest)
 		return
 	}
-	if given := q.Get("limit"); given != "" {
-		n, err := strconv.Atoi(given)
-		if err != nil || n < 1 || n > keysMost {
-			http.Error(w, "limit must be 1.."+strconv.Itoa(keysMost), http.StatusBadRequest)
-			return
-		}
-		limit = n
+	limit, ok := readLimit(w, q, keysShown)
+	if !ok {
+		return
 	}
 	s, ok := p.surveys.of(q.Get("prefix"), limit)
 	if !ok {
@@ -197,6 +195,19 @@ func (p *pages) keys(w http.ResponseWriter, r *http.Request) {
 		list.Keys = append(list.Keys, answerOf(string(found[i].Key), &found[i], age, who[i]))
 	}
 	writeJSON(w, &list)
+}
+
+// readLimit returns the limit parameter, or fallback without one. If it is invalid, readLimit writes the error and reports false.
+func readLimit(w http.ResponseWriter, q url.Values, fallback int) (int, bool) {
+	if q.Get("limit") == "" {
+		return fallback, true
+	}
+	n, err := strconv.Atoi(q.Get("limit"))
+	if err != nil || n < 1 || n > keysMost {
+		http.Error(w, "limit must be 1.."+strconv.Itoa(keysMost), http.StatusBadRequest)
+		return 0, false
+	}
+	return n, true
 }
 
 // keyOf is the key that a request names before what stands behind it: in its path below /keys/, escaped or not, or with key=. That is

@@ -114,7 +114,7 @@ func (p *pages) news(w http.ResponseWriter, r *http.Request) {
 }
 
 // maxNewsBytes is above 15 minutes of rows with marks.
-const maxNewsBytes = 4 << 20
+const maxNewsBytes = 16 << 20
 
 func (l *leaderProxy) news(ctx context.Context, after int64) (news dashboard.News, err error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://leader%s?after=%d", newsPath, after), nil)

@@ -23,6 +23,11 @@ func (l liveSource) Look() dashboard.Look {
 		Waiters: t.Waiters, Held: t.Held, Queued: t.Queued, Grants: t.Grants, HandOvers: t.HandOvers, Releases: t.Releases,
 		Expiries: t.Expiries, Busy: n.busy(), Waits: n.Waits, Holds: n.Holds, Grace: n.GraceLeft,
 		OldestWait: longest(n.OldestWait), LongestHold: longest(n.LongestHold),
+		Sale: dashboard.Sale{
+			Reservations: n.Reservations.Waiting, BehindReservations: n.BehindReservations,
+			Semaphores: len(n.Semaphores), StalledSemaphore: n.stalledSemaphore(),
+		},
+		ReservationsCreated: n.Reservations.Created,
 	}}
 	if n.Cluster != nil {
 		look.Leads = n.Cluster.Role == "leader"

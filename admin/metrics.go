@@ -63,7 +63,7 @@ type Numbers struct {
 
 	MaxResumableWaiters int // 0: resumable acquires have no budget of their own
 
-	// CertificateNotAfter is the end of the client certificate's validity; zero: no TLS.
+	// CertificateNotAfter is the expiry of the client listeners' server certificate; zero: no TLS.
 	CertificateNotAfter time.Time
 
 	Table locktable.Counts
@@ -74,6 +74,13 @@ type Numbers struct {
 	OldestWait, LongestHold KeyTime
 	// IdleKeys counts free keys whose first waiter needs nothing else: it must be 0.
 	IdleKeys int
+	// BehindReservations counts the waiters for keys that reservations hold. OldestWait and LongestHold ignore those keys.
+	BehindReservations int
+
+	Reservations     locktable.ReservationCounts
+	Semaphores       []locktable.SemaphoreView
+	HTTPParkedPolls  int
+	HTTPAuthFailures uint64
 
 	Records, Entries uint64              // proposed, and the entries in them
 	Batches          locktable.Histogram // requests a batch, counted as microseconds
@@ -98,7 +105,7 @@ type KeyTime struct {
 	Holder string // client name; of a hold alone
 }
 
-// metric is one metric of the page: the one place of its name, labels and meaning. docs/OPERATIONS.md has the same table,
+// metric is one metric of the page: the one place of its name, labels and meaning. docs/MONITORING.md has the same table,
 // and a test keeps them equal.
 type metric struct {
 	name   string // without the prefix
@@ -111,86 +118,104 @@ const metricPrefix = "ticketing_"
 
 // Labels that several metrics have.
 var (
-	byReason = []string{"reason"}
-	bySlot   = []string{"slot"}
+	byReason    = []string{"reason"}
+	bySemaphore = []string{"semaphore"}
+	bySlot      = []string{"slot"}
 )
 
 var metrics = []metric{
-	{"build_info", []string{"version", "commit"}, "Always 1; what was built."},
-	{"uptime_seconds", nil, "Time since the start."},
+	{"build_info", []string{"version", "commit"}, "Always 1, labeled with the build."},
+	{"uptime_seconds", nil, "Process uptime."},
 	{"ready", nil, "1 if /readyz is 200."},
-	{"grace_remaining_seconds", nil, "Time until the first grant after a start that may have forgotten holders; 0: no grace."},
-	{"tls_certificate_not_after_timestamp_seconds", nil, "End of the client certificate's validity, Unix time; absent without TLS."},
+	{"grace_remaining_seconds", nil, "Time left in the grace period."},
+	{"tls_certificate_not_after_timestamp_seconds", nil, "Expiry of the client listeners' server certificate; absent without TLS."},
 
-	{"grants_total", nil, "Acquires granted."},
-	{"releases_total", nil, "Releases answered R."},
-	{"not_held_total", nil, "Releases answered N: the token was gone."},
-	{"wait_timeouts_total", nil, "Acquires answered T."},
-	{"busy_total", byReason, "Acquires answered B. Reasons: in_flight, keys, waiters (gates), key_waiters (limit of one key), resumable_waiters (their budget), tokens_spent, grace."},
-	{"lease_expiries_total", nil, "Leases that ran out."},
-	{"revocations_total", nil, "Grants taken back because their A was never handed to the socket layer."},
-	{"hand_overs_total", nil, "Keys handed from one holder to the next waiter in one step."},
-	{"reaffirms_total", nil, "Acquires and joins sent again that found their own grant."},
-	{"places_total", []string{"state"}, "Places that joins have shown: valid, or out_of_range, which counts as none."},
-	{"lease_extensions_total", nil, "Leases that clients have extended."},
-	{"queued_total", nil, "Acquires that joined a queue."},
+	{"grants_total", nil, "Grants, including those to reservations."},
+	{"releases_total", nil, "Successful releases."},
+	{"not_held_total", nil, "Releases of a token that no longer held the key."},
+	{"wait_timeouts_total", nil, "Acquires that timed out."},
+	{"busy_total", byReason, "Requests rejected as busy. Reasons: in_flight, keys, waiters, key_waiters, resumable_waiters, reservations, semaphore_key, tokens_spent, grace."},
+	{"lease_expiries_total", nil, "Expired leases, including those of reservations."},
+	{"revocations_total", nil, "Grants revoked because the reply could not be sent."},
+	{"hand_overs_total", nil, "Direct handoffs from a holder to a connected waiter."},
+	{"reaffirms_total", nil, "Retried acquires that were already granted."},
+	{"places_total", []string{"state"}, "Resume tokens presented: valid, or out_of_range (queued last)."},
+	{"lease_extensions_total", nil, "Lease renewals."},
+	{"queued_total", nil, "Acquires that had to queue."},
 	{"keys", nil, "Active keys: held or waited for."},
 	{"keys_held", nil, "Keys held."},
-	{"waiters", nil, "Acquires that wait."},
+	{"waiters", nil, "Queued acquires, excluding reservations."},
 	{"resumable_waiters", nil, "Waiting resumable acquires; a key set counts once per key."},
 	{"resumable_waiters_limit", nil, "MAX_RESUMABLE_WAITERS in effect; 0 if MAX_WAITERS and MAX_TOTAL_WAITERS apply instead."},
-	{"in_flight", []string{"kind"}, "Commands read and not yet decided: acquire, release."},
-	{"gate_closed", []string{"gate"}, "1 while a gate is closed: acquires, keys, waiters."},
-	{"oldest_wait_seconds", nil, "How long the oldest waiter has waited; 0: nobody waits."},
-	{"longest_hold_seconds", nil, "How long the holder has had a key that others wait for, where that is longest; 0: nobody waits."},
-	{"idle_keys_with_waiter", nil, "Free keys whose first waiter needs nothing else. Anything but 0 is a bug."},
-	{"wait_duration_seconds", nil, "From acquire to grant, of acquires that queued."},
-	{"hold_duration_seconds", nil, "From grant to release or expiry."},
-	{"apply_batch_requests", nil, "Requests of one loop that are decided together."},
-	{"apply_busy_seconds_total", nil, "Time in which requests were decided: its rate is the busy share of the one who decides."},
-	{"records_total", nil, "Records proposed; a node alone in memory needs hardly any."},
-	{"entries_total", nil, "Entries in them."},
+	{"in_flight", []string{"kind"}, "Requests read but not yet processed: acquire, release."},
+	{"gate_closed", []string{"gate"}, "1 while an admission limit rejects requests: acquires, keys, waiters."},
+	{"oldest_wait_seconds", nil, "Longest current wait, excluding reservations and the keys they hold."},
+	{"longest_hold_seconds", nil, "Longest current hold of a key with waiters, excluding reservations."},
+	{"idle_keys_with_waiter", nil, "Free keys whose first waiter is eligible. Nonzero indicates a bug."},
+	{"wait_duration_seconds", nil, "Time from acquire to grant for queued acquires, excluding reservations."},
+	{"hold_duration_seconds", nil, "Time from grant to release or expiry, excluding reservations."},
+	{"apply_batch_requests", nil, "Requests per batch from an event loop."},
+	{"apply_busy_seconds_total", nil, "Time spent in the lock table; its rate is the utilization."},
+	{"records_total", nil, "Log records proposed."},
+	{"entries_total", nil, "Entries in proposed records."},
 
-	{"audit_lines_total", nil, "Lines written to the audit; 0 without AUDIT_DIR."},
-	{"audit_gaps_total", nil, "Places in the audit where something is missing: the disk was slow or full, this node took over a snapshot, or it was killed while it ran alone."},
-	{"audit_behind_seconds", nil, "Age of the oldest event that is not written to the audit yet."},
-	{"admin_streams", nil, "Readers of /live and /watch."},
+	{"reservations", []string{"state"}, "Reservations by state: waiting, offered, held."},
+	{"reservation_budget_ratio", nil, "Share in use of MAX_RESERVATIONS or of its byte cap, whichever is larger."},
+	{"reservation_keys", nil, "Keys held by reservations, which do not count against MAX_KEYS."},
+	{"reservations_created_total", nil, "Reservations created."},
+	{"reservations_idled_out_total", nil, "Waiting reservations dropped for not polling."},
+	{"reservation_expiries_total", nil, "Reservation leases and offers that expired."},
+	{"reservation_missed_offers_total", nil, "Offers that expired unclaimed."},
+	{"http_parked_polls", nil, "Long polls open on this node's HTTP API."},
+	{"http_auth_failures_total", nil, "HTTP API requests with an invalid client token."},
+	{"semaphores", nil, "Semaphores that exist."},
+	{"semaphore_info", []string{"semaphore", "state"}, "Always 1. States: open, not_open, paused, closed."},
+	{"semaphore_capacity", bySemaphore, "Number of permits."},
+	{"semaphore_reservations", []string{"semaphore", "state"}, "The semaphore's reservations by state: waiting, offered, held."},
+	{"semaphore_grants_total", bySemaphore, "Permits granted since the semaphore was created."},
+	{"semaphore_missed_offers_total", bySemaphore, "Offers missed since the semaphore was created."},
+	{"semaphore_stalled", bySemaphore, "1 on the leader if a permit could have been granted for 5 s and was not."},
 
-	{"connections", nil, "Client connections that are open."},
-	{"connections_unauthenticated", nil, "Those that have not authenticated yet."},
-	{"connections_limit", nil, "Most that may be open: MAX_CONNECTIONS, or less where the descriptor limit is lower."},
-	{"connections_accepted_total", nil, "Connections taken in."},
+	{"audit_lines_total", nil, "Lines written to the audit log."},
+	{"audit_gaps_total", nil, "Gaps in this node's audit log."},
+	{"audit_behind_seconds", nil, "Age of the oldest unwritten audit event."},
+	{"admin_streams", nil, "Open /live, /watch and /audit streams."},
+
+	{"connections", nil, "Open client connections, excluding HTTP."},
+	{"connections_unauthenticated", nil, "Connections that have not authenticated yet."},
+	{"connections_limit", nil, "MAX_CONNECTIONS, lowered to fit the file descriptor limit."},
+	{"connections_accepted_total", nil, "Connections accepted."},
 	{"connections_authenticated_total", nil, "Connections that passed the handshake."},
 	{"connections_closed_total", byReason, "Connections that the server closed. Reasons: over_limit, stopping, evicted (unauthenticated, made room), token_revoked, slow, overrun."},
-	{"challenges_held_total", nil, "Challenges held back because of wrong digests from that address."},
-	{"handshake_failures_total", byReason, "Connections that ended before they were authenticated."},
-	{"frame_faults_total", byReason, "Connections ended by a bad frame."},
-	{"back_pressure_total", nil, "Times a connection was not read because it did not take its replies."},
-	{"release_pauses_total", nil, "Times a connection was not read because there was no room for its request."},
+	{"challenges_held_total", nil, "Handshakes delayed after authentication failures from the same address."},
+	{"handshake_failures_total", byReason, "Connections closed before authentication."},
+	{"frame_faults_total", byReason, "Connections closed for an invalid frame."},
+	{"back_pressure_total", nil, "Read pauses because a client was not reading its replies."},
+	{"release_pauses_total", nil, "Read pauses because too many requests were in flight."},
 	{"received_bytes_total", nil, "Bytes read from client sockets."},
 	{"sent_bytes_total", nil, "Bytes written to client sockets."},
 	{"requests_total", nil, "Requests decoded."},
 	{"replies_total", nil, "Replies written."},
-	{"undelivered_grants_total", nil, "Grants whose session was gone before the write."},
-	{"writes_total", nil, "Writes to client sockets; sent bytes per write is the quotient of the two rates."},
-	{"write_replies", nil, "Replies in one write, of writes with any."},
-	{"event_loop_busy_seconds_total", []string{"loop"}, "Time a loop spent in callbacks, writes included: its rate is the busy share."},
+	{"undelivered_grants_total", nil, "Grants whose connection closed before the reply was written."},
+	{"writes_total", nil, "Writes to client sockets."},
+	{"write_replies", nil, "Replies per socket write."},
+	{"event_loop_busy_seconds_total", []string{"loop"}, "Time spent in event loop callbacks; its rate is the utilization."},
 
 	{"raft_role", []string{"role"}, "1 for the node's role, 0 for the others: leader, candidate, follower, learner, unformed, removed, stopped."},
-	{"raft_term", nil, "Raft's term."},
-	{"raft_leader_slot", nil, "Slot of the leader that this node knows; -1: none."},
+	{"raft_term", nil, "Current Raft term."},
+	{"raft_leader_slot", nil, "Slot of the known leader, or -1."},
 	{"raft_commit_index", nil, "Last entry known to be committed."},
 	{"raft_applied_index", nil, "Last entry applied here."},
 	{"raft_last_index", nil, "Last entry in the log."},
 	{"raft_log_entries", nil, "Entries kept in the log."},
-	{"raft_log_bytes", nil, "Their size."},
+	{"raft_log_bytes", nil, "Size of the retained log."},
 	{"raft_entries_since_snapshot", nil, "Entries applied since the last snapshot."},
-	{"raft_snapshot_age_seconds", nil, "Age of the newest snapshot kept here; -1: none."},
+	{"raft_snapshot_age_seconds", nil, "Age of the latest local snapshot, or -1."},
 	{"raft_elections_won_total", nil, "Elections that this node has won."},
 	{"raft_records_in_flight", nil, "Records proposed here and not resolved."},
-	{"raft_commit_duration_seconds", nil, "From the proposal of a record to its application."},
-	{"raft_contact_age_seconds", nil, "Time since the leader was heard, on the leader since a majority was; -1: never."},
-	{"raft_member_info", []string{"slot", "client", "incarnation", "state"}, "Always 1; one a member."},
-	{"raft_member_live", bySlot, "Leader only: 1 if the member answers."},
-	{"raft_member_lag_entries", bySlot, "Leader only: entries that the member was behind when the leader asked it last, and a silent one is behind now."},
+	{"raft_commit_duration_seconds", nil, "Latency from proposing a record to applying it."},
+	{"raft_contact_age_seconds", nil, "Time since contact with the leader (on the leader, with a quorum), or -1."},
+	{"raft_member_info", []string{"slot", "client", "incarnation", "state"}, "Always 1, with one series per member."},
+	{"raft_member_live", bySlot, "Leader only: 1 if the member is responding."},
+	{"raft_member_lag_entries", bySlot, "Leader only: the member's replication lag."},
 }

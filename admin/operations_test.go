@@ -18,5 +18,5 @@ func metricsTable() string {
 }
 
 func TestOperationsTable(t *testing.T) {
-	tables.Check(t, "../docs/OPERATIONS.md", "metrics", metricsTable())
+	tables.Check(t, "../docs/MONITORING.md", "metrics", metricsTable())
 }

@@ -45,6 +45,8 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	p := page{c.descs, ch}
 	p.node(&s, ready)
 	p.table(&s)
+	p.reservations(&s)
+	p.semaphores(s.Semaphores)
 	p.apply(&s)
 	p.loops(&s)
 	p.gauge("admin_streams", float64(c.streams()))

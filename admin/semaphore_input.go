@@ -95,16 +95,6 @@ func parseRate(text string) (locktable.Rate, error) {
 	return locktable.Rate{Grants: grants, Per: rateUnits[unit]}, nil
 }
 
-func formatRate(r locktable.Rate) string {
-	switch {
-	case r.Grants == 0:
-		return ""
-	case r.Per == time.Minute:
-		return strconv.Itoa(r.Grants) + "/m"
-	}
-	return strconv.Itoa(r.Grants) + "/s"
-}
-
 // maxOpenYears keeps a countdown within the range of time.Duration.
 const maxOpenYears = 100
 

@@ -29,7 +29,7 @@ func FuzzSemaphoreChange(f *testing.F) {
 		if readSemaphoreRequest(strings.NewReader(body), &q) != nil || q.Rate == nil {
 			return
 		}
-		if again, err := parseRate(cmp.Or(formatRate(*q.Rate), "off")); err != nil || again != *q.Rate {
+		if again, err := parseRate(cmp.Or(q.Rate.String(), "off")); err != nil || again != *q.Rate {
 			t.Fatalf("%+v became %+v, %v", *q.Rate, again, err)
 		}
 	})

@@ -1,19 +1,24 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/ticketing-go/ticketing/admin/answer"
+	"github.com/ticketing-go/ticketing/admin/dashboard"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
 // Semaphores gives the admin API access to a node's semaphores. Its methods are called concurrently.
 type Semaphores interface {
-	// List returns all semaphores, sorted by name.
+	// List returns a new slice of all semaphores, sorted by name.
 	List() []locktable.SemaphoreView
 	// Get returns one semaphore, if it exists.
 	Get(name string) (locktable.SemaphoreView, bool)
@@ -37,9 +42,17 @@ func (p *pages) semaphoreRoutes() map[string]http.HandlerFunc {
 	}
 }
 
-func (p *pages) listSemaphores(w http.ResponseWriter, _ *http.Request) {
-	views := p.semaphores.List()
-	all := answer.Semaphores{Semaphores: make([]answer.Semaphore, len(views))}
+func (p *pages) listSemaphores(w http.ResponseWriter, r *http.Request) {
+	limit, ok := readLimit(w, r.URL.Query(), 0)
+	if !ok {
+		return
+	}
+	prefix := r.URL.Query().Get("prefix")
+	views := slices.DeleteFunc(p.semaphores.List(), func(v locktable.SemaphoreView) bool { return !strings.HasPrefix(v.Name, prefix) })
+	if limit > 0 {
+		views = busiest(views, limit)
+	}
+	all := answer.Semaphores{Semaphores: make([]answer.Semaphore, len(views)), Time: time.Now().UTC()}
 	for i := range views {
 		all.Semaphores[i] = semaphoreOf(&views[i])
 	}
@@ -47,9 +60,9 @@ func (p *pages) listSemaphores(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (p *pages) showSemaphore(w http.ResponseWriter, r *http.Request) {
-	v, ok := p.semaphores.Get(r.PathValue("name"))
+	v, ok := p.semaphores.Get(semaphoreName(r))
 	if !ok {
-		semaphoreError(w, r.PathValue("name"), locktable.ErrNoSemaphore)
+		semaphoreError(w, semaphoreName(r), locktable.ErrNoSemaphore)
 		return
 	}
 	writeJSON(w, semaphoreOf(&v))
@@ -58,7 +71,7 @@ func (p *pages) showSemaphore(w http.ResponseWriter, r *http.Request) {
 func (p *pages) changeSemaphore(op locktable.SemaphoreOp) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		by, _, _ := net.SplitHostPort(operatorOf(r))
-		q := locktable.SemaphoreRequest{Op: op, Name: r.PathValue("name"), Note: by}
+		q := locktable.SemaphoreRequest{Op: op, Name: semaphoreName(r), Note: by}
 		if err := readSemaphoreRequest(r.Body, &q); err != nil {
 			semaphoreError(w, q.Name, fmt.Errorf("%w: %w", locktable.ErrInvalid, err))
 			return
@@ -69,12 +82,34 @@ func (p *pages) changeSemaphore(op locktable.SemaphoreOp) http.HandlerFunc {
 			return
 		}
 		p.log.Info("semaphore changed", "semaphore", q.Name, "change", op.String(), "state", v.State.String(), "capacity", v.Capacity, "by", by)
+		p.feed.Mark(semaphoreMark(&q, &v))
 		if op == locktable.DeleteSemaphore {
 			w.WriteHeader(http.StatusNoContent)
 			return
 		}
 		writeJSON(w, semaphoreOf(&v))
 	}
+}
+
+// semaphoreName also accepts /semaphores/-?name=NAME, because browsers remove the names . and .. from a path even when escaped.
+func semaphoreName(r *http.Request) string {
+	if q := r.URL.Query(); r.PathValue("name") == "-" && q.Has("name") {
+		return q.Get("name")
+	}
+	return r.PathValue("name")
+}
+
+// semaphoreMark describes a committed change for the dashboard's event list.
+func semaphoreMark(q *locktable.SemaphoreRequest, v *locktable.SemaphoreView) dashboard.Mark {
+	verbs := map[locktable.SemaphoreOp]string{
+		locktable.SetSemaphore: "Set", locktable.PauseSemaphore: "Paused", locktable.ResumeSemaphore: "Resumed",
+		locktable.CloseSemaphore: "Closed", locktable.DeleteSemaphore: "Deleted",
+	}
+	m := dashboard.Mark{Text: verbs[q.Op] + " " + q.Name, More: q.Reason, Chart: "operator"}
+	if q.Op == locktable.SetSemaphore {
+		m.More, m.Chart = fmt.Sprintf("capacity %d, rate %s", v.Capacity, cmp.Or(v.Rate.String(), "unlimited")), ""
+	}
+	return m
 }
 
 func semaphoreError(w http.ResponseWriter, name string, err error) {
@@ -96,7 +131,8 @@ func semaphoreError(w http.ResponseWriter, name string, err error) {
 
 func semaphoreOf(v *locktable.SemaphoreView) answer.Semaphore {
 	return answer.Semaphore{
-		Name: v.Name, State: v.State.String(), Capacity: v.Capacity, Rate: formatRate(v.Rate), OpenAt: v.OpenAt.UTC(), Shuffle: v.Shuffle,
+		Name: v.Name, State: v.State.String(), Capacity: v.Capacity, Rate: v.Rate.String(), OpenAt: v.OpenAt.UTC(), Shuffle: v.Shuffle,
 		Reason: v.Reason, Held: v.Held, Offered: v.Offered, Waiting: v.Waiting, Granted: v.Granted, MissedOffers: v.MissedOffers,
+		Stalled: v.Stalled,
 	}
 }

@@ -36,6 +36,18 @@ type StatusPage struct {
 	Totals      StatusTotals    `json:"totals"`
 	BusyShare   StatusBusyShare `json:"busy_share_since_start"`
 	Cluster     *StatusCluster  `json:"cluster,omitempty"`
+
+	ResumableWaiters int                `json:"resumable_waiters"`
+	Reservations     StatusReservations `json:"reservations"`
+	Semaphores       int                `json:"semaphores"`
+	StalledSemaphore string             `json:"stalled_semaphore,omitempty"` // the first by name; leader only
+}
+
+// StatusReservations counts reservations by state.
+type StatusReservations struct {
+	Waiting int `json:"waiting"`
+	Offered int `json:"offered"`
+	Held    int `json:"held"`
 }
 
 // StatusCluster is what a node knows of its cluster. leader is the address by which the members know the leader; on the older
@@ -83,6 +95,9 @@ func newStatusPage(s *Numbers, ready bool, reason string) *StatusPage {
 			Expiries: t.Expiries, Revocations: t.Revocations, HandOvers: t.HandOvers,
 		},
 		BusyShare: StatusBusyShare{Apply: share(s.TurnBusy, s.Uptime), Loops: []float64{}},
+
+		ResumableWaiters: t.ResumableWaiters, Semaphores: len(s.Semaphores), StalledSemaphore: s.stalledSemaphore(),
+		Reservations: StatusReservations{s.Reservations.Waiting, s.Reservations.Offered, s.Reservations.Held},
 	}
 	if s.Cluster != nil {
 		p.Cluster = &StatusCluster{s.Cluster, s.Leader03, s.Leader01}
@@ -104,10 +119,11 @@ func newStatusPage(s *Numbers, ready bool, reason string) *StatusPage {
 	return p
 }
 
-// busy is how many acquires were answered B, for whatever reason.
+// busy is how many requests were rejected as busy, for whatever reason.
 func (n *Numbers) busy() uint64 {
 	t := &n.Table
-	return n.BusyInFlight + t.BusyKeys + t.BusyWaiters + t.BusyKeyWaiters + t.BusyResumable + t.BusySpent + t.BusyGrace
+	return n.BusyInFlight + t.BusyKeys + t.BusyWaiters + t.BusyKeyWaiters + t.BusyResumable + t.BusySpent + t.BusyGrace +
+		n.Reservations.Busy + n.Reservations.DirectAcquires
 }
 
 func share(part, whole time.Duration) float64 {

@@ -4,6 +4,8 @@
 #   docker build -f deploy/Dockerfile -t ticketing .
 #   docker run -p 127.0.0.1:5225:5225 -v ticketing:/data -e CLIENT_TOKENS=… ticketing
 #
+# For the HTTP API, add: -p 127.0.0.1:5290:5290 -e HTTP_BIND=0.0.0.0:5290 -e PERSIST=all
+#
 # --build-arg VERSION=1.2.0 sets the version. With Podman, add `--format docker` to keep the health check.
 FROM --platform=$BUILDPLATFORM golang:1.26 AS build
 ARG TARGETOS TARGETARCH VERSION
@@ -23,7 +25,7 @@ USER 65532:65532
 # this node rather than all of CLUSTER.
 COPY deploy/image.conf /ticketing.conf
 ENV ADMIN_BIND=127.0.0.1:5280
-EXPOSE 5225
+EXPOSE 5225 5290
 VOLUME /data
 HEALTHCHECK --interval=10s --timeout=5s CMD ["/ticketing", "status"]
 STOPSIGNAL SIGTERM

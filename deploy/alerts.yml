@@ -12,7 +12,7 @@ groups:
         annotations:
           summary: no node responds to scrapes
           action: check that the daemons are running and that the admin port is reachable
-          runbook: docs/RUNBOOK.md#no-node-answers
+          runbook: docs/RUNBOOK.md#no-node-responds
 
       - alert: TicketingNoLeader
         expr: sum by (job) (ticketing_raft_role{role="leader"}) == 0
@@ -73,8 +73,35 @@ groups:
         labels: {severity: page}
         annotations:
           summary: requests are being rejected; see the reason label
-          action: "`in_flight`: reduce the request rate; `keys`, `waiters`, `key_waiters`: raise that limit; `grace`: wait for the grace period to end"
-          runbook: docs/RUNBOOK.md#clients-are-turned-away
+          action: "`in_flight`: reduce the request rate; `keys`, `waiters`, `key_waiters`, `resumable_waiters`, `reservations`: raise that limit; `grace`: wait for the grace period to end"
+          runbook: docs/RUNBOOK.md#requests-are-rejected
+
+      - alert: TicketingWaitersFull
+        expr: ticketing_resumable_waiters / (ticketing_resumable_waiters_limit > 0) > 0.9
+        for: 30s
+        labels: {severity: warn}
+        annotations:
+          summary: resumable waiters exceed 90% of their budget
+          action: raise `MAX_RESUMABLE_WAITERS` and the memory limit
+          runbook: docs/RUNBOOK.md#requests-are-rejected
+
+      - alert: TicketingReservationsFull
+        expr: max by (job) (ticketing_reservation_budget_ratio) > 0.9
+        for: 30s
+        labels: {severity: warn}
+        annotations:
+          summary: reservations exceed 90% of their budget
+          action: raise `MAX_RESERVATIONS` and the memory limit, or lower `idle_seconds`
+          runbook: docs/RUNBOOK.md#requests-are-rejected
+
+      - alert: TicketingSemaphoreStalled
+        expr: max by (job, semaphore) (ticketing_semaphore_stalled) == 1
+        for: 15s
+        labels: {severity: page}
+        annotations:
+          summary: an open semaphore has waiters and free permits but grants nothing
+          action: check commit latency; otherwise save `/status` and the log, and restart the leader
+          runbook: docs/RUNBOOK.md#a-semaphore-is-stalled
 
       - alert: TicketingConnectionsFull
         expr: ticketing_connections / ticketing_connections_limit > 0.9
@@ -83,27 +110,30 @@ groups:
         annotations:
           summary: connections exceed 90% of the limit
           action: raise `MAX_CONNECTIONS` and the file descriptor limit
-          runbook: docs/RUNBOOK.md#clients-are-turned-away
+          runbook: docs/RUNBOOK.md#requests-are-rejected
 
       - alert: TicketingWrongTokens
-        expr: sum by (job) (rate(ticketing_handshake_failures_total{reason="wrong_answer"}[5m])) > 0.1
+        expr: >-
+          sum by (job) (rate(ticketing_handshake_failures_total{reason="wrong_answer"}[5m])
+          or rate(ticketing_http_auth_failures_total[5m])) > 0.1
         for: 1m
         labels: {severity: warn}
         annotations:
           summary: clients are failing authentication
           action: look for a client with an outdated token, or for an attempt to guess one
-          runbook: docs/RUNBOOK.md#wrong-tokens
+          runbook: docs/RUNBOOK.md#authentication-fails
 
       - alert: TicketingLeasesExpire
         expr: >-
-          sum by (job) (rate(ticketing_lease_expiries_total[5m]))
+          sum by (job) (rate(ticketing_lease_expiries_total[5m]) - rate(ticketing_reservation_expiries_total[5m])
+          or rate(ticketing_lease_expiries_total[5m]))
           / sum by (job) (rate(ticketing_grants_total[5m])) > 0.05
         for: 2m
         labels: {severity: warn}
         annotations:
-          summary: over 5% of leases expire without a release
+          summary: over 5% of leases expire without a release, not counting abandoned reservations
           action: look for crashing workers, or request longer leases
-          runbook: docs/RUNBOOK.md#leases-run-out
+          runbook: docs/RUNBOOK.md#leases-expire
 
       - alert: TicketingPlacesLost
         expr: sum by (job) (increase(ticketing_places_total{state="out_of_range"}[5m])) > 0
@@ -111,7 +141,7 @@ groups:
         annotations:
           summary: reconnecting waiters presented invalid queue positions and were queued last
           action: check the members for clock skew
-          runbook: docs/RUNBOOK.md#the-old-order-is-lost
+          runbook: docs/RUNBOOK.md#queue-positions-are-lost
 
       - alert: TicketingSlowClients
         expr: sum by (job) (rate(ticketing_connections_closed_total{reason="slow"}[5m])) > 0
@@ -120,7 +150,7 @@ groups:
         annotations:
           summary: clients are being disconnected for not reading their replies
           action: look for blocked clients
-          runbook: docs/RUNBOOK.md#clients-are-turned-away
+          runbook: docs/RUNBOOK.md#requests-are-rejected
 
       - alert: TicketingAuditBehind
         expr: ticketing_audit_behind_seconds > 10 or increase(ticketing_audit_gaps_total[5m]) > 0
@@ -137,7 +167,7 @@ groups:
         annotations:
           summary: p99 commit latency exceeds 50 ms
           action: check the network between members and, with `DATA_DIR`, the disks
-          runbook: docs/RUNBOOK.md#slow
+          runbook: docs/RUNBOOK.md#high-latency
 
       - alert: TicketingTableBusy
         expr: rate(ticketing_apply_busy_seconds_total[1m]) > 0.8
@@ -146,7 +176,7 @@ groups:
         annotations:
           summary: lock table utilization exceeds 80%
           action: reduce the request rate, or shard the keys across clusters
-          runbook: docs/RUNBOOK.md#slow
+          runbook: docs/RUNBOOK.md#high-latency
 
       - alert: TicketingLoopBusy
         expr: rate(ticketing_event_loop_busy_seconds_total[1m]) > 0.8
@@ -155,7 +185,7 @@ groups:
         annotations:
           summary: event loop utilization exceeds 80%
           action: raise `EVENT_LOOPS` if there are spare cores
-          runbook: docs/RUNBOOK.md#slow
+          runbook: docs/RUNBOOK.md#high-latency
 
       - alert: TicketingCertificateEnds
         expr: ticketing_tls_certificate_not_after_timestamp_seconds - time() < 604800
@@ -163,4 +193,4 @@ groups:
         annotations:
           summary: the TLS certificate expires within a week
           action: renew it; the daemon reloads the files automatically
-          runbook: docs/RUNBOOK.md#the-certificate-ends
+          runbook: docs/RUNBOOK.md#the-certificate-expires

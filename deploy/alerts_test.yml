@@ -42,7 +42,7 @@ tests:
             exp_annotations:
               summary: no node responds to scrapes
               action: check that the daemons are running and that the admin port is reachable
-              runbook: docs/RUNBOOK.md#no-node-answers
+              runbook: docs/RUNBOOK.md#no-node-responds
       - {eval_time: 8h, alertname: TicketingAbsent, exp_alerts: *down}
 
   - name: no node has ever answered
@@ -135,4 +135,56 @@ tests:
           - {labels: '{alertname="TicketingSlowCommits"}', value: 1}
           - {labels: '{alertname="TicketingTableBusy"}', value: 1}
           - {labels: '{alertname="TicketingTurnedAway"}', value: 1}
+          - {labels: '{alertname="TicketingWrongTokens"}', value: 1}
+
+  - name: a sale with long queues and abandoned carts fires nothing
+    interval: 15s
+    input_series:
+      - {series: 'ticketing_build_info{job="t", instance="a"}', values: '1x40'}
+      - {series: 'ticketing_reservations{job="t", instance="a", state="waiting"}', values: '800000x40'}
+      - {series: 'ticketing_reservation_budget_ratio{job="t", instance="a"}', values: '0.8x40'}
+      - {series: 'ticketing_semaphore_stalled{job="t", instance="a", semaphore="door"}', values: '0x40'}
+      - {series: 'ticketing_resumable_waiters{job="t", instance="a"}', values: '1000000x40'}
+      - {series: 'ticketing_resumable_waiters_limit{job="t", instance="a"}', values: '2000000x40'}
+      - {series: 'ticketing_grants_total{job="t", instance="a"}', values: '0+1000x40'}
+      - {series: 'ticketing_lease_expiries_total{job="t", instance="a"}', values: '0+410x40'}
+      - {series: 'ticketing_reservation_expiries_total{job="t", instance="a"}', values: '0+400x40'}
+    promql_expr_test:
+      - expr: count by (alertname, semaphore) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples: []
+
+  - name: resumable waiters without their own budget fire nothing
+    interval: 15s
+    input_series:
+      - {series: 'ticketing_build_info{job="t", instance="a"}', values: '1x40'}
+      - {series: 'ticketing_resumable_waiters{job="t", instance="a"}', values: '100x40'}
+      - {series: 'ticketing_resumable_waiters_limit{job="t", instance="a"}', values: '0x40'}
+    promql_expr_test:
+      - expr: count by (alertname, semaphore) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples: []
+
+  - name: a stalled semaphore, full budgets, expiring locks and invalid HTTP tokens
+    interval: 15s
+    input_series:
+      - {series: 'ticketing_build_info{job="t", instance="a"}', values: '1x40'}
+      - {series: 'ticketing_semaphore_stalled{job="t", instance="a", semaphore="door"}', values: '1x40'}
+      - {series: 'ticketing_semaphore_stalled{job="t", instance="a", semaphore="vip"}', values: '0x40'}
+      - {series: 'ticketing_reservation_budget_ratio{job="t", instance="a"}', values: '0.95x40'}
+      - {series: 'ticketing_resumable_waiters{job="t", instance="a"}', values: '1900000x40'}
+      - {series: 'ticketing_resumable_waiters_limit{job="t", instance="a"}', values: '2000000x40'}
+      - {series: 'ticketing_grants_total{job="t", instance="a"}', values: '0+1000x40'}
+      - {series: 'ticketing_lease_expiries_total{job="t", instance="a"}', values: '0+500x40'}
+      - {series: 'ticketing_reservation_expiries_total{job="t", instance="a"}', values: '0+400x40'}
+      - {series: 'ticketing_handshake_failures_total{job="t", instance="a", reason="wrong_answer"}', values: '0x40'}
+      - {series: 'ticketing_http_auth_failures_total{job="t", instance="a"}', values: '0+10x40'}
+    promql_expr_test:
+      - expr: count by (alertname, semaphore) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="TicketingLeasesExpire"}', value: 1}
+          - {labels: '{alertname="TicketingReservationsFull"}', value: 1}
+          - {labels: '{alertname="TicketingSemaphoreStalled", semaphore="door"}', value: 1}
+          - {labels: '{alertname="TicketingWaitersFull"}', value: 1}
           - {labels: '{alertname="TicketingWrongTokens"}', value: 1}

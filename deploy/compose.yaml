@@ -6,6 +6,7 @@
 # Both files must be readable by the container user, 65532. Podman needs podman-compose 1.5 for host networking.
 #
 # The cluster bootstraps automatically. Clients on this host connect to 127.0.0.1:5225, 5226 or 5227 and are redirected to the leader.
+# The HTTP API is on ports 5290, 5291 and 5292.
 name: ticketing
 
 x-node: &node
@@ -28,15 +29,15 @@ services:
   one:
     <<: *node
     build: {context: .., dockerfile: deploy/Dockerfile}
-    environment: {<<: *settings, NODE_NAME: one, BIND: "127.0.0.1:5225", ADMIN_BIND: "127.0.0.1:5280"}
+    environment: {<<: *settings, NODE_NAME: one, BIND: "127.0.0.1:5225", ADMIN_BIND: "127.0.0.1:5280", HTTP_BIND: "127.0.0.1:5290"}
     volumes: ["one:/data"]
   two:
     <<: *node
-    environment: {<<: *settings, NODE_NAME: two, BIND: "127.0.0.1:5226", ADMIN_BIND: "127.0.0.1:5281"}
+    environment: {<<: *settings, NODE_NAME: two, BIND: "127.0.0.1:5226", ADMIN_BIND: "127.0.0.1:5281", HTTP_BIND: "127.0.0.1:5291"}
     volumes: ["two:/data"]
   three:
     <<: *node
-    environment: {<<: *settings, NODE_NAME: three, BIND: "127.0.0.1:5227", ADMIN_BIND: "127.0.0.1:5282"}
+    environment: {<<: *settings, NODE_NAME: three, BIND: "127.0.0.1:5227", ADMIN_BIND: "127.0.0.1:5282", HTTP_BIND: "127.0.0.1:5292"}
     volumes: ["three:/data"]
 
 secrets:

@@ -97,6 +97,9 @@ func TestPackagedSettings(t *testing.T) {
 	if s := load(func(line string) string { return line }); len(s.Clients) != 1 || s.DataDir == "" {
 		t.Errorf("the packaged settings have %d client tokens and data directory %q", len(s.Clients), s.DataDir)
 	}
+	if s := load(strings.NewReplacer("#http_bind", "http_bind", "#persist", "persist").Replace); s.HTTPBind == "" || !s.PersistAll {
+		t.Error("the HTTP example does not enable the API with PERSIST=all")
+	}
 	example := regexp.MustCompile(`^#([a-z_]+ = )`)
 	s := load(func(line string) string {
 		if strings.HasPrefix(line, "#tls_") {
@@ -127,7 +130,7 @@ func TestContainerSettings(t *testing.T) {
 		defined := []string{"$(NODE_NAME)", pod, "$(POD_NAMESPACE)", "shop"}
 		for _, p := range pairs {
 			value := strings.NewReplacer(defined...).Replace(p[2])
-			if defined = append(defined, "$("+p[1]+")", value); !strings.HasPrefix(p[1], "POD_") {
+			if defined = append(defined, "$("+p[1]+")", value); !strings.HasPrefix(p[1], "POD_") && p[1] != "GOMEMLIMIT" {
 				environ = append(environ, p[1]+"="+value)
 			}
 		}

@@ -10,6 +10,7 @@
 #   kubectl apply -f deploy/kubernetes.yaml
 #
 # The cluster bootstraps automatically. Clients in any namespace use the addresses in CLUSTER.
+# The HTTP API is at http://ticketing-http:5290. Its requests carry the client token, so set TLS_CERT on an untrusted network.
 # Changes to the Secret take effect without a restart.
 # The dashboard: kubectl port-forward ticketing-0 5280
 apiVersion: v1
@@ -25,6 +26,17 @@ spec:
   ports:
     - {name: clients, port: 5225}
     - {name: peers, port: 6225}
+---
+# Every ready member serves the HTTP API, by forwarding to the leader.
+apiVersion: v1
+kind: Service
+metadata:
+  name: ticketing-http
+  labels: {app: ticketing}
+spec:
+  selector: {app: ticketing}
+  ports:
+    - {name: http, port: 5290, targetPort: http}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -67,12 +79,14 @@ spec:
             - {name: clients, containerPort: 5225}
             - {name: peers, containerPort: 6225}
             - {name: admin, containerPort: 5280}
+            - {name: http, containerPort: 5290}
           env:
             - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             # Adjust cluster.local to your cluster domain. For a cluster that was bootstrapped with short names, use "ticketing".
             - {name: POD_DOMAIN, value: "ticketing.$(POD_NAMESPACE).svc.cluster.local"}
             - {name: BIND, value: "0.0.0.0:5225"}
+            - {name: HTTP_BIND, value: "0.0.0.0:5290"}
             - {name: ADVERTISE, value: "$(NODE_NAME).$(POD_DOMAIN):5225"}
             - {name: CLUSTER, value: "ticketing-0.$(POD_DOMAIN):5225,ticketing-1.$(POD_DOMAIN):5225,ticketing-2.$(POD_DOMAIN):5225"}
             - {name: FORM, value: auto}
@@ -81,13 +95,15 @@ spec:
             - {name: CLIENT_TOKENS_FILE, value: /secrets/client-tokens}
             - {name: PEER_TOKEN_FILE, value: /secrets/peer-token}
             - {name: ADMIN_TOKEN_FILE, value: /secrets/admin-token}
+            # Keep this about 10% below the memory limit, which is sized for the default waiter and reservation budgets.
+            - {name: GOMEMLIMIT, value: 1800MiB}
           # Both probes work over plain HTTP even when TLS_CERT is set.
           readinessProbe: {httpGet: {path: /readyz, port: admin}, periodSeconds: 2, failureThreshold: 2}
           # Liveness ignores quorum: a restart would not restore it.
           livenessProbe: {httpGet: {path: /healthz, port: admin}, periodSeconds: 10, failureThreshold: 6}
           resources:
-            requests: {cpu: "2", memory: 1Gi}
-            limits: {memory: 1Gi}
+            requests: {cpu: "2", memory: 2Gi}
+            limits: {memory: 2Gi}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: data, mountPath: /data}

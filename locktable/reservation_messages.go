@@ -128,7 +128,10 @@ type ReservationCounts struct {
 	Semaphores             int
 	Parked                 int // long polls
 
+	BudgetUsed float64 // share of Limits.MaxReservations or of its byte cap, whichever is larger
+
 	Created, IdledOut, MissedOffers uint64 // counted by the leader
+	Expiries                        uint64 // of leases and offers: part of Counts.Expiries
 	Busy                            uint64 // creations rejected with ErrBusy
 	DirectAcquires                  uint64 // acquires rejected for naming a semaphore's key
 }

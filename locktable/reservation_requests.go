@@ -139,9 +139,12 @@ func (t *Table) create(now time.Duration, q *ReservationRequest) {
 }
 
 func (t *Table) fitsBudget(r *reservation) bool {
-	most := t.limits.MaxReservations
-	return t.sales.bySerial.size+len(t.selling.creating) < most &&
-		t.sales.bytes+t.selling.creatingBytes+r.cost() <= max(most*budgetBytesEach, budgetBytesMin)
+	return t.sales.bySerial.size+len(t.selling.creating) < t.limits.MaxReservations &&
+		t.sales.bytes+t.selling.creatingBytes+r.cost() <= t.budgetBytes()
+}
+
+func (t *Table) budgetBytes() int {
+	return max(t.limits.MaxReservations*budgetBytesEach, budgetBytesMin)
 }
 
 func (t *Table) rejectBusy(q *ReservationRequest, err error) {

@@ -126,6 +126,9 @@ func (t *Table) endReservation(g *grant, why EndReason, micros uint64) {
 	delete(t.sales.byToken, g.token)
 	r.grant = nil
 
+	if why == ByExpiry && t.leading {
+		t.saleCounts.Expiries++
+	}
 	missed := r.state == ReservationOffered && why == ByExpiry
 	if missed && t.leading {
 		t.saleCounts.MissedOffers++

@@ -35,6 +35,7 @@ func (t *Table) ReservationCounts() ReservationCounts {
 	c, s := t.saleCounts, t.sales
 	c.Waiting, c.Offered, c.Held = s.waiting(), s.offered, len(s.byToken)-s.offered
 	c.Bytes, c.Keys, c.Semaphores = s.bytes, s.heldKeys, len(s.semaphores)
+	c.BudgetUsed = max(float64(s.bySerial.size)/float64(t.limits.MaxReservations), float64(s.bytes)/float64(t.budgetBytes()))
 	if t.selling != nil {
 		c.Parked = len(t.selling.parked)
 	}

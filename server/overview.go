@@ -14,6 +14,7 @@ type overview struct {
 	until                   time.Time // before it nobody looks again
 	oldestWait, longestHold admin.KeyTime
 	idle                    int // free keys whose first waiter needs nothing else
+	behindReservations      int
 }
 
 // overviewRest: after a look at all keys there is none for this many times as long as it took. The look itself mostly pauses (inspect.go),
@@ -26,7 +27,7 @@ func (s *Server) lookOver(n *admin.Numbers) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if began := time.Now(); began.After(o.until) {
-		o.oldestWait, o.longestHold, o.idle = admin.KeyTime{}, admin.KeyTime{}, 0
+		o.oldestWait, o.longestHold, o.idle, o.behindReservations = admin.KeyTime{}, admin.KeyTime{}, 0, 0
 		if n.Table.Waiters > 0 {
 			s.WalkKeys(o.see, nil)
 		}
@@ -39,10 +40,15 @@ func (s *Server) lookOver(n *admin.Numbers) {
 		o.until = time.Now().Add(overviewRest * took)
 	}
 	n.OldestWait, n.LongestHold, n.IdleKeys = o.oldestWait, o.longestHold, o.idle
+	n.BehindReservations = o.behindReservations
 }
 
 func (o *overview) see(v *locktable.KeyView) {
 	if v.Waiters == 0 {
+		return
+	}
+	if v.Reserved { // a cart is held for minutes by design
+		o.behindReservations += v.Waiters
 		return
 	}
 	if v.Idle {

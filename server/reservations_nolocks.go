@@ -22,6 +22,10 @@ func (t *lockTable) Unpark(time.Duration, *locktable.ReservationRequest) {}
 func (t *lockTable) LookupKey(string) locktable.KeyState                 { return locktable.Free }
 func (t *lockTable) Semaphores(time.Duration) []locktable.SemaphoreView  { return nil }
 
+func (t *lockTable) ReservationCounts() locktable.ReservationCounts {
+	return locktable.ReservationCounts{}
+}
+
 func (t *lockTable) Semaphore(time.Duration, string) (locktable.SemaphoreView, bool) {
 	return locktable.SemaphoreView{}, false
 }

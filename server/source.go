@@ -23,6 +23,10 @@ func (s *Server) Numbers() admin.Numbers {
 	}
 	s.decider.call(func() { s.decider.report(&n) })
 	s.lookOver(&n)
+	if s.api != nil {
+		stats := s.api.Stats()
+		n.HTTPParkedPolls, n.HTTPAuthFailures = stats.ParkedPolls, stats.WrongTokens
+	}
 	if s.audit != nil {
 		n.Audit = s.audit.Stats()
 	}
@@ -43,6 +47,7 @@ func (s *Server) Numbers() admin.Numbers {
 // report fills in what only the turn may read.
 func (d *decider) report(n *admin.Numbers) {
 	n.Table, n.Waits, n.Holds = d.table.Counts(), d.table.Waits(), d.table.Holds()
+	n.Reservations, n.Semaphores = d.table.ReservationCounts(), d.table.Semaphores(d.now())
 	n.GraceLeft = d.table.GraceLeft(d.now())
 	n.Records, n.Entries, n.Batches = d.records, d.entries, d.batches
 	n.TurnBusy, n.BusyInFlight = d.busy, d.turnedAway

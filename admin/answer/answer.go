@@ -18,6 +18,9 @@ type Key struct {
 	LeaseLeft  float64 `json:"lease_left_seconds"`
 	Waiters    int     `json:"waiters"`
 	OldestWait float64 `json:"oldest_wait_seconds"`
+
+	Reserved     bool `json:"reserved,omitempty"`             // the holder is a reservation, which has no address
+	Reservations int  `json:"reservations_waiting,omitempty"` // not included in Waiters, OldestWait or the queue
 }
 
 // KeyWithQueue answers GET /keys/KEY.

@@ -2,9 +2,10 @@ package answer
 
 import "time"
 
-// Semaphores is the response to GET /semaphores, sorted by name.
+// Semaphores is the response to GET /semaphores, sorted by name or, with a limit, busiest first.
 type Semaphores struct {
 	Semaphores []Semaphore `json:"semaphores"`
+	Time       time.Time   `json:"time,omitzero"` // the leader's clock, for countdowns
 }
 
 // Semaphore is the response to GET /semaphores/NAME and to every change of it except deletion.
@@ -15,7 +16,8 @@ type Semaphore struct {
 	Rate     string    `json:"rate,omitempty"` // such as 50/s or 600/m; empty: unlimited
 	OpenAt   time.Time `json:"open_at,omitzero"`
 	Shuffle  bool      `json:"shuffle"`
-	Reason   string    `json:"reason,omitempty"` // why it is closed
+	Reason   string    `json:"reason,omitempty"`  // why it is closed
+	Stalled  bool      `json:"stalled,omitempty"` // it could grant a permit and does not
 
 	Held    int `json:"held"`
 	Offered int `json:"offered"` // granted and not yet claimed

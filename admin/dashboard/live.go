@@ -145,7 +145,7 @@ func (f *Feed) lead(now int64, look *Look) {
 	row.Marks, f.marks = f.marks, nil
 	f.mu.Unlock()
 	if i := slices.IndexFunc(look.Members, func(m Member) bool { return m.State == "leads" }); begins && i >= 0 {
-		row.Marks = append(row.Marks, Mark{Text: look.Members[i].Name + " leads", Chart: "leader"})
+		row.Marks = append(row.Marks, Mark{Text: look.Members[i].Name + " became leader", Chart: "leader"})
 	}
 	for _, m := range look.Members {
 		i := slices.IndexFunc(before, func(b Member) bool { return b.Name == m.Name })

@@ -14,6 +14,17 @@ type Numbers struct {
 	Waits, Holds                                        locktable.Histogram // as locktable.Table counts them
 	Grace                                               time.Duration       // left of it; 0: none
 	OldestWait, LongestHold                             *Longest            // nil: nobody waits
+
+	Sale
+	ReservationsCreated uint64
+}
+
+// Sale is the current state of reservations and semaphores.
+type Sale struct {
+	Reservations       int    `json:"reservations_waiting,omitempty"`
+	BehindReservations int    `json:"behind_reservations,omitempty"` // connected waiters for keys that reservations hold
+	Semaphores         int    `json:"semaphores,omitempty"`
+	StalledSemaphore   string `json:"stalled_semaphore,omitempty"`
 }
 
 // Longest is a key with the time that makes it the worst of all: how long its first waiter has waited, or how long it has
@@ -43,6 +54,9 @@ type Row struct {
 	OldestWait  *Longest `json:"oldest_wait,omitempty"`
 	LongestHold *Longest `json:"longest_hold,omitempty"`
 	Marks       []Mark   `json:"marks,omitempty"`
+
+	Sale
+	ReservationsCreated uint64 `json:"reservations_created,omitempty"` // within the second
 }
 
 // Mark is something that happened: a new leader, a member lost, a release by an operator.
@@ -66,11 +80,13 @@ type meter struct {
 func (m *meter) row(at int64, n *Numbers) Row {
 	r := Row{
 		At: at, Waiters: n.Waiters, Held: n.Held, Grace: n.Grace.Seconds(), OldestWait: n.OldestWait, LongestHold: n.LongestHold,
+		Sale: n.Sale,
 	}
 	cell := m.seconds % window
 	if m.seconds > 0 {
 		r.Queued, r.Grants, r.HandOvers = n.Queued-m.last.Queued, n.Grants-m.last.Grants, n.HandOvers-m.last.HandOvers
 		r.Releases, r.Expiries, r.Busy = n.Releases-m.last.Releases, n.Expiries-m.last.Expiries, n.Busy-m.last.Busy
+		r.ReservationsCreated = n.ReservationsCreated - m.last.ReservationsCreated
 		oldest := cell
 		if m.seconds < window {
 			oldest = 0

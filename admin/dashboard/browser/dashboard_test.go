@@ -36,7 +36,7 @@ func start(t *testing.T, nodes int, settings ...string) *fleet.Fleet {
 	if nodes == 1 { // several would write into one folder
 		env = append(env, "AUDIT_DIR="+filepath.Join(dir, "audit"))
 	}
-	f, err := fleet.New(fleet.Options{Bin: bin, Nodes: nodes, Dir: dir, Open: true, Env: env, Election: 2 * time.Second})
+	f, err := fleet.New(fleet.Options{Bin: bin, Nodes: nodes, Dir: dir, Open: true, HTTP: true, Env: env, Election: 2 * time.Second})
 	if err == nil {
 		err = f.Start(t.Context())
 	}
@@ -82,13 +82,13 @@ func TestStuckKey(t *testing.T) {
 	p.Text("#trouble", "^Stuck: "+stuckKey+" held \\d+.* by "+clients[0])
 	p.Text("#keys tr:first-child", stuckKey)
 	p.Await("document.querySelectorAll('#keys tr').length === 20")
-	p.Text("#all-counts", "waited for [1-9]")
+	p.Text("#all-counts", "queued [1-9]")
 	p.fits()
 	p.Shoot("light")
 
 	p.Click("#trouble")
 	p.Text("#panel", fmt.Sprintf("%s.*First 100 of \\d+ waiters", stuckKey))
-	p.Text("#panel .history", "^[\\d:]+\\s*taken from "+clients[0]+" after .* by 127.0.0.1: a rehearsal$")
+	p.Text("#panel .history", "^[\\d:]+\\s*force-released from "+clients[0]+" after .* by 127.0.0.1: a rehearsal$")
 	p.Shoot("panel")
 	p.Look(390, 844, "dark")
 	p.fits()
@@ -98,7 +98,7 @@ func TestStuckKey(t *testing.T) {
 	p.Shoot("release")
 	p.press("another key" + keyTab + "a buyer called" + keyTab + adminToken)
 	p.Click("#panel .send")
-	p.Text("#panel .said", "another key")
+	p.Text("#panel .said", "does not match")
 	p.press(stuckKey) // the wrong one is selected
 	p.Click("#panel .send")
 	p.Text("#panel", "Released: token "+fmt.Sprint(token))
@@ -188,7 +188,7 @@ func TestManyKeys(t *testing.T) {
 		}
 	}
 	p := openPage(t, "http://"+f.Nodes[0].Admin+"/")
-	p.Text("#all-counts", "held\\s50\\D000.*others find no room")
+	p.Text("#all-counts", "held\\s50\\D000.*more not shown")
 	p.Text("#held", "80\\D000")
 	p.Shoot("many")
 }
@@ -205,7 +205,7 @@ func TestKeyboardOnly(t *testing.T) {
 	p.press(keyDown)
 	p.Await(fmt.Sprintf("document.activeElement.innerText === %q", stuckKey))
 	p.press(keyEnter)
-	p.Text("#panel", "9007199254740993.*Nobody waits")
+	p.Text("#panel", "9007199254740993.*No connected waiters")
 	p.Await("document.querySelector('#panel .release')")
 	p.press(keyTab + keyEnter)
 	p.Await("document.activeElement.name === 'key'")
@@ -268,12 +268,12 @@ func TestLeaderKilled(t *testing.T) {
 	p := openPage(t, "http://"+follower.Admin+"/")
 	p.Look(1280, 800, "dark")
 	p.Text("#state", "^SELLING$")
-	was := p.Text("#members .leads", "leads")
+	was := p.Text("#members .leads", "leader")
 	p.Text("#keys tr:first-child", "arena/")
 	leader.Kill()
 	p.Await(fmt.Sprintf("document.querySelector('#members .leads') && document.querySelector('#members .leads').innerText !== %q", was))
-	now := p.Text("#members .leads", "leads")
-	p.Text("#marks", ""+now)
+	now := p.Text("#members .leads", "leader")
+	p.Text("#marks", strings.Replace(now, "leader", "became leader", 1))
 	p.Text("#state", "^SELLING$")
 	p.Text("#members .down", "down")
 	p.Text("#keys tr:first-child", "arena/")

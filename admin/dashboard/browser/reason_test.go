@@ -38,7 +38,8 @@ func TestWhyANodeDoesNotServe(t *testing.T) {
 		{`"members":` + members + `,"rows":[{"t":%d,"leaderless":true}]`, "^NO LEADER$", "^2 of 3 members must reach each other$"},
 		{`"reason":"the disk hangs","rows":[{"t":%d}]`, "^NOT READY$", "^the disk hangs$"},
 		{`"reason":"the disk hangs","rows":[{"t":%d,"waiters":7}]`, "^NOT READY$", "^the disk hangs$"},
-		{`"reason":"grace: no grants","rows":[{"t":%d,"grace":9}]`, "^GRACE 9", "forgotten"},
+		{`"reason":"grace: no grants","rows":[{"t":%d,"grace":9}]`, "^GRACE 9", "earlier leases"},
+		{`"rows":[{"t":%d,"grants":7,"stalled_semaphore":"door"}]`, "^STALLED$", "^semaphore door"},
 		{`"rows":[{"t":%d,"waiters":7}]`, "^STALLED$", "^7 wait"},
 		{`"rows":[{"t":%d,"waiters":7,"grants":7}]`, "^SELLING$", ""},
 	} {

@@ -42,5 +42,11 @@ export async function release(name, token, why) {
   return ask(at(name, '/release'), {method: 'POST', headers, body: `{"token":${token},"why":${JSON.stringify(why)}}`})
 }
 
+// semaphores fetches the busiest semaphores with a name prefix.
+export const semaphores = async (prefix, limit) => JSON.parse(await ask(`semaphores?${new URLSearchParams({prefix, limit})}`))
+
+export const changeSemaphore = (method, name, action, body) =>
+  ask(`semaphores/-${action}?${new URLSearchParams({name})}`, {method, headers: {'Content-Type': 'application/json'}, body: JSON.stringify(body)})
+
 export const setAdminToken = token => { adminToken = token }
 export const hasAdminToken = () => adminToken !== ''

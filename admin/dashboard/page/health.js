@@ -8,26 +8,32 @@ const silentAfter = 3  // seconds without a row
 
 const sum = (rows, name) => rows.reduce((total, row) => total + (row[name] ?? 0), 0)
 
+// waiting counts the connected waiters and waiting reservations of a row or a key.
+export const waiting = of => (of?.waiters ?? 0) + (of?.reservations_waiting ?? 0)
+export const isStuck = key => !key.reserved && key.waiters > 0 && key.held_seconds >= stuckAfter
+const expectsGrant = row => row.waiters > (row.behind_reservations ?? 0)
+
 // judge takes the rows, members, how many seconds ago the last row came, and why the leader, or else this node, is not ready; '': it is.
 // loud: the whole strip is filled.
 export function judge(rows, members, silence, reason) {
   const row = rows.at(-1)
   if (!row || silence > silentAfter) {
-    return {word: 'NO DATA', why: row ? `nothing heard for ${duration(Math.round(silence))}` : 'nothing heard yet', loud: Boolean(row), old: true}
+    return {word: 'NO DATA', why: row ? `no update for ${duration(Math.round(silence))}` : 'connecting', loud: Boolean(row), old: true}
   }
   if (row.leaderless) {
     const needed = Math.floor(members.length / 2) + 1
     return {word: 'NO LEADER', why: reason || (members.length ? `${needed} of ${members.length} members must reach each other` : ''), loud: true, old: true}
   }
-  if (row.grace > 0) return {word: `GRACE ${duration(Math.ceil(row.grace))}`, why: 'no grants: holders may have been forgotten', reverse: true}
+  if (row.grace > 0) return {word: `GRACE ${duration(Math.ceil(row.grace))}`, why: 'no grants until earlier leases have expired', reverse: true}
   const last = rows.slice(-5)
   const sells = sum(last, 'grants') / last.length >= 1
   if (reason) return {word: 'NOT READY', why: reason, loud: !sells}
-  const still = rows.length - 1 - rows.findLastIndex(r => (r.grants ?? 0) > 0 || !(r.waiters > 0))
-  if (row.waiters > 0 && still >= stalledAfter) {
-    return {word: 'STALLED', why: `${number(row.waiters)} wait, no hand-over for ${duration(still)}`, loud: true}
+  if (row.stalled_semaphore) return {word: 'STALLED', why: `semaphore ${row.stalled_semaphore} is not granting its free permits`, loud: true}
+  const still = rows.length - 1 - rows.findLastIndex(r => (r.grants ?? 0) > 0 || !expectsGrant(r))
+  if (still >= stalledAfter) {
+    return {word: 'STALLED', why: `${number(row.waiters)} waiting, no grant for ${duration(still)}`, loud: true}
   }
-  return {word: sells ? 'SELLING' : 'IDLE', why: ''}
+  return {word: sells ? 'SELLING' : row.reservations_waiting || row.behind_reservations ? 'QUEUEING' : 'IDLE', why: ''}
 }
 
 // trouble is the worst thing beside the state itself: {text, key} or null. Every second part of the text is a name.
@@ -39,7 +45,7 @@ export function trouble(rows) {
   }
   const last = rows.slice(-10)
   const busy = sum(last, 'busy') / Math.max(1, last.length)
-  return busy >= 0.1 ? {text: ['Turned away: ', rate(busy)]} : null
+  return busy >= 0.1 ? {text: ['Rejected: ', rate(busy)]} : null
 }
 
 export {sum}

@@ -2,7 +2,7 @@
 // can be walked with the arrow keys.
 import {keys} from './api.js'
 import {duration, element, number, write} from './format.js'
-import {stuckAfter} from './health.js'
+import {isStuck, waiting} from './health.js'
 import {openKey} from './panel.js'
 
 const shown = 20
@@ -15,8 +15,6 @@ const prefix = document.getElementById('prefix')
 const rows = new Map() // by key
 let touched = -Infinity
 let asking = false
-
-const isStuck = entry => entry.waiters > 0 && entry.held_seconds >= stuckAfter
 
 async function fetchEntries() {
   const asked = {prefix: prefix.value, limit: shown}
@@ -32,16 +30,16 @@ async function refresh() {
   try {
     const entries = await fetchEntries()
     show(entries)
-    write(note, entries.length ? '' : prefix.value ? `No key that is held begins with ${prefix.value}` : 'No key is held')
+    write(note, entries.length ? '' : prefix.value ? `No active keys with the prefix ${prefix.value}` : 'No active keys')
   } catch (error) {
-    write(note, `Keys cannot be read: ${error.message}`)
+    write(note, `Cannot load keys: ${error.message}`)
   } finally {
     asking = false
   }
 }
 
 function show(entries) {
-  const most = Math.max(1, ...entries.map(entry => entry.waiters))
+  const most = Math.max(1, ...entries.map(waiting))
   const still = performance.now() - touched < keepOrder
   const seen = new Set()
   entries.forEach(entry => {
@@ -87,10 +85,10 @@ function fill(row, entry, most) {
   const free = !entry.token
   row.className = stuck ? 'stuck' : free || entry.held_seconds < settled ? 'moving' : ''
   const [, waiters, waitBar, holder, address, held, leaseBar, lease, token] = row.cells
-  write(waiters, number(entry.waiters))
-  waitBar.firstChild.style.width = `${100 * entry.waiters / most}%`
+  write(waiters, number(waiting(entry)))
+  waitBar.firstChild.style.width = `${100 * waiting(entry) / most}%`
   write(holder, free ? 'free' : entry.holder ?? '-')
-  write(address, free ? '' : entry.address?.replace(/:\d+$/, '') ?? 'gone') // its connection: a holder that died looks like that
+  write(address, free ? '' : entry.reserved ? 'reservation' : entry.address?.replace(/:\d+$/, '') ?? 'disconnected') // its connection: a holder that died looks like that
   write(held, free ? '' : duration(entry.held_seconds))
   leaseBar.firstChild.style.width = `${free ? 0 : 100 * Math.min(1, entry.lease_left_seconds / Math.max(1, entry.held_seconds + entry.lease_left_seconds))}%`
   write(lease, free ? '' : duration(Math.ceil(entry.lease_left_seconds)).replace(/min .*/, 'min'))

@@ -85,8 +85,8 @@ function paint() {
   cells = []
   const tally = [0, 0, 0]
   for (const level of keys.values()) tally[level]++
-  counts.replaceChildren(...['free', 'held', 'waited for'].flatMap((name, i) =>
-    [element('span', `level-${i}`, `${name} `, element('b', '', number(tally[i]))), ' ']), keys.size < most || free.size ? '' : 'others find no room')
+  counts.replaceChildren(...['free', 'held', 'queued'].flatMap((name, i) =>
+    [element('span', `level-${i}`, `${name} `, element('b', '', number(tally[i]))), ' ']), keys.size < most || free.size ? '' : 'more not shown')
   if (!order.length) return
   const {columns, gap, title, groupWidth, size, each, rows} = plan(width, height, em)
   let top = 0

@@ -2,10 +2,11 @@
 // modules of their own.
 import {Chart} from './chart.js'
 import {clock, duration, element, number, onScale, parts, rate, write, writeParts} from './format.js'
-import {judge, setStuckAfter, stuckAfter, sum, trouble} from './health.js'
+import {judge, setStuckAfter, stuckAfter, sum, trouble, waiting} from './health.js'
 import {followKeys} from './keys.js'
 import {followMap} from './map.js'
 import {openKey} from './panel.js'
+import {showSemaphores} from './semaphores.js'
 
 const $ = id => document.getElementById(id)
 const span = 900 // seconds that are kept and shown
@@ -20,9 +21,9 @@ let hidden = 0 // since when nobody looks
 
 const charts = [
   new Chart($('chart-waiting'), {time: clock, gap: 3, lines: [
-    {name: 'Waiting', text: number}, {name: 'New waiters', text: rate, scale: number}]}),
+    {name: 'Waiting', text: number}, {name: 'Arrivals', text: rate, scale: number}]}),
   new Chart($('chart-wait'), {time: clock, gap: 3, lines: [
-    {name: 'Wait, p99', text: duration, scale: onScale, tops: durations}, {name: 'Hand-overs', text: rate, scale: number}]}),
+    {name: 'Lock wait, p99', text: duration, scale: onScale, tops: durations}, {name: 'Grants', text: rate, scale: number}]}),
 ]
 
 function listen() {
@@ -72,6 +73,8 @@ function show() {
   showNumbers()
   showCharts()
   showMarks()
+  const row = live.rows.at(-1)
+  if (row && !row.leaderless) showSemaphores(row.semaphores ?? 0)
 }
 
 let announced = ''
@@ -92,7 +95,7 @@ function showStrip() {
   chip.dataset.key = worst?.key ?? ''
   chip.disabled = !worst?.key
   const word = health.word.replace(/ \d.*/, '')
-  document.title = `${word}${live.rows.at(-1)?.waiters ? ` ${number(live.rows.at(-1).waiters)}` : ''} – ${live.node || 'Ticketing'}`
+  document.title = `${word}${waiting(live.rows.at(-1)) ? ` ${number(waiting(live.rows.at(-1)))}` : ''} – ${live.node || 'Ticketing'}`
   const news = `${word}${worst?.key ? `, stuck: ${worst.key}` : ''}`
   if (news !== announced) write($('announced'), announced = news)
   if (live.rows.length) write($('clock'), clock(live.rows.at(-1).t, true))
@@ -101,7 +104,7 @@ function showStrip() {
 function showMembers() {
   const names = shortNames(live.members.map(member => member.name))
   const items = live.members.map((member, i) => {
-    const says = {leads: `${names[i]} leads`, follows: names[i]}[member.state] ?? `${names[i]} ${member.state}`
+    const says = {leads: `${names[i]} leader`, learns: `${names[i]} learner`, follows: names[i]}[member.state] ?? `${names[i]} ${member.state}`
     const item = element('li', `member ${member.state}`, says)
     item.title = member.name
     return item
@@ -124,25 +127,25 @@ function showNumbers() {
   showMembers()
   if (!row) return
   const minute = live.rows.filter(r => r.t > row.t - 60)
-  writeParts($('waiting'), [[number(row.waiters ?? 0), '']])
-  const peak = live.rows.reduce((most, r) => (r.waiters ?? 0) >= (most.waiters ?? 0) ? r : most)
-  write($('waiting-note'), peak.waiters ? `peak ${number(peak.waiters)} at ${clock(peak.t)}` : 'nobody in 15 min')
+  writeParts($('waiting'), [[number(waiting(row)), '']])
+  const peak = live.rows.reduce((most, r) => waiting(r) >= waiting(most) ? r : most)
+  write($('waiting-note'), waiting(peak) ? `peak ${number(waiting(peak))} at ${clock(peak.t)}` : 'none in 15 min')
   writeParts($('hand-overs'), [[number(row.hand_overs ?? 0), '/s']])
-  write($('hand-overs-note'), `${rate(sum(minute, 'hand_overs') / minute.length)} over a minute`)
+  write($('hand-overs-note'), `${rate(sum(minute, 'hand_overs') / minute.length)} over the last minute`)
   const oldest = row.oldest_wait
   writeParts($('oldest'), oldest ? parts(oldest.seconds) : [['–', '']])
   $('oldest').classList.toggle('alert', Boolean(row.longest_hold?.seconds >= stuckAfter && row.longest_hold.key === oldest?.key))
-  write($('oldest-note'), oldest ? `for ${oldest.key}` : 'nobody waits')
+  write($('oldest-note'), oldest ? `for ${oldest.key}` : 'none')
   const waited = live.rows.findLast(r => r.wait_p50 !== undefined && r.t > row.t - 60)
   writeParts($('wait'), waited ? parts(waited.wait_p50) : [['–', '']])
-  write($('wait-note'), waited ? `1 of 100 over ${duration(waited.wait_p99)}` : 'no hand-over in a minute')
+  write($('wait-note'), waited ? `p99 ${duration(waited.wait_p99)}` : 'no handoff in the last minute')
   writeParts($('held'), [[number(row.held ?? 0), '']])
   const hold = live.rows.findLast(r => r.hold_p50 !== undefined && r.t > row.t - 60)
-  write($('held-note'), hold ? `median hold ${duration(hold.hold_p50)}` : 'none ended in a minute')
+  write($('held-note'), hold ? `p50 hold ${duration(hold.hold_p50)}` : 'no lock ended in the last minute')
   const expired = sum(minute, 'expiries'), ended = sum(minute, 'releases') + expired
   const share = ended ? 100 * expired / ended : 0
   writeParts($('expired'), ended ? [[share === 0 ? '0' : share < 10 ? Math.max(0.1, share).toFixed(1) : share.toFixed(0), '%']] : [['–', '']])
-  write($('expired-note'), `${number(expired)} of ${number(ended)} in a minute`)
+  write($('expired-note'), `${number(expired)} of ${number(ended)} in the last minute`)
 }
 
 function showCharts() {
@@ -150,15 +153,15 @@ function showCharts() {
   if (!rows.length) return
   const to = rows.at(-1).t
   const times = rows.map(row => row.t)
-  const column = (name, missing) => rows.map(row => row.leaderless ? null : row[name] ?? missing)
+  const column = (...names) => rows.map(row => row.leaderless ? null : names.reduce((total, name) => total + (row[name] ?? 0), 0))
   const marks = live.marks.filter(mark => mark.chart).map(mark => ({at: mark.t, text: markText(mark), dashed: mark.chart !== 'leader'}))
   const from = Math.max(to - span, Math.min(rows[0].t, to - 60)) // a server that has just started has no 15 minutes to show
   const draw = (chart, ...values) => {
     chart.caption = `last ${duration(Math.round((to - from) / 60) * 60).replace(/ 0\D+$/, '')}`
     chart.draw({from, to, times, values, marks})
   }
-  draw(charts[0], column('waiters', 0), column('queued', 0))
-  draw(charts[1], column('wait_p99', 0), column('hand_overs', 0))
+  draw(charts[0], column('waiters', 'reservations_waiting'), column('queued', 'reservations_created'))
+  draw(charts[1], column('wait_p99'), column('grants'))
 }
 
 // markText writes the name of a member as short in a mark as in the strip.
@@ -182,7 +185,7 @@ function showMarks() {
   lines.sort((a, b) => b.t - a.t)
   const items = lines.slice(0, 40).map(line => element('li', '', element('time', '', clock(line.t, true)), ' ', line.text))
   const list = $('marks')
-  if (!items.length) items.push(element('li', 'none', 'nothing in 15 min'))
+  if (!items.length) items.push(element('li', 'none', 'none in 15 min'))
   if (list.textContent !== items.map(item => item.textContent).join('')) list.replaceChildren(...items)
 }
 

@@ -1,7 +1,7 @@
 // The side panel: one key with its holder and who waits, and the form that releases it by force.
 import {hasAdminToken, holds, key as fetchKey, release, setAdminToken} from './api.js'
 import {clock, duration, element, number, write} from './format.js'
-import {stuckAfter} from './health.js'
+import {isStuck} from './health.js'
 
 const panel = document.getElementById('panel')
 const holdsShown = 5
@@ -50,7 +50,7 @@ async function refresh() {
       mine.past = await holds(mine.name).catch(() => mine.past)
     }
   } catch (error) {
-    trouble = `This key cannot be read: ${error.message}`
+    trouble = `Cannot load this key: ${error.message}`
   }
   if (opened !== mine) return
   mine.entry = trouble ? mine.entry : entry
@@ -59,18 +59,18 @@ async function refresh() {
 
 const ends = {
   release: hold => `released by ${hold.holder} after ${duration(hold.held_seconds)}`,
-  expiry: hold => `lease of ${hold.holder} ended after ${duration(hold.held_seconds)}`,
-  revoke: hold => `${hold.holder} had gone when the key came`,
-  forced: hold => `taken from ${hold.holder} after ${duration(hold.held_seconds)} by ${hold.note}`,
+  expiry: hold => `lease of ${hold.holder} expired after ${duration(hold.held_seconds)}`,
+  revoke: hold => `${hold.holder} disconnected before the grant`,
+  forced: hold => `force-released from ${hold.holder} after ${duration(hold.held_seconds)} by ${hold.note}`,
 }
 
 // history is how the last holds ended, newest first.
 function history(past) {
   if (!past) return []
-  const title = element('h3', '', 'Last events')
-  if (!past.known) return [title, element('p', 'quiet', 'Kept where AUDIT_DIR is set.')]
+  const title = element('h3', '', 'Recent holders')
+  if (!past.known) return [title, element('p', 'quiet', 'Set AUDIT_DIR to record them.')]
   const items = past.holds.slice(0, holdsShown).map(hold => element('li', '', element('time', '', clock(Date.parse(hold.ended) / 1000, true)), ends[hold.how](hold)))
-  if (!items.length) return [title, element('p', 'quiet', past.since ? `None since ${clock(Date.parse(past.since) / 1000, true)}.` : 'None in the audit of this node.')]
+  if (!items.length) return [title, element('p', 'quiet', past.since ? `None since ${clock(Date.parse(past.since) / 1000, true)}.` : 'None in the audit log.')]
   return [title, element('ol', 'history', ...items)]
 }
 
@@ -83,18 +83,19 @@ function show(entry, trouble) {
   if (trouble) {
     place.replaceChildren(element('p', '', trouble))
   } else if (!entry.token && !entry.waiters) {
-    place.replaceChildren(element('p', '', 'Free: nobody holds it, nobody waits.'), ...history(opened.past))
+    place.replaceChildren(element('p', '', 'Free: no holder or waiters.'), ...history(opened.past))
   } else {
-    const stuck = entry.waiters > 0 && entry.held_seconds >= stuckAfter
+    const stuck = isStuck(entry)
     const facts = entry.token ? [
-      fact('Holder', '', element('b', '', entry.holder ?? '-'), ' ', entry.address ?? 'is not connected any more'),
+      fact('Holder', '', element('b', '', entry.holder ?? '-'), ' ', entry.reserved ? 'reservation' : entry.address ?? 'disconnected'),
       fact('Held for', stuck ? 'alert' : '', element('b', '', duration(entry.held_seconds))),
       fact('Lease', '', element('b', '', `${duration(Math.ceil(entry.lease_left_seconds))} left`)),
       fact('Token', 'token', element('b', '', `${entry.token}`)),
     ] : [fact('Holder', '', element('b', '', 'none'))]
+    if (entry.reservations_waiting) facts.push(fact('Waiting reservations', '', element('b', '', number(entry.reservations_waiting))))
     const queue = entry.queue.map((waiter, i) => element('li', '', element('span', 'place', `${i + 1}`), element('span', '', waiter.client),
       element('span', 'address', (waiter.address ?? '').replace(/:\d+$/, '')), element('span', 'number', duration(waiter.waited_seconds))))
-    const heading = entry.waiters === 0 ? 'Nobody waits' : entry.waiters > queue.length ? `First ${queue.length} of ${number(entry.waiters)} waiters` : 'Waiters'
+    const heading = entry.waiters === 0 ? 'No connected waiters' : entry.waiters > queue.length ? `First ${queue.length} of ${number(entry.waiters)} waiters` : 'Waiters'
     place.replaceChildren(element('dl', '', ...facts), ...history(opened.past), element('h3', '', heading), element('ol', '', ...queue))
   }
   const footer = panel.querySelector('footer')
@@ -112,8 +113,8 @@ function field(label, name, type = 'text') {
 function askToRelease() {
   const {name, entry} = opened
   const form = element('form', 'releasing',
-    element('p', '', 'Ends the hold of ', element('b', '', entry.holder), `, token ${entry.token}. The next waiter gets the key at once.`),
-    field('Type the key again', 'key'), field('Why', 'why'))
+    element('p', '', 'Force-releases the lock of ', element('b', '', entry.holder), `, token ${entry.token}. The next waiter gets the key immediately.`),
+    field('Type the key again', 'key'), field('Reason', 'why'))
   if (!hasAdminToken()) form.append(field('Admin token', 'token', 'password'))
   const said = element('p', 'said')
   said.setAttribute('role', 'alert')
@@ -122,7 +123,7 @@ function askToRelease() {
   form.addEventListener('submit', async event => {
     event.preventDefault()
     if (form.elements.key.value !== name) {
-      write(said, 'That is another key.')
+      write(said, 'The key does not match.')
       form.elements.key.select()
       return
     }
@@ -134,13 +135,13 @@ function askToRelease() {
       document.dispatchEvent(new Event('released'))
     } catch (error) {
       if (error.status === 409) {
-        endForm(`Token ${entry.token} had gone already. Nothing was changed.`)
+        endForm(`Token ${entry.token} no longer holds the key. Nothing was changed.`)
         return
       }
       if (error.status === 401 || error.status === 403) setAdminToken('')
       if (!form.elements.token && !hasAdminToken()) form.insertBefore(field('Admin token', 'token', 'password'), said)
       const unsure = !error.status || error.status === 502 // it may have been done before the answer was lost
-      write(said, `${unsure ? 'Perhaps released, look who holds it' : 'Not released'}: ${error.message}`)
+      write(said, `${unsure ? 'Outcome unknown; check the holder' : 'Not released'}: ${error.message}`)
       send.disabled = false
     }
   })
@@ -158,7 +159,7 @@ function endForm(text) {
 }
 
 document.addEventListener('keydown', event => {
-  if (event.key !== 'Escape' || panel.hidden) return
+  if (event.key !== 'Escape' || panel.hidden || document.querySelector('dialog[open]')) return
   if (panel.querySelector('form')) endForm('')
   else closePanel()
 })

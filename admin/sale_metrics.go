@@ -1,0 +1,69 @@
+package admin
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ticketing-go/ticketing/locktable"
+)
+
+// maxLabeledSemaphores bounds the semaphores that have their own series in one scrape.
+const maxLabeledSemaphores = 100
+
+// busiest returns the first limit semaphores: stalled ones, then by waiters, permits in use and name. It does not modify all.
+func busiest(all []locktable.SemaphoreView, limit int) []locktable.SemaphoreView {
+	ranked := slices.Clone(all)
+	slices.SortFunc(ranked, func(a, b locktable.SemaphoreView) int {
+		switch {
+		case a.Stalled == b.Stalled:
+			return cmp.Or(b.Waiting-a.Waiting, b.Held+b.Offered-a.Held-a.Offered, cmp.Compare(a.Name, b.Name))
+		case a.Stalled:
+			return -1
+		}
+		return 1
+	})
+	return ranked[:min(limit, len(ranked))]
+}
+
+// stalledSemaphore returns the name of the first stalled semaphore, or "".
+func (n *Numbers) stalledSemaphore() string {
+	for i := range n.Semaphores {
+		if n.Semaphores[i].Stalled {
+			return n.Semaphores[i].Name
+		}
+	}
+	return ""
+}
+
+func (p page) reservations(n *Numbers) {
+	r := &n.Reservations
+	p.gauge("reservations", float64(r.Waiting), "waiting")
+	p.gauge("reservations", float64(r.Offered), "offered")
+	p.gauge("reservations", float64(r.Held), "held")
+	p.gauge("reservation_budget_ratio", r.BudgetUsed)
+	p.gauge("reservation_keys", float64(r.Keys))
+	p.counter("reservations_created_total", float64(r.Created))
+	p.counter("reservations_idled_out_total", float64(r.IdledOut))
+	p.counter("reservation_expiries_total", float64(r.Expiries))
+	p.counter("reservation_missed_offers_total", float64(r.MissedOffers))
+	p.counter("busy_total", float64(r.Busy), "reservations")
+	p.counter("busy_total", float64(r.DirectAcquires), "semaphore_key")
+	p.gauge("http_parked_polls", float64(n.HTTPParkedPolls))
+	p.counter("http_auth_failures_total", float64(n.HTTPAuthFailures))
+}
+
+func (p page) semaphores(all []locktable.SemaphoreView) {
+	p.gauge("semaphores", float64(len(all)))
+	labeled := busiest(all, maxLabeledSemaphores)
+	for i := range labeled {
+		s := &labeled[i]
+		p.gauge("semaphore_info", 1, s.Name, s.State.String())
+		p.gauge("semaphore_capacity", float64(s.Capacity), s.Name)
+		p.gauge("semaphore_reservations", float64(s.Waiting), s.Name, "waiting")
+		p.gauge("semaphore_reservations", float64(s.Offered), s.Name, "offered")
+		p.gauge("semaphore_reservations", float64(s.Held), s.Name, "held")
+		p.counter("semaphore_grants_total", float64(s.Granted), s.Name)
+		p.counter("semaphore_missed_offers_total", float64(s.MissedOffers), s.Name)
+		p.flag("semaphore_stalled", s.Stalled, s.Name)
+	}
+}

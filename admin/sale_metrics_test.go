@@ -1,0 +1,38 @@
+package admin
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/ticketing-go/ticketing/locktable"
+)
+
+// manySemaphores returns more than a scrape labels. The stalled one has the fewest waiters and the last name.
+func manySemaphores() (all []locktable.SemaphoreView) {
+	for i := range 2 * maxLabeledSemaphores {
+		all = append(all, locktable.SemaphoreView{Name: fmt.Sprintf("door%03d", i), Waiting: 2 + i})
+	}
+	return append(all, locktable.SemaphoreView{Name: `z"`, Waiting: 1, Offered: 2, Held: 3, Capacity: 9, Granted: 8, MissedOffers: 4, Stalled: true})
+}
+
+func TestSemaphoreSeriesAreBoundedAndIncludeStalledOnes(t *testing.T) {
+	_, url := startPages(t)
+	_, body := get(t, url+"/metrics")
+	if n := strings.Count(body, `{semaphore="`); n != 8*maxLabeledSemaphores {
+		t.Errorf("%d series have a semaphore label, want 8 for each of %d", n, maxLabeledSemaphores)
+	}
+	for _, line := range []string{
+		"semaphores 201", `semaphore_stalled{semaphore="z\""} 1`, `semaphore_capacity{semaphore="z\""} 9`,
+		`semaphore_reservations{semaphore="z\"",state="offered"} 2`, `semaphore_reservations{semaphore="z\"",state="held"} 3`,
+		`semaphore_grants_total{semaphore="z\""} 8`, `semaphore_missed_offers_total{semaphore="z\""} 4`,
+		`semaphore_reservations{semaphore="door199",state="waiting"} 201`,
+	} {
+		if !strings.Contains(body, "\n"+metricPrefix+line+"\n") {
+			t.Errorf("missing: %s", line)
+		}
+	}
+	if _, status := get(t, url+"/status"); !strings.Contains(status, `"stalled_semaphore": "z\""`) {
+		t.Errorf("/status does not name the stalled semaphore: %s", status)
+	}
+}
