@@ -60,9 +60,9 @@ func (a *access) permit(w http.ResponseWriter, r *http.Request) bool {
 	case reads && (slices.Contains(public, r.URL.Path) || onLoopback(r)):
 		return true
 	case !a.given && reads:
-		http.Error(w, "set ADMIN_TOKEN to read this from another machine", http.StatusForbidden)
+		http.Error(w, "remote access is disabled; set ADMIN_TOKEN on the node", http.StatusForbidden)
 	case !a.given:
-		http.Error(w, "set ADMIN_TOKEN to change things here", http.StatusForbidden)
+		http.Error(w, "the admin API is read-only; set ADMIN_TOKEN on the node", http.StatusForbidden)
 	default:
 		return a.prove(w, r)
 	}
@@ -74,14 +74,14 @@ func (a *access) prove(w http.ResponseWriter, r *http.Request) bool {
 	token, ok := bearerToken(r)
 	if !ok {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="ticketing"`)
-		http.Error(w, "the admin token is missing: Authorization: Bearer TOKEN", http.StatusUnauthorized)
+		http.Error(w, "the admin token is missing; send Authorization: Bearer TOKEN", http.StatusUnauthorized)
 		return false
 	}
 	from, _ := netip.ParseAddrPort(r.RemoteAddr)
 	now := time.Since(a.began)
 	if wait := a.book.Wait(from.Addr(), now); wait > 0 {
 		w.Header().Set("Retry-After", strconv.Itoa(int((wait+time.Second-1)/time.Second)))
-		http.Error(w, "too many wrong admin tokens from this address: wait", http.StatusTooManyRequests)
+		http.Error(w, "too many invalid admin tokens from this address; retry later", http.StatusTooManyRequests)
 		return false
 	}
 	given := sha256.Sum256([]byte(token))
@@ -90,7 +90,7 @@ func (a *access) prove(w http.ResponseWriter, r *http.Request) bool {
 	}
 	a.book.Failed(from.Addr(), now)
 	w.Header().Set("WWW-Authenticate", `Bearer realm="ticketing", error="invalid_token"`)
-	http.Error(w, "the admin token is wrong", http.StatusUnauthorized)
+	http.Error(w, "invalid admin token", http.StatusUnauthorized)
 	return false
 }
 

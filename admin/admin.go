@@ -229,7 +229,7 @@ func (p *pages) forMembers() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(semaphoresHeader, "1")
 		if !p.source.Leads() {
-			http.Error(w, "this member does not lead", http.StatusServiceUnavailable)
+			http.Error(w, "this member is not the leader; retry", http.StatusServiceUnavailable)
 			return
 		}
 		mux.ServeHTTP(w, r)
@@ -250,7 +250,7 @@ func (p *pages) short(h http.Handler) http.Handler {
 			h.ServeHTTP(w, r)
 		case <-r.Context().Done():
 		case <-late.C:
-			http.Error(w, "too many requests at a time", http.StatusServiceUnavailable)
+			http.Error(w, "too many concurrent requests; retry", http.StatusServiceUnavailable)
 		}
 	})
 }
@@ -280,7 +280,7 @@ func (p *pages) stream(h http.Handler) http.Handler {
 			_ = stream.SetReadDeadline(time.Time{}) // the request has been read
 			h.ServeHTTP(patient{w, stream}, r)
 		default:
-			http.Error(w, "too many streams are open: close a tab", http.StatusServiceUnavailable)
+			http.Error(w, "too many open streams; close a dashboard tab or a watch", http.StatusServiceUnavailable)
 		}
 	})
 }

@@ -14,7 +14,7 @@ import (
 // audit is GET /audit: what this node has written, as lines of JSON.
 func (p *pages) audit(w http.ResponseWriter, r *http.Request) {
 	if p.auditDir == "" {
-		http.Error(w, "this node writes no audit: AUDIT_DIR is not set", http.StatusNotFound)
+		http.Error(w, "this node has no audit log; set AUDIT_DIR", http.StatusNotFound)
 		return
 	}
 	since, err := parseTime(r.URL.Query().Get("since"))
@@ -28,7 +28,7 @@ func (p *pages) audit(w http.ResponseWriter, r *http.Request) {
 	if err == nil || r.Context().Err() != nil { // whoever asked has gone
 		return
 	}
-	p.log.Warn("GET /audit: the audit cannot be read to its end", "error", err.Error())
+	p.log.Warn("GET /audit: cannot read the audit log", "error", err.Error())
 	panic(http.ErrAbortHandler) // what was sent must not look like all there is
 }
 
@@ -45,7 +45,7 @@ func (p *pages) holds(w http.ResponseWriter, r *http.Request) {
 	if a.Known {
 		ends, since, err := audit.Last(p.auditDir, a.Key, holdsShown)
 		if err != nil {
-			http.Error(w, "the audit cannot be read: "+err.Error(), http.StatusInternalServerError)
+			http.Error(w, "cannot read the audit log: "+err.Error(), http.StatusInternalServerError)
 			return
 		}
 		a.Since = since

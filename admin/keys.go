@@ -229,7 +229,7 @@ func keyOf(r *http.Request, behind string) (key string, ok bool) {
 func (p *pages) key(w http.ResponseWriter, r *http.Request) {
 	name, ok := keyOf(r, "")
 	if !ok {
-		http.Error(w, "which key?", http.StatusNotFound)
+		http.Error(w, "missing key; use /keys/KEY", http.StatusNotFound)
 		return
 	}
 	writeJSON(w, p.lookAt(r.Context(), name))

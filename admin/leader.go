@@ -59,10 +59,10 @@ func newLeaderProxy(source Source, failures *log.Logger) *leaderProxy {
 					return
 				}
 				if !errors.As(err, new(errNotAsked)) && r.Method != http.MethodGet && r.Method != http.MethodHead {
-					http.Error(w, "no response from the leader; outcome unknown: look who holds the key, or show the semaphore: "+err.Error(), statusUnsure)
+					http.Error(w, "no response from the leader; outcome unknown: check the key or semaphore before retrying: "+err.Error(), statusUnsure)
 					return
 				}
-				http.Error(w, "the leader cannot be asked: "+err.Error(), http.StatusServiceUnavailable)
+				http.Error(w, "cannot reach the leader: "+err.Error(), http.StatusServiceUnavailable)
 			},
 		},
 	}
@@ -127,7 +127,7 @@ func (l *leaderProxy) news(ctx context.Context, after int64) (news dashboard.New
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return news, fmt.Errorf("admin: the leader answers %s", resp.Status)
+		return news, fmt.Errorf("admin: the leader returned %s", resp.Status)
 	}
 	return news, json.NewDecoder(io.LimitReader(resp.Body, maxNewsBytes)).Decode(&news)
 }

@@ -29,7 +29,7 @@ const maxWhyBytes = 200
 func (p *pages) release(w http.ResponseWriter, r *http.Request) {
 	key, ok := keyOf(r, "/release")
 	if !ok {
-		http.Error(w, "POST goes to /keys/KEY/release", http.StatusNotFound)
+		http.Error(w, "unknown route; use POST /keys/KEY/release", http.StatusNotFound)
 		return
 	}
 	var q answer.Release
@@ -44,7 +44,7 @@ func (p *pages) release(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if q.Why = strings.TrimSpace(q.Why); q.Token == 0 || q.Why == "" || len(q.Why) > maxWhyBytes || !utf8.ValidString(q.Why) || strings.ContainsFunc(q.Why, unicode.IsControl) {
-		http.Error(w, "token must be the holder's, and why 1..200 bytes of text without line breaks", http.StatusBadRequest)
+		http.Error(w, "token must be the holder's fencing token, and why must be 1..200 bytes of text on one line", http.StatusBadRequest)
 		return
 	}
 	by, _, _ := net.SplitHostPort(operatorOf(r))
@@ -55,7 +55,7 @@ func (p *pages) release(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusConflict)
 		return
 	case errors.Is(err, ErrNotLeading):
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		http.Error(w, "this node lost leadership; check the key's holder and retry", http.StatusServiceUnavailable)
 		return
 	default:
 		http.Error(w, err.Error(), statusUnsure)

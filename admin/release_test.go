@@ -144,8 +144,8 @@ func TestAReleaseWhoseAnswerIsLost(t *testing.T) {
 		code   int
 		says   string
 	}{
-		{&silentLeader{}, "POST", 502, "look who holds the key"}, {&silentLeader{}, "GET", 503, "cannot be asked"},
-		{&absentLeader{}, "POST", 503, "cannot be asked"},
+		{&silentLeader{}, "POST", 502, "outcome unknown"}, {&silentLeader{}, "GET", 503, "cannot reach the leader"},
+		{&absentLeader{}, "POST", 503, "cannot reach the leader"},
 	} {
 		p, w := newPages(t.Context(), c.source, Config{Log: slog.New(slog.DiscardHandler)}), httptest.NewRecorder()
 		p.atLeader(p.keys).ServeHTTP(w, httptest.NewRequest(c.method, "http://leader/keys/k/release", strings.NewReader("{}")))

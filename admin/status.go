@@ -11,7 +11,7 @@ import (
 // GraceReason is the reason for which a node in a grace is not ready.
 func GraceReason(left time.Duration) string {
 	seconds := (left + time.Second - 1) / time.Second
-	return fmt.Sprintf("grace: no grants for another %d seconds, since holders may have been forgotten", seconds)
+	return fmt.Sprintf("grace: no grants for another %d seconds, until earlier leases have expired", seconds)
 }
 
 // StatusPage is /status. Its names are part of what operators rely on: they are added to, not changed.
@@ -85,7 +85,7 @@ type StatusBusyShare struct {
 func newStatusPage(s *Numbers, ready bool, reason string) *StatusPage {
 	t := &s.Table
 	p := &StatusPage{
-		Notice: "what this node believes at this moment; it may be stale", Node: s.Node, Mode: s.Mode, Version: s.Version,
+		Notice: "this node's local view; it may be stale", Node: s.Node, Mode: s.Mode, Version: s.Version,
 		Commit: s.Commit, Ready: ready, Reason: reason, UptimeS: s.Uptime.Seconds(), GraceLeftS: s.GraceLeft.Seconds(),
 		Keys: t.Keys, KeysHeld: t.Held, Waiters: t.Waiters, IdleKeys: s.IdleKeys, Connections: s.Loops.Connections,
 		InFlight: StatusInFlight{s.InFlightAcquires, s.InFlightReleases}, GatesClosed: []string{},

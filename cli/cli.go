@@ -117,7 +117,7 @@ func (w *World) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "ticketing",
 		Version:       strings.TrimSpace(version + " " + commit + " " + runtime.Version()),
-		Short:         "Take keys, first come, first served, and look after the servers that give them",
+		Short:         "Acquire distributed locks and administer Ticketing servers",
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Args:          unknown,
@@ -132,8 +132,8 @@ func (w *World) root() *cobra.Command {
 	root.SetIn(w.In)
 	root.SetOut(w.Out)
 	root.SetErr(w.Errs)
-	root.AddGroup(&cobra.Group{ID: "keys", Title: "Keys:"}, &cobra.Group{ID: "sale", Title: "During a sale:"},
-		&cobra.Group{ID: "cluster", Title: "Servers:"}, &cobra.Group{ID: "load", Title: "Rehearsals:"})
+	root.AddGroup(&cobra.Group{ID: "keys", Title: "Locks:"}, &cobra.Group{ID: "sale", Title: "Monitoring and control:"},
+		&cobra.Group{ID: "cluster", Title: "Servers:"}, &cobra.Group{ID: "load", Title: "Load and fault testing:"})
 	root.AddCommand(w.saleCommands()...)
 	root.AddCommand(w.lockCommand(), guardCommandOf(w), w.acquireCommand())
 	root.AddCommand(w.initCommand(), w.membersCommand(), w.graceCommand())

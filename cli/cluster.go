@@ -12,7 +12,7 @@ import (
 )
 
 const peerHelp = `
-It speaks to a node's peer port: --peer, or that of a member of CLUSTER, which is its port plus PEER_PORT_OFFSET. From the
+Connects to --peer, or to the members in CLUSTER at their client port plus PEER_PORT_OFFSET. Credentials come from the
 environment: PEER_TOKEN or PEER_TOKEN_FILE, PEER_TLS_CERT, PEER_TLS_KEY, PEER_TLS_CA.`
 
 // lastToken is the highest fencing token (PROTOCOL.md section 3).
@@ -24,29 +24,29 @@ func (w *World) initCommand() *cobra.Command {
 	var abandon, asJSON bool
 	c := &cobra.Command{
 		Use: "init", GroupID: "cluster", Args: cobra.NoArgs,
-		Short: "Form the cluster, once, when all members are up",
-		Long: "Forms the cluster, once, when all members are up. Where an earlier one has lost its memory, give --first-token, above every\n" +
-			"token that the database has seen: with lower ones it would refuse all writes.\n" + peerHelp,
+		Short: "Bootstrap a new cluster",
+		Long: "Bootstraps a cluster. Run it once, when all members are up. When replacing a cluster that lost its state, set --first-token\n" +
+			"above every token that the database has seen, or the database will reject all writes.\n" + peerHelp,
 	}
 	f := c.Flags()
-	f.StringVar(&peer, "peer", "", "peer port of a member, `host:port`")
-	f.Var(countFlag[uint64]{&first}, "first-token", "first fencing token `N`, above all that databases have seen")
-	f.Var((*wholeSeconds)(&grace), "grace", "`seconds` without a grant, for keys that are held under an older cluster")
-	f.BoolVar(&abandon, "abandon", false, "clear the promises of an init that did not end, and form nothing")
+	f.StringVar(&peer, "peer", "", "peer address of a member, `host:port`")
+	f.Var(countFlag[uint64]{&first}, "first-token", "first fencing token `N`, above any that a database has seen")
+	f.Var((*wholeSeconds)(&grace), "grace", "grace period in `seconds`, so that the previous cluster's leases expire")
+	f.BoolVar(&abandon, "abandon", false, "cancel an unfinished bootstrap")
 	f.BoolVar(&asJSON, "json", false, "print JSON")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if abandon && (f.Changed("first-token") || f.Changed("grace") || asJSON) {
-			return usage("--abandon forms nothing: it goes without --first-token, --grace and --json")
+			return usage("--abandon cannot be combined with --first-token, --grace or --json")
 		}
 		if f.Changed("first-token") && (first == 0 || first > lastToken) {
-			return usage("--first-token %d: allowed are 1..%d", first, uint64(lastToken))
+			return usage("--first-token %d: must be in 1..%d", first, uint64(lastToken))
 		}
 		return w.atPeer(peer, func(a peers.Admin) error {
 			if abandon {
 				if err := a.Abandon(); err != nil {
 					return err
 				}
-				fmt.Fprintln(w.Out, "all promises are cleared")
+				fmt.Fprintln(w.Out, "bootstrap abandoned")
 				return nil
 			}
 			var g *uint64
@@ -60,9 +60,9 @@ func (w *World) initCommand() *cobra.Command {
 			if asJSON {
 				return json.NewEncoder(w.Out).Encode(formed)
 			}
-			fmt.Fprintf(w.Out, "formed cluster %s, first token %d, no grant for %v\n", formed.Cluster, formed.FirstToken, formed.Grace)
+			fmt.Fprintf(w.Out, "bootstrapped cluster %s, first token %d, grace period %v\n", formed.Cluster, formed.FirstToken, formed.Grace)
 			if formed.Grace > 0 {
-				fmt.Fprintln(w.Out, "holders of before may still be at work; where their leases were shorter: ticketing grace SECONDS")
+				fmt.Fprintln(w.Out, "nothing is granted until earlier leases expire; if they were shorter, run: ticketing grace SECONDS")
 			}
 			return nil
 		})
@@ -75,8 +75,8 @@ func (w *World) graceCommand() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "grace SECONDS", GroupID: "cluster", Args: exactly("SECONDS"),
-		Short: "Have a grace that is running end that soon",
-		Long:  "Has a grace that is running end within SECONDS: for when the leases of before were shorter.\n" + peerHelp,
+		Short: "Shorten the current grace period",
+		Long:  "Ends the current grace period within SECONDS. This is safe only if all earlier leases expire by then.\n" + peerHelp,
 		RunE: func(_ *cobra.Command, args []string) error {
 			seconds, err := parseWholeSeconds(args[0])
 			if err != nil {
@@ -89,12 +89,12 @@ func (w *World) graceCommand() *cobra.Command {
 				if asJSON {
 					return json.NewEncoder(w.Out).Encode(map[string]uint64{"ends_within_seconds": seconds})
 				}
-				fmt.Fprintf(w.Out, "the grace ends within %d s\n", seconds)
+				fmt.Fprintf(w.Out, "the grace period ends within %d s\n", seconds)
 				return nil
 			})
 		},
 	}
-	c.Flags().StringVar(&peer, "peer", "", "peer port of a member, `host:port`")
+	c.Flags().StringVar(&peer, "peer", "", "peer address of a member, `host:port`")
 	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return c
 }
@@ -104,13 +104,13 @@ func (w *World) membersCommand() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "members", GroupID: "cluster", Args: cobra.NoArgs,
-		Short: "Show the members of the cluster, or change them",
-		Long:  "Shows the members of the cluster.\n" + peerHelp,
+		Short: "List or change cluster members",
+		Long:  "Lists the cluster members with their state and replication lag.\n" + peerHelp,
 		RunE: func(*cobra.Command, []string) error {
 			return w.atPeers(peer, func(a peers.Admin) error { return w.showMembers(a, asJSON) })
 		},
 	}
-	c.PersistentFlags().StringVar(&peer, "peer", "", "peer port of a member, `host:port`")
+	c.PersistentFlags().StringVar(&peer, "peer", "", "peer address of a member, `host:port`")
 	c.PersistentFlags().BoolVar(&asJSON, "json", false, "print JSON")
 	change := func(do func(peers.Admin) error) error {
 		return w.atPeers(peer, func(a peers.Admin) error {
@@ -118,14 +118,14 @@ func (w *World) membersCommand() *cobra.Command {
 				return err
 			}
 			if err := w.showMembers(a, asJSON); err != nil { // no failure: the change has been made
-				fmt.Fprintln(w.Errs, "ticketing: it is done, but who is a member now cannot be shown:", oneLine(err))
+				fmt.Fprintln(w.Errs, "ticketing: the change succeeded, but listing the members failed:", oneLine(err))
 			}
 			return nil
 		})
 	}
 	c.AddCommand(&cobra.Command{
 		Use: "replace SLOT ADDRESS", Args: exactly("SLOT", "ADDRESS"),
-		Short: "Give a slot to the node with that client address, and show the members",
+		Short: "Assign a slot to the node at a client address",
 		RunE: func(_ *cobra.Command, args []string) error {
 			slot, err := readSlot(args[0])
 			if err != nil {
@@ -135,7 +135,7 @@ func (w *World) membersCommand() *cobra.Command {
 		},
 	}, &cobra.Command{
 		Use: "remove SLOT", Args: exactly("SLOT"),
-		Short: "Take the member in that slot out, and show the others",
+		Short: "Remove the member in a slot",
 		RunE: func(_ *cobra.Command, args []string) error {
 			slot, err := readSlot(args[0])
 			if err != nil {
@@ -150,7 +150,7 @@ func (w *World) membersCommand() *cobra.Command {
 func readSlot(s string) (int, error) {
 	slot, err := strconv.Atoi(s)
 	if err != nil || slot < 0 || slot > 4 {
-		return 0, usage("slot %q: allowed are 0..4", s)
+		return 0, usage("slot %q: must be in 0..4", s)
 	}
 	return slot, nil
 }

@@ -122,7 +122,7 @@ func TestClusterCommands(t *testing.T) {
 		code       int
 	}{
 		{"members", "not ready: not part of a cluster: run", exitGood},
-		{"init --abandon", "cleared", exitGood},
+		{"init --abandon", "abandoned", exitGood},
 		{"init --first-token 77 --grace 0 --json", `"first_token":77,"grace_ns":0}`, exitGood},
 		{"init", "already", exitBad},
 		{"init --abandon", "part of cluster", exitBad},

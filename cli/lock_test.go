@@ -113,7 +113,7 @@ func TestExitCodes(t *testing.T) {
 		{"", "release k x", exitUsage, "token"},
 		{"", "release k", exitUsage, "KEY and TOKEN"},
 		{"", "release k --force", exitUsage, "--why"},
-		{"", "release --force --help", 0, "from whoever has it"},
+		{"", "release --force --help", 0, "Force-releases a lock"},
 		{"", "keys --nonsense", exitUsage, "-nonsense: see ticketing keys --help"},
 		{"", "top --help", 0, "usage: ticketing top"},
 	} {

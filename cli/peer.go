@@ -49,7 +49,7 @@ func (w *World) atPeers(peer string, do func(peers.Admin) error) error {
 	if err == nil || errors.As(err, &no) {
 		return err
 	}
-	return fmt.Errorf("%w (asked %s): look whether a node is up there, and ask again", err, strings.Join(at, ", "))
+	return fmt.Errorf("%w (tried %s); check that the node is running and retry", err, strings.Join(at, ", "))
 }
 
 func (w *World) peers() (out []string, err error) {
@@ -63,7 +63,7 @@ func (w *World) peers() (out []string, err error) {
 	}
 	list := input.Servers(w.setting("CLUSTER"))
 	if len(list) == 0 {
-		return nil, errors.New("which node? Give --peer ADDR (its peer port), or CLUSTER in the environment")
+		return nil, errors.New("no node specified; pass --peer HOST:PORT or set CLUSTER")
 	}
 	for _, m := range list {
 		p, err := peers.PeerAddress(m, offset)
@@ -80,7 +80,7 @@ func (w *World) admin() (a peers.Admin, err error) {
 	a.Token = []byte(w.setting("PEER_TOKEN"))
 	if file := w.setting("PEER_TOKEN_FILE"); file != "" {
 		if len(a.Token) > 0 {
-			return a, errors.New("PEER_TOKEN and PEER_TOKEN_FILE are both given")
+			return a, errors.New("PEER_TOKEN and PEER_TOKEN_FILE are both set; unset one")
 		}
 		token, err := w.warned(input.ReadPassphrase(file)) // an embedded node's secret may contain spaces
 		if err != nil {

@@ -50,7 +50,7 @@ func (w *World) saleCommands() (all []*cobra.Command) {
 			RunE: func(c *cobra.Command, args []string) error {
 				return w.operate(c.Context(), append([]string{name}, args...))
 			},
-			ValidArgsFunction: w.completeOperator(takes),
+			Long: c.Long(), ValidArgsFunction: w.completeOperator(takes),
 		}
 		command.Flags().AddGoFlagSet(c.Flags()) // for shells and manual pages
 		all = append(all, command)

@@ -18,7 +18,7 @@ func (w *World) semaphoreCommand() *cobra.Command {
 	}
 	for _, c := range operator.SemaphoreCommands(w.operators()) {
 		sub := &cobra.Command{
-			Use: strings.TrimPrefix(c.Use, "semaphore "), Short: strings.ToUpper(c.Short[:1]) + c.Short[1:],
+			Use: strings.TrimPrefix(c.Use, "semaphore "), Short: strings.ToUpper(c.Short[:1]) + c.Short[1:], Long: c.Long(),
 			DisableFlagParsing: true, DisableFlagsInUseLine: true, ValidArgsFunction: cobra.NoFileCompletions,
 			RunE: func(sub *cobra.Command, args []string) error {
 				return w.operate(sub.Context(), append([]string{group.Name(), sub.Name()}, args...))

@@ -117,7 +117,7 @@ func TestFeedGoesOnAfterLeaderChange(t *testing.T) {
 		if leaderless < 2 || leaderless > 5 {
 			t.Errorf("%d rows without a leader, want 2 to 5", leaderless)
 		}
-		if want := []string{"a:1 leads", "b:1 leads", "a:1 is down"}; !slices.Equal(marks, want) {
+		if want := []string{"a:1 became leader", "b:1 became leader", "a:1 is down"}; !slices.Equal(marks, want) {
 			t.Errorf("marks: got %q, want %q", marks, want)
 		}
 		if got := rowsOf(s.feeds[2]); got[len(got)-2].Grants != 7 || len(got) < len(want)-2 {

@@ -8,27 +8,27 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ticketing-go/ticketing/audit"
 )
 
-const auditHelp = `Reads files of AUDIT_DIR, from any members and in any order, or whole directories; prints what happened in the order in which it did,
-and checks it: every token once, no two holders of a key at once. It asks no server.
+const auditHelp = `Merges audit files or directories from any members and prints the events in commit order. Verifies that each token was
+granted once and that no key had two holders. Needs no server.
 
-It says what is missing, but for one case: a node alone without DATA_DIR that was killed may lack its last lines. Its file has no stop at
-the end then.
+Missing events are reported, except the last events of a killed standalone node without DATA_DIR, whose file has no final stop event.
 
-  ticketing audit /var/log/ticketing --key seat-4711
+    ticketing audit /var/log/ticketing --key seat-4711
 
-Exit code 1: the files cannot be read, or they say what must never be.`
+Exits with 1 if a file cannot be read or verification fails.`
 
 func (w *World) auditCommand() *Command {
 	var want audit.Filter
-	c := newCommand("show who held what, from audit files, and check them", auditHelp, "audit", "FILE...")
-	c.flags.StringVar(&want.Key, "key", "", "only this key")
-	c.flags.StringVar(&want.Client, "client", "", "only holders of this name")
-	c.flags.Uint64Var(&want.Token, "token", 0, "only this fencing token")
-	asJSON := c.flags.Bool("json", false, "print the lines as they are in the files")
+	c := newCommand("print and verify the audit log", auditHelp, "audit", "FILE...")
+	c.flags.StringVar(&want.Key, "key", "", "show only this `key` or semaphore")
+	c.flags.StringVar(&want.Client, "client", "", "show only this client `name`")
+	c.flags.Uint64Var(&want.Token, "token", 0, "show only this fencing `token`")
+	asJSON := c.flags.Bool("json", false, "print one JSON event per line")
 	c.run = func(_ context.Context, args []string) error { return w.readAudit(args, want, *asJSON) }
 	return c
 }
@@ -49,7 +49,7 @@ func (w *World) readAudit(paths []string, want audit.Filter, asJSON bool) error 
 			if _, err := os.ReadDir(path); err != nil {
 				return err
 			}
-			return fmt.Errorf("%s: %w: no audit files there", path, fs.ErrNotExist)
+			return fmt.Errorf("%s: %w: the directory contains no audit files", path, fs.ErrNotExist)
 		}
 		files = append(files, found...)
 	}
@@ -69,13 +69,16 @@ func (w *World) readAudit(paths []string, want audit.Filter, asJSON bool) error 
 		fmt.Fprintln(w.Errs, "missing:", u)
 	}
 	if len(report.Faults) > 0 {
-		return fmt.Errorf("this must never be: %s", strings.Join(report.Faults, "; "))
+		return fmt.Errorf("audit verification failed: %s", strings.Join(report.Faults, "; "))
 	}
 	return nil
 }
 
 // inWords is one event as a line for people.
 func inWords(e *audit.Event) string {
+	if e.Semaphore != nil {
+		return changeInWords(e)
+	}
 	keys := make([]string, len(e.Keys))
 	for i, k := range e.Keys {
 		keys[i] = printable(k)
@@ -88,12 +91,33 @@ func inWords(e *audit.Event) string {
 	case e.Event == audit.Grant && e.Waited > 0:
 		line += fmt.Sprintf(", waited %s", span(e.Waited))
 	case e.Event == audit.Gap:
-		line += fmt.Sprintf("from token %d to %d nothing was written", e.From, e.Next)
+		line += fmt.Sprintf("events between tokens %d and %d are missing", e.From, e.Next)
 	case e.Held > 0:
 		line += fmt.Sprintf(", held for %s", span(e.Held))
+	}
+	if e.Serial != 0 {
+		line += fmt.Sprint(", reservation ", e.Serial)
 	}
 	if e.Note != "" {
 		line += fmt.Sprintf(" (%s)", printable(e.Note))
 	}
 	return strings.TrimRight(line, " ")
+}
+
+func changeInWords(e *audit.Event) string {
+	s := e.Semaphore
+	text := fmt.Sprintf("%s  %s, capacity %d", printable(s.Name), printable(s.State), s.Capacity)
+	if s.Rate != "" {
+		text += ", rate " + printable(s.Rate)
+	}
+	if !s.OpenAt.IsZero() {
+		text += fmt.Sprintf(", open at %s, shuffle %t", s.OpenAt.Format(time.RFC3339), s.Shuffle)
+	}
+	if s.Reason != "" {
+		text += fmt.Sprintf(", reason %q", s.Reason)
+	}
+	if e.Note != "" {
+		text += " (" + printable(e.Note) + ")"
+	}
+	return fmt.Sprintf("%-27s  %s %7s  %s", e.Time, e.Event, printable(s.Change), text)
 }

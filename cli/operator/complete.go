@@ -17,6 +17,9 @@ const (
 // Flags are those of a command, for its documentation and for shells that complete them.
 func (c *Command) Flags() *flag.FlagSet { return c.flags }
 
+// Long returns the full description, for manual pages.
+func (c *Command) Long() string { return strings.TrimSpace(c.long) }
+
 // special are characters that a shell reads as more than themselves.
 const special = "\"'`$&;|<>()[]{}*?!#~\\^"
 

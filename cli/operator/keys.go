@@ -21,8 +21,8 @@ import (
 func (w *World) keysCommand() *Command {
 	var prefix, sort string
 	var limit int
-	c := w.operator("show who holds which key, and how many wait",
-		"Shows the keys that most clients wait for, or those that are held or waited for longest.",
+	c := w.operator("list active keys with their holders and waiters",
+		"Lists active keys, by default those with the most waiters. WAITERS includes reservations; OLDEST does not.",
 		func(ctx context.Context, p *pages, _ []string) error {
 			keys, err := p.keys(ctx, prefix, sort, limit)
 			switch {
@@ -31,14 +31,14 @@ func (w *World) keysCommand() *Command {
 			case p.json:
 				return p.printJSON(keys)
 			case len(keys.Keys) == 0:
-				fmt.Fprintln(p.out, "no key is held")
+				fmt.Fprintln(p.out, "no active keys")
 				return nil
 			}
 			return printKeys(p.out, keys.Keys)
 		}, "keys")
-	c.flags.StringVar(&prefix, "prefix", "", "only keys that begin so")
-	c.flags.StringVar(&sort, "sort", "waiters", "what comes first: most `waiters`, the oldest waiter (oldest), the longest hold (held), or that of a key that is waited for (stuck)")
-	c.flags.IntVar(&limit, "limit", 20, "how many keys, 1000 at most")
+	c.flags.StringVar(&prefix, "prefix", "", "list only keys with this `prefix`")
+	c.flags.StringVar(&sort, "sort", "waiters", "sort `order`: waiters, oldest (longest wait), held (longest hold) or stuck (longest hold with waiters, excluding reservations)")
+	c.flags.IntVar(&limit, "limit", 20, "`number` of keys to list, up to 1000")
 	return c
 }
 
@@ -55,21 +55,29 @@ func printKeys(out io.Writer, keys []answer.Key) error {
 		k := &keys[i]
 		held, left, token, holder, address := "-", "-", "-", "free", "-"
 		if k.Token != 0 {
-			held, left, token, holder, address = span(k.Held), span(k.LeaseLeft), fmt.Sprint(k.Token), k.Holder, whereabouts(k.Address)
+			held, left, token, holder, address = span(k.Held), span(k.LeaseLeft), fmt.Sprint(k.Token), k.Holder, holderAddress(k)
 		}
 		oldest := "-"
 		if k.Waiters > 0 {
 			oldest = span(k.OldestWait)
 		}
-		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\t%s\t%s\t  %s\n", k.Waiters, oldest, held, left, token, holder, address, printable(k.Key))
+		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\t%s\t%s\t  %s\n", k.Waiters+k.Reservations, oldest, held, left, token, holder, address, printable(k.Key))
 	}
 	return t.Flush()
+}
+
+// holderAddress distinguishes a reservation, which never has a connection, from a holder that lost its own.
+func holderAddress(k *answer.Key) string {
+	if k.Reserved {
+		return "reservation"
+	}
+	return whereabouts(k.Address)
 }
 
 // whereabouts says from where a client is connected. That it is gone is what an operator must know of a holder.
 func whereabouts(address string) string {
 	if address == "" {
-		return "gone"
+		return "disconnected"
 	}
 	return address
 }
@@ -92,7 +100,7 @@ func span(seconds float64) string {
 }
 
 func (w *World) keyCommand() *Command {
-	return w.operator("show who holds a key, and who waits for it in which order", "Shows the holder of a key, its first 100 waiters, and, where AUDIT_DIR is set, how its last holds ended.",
+	return w.operator("show a key's holder and queue", "Shows a key's holder, its first 100 waiters and, if AUDIT_DIR is set, its recent holders.",
 		func(ctx context.Context, p *pages, args []string) error {
 			k, err := p.key(ctx, args[0])
 			switch {
@@ -105,7 +113,7 @@ func (w *World) keyCommand() *Command {
 			_ = p.get(ctx, "/holds?"+url.Values{"key": args}.Encode(), &before) // who holds it is worth telling without
 			switch {
 			case k.Token == 0 && k.Waiters == 0:
-				return errors.Join(printHolds(p.out, before.Holds), fmt.Errorf("%s is free: nobody holds it or waits for it", printable(args[0])))
+				return errors.Join(printHolds(p.out, before.Holds), fmt.Errorf("%s is free: it has no holder or waiters", printable(args[0])))
 			}
 			return errors.Join(printKey(p.out, k), printHolds(p.out, before.Holds))
 		}, "key", "KEY")
@@ -116,7 +124,7 @@ func printHolds(out io.Writer, holds []answer.Hold) error {
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	for i, h := range holds {
 		if i == 0 {
-			fmt.Fprintln(out, "before")
+			fmt.Fprintln(out, "recent holders")
 		}
 		at, err := time.Parse(time.RFC3339, h.Ended)
 		if err != nil {
@@ -145,7 +153,10 @@ func printKey(out io.Writer, k *answer.KeyWithQueue) error {
 	if k.Token == 0 {
 		fmt.Fprintln(out, "holder   none")
 	} else {
-		fmt.Fprintf(out, "holder   %s (%s)\ntoken    %d\nheld     for %s, lease ends in %s\n", k.Holder, whereabouts(k.Address), k.Token, span(k.Held), span(k.LeaseLeft))
+		fmt.Fprintf(out, "holder   %s (%s)\ntoken    %d\nheld     for %s, lease expires in %s\n", k.Holder, holderAddress(&k.Key), k.Token, span(k.Held), span(k.LeaseLeft))
+	}
+	if k.Reservations > 0 {
+		fmt.Fprintln(out, "waiting reservations", k.Reservations)
 	}
 	fmt.Fprintln(out, "waiters ", k.Waiters)
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
@@ -164,13 +175,13 @@ type force struct {
 
 func (w *World) releaseCommand() *Command {
 	var f force
-	c := w.operator("take a key from its holder", "Takes a key from whoever has it. It shows the holder, and asks for the key once more; scripts give --token and --yes.",
+	c := w.operator("force-release a lock", "Force-releases a lock, after showing its holder and asking for confirmation. In scripts, pass --token and --yes.",
 		func(ctx context.Context, p *pages, args []string) error { return w.releaseByForce(ctx, p, &f, args[0]) }, "release", "KEY")
 	c.Use += " --force --why TEXT"
-	c.flags.BoolVar(&f.on, "force", false, "yes, as an operator")
-	c.flags.StringVar(&f.why, "why", "", "the reason, for the log and the audit")
-	c.flags.BoolVar(&f.yes, "yes", false, "with --token: do not ask")
-	c.flags.Uint64Var(&f.token, "token", 0, "only if the holder has this token")
+	c.flags.BoolVar(&f.on, "force", false, "release another client's lock through the admin API")
+	c.flags.StringVar(&f.why, "why", "", "`reason` to record in the log and the audit log")
+	c.flags.BoolVar(&f.yes, "yes", false, "skip the confirmation; requires --token")
+	c.flags.Uint64Var(&f.token, "token", 0, "release only if the holder has this fencing `token`")
 	return c
 }
 
@@ -180,9 +191,9 @@ func (w *World) releaseByForce(ctx context.Context, p *pages, f *force, name str
 	case !f.on:
 		return usage("release takes KEY --force --why TEXT")
 	case strings.TrimSpace(f.why) == "":
-		return usage("--force needs --why TEXT: it stands in the log and the audit")
+		return usage("--force needs --why TEXT, which is recorded in the audit log")
 	case f.yes && f.token == 0:
-		return usage("--yes needs --token: only a holder that somebody has seen is released")
+		return usage("--yes needs --token, so that a later holder is not released by mistake")
 	}
 	token := f.token
 	if !f.yes {
@@ -197,13 +208,13 @@ func (w *World) releaseByForce(ctx context.Context, p *pages, f *force, name str
 			token = k.Token
 		}
 		fmt.Fprintf(w.Errs, "%s is held by %s (%s) for %s, token %d; waiters: %d.\nType the key again to release it: ", printable(name), k.Holder,
-			whereabouts(k.Address), span(k.Held), k.Token, k.Waiters)
+			holderAddress(&k.Key), span(k.Held), k.Token, k.Waiters+k.Reservations)
 		typed, err := bufio.NewReader(w.In).ReadString('\n')
 		if strings.TrimRight(typed, "\r\n") != name {
 			if err != nil {
 				fmt.Fprintln(w.Errs)
 			}
-			return fmt.Errorf("that is another key: nothing was changed")
+			return fmt.Errorf("the key does not match; nothing was changed")
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*adminTimeout)
@@ -221,9 +232,9 @@ func (w *World) releaseByForce(ctx context.Context, p *pages, f *force, name str
 }
 
 func (w *World) watchCommand() *Command {
-	return w.operator("follow keys as they become free, held and waited for",
-		"Prints the keys with that beginning ('' for all) that are not free, and then every change, until it is interrupted. Where changes\n"+
-			"were missed, as when the leader changes, it says \"anew\" and begins again: what it does not name then is free.",
+	return w.operator("stream state changes of keys with a prefix",
+		"Prints the active keys with the prefix ('' for all), then each change, until interrupted. If changes were missed, as in a\n"+
+			"failover, it prints \"snapshot\" and lists the active keys again; all others are free.",
 		func(ctx context.Context, p *pages, args []string) error {
 			ctx, cancel := untilInterrupted(ctx)
 			defer cancel()
@@ -255,8 +266,8 @@ const (
 )
 
 var (
-	errEvent = errors.New("this is no event of a watch")
-	errEnded = errors.New("the node has ended the watch")
+	errEvent = errors.New("invalid watch event")
+	errEnded = errors.New("the node closed the stream")
 )
 
 // watch prints what the node tells.
@@ -269,7 +280,7 @@ type watch struct {
 // silent says once that nothing is heard: a screen on which nothing changes would look the same.
 func (v *watch) silent(errs io.Writer, err error) {
 	if !v.mute {
-		fmt.Fprintf(errs, "%s  no changes are heard: %v\n", time.Now().Format(time.TimeOnly), err)
+		fmt.Fprintf(errs, "%s  watch interrupted, reconnecting: %v\n", time.Now().Format(time.TimeOnly), err)
 	}
 	v.mute = true
 }
@@ -300,7 +311,7 @@ func (v *watch) follow(body io.Reader) error {
 			fmt.Fprintln(v.out, data)
 			changes.Keys = nil
 		case snapshot && v.begun:
-			fmt.Fprintf(v.out, "%s  anew\n", now)
+			fmt.Fprintf(v.out, "%s  snapshot\n", now)
 		}
 		v.begun, v.mute = v.begun || snapshot, v.mute && !snapshot
 		for _, c := range changes.Keys {

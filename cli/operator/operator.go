@@ -97,7 +97,7 @@ func (c *Command) execute(ctx context.Context, w *World, args []string) error {
 	}
 	many := len(c.takes) > 0 && strings.HasSuffix(c.takes[len(c.takes)-1], "...")
 	if len(given) != len(c.takes) && !(many && len(given) > len(c.takes)) {
-		return usage("ticketing %s; it was given %q", c.Use, given)
+		return usage("ticketing %s; got %q", c.Use, given)
 	}
 	return c.run(ctx, given)
 }

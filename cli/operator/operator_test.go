@@ -120,7 +120,7 @@ const force4711 = "release seat-4711 --force --why complaint"
 // From "a buyer complains about seat-4711" to the key free again, with what the commands print, at a real daemon.
 func TestAStuckKeyIsFreed(t *testing.T) {
 	env, addr := startDaemon(t)
-	env.must(t, "", "keys", exitGood, "no key is held")
+	env.must(t, "", "keys", exitGood, "no active keys")
 	hold(t, addr)
 	second, err := frames.Open(addr, "", []byte("the-second-client-token"), 5*time.Second)
 	if err != nil {
@@ -135,7 +135,7 @@ func TestAStuckKeyIsFreed(t *testing.T) {
 			t.Fatal("nobody waits")
 		}
 	}
-	env.must(t, "", "key seat-4711", exitGood, "holder   checkout (gone)", "token    1", "1  resale")
+	env.must(t, "", "key seat-4711", exitGood, "holder   checkout (disconnected)", "token    1", "1  resale")
 	env.must(t, "", "top", exitGood, "waiting: 1, keys held: 1", "seat-4711")
 	env.must(t, "", "key seat-1", exitBad, "seat-1 is free")
 	env.must(t, "", "release seat-4711 --force", exitUsage, "--why")
@@ -144,7 +144,7 @@ func TestAStuckKeyIsFreed(t *testing.T) {
 	env["TICKETING_ADMIN_TOKEN"] = "the-admin-token-of-it"
 	env.must(t, "seat-4712\n", force4711, exitBad, "nothing was changed")
 	env.must(t, "", force4711, exitBad, "nothing was changed")
-	env.must(t, "seat-4711\n", force4711, exitGood, "held by checkout (gone)", "released: seat-4711, token 1")
+	env.must(t, "seat-4711\n", force4711, exitGood, "held by checkout (disconnected)", "released: seat-4711, token 1")
 	if got, err := second.Next(5 * time.Second); err != nil || got.Op != frames.Granted || got.Token != 2 {
 		t.Errorf("who waited gets %+v, %v; want token 2", got, err)
 	}
@@ -159,7 +159,7 @@ func TestAStuckKeyIsFreed(t *testing.T) {
 			t.Fatal("the audit does not tell of the release by force")
 		}
 	}
-	env.must(t, "", "key seat-4711", exitGood, "holder   resale", "before", "checkout  token 1  for ", "forced  127.0.0.1: complaint")
+	env.must(t, "", "key seat-4711", exitGood, "holder   resale", "recent holders", "checkout  token 1  for ", "forced  127.0.0.1: complaint")
 	env.must(t, "", "audit --token 1 "+env["AUDIT_DIR"], exitGood, "checkout", "127.0.0.1: complaint", "2 grants and 1 ends")
 
 	env.must(t, "", "keys --json --sort held --limit 5 --prefix seat", exitGood, `"key": "seat-4711"`)
@@ -190,7 +190,7 @@ func TestAnswers(t *testing.T) {
 		code int
 		says string
 	}{
-		{string(longest), exitGood, strings.Repeat("<", 128)}, {string(longest[:5000]), exitBad, "no whole answer"}, {"<html>", exitBad, "no whole answer"},
+		{string(longest), exitGood, strings.Repeat("<", 128)}, {string(longest[:5000]), exitBad, "incomplete response"}, {"<html>", exitBad, "incomplete response"},
 	} {
 		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, c.page) }))
 		console{"ADMIN_BIND": node.URL}.must(t, "", "keys --limit 1000", c.code, c.says)
@@ -236,7 +236,7 @@ func TestAPortForClients(t *testing.T) {
 			defer c.Close()
 		}
 	}()
-	console{}.must(t, "", "keys --admin "+l.Addr().String(), exitBad, "is no admin listener")
+	console{}.must(t, "", "keys --admin "+l.Addr().String(), exitBad, "is not an admin listener")
 }
 
 func TestWatch(t *testing.T) {
@@ -302,7 +302,7 @@ func TestAWatchGoesOn(t *testing.T) {
 	for line := range strings.Lines(out.String()) {
 		said = append(said, strings.Join(strings.Fields(line)[1:], " ")) // without the time
 	}
-	if got, want := strings.Join(said, ", "), "held a, held b, anew, held b"; got != want {
+	if got, want := strings.Join(said, ", "), "held a, held b, snapshot, held b"; got != want {
 		t.Errorf("it says %q, want %q", got, want)
 	}
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/ticketing-go/ticketing/internal/input"
 )
 
-// pages are a node's admin pages, as docs/OPERATIONS.md describes them. Any member of a cluster answers for its leader.
+// pages are a node's admin pages, as docs/ADMIN.md describes them. Any member of a cluster answers for its leader.
 type pages struct {
 	nodes  []string // where they are asked for, one after the other until one is there; that one is the first from then on
 	token  func() (string, error)
@@ -34,17 +34,16 @@ const dialTime = 2 * time.Second
 
 // operatorHelp stands at the end of the help of each command that asks the admin pages.
 const operatorHelp = `
-It asks the admin pages of one node, --admin host:port (else ADMIN_BIND, or ` + adminDefault + `); of a cluster any member will do. Where
-nobody is there and --admin is not given, it tries the members in CLUSTER, at their client ports plus 55. From another machine, and to
-change things, it needs TICKETING_ADMIN_TOKEN or ADMIN_TOKEN_FILE. ` + trustHelp
+Uses the admin API of any member. Without --admin, it tries ADMIN_BIND or ` + adminDefault + `, then the members in CLUSTER at their
+client port plus 55. Changes and remote access require TICKETING_ADMIN_TOKEN or ADMIN_TOKEN_FILE.
+` + trustHelp
 
-const trustHelp = `Where the pages speak TLS, TICKETING_TLS may name the file of a CA, as
-for clients, and --admin a host that the certificate names.`
+const trustHelp = `With TLS, the host must match the certificate, and TICKETING_TLS may name a CA file.`
 
 // operator makes a command that asks the admin pages.
 func (w *World) operator(short, long string, do func(ctx context.Context, p *pages, args []string) error, words ...string) *Command {
 	c := newCommand(short, long+"\n"+operatorHelp, words...)
-	at := c.flags.String("admin", "", "admin listener of a node, `host:port` (else ADMIN_BIND, or "+adminDefault+")")
+	at := c.flags.String("admin", "", "admin API address, `host:port` (default ADMIN_BIND or "+adminDefault+")")
 	asJSON := c.flags.Bool("json", false, "print JSON")
 	c.run = func(ctx context.Context, args []string) error {
 		p, err := w.anyPages(*at, *asJSON)
@@ -74,7 +73,7 @@ func (w *World) anyPages(at string, asJSON bool) (*pages, error) {
 // orWhere says of a node that is not there how another one is named; other errors stay as they are.
 func (p *pages) orWhere(err error) error {
 	if dial, ok := notSent(err); ok {
-		return fmt.Errorf("no node answers at %s (%w): --admin HOST:PORT names one", strings.Join(p.nodes, ", "), dial.Err)
+		return fmt.Errorf("cannot connect to %s (%w); start the node or pass --admin HOST:PORT", strings.Join(p.nodes, ", "), dial.Err)
 	}
 	return err
 }
@@ -170,7 +169,7 @@ func (p *pages) baseOf(ctx context.Context, node string) (string, error) {
 	}
 	resp, err := p.client.Do(r)
 	if err != nil && strings.Contains(err.Error(), "malformed HTTP") { // net/http has no value for it
-		return "", fmt.Errorf("%s is no admin listener, perhaps one for clients: --admin HOST:PORT names one, with port 5280 by default", node)
+		return "", fmt.Errorf("%s is not an admin listener and may be a client port; pass --admin HOST:PORT (port 5280 by default)", node)
 	}
 	if err != nil {
 		return "", err
@@ -230,7 +229,7 @@ func (p *pages) askNode(ctx context.Context, node, method, path string, body any
 	said, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // what has come says what there is to say
 	says := strings.TrimSpace(string(said))
 	if to := resp.Header.Get("Location"); to != "" {
-		says = fmt.Sprintf("%s: it sends this request on to %s, and nothing was changed", node, to)
+		says = fmt.Sprintf("%s redirected the request to %s; nothing was changed", node, to)
 	}
 	if resp.StatusCode == http.StatusUnauthorized {
 		if tokenErr != nil {
@@ -251,7 +250,7 @@ func (p *pages) get(ctx context.Context, path string, v any) error {
 	}
 	defer body.Close()
 	if err := json.NewDecoder(io.LimitReader(body, adminMax)).Decode(v); err != nil {
-		return fmt.Errorf("%s: this is no whole answer of an admin page: %w", p.nodes[0], err)
+		return fmt.Errorf("%s: incomplete response from the admin API: %w", p.nodes[0], err)
 	}
 	return nil
 }

@@ -19,6 +19,7 @@ const adminPortOffset = 55
 
 // nodeStatus is what is read of a node's /status.
 type nodeStatus struct {
+	saleStatus
 	Mode        string `json:"mode"`
 	Version     string `json:"version"`
 	Fingerprint string `json:"identity_fingerprint"`
@@ -39,6 +40,30 @@ type nodeStatus struct {
 	} `json:"cluster"`
 }
 
+// saleStatus is the part of /status about reservations and semaphores.
+type saleStatus struct {
+	Reservations struct {
+		Waiting int `json:"waiting"`
+		Offered int `json:"offered"`
+		Held    int `json:"held"`
+	} `json:"reservations"`
+	Semaphores int    `json:"semaphores"`
+	Stalled    string `json:"stalled_semaphore,omitempty"`
+}
+
+// summary returns one line, or "" if there are no reservations or semaphores.
+func (s *saleStatus) summary() string {
+	if *s == (saleStatus{}) {
+		return ""
+	}
+	r := s.Reservations
+	line := fmt.Sprintf("reservations: %d waiting, %d offered, %d held; semaphores: %d", r.Waiting, r.Offered, r.Held, s.Semaphores)
+	if s.Stalled != "" {
+		line += ", stalled: " + printable(s.Stalled)
+	}
+	return line
+}
+
 // isOneOf says whether a node may be one of these members: a node alone is not, nor is one whose cluster has none of them.
 func (s *nodeStatus) isOneOf(members []string) bool {
 	if s.Cluster == nil {
@@ -53,13 +78,13 @@ func (s *nodeStatus) isOneOf(members []string) bool {
 }
 
 func (w *World) statusCommand() *Command {
-	c := newCommand("show whether nodes take clients, what they hold, and the fingerprint of their fencing domain",
-		`Shows one node: --admin host:port, else ADMIN_BIND. Where neither is given and CLUSTER is, it shows every member, at its client port
-plus 55. From another machine it needs TICKETING_ADMIN_TOKEN. Where no member can be reached so, it shows the one on this machine:
-unless ADMIN_BIND says otherwise, admin pages are on loopback. `+trustHelp+`
+	c := newCommand("show readiness, lock counts and the identity fingerprint",
+		`Shows the node at --admin or ADMIN_BIND. If only CLUSTER is set, it queries every member at its client port plus 55, and falls
+back to the local member. Remote access requires TICKETING_ADMIN_TOKEN or ADMIN_TOKEN_FILE.
+`+trustHelp+`
 
-Exit codes: 0 if all that it shows take clients, 1 if one does not or does not answer.`, "status")
-	at := c.flags.String("admin", "", "admin listener of a node, `host:port` (else ADMIN_BIND, or "+adminDefault+")")
+Exits with 0 if every node shown is ready, and otherwise with 1.`, "status")
+	at := c.flags.String("admin", "", "admin API address, `host:port` (default ADMIN_BIND or "+adminDefault+")")
 	asJSON := c.flags.Bool("json", false, "print JSON")
 	c.run = func(ctx context.Context, _ []string) error {
 		if members := input.Servers(w.setting("CLUSTER")); len(members) > 0 && *at == "" && w.setting("ADMIN_BIND") == "" {
@@ -98,7 +123,7 @@ func (p *pages) show(s *nodeStatus, page any) error {
 		if c := s.Cluster; c != nil {
 			leader := c.Leader
 			if leader == "" {
-				leader = "not known"
+				leader = "unknown"
 			}
 			fmt.Fprintf(p.out, "cluster %s, slot %d, %s, term %d, leader %s\n", c.Cluster, c.Slot, c.Role, c.Term, leader)
 		}
@@ -106,6 +131,9 @@ func (p *pages) show(s *nodeStatus, page any) error {
 			fmt.Fprintln(p.out, "identity_fingerprint", s.Fingerprint)
 		}
 		fmt.Fprintf(p.out, "%d keys held, %d in use, %d waiters\n", s.Held, s.Keys, s.Waiters)
+		if sale := s.summary(); sale != "" {
+			fmt.Fprintln(p.out, sale)
+		}
 	}
 	if !s.Ready {
 		return fmt.Errorf("not ready: %s", s.Reason)
@@ -121,7 +149,7 @@ func adminOf(member string) (string, error) {
 	host, text, err := net.SplitHostPort(strings.TrimSpace(member))
 	port, noPort := strconv.Atoi(text)
 	if err != nil || noPort != nil {
-		return "", usage("CLUSTER: %q is no host:port", member)
+		return "", usage("CLUSTER: %q is not a host:port address", member)
 	}
 	return net.JoinHostPort(host, strconv.Itoa(port+adminPortOffset)), nil
 }
@@ -154,7 +182,7 @@ func (w *World) showMembers(ctx context.Context, members []string, asJSON bool) 
 		one, state, role := memberStatus{Member: member, Status: page}, "ready", "-"
 		switch {
 		case err != nil:
-			one.Error, state = err.Error(), "no answer: "+err.Error()
+			one.Error, state = err.Error(), "no response: "+err.Error()
 			silent++
 			if _, ok := notSent(err); ok {
 				absent++
@@ -181,7 +209,7 @@ func (w *World) showMembers(ctx context.Context, members []string, asJSON bool) 
 		_, err = table.WriteTo(w.Out)
 	}
 	if err == nil && notReady+silent > 0 {
-		err = fmt.Errorf("of %d members, not ready: %d, no answer: %d", len(members), notReady, silent)
+		err = fmt.Errorf("%d members: %d not ready, %d not responding", len(members), notReady, silent)
 	}
 	return err
 }
@@ -189,6 +217,6 @@ func (w *World) showMembers(ctx context.Context, members []string, asJSON bool) 
 // showHere shows the node on this machine where no other one can be asked.
 func (w *World) showHere(p *pages, s *nodeStatus, page json.RawMessage) error {
 	err := p.show(s, []memberStatus{{Member: p.nodes[0], Status: page}})
-	fmt.Fprintln(w.Errs, "This is the member on this machine. To see the others from here, set ADMIN_BIND on each to an address that others reach, and ADMIN_TOKEN.")
+	fmt.Fprintln(w.Errs, "Showing only the member on this machine. To see the others, set ADMIN_TOKEN and a reachable ADMIN_BIND on each.")
 	return err
 }

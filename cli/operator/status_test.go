@@ -32,11 +32,11 @@ func TestStatus(t *testing.T) {
 	env := console{"TICKETING_ADMIN_BIND": leader, "ADMIN_BIND": "127.0.0.1:1", "CLUSTER": first}
 	env.must(t, "", "status", exitGood, "identity_fingerprint "+print+"\n", "slot 1, leader, term 7, leader 10.0.0.2:5225",
 		"7 keys held, 9 in use, 41 waiters\nready\n")
-	env.must(t, "", "status --admin "+waiting, exitBad, "leader not known", "not ready: grace")
+	env.must(t, "", "status --admin "+waiting, exitBad, "leader unknown", "not ready: grace")
 	env.must(t, "", "status --json --admin "+waiting, exitBad, `"reason": "grace"`, "not ready: grace")
 
 	env = console{"CLUSTER": first + ", " + second + ",127.0.0.1:1"}
-	env.must(t, "", "status", exitBad, "leader    7          41       ready", "not ready: grace", "no answer: ", "of 3 members, not ready: 1, no answer: 1")
+	env.must(t, "", "status", exitBad, "leader    7          41       ready", "not ready: grace", "no response: ", "3 members: 1 not ready, 1 not responding")
 	env.must(t, "", "status --json", exitBad, `"member": "`+second+`"`, `"error": `)
 	console{"CLUSTER": first}.must(t, "", "status", exitGood, "ready")
 	console{"CLUSTER": "127.0.0.1:x"}.must(t, "", "status", exitUsage, "CLUSTER")
@@ -48,14 +48,14 @@ func TestStatusWhereOnlyThisMachineCanBeAsked(t *testing.T) {
 	_, member := node(t, `{"mode":"cluster","ready":true,"keys_held":7,"cluster":{"cluster":"c1","role":"follower","leader":"10.0.0.2:5225",
 		"members":[{"client":"10.0.0.2:5225"},{"client":"127.0.0.9:1"}]}}`)
 	env := console{"CLUSTER": "127.0.0.9:1," + elsewhere(member)}
-	env.must(t, "", "status", exitGood, "follower, term 0, leader 10.0.0.2:5225", "7 keys held", "ready\n", "set ADMIN_BIND")
+	env.must(t, "", "status", exitGood, "follower, term 0, leader 10.0.0.2:5225", "7 keys held", "ready\n", "reachable ADMIN_BIND")
 	if out := env.must(t, "", "status --json", exitGood, `"role": "follower"`); !strings.HasPrefix(out, "[") {
 		t.Errorf("it prints %s, want a list as of all members", out)
 	}
 	_, member = node(t, `{"mode":"cluster","ready":false,"reason":"no leader","cluster":{"role":"follower"}}`)
-	console{"CLUSTER": elsewhere(member)}.must(t, "", "status", exitBad, "not ready: no leader", "set ADMIN_BIND")
+	console{"CLUSTER": elsewhere(member)}.must(t, "", "status", exitBad, "not ready: no leader", "reachable ADMIN_BIND")
 	_, member = node(t, `{"mode":"cluster","ready":true,"cluster":{"role":"leader","members":[{"client":"10.0.0.7:5225"}]}}`)
-	console{"CLUSTER": elsewhere(member)}.must(t, "", "status", exitBad, "of 1 members, not ready: 0, no answer: 1") // it belongs to another
+	console{"CLUSTER": elsewhere(member)}.must(t, "", "status", exitBad, "1 members: 0 not ready, 1 not responding") // it belongs to another
 	_, member = node(t, `{"mode":"single","ready":true}`)
-	console{"CLUSTER": elsewhere(member)}.must(t, "", "status", exitBad, "of 1 members, not ready: 0, no answer: 1")
+	console{"CLUSTER": elsewhere(member)}.must(t, "", "status", exitBad, "1 members: 0 not ready, 1 not responding")
 }

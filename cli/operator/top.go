@@ -25,6 +25,7 @@ type topStatus struct {
 		HandOvers uint64 `json:"hand_overs"`
 		Busy      uint64 `json:"busy"`
 	} `json:"totals"`
+	saleStatus
 }
 
 // view is one look of top.
@@ -36,7 +37,7 @@ type view struct {
 const topPeriod = time.Second
 
 func (w *World) topCommand() *Command {
-	return w.operator("show the hottest keys, live", "Shows the hottest keys and what goes on, anew each second, until it is interrupted. Without a terminal it does so once.",
+	return w.operator("show the hottest keys, live", "Shows request rates and the most contended keys, refreshed every second. Prints once if the output is not a terminal.",
 		func(ctx context.Context, p *pages, _ []string) error {
 			ctx, cancel := untilInterrupted(ctx)
 			defer cancel()
@@ -64,7 +65,7 @@ func (w *World) topCommand() *Command {
 					page.WriteString("\x1b[H\x1b[2J") // to the top, and clear
 				}
 				if err != nil {
-					fmt.Fprintln(&page, "no answer:", err)
+					fmt.Fprintln(&page, "no response:", err)
 				} else {
 					now.print(&page, &last, time.Since(begin))
 					last, begin = now, time.Now()
@@ -98,12 +99,12 @@ func (v *view) print(page *bytes.Buffer, last *view, since time.Duration) {
 	fmt.Fprintf(page, "%s  %s  waiting: %d, keys held: %d", s.Node, time.Now().Format(time.TimeOnly), s.Waiters, s.Held)
 	if before.Node == s.Node && s.Totals.Grants >= before.Totals.Grants {
 		rate := func(now, then uint64) float64 { return float64(now-then) / since.Seconds() }
-		fmt.Fprintf(page, ", %.0f grants/s, %.0f hand-overs/s, %.0f turned away/s", rate(s.Totals.Grants, before.Totals.Grants),
+		fmt.Fprintf(page, ", %.0f grants/s, %.0f handoffs/s, %.0f rejected/s", rate(s.Totals.Grants, before.Totals.Grants),
 			rate(s.Totals.HandOvers, before.Totals.HandOvers), rate(s.Totals.Busy, before.Totals.Busy))
 	}
 	if !s.Ready {
 		fmt.Fprintf(page, "\nnot ready: %s", strings.TrimSpace(s.Reason))
 	}
-	page.WriteString("\n\n")
+	page.WriteString("\n" + s.summary() + "\n")
 	_ = printKeys(page, v.Keys) // a buffer takes everything
 }

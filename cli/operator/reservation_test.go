@@ -1,0 +1,62 @@
+package operator
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/ticketing-go/ticketing/bench/daemon"
+)
+
+func TestReservationsInKeysTopStatusAndAudit(t *testing.T) {
+	bin, err := daemon.Build(t.Context(), daemon.Product, t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	const token = "the-admin-token-of-it"
+	auditDir := t.TempDir()
+	options := daemon.Options{Bin: bin, HTTP: true, Env: []string{
+		"ADMIN_TOKEN=" + token, "AUDIT_DIR=" + auditDir, "DATA_DIR=" + t.TempDir(), "PERSIST=all",
+	}}
+	env := console{"TICKETING_ADMIN_TOKEN": token}
+	whileRunning := func(do func(*daemon.Process)) {
+		d, err := daemon.StartProduct(options)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = d.Stop() }()
+		env["ADMIN_BIND"] = d.Admin
+		do(d)
+	}
+	printsOnce := func(command, want string) {
+		t.Helper()
+		code, out, errs := env.ask("", strings.Fields(command)...)
+		if code != exitGood || strings.Count(strings.Join(strings.Fields(out), " "), want) != 1 {
+			t.Errorf("%s: exit code %d, want %q once in\n%s%s", command, code, want, out, errs)
+		}
+	}
+	whileRunning(func(d *daemon.Process) {
+		printsOnce("semaphore set door --capacity 3", "state open")
+		for _, id := range []string{"first", "second"} {
+			body := strings.NewReader(`{"keys":["seat"],"queue":true,"lease_seconds":600}`)
+			r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+d.HTTP+"/v1/reservations/"+id, body)
+			if err != nil {
+				t.Fatal(err)
+			}
+			response, err := http.DefaultClient.Do(r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_ = response.Body.Close()
+		}
+		printsOnce("keys", "reservation seat")
+		printsOnce("key seat", "waiting reservations 1")
+		printsOnce("top", "1 waiting, 0 offered, 1 held; semaphores: 1")
+		printsOnce("status", "1 waiting, 0 offered, 1 held; semaphores: 1")
+		printsOnce("semaphore pause door", "paused")
+	})
+	whileRunning(func(*daemon.Process) { printsOnce("semaphore close door --reason full", "closed") })
+	for _, want := range []string{"set door open, capacity 3 (127.0.0.1)", ", reservation ", "pause door", `reason "full"`} {
+		printsOnce("audit "+auditDir, want)
+	}
+}
