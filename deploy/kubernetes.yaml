@@ -10,7 +10,7 @@
 #   kubectl apply -f deploy/kubernetes.yaml
 #
 # The cluster bootstraps automatically. Clients in any namespace use the addresses in CLUSTER.
-# The HTTP API is at http://ticketing-http:5290. Its requests carry the client token, so set TLS_CERT on an untrusted network.
+# Once HTTP_BIND is set below, the HTTP API is at ticketing-http:5290.
 # Changes to the Secret take effect without a restart.
 # The dashboard: kubectl port-forward ticketing-0 5280
 apiVersion: v1
@@ -86,7 +86,9 @@ spec:
             # Adjust cluster.local to your cluster domain. For a cluster that was bootstrapped with short names, use "ticketing".
             - {name: POD_DOMAIN, value: "ticketing.$(POD_NAMESPACE).svc.cluster.local"}
             - {name: BIND, value: "0.0.0.0:5225"}
-            - {name: HTTP_BIND, value: "0.0.0.0:5290"}
+            # Set to 0.0.0.0:5290 for the HTTP API. Its requests carry the client token, so also set TLS_CERT and TLS_KEY, unless
+            # the pod network is encrypted.
+            - {name: HTTP_BIND, value: "off"}
             - {name: ADVERTISE, value: "$(NODE_NAME).$(POD_DOMAIN):5225"}
             - {name: CLUSTER, value: "ticketing-0.$(POD_DOMAIN):5225,ticketing-1.$(POD_DOMAIN):5225,ticketing-2.$(POD_DOMAIN):5225"}
             - {name: FORM, value: auto}
