@@ -57,9 +57,13 @@ func TestCompletion(t *testing.T) {
 		t.Errorf("by way of CLUSTER: %q", got)
 	}
 	c = console{"ADMIN_BIND": p.Admin}
-	for _, command := range Tree().Commands() {
-		if name := command.Name(); !command.Hidden && len(offered(name, "--")) < 2 && name != "completion" {
-			t.Errorf("%s: of its flags %q are offered", name, offered(name, "--"))
+	for todo := Tree().Commands(); len(todo) > 0; todo = append(todo[1:], todo[0].Commands()...) {
+		command := todo[0]
+		if command.Hidden || command.HasSubCommands() && !command.HasPersistentFlags() { // a group has no flags of its own
+			continue
+		}
+		if flags := offered(append(strings.Fields(command.CommandPath())[1:], "--")...); len(flags) < 2 {
+			t.Errorf("%s: of its flags %q are offered", command.CommandPath(), flags)
 		}
 	}
 	seats := []string{"seat-12", "seat-13"}
