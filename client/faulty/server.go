@@ -306,7 +306,11 @@ func (c *conn) usual(e Event) string {
 func (c *conn) happen(e Event, usual string) error {
 	e.Conn = c.number
 	rule := c.take(e, false) // before the report: who hears of it may add the next line
-	c.report(e)
+	if rule != nil && len(rule.steps) == 1 && rule.steps[0].action == "hold" {
+		defer c.report(e) // a test may answer the request as soon as it sees the event
+	} else {
+		c.report(e)
+	}
 	if rule != nil {
 		return c.run(rule.steps, e)
 	}
