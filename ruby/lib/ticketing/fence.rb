@@ -1,0 +1,112 @@
+# frozen_string_literal: true
+
+require_relative "../ticketing"
+
+module Ticketing
+  # Protects a database from a holder that outlives its lease. In the ActiveRecord transaction that does the work, it records
+  # the fencing token of each key and rejects a lower one.
+  #
+  #   Seat.transaction do
+  #     Ticketing::Fence.guard(ticket, seat)
+  #     seat.update!(sold_to: buyer) unless seat.sold_to
+  #   end
+  #
+  # The fence waits for the previous holder's transaction, then locks and reloads the records that it is given. Pass every record
+  # that the decision depends on: on MySQL and MariaDB, a plain read can come from a snapshot that predates that holder's commit.
+  #
+  # PostgreSQL, MySQL and MariaDB abort the transaction once it has been idle for as long as the lease had left, so that a frozen
+  # holder cannot block its successors. SQLite cannot: successors fail after their +timeout+ until the frozen process ends.
+  module Fence
+    # A later holder has passed the fence.
+    class Stale < Error; end
+    # This token has already passed the fence; see Fence.pass.
+    class Repeated < Stale; end
+    # The holder has no lease left.
+    class Expired < Stale; end
+    # No records were given, and the transaction's snapshot hides the last fenced commit. Retry the outermost transaction.
+    class OutdatedSnapshot < Error; end
+
+    # The tokens that fit the table.
+    TOKENS = (1...(2**63))
+    # After waiting this long for the previous holder, the time limit is set again.
+    RELIMIT_SECONDS = 0.1
+
+    class << self
+      # Creates the table +ticketing_fence+ unless it exists. Never delete its rows: a key without one accepts any token.
+      def create_table(connection: nil)
+        Table.for(connection || ActiveRecord::Base.connection).create
+        nil
+      end
+
+      # Raises Stale if a later holder has passed. One holder may commit any number of transactions.
+      #
+      # +holder+ is a Ticket or a Reservation. +connection+ defaults to that of the first record, or of ActiveRecord::Base.
+      def guard(holder, *records, connection: nil)
+        check(holder, records.flatten, connection, once: false)
+      end
+
+      # As guard, but once per token: a second call raises Repeated. After a commit with an unknown outcome, Repeated on the
+      # retry means that it succeeded.
+      def pass(holder, *records, connection: nil)
+        check(holder, records.flatten, connection, once: true)
+      end
+
+      private
+
+      def check(holder, records, connection, once:)
+        connection ||= (records.first&.class || ActiveRecord::Base).connection
+        validate(holder, records, connection)
+        table = Table.for(connection)
+        connection.uncached do
+          stored = lock(table, holder)
+          stored.each { |key, token| compare(key, holder.token, token, once) }
+          require_snapshot(table, stored.keys) if records.empty?
+          stored.each { |key, token| token == holder.token ? table.repeat(key) : table.store(key, holder.token) }
+        end
+        connection.clear_query_cache
+        records.each { |record| record.reload(lock: true) }
+        nil
+      end
+
+      def validate(holder, records, connection)
+        raise InvalidInput, "the fence must run inside the transaction that does the work" unless connection.transaction_open?
+        raise InvalidInput, "fencing token #{holder.token.inspect} must be within #{TOKENS}" unless TOKENS.cover?(holder.token)
+        raise InvalidInput, "the fence reloads its records; change them after it, not before" if records.any?(&:changed?)
+      end
+
+      # Returns the stored token of each key. Locking in byte order keeps overlapping sets from deadlocking.
+      def lock(table, holder)
+        before = remaining(holder)
+        table.limit(before)
+        stored = Terms.keys(holder.keys).to_h { |key| [key, table.lock(key)] }
+        after = remaining(holder)
+        table.limit(after) if after < before - RELIMIT_SECONDS
+        stored
+      end
+
+      def remaining(holder)
+        seconds = holder.remaining
+        return seconds if seconds.positive?
+
+        raise Expired.new("the lease of #{holder.keys.join(", ")} has expired or was released; acquire it again", key: holder.keys.first)
+      end
+
+      def compare(key, token, stored, once)
+        if token < stored
+          raise Stale.new("token #{token} of #{key.inspect} is stale: the database has seen #{stored}; acquire the key again, and if " \
+                          "this persists, check that the server keeps its DATA_DIR", key: key)
+        elsif once && token == stored
+          raise Repeated.new("token #{token} of #{key.inspect} has already passed; use Fence.guard for several transactions", key: key)
+        end
+      end
+
+      def require_snapshot(table, keys)
+        key = keys.find { |candidate| table.outdated?(candidate) } or return
+        raise OutdatedSnapshot.new("the transaction's snapshot predates the last commit on #{key.inspect}; retry the transaction, " \
+                                   "or pass the records to the fence", key: key)
+      end
+    end
+  end
+end
+
+require_relative "fence/table"
