@@ -15,30 +15,13 @@ ActiveRecord::Schema.verbose = false
 ActiveRecord::Schema.define do
   create_table(:seats) { |t| t.string :sold_to }
   create_table(:sales) { |t| t.integer :seat_id }
-  create_table(:fences, id: false) do |t|
-    t.binary :key, limit: 128, primary_key: true # bytes: in text, some databases take K for k
-    t.bigint :token, null: false
-  end
+  Ticketing::Fence.create_table
 end
 
 class Seat < ActiveRecord::Base; end
 class Sale < ActiveRecord::Base; end
 
-# The highest fencing token that was seen for each key.
-class Fence < ActiveRecord::Base
-  class Stale < StandardError; end
-
-  # Call it first in the transaction that it shall protect, once for each ticket. Raises Stale, and so rolls the transaction
-  # back, if a later holder has written already. Reads the records anew, since the holder before may have committed only now.
-  def self.pass(ticket, *records)
-    key = ticket.key.b
-    insert({key: key, token: 0}) # does nothing if the row is there
-    newer = where(key: key, token: ...ticket.token).update_all(token: ticket.token) == 1
-    raise Stale, "#{ticket.key}: token #{ticket.token} comes too late" unless newer
-
-    records.each(&:reload)
-  end
-end
+Fence = Ticketing::Fence
 
 # Returns whether the buyer has got the seat.
 def buy(broker, seat_id, buyer, lease: 15)
@@ -48,7 +31,7 @@ def buy(broker, seat_id, buyer, lease: 15)
 
     yield if block_given? # whatever may take long
     Seat.transaction do
-      Fence.pass(ticket, seat)
+      Fence.pass(ticket, seat) # rejects a stale token, then locks and reloads the seat
       next false if seat.sold_to
 
       seat.update!(sold_to: buyer)

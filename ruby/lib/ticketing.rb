@@ -16,18 +16,31 @@
 #
 # Start at TicketBroker#acquire. What can go wrong is a class below Ticketing::Error each.
 module Ticketing
+  autoload :Fence, File.expand_path("ticketing/fence", __dir__)
+  autoload :Reservation, File.expand_path("ticketing/reservation", __dir__)
+  autoload :ReservationClient, File.expand_path("ticketing/reservation_client", __dir__)
 end
 
 require_relative "ticketing/version"
 require_relative "ticketing/errors"
+require_relative "ticketing/reservation_errors"
 require_relative "ticketing/clock"
+require_relative "ticketing/text"
+require_relative "ticketing/address"
+require_relative "ticketing/tls"
+require_relative "ticketing/trap"
 require_relative "ticketing/terms"
 require_relative "ticketing/frames"
+require_relative "ticketing/hello"
 require_relative "ticketing/middlewares"
 require_relative "ticketing/config"
 require_relative "ticketing/channel"
+require_relative "ticketing/handshake"
+require_relative "ticketing/outbox"
+require_relative "ticketing/liveness"
 require_relative "ticketing/session"
 require_relative "ticketing/link"
+require_relative "ticketing/members"
 require_relative "ticketing/owners"
 require_relative "ticketing/requests"
 require_relative "ticketing/acquire"

@@ -12,22 +12,6 @@ class Count < Minitest::StatisticsReporter
   end
 end
 
-# A test that fails runs again, twice at most: a busy machine can make one late. What passes then is named.
-module Again
-  def run_one_method(test, name)
-    result = super
-    2.times do
-      break if result.failures.empty? || result.skipped?
-
-      failed = result.failure
-      result = super
-      puts "\nunsteady: #{test}##{name}: #{failed.message.lines.map(&:strip).join(" ")}" if result.passed?
-    end
-    result
-  end
-end
-
-Minitest.singleton_class.prepend(Again)
 Minitest.extensions << "count"
 
 def Minitest.plugin_count_init(_options)

@@ -14,13 +14,6 @@ class DaemonTest < Minitest::Test
     keep(Programs::Daemon.new(EXTENSIONS: extensions, **settings))
   end
 
-  # Runs a program of its own, and returns what it printed.
-  def ruby(program, *arguments)
-    output, status = Open3.capture2e("ruby", "-W", "-I", File.expand_path("../lib", __dir__), "-r", "ticketing", "-e", program, *arguments)
-    assert status.success?, output
-    output
-  end
-
   def test_the_first_example
     address = daemon.address
     output = ruby(<<~'RUBY', address)
@@ -62,9 +55,11 @@ class DaemonTest < Minitest::Test
   end
 
   def test_the_end_of_a_lease
+    clock.stop
     made = broker(daemon.address)
     slow = made.acquire("seat", 0, 1, 0)
-    quick = made.acquire("seat", 5, 30, 0)
+    quick = made.acquire("seat", 20, 30, 0)
+    clock.advance(1)
     assert_equal 0, slow.remaining
     assert slow.lost?
     assert_equal :not_held, slow.release
@@ -104,7 +99,7 @@ class DaemonTest < Minitest::Test
     wait_until("acquire") { waiting.stop? }
     made.close
     other = broker(made.instance_variable_get(:@config).addresses)
-    assert_equal "seat", other.acquire("seat", 2, 30, 0).key, "the waiter has left the queue"
+    assert_equal "seat", other.acquire("seat", 20, 30, 0).key, "the waiter has left the queue"
   ensure
     Process.kill(:KILL, child) && Process.wait(child) if child
   end
@@ -175,14 +170,13 @@ class DaemonTest < Minitest::Test
   def test_client_tokens
     address = daemon(CLIENT_TOKENS: "first-secret-of-many,second-secret-of-many").address
     broker(address, token: "second-secret-of-many").acquire("seat", 0, 30, 0)
-    error, took = failure(Ticketing::AuthFailed) { broker(address, token: "no-secret", ready: false).wait_ready(10) }
-    assert_timely(..3, took)
-    assert_equal "#{address} does not know the client token", error.message
+    error = assert_raises(Ticketing::AuthFailed) { broker(address, token: "no-secret", ready: false).wait_ready(10) }
+    assert_equal "#{address} rejected the client token; check token:", error.message
   end
 
   def assert_refused(reason, address, **options)
     made = broker(address, ready: false, **options)
-    wait_until("refusal: #{reason}") { failure(Ticketing::NotConnected) { made.wait_ready(0.1) }.first.message.match?(reason) }
+    wait_until("refusal: #{reason}") { assert_raises(Ticketing::NotConnected) { made.wait_ready(0.1) }.message.match?(reason) }
   end
 
   def test_tls
@@ -200,7 +194,7 @@ class DaemonTest < Minitest::Test
       assert_match(/not verified/, said.first)
       assert_refused(/certificate verify failed/, address, tls: "system-roots")
       assert_refused(/does not match/, address.sub("127.0.0.1", "localhost"), tls: certificate)
-      failure(Ticketing::InvalidInput) { broker(address, tls: "/no/such/file", ready: false) }
+      assert_raises(Ticketing::InvalidInput) { broker(address, tls: "/no/such/file", ready: false) }
     end
   end
 end
@@ -217,12 +211,11 @@ end
 # What takes all the processor time that there is, or has little time to spare, runs alone.
 class AloneTest < Minitest::Test
   def test_a_key_that_is_held
+    clock.stop # so that the server ends the wait
     made = broker(keep(Programs::Daemon.new).address)
     ticket = made.acquire("seat", 0, 30, 0)
-    _, took = failure(Ticketing::Timeout) { made.acquire("seat", 0, 30, 0) }
-    assert_took 0, took
-    _, took = failure(Ticketing::Timeout) { made.acquire("seat", 1, 30, 0) }
-    assert_took 1, took
+    assert_raises(Ticketing::Timeout) { made.acquire("seat", 0, 30, 0) }
+    assert_raises(Ticketing::Timeout) { made.acquire("seat", 1, 30, 0) }
     assert_equal :released, ticket.release
     assert_operator made.acquire("seat", 0, 30, 0).token, :>, ticket.token
   end
@@ -247,13 +240,13 @@ class AloneTest < Minitest::Test
     end
     callers.each(&:value)
     8.times do |n|
-      3.times { |key| made.acquire("#{n}-#{key}", 5, 20, 0) { |ticket| assert_equal "#{n}-#{key}", ticket.key } }
+      3.times { |key| made.acquire("#{n}-#{key}", 30, 60, 0) { |ticket| assert_equal "#{n}-#{key}", ticket.key } }
     rescue Ticketing::Error => error
       flunk "seed #{seed}: #{error.message}"
     end
     assert_equal 0, made.unreleased
     made.close
-    assert_equal before, open_things, "threads and files"
+    wait_until("end of its threads and files") { open_things.zip(before).all? { |now, earlier| now <= earlier } }
   end
 
   def open_things

@@ -51,7 +51,7 @@ class MiddlewaresTest < Minitest::Test
   def test_a_middleware_that_raises_leaves_no_key_behind
     made = broker(@address, middlewares: [Module.new { def acquire(terms) = super && raise("no") }])
     assert_raises(RuntimeError) { made.acquire("key", 5, 30, 0) }
-    broker(@address).acquire("key", 1, 30, 0)
+    broker(@address).acquire("key", 20, 30, 0)
   end
 
   def test_events_of_active_support

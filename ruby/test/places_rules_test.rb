@@ -11,14 +11,6 @@ class PlacesRulesTest < RulesTest
     true
   end
 
-  # Events by which acquires were taken back.
-  def cancels(server, least = 0)
-    wait_until("#{least} cancels") do
-      found = server.events("join").select { |event| event["lease"].zero? && event["key"] != "ticketing" }
-      found if found.size >= least
-    end
-  end
-
   def interrupt(call)
     call.raise(Interrupt)
     assert_raises(Interrupt) { call.value }
@@ -29,17 +21,17 @@ class PlacesRulesTest < RulesTest
     made = broker(server.address)
     made.acquire("key", 3600, 10, 2)
     assert_equal 255, acquires(server, 1).first["wait"]
-    error, = failure(Ticketing::UnsupportedDuration) { made.acquire("key", 3601, 10, 2) }
+    error = assert_raises(Ticketing::UnsupportedDuration) { made.acquire("key", 3601, 10, 2) }
     assert_includes error.message, "wait is 3601 s, and must be 0..3600 s"
     assert_equal 1, acquires(server).size
   end
 
   def test_09_time_up_after_the_send_ends_that_connection_alone
     server = server("on join slow: queued\non join slow: timeout")
-    made = broker(server.address)
-    wait_until("connections") { open_connections(server).size == 2 }
-    error, took = failure(Ticketing::Timeout) { made.acquire("slow", 1, 30, 0) }
-    assert_took 1, took
+    made = connected(server)
+    call = in_thread { made.acquire("slow", 1, 30, 0) }
+    acquires(server, 1)
+    error = assert_raises(Ticketing::Timeout) { ends_after(0.9, call) }
     sent, taken_back = acquires(server, 1).first, cancels(server, 1).first
     assert_equal [error.owner, 0, 0], taken_back.values_at("owner", "wait", "lease")
     assert_equal sent["conn"], taken_back["conn"]
@@ -50,10 +42,10 @@ class PlacesRulesTest < RulesTest
     server = server("on join foreign always: error bad_key\non join seat x4: queued")
     made = broker(server.address)
     wait_until("connections") { open_connections(server).size == 2 }
-    others = Array.new(4) { Thread.new { made.acquire("seat", 20, 30, 0).token } }
+    others = Array.new(4) { Thread.new { made.acquire("seat", 60, 60, 55).token } }
     acquires(server, 4)
     2.times do
-      error, = failure(Ticketing::Forbidden) { made.acquire("foreign", 20, 30, 0) }
+      error = assert_raises(Ticketing::Forbidden) { made.acquire("foreign", 20, 30, 0) }
       assert_includes error.message, "may not use"
     end
     assert_equal [1, 2, 3, 4], others.map(&:value).sort
@@ -62,8 +54,10 @@ class PlacesRulesTest < RulesTest
 
   def test_09_only_who_could_ask_nobody_is_left_in_doubt
     server = server("on join slow always: hold")
-    _, took = failure(Ticketing::Indeterminate) { broker(server.address).acquire("slow", 1, 30, 0) }
-    assert_took 1 + Ticketing::Attempt::CANCEL_SECONDS, took
+    made = connected(server)
+    call = in_thread { made.acquire("slow", 1, 30, 0) }
+    acquires(server, 1)
+    assert_raises(Ticketing::Indeterminate) { unanswered_after(1, call, server) }
   end
 
   def test_10_an_acquire_that_was_sent_is_never_sent_again
@@ -71,9 +65,8 @@ class PlacesRulesTest < RulesTest
     servers = Array.new(2) { server }
     made = broker(servers.map(&:address))
     (1..frame).each do |bytes|
-      wait_until("sessions") { exchange_of(made).instance_variable_get(:@sessions).size == 2 }
-      servers.each { _1.say("forget\non join@#{bytes}: cut") }
-      servers.last.say("forget")
+      wait_until("sessions") { exchange_of(made).members.sessions.size == 2 }
+      servers.first.say("forget\non join@#{bytes}: cut")
       assert_kind_of Integer, made.acquire("key", 5, 30, 0).token
     end
     wait_until("each of them") { servers.flat_map { acquires(_1) }.select { _1["key"] == "key" }.uniq { _1["owner"] }.size == frame }
@@ -88,14 +81,18 @@ class PlacesRulesTest < RulesTest
   end
 
   def test_10_after_a_lost_connection_a_key_is_given_back_before_it_is_asked_for_again
-    server = server("on release: delay 500ms; cut\non join next: hold")
-    made = broker([server.address, "127.0.0.1:1"]) # one connection to each
-    made.acquire("key", 0, 30, 0).close
+    server = server("on release: hold\non join next: cut")
+    made = broker([server.address, server("on connect always: stall").address]) # one connection to each
+    clock.stop
+    in_thread { made.acquire("key", 0, 30, 0).close }
     server.event("release")
-    made.acquire("next", 0, 30, 0)
+    call = in_thread { made.acquire("next", 0, 30, 0) }
+    sessions_of(made, 0)
+    clock.run
+    call.value
     server.event("join", 3) # it tells of it after it has answered
     seen = server.events.select { |event| %w[join release].include?(event["event"]) }
-    assert_equal %w[key key next key next], seen.map { _1["key"] }
+    assert_equal %w[key key next key next], seen.first(5).map { _1["key"] }
   end
 
   # Its machine has lost its power, and nothing ends the connection. Who waits there would send his next copy after 15 s.
@@ -103,13 +100,14 @@ class PlacesRulesTest < RulesTest
     silent, leader = Array.new(2) { server }
     made = broker([silent, leader].map(&:address))
     sessions_of(made)
+    clock.stop
     silent.say("now notice #{silent.address}\non join seat: queued place=4711 ahead=3; stall")
-    wait_until("hint") { exchange_of(made).instance_variable_get(:@leader) == silent.address }
+    wait_until("hint") { exchange_of(made).members.instance_variable_get(:@leader) == silent.address }
     ticket = made.acquire("held", 5, 60, 0)
     queued = Queue.new
     call = in_thread { made.acquire("seat", 60, 60, 0, on_position: queued.method(:<<)) }
     queued.pop
-    ticket.close
+    waiting { ticket.close }
     leader.say("now notice #{leader.address}")
     assert_equal 4711, leader.event("join")["place"]
     assert_equal ticket.token, leader.event("release")["token"]
@@ -120,13 +118,10 @@ class PlacesRulesTest < RulesTest
     server = server().say("places off")
     made = broker(server.address)
     made.acquire("key", 5, 30, 0).release
+    sessions_of(made)
     server.say("places on")
-    wait_until("sessions") { exchange_of(made).instance_variable_get(:@sessions).size == 2 }
-    exchange_of(made).exclusively do
-      exchange_of(made).instance_variable_get(:@sessions).each { |session| session.instance_variable_set(:@strict_until, 0) }
-      exchange_of(made).instance_variable_get(:@links).each(&:ring)
-    end
-    wait_until("sessions with places") { exchange_of(made).instance_variable_get(:@sessions).count(&:places?) == 2 }
+    clock.advance(Ticketing::Session::STRICT_SECONDS * 1.5)
+    wait_until("sessions with places") { exchange_of(made).members.sessions.count(&:places?) == 2 }
     made.acquire("key", 5, 30, 0)
     assert_equal "key", acquires(server, 1).first["key"]
   end
@@ -134,45 +129,58 @@ class PlacesRulesTest < RulesTest
   def test_11_what_is_no_answer_ends_the_connection_and_leaves_sent_acquires_in_doubt
     BAD_ANSWERS.grep_v(/owner=1/).each do |answer|
       server = server("on join key: #{answer}")
-      made = broker(server.address)
-      made.acquire("key", 5, 30, 0)
+      made = broker(server.address, follow_leader: false)
+      call = in_thread { made.acquire("key", 30, 60, 0) }
+      if answer.match?(/no_leader|not_active/)
+        wait_until("error") { !call.alive? || exchange_of(made).members.links.first.server.follower?(clock.now) }
+        clock.advance(Ticketing::Server::FOLLOWER_SECONDS)
+      end
+      call.join
       first, second = acquires(server, 2)
       assert_equal first["owner"], second["owner"], answer
       wait_until("end of the connection after #{answer}") { server.events("closed").any? { _1["conn"] == first["conn"] } }
+      made.close
     end
   end
 
   def test_12_a_grant_that_comes_too_late_is_given_back
     server = server("on join key: hold")
-    made = broker(server.address)
-    failure(Ticketing::Timeout) { made.acquire("key", 1, 30, 0) }
+    made = connected(server)
+    call = in_thread { made.acquire("key", 1, 30, 0) }
+    acquires(server, 1)
+    assert_raises(Ticketing::Timeout) { ends_after(0.9, call) }
     server.say("answer granted token=77")
     wait_until("release") { server.events("release").any? { _1["token"] == 77 } }
   end
 
   def test_13_hands_nothing_out_with_less_time_than_the_work_needs
-    server = server("on join key always: delay 1200ms; granted age=0\non extend: extended\non extend: not-held")
-    made = broker(server.address)
-    assert_timely(1.., made.acquire("key", 5, 2, 1).remaining, "the lease was made to begin anew")
-    failure(Ticketing::InsufficientLease) { made.acquire("key", 5, 2, 1) }
-    server.event("release")
+    server = server("on extend: extended\non extend: not-held")
+    made = connected(server)
+    assert_in_delta 2, granted_after(1.2, server) { made.acquire("key", 5, 2, 1) }.value.remaining, 0.001, "renewed first"
+    assert_raises(Ticketing::InsufficientLease) { granted_after(1.2, server) { made.acquire("key", 5, 2, 1) }.value }
   end
 
   def test_08_a_lease_that_has_to_begin_anew_first_makes_no_call_longer
-    server = server("on join key always: delay 1200ms; granted age=0\non extend always: hold")
-    _, took = failure(Ticketing::InsufficientLease) { broker(server.address).acquire("key", 2, 2, 1) }
-    assert_took 2 + Ticketing::Attempt::CANCEL_SECONDS, took
+    server = server("on extend always: hold")
+    made = connected(server)
+    call = granted_after(1.2, server) { made.acquire("key", 2, 2, 1) }
+    server.event("extend")
+    assert_raises(Ticketing::InsufficientLease) { ends_after(0.8, call) }
+    server.event("release")
   end
 
   def test_08_a_lease_that_cannot_begin_anew_ends_a_long_wait_early
-    server = server("on join key always: delay 1200ms; granted age=0\non extend always: hold")
-    _, took = failure(Ticketing::InsufficientLease) { broker(server.address).acquire("key", 30, 2, 1) }
-    assert_took 1.2 + Ticketing::Renewal::SECONDS, took
+    server = server("on extend always: hold")
+    made = connected(server)
+    call = granted_after(1.2, server) { made.acquire("key", 30, 2, 1) }
+    server.event("extend")
+    assert_raises(Ticketing::InsufficientLease) { ends_after(Ticketing::Renewal::SECONDS, call) }
   end
 
   def test_27_a_lease_that_began_anew_ends_as_early_for_its_holder_as_any
-    server = server("on join key always: delay 2500ms; granted age=0")
-    ticket = broker(server.address).acquire("key", 5, 4, 2)
+    server = server()
+    made = connected(server)
+    ticket = granted_after(2.5, server) { made.acquire("key", 5, 4, 2) }.value
     assert_operator ticket.remaining - ticket.spare, :>, 1.2, "kept for the end of the work; of the first lease 0.75 s at most"
   end
 
@@ -193,15 +201,16 @@ class PlacesRulesTest < RulesTest
     made = broker([silent, follower, heir].map(&:address))
     sessions_of(made, 3)
     follower.say("now notice #{silent.address}")
-    wait_until("hint") { exchange_of(made).instance_variable_get(:@leader) == silent.address }
+    wait_until("hint") { exchange_of(made).members.instance_variable_get(:@leader) == silent.address }
+    heir.say("on connect: hold\nnow cut")
+    heir.event("connect", 2)
+    clock.stop
     silent.say("now silence")
     calls = %w[first second].map { |key| in_thread { made.acquire(key, 60, 60, 0) } }
     owners = wait_until("acquires") { acquires(silent).to_h { _1.values_at("key", "owner") }.then { |found| found if found.size == 2 } }
     interrupt(calls.first)
-    heir.say("on connect: hold\nnow cut")
-    heir.event("connect", 2)
     follower.say("now notice #{heir.address}")
-    wait_until("hint") { exchange_of(made).instance_variable_get(:@leader) == heir.address }
+    wait_until("hint") { exchange_of(made).members.instance_variable_get(:@leader) == heir.address }
     interrupt(calls.last)
     heir.say("now challenge")
     assert_equal owners, cancels(heir, 2).to_h { _1.values_at("key", "owner") }
@@ -211,8 +220,9 @@ class PlacesRulesTest < RulesTest
     silent, heir = Array.new(2) { server }
     made = broker([silent, heir].map(&:address))
     sessions_of(made)
+    clock.stop
     silent.say("now notice #{silent.address}")
-    wait_until("hint") { exchange_of(made).instance_variable_get(:@leader) == silent.address }
+    wait_until("hint") { exchange_of(made).members.instance_variable_get(:@leader) == silent.address }
     silent.say("now silence")
     call = in_thread { made.acquire("key", 60, 60, 0) }
     acquires(silent, 1)
@@ -221,6 +231,7 @@ class PlacesRulesTest < RulesTest
     wait_until("closing") { exchange_of(made).closed? }
     heir.say("on join: granted token=9\nnow notice #{heir.address}")
     closing.value
+    heir.event("release")
     assert_equal [9], heir.events("release").map { _1["token"] }
     assert_equal 0, made.unreleased
   end
@@ -229,21 +240,26 @@ class PlacesRulesTest < RulesTest
     server = server("on join key: queued place=9 ahead=7\non join key: queued place=9 ahead=3\non join key: granted")
     said = Said.new
     positions = []
-    ticket = broker(server.address, logger: said).acquire("key", 60, 6, 2, on_position: positions.method(:<<))
-    assert_timely(5.., ticket.remaining, "copies keep the lease young")
+    made = connected(server, logger: said)
+    call = in_thread { made.acquire("key", 60, 6, 2, on_position: positions.method(:<<)) }
+    [1, 2].each { |count| wait_until("position") { positions.size == count } && clock.advance(1) }
+    assert_in_delta 6, call.value.remaining, 0.001, "copies keep the lease young"
     assert_equal [0, 1, 2], acquires(server, 3).map { _1["age"] }
     assert_equal [7, 3], positions.map(&:ahead)
     assert_nil positions.first.seconds
-    assert_timely(0.9..3, positions.last.seconds, "four in a second or a little more, and four to go")
+    assert_in_delta 1, positions.last.seconds, 0.001, "four in a second, and four to go"
     assert_empty said
   end
 
   def test_27_a_holder_hears_in_time_that_no_server_renews_the_lease
     server = server("on extend always: hold")
     told = Queue.new
-    ticket = broker(server.address).acquire("key", 0, 4, 1).keep_alive
+    ticket = connected(server).acquire("key", 0, 4, 1).keep_alive
     ticket.on_lost { told << ticket.remaining }
-    assert_timely(0.5..1, told.pop, "the work still fits in")
+    clock.advance(1)
+    server.event("extend")
+    clock.advance(2)
+    assert_in_delta 1, told.pop, 0.001, "the work still fits in"
     assert_equal 1, server.events("extend").size, "one at a time"
   end
 end

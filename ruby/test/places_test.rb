@@ -20,7 +20,7 @@ class PlacesTest < Minitest::Test
   end
 
   def sessions(made)
-    made.instance_variable_get(:@exchange).instance_variable_get(:@sessions).dup
+    made.instance_variable_get(:@exchange).members.sessions.dup
   end
 
   # Ends the broker's connections as a broken network would, and waits until who queued on them queues again.
@@ -48,7 +48,7 @@ class PlacesTest < Minitest::Test
 
   def test_a_wait_that_is_longer_than_the_lease
     made = start
-    made.acquire("seat", 0, 4, 0)
+    made.acquire("seat", 0, 3, 0)
     ticket = made.acquire("seat", 300, 2, 1)
     assert_operator ticket.remaining, :>, 0, "the work takes 1 s, and something of the lease was left for it"
     assert_equal :released, ticket.release
@@ -67,58 +67,60 @@ class PlacesTest < Minitest::Test
   def test_a_lease_that_begins_anew_while_the_work_runs
     made = start
     told = []
-    made.acquire("seat", 0, 8, 1, keep_alive: true) do |ticket|
+    made.acquire("seat", 0, 3, 0, keep_alive: true) do |ticket|
       ticket.on_lost { |lost| told << lost }
-      failure(Ticketing::Timeout) { made.acquire("seat", 10, 30, 0) }
-      assert_timely(1.., ticket.remaining)
+      made.acquire("timer", 0, 4, 0)
+      made.acquire("timer", 30, 60, 0) # granted after 4 s of the server's time
+      assert_raises(Ticketing::Timeout) { made.acquire("seat", 0, 30, 0) }
+      refute ticket.lost?
     end
     assert_empty told
     made.acquire("seat", 5, 30, 0)
   end
 
   def test_a_holder_hears_that_another_has_released_its_key
+    clock.stop
     made = start
-    ticket = made.acquire("seat", 0, 3, 1).keep_alive
+    ticket = made.acquire("seat", 0, 60, 1).keep_alive
     told = Queue.new
     ticket.on_lost { |lost| told << lost }
     exchange = made.instance_variable_get(:@exchange)
-    assert_equal :released, exchange.perform(Ticketing::Release.new(exchange, ticket.token, "seat"))
-    assert_match(/not held any more/, told.pop.message)
+    assert_equal :released, exchange.perform(Ticketing::Release.new(exchange, ticket.token, "seat", sessions(made).first.hello))
+    clock.advance(20)
+    assert_match(/no longer held/, told.pop.message)
     assert ticket.lost?
     assert_raises(Ticketing::Lost) { ticket.renew }
   end
 
   def test_the_position_in_the_queue
+    clock.stop
     made = start
     ticket = made.acquire("seat", 0, 60, 0)
-    positions = []
+    positions = Queue.new
     before = Array.new(3) { queue(made, "seat", 60, 60) }
-    last = Thread.new { made.acquire("seat", 60, 5, 1, on_position: positions.method(:<<)) }
-    wait_until("position") { positions.any? }
-    ticket.release
-    before.each do |call|
-      call.value.release
-      sleep 0.7
+    in_thread { made.acquire("seat", 60, 60, 0, on_position: positions.method(:<<)) }
+    assert_equal 3, positions.pop.ahead
+    before.zip([2, 1, 0]) do |call, ahead|
+      ticket.release
+      ticket = call.value
+      clock.advance(1)
+      assert_equal ahead, positions.pop.ahead
     end
-    last.value.release
-    assert_equal 3, positions.first.ahead
-    assert_equal positions.map(&:ahead).sort.reverse, positions.map(&:ahead)
-    assert_operator positions.size, :>, 1
   end
 
   # Nobody is left in doubt, and the queue keeps its order.
   def test_a_queue_outlives_its_leader
     cluster = keep(Programs::Cluster.new)
     made = broker(cluster.addresses)
-    ticket = made.acquire("seat", 0, 60, 0)
+    ticket = made.acquire("seat", 30, 120, 0)
     order = Queue.new
     calls = Array.new(5) do |n|
-      queue(made, "seat", 30, 20).tap do |call|
+      queue(made, "seat", 120, 20).tap do |call|
         keep(Thread.new { call.value.then { |got| order << n && got.release } })
       end
     end
     cluster.kill_leader
-    made.acquire("other", 10, 30, 0) # another node leads
+    made.acquire("other", 60, 30, 0) # another node leads
     wait_until("return of the waiters") { cluster.waiters("seat") == 5 }
     assert_equal :released, ticket.release
     calls.each(&:value)

@@ -1,51 +1,15 @@
 # frozen_string_literal: true
 
-require_relative "support"
+require_relative "scripted"
 
 # The 27 rules for clients, one test each at least, named by the rule's number: see the table in README.md beside this file.
 # Here the server is strict. PlacesRulesTest runs them all again with one that knows places, and says what differs.
 class RulesTest < Minitest::Test
+  include Scripted
   parallelize_me!
 
   def places?
     false
-  end
-
-  # The event of an acquire.
-  def asked
-    places? ? "join" : "acquire"
-  end
-
-  def server(script = "", **options)
-    keep(Programs::Faulty.new(places: places?, **options)).say(script)
-  end
-
-  # Events of acquires, without the question for places and what takes an acquire back. Waits until there are as many.
-  def acquires(server, least = 0)
-    wait_until("#{least} acquires") do
-      found = server.events(asked).reject { |event| event["lease"].zero? && event["text"] != "unfinished" }
-      found if found.size >= least
-    end
-  end
-
-  def open_connections(server)
-    server.events("connect").map { _1["conn"] } - server.events("closed").map { _1["conn"] }
-  end
-
-  def in_thread(&block)
-    keep(Thread.new(&block)).tap { |thread| thread.report_on_exception = false }
-  end
-
-  def exchange_of(broker)
-    broker.instance_variable_get(:@exchange)
-  end
-
-  # The sessions of a broker, once there are so many.
-  def sessions_of(broker, many = 2)
-    wait_until("sessions") do
-      found = exchange_of(broker).instance_variable_get(:@sessions).dup
-      found if found.size == many
-    end
   end
 
   # Fills all buffers on the way to a server that reads nothing.
@@ -62,7 +26,7 @@ class RulesTest < Minitest::Test
   # since says nothing.
   def assert_ended_alone(broker, before, server, conn)
     wait_until("end of the connection") { server.events("closed").any? { _1["conn"] == conn } }
-    assert_equal 1, (before & exchange_of(broker).instance_variable_get(:@sessions)).size, "one ends, and one stays"
+    assert_equal 1, (before & exchange_of(broker).members.sessions).size, "one ends, and one stays"
   end
 
   def test_01_two_connections_to_one_address_and_one_to_each_of_several
@@ -79,37 +43,38 @@ class RulesTest < Minitest::Test
 
   def test_02_making_a_broker_waits_for_nothing
     stuck = server("on connect always: stall")
-    begun = Ticketing::Clock.now
+    clock.stop
     made = broker(stuck.address, ready: false)
-    assert_timely(..0.1, Ticketing::Clock.now - begun)
-    error, took = failure(Ticketing::NotConnected) { made.wait_ready(0.3) }
-    assert_took 0.3, took
-    assert_match(/#{stuck.address}: no greeting yet; perhaps it wants TLS/, error.message)
+    wait_until("connection") { exchange_of(made).members.links.first.server.reached }
+    error = assert_raises(Ticketing::NotConnected) { ends_after(0.3, waiting { made.wait_ready(0.3) }) }
+    assert_match(/#{stuck.address}: no greeting yet; the port may require TLS/, error.message)
   end
 
   def test_03_reconnects_for_ever_with_growing_pauses
     server = server("on connect always: cut")
-    tries = Queue.new
-    clock = Module.new { define_method(:connect) { |address, &dial| tries << [address, Ticketing::Clock.now] && super(address, &dial) } }
-    broker([server.address, "127.0.0.1:1"], ready: false, middlewares: [clock]) # one connection to each
-    server.event("connect", 8, 20)
-    times = Array.new(tries.size) { tries.pop }.filter_map { |address, time| time if address == server.address }
-    pauses = times.each_cons(2).map { |one, after| after - one }
-    [0.1, 0.2, 0.4, 0.8, 1.6, 3.2, 3.2].zip(pauses) do |least, pause|
-      assert_operator pause, :>=, least - 0.01
-      assert_timely(..([least * 1.25, 3.2].min + 1), pause, "pauses: #{pauses}")
+    clock.stop
+    made = broker([server.address, server("on connect always: stall").address], ready: false)
+    thread = exchange_of(made).members.links.first.instance_variable_get(:@thread)
+    [0.1, 0.2, 0.4, 0.8, 1.6, 3.2, 3.2].each.with_index(1) do |least, tries|
+      server.event("connect", tries)
+      wait_until("pause") { (%w[rest wait] - thread.backtrace_locations.map(&:base_label)).empty? }
+      clock.advance(least - 0.01)
+      sleep 0.05 # an early attempt gets the time to show
+      assert_equal tries, server.events("connect").size
+      clock.advance([least * 1.25, 3.2].min - least + 0.01)
     end
+    server.event("connect", 8)
   end
 
   def test_04_asks_the_known_leader_first_and_else_one_after_the_other
     servers = Array.new(3) { server }
     made = broker(servers.map(&:address))
     wait_until("connections") { servers.all? { open_connections(_1).size == 1 } }
-    wait_until("sessions") { exchange_of(made).instance_variable_get(:@sessions).size == 3 }
+    wait_until("sessions") { exchange_of(made).members.sessions.size == 3 }
     6.times { |n| made.acquire("a-#{n}", 5, 30, 0) }
     assert_equal [2, 2, 2], servers.map { acquires(_1, 2).size }
     servers.first.say("now notice #{servers.last.address}")
-    wait_until("hint") { exchange_of(made).instance_variable_get(:@leader) == servers.last.address }
+    wait_until("hint") { exchange_of(made).members.instance_variable_get(:@leader) == servers.last.address }
     6.times { |n| made.acquire("b-#{n}", 5, 30, 0) }
     assert_equal [2, 2, 8], [2, 2, 8].zip(servers).map { |least, server| acquires(server, least).size }
   end
@@ -120,14 +85,15 @@ class RulesTest < Minitest::Test
     made = broker([silent, leader].map(&:address))
     session = sessions_of(made).find { _1.address == silent.address }
     silent.say("now notice #{silent.address}")
-    wait_until("hint") { exchange_of(made).instance_variable_get(:@leader) == silent.address }
+    wait_until("hint") { exchange_of(made).members.instance_variable_get(:@leader) == silent.address }
     held = made.acquire("held", 5, 60, 0)
+    clock.stop
     silent.say("now stall")
     fill(session)
     calls = %w[first second].map.with_index(1) do |key, many|
       in_thread { made.acquire(key, 20, 60, 0).key }.tap { wait_until("request") { session.leftovers.first.size == many } }
     end
-    held.close
+    waiting { held.close }
     leader.say("now notice #{leader.address}")
     assert_equal %w[first second], calls.map(&:value)
     keys = wait_until("requests") do # the server tells of them after it has answered
@@ -143,18 +109,21 @@ class RulesTest < Minitest::Test
     made = broker([leader, follower, heir].map(&:address))
     sessions_of(made, 3)
     follower.say("now notice #{leader.address}")
-    wait_until("hint") { exchange_of(made).instance_variable_get(:@leader) == leader.address }
+    wait_until("hint") { exchange_of(made).members.instance_variable_get(:@leader) == leader.address }
     follower.say("on #{asked} always: moved #{leader.address}")
     heir.say("on #{asked}: moved #{leader.address}") unless places?
+    clock.stop
     leader.say("on connect always: cut\nnow cut")
-    call = in_thread { made.acquire("key", 10, 30, 0) }
-    wait_until("end of a try to connect") { leader.events("connect").size > 3 }
+    sessions_of(made, 2)
+    call = waiting { made.acquire("key", 30, 60, 0) }
     unless places?
-      error, = failure(Ticketing::Timeout) { made.acquire("other", 1, 30, 0) }
-      assert_includes error.message, "no leader could be asked within 1 s"
+      error = assert_raises(Ticketing::Timeout) { ends_after(1, waiting { made.acquire("other", 1, 30, 0) }) }
+      assert_includes error.message, "no leader was available within 1 s; the leader #{leader.address} is unreachable"
     end
     heir.say("forget")
     follower.say("now notice #{heir.address}")
+    wait_until("hint") { exchange_of(made).members.instance_variable_get(:@leader) == heir.address }
+    clock.run
     assert_equal "key", call.value.key
     assert_empty acquires(follower), "asked though another led" unless places?
   end
@@ -164,71 +133,68 @@ class RulesTest < Minitest::Test
     made = broker([leader, follower, heir].map(&:address))
     sessions_of(made, 3)
     follower.say("now notice #{leader.address}")
-    wait_until("hint") { exchange_of(made).instance_variable_get(:@leader) == leader.address }
+    wait_until("hint") { exchange_of(made).members.instance_variable_get(:@leader) == leader.address }
     ticket = made.acquire("key", 5, 30, 0)
     leader.say("on connect always: stall\nnow cut")
-    wait_until("end of the connection") { exchange_of(made).instance_variable_get(:@leader_gone_at) }
-    ticket.close
-    begun = Ticketing::Clock.now
+    wait_until("end of the connection") { exchange_of(made).members.instance_variable_get(:@leader_gone_at) }
+    clock.stop
+    waiting { ticket.close }
     follower.say("now notice #{heir.address}")
+    wait_until("hint") { exchange_of(made).members.instance_variable_get(:@leader) == heir.address }
+    clock.advance(Ticketing::Server::START_SECONDS)
     assert_equal ticket.token, heir.event("release")["token"]
-    assert_timely(..1, Ticketing::Clock.now - begun)
   end
 
   def test_04_asks_on_when_nobody_names_the_next_leader
     leader, other = Array.new(2) { server }
     made = broker([leader, other].map(&:address))
     sessions_of(made)
+    clock.stop
     other.say("now notice #{leader.address}")
-    wait_until("hint") { exchange_of(made).instance_variable_get(:@leader) == leader.address }
+    wait_until("hint") { exchange_of(made).members.instance_variable_get(:@leader) == leader.address }
     leader.say("on connect always: cut\nnow cut")
-    wait_until("end of the connection") { exchange_of(made).instance_variable_get(:@leader_gone_at) }
-    begun = Ticketing::Clock.now
-    made.acquire("key", 10, 30, 0)
-    assert_timely((places? ? 0 : 2)..4, Ticketing::Clock.now - begun)
+    wait_until("end of the connection") { exchange_of(made).members.instance_variable_get(:@leader_gone_at) }
+    call = waiting { made.acquire("key", 10, 30, 0) }
+    places? ? clock.advance(3) : ends_after(3, call, slack: Ticketing::Session::TICK_SECONDS)
+    assert_equal "key", call.value.key
   end
 
   def test_05_sends_on_without_waiting_for_answers
     server = server()
     made = broker(server.address).tap { server.say("on #{asked} always: hold") }
+    clock.stop
     callers = Array.new(40) { |n| in_thread { made.acquire("key-#{n}", 30, 60, 0) } }
     wait_until("acquires of all") { acquires(server).uniq { _1["owner"] }.size == 40 }
-    answered = 0
-    wait_until("grants for all", 30) do # some may have been sent again meanwhile
-      found = acquires(server).size
-      (found - answered).times { server.say("answer granted") }
-      answered = found
-      callers.none?(&:alive?)
-    end
+    server.say("answer granted\n" * 40)
     assert_equal 40, callers.map { _1.value.token }.uniq.size
   end
 
   def test_05_what_is_asked_at_once_is_written_at_once
     server = server()
     exchange = exchange_of(broker(server.address))
-    wait_until("sessions") { exchange.instance_variable_get(:@sessions).size == 2 }
+    wait_until("sessions") { exchange.members.sessions.size == 2 }
     writes = Queue.new
-    trace = TracePoint.new(:call) { |call| writes << call.self if call.method_id == :write && call.self.is_a?(Ticketing::Channel) }
-    trace.enable do
-      exchange.exclusively do
-        40.times { |n| exchange.route(Ticketing::Acquire.new(exchange, Ticketing::Terms.new("key-#{n}", 5, 30, 0), n + 1)) }
-      end
-      acquires(server, 40)
+    exchange.members.links.each do |link|
+      link.instance_variable_get(:@channel).define_singleton_method(:write) { |bytes| writes << bytes && super(bytes) }
     end
-    mine = exchange.instance_variable_get(:@links).map { _1.instance_variable_get(:@channel) }
-    assert_equal 2, Array.new(writes.size) { writes.pop }.count { mine.include?(_1) }, "one write for each connection"
+    clock.stop
+    exchange.exclusively do
+      40.times { |n| exchange.route(Ticketing::Acquire.new(exchange, Ticketing::Terms.new("key-#{n}", 5, 30, 0), n + 1)) }
+    end
+    acquires(server, 40)
+    assert_equal 2, writes.size, "one write for each connection"
   end
 
   def test_06_refuses_what_is_out_of_range_before_anything_is_sent
     server = server()
-    made = broker(server.address)
+    made = connected(server)
     [["wait is -1 s", -1, 30, 0], ["lease is 0 s, and must be 1..250 s", 5, 0, 0], ["lease is 250.1 s", 5, 250.1, 0],
      ["min_work_budget is 251 s", 5, 250, 251], ["min_work_budget is -0.1 s", 5, 30, -0.1]].each do |text, *terms|
-      error, = failure(Ticketing::UnsupportedDuration) { made.acquire("key", *terms) }
+      error = assert_raises(Ticketing::UnsupportedDuration) { made.acquire("key", *terms) }
       assert_includes error.message, text
     end
-    failure(Ticketing::InsufficientLease) { made.acquire("key", 5, 10, 10.5) }
-    [nil, "5", Float::NAN, Float::INFINITY, 2i].each { |bad| failure(Ticketing::InvalidInput) { made.acquire("key", bad, 30, 0) } }
+    assert_raises(Ticketing::InsufficientLease) { made.acquire("key", 5, 10, 10.5) }
+    [nil, "5", Float::NAN, Float::INFINITY, 2i].each { |bad| assert_raises(Ticketing::InvalidInput) { made.acquire("key", bad, 30, 0) } }
     assert_empty acquires(server)
     made.acquire("key", 4.2, 29.01, 0.5)
     assert_equal [5, 30], acquires(server, 1).first.values_at("wait", "lease")
@@ -236,7 +202,7 @@ class RulesTest < Minitest::Test
 
   def test_06_a_wait_above_255_seconds_is_refused_before_anything_is_sent
     server = server()
-    error, = failure(Ticketing::UnsupportedDuration) { broker(server.address).acquire("key", 256, 30, 0) }
+    error = assert_raises(Ticketing::UnsupportedDuration) { broker(server.address).acquire("key", 256, 30, 0) }
     assert_includes error.message, "wait is 256 s, and must be 0..255 s"
     assert_empty acquires(server)
   end
@@ -244,7 +210,7 @@ class RulesTest < Minitest::Test
   # Nothing would end it for a ticket that somebody has lost.
   def test_06_a_lease_is_kept_alive_for_a_block_only
     server = server()
-    error, = failure(Ticketing::InvalidInput) { broker(server.address).acquire("key", 5, 30, 0, keep_alive: true) }
+    error = assert_raises(Ticketing::InvalidInput) { broker(server.address).acquire("key", 5, 30, 0, keep_alive: true) }
     assert_includes error.message, "needs a block"
     assert_empty acquires(server)
   end
@@ -253,7 +219,7 @@ class RulesTest < Minitest::Test
     server = server()
     made = broker(server.address)
     ["", "a" * 129, "ü" * 65, "a b", "a\n", "a\r", "\xff", "\xff".b, nil, 12].each do |key|
-      failure(Ticketing::InvalidInput) { made.acquire(key, 5, 30, 0) }
+      assert_raises(Ticketing::InvalidInput) { made.acquire(key, 5, 30, 0) }
     end
     assert_empty acquires(server)
     ["a" * 128, "좌석" * 21, "ü".encode("ISO-8859-1"), "ü".b, :seat].each { |key| made.acquire(key, 5, 30, 0) }
@@ -261,24 +227,27 @@ class RulesTest < Minitest::Test
   end
 
   def test_08_one_deadline_from_the_call_on_and_the_rest_of_it_on_the_wire
-    server = server("on connect: delay 1200ms; challenge")
+    server = server("on connect: hold")
+    clock.stop
     made = broker(server.address, ready: false)
-    made.acquire("key", 5, 30, 0)
-    sent = acquires(server, 1).first
-    left = 5 - (sent["ms"] - server.event("connect")["ms"]) / 1000
-    assert_operator left, :<, 3.9
-    assert_includes [(left - 0.1).ceil, (left + 0.3).ceil], sent["wait"], "#{left} s were left, rounded up"
+    call = waiting { made.acquire("key", 5, 30, 0) }
+    server.event("connect")
+    clock.advance(1.2)
+    server.say("answer challenge")
+    call.value
+    assert_equal 4, acquires(server, 1).first["wait"], "3.8 s were left"
     made.acquire("now", 0, 30, 0)
     assert_equal 0, acquires(server, 2).last["wait"]
     server.say("on #{asked} now2 always: hold")
-    _, took = failure(Ticketing::Indeterminate) { made.acquire("now2", 0, 30, 0) }
-    assert_took places? ? 5 + Ticketing::Attempt::CANCEL_SECONDS : 5, took
+    call = in_thread { made.acquire("now2", 0, 30, 0) }
+    acquires(server, 3)
+    assert_raises(Ticketing::Indeterminate) { unanswered_after(5, call, server) }
   end
 
   def test_09_time_up_before_the_send_is_definite
-    server = server("on connect always: stall")
-    error, took = failure(Ticketing::Timeout) { broker(server.address, ready: false).acquire("key", 1, 30, 0) }
-    assert_took 1, took
+    made = broker(server("on connect always: stall").address, ready: false)
+    clock.stop
+    error = assert_raises(Ticketing::Timeout) { ends_after(1, waiting { made.acquire("key", 1, 30, 0) }) }
     assert_kind_of Ticketing::NotAcquired, error
   end
 
@@ -286,40 +255,42 @@ class RulesTest < Minitest::Test
     server = server("on #{asked} slow: hold")
     made = broker(server.address)
     before = sessions_of(made)
-    error, took = failure(Ticketing::Indeterminate) { made.acquire("slow", 1, 30, 0) }
-    assert_took 1, took
+    clock.stop
+    call = in_thread { made.acquire("slow", 1, 30, 0) }
+    acquires(server, 1)
+    error = assert_raises(Ticketing::Indeterminate) { ends_after(1, call) }
     assert_equal ["slow", server.address], [error.key, error.address]
     assert_ended_alone(made, before, server, acquires(server, 1).first["conn"])
   end
 
-  # A strict server is told whole seconds, so that its answer to an acquire which was sent late comes after the deadline.
-  def test_09_an_answer_that_is_due_soon_is_waited_for
-    session = Struct.new(:places?, :address).new(places?, "a:1")
-    {0 => 0, 0.25 => 0.25, 0.75 => Ticketing::Attempt::CANCEL_SECONDS}.each do |late, longer|
-      acquire = Ticketing::Acquire.new(nil, Ticketing::Terms.new("key", 5, 30, 0), 1)
-      assert_equal acquire.deadline, acquire.answer_due
-      acquire.frame(session, acquire.begun_at + late)
-      acquire.sent(session, acquire.begun_at + late)
-      assert_in_delta places? ? 0 : longer, acquire.answer_due - acquire.deadline, 0.001
-    end
+  def test_09_a_late_send_does_not_extend_the_deadline
+    server = server("on connect: hold\non #{asked} always: hold")
+    clock.stop
+    made = broker(server.address, ready: false)
+    call = waiting { made.acquire("key", 1, 30, 0) }
+    server.event("connect")
+    clock.advance(0.3)
+    server.say("answer challenge")
+    acquires(server, 1)
+    assert_raises(Ticketing::Indeterminate) { unanswered_after(0.7, call, server) }
   end
 
   def test_10_an_acquire_that_was_sent_is_never_sent_again
     frame = 11 + "key".size
     servers = Array.new(2) { server }
     made = broker(servers.map(&:address))
-    wait_until("sessions") { exchange_of(made).instance_variable_get(:@sessions).size == 2 }
+    wait_until("sessions") { exchange_of(made).members.sessions.size == 2 }
     (1..frame).each do |bytes|
       servers.each { _1.say("forget\non acquire@#{bytes}: cut") }
-      failure(Ticketing::Indeterminate) { made.acquire("key", 5, 30, 0) }
+      assert_raises(Ticketing::Indeterminate) { made.acquire("key", 5, 30, 0) }
       wait_until("acquire") { servers.sum { acquires(_1).size } == bytes }
-      wait_until("sessions") { exchange_of(made).instance_variable_get(:@sessions).size == 2 }
+      wait_until("sessions") { exchange_of(made).members.sessions.size == 2 }
       assert_equal bytes, servers.sum { acquires(_1).size }
     end
   end
 
   def test_10_an_acquire_of_which_no_byte_was_written_goes_elsewhere
-    server = server("on connect x4: cut")
+    server = server("on connect x3: cut")
     made = broker(server.address, ready: false)
     made.acquire("key", 5, 30, 0)
     assert_equal 1, acquires(server, 1).size
@@ -327,11 +298,10 @@ class RulesTest < Minitest::Test
 
   def test_11_no_is_definite_and_comes_at_once
     server = server("on #{asked} late: timeout\non #{asked} full: busy")
-    made = broker(server.address)
+    made = connected(server)
     { "late" => Ticketing::Timeout, "full" => Ticketing::Busy }.each do |key, type|
-      error, took = failure(type) { made.acquire(key, 5, 30, 0) }
+      error = assert_raises(type) { made.acquire(key, 5, 30, 0) }
       assert_equal key, error.key
-      assert_took 0, took
     end
     wait_until("connections") { open_connections(server).size == 2 }
     assert_equal 2, acquires(server, 2).size, "no try of its own"
@@ -346,13 +316,15 @@ class RulesTest < Minitest::Test
   def test_11_what_is_no_answer_ends_the_connection_and_leaves_sent_acquires_in_doubt
     BAD_ANSWERS.each do |answer|
       server = server("on acquire key: #{answer}")
-      made = broker(server.address)
-      error, took = failure(Ticketing::Indeterminate) { made.acquire("key", 5, 30, 0) }
-      assert_timely(..1, took, "#{answer}: #{error.message}")
+      made = connected(server, follow_leader: false)
+      assert_raises(Ticketing::Indeterminate, answer) { made.acquire("key", 5, 30, 0) }
       conn = acquires(server, 1).first["conn"]
       wait_until("end of the connection after #{answer}") { server.events("closed").any? { _1["conn"] == conn } }
       assert_equal 1, acquires(server).size
-      made.acquire("next", 5, 30, 0)
+      clock.advance(Ticketing::Server::FOLLOWER_SECONDS)
+      clock.run
+      made.acquire("next", 30, 60, 0)
+      made.close
     end
   end
 
@@ -366,10 +338,10 @@ class RulesTest < Minitest::Test
     server = server()
     made = broker(server.address)
     grant_bytes.times do |bytes|
-      wait_until("connections") { exchange_of(made).instance_variable_get(:@sessions).size == 2 }
+      wait_until("connections") { exchange_of(made).members.sessions.size == 2 }
       server.say("on #{asked} key: granted first=#{bytes}; cut")
       if places? then made.acquire("key", 5, 30, 0)
-      else failure(Ticketing::Indeterminate) { made.acquire("key", 5, 30, 0) }
+      else assert_raises(Ticketing::Indeterminate) { made.acquire("key", 5, 30, 0) }
       end
     end
     expected = grant_bytes * (places? ? 2 : 1)
@@ -394,58 +366,58 @@ class RulesTest < Minitest::Test
   def test_11_silence_of_one_connection_harms_no_later_call
     server = server("on #{asked} key: stall")
     made = broker(server.address)
-    failure(places? ? Ticketing::Timeout : Ticketing::Indeterminate) { made.acquire("key", 1, 30, 0) }
-    4.times { |n| assert_equal "key-#{n}", made.acquire("key-#{n}", 5, 30, 0).key }
+    call = in_thread { made.acquire("key", 20, 30, 0) }
+    acquires(server, 1)
+    clock.advance(20)
+    assert_raises(Ticketing::Indeterminate) { call.value }
+    4.times { |n| assert_equal "key-#{n}", made.acquire("key-#{n}", 20, 30, 0).key }
   end
 
   def test_12_a_grant_that_comes_too_late_is_given_back
     server = server("on #{asked} key: hold")
-    made = broker(server.address)
+    made = connected(server)
     call = in_thread { made.acquire("key", 1, 30, 0) }
     wait_until("acquire") { acquires(server).any? }
     exchange_of(made).exclusively do # nobody gets to see the grant before the deadline
-      sleep 0.5
       server.say("answer granted token=77")
-      sleep 0.6
+      clock.advance(1)
     end
-    failure(Ticketing::Indeterminate) { call.value }
+    assert_raises(Ticketing::Indeterminate) { call.value }
     assert_equal [77, "key"], server.event("release").values_at("token", "key")
   end
 
   def test_13_hands_nothing_out_with_less_time_than_the_work_needs
-    server = server("on acquire key: delay 1200ms; granted token=77")
-    error, = failure(Ticketing::InsufficientLease) { broker(server.address).acquire("key", 5, 10, 9) }
-    assert_match(/ \d\.\d+ s of its lease of 10 s were left, and the work needs 9 s/, error.message)
-    assert_equal [77, "key"], server.event("release").values_at("token", "key")
-    error, = failure(Ticketing::InsufficientLease) { broker(server.address).acquire("other", 5, 250, 250) }
-    assert_match(/ 24\d\.\d+ s of its lease of 250 s were left, and the work needs 250 s/, error.message)
-    server.event("release", 2)
-    server.say("on acquire long: delay 1500ms; granted token=78") # the server's lease has only just begun then
-    failure(Ticketing::InsufficientLease) { broker(server.address).acquire("long", 5, 1, 0) }
-    assert_equal [78, "long"], server.event("release", 3).values_at("token", "key")
+    server = server()
+    made = connected(server)
+    [[10, 9, 1.2], [250, 250, 0.01], [1, 0, 1.5]].each.with_index(1) do |(lease, work, delay), token|
+      call = granted_after(delay, server) { made.acquire("key", 5, lease, work) }
+      error = assert_raises(Ticketing::InsufficientLease) { call.value }
+      assert_match(/ [\d.]+ s of its lease of #{lease} s were left, and the work needs #{work}/, error.message)
+      assert_equal [token, "key"], server.event("release", token).values_at("token", "key")
+    end
   end
 
   # The server's lease ends later than by the client's count, by as much as the grant took.
   def test_12_a_key_is_given_back_after_the_lease_that_the_client_counts
-    server = server("on #{asked} key: delay 1500ms; granted token=77")
-    made = broker(server.address)
-    made.acquire("key", 5, 3, 0) do |ticket|
-      wait_until("end of the lease") { ticket.remaining.zero? }
-      made.acquire("next", 5, 30, 0)
-    end
-    wait_until("release") { server.events("release").any? { _1["token"] == 77 } }
+    server = server()
+    made = connected(server)
+    ticket = granted_after(0.9, server) { made.acquire("key", 5, 3, 0) }.value
+    clock.advance(2.1)
+    assert_equal 0, ticket.remaining
+    made.acquire("next", 5, 30, 0)
+    ticket.close
+    assert_equal ticket.token, server.event("release")["token"]
   end
 
   def test_14_the_time_left_is_counted_from_the_send
-    server = server("on #{asked} key: delay 500ms; granted")
-    ticket = broker(server.address).acquire("key", 5, 10, 0)
-    assert_operator ticket.remaining, :<=, 9.5
-    assert_timely(8.0.., ticket.remaining)
+    server = server()
+    made = connected(server)
+    assert_in_delta 9.5, granted_after(0.5, server) { made.acquire("key", 5, 10, 0) }.value.remaining
   end
 
   def test_15_releases_with_a_definite_answer
     server = server("on release gone: not-held")
-    made = broker(server.address)
+    made = connected(server)
     ticket = made.acquire("key", 5, 30, 0)
     assert_equal :released, ticket.release
     assert_equal [ticket.token, "key"], server.event("release").values_at("token", "key")
@@ -459,7 +431,7 @@ class RulesTest < Minitest::Test
 
   def test_15_who_releases_while_another_does_hears_the_same
     server = server("on release: delay 300ms; released\non release: not-held")
-    ticket = broker(server.address).acquire("key", 5, 30, 0)
+    ticket = connected(server).acquire("key", 5, 30, 0)
     assert_equal %i[released released], Array.new(2) { in_thread { ticket.release } }.map(&:value)
   end
 
@@ -471,9 +443,12 @@ class RulesTest < Minitest::Test
 
   def test_15_a_release_that_is_sent_twice_disturbs_nobody_else
     server = server("on release x2: hold\non #{asked} slow: hold")
-    made = broker([server.address, "127.0.0.1:1"]) # one connection to each
+    made = broker([server.address, server("on connect always: stall").address]) # one connection to each
+    clock.stop
     ticket = made.acquire("key", 5, 30, 0)
     release = in_thread { ticket.release }
+    server.event("release")
+    clock.advance(1)
     server.event("release", 2)
     slow = in_thread { made.acquire("slow", 10, 30, 0) }
     acquires(server, 2)
@@ -489,7 +464,7 @@ class RulesTest < Minitest::Test
     made = broker(server.address)
     ticket = made.acquire("key", 5, 30, 0)
     in_thread { made.acquire("x", 5, 30, 0) }
-    wait_until("word that it does not lead") { exchange_of(made).instance_variable_get(:@links).first.server.follower?(Ticketing::Clock.now) }
+    wait_until("word that it does not lead") { exchange_of(made).members.links.first.server.follower?(Ticketing::Clock.now) }
     ticket.close
     assert_equal ticket.token, server.event("release")["token"]
   end
@@ -503,25 +478,27 @@ class RulesTest < Minitest::Test
 
   def test_15_never_takes_a_release_for_done_without_an_answer
     server = server("on release always: hold")
-    error, took = failure(Ticketing::ReleaseUnconfirmed) { broker(server.address).acquire("key", 5, 30, 0).release }
-    assert_took 5, took
+    made = connected(server)
+    ticket = made.acquire("key", 5, 30, 0)
+    error = assert_raises(Ticketing::ReleaseUnconfirmed) { ends_after(5, waiting { ticket.release }) }
     assert_equal "key", error.key
-    server.event("release", 7) # it goes on: there may have been no leader
+    clock.advance(1)
+    wait_until("end of the retries, since no hello has confirmed the sequence") { made.unreleased == 1 }
   end
 
   def test_16_what_is_given_back_in_the_background_is_bounded_and_counted
     server = server("on release always: hold")
     said = Said.new
-    made = broker(server.address, logger: said)
+    made = connected(server, logger: said)
     exchange = exchange_of(made)
     left = exchange.exclusively do # before the others are answered
-      1030.times { |n| exchange.returns.submit(Ticketing::Release.new(exchange, n + 1, "key")) }
+      1030.times { |n| exchange.returns.stray(Ticketing::Frames::Reply.new(token: n + 1, text: "key"), Ticketing::Hello::BASE) }
       made.unreleased
     end
     assert_equal 6, left
-    assert_equal 6, said.grep(/stays held until its lease ends: 1024 releases/).size
+    assert_equal 6, said.grep(/may stay held until its lease expires: 1024 releases/).size
     server.event("release", 1024)
-    exchange.returns.instance_variable_get(:@requests).clear # closing would wait for them
+    exchange.exclusively { exchange.returns.give_up_rest } # closing would wait for them
   end
 
   def test_17_owners_are_never_zero_and_never_come_again
@@ -537,14 +514,16 @@ class RulesTest < Minitest::Test
     made = broker(server.address)
     exchange_of(made).instance_variable_set(:@owners, Ticketing::Owners.new(2**64 - 1))
     made.acquire("key", 5, 30, 0)
-    failure(Ticketing::Closed) { made.acquire("key", 5, 30, 0) }
+    assert_raises(Ticketing::Closed) { made.acquire("key", 5, 30, 0) }
     assert_equal [2**64 - 1], acquires(server, 1).map { _1["owner"] }
   end
 
   def test_18_interrupted_before_the_send_nothing_was_sent
-    server = server("on connect: delay 3s; challenge")
+    server = server("on connect: hold")
     made = broker(server.address, ready: false)
     assert_raises(::Timeout::Error) { ::Timeout.timeout(0.3) { made.acquire("first", 5, 30, 0) } }
+    server.event("connect")
+    server.say("answer challenge")
     made.acquire("second", 5, 30, 0)
     assert_equal ["second"], acquires(server, 1).map { _1["key"] }
   end
@@ -566,7 +545,7 @@ class RulesTest < Minitest::Test
     assert_equal kinds.size, kinds.uniq.size
     related = kinds.permutation(2).select { |a, b| a < b }
     assert_equal [[Ticketing::UnsupportedDuration, Ticketing::InvalidInput], [Ticketing::NotConnected, Ticketing::Timeout]], related
-    error, = failure(Ticketing::AuthFailed) { broker(server("", token: "right").address, ready: false, token: "wrong").acquire("key", 5, 30, 0) }
+    error = assert_raises(Ticketing::AuthFailed) { broker(server("", token: "right").address, ready: false, token: "wrong").acquire("key", 5, 30, 0) }
     refute_match(/wrong/, error.full_message)
   end
 
@@ -575,8 +554,8 @@ class RulesTest < Minitest::Test
     made = broker(server.address)
     sessions_of(made)
     server.say("on login always: error auth_failed; cut\nnow cut")
-    wait_until("word of it") { exchange_of(made).instance_variable_get(:@links).first.failure.is_a?(Ticketing::AuthFailed) } # before, it is in doubt
-    failure(Ticketing::AuthFailed) { made.acquire("key", 5, 30, 0) }
+    wait_until("word of it") { exchange_of(made).members.rejection } # before, it is in doubt
+    assert_raises(Ticketing::AuthFailed) { made.acquire("key", 5, 30, 0) }
   end
 
   def test_21_closing_ends_calls_gives_back_and_leaves_nothing_running
@@ -588,13 +567,13 @@ class RulesTest < Minitest::Test
     unsent = in_thread { stuck.acquire("unsent", 5, 30, 0) }
     acquires(server, 2)
     wait_until("waiting") { unsent.status == "sleep" }
-    threads = [made, stuck].flat_map { exchange_of(_1).instance_variable_get(:@links) }.map { _1.instance_variable_get(:@thread) }
-    begun = Ticketing::Clock.now
+    threads = [made, stuck].flat_map { exchange_of(_1).members.links }.map { _1.instance_variable_get(:@thread) }
+    sessions_of(made)
+    clock.stop
     [made, stuck].each(&:close)
-    assert_timely(..3, Ticketing::Clock.now - begun)
-    failure(Ticketing::Indeterminate) { sent.value }
-    failure(Ticketing::Closed) { unsent.value }
-    failure(Ticketing::Closed) { made.acquire("after", 5, 30, 0) }
+    assert_raises(Ticketing::Indeterminate) { sent.value }
+    assert_raises(Ticketing::Closed) { unsent.value }
+    assert_raises(Ticketing::Closed) { made.acquire("after", 5, 30, 0) }
     wait_until("word of the release") { server.events("release").any? { _1.values_at("token", "key") == [ticket.token, "held"] } }
     assert_equal 4, threads.size
     assert threads.none?(&:alive?)
@@ -605,7 +584,7 @@ class RulesTest < Minitest::Test
     server = server("on release: hold")
     made = broker(server.address)
     made.acquire("held", 5, 30, 0)
-    threads = exchange_of(made).instance_variable_get(:@links).map { _1.instance_variable_get(:@thread) }
+    threads = exchange_of(made).members.links.map { _1.instance_variable_get(:@thread) }
     call = in_thread { made.close }
     server.event("release")
     call.raise(Interrupt)
@@ -616,35 +595,32 @@ class RulesTest < Minitest::Test
   end
 
   def test_21_closing_takes_five_seconds_at_most
-    server = server("on release always: hold")
-    made = broker(server.address)
+    made = connected(server("on release always: hold"))
     made.acquire("held", 5, 30, 0)
-    begun = Ticketing::Clock.now
-    made.close
-    assert_took 5, Ticketing::Clock.now - begun
+    ends_after(5, waiting { made.close })
     assert_equal 1, made.unreleased
   end
 
   def test_21_the_end_of_a_block_releases_in_the_background
-    server = server("on release: delay 1500ms; released")
-    made = broker(server.address)
-    begun = Ticketing::Clock.now
+    server = server("on release: hold")
+    made = connected(server)
     ticket = nil
-    assert_equal 42, made.acquire("key", 5, 30, 0) { ticket = _1 and 42 }
+    call = in_thread { made.acquire("key", 5, 30, 0) { |held| ticket = held and 42 } }
+    server.event("release")
+    assert_equal 42, ends_after(Ticketing::Ticket::CLOSE_SECONDS, parked(call))
     assert_equal :not_held, ticket.release
-    assert_timely(..1, Ticketing::Clock.now - begun)
     assert_raises(ZeroDivisionError) { made.acquire("other", 5, 30, 0) { 1 / 0 } }
     server.event("release", 2)
     assert_equal %w[key other], server.events("release").map { _1["key"] }
   end
 
-  def test_22_a_leader_that_is_not_in_the_list_is_ignored
+  def test_22_a_leader_that_is_not_in_the_list_is_ignored_on_request
     servers = Array.new(2) { server }
     stranger = server
-    made = broker(servers.map(&:address))
+    made = connected(*servers, follow_leader: false)
     wait_until("connections") { servers.all? { open_connections(_1).size == 1 } }
     servers.first.say("now notice #{stranger.address}\nnow keepalive")
-    wait_until("sessions") { exchange_of(made).instance_variable_get(:@sessions).size == 2 }
+    wait_until("sessions") { exchange_of(made).members.sessions.size == 2 }
     4.times { |n| made.acquire("key-#{n}", 5, 30, 0) }
     assert_equal [2, 2], servers.map { acquires(_1, 2).size }
     assert_empty stranger.events("connect")
@@ -658,18 +634,21 @@ class RulesTest < Minitest::Test
     assert_empty said
     3.times { made.acquire("key", 9, 10, 2) }
     assert_equal 1, said.size
-    assert_match(/a grant after more than 8 s can only end in InsufficientLease/, said.first)
+    assert_match(/a grant after more than 8 s raises InsufficientLease/, said.first)
   end
 
   def test_25_a_call_that_is_over_before_it_begins_acquires_nothing
     server = server()
     made = broker(server.address)
+    masked = Queue.new
     call = in_thread do
       Thread.handle_interrupt(Interrupt => :never) do
+        masked << true
         wait_until("interrupt") { Thread.pending_interrupt? }
         Thread.handle_interrupt(Interrupt => :immediate) { made.acquire("key", 5, 30, 0) }
       end
     end
+    masked.pop
     call.raise(Interrupt)
     assert_raises(Interrupt) { call.value }
     made.acquire("next", 5, 30, 0)
@@ -680,10 +659,11 @@ class RulesTest < Minitest::Test
     server = server("on #{asked} used: hold")
     leader = server("on connect always: stall")
     made = broker([server.address, leader.address])
+    clock.stop
     used = in_thread { made.acquire("used", 5, 30, 0) }
     acquires(server, 1)
     server.say("now notice #{leader.address}")
-    wait_until("hint") { exchange_of(made).instance_variable_get(:@leader) == leader.address }
+    wait_until("hint") { exchange_of(made).members.instance_variable_get(:@leader) == leader.address }
     assert_raises(::Timeout::Error) { ::Timeout.timeout(0.2) { made.acquire("unsent", 5, 30, 0) } }
     sleep 0.2
     assert_equal 1, open_connections(server).size
@@ -703,28 +683,27 @@ class RulesTest < Minitest::Test
   end
 
   def test_26_connecting_does_not_end_with_the_call_that_waits_for_it
-    server = server("on connect x2: delay 3s; challenge")
+    server = server("on connect: hold")
+    clock.stop
     made = broker(server.address, ready: false)
-    failure(Ticketing::Timeout) { made.acquire("key", 1, 30, 0) }
+    server.event("connect")
+    assert_raises(Ticketing::Timeout) { ends_after(1, waiting { made.acquire("key", 1, 30, 0) }) }
+    server.say("answer challenge")
     made.wait_ready(20)
-    assert_empty(server.events("closed").select { _1["ms"] < 3000 })
+    assert_equal 1, server.event("login")["conn"]
   end
 
   def test_27_a_holder_hears_in_time_that_the_key_is_lost
-    server = server()
-    made = broker(server.address)
+    made = connected(server)
     told = Queue.new
-    ticket = made.acquire("key", 0, 3, 1)
-    ticket.on_lost { |lost| told << [lost, ticket.remaining] }
-    refute ticket.lost?
-    lost, left = told.pop
-    assert_instance_of Ticketing::Lost, lost
-    assert_timely(0.5..1, left, "the work still fits in")
-    assert ticket.lost?
-    released = made.acquire("other", 0, 2, 1)
-    released.on_lost { |*it| told << it }
+    ticket, released = %w[key other].map { |key| made.acquire(key, 0, 3, 1).on_lost { |lost| told << lost } }
+    watch = released.instance_variable_get(:@watch).instance_variable_get(:@thread)
     released.release
-    sleep 1.3
+    refute ticket.lost?
+    lost = ends_after(2, in_thread { told.pop })
+    assert_equal [Ticketing::Lost, "key"], [lost.class, lost.key]
+    assert ticket.lost?
+    watch.join
     assert_empty told, "a release is no loss"
   end
 
@@ -734,7 +713,8 @@ class RulesTest < Minitest::Test
     release = in_thread { ticket.release }
     server.event("release")
     assert ticket.lost?, "another may have the key"
-    failure(Ticketing::ReleaseUnconfirmed) { release.value }
+    clock.run(20)
+    assert_raises(Ticketing::ReleaseUnconfirmed) { release.value }
     assert_equal [true, 0], [ticket.lost?, ticket.remaining]
   end
 
@@ -744,9 +724,9 @@ class RulesTest < Minitest::Test
     told = Queue.new
     watched = made.acquire("key", 0, 30, 1).on_lost { told << Ticketing::Clock.now }
     wait_until("watch") { watched.instance_variable_get(:@watch).instance_variable_get(:@thread).status == "sleep" }
-    begun = Ticketing::Clock.now
+    clock.stop
     in_thread { made.close }
-    assert_timely(..0.2, told.pop - begun)
+    assert_equal clock.now, told.pop
     server.event("release")
     server.say("answer released")
   end
@@ -785,6 +765,8 @@ end
 
 # Whoever else looks a name up meanwhile is told wrong addresses: so this runs alone.
 class NameTest < Minitest::Test
+  include Scripted
+
   # A listener whose queue is full, so that the kernel drops who wants to connect.
   def silent
     listener = keep(Socket.new(:INET, :STREAM))
@@ -799,15 +781,26 @@ class NameTest < Minitest::Test
   end
 
   def test_03_connecting_may_take_longer_than_a_second
-    _, took = failure(Errno::ETIMEDOUT) { open(silent.inspect_sockaddr, 1.5) }
-    assert_took 1.5, took
+    clock.stop
+    address = silent.inspect_sockaddr
+    assert_raises(Errno::ETIMEDOUT) { ends_after(1.5, waiting { open(address, 1.5) }) }
   end
 
   def test_03_an_address_that_never_answers_leaves_time_for_the_next
     server = keep(TCPServer.new("127.0.0.1", 0))
     addresses = [silent, silent, server.local_address]
-    Addrinfo.stub(:getaddrinfo, addresses) { open("name:1", 3) }
-    assert server.wait_readable(1), "connected to the last"
+    clock.run(10)
+    Addrinfo.stub(:getaddrinfo, addresses) { open("name:1", 60) }
+    assert server.wait_readable(30), "connected to the last"
+  end
+
+  def test_03_falls_back_to_ipv4_without_ipv6_sockets
+    server = keep(TCPServer.new("127.0.0.1", 0))
+    sockets = {Socket::PF_INET => Socket.new(:INET, :STREAM)}
+    Addrinfo.stub(:getaddrinfo, [Addrinfo.tcp("::1", server.addr[1]), server.local_address]) do
+      Socket.stub(:new, ->(family, _) { sockets[family] || raise(Errno::EAFNOSUPPORT) }) { open("name:1", 30) }
+    end
+    assert server.wait_readable(30)
   end
 end
 

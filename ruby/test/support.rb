@@ -4,7 +4,7 @@
 # folder with the programs; without it they are built.
 
 $LOAD_PATH.unshift File.expand_path("../lib", __dir__)
-ENV["MT_CPU"] ||= "16" # tests run side by side: they wait most of the time
+ENV["MT_CPU"] ||= "6" # tests run side by side: they wait most of the time
 require "ticketing"
 require "minitest/autorun"
 require "minitest/mock"
@@ -13,12 +13,19 @@ require "json"
 require "net/http"
 require "open3"
 require "tmpdir"
+require_relative "virtual_clock"
 
 module Programs
   ROOT = File.expand_path("../..", __dir__)
   PACKAGES = %w[./cmd/ticketingd ./cmd/ticketing ./bench/cluster ./client/cmd/faulty].freeze
 
+  BUILDING = Mutex.new
+
   def self.folder
+    BUILDING.synchronize { build }
+  end
+
+  def self.build
     @folder ||= ENV["BIN_DIR"] || Dir.mktmpdir("ticketing-ruby-").tap do |dir|
       Minitest.after_run { FileUtils.remove_entry(dir) }
       system("go", "build", "-o", "#{dir}/", *PACKAGES, chdir: ROOT) || abort("the programs for the tests could not be built")
@@ -48,7 +55,7 @@ module Programs
     end
 
     # Waits until the block, which is given all lines, is content.
-    def wait_for(what, seconds = 10)
+    def wait_for(what, seconds = 30)
       till = now + seconds
       @lock.synchronize do
         loop do
@@ -89,6 +96,16 @@ module Programs
       super("ticketingd", env: settings.to_h { |name, value| [name.to_s, value.to_s] })
       @address = wait_for("address") { |lines| lines.join[/wire_1=(\S+)/, 1] }
     end
+
+    # The address of another listener, by its name in the log.
+    def listener(name)
+      wait_for(name) { |lines| lines.join[/ #{name}=(\S+)/, 1] }
+    end
+
+    # Needs ADMIN_BIND.
+    def status
+      JSON.parse(Net::HTTP.get(URI("http://#{listener("admin")}/status")))
+    end
   end
 
   # Three nodes of the real server, whose leader stays on a busy machine too.
@@ -97,7 +114,7 @@ module Programs
       settings = {ELECTION_MS: 1000}.merge(settings)
       programs = %w[ticketingd ticketing].map { File.join(Programs.folder, _1) }
       super("cluster", "--server", programs[0], "--cli", programs[1], "--json", env: settings.to_h { |name, value| [name.to_s, value.to_s] })
-      wait_for("cluster", 30) { state }
+      wait_for("cluster", 60) { state }
     end
 
     def addresses
@@ -109,9 +126,13 @@ module Programs
       state["admin"].filter_map { |admin| page(admin, "/keys/#{key}") }.map { JSON.parse(_1)["waiters"].to_i }.max
     end
 
+    def leader
+      wait_for("leader") { state["admin"].index { |admin| page(admin, "/status")&.match?(/"role": "leader"/) } }
+    end
+
     # Kills the node that leads, and returns its slot.
     def kill_leader
-      slot = wait_for("leader") { state["admin"].index { |admin| page(admin, "/status")&.match?(/"role": "leader"/) } }
+      slot = leader
       Process.kill(:KILL, state["pids"][slot])
       slot
     end
@@ -121,7 +142,7 @@ module Programs
       before = lines.size
       write("restart #{slot}")
       wait_for("start of the node") { |lines| lines.drop(before).any? { _1.start_with?("{") } }
-      wait_for("return of the node", 20) { page(state["admin"][slot], "/readyz") }
+      wait_for("return of the node", 60) { page(state["admin"][slot], "/readyz") }
     end
 
     private
@@ -152,11 +173,11 @@ module Programs
 
     # Carries out lines of a script.
     def say(script)
-      script.each_line(chomp: true) do |line|
-        before = events("line").size
-        write(line)
-        wait_for("end of #{line}") { events_in(_1, "line").size > before }
-      end
+      return self if script.empty?
+
+      done = events("line").size + script.lines.size
+      write(script)
+      wait_for("end of #{script}") { events_in(_1, "line").size >= done }
       self
     end
 
@@ -165,7 +186,7 @@ module Programs
     end
 
     # Waits for the event and returns it: the first, or the nth.
-    def event(name, nth = 1, seconds = 10)
+    def event(name, nth = 1, seconds = 30)
       wait_for("event #{name} #{nth}", seconds) { events_in(_1, name)[nth - 1] }
     end
 
@@ -188,46 +209,64 @@ class Said < Array
   end
 end
 
-# How long this process has waited for its turn lately, as a thread sees it that wants one every few milliseconds.
-module Lateness
-  EVERY_SECONDS = 0.005
-  KEPT_SECONDS = 20
+# These tests race a real server's clock, so a stalled machine can fail them. Each gets one retry; no other test does.
+module WallClock
+  TESTS = {
+    "PlacesTest#test_a_lease_that_begins_anew_while_the_work_runs" => "each renewal must reach the server within 2 s",
+    "PlacesTest#test_a_wait_that_is_longer_than_the_lease" => "the release must reach the server within a lease of 2 s"
+  }.freeze
 
-  @due = Ticketing::Clock.now
-  @waits = [] # when each ended, and how long it was
+  def run(retried: false)
+    result = super()
+    reason = TESTS["#{self.class}##{name}"]
+    return result if retried || reason.nil? || result.passed?
 
-  def self.look
-    now = Ticketing::Clock.now
-    @waits << [now, now - @due]
-    @waits.shift while @waits.first.first < now - KEPT_SECONDS
-    @due = now + EVERY_SECONDS
-  end
-
-  # All waits of the last seconds together.
-  def self.within(seconds)
-    now = Ticketing::Clock.now
-    @waits.dup.sum { |ended, long| ended > now - seconds ? long : 0 } + [now - @due, 0].max
-  end
-
-  Thread.new { loop { look && sleep(EVERY_SECONDS) } } # ends with the process
-end
-
-# A time out of its bounds, by more than this process was late. A server may have been late too: so the test runs again, twice at most.
-# What is always late fails.
-class Untimely < Minitest::Assertion
-  module Again
-    def run(runs = 3)
-      result = super()
-      return result if runs == 1 || result.failures.none?(Untimely)
-
-      warn "#{self.class}##{name} runs again: #{result.failures.first.message}"
-      self.class.new(name).run(runs - 1)
-    end
+    warn "retrying #{self.class}##{name} (#{reason}): #{result.failure.message}"
+    self.class.new(name).run(retried: true)
   end
 end
 
 class Minitest::Test
-  prepend Untimely::Again
+  prepend WallClock
+
+  HUNG_SECONDS = Float(ENV.fetch("HUNG_SECONDS", 180)) + ENV.fetch("SOAK_SECONDS", 0).to_f
+
+  def before_setup
+    super
+    test = Thread.current
+    @watchdog = Thread.new { sleep(HUNG_SECONDS) && test.raise(Minitest::Assertion, "hung for #{HUNG_SECONDS} s") } # until teardown
+  end
+
+  # Puts this test on virtual time. Call it before making a client.
+  def clock
+    @clock ||= VirtualClock.new
+  end
+
+  def in_thread
+    keep(Thread.new do
+      Thread.current.report_on_exception = false
+      yield
+    end)
+  end
+
+  def exchange_of(broker)
+    broker.instance_variable_get(:@exchange)
+  end
+
+  # The sessions of a broker, once there are so many.
+  def sessions_of(broker, many = 2)
+    wait_until("sessions") do
+      found = exchange_of(broker).then { |exchange| exchange.exclusively { exchange.members.sessions.dup } }
+      found if found.size == many
+    end
+  end
+
+  # Runs a program of its own, and returns what it printed.
+  def ruby(program, *arguments, env: {})
+    output, status = Open3.capture2e(env, "ruby", "-W", "-I", File.expand_path("../lib", __dir__), "-r", "ticketing", "-e", program, *arguments)
+    assert status.success?, output
+    output
+  end
 
   # Has it stopped or closed after the test.
   def keep(thing)
@@ -236,46 +275,22 @@ class Minitest::Test
   end
 
   def teardown
+    @watchdog.kill.join
+    @clock&.run(20)
     @kept&.each { |thing| thing.public_send(%i[stop close kill].find { |way| thing.respond_to?(way) }) }
+    @clock&.leave
     super
   end
 
   def broker(addresses, ready: true, **options)
-    made = keep(Ticketing::TicketBroker.new(addresses, **options))
-    ready ? made.wait_ready(10) : made
+    made = keep(Ticketing::TicketBroker.new(addresses, logger: Said.new, **options))
+    ready ? made.wait_ready(30) : made
   end
 
-  # Runs the block and returns what it raised, with the seconds that it took. Where the answer of a server is awaited to the end, a
-  # doubt says that it came late.
-  def failure(type)
-    begun = Ticketing::Clock.now
-    error = assert_raises(type) do
-      yield
-    rescue Ticketing::Indeterminate => doubt
-      raise unless type == Ticketing::Timeout
-      raise Untimely, "in doubt, want #{type}: #{doubt.message}"
-    end
-    [error, Ticketing::Clock.now - begun]
-  end
-
-  # Every call ends within half a second after its time. A server's no comes a tenth of a second before.
-  def assert_took(seconds, took)
-    assert_operator took, :>=, seconds - 0.11
-    assert_timely(..(seconds + 0.5), took)
-  end
-
-  def assert_timely(range, seconds, text = nil)
-    self.assertions += 1
-    late = range.end ? seconds - range.end : 0
-    return if range.cover?(seconds) || (late.positive? && late <= Lateness.within(late + 1))
-
-    raise Untimely, "#{seconds} s, want #{range}. #{text}"
-  end
-
-  def wait_until(what, seconds = 10)
-    till = Ticketing::Clock.now + seconds
+  def wait_until(what, seconds = 30)
+    till = Process.clock_gettime(Process::CLOCK_MONOTONIC) + seconds
     until (found = yield)
-      flunk "no #{what} within #{seconds} s" if Ticketing::Clock.now > till
+      flunk "no #{what} within #{seconds} s" if Process.clock_gettime(Process::CLOCK_MONOTONIC) > till
       sleep 0.02
     end
     found

@@ -2,25 +2,43 @@
 
 module Ticketing
   # An acquire as connections see it. To a strict server it is sent once, with A. Where the server knows places it is sent
-  # with J, as often as need be: a lost connection or leader only means to send it again, with the place that it was given.
+  # with W or J, as often as need be: a lost connection or leader only means to send it again, with the place that it was given.
   class Acquire < Request # :nodoc:
     # For an acquire that does not wait: so long may its way take.
     TRANSPORT_SECONDS = 5
-    # Copies are not sent more often. A server answers each at once, so that one without an answer is followed by the next.
-    COPY_SECONDS = 1
+    # A resumable wait ends two round trips before the deadline, within these bounds, so that its outcome is known in time.
+    MARGIN_SECONDS = (0.1..0.4)
+    # The interval between re-sends grows by this much for each waiter ahead, within COPY_SECONDS.
+    SECONDS_PER_WAITER = 0.01
+    COPY_SECONDS = (1..60)
+    # A timed acquire is re-sent only to bound the server's allowance for clock drift, 0.1 %: after so many seconds or so
+    # many leases, whichever is longer.
+    DRIFT_SECONDS = 600
+    DRIFT_LEASES = 100
 
     # What a server has granted. The lease is counted from a send that came before it, so that the server's ends later: at
     # free_at at the latest. If there is a watch over its ticket, that has to hear when the broker gives it back.
-    Grant = Struct.new(:token, :lease_end, :free_at, :watch)
+    Grant = Struct.new(:token, :key, :issuer, :lease_end, :free_at, :watch, :voided) do
+      # The server has started another token sequence, in which the token may denote another holder's grant.
+      def void
+        self.voided = true
+        watch&.wake
+      end
+    end
 
-    attr_reader :terms, :owner, :begun_at, :ahead
+    attr_reader :terms, :owner, :begun_at, :ahead, :place, :margin
 
-    def initialize(exchange, terms, owner)
+    def initialize(exchange, terms, owner, progress: false)
       @begun_at = Clock.now
       super(exchange, terms.key_bytes, @begun_at + (terms.wait.zero? ? TRANSPORT_SECONDS : terms.wait))
       @terms = terms
       @owner = owner
+      @progress = progress
       @place = 0
+    end
+
+    def keys
+      terms.keys.map(&:b)
     end
 
     # Has a byte of it been written?
@@ -30,7 +48,7 @@ module Ticketing
 
     # Has it been sent as one that may be sent again?
     def joined?
-      sent? && @sent_on.places?
+      sent? && @sent_as.resumable?
     end
 
     def repeatable?
@@ -38,73 +56,94 @@ module Ticketing
     end
 
     def accepts?(session)
+      return session.hello.timed? unless terms.keys.one?
+
       session.places? || !(sent? || terms.long?)
     end
 
-    def unsupported
-      terms.too_long if terms.long? && !sent?
+    def unsupported(_sessions)
+      return if sent?
+
+      terms.keys.one? ? terms.too_long : error(Unsupported, "key sets need a current server with EXTENSIONS=on, and strict: false")
     end
 
     def frame(session, now)
       return if over? || now >= deadline
 
-      @told = left = terms.wait.zero? ? 0 : (deadline - now).ceil.clamp(Terms::WAIT_SECONDS)
-      return Frames.acquire(left, terms.lease, owner, key) unless session.places?
+      @margin = (2 * session.round_trip).clamp(MARGIN_SECONDS)
+      age = now - (@first_sent_at || now)
+      if session.hello.timed?
+        wait_ms = terms.wait.zero? ? 0 : [((deadline - margin - now) * 1000).floor, 1].max
+        return Frames.timed(wait_ms, terms.lease, (age * 1000).floor, owner, @place, terms.keys)
+      end
 
-      Frames.join(left, terms.lease, (now - (@first_sent_at || now)).floor, owner, @place, key)
+      left = (deadline - now).ceil.clamp(0, [terms.wait, Terms::WAIT_SECONDS.end].min)
+      session.places? ? Frames.join(left, terms.lease, age.floor, owner, @place, key) : Frames.acquire(left, terms.lease, owner, key)
     end
 
     def sent(session, now)
       super
       @sent_on = session
-      @last_sent_at = now
+      @sent_as = session.hello
       @queued = false
       @first_sent_at ||= now # after the others: the caller's thread reads them once this is there
+      wake if now >= deadline - MARGIN_SECONDS.end
     end
 
-    # Until when an answer can come that is worth waiting for. A strict server is told whole seconds, so that one to an acquire
-    # which was sent late comes after the deadline: better a little later than to end a connection that others use.
+    # When the caller stops waiting for a grant. The server ends a timed acquire itself, a full margin before the deadline.
     def answer_due
-      return deadline if joined? || !sent?
+      return deadline unless joined?
 
-      (@last_sent_at + @told).clamp(deadline, deadline + Attempt::CANCEL_SECONDS)
+      deadline - (@sent_as.timed? ? margin / 2 : margin)
     end
 
-    # When the next copy is due. The lease counts from the first copy and the age that the server has read: without copies
-    # a long wait would use it up.
-    def next_copy_at
-      return answer_due unless joined?
+    # When the caller has to act next. A send can move #answer_due, but wakes the caller only within the widest margin.
+    def wake_at
+      unless sent?
+        near_end = deadline - MARGIN_SECONDS.end
+        return Clock.now < near_end ? near_end : deadline
+      end
 
-      @last_sent_at + [@queued ? (terms.lease - terms.work) / 4.0 : 0, COPY_SECONDS].max
+      @queued ? [answer_due, next_copy_at].min : answer_due
     end
 
-    # Sends a copy that is due, or looks again for a session.
+    # Thousands of polling callers would starve the link's thread. After a suspend, a reply or a lost connection wakes them.
+    def longest_nap
+      @exchange.connected? ? COPY_SECONDS.end : super
+    end
+
+    # Sends a copy if one is due.
     def send_again
-      now = Clock.now
-      return unless @exchange.waiting?(self) || now >= next_copy_at
+      return unless @queued && Clock.now >= next_copy_at
 
-      @last_sent_at = now
+      @queued = false
       @exchange.route(self)
     end
 
-    def answered(reply)
+    # The session of its last send.
+    def last_session
+      @sent_on
+    end
+
+    def answered(reply, hello)
       case reply.op
       when "Q"
         @place = reply.place
         @ahead = reply.ahead
         @queued = true
-        @condition.signal
+        wake if @progress || !@sent_as.timed?
       when "T" then finish(timeout)
-      when "B" then finish(error(Busy, "the server takes no more requests for it now"))
-      else granted(reply)
+      when "B" then finish(busy(hello))
+      else granted(reply, hello)
       end
     end
 
-    # Only a place lets it be sent again.
+    # Only a resumable acquire may be sent again.
     def lost(cause)
-      return finish(indeterminate("the connection ended before the answer came (#{cause&.message})")) unless joined?
+      return finish(indeterminate("the connection closed before the response (#{cause&.message})")) unless joined?
 
-      super
+      @queued = false
+      wake if Clock.now >= answer_due
     end
 
     # Ends it for its caller, who waits no longer, and sees to it that no grant stays behind. Returns the request that takes
@@ -114,22 +153,16 @@ module Ticketing
 
       finish(sent? ? indeterminate(reason) : sent_nowhere)
       if joined?
-        Cancel.new(@exchange, owner, key, @sent_on).tap { |cancel| @exchange.returns.submit(cancel, Clock.now + terms.lease) }
+        @exchange.returns.submit(Cancel.new(@exchange, owner, key, @sent_on, terms.lease))
       elsif sent?
         @sent_on.abort(outcome)
         nil
       end
     end
 
-    # Nothing comes from the connection that was asked to take it back: ends that, and asks another one.
-    def cancel_elsewhere(cancel)
-      @sent_on.abort(outcome)
-      @exchange.route(cancel)
-    end
-
     # Who has had a place was allowed before: then a grant of that time may still be on its way.
     def forbidden
-      finish(@place.zero? ? error(Forbidden, FORBIDDEN) : indeterminate("the server has refused the key: #{FORBIDDEN}"))
+      finish(@place.zero? ? error(Forbidden, FORBIDDEN) : indeterminate("the server rejected the key: #{FORBIDDEN}"))
     end
 
     # The broker is being closed.
@@ -138,32 +171,57 @@ module Ticketing
     end
 
     def timeout
-      error(Timeout, terms.wait.zero? ? "another holds it" : "no grant came within #{terms.wait} s")
+      grace_error(Timeout) || error(Timeout, terms.wait.zero? ? "it is taken" : "no grant within #{terms.wait} s")
     end
 
     def indeterminate(reason)
-      error(Indeterminate, reason, "may be held until its lease ends")
+      error(Indeterminate, [reason, *@exchange.members.leader_trouble].join("; "), "has an unknown outcome; treat it as not held")
     end
 
-    def error(type, reason, state = "was not acquired")
-      type.new("key #{terms.key.inspect} #{state}: #{reason}",
-               key: terms.key, owner: owner, address: address, elapsed: Clock.now - begun_at)
+    def error(type, reason, state = "failed", **details)
+      type.new("acquire of #{terms.keys.map(&:inspect).join(", ")} #{state}: #{reason}",
+               key: terms.key, owner: owner, address: address, elapsed: Clock.now - begun_at, **details)
     end
 
     private
 
-    def granted(reply)
-      return @exchange.returns.unwanted(owner, reply.token, key, Clock.now + terms.lease) if over?
+    # A timed grant reports how long it waited. Otherwise the lease counts from the last copy, so a long wait needs copies.
+    def next_copy_at
+      paced = (ahead * SECONDS_PER_WAITER).clamp(COPY_SECONDS)
+      return sent_at + paced if @progress
+      return sent_at + [DRIFT_SECONDS, DRIFT_LEASES * terms.lease].max if @sent_as.timed?
 
-      grant = Grant.new(reply.token, @first_sent_at + (reply.age || 0) + terms.lease, Clock.now + terms.lease)
-      @exchange.returns.hold(owner, grant, key)
+      sent_at + [(terms.lease - terms.work) / 4.0, paced].max
+    end
+
+    def granted(reply, hello)
+      return @exchange.returns.unwanted(reply, hello) if over?
+
+      now = Clock.now
+      age = reply.age_ms ? reply.age_ms / 1000.0 : reply.age || 0
+      grant = Grant.new(reply.token, key, hello, [@first_sent_at + age, now].min + terms.lease, now + terms.lease)
+      @exchange.returns.hold(owner, grant)
       finish(grant)
     end
 
-    def sent_nowhere
-      return error(Timeout, format("no leader could be asked within %g s", deadline - begun_at)) if @exchange.connected?
+    # A grace period queues resumable acquires that wait, so for those a rejection means a full queue.
+    def busy(hello)
+      (grace_error(Busy) if terms.wait.zero? || !joined?) ||
+        error(Busy, "the queue is full, or the server is overloaded#{" or in a grace period" unless hello.reported?}; retry later")
+    end
 
-      error(NotConnected, format("no server could be asked within %g s: %s", deadline - begun_at, @exchange.failures))
+    def grace_error(type)
+      left = @sent_on.hello.grace or return
+      error(type, "the server grants nothing during its grace period after a restart; retry in #{left.ceil} s", grace_period: left)
+    end
+
+    def sent_nowhere
+      members = @exchange.members
+      within = format("within %g s", deadline - begun_at)
+      return error(NotConnected, "no server was reachable #{within}: #{members.failures}") unless @exchange.connected?
+      return error(Timeout, "earlier requests kept it from being sent #{within}") if members.usable.any?
+
+      error(Timeout, ["no leader was available #{within}", *members.leader_trouble].join("; "))
     end
   end
 end

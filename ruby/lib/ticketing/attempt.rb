@@ -3,7 +3,8 @@
 module Ticketing
   # How far an acquire has come in its queue.
   #
-  # [ahead]   so many wait before this one, as of a second ago
+  # [ahead]   the number of waiters ahead. Refreshed every second up to position 100, then every 10 ms per waiter ahead, and
+  #           at least once a minute
   # [seconds] how long that will take, judged by the pace so far; nil while there is none
   Position = Struct.new(:ahead, :seconds)
 
@@ -12,13 +13,11 @@ module Ticketing
   class Attempt # :nodoc:
     # Less than this is never worth handing a key out for.
     LEAST_SECONDS = 0.01
-    # How long after its deadline a call may take to learn what has become of it.
-    CANCEL_SECONDS = 0.4
 
     def initialize(exchange, middlewares, terms, on_position)
       @exchange = exchange
       @middlewares = middlewares
-      @acquire = Acquire.new(exchange, terms, exchange.next_owner)
+      @acquire = Acquire.new(exchange, terms, exchange.next_owner, progress: !on_position.nil?)
       @on_position = on_position
     end
 
@@ -26,8 +25,10 @@ module Ticketing
     def call
       @exchange.exclusively { @exchange.route(@acquire) }
       until @acquire.over?
-        @exchange.await(@acquire, [@acquire.answer_due, @acquire.next_copy_at].min)
+        @exchange.await(@acquire, @acquire.wake_at)
         report
+        break if @acquire.over?
+
         Clock.now < @acquire.answer_due ? @exchange.exclusively { @acquire.send_again } : time_up
       end
       @exchange.warn_of_lease(@acquire.terms) if @acquire.sent? && !@acquire.joined?
@@ -40,31 +41,42 @@ module Ticketing
     def give_up
       return if @exchange.foreign?
 
-      @exchange.exclusively do
+      release = @exchange.exclusively do
         @acquire.abandon("the call was interrupted")
         @exchange.returns.give_back(@acquire.owner)
       end
+      @exchange.complete(release, [Clock.now + Ticket::CLOSE_SECONDS, @acquire.deadline].min) if release
     end
 
     private
 
     def time_up
-      cancel = @exchange.exclusively { @acquire.abandon("no answer came in time") } or return
-      await(cancel, CANCEL_SECONDS / 2)
-      @exchange.exclusively { @acquire.cancel_elsewhere(cancel) } unless cancel.over?
-      await(cancel, CANCEL_SECONDS / 2)
+      cancel = @exchange.exclusively { @acquire.abandon("no response before the deadline") } or return
+      @exchange.complete(cancel, @acquire.deadline)
+      while (till = @exchange.exclusively { extension(cancel) })
+        @exchange.await(cancel, till)
+      end
       raise @acquire.timeout if cancel.outcome == :cancelled
     end
 
-    def await(request, seconds)
-      till = Clock.now + seconds
-      @exchange.await(request, till) until request.over? || Clock.now >= till
+    # A call outlasts its deadline only while its own process holds the cancel up, as when thousands time out together. Returns
+    # when to check again, or nil. The checks back off, or they would prolong the backlog.
+    def extension(cancel)
+      now = Clock.now
+      return if cancel.over? || now >= cancel.deadline
+
+      margin = @acquire.margin
+      pause = @acquire.last_session.backlog(now)
+      return now + [pause, margin, now - @acquire.deadline].max if pause
+
+      sent_at = cancel.sent_at
+      sent_at + margin if sent_at && sent_at > @acquire.deadline - margin / 4 && now < sent_at + margin
     end
 
     # The last gate: what comes too late, or with too little time left, is not handed out. The caller gives it back.
     def hand_out(grant)
       late = !@acquire.joined? && Clock.now >= @acquire.deadline
-      raise @acquire.indeterminate("the grant came too late, and is given back") if late
+      raise @acquire.indeterminate("the grant arrived after the deadline and is being released") if late
 
       ticket = Ticket.new(@exchange, @middlewares, @acquire, grant)
       least = [@acquire.terms.work, LEAST_SECONDS].max
@@ -72,12 +84,13 @@ module Ticketing
       return ticket if ticket.remaining >= least
 
       left = ticket.remaining.floor(3) # rounded up it could look like enough
-      raise @acquire.error(InsufficientLease, "#{left} s of its lease of #{@acquire.terms.lease} s were left, and the work needs #{least} s")
+      raise @acquire.error(InsufficientLease, "#{left} s of its lease of #{@acquire.terms.lease} s were left, and the work needs " \
+                                              "#{least} s; use a longer lease")
     end
 
     # The grant has been waiting for its caller: its leader died, perhaps.
     def renew(ticket)
-      ticket.renew_by([@acquire.deadline + CANCEL_SECONDS, Clock.now + Renewal::SECONDS].min)
+      ticket.renew_by([@acquire.deadline, Clock.now + Renewal::SECONDS].min)
     rescue Error
       nil # too little time is left then
     end

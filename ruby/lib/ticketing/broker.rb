@@ -31,14 +31,18 @@ module Ticketing
 
     # Never waits for the network: see #wait_ready.
     #
-    # [addresses]   "host:port", or an array of them: all members of the cluster
+    # [addresses]   "host:port", or several as an array or a comma-separated string
     # [token]       the client token, one of the server's +CLIENT_TOKENS+
     # [tls]         <tt>"off"</tt>, <tt>"system-roots"</tt>, the path of a file of CA certificates, or, for tests only,
     #               <tt>"insecure-skip-verify"</tt>
     # [logger]      gets the rare warnings; without one they go to standard error
     # [middlewares] modules that wrap each call: see Middlewares
-    def initialize(addresses, token: nil, tls: "off", logger: nil, middlewares: [])
-      @config = Config.new(addresses, token: token, tls: tls, logger: logger, middlewares: middlewares)
+    # [follow_leader] connects to the advertised leader if none of the addresses reaches it. With TLS, its certificate must
+    #               be valid for the advertised host or for the first of the addresses
+    # [strict]      uses only the base protocol and the given addresses
+    def initialize(addresses, token: nil, tls: "off", logger: nil, middlewares: [], follow_leader: true, strict: false)
+      @config = Config.new(addresses, token: token, tls: tls, logger: logger, middlewares: middlewares,
+                                      follow_leader: follow_leader, strict: strict)
       @forking = Mutex.new
       @exchange = Exchange.new(@config)
       ALL << self
@@ -57,7 +61,7 @@ module Ticketing
 
     # Waits for the key, and returns the Ticket that holds it; with a block, the block's value.
     #
-    # The block's end gives the key back in the background, however it ends. Without a block call Ticket#release in an
+    # The block's end calls Ticket#close, however it ends. Without a block call Ticket#release in an
     # +ensure+. Prefer the block where Timeout.timeout or Thread#raise may strike: then no moment is left in which a
     # ticket can be lost.
     #
@@ -74,9 +78,35 @@ module Ticketing
     #
     # Raises Timeout or Busy if the key is certainly not held, Indeterminate if that cannot be known, InsufficientLease,
     # NotConnected, AuthFailed, Closed, or InvalidInput before anything is sent.
-    def acquire(key, wait, lease, min_work_budget, keep_alive: false, on_position: nil)
-      terms = Terms.new(key, wait, lease, min_work_budget)
-      raise InvalidInput.new("keep_alive needs a block, whose end ends it; else call Ticket#keep_alive", key: key) if keep_alive && !block_given?
+    def acquire(key, wait, lease, min_work_budget, keep_alive: false, on_position: nil, &block)
+      obtain(Terms.new(key, wait, lease, min_work_budget), keep_alive, on_position, &block)
+    end
+
+    # Acquires 1 to 16 keys, all or none, under one Ticket with one token and one lease. Sets cannot deadlock with each other,
+    # whatever the order of their keys. Raises Unsupported if the server has no key sets; otherwise as #acquire.
+    def acquire_all(keys, wait, lease, min_work_budget, keep_alive: false, on_position: nil, &block)
+      obtain(Terms.new(keys, wait, lease, min_work_budget, set: true), keep_alive, on_position, &block)
+    end
+
+    # How many keys were left to the end of their lease, because no server confirmed their release in time.
+    def unreleased
+      exchange.returns.given_up
+    end
+
+    # Gives back what is held, ends every call, and leaves no thread and no connection behind, within 5 seconds. Runs by
+    # itself when the process exits. A signal handler may call it.
+    def close
+      Trap.escape(@exchange.lock) { @exchange.close(Clock.now + CLOSE_SECONDS) } unless @exchange.foreign?
+    end
+
+    def inspect # :nodoc:
+      "#<#{self.class} #{@config.addresses.join(",")}>"
+    end
+
+    private
+
+    def obtain(terms, keep_alive, on_position)
+      raise InvalidInput.new("keep_alive needs a block; without one, call Ticket#keep_alive", key: terms.key) if keep_alive && !block_given?
 
       close_at_exit
       attempt = Attempt.new(exchange, @config.middlewares, terms, on_position)
@@ -92,23 +122,6 @@ module Ticketing
     ensure
       attempt&.give_up unless kept
     end
-
-    # How many keys were left to the end of their lease, because no server confirmed their release in time.
-    def unreleased
-      exchange.returns.given_up
-    end
-
-    # Gives back what is held, ends every call, and leaves no thread and no connection behind, within 5 seconds. Runs by
-    # itself when the process exits. A signal handler has to call it on a thread of its own.
-    def close
-      @exchange.close(Clock.now + CLOSE_SECONDS) unless @exchange.foreign?
-    end
-
-    def inspect # :nodoc:
-      "#<#{self.class} #{@config.addresses.join(",")}>"
-    end
-
-    private
 
     # Handlers run newest first, and some run a whole program: classic Sinatra, minitest/autorun. One that is added meanwhile comes
     # after the program. A child that is forked has an end of its own.

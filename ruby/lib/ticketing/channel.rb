@@ -18,7 +18,7 @@ module Ticketing
 
     # Sleeps until it rings, the socket is ready, or the seconds are over. Returns whether the socket has something to read.
     def wait(seconds = nil, socket: nil, write: false)
-      readable, = IO.select([@reader, socket].compact, write ? [socket] : nil, nil, seconds)
+      readable, = IO.select([@reader, socket].compact, write ? [socket] : nil, nil, seconds && Clock.nap(seconds, seconds))
       @reader.read_nonblock(4096, exception: false) if readable&.include?(@reader)
       !socket.nil? && !readable.nil? && readable.include?(socket)
     end
@@ -49,10 +49,11 @@ module Ticketing
     end
 
     # Connects, or raises by the deadline. Whoever is to close the channel must know it before: a fork may come at any time.
-    def open(tls)
+    # The certificate must be valid for the host of the address, or for that of +alias_address+.
+    def open(tls, alias_address = address)
       host, _, port = address.rpartition(":")
       connect(host.delete("[]"), port)
-      secure(tls, host.delete("[]")) if tls
+      secure(tls, host.delete("[]"), alias_address.rpartition(":").first.delete("[]")) if tls
     end
 
     def tls?
@@ -79,6 +80,13 @@ module Ticketing
       return true if @secure && @secure.pending.positive?
 
       @bell.wait(seconds, socket: @socket, write: write || @wants_write)
+    end
+
+    # Whether bytes have arrived that are not read yet. Any thread may call it.
+    def unread?
+      @socket.recv_nonblock(1, Socket::MSG_PEEK, exception: false) != :wait_readable # IO.select would yield to every other thread
+    rescue IOError, SystemCallError
+      false
     end
 
     # Reads while connecting: the next bytes, by the deadline.
@@ -136,7 +144,7 @@ module Ticketing
         reach(addresses[-left], left == 1 ? @deadline : Clock.now + [(@deadline - Clock.now) / left, ADDRESS_SECONDS].min)
         break
       rescue SystemCallError
-        @socket.close
+        @socket&.close # nil if the system has no sockets of this family
         raise if left == 1
       end
       tune
@@ -161,13 +169,16 @@ module Ticketing
       end
     end
 
-    def secure(context, host)
+    def secure(context, host, alias_host)
       @secure = OpenSSL::SSL::SSLSocket.new(@socket, context)
       @secure.hostname = host unless host.match?(/\A[\d.]+\z|:/) # SNI knows no addresses
       while (wants = @secure.connect_nonblock(exception: false)).is_a?(Symbol)
         pause(write: wants == :wait_writable)
       end
-      @secure.post_connection_check(host) unless context.verify_mode == OpenSSL::SSL::VERIFY_NONE
+      return if context.verify_mode == OpenSSL::SSL::VERIFY_NONE
+
+      certificate = @secure.peer_cert
+      @secure.post_connection_check(host) unless certificate && OpenSSL::SSL.verify_certificate_identity(certificate, alias_host)
     end
   end
 end

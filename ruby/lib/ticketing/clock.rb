@@ -7,15 +7,15 @@ module Ticketing
     # On macOS the monotonic clock itself runs on during sleep.
     ID = defined?(Process::CLOCK_BOOTTIME) ? Process::CLOCK_BOOTTIME : Process::CLOCK_MONOTONIC
 
-    # Threads sleep by a clock that may stand still during suspend: nobody sleeps longer than this without a look at ours.
+    # Threads sleep by a clock that may stand still during suspend: unless the network will wake them, they check ours this often.
     LONGEST_NAP_SECONDS = 1
 
     def self.now
       Process.clock_gettime(ID)
     end
 
-    def self.nap(seconds)
-      seconds.clamp(0, LONGEST_NAP_SECONDS)
+    def self.nap(seconds, longest = LONGEST_NAP_SECONDS)
+      seconds.clamp(0, longest)
     end
   end
 end

@@ -5,7 +5,6 @@ require "openssl"
 module Ticketing
   # Where the servers are and how they are spoken to, checked once.
   class Config # :nodoc:
-    DEFAULT_PORT = 5225
     TOKEN_BYTES = 256
     # Tries to connect go from the first pause to the last, doubling.
     RECONNECT_SECONDS = (0.1..3.2)
@@ -16,12 +15,15 @@ module Ticketing
     attr_reader :tls
     # What wraps each call.
     attr_reader :middlewares
+    attr_reader :strict, :follow_leader
 
-    def initialize(addresses, token: nil, tls: "off", logger: nil, middlewares: [])
-      @addresses = parse(addresses)
+    def initialize(addresses, token: nil, tls: "off", logger: nil, middlewares: [], strict: false, follow_leader: true)
+      @addresses = Address.list(addresses)
+      @strict = switch(:strict, strict)
+      @follow_leader = switch(:follow_leader, follow_leader) && !@strict
       @token = check_token(token)
       @logger = logger
-      @tls = tls_context(tls)
+      @tls = TLS.context(tls) { |warning| warn(warning) }
       @middlewares = Class.new(Middlewares) { include(*middlewares) unless middlewares.empty? }.new
     end
 
@@ -46,43 +48,20 @@ module Ticketing
 
     private
 
-    def parse(addresses)
-      list = Array(addresses).flat_map { |address| address.to_s.split(",") }.map(&:strip).uniq
-      raise InvalidInput, "no address of a server was given" if list.empty?
-
-      list.map do |address|
-        match = /\A(\[[\w:.%]+\]|[^:\s\[\]]+)(?::(\d{1,5}))?\z/.match(address)
-        port = (match && match[2] || DEFAULT_PORT).to_i
-        raise InvalidInput, "address #{address.inspect} must be host:port, with a port of 1..65535" unless match && port.between?(1, 65_535)
-
-        "#{match[1].downcase}:#{port}"
-      end.uniq
+    # Accepts the strings of an environment variable too, where "false" would otherwise count as true.
+    def switch(name, value)
+      case Text.list(value).join(" ").downcase
+      when "true", "on", "yes", "1" then true
+      when "false", "off", "no", "0", "" then false
+      else raise InvalidInput, "#{name} is #{value.inspect}, and must be true or false"
+      end
     end
 
     def check_token(token)
-      text = token.to_s.b
+      text = Text.secret(token)
       raise InvalidInput, "the client token has more than #{TOKEN_BYTES} bytes" if text.bytesize > TOKEN_BYTES
 
-      text.freeze
-    end
-
-    def tls_context(mode)
-      return if mode.nil? || mode.to_s == "off"
-
-      context = OpenSSL::SSL::SSLContext.new
-      context.min_version = OpenSSL::SSL::TLS1_2_VERSION
-      context.verify_mode = OpenSSL::SSL::VERIFY_PEER
-      case mode.to_s
-      when "system-roots" then context.cert_store = OpenSSL::X509::Store.new.tap(&:set_default_paths)
-      when "insecure-skip-verify"
-        warn "TLS certificates are not verified (insecure-skip-verify): for tests only"
-        context.verify_mode = OpenSSL::SSL::VERIFY_NONE
-      else context.cert_store = OpenSSL::X509::Store.new.tap { |store| File.open(mode.to_s) { store.add_file(mode.to_s) } }
-      end
-      context
-    rescue OpenSSL::X509::StoreError, SystemCallError => error
-      raise InvalidInput, "tls is #{mode.to_s.inspect}, and must be \"off\", \"system-roots\", \"insecure-skip-verify\" " \
-                          "or the path of a file of CA certificates: #{error.message}"
+      text
     end
   end
 end

@@ -17,13 +17,16 @@ module Ticketing
     attr_reader :address
     # How long the call took, in seconds, or nil.
     attr_reader :elapsed
+    # For Timeout and Busy: the seconds left of the grace period in which a restarted server grants nothing, or nil.
+    attr_reader :grace_period
 
-    def initialize(message = nil, key: nil, owner: nil, address: nil, elapsed: nil)
+    def initialize(message = nil, key: nil, owner: nil, address: nil, elapsed: nil, grace_period: nil)
       super(message)
       @key = key
       @owner = owner
       @address = address
       @elapsed = elapsed
+      @grace_period = grace_period
     end
   end
 
@@ -33,6 +36,9 @@ module Ticketing
   # A wait, lease or budget out of its range. Nothing was sent.
   class UnsupportedDuration < InvalidInput; end
 
+  # The server does not support key sets. Nothing was sent.
+  class Unsupported < InvalidInput; end
+
   # The key is certainly not held by this call.
   class NotAcquired < Error; end
 
@@ -41,6 +47,9 @@ module Ticketing
 
   # No server could be asked within the time that there was.
   class NotConnected < Timeout; end
+
+  # The address belongs to a listener of another protocol. No acquire was sent.
+  class WrongProtocol < NotConnected; end
 
   # The server takes no more waiters, keys or requests now. Try again after a pause of your own.
   class Busy < NotAcquired; end

@@ -8,8 +8,6 @@ module Ticketing
   class Exchange # :nodoc:
     # A release that has not been answered for so long is sent once more, on another connection if there is one.
     RETRY_SECONDS = 1
-    # How long strict servers are not asked in turn after the leader has gone: until then it is back, or another one is named.
-    ELECTION_SECONDS = 3
     # How long a key is not asked for again that a server has refused: each time costs a connection that all callers share.
     FORBIDDEN_SECONDS = 10
     # So many of them are remembered.
@@ -17,6 +15,7 @@ module Ticketing
 
     # What was granted, and what is given back without anybody waiting for it.
     attr_reader :returns
+    attr_reader :members, :lock
 
     def initialize(config)
       @config = config
@@ -26,15 +25,15 @@ module Ticketing
       @warnings = []
       @returns = Returns.new(self)
       @owners = Owners.new
-      @sessions = []
+      @members = Members.new(self, config)
+      @sessions = @members.sessions
       @parting = [] # sessions that are being ended by this side
       @waiting = {}.compare_by_identity # requests without a session, in their order
       @forbidden = {} # keys, and until when they are not asked for
       @turn = 0
       @closed = false
-      @servers = config.addresses.to_h { |address| [address, Server.new(address)] }
-      @links = config.lines.map { |address| Link.new(self, @servers[address], config) }
-      @links.each(&:start)
+      @next_tick = 0
+      @members.links.each(&:start)
     end
 
     def next_owner
@@ -47,48 +46,42 @@ module Ticketing
     end
 
     def disown
-      @links.each(&:disown)
+      @members.links.each(&:disown)
     end
 
     # Runs the block with the lock. Thread#raise and Timeout.timeout strike before it or after it.
     def exclusively(&block)
       result = Thread.handle_interrupt(Object => :never) { @lock.synchronize(&block) }
-      @config.warn(@warnings.shift) until @warnings.empty?
+      @warnings.slice!(0..).each { |warning| @config.warn(warning) } unless @warnings.empty?
       result
     end
 
     # Waits until the request is over, has news or the time has come; now and then sooner. Can be interrupted.
     def await(request, till)
-      @lock.synchronize do
-        left = till - Clock.now
-        request.condition.wait(@lock, Clock.nap(left)) if !request.over? && left.positive?
-      end
+      @lock.synchronize { request.sleep_until(till, @lock) }
     end
 
-    # Carries a request out, trying again until its deadline. Returns its outcome, or nil. Can be interrupted; the request
-    # goes on then.
+    # Waits until the request is over or the time has come. Returns its outcome, or nil. Can be interrupted.
+    def complete(request, till)
+      await(request, till) until request.over? || Clock.now >= till
+      request.outcome
+    end
+
+    # Routes a request and waits for it until its deadline. Returns its outcome, or nil. The request outlives an interrupt.
     def perform(request)
       exclusively { route(request) }
-      again = Clock.now + RETRY_SECONDS
-      until request.over? || (now = Clock.now) >= request.deadline
-        await(request, [again, request.deadline].min)
-        next if now < again
-
-        exclusively { route(request) if request.repeatable? || waiting?(request) }
-        again = now + RETRY_SECONDS
-      end
-      request.outcome
+      complete(request, request.deadline)
     end
 
     # Waits for a connection that can take an acquire.
     def await_session(seconds)
       till = Clock.now + seconds
       @lock.synchronize do
-        while candidates.empty?
+        until @members.ready?
           left = till - Clock.now
           raise Closed, "the broker is closed" if @closed
-          raise refusal if refusal
-          raise NotConnected, "no connection within #{seconds} s: #{failures}" unless left.positive?
+          @members.rejection&.then { |error| raise error }
+          raise NotConnected, "no connection within #{seconds} s: #{@members.failures}" unless left.positive?
 
           @changed.wait(@lock, Clock.nap(left))
         end
@@ -114,8 +107,8 @@ module Ticketing
         @finished = true
         @sessions.dup.each { |session| finish(session) }
       end
-      @links.each(&:stop) # all, before waiting for one: they wait for each other
-      @links.each { |link| link.join(deadline) }
+      @members.links.each(&:stop) # all, before waiting for one: they wait for each other
+      @members.links.each { |link| link.join(deadline) }
       @left_nothing = true
     end
 
@@ -129,10 +122,10 @@ module Ticketing
 
       @warned = true
       @config.warn("with a lease of #{terms.lease} s and #{terms.work} s of work, a grant after more than #{terms.lease - terms.work} s " \
-                   "can only end in InsufficientLease: the lease counts from the call. Take lease >= wait + work")
+                   "raises InsufficientLease, because the base protocol counts the lease from the request; use lease >= wait + work")
     end
 
-    # What follows is called with the lock, but for #ended.
+    # What follows is called with the lock, but for #begun and #ended.
 
     # Gives the request to a session, or keeps it until there is one.
     def route(request)
@@ -140,20 +133,30 @@ module Ticketing
       request.finish(Closed.new("the broker is closed")) if @finished
       @waiting.delete(request)
       return if request.over? || Clock.now >= request.deadline
+      return request.finish(:not_held) if request.token && returns.superseded?(request.issuer)
       return request.forbidden if forbidden?(request)
 
-      session = choose(request)
+      usable = @members.usable
+      session = choose(request, usable)
       return session.submit(request) if session
 
-      error = refusal || (request.unsupported if @sessions.any? && @sessions.none?(&:places?))
-      error ? request.finish(error) : @waiting[request] = true
+      error = usable.empty? ? @members.rejection : request.unsupported(usable)
+      return request.finish(error) if error
+
+      @members.links.each(&:ring) if @waiting.empty? # they tick while requests wait
+      @waiting[request] = true
     end
 
-    # The server has refused this key.
-    def forbid(key)
-      @forbidden.delete(key)
+    # The request has ended.
+    def forget(request)
+      @waiting.delete(request)
+    end
+
+    # The server has rejected one of these keys.
+    def forbid(keys)
+      @forbidden.delete(keys)
       @forbidden.shift if @forbidden.size >= FORBIDDEN_KEYS # the oldest
-      @forbidden[key] = Clock.now + FORBIDDEN_SECONDS
+      @forbidden[keys] = Clock.now + FORBIDDEN_SECONDS
     end
 
     # Has the log say it, once the lock is free.
@@ -165,72 +168,73 @@ module Ticketing
       @sessions.any?
     end
 
-    # Why there is no connection, for each address.
-    def failures
-      reasons = @links.to_h { |link| [link.address, link.trouble] }
-      reasons.map { |address, reason| "#{address}: #{reason}" }.join("; ")
-    end
-
     # Gives what waits to sessions that can take it now.
     def route_waiting
-      @waiting.keys.each { |request| route(request) }
+      in_order(@waiting.keys).each { |request| route(request) } if @members.usable.any? || @members.rejection
       @changed.broadcast
     end
 
-    # Is it still to be given to a session?
-    def waiting?(request)
-      @waiting.key?(request)
-    end
+    # Routes waiting requests now and then, since a session can become usable by time alone.
+    def tick(now)
+      return if @waiting.empty? || now < @next_tick
 
-    def leader_named(server, address)
-      named = @servers[address.downcase]
-      return if named.nil? || @servers.one? # a single one is asked whatever it says
-
-      before = @leader
-      if @leader_gone_at && @leader != named.address then named.starts
-      elsif server == named || @leader != named.address then named.leads
-      end
-      server.follows unless server == named
-      @leader = named.address
-      @leader_gone_at = nil
-      look_for_leader
-      @links.each(&:ring) # the one that is to take what waits may have to look again in a moment
+      @next_tick = now + Session::TICK_SECONDS
       route_waiting
-      ask_new_leader(server) unless @leader == before
     end
 
-    # When strict servers are asked in turn again; nil if the leader has not gone.
-    def elected_by
-      @leader_gone_at && @leader_gone_at + ELECTION_SECONDS
+    def any_waiting?
+      !@waiting.empty?
     end
 
-    def begun(session, leader)
+    def stranded?
+      any_waiting? && @members.stranded?
+    end
+
+    def leader_named(speaker, address)
+      return if @finished
+
+      changed = @members.leader_named(speaker, address)
+      # A session that reports its role keeps its requests until another one confirms that it leads.
+      ask_new_leader { |session| session.server != speaker.server && !session.hello.reported? } if changed
+      route_waiting
+    end
+
+    # A session has begun, or its role or token sequence has changed.
+    def greeted(session)
+      hello = session.hello
+      returns.adopt(hello) if hello.leading? || !hello.reported?
+      if hello.leading? && (hello.advertised || !@config.addresses.one?)
+        @members.leader_named(session, hello.advertised || session.address)
+        ask_new_leader { true }
+      end
+      route_waiting
+    end
+
+    def begun(session)
       exclusively do
         return finish(session) if @finished
 
-        @sessions << session
-        @leader_gone_at = nil if session.address == @leader && !session.server.died # else it may have come back as a follower
-        session.server.died = false
-        leader_named(session.server, leader) if leader
-        route_waiting
+        @members.add(session)
+        session.begin
+        greeted(session)
       end
     end
 
     # Takes no more requests for a session that is about to end.
     def retire(session)
-      @parting << session if @sessions.delete(session)
-      look_for_leader
+      @parting << session if @members.remove(session)
     end
 
     # A connection has ended, or (without a session) did not come about.
-    def ended(session, error)
+    def ended(link, session, error)
       exclusively do
-        @sessions.delete(session)
+        @members.remove(session) if session
+        @members.prune(link) unless @finished
         @parting.delete(session)
-        look_for_leader
-        unsent, sent = session&.leftovers
-        sent&.each { |request| request.lost(error) }
-        unsent&.each { |request| route(request) }
+        unsent, sent = session ? session.leftovers : [[], []]
+        sent.each { |request| request.lost(error) }
+        in_order(sent | unsent).each { |request| route(request) }
+        returns.repeat
         route_waiting
       end
     end
@@ -239,16 +243,18 @@ module Ticketing
 
     # The leader before may have fallen silent, with its connections still open, and takes nothing more once the buffers on the way are
     # full. Who names the new one is not silent: it answers what it has, or ends the connection.
-    def ask_new_leader(speaker)
-      others = @sessions.reject { |session| session.address == @leader || session.server == speaker }
+    def ask_new_leader
+      others = @sessions.select { |session| !@members.leader?(session) && yield(session) }
       @sessions.each { |session| session.passed_over = others.include?(session) }
       sent = others.flat_map { |session| session.leftovers.last }.select(&:repeatable?)
       in_order(sent | others.flat_map(&:withdraw)).each { |request| route(request) }
     end
 
-    # Acquires in the order of their calls. What has no owner goes before them: a release may be of the key that is asked for next.
+    # Releases come first, since one may free the key of an acquire. Acquires follow, oldest first.
     def in_order(requests)
-      requests.sort_by.with_index { |request, index| [request.owner || 0, index] }
+      acquires, others = requests.partition { |request| request.is_a?(Acquire) }
+      placed, unplaced = acquires.partition { |acquire| acquire.place.positive? }
+      others + placed.sort_by(&:place) + unplaced.sort_by(&:owner)
     end
 
     def await_parting(deadline)
@@ -258,7 +264,7 @@ module Ticketing
     end
 
     def forbidden?(request)
-      till = @forbidden[request.key]
+      till = @forbidden[request.keys] unless @forbidden.empty?
       !till.nil? && Clock.now < till && !request.is_a?(Cancel)
     end
 
@@ -266,37 +272,11 @@ module Ticketing
       session.abort(Closed.new("the broker is closed"))
     end
 
-    def choose(request)
+    def choose(request, usable)
       return request.session if @sessions.include?(request.session)
 
-      @leader = @leader_gone_at = nil if @leader_gone_at && Clock.now >= elected_by # none of them has named another
-      fit = candidates.select { |session| request.accepts?(session) }
-      leading = fit.select { |session| session.address == @leader }
-      return if leading.empty? && @links.any? { |link| link.address == @leader && link.connecting? }
-
-      fit = leading if leading.any?
-      fit = fit.select(&:places?) if @leader_gone_at # a strict one that does not lead would leave an acquire in doubt
+      fit = usable.select { |session| request.accepts?(session) }
       fit[(@turn += 1) % fit.size] if fit.any?
-    end
-
-    # Notes whether the leader can be reached. If not, links have to look again when its time is over.
-    def look_for_leader
-      return if @leader.nil? || @leader_gone_at || @sessions.any? { |session| session.address == @leader }
-
-      @leader_gone_at = Clock.now
-      @links.each(&:ring)
-    end
-
-    # Who has just said that another one leads would only say so again.
-    def candidates
-      now = Clock.now
-      @sessions.reject { |session| session.server.follower?(now) }
-    end
-
-    # An error if every server refuses the client token.
-    def refusal
-      failures = @links.map(&:failure)
-      AuthFailed.new(failures.first.message) if failures.all?(AuthFailed)
     end
   end
 end

@@ -1,17 +1,17 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # What is known about one server: whether it knows places, and whether it leads. For places it is asked once, on a
-  # connection that carries nothing else, since a server without them ends the connection by way of an answer.
+  # What is known about the server at one address, beyond a single connection.
   class Server # :nodoc:
     # How long a node that does not lead is not asked, unless it says otherwise.
     FOLLOWER_SECONDS = 2
     # What a new leader gets: it is named before it can serve.
     START_SECONDS = 0.2
+    # How long new connections rely on the finding that the server speaks only the base protocol.
+    BASE_SECONDS = 60
+    NOT_LEADING = %w[no_leader not_active].freeze
 
     attr_reader :address
-    # true, false, or nil while it is not known.
-    attr_accessor :places
     # Has it ended the last connection, or could not be reached since? Then it may not lead any more when it is back.
     attr_accessor :died
     # Does somebody listen there?
@@ -22,6 +22,7 @@ module Ticketing
     def initialize(address)
       @address = address
       @asking = Mutex.new
+      @base_until = 0
       @follows_until = 0
     end
 
@@ -30,10 +31,17 @@ module Ticketing
       @follows_until = Clock.now + FOLLOWER_SECONDS
     end
 
-    # It has ended a connection for this reason.
-    def refused(reason)
-      follows if %w[no_leader not_active].include?(reason)
-      @places = nil if %w[bad_op auth_failed].include?(reason) # it has other settings now: it is asked anew
+    def base?
+      Clock.now < @base_until
+    end
+
+    def speaks_base
+      @base_until = Clock.now + BASE_SECONDS
+    end
+
+    # Makes the next connection start with the hello.
+    def forget_protocol
+      @base_until = 0
     end
 
     def leads
@@ -49,11 +57,11 @@ module Ticketing
       now < follows_until
     end
 
-    # Runs the block for one thread at a time while the answer is not known.
+    # Runs the block for one thread at a time until it has succeeded once, so that two links share the first finding.
     def ask(&block)
-      return yield unless places.nil?
+      return yield if @answered
 
-      @asking.synchronize(&block)
+      @asking.synchronize(&block).tap { @answered = true }
     end
   end
 
@@ -61,9 +69,6 @@ module Ticketing
   class Link # :nodoc:
     # TCP, TLS and authentication together; the server gives them as much.
     DIAL_SECONDS = 10
-    CHALLENGE_BYTES = 256
-    # Why there may be no connection though somebody listens.
-    NO_GREETING = "no greeting yet; perhaps it wants TLS, is not a port of wire 1, or makes this address wait after wrong client tokens"
     # How long a new connection to a strict server is only listened to: twice as long as it took to connect, within these bounds.
     SETTLE_SECONDS = (0.005..0.2)
 
@@ -85,7 +90,7 @@ module Ticketing
 
     # Why there is no connection, in words.
     def trouble
-      failure&.message || (@server.reached ? NO_GREETING : "connecting")
+      failure&.message || (@server.reached ? Handshake::NO_GREETING : "connecting")
     end
 
     # Is the first try since the last connection still going on?
@@ -94,12 +99,19 @@ module Ticketing
     end
 
     def start
-      @thread = Thread.new { run } # ends when the link is stopped
+      # Ends when the link is stopped. A thread inherits its creator's interrupt mask, which would block the exit of the process.
+      @thread = Thread.new { Thread.handle_interrupt(Object => :immediate) { run } }
       @thread.name = "ticketing #{address}"
     end
 
     def ring
       @bell.ring
+    end
+
+    # Ends the current pause between connection attempts.
+    def hurry
+      @resting = false
+      ring
     end
 
     # Tells the thread to end.
@@ -135,19 +147,23 @@ module Ticketing
       true
     rescue StandardError => error
       @failure = error unless session
-      @server.died = true unless session&.served_on?
+      unless session&.served_on?
+        @server.died = true
+        @server.forget_protocol
+      end
       @server.reached = false
       !session.nil?
     ensure
       @channel&.close
-      @exchange.ended(session, error)
+      @exchange.ended(self, session, error)
     end
 
     # Sleeps for the pause and a little more, so that not all clients come back at once. Returns the next pause.
     def rest(pause)
       longest = Config::RECONNECT_SECONDS.end
       till = Clock.now + [pause * rand(1.0..1.25), longest].min
-      while !@stopped && (left = till - Clock.now).positive?
+      @resting = true
+      while @resting && !@stopped && (left = till - Clock.now).positive?
         @bell.wait(left)
       end
       [pause * 2, longest].min
@@ -155,52 +171,22 @@ module Ticketing
 
     # Connects and authenticates. Returns the session, which takes requests from then on.
     def dial
-      @leader = nil
       begun_at = Clock.now
-      authenticate
-      authenticate if (unknown = @server.places.nil?) && !ask_for_places
-      session = Session.new(@exchange, self, @channel)
-      session.listen((2 * (Clock.now - begun_at)).clamp(SETTLE_SECONDS)) unless unknown || @server.places
+      handshake = Handshake.new(@server, @config) { open_channel }.call
+      session = Session.new(@exchange, self, handshake, @config)
+      session.listen((2 * (Clock.now - begun_at)).clamp(SETTLE_SECONDS)) unless handshake.round_trip
       @failure = nil
-      @exchange.begun(session, @leader)
+      @exchange.begun(session)
       session
     end
 
-    def authenticate
+    def open_channel
+      @channel&.close
       @channel = Channel.new(address, @bell, Clock.now + DIAL_SECONDS) { !@stopped }
-      @channel.open(@config.tls)
+      # An advertised leader may share the certificate of the name that led to it, such as a Kubernetes Service.
+      @channel.open(@config.tls, @config.addresses.include?(address) ? address : @config.addresses.first)
       @server.reached = true
-      @channel.transmit(@config.digest(nonce) << "\n")
-    end
-
-    def nonce
-      line = "".b
-      line << @channel.receive until line.include?("\n") || line.bytesize > CHALLENGE_BYTES
-      hash, nonce = line.chomp("\n").split(" ", 2)
-      return nonce if hash == "sha256" && nonce && line.end_with?("\n") && line.bytesize <= CHALLENGE_BYTES
-
-      raise ConnectionEnded, "#{address} does not speak the protocol of a ticketing server"
-    rescue Errno::ETIMEDOUT
-      raise ConnectionEnded, NO_GREETING
-    end
-
-    # Takes back an acquire that there never was: who knows places says so, and it changes nothing. Returns whether the
-    # connection lives on.
-    def ask_for_places
-      @channel.transmit(Frames.join(0, 0, 0, 0, 0, "ticketing"))
-      reader = Frames::Reader.new(true)
-      ended = false
-      while @server.places.nil?
-        reader.feed(@channel.receive) do |reply|
-          @leader = reply.text if %w[L M].include?(reply.op)
-          raise AuthFailed.new("#{address} does not know the client token", address: address) if reply.text == "auth_failed"
-
-          @server.places = reply.text != "bad_op" unless reply.op == "L"
-          ended = reply.op == "E" && reply.text.start_with?("bad_")
-        end
-      end
-      @channel.close if ended
-      !ended
+      @channel
     end
   end
 end

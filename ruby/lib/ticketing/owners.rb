@@ -10,7 +10,7 @@ module Ticketing
     end
 
     def next
-      raise Closed, "the numbers for acquires are used up: make a new broker" if @next > LAST
+      raise Closed, "the owner IDs are exhausted; create a new broker" if @next > LAST
 
       @next.tap { @next += 1 }
     end

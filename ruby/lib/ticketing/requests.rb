@@ -4,9 +4,9 @@ module Ticketing
   # What passes through the exchange: it is given to a session, written, and answered or lost. A thread may wait for its end.
   # All is called under the lock of the exchange.
   class Request # :nodoc:
-    FORBIDDEN = "this client token may not use it, or the port speaks another wire"
+    FORBIDDEN = "the client token may not use it; check its key prefixes"
 
-    attr_reader :key, :condition, :outcome, :address
+    attr_reader :key, :outcome, :address, :sent_at
     attr_accessor :deadline
 
     def initialize(exchange, key, deadline)
@@ -20,6 +20,10 @@ module Ticketing
     def owner; end
     def token; end
 
+    def keys
+      [key]
+    end
+
     # It has ended: outcome is a symbol, a grant or an error.
     def over?
       !@outcome.nil?
@@ -29,10 +33,29 @@ module Ticketing
       return if over?
 
       @outcome = outcome
-      @condition.signal
+      @exchange.forget(self)
+      wake
     end
 
-    def sent(session, _now)
+    # Ends the current or the next #sleep_until.
+    def wake
+      @woken = true
+      @condition.broadcast
+    end
+
+    # May return early.
+    def sleep_until(till, lock)
+      left = till - Clock.now
+      @condition.wait(lock, Clock.nap(left, longest_nap)) if !over? && !@woken && left.positive?
+      @woken = false
+    end
+
+    def longest_nap
+      Clock::LONGEST_NAP_SECONDS
+    end
+
+    def sent(session, now)
+      @sent_at = now
       @address = session.address
     end
 
@@ -49,33 +72,40 @@ module Ticketing
       true
     end
 
-    # Why no server can take it, where none knows places; nil if that does not matter.
-    def unsupported; end
+    # The error if these sessions lack a capability that it needs, else nil.
+    def unsupported(_sessions); end
 
     # The broker is being closed.
     def closed; end
 
     # The client token may not use its key.
     def forbidden
-      finish(Forbidden.new("key #{key.inspect} was refused: #{FORBIDDEN}", key: key, address: address))
+      finish(Forbidden.new("key #{Text.utf8(key).inspect} was rejected: #{FORBIDDEN}", key: key, address: address))
     end
 
-    # Its session has ended after it was sent.
-    def lost(_error)
-      @exchange.route(self)
-    end
+    # Its session has ended after it was sent. Unless this finishes it, it is routed again.
+    def lost(_error); end
   end
 
   # Gives a key back, by its token.
   class Release < Request # :nodoc:
-    # For all of a release: way, reconnecting and further tries.
+    # Bounds a release and its retries, except on a server that has confirmed the token's sequence.
     SECONDS = 5
 
     attr_reader :token
+    # The Hello of the connection that granted the token.
+    attr_reader :issuer
 
-    def initialize(exchange, token, key)
-      super(exchange, key, Clock.now + SECONDS)
+    # +free_at+ is when the key is free even without a release.
+    def initialize(exchange, token, key, issuer, free_at = 0)
+      @unconfirmed_until = Clock.now + SECONDS
+      super(exchange, key, issuer.sequence.zero? ? @unconfirmed_until : [@unconfirmed_until, free_at].max)
       @token = token
+      @issuer = issuer
+    end
+
+    def accepts?(session)
+      Clock.now < @unconfirmed_until ? session.hello.accepts?(issuer) : session.hello.confirms?(issuer)
     end
 
     def answers
@@ -90,7 +120,7 @@ module Ticketing
       Frames.release(token, key) unless over? || now >= deadline
     end
 
-    def answered(reply)
+    def answered(reply, _hello)
       finish(reply.op == "R" ? :released : :not_held)
     end
   end
@@ -99,11 +129,12 @@ module Ticketing
   class Renewal < Request # :nodoc:
     SECONDS = 5
 
-    attr_reader :token, :sent_at
+    attr_reader :token, :issuer
 
-    def initialize(exchange, token, key, lease, deadline)
-      super(exchange, key, deadline)
-      @token = token
+    def initialize(exchange, grant, lease, deadline)
+      super(exchange, grant.key, deadline)
+      @token = grant.token
+      @issuer = grant.issuer
       @lease = lease
     end
 
@@ -112,23 +143,18 @@ module Ticketing
     end
 
     def accepts?(session)
-      session.places?
+      session.places? && session.hello.accepts?(issuer)
     end
 
-    def unsupported
-      UnsupportedDuration.new("a lease cannot be extended on a server without places", key: key)
+    def unsupported(sessions)
+      UnsupportedDuration.new("the base protocol cannot renew a lease; use a longer one", key: key) if sessions.none?(&:places?)
     end
 
     def frame(_session, now)
       Frames.extend_lease(token, @lease, key) unless over? || now >= deadline
     end
 
-    def sent(session, now)
-      super
-      @sent_at = now
-    end
-
-    def answered(reply)
+    def answered(reply, _hello)
       finish(reply.op == "X" ? :extended : :not_held)
     end
   end
@@ -137,14 +163,18 @@ module Ticketing
   class Cancel < Request # :nodoc:
     attr_reader :owner
 
-    def initialize(exchange, owner, key, session)
-      super(exchange, key, Clock.now)
+    def initialize(exchange, owner, key, session, lease)
+      super(exchange, key, Clock.now + [lease, Release::SECONDS].max)
       @owner = owner
       @session = session
     end
 
     def session
       @session unless @session.passed_over
+    end
+
+    def longest_nap
+      Release::SECONDS
     end
 
     def repeatable?
@@ -155,15 +185,17 @@ module Ticketing
       session.places?
     end
 
-    def frame(_session, now)
-      Frames.join(0, 0, 0, owner, 0, key) unless over? || now >= deadline
+    def frame(session, now)
+      return if over? || now >= deadline
+
+      session.hello.timed? ? Frames.timed(0, 0, 0, owner, 0, [key]) : Frames.join(0, 0, 0, owner, 0, key)
     end
 
-    def answered(reply)
+    def answered(reply, hello)
       return if reply.op == "Q" # to a copy that was sent before
 
       # The server gives up what it grants here. But a grant from before may have crossed this request.
-      @exchange.returns.unwanted(owner, reply.token, key) if reply.op == "G"
+      @exchange.returns.unwanted(reply, hello) if reply.token
       finish(:cancelled)
     end
   end

@@ -1,10 +1,10 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # What this process holds, and what it gives back without anybody waiting for it. If that fails, or there is too much of
-  # it, the end of the lease frees the key. Called under the lock of the exchange, but for #await_all.
+  # The grants that this process holds, and the releases and cancels that are retried in the background. If one fails, the end
+  # of the lease frees the key. Called under the lock of the exchange, but for #await_all.
   class Returns # :nodoc:
-    # So many releases are on their way at once.
+    # The most pending releases of grants that match no request. Callers bound the number of all others.
     LIMIT = 1024
 
     # How many keys were left to the end of their lease.
@@ -14,54 +14,71 @@ module Ticketing
       @exchange = exchange
       @held = {} # by owner
       @requests = {} # and when each is looked at again; in that order
+      @strays = []
       @given_up = 0
     end
 
     # An acquire was granted.
-    def hold(owner, grant, key)
+    def hold(owner, grant)
       now = Clock.now
-      @held.shift while @held.any? && @held.first.last.first.free_at < now # forgotten by their holders
-      @held[owner] = [grant, key]
+      @held.shift while !@held.empty? && @held.first.last.free_at < now # forgotten by their holders
+      superseded?(grant.issuer) ? grant.void : @held[owner] = grant
     end
 
-    # The ticket was given back.
-    def let_go(owner)
+    # Takes the token sequence of this Hello as the current one, and voids the grants of every other.
+    def adopt(hello)
+      @current = hello
+      @held.select { |_, grant| superseded?(grant.issuer) }.each_key { |owner| @held.delete(owner).void }
+    end
+
+    def superseded?(issuer)
+      @current&.conflicts?(issuer)
+    end
+
+    # Releases the grant in a reply, unless its owner holds it: an acquire that was sent twice can be answered twice.
+    def unwanted(reply, issuer)
+      return if @held[reply.owner]&.then { |grant| grant.token == reply.token && !grant.issuer.conflicts?(issuer) }
+
+      submit(Release.new(@exchange, reply.token, reply.text, issuer, Clock.now + Terms::LEASE_SECONDS.end))
+    end
+
+    # As #unwanted, for a reply that matches no request.
+    def stray(reply, issuer)
+      @strays.reject!(&:over?) if @strays.size >= LIMIT
+      return give_up("#{LIMIT} releases are already pending") if @strays.size >= LIMIT
+
+      @strays.push(*unwanted(reply, issuer))
+    end
+
+    # Starts the release of a grant, and returns the request.
+    def release(owner, grant)
       @held.delete(owner)
+      submit(Release.new(@exchange, grant.token, grant.key, grant.issuer, grant.free_at))
     end
 
-    # Gives back what was granted and nobody wants, unless this owner holds it: an acquire that was sent twice can be
-    # answered twice.
-    def unwanted(owner, token, key, till = 0)
-      submit(Release.new(@exchange, token, key), till) unless @held[owner]&.first&.token == token
-    end
-
-    # Gives back what the owner holds.
+    # As #release, if the owner may still hold a grant.
     def give_back(owner)
-      grant, key = let_go(owner)
-      submit(Release.new(@exchange, grant.token, key), grant.free_at) if grant && grant.free_at > Clock.now
+      grant = @held.delete(owner)
+      release(owner, grant) if grant && grant.free_at > Clock.now
     end
 
     # Has the holders hear now that the broker is being closed.
     def warn_holders
-      @held.each_value { |grant,| grant.watch&.wake }
+      @held.each_value { |grant| grant.watch&.wake }
     end
 
     def all_held
       @held.keys.each { |owner| give_back(owner) }
     end
 
-    # Carries a request out in the background, until the key must be free without it: there may be no leader for a while.
-    def submit(request, till = 0)
-      now = Clock.now
-      request.deadline = [now + Release::SECONDS, till].max
-      @requests.reject! { |other, _| other.over? || expired?(other, now) }
-      return give_up("#{LIMIT} releases are on their way already") if @requests.size >= LIMIT
-
-      @requests[request] = now + Exchange::RETRY_SECONDS
+    # Retries a request in the background until its deadline, and returns it.
+    def submit(request)
+      @requests[request] = Clock.now + Exchange::RETRY_SECONDS
       @exchange.route(request)
+      request
     end
 
-    # Sends again what has had no answer, as Exchange#perform does where a caller waits. Returns when it is to be called again, or nil.
+    # Sends again what has had no answer. Returns when it is to be called again, or nil.
     def repeat
       now = Clock.now
       while (request, due = @requests.first) && due <= now
@@ -69,15 +86,19 @@ module Ticketing
         next if request.over? || expired?(request, now)
 
         @requests[request] = now + Exchange::RETRY_SECONDS
-        @exchange.route(request) if request.repeatable? || @exchange.waiting?(request)
+        @exchange.route(request) if request.repeatable?
       end
       due
     end
 
     # Waits until all has been given back, until the deadline at most.
     def await_all(deadline)
-      while Clock.now < deadline && (request = @requests.keys.find { |other| !other.over? })
-        @exchange.await(request, deadline)
+      loop do # a cancel can lead to a release
+        now = Clock.now
+        pending = @exchange.exclusively { @requests.keys.reject { |request| request.over? || now >= request.deadline } }
+        return if pending.empty? || now >= deadline
+
+        pending.each { |request| @exchange.complete(request, [request.deadline, deadline].min) }
       end
     end
 
@@ -93,12 +114,13 @@ module Ticketing
       return false if now < request.deadline
 
       give_up("no server confirmed a release")
+      request.finish(ReleaseUnconfirmed.new("no response within #{Release::SECONDS} s"))
       true
     end
 
     def give_up(reason)
       @given_up += 1
-      @exchange.warn("a key stays held until its lease ends: #{reason}")
+      @exchange.warn("a key may stay held until its lease expires: #{reason}")
     end
   end
 end

@@ -13,20 +13,33 @@ module Ticketing
 
     # What a server gives the requests before a bad frame to be decided.
     LEAVE_SECONDS = 5
+    # How often requests without a usable session are routed again.
+    TICK_SECONDS = 0.05
+    # How long a connection to a follower is kept while requests wait and only a new connection can find the leader.
+    STRANDED_SECONDS = 0.5
+    # How long a connection counts as backlogged after its send window was last seen moving and full.
+    BACKLOG_SECONDS = 2
 
-    attr_reader :address
+    attr_reader :address, :hello, :round_trip
+    # The other member that the server named as the leader when the connection was set up; nil once the leader changes.
+    attr_reader :redirected_to
     # Has another server been named as the leader, and not by this one? Then it may be silent.
     attr_accessor :passed_over
 
-    def initialize(exchange, link, channel)
+    def initialize(exchange, link, handshake, config)
       @exchange = exchange
       @link = link
-      @channel = channel
-      @address = channel.address
-      @places = link.server.places
-      @reader = Frames::Reader.new(@places)
-      @outbox = []
-      @strict_until = @places ? Float::INFINITY : Clock.now + rand(1.0..1.5) * STRICT_SECONDS
+      @config = config
+      @channel = handshake.channel
+      @address = @channel.address
+      @hello = handshake.hello
+      @round_trip = handshake.round_trip || 0
+      @first_notice = handshake.leader
+      @reader = handshake.reader.tap { |reader| reader.restrict(@hello) }
+      @outbox = Outbox.new
+      @liveness = Liveness.new
+      @backlog_until = 0
+      @strict_until = @hello == Hello::BASE && !config.strict ? Clock.now + rand(1.0..1.5) * STRICT_SECONDS : Float::INFINITY
       @tail = "".b # the rest of what was written in part
       @acquires = {} # by owner
       @ends = Hash.new { |ends, token| ends[token] = [] } # releases and renewals by token, in the order of their sending
@@ -34,12 +47,33 @@ module Ticketing
     end
 
     def places?
-      @places
+      @hello.resumable?
+    end
+
+    def named?(name)
+      !name.nil? && (name == address || name == @hello.advertised)
+    end
+
+    # Reports the leader that was named during the handshake, and lets later notices through.
+    def begin
+      @begun = true
+      leader = @first_notice && Address.parse(@first_notice) or return
+      @redirected_to = leader unless named?(leader)
+      @exchange.leader_named(self, leader)
+    end
+
+    # If replies are late because this process has more to write or read, the seconds for which that certainly holds; else nil.
+    def backlog(now)
+      return if @ended || @aborted
+      return @backlog_until - now if now < @backlog_until
+
+      0 if (@outbox.ready? && !@blocked) || @channel.unread?
     end
 
     def submit(request)
-      @outbox << request
-      @link.ring
+      idle = !@outbox.ready?
+      @outbox.push(request)
+      @link.ring if idle && @outbox.ready?
     end
 
     # Ends the connection, and gives back what the server may just have granted on it.
@@ -64,27 +98,30 @@ module Ticketing
 
     # Writes and reads until the connection ends, and raises what has ended it.
     def serve
+      @exchange.exclusively { consume("") }
       loop do
-        @exchange.exclusively do
+        seconds = @exchange.exclusively do
           look_again
           Clock.now < @strict_until ? flush : ask_again
+          patience
         end
         return part if @aborted
 
-        ready = @channel.wait(patience, write: !@tail.empty? || !@outbox.empty?)
-        receive if ready
+        receive if @channel.wait(seconds, write: @blocked)
       end
+    ensure
+      @ended = true
     end
 
     # The requests of which no byte has left, and those that were sent and not answered: releases first, since one may be of the key
     # that is asked for next.
     def leftovers
-      [@outbox, @ends.values.flatten + @acquires.values]
+      [@outbox.to_a, @ends.values.flatten + @acquires.values]
     end
 
     # Gives up what it has not sent, and returns it.
     def withdraw
-      @outbox.slice!(0..)
+      @outbox.drain
     end
 
     # Has it ended though nothing is wrong with the server?
@@ -98,30 +135,60 @@ module Ticketing
     def look_again
       @repeat_at = @exchange.returns.repeat
       now = Clock.now
-      @exchange.route_waiting if @look_at && now >= @look_at
-      @look_at = [server.follows_until, *@exchange.elected_by].select { |time| time > now }.min
+      @exchange.tick(now)
+      check_liveness(now) if monitored?
+      @stranded_at = @exchange.stranded? ? @stranded_at || now : nil
+      abort(ConnectionEnded.new("#{address} is not the leader")) if @stranded_at && now >= @stranded_at + STRANDED_SECONDS
+    end
+
+    # The base protocol has no harmless request to probe with.
+    def monitored?
+      places? && !(@acquires.empty? && @ends.empty?)
+    end
+
+    def check_liveness(now)
+      return if now < @liveness.due_at || @channel.unread?
+      raise ConnectionEnded, "#{address} stopped responding" if @liveness.probed?
+
+      @tail = Frames::HELLO if @tail.empty?
+      @liveness.probed(now)
     end
 
     # For how long there may be nothing to do but what the socket and the bell tell.
     def patience
       now = Clock.now
-      due = [@repeat_at, @look_at, (now + STRICT_SECONDS / 10 unless places?)].compact.min
+      due = [@repeat_at, (now + TICK_SECONDS if @exchange.any_waiting?), (@liveness.due_at if monitored?),
+             (now + STRICT_SECONDS / 10 unless places?)].compact.min
       [due - now, 0].max if due
     end
 
-    # Ends a connection that nobody uses now: the next one begins with the question for places.
+    # Ends a connection that nobody uses now: the next one begins with the hello.
     def ask_again
       return flush unless leftovers.all?(&:empty?)
 
-      server.places = nil
-      abort(ConnectionEnded.new("#{address} is asked for places again"))
+      server.forget_protocol
+      abort(ConnectionEnded.new("reconnecting to check the capabilities of #{address}"))
     end
 
-    # Takes the replies that have arrived, if any.
+    # Takes the replies that have arrived, if any. Reading under the lock means that a reply is always either unread or taken.
     def receive
-      bytes = @channel.read or return
-      @exchange.exclusively { @reader.feed(bytes) { |reply| take(reply) } }
-      true
+      @exchange.exclusively do
+        bytes = @channel.read
+        consume(bytes) if bytes
+        !bytes.nil?
+      end
+    end
+
+    def consume(bytes)
+      now = Clock.now
+      note_backlog(now)
+      @reader.feed(bytes) { |reply| take(reply) }
+      @liveness.heard(now)
+      @liveness.expect(now) unless @unanswered.empty?
+    end
+
+    def note_backlog(now)
+      @backlog_until = now + BACKLOG_SECONDS if @outbox.full?
     end
 
     # Reads on until the server has noticed the end, too: what it grants until then is known, and can be given back.
@@ -134,8 +201,9 @@ module Ticketing
     end
 
     def flush
-      until @aborted || (@tail.empty? && @outbox.empty?)
-        return unless @tail.empty? ? write_batch(Clock.now) : write_tail
+      @blocked = false
+      until @aborted || @blocked || (@tail.empty? && !@outbox.ready?)
+        @blocked = !(@tail.empty? ? write_batch(Clock.now) : write_tail)
       end
     end
 
@@ -147,7 +215,7 @@ module Ticketing
 
     # Requests of which no byte has left stay in the outbox. Their frames are made anew: they say how much time is left.
     def write_batch(now)
-      frames = @outbox.shift(BATCH).to_h { |request| [request, request.frame(self, now)] }.compact
+      frames = next_frames(now)
       return true if frames.empty?
 
       bytes = frames.values.join
@@ -156,6 +224,18 @@ module Ticketing
       written == bytes.bytesize
     ensure
       settle(frames, written, now) if bytes
+    end
+
+    def next_frames(now)
+      frames = {}
+      while frames.size < BATCH && (request = @outbox.shift)
+        next @exchange.route(request) unless request.accepts?(self) # the hello may have changed since it was routed
+
+        frame = request.frame(self, now) or next
+        frames[request] = frame
+        @outbox.occupy(request, frame.bytesize) if places? || request.token # a base-protocol waiter gets no first reply
+      end
+      frames
     end
 
     # What TLS could not write it may have sent in part, and has to be given again.
@@ -168,30 +248,50 @@ module Ticketing
         start += frame.bytesize if sent
         sent && track(request, now)
       end
-      @outbox.unshift(*unsent.keys)
+      unsent.keys.reverse_each { |request| @outbox.unshift(request) }
+      note_backlog(now)
       @tail = bytes.byteslice(written...start)
     end
 
     def track(request, now)
       request.owner ? @acquires[request.owner] = request : @ends[request.token] << request
       @unanswered[request.owner || request] ||= [request, now]
+      @liveness.expect(now)
       request.sent(self, now)
       true
     end
 
     def take(reply)
       case reply.op
-      when "A", "G", "T", "B", "Q" then answer(reply)
+      when "A", "G", "W", "T", "B", "Q" then answer(reply)
       when "R", "N", "X" then answer_end(reply)
-      when "L" then @exchange.leader_named(server, reply.text)
+      when "H" then greeted(Hello.new(reply.capabilities, reply))
+      when "L" then notice(reply.text)
       when "M"
-        @exchange.leader_named(server, reply.text)
-        raise ConnectionEnded, "#{address} does not lead"
+        server.follows unless @config.addresses.one? # a single address may be a load balancer
+        notice(reply.text)
+        raise ConnectionEnded, "#{address} is not the leader"
       when "E"
-        server.refused(reply.text)
+        server.follows if Server::NOT_LEADING.include?(reply.text)
         forbid if reply.text == "bad_key"
-        raise ConnectionEnded, "#{address} ended the connection: #{reply.text}"
+        raise ConnectionEnded, "#{address} closed the connection: #{reply.text.inspect}"
       end
+    end
+
+    def greeted(hello)
+      raise ConnectionEnded, "#{address} turned its extensions off" if places? && !hello.resumable?
+
+      before = @hello
+      @hello = hello
+      @exchange.greeted(self) if !@aborted && (hello.leading? != before.leading? || hello.sequence != before.sequence)
+    end
+
+    def notice(text)
+      return @first_notice = text unless @begun
+
+      leader = Address.parse(text) or return
+      @redirected_to = nil unless leader == @redirected_to
+      @exchange.leader_named(self, leader)
     end
 
     # Where the server knows places an acquire may have been sent several times, and be answered as often.
@@ -201,10 +301,11 @@ module Ticketing
 
       if request
         @unanswered.delete(reply.owner)
+        @outbox.vacate(request)
         @acquires.delete(reply.owner) unless reply.op == "Q"
-        request.answered(reply)
-      elsif reply.op == "G"
-        @exchange.returns.unwanted(reply.owner, reply.token, reply.text)
+        request.answered(reply, @hello)
+      elsif reply.token
+        @exchange.returns.stray(reply, @hello)
       end
     end
 
@@ -215,8 +316,9 @@ module Ticketing
 
       requests.delete_at(requests.index(request)) # a release may have been sent twice, and is answered as often then
       @unanswered.delete(request)
+      @outbox.vacate(request)
       @ends.delete(reply.token) if requests.empty?
-      request.answered(reply)
+      request.answered(reply, @hello)
     end
 
     # Finds out whose key the server has refused, which names none. It has answered all frames before the bad one, if that took
@@ -227,12 +329,12 @@ module Ticketing
       request, sent_at = @unanswered.first&.last
       return if request.nil? || Clock.now - sent_at >= LEAVE_SECONDS || (!places? && @unanswered.size > 1)
 
-      @exchange.forbid(request.key)
+      @exchange.forbid(request.keys)
       request.forbidden if places? || request.owner.nil? # rule 11: a strict server leaves acquires in doubt
     end
 
     def unasked(reply)
-      raise ConnectionEnded, "#{address} answered what nobody had asked: #{reply.op}"
+      raise ConnectionEnded, "protocol error: unsolicited #{reply.op} reply from #{address}"
     end
   end
 end

@@ -9,7 +9,10 @@ module Ticketing
   # A ticket may be used by any thread. In a forked child the tickets of the parent are not held: #release there sends
   # nothing.
   class Ticket
-    # The key, as it was given.
+    # How long #close waits for the confirmation of its release.
+    CLOSE_SECONDS = 0.5
+
+    # The key, as it was given; for a set, the first of #keys.
     attr_reader :key
     # The fencing token: a number above that of every grant before.
     attr_reader :token
@@ -25,6 +28,11 @@ module Ticketing
       @reserve = reserve
       @renewing = Mutex.new
       @releasing = Mutex.new
+    end
+
+    # All keys of the ticket, in byte order.
+    def keys
+      @terms.keys
     end
 
     # Seconds for which the key is certainly held yet: 0 at the end, and from the #release on, whatever comes of it. Counted from
@@ -55,23 +63,32 @@ module Ticketing
 
     # Gives the key back and waits until a server has confirmed it, 5 seconds at most. Returns +:released+, or +:not_held+
     # if the lease was over, the block has ended, the broker was closed, or an earlier try has released it whose answer was
-    # lost. Raises ReleaseUnconfirmed if no answer came; the release goes on in the background then.
+    # lost. Raises ReleaseUnconfirmed if no answer came; retries then continue only on a server that has confirmed the same
+    # token sequence.
+    #
+    # A signal handler may call it. If the signal interrupted this library, the release completes after the handler, and the
+    # result is +:background+.
     def release
       return :not_held if gone?
 
-      # A second release on its way would be told that the first one has freed the key.
-      result = @releasing.synchronize { @released ||= @middlewares.release(self) { confirm_release } }
-      result == :background ? :not_held : result
+      Trap.escape(@exchange.lock, @releasing) do
+        # A second release on its way would be told that the first one has freed the key.
+        result = @releasing.synchronize { @released ||= @middlewares.release(self) { confirm_release } }
+        result == :background ? :not_held : result
+      end
     end
 
-    # Gives the key back in the background, as the end of a block does. Whether that worked is not told.
+    # Releases the key as the end of a block does, without reporting the result. It waits up to CLOSE_SECONDS, so that the key
+    # is free even if <tt>exit!</tt> follows, and then leaves the release to the background.
     def close
       return if @released || gone?
 
-      @released = @middlewares.release(self) do
-        @watch&.stop
-        @exchange.exclusively { @exchange.returns.give_back(@owner) }
-        :background
+      Trap.escape(@exchange.lock) do
+        @released = @middlewares.release(self) do
+          request = give_up { @exchange.returns.give_back(@owner) }
+          @exchange.complete(request, Clock.now + CLOSE_SECONDS) if request
+          :background
+        end
       end
       nil
     end
@@ -79,19 +96,22 @@ module Ticketing
     # Has the lease begin anew, where the server knows places. Raises Lost if the key is not held any more,
     # UnsupportedDuration on a server without places, and Indeterminate if no answer came.
     def renew
-      renew_by(Clock.now + Renewal::SECONDS)
+      Trap.escape(@exchange.lock, @renewing) { renew_by(Clock.now + Renewal::SECONDS) }
+      self
     end
 
     def renew_by(deadline) # :nodoc:
-      request = Renewal.new(@exchange, @token, @terms.key_bytes, @terms.lease, deadline)
+      raise loss if @grant.voided || @given_up || @exchange.foreign?
+
+      request = Renewal.new(@exchange, @grant, @terms.lease, deadline)
       @grant.free_at = [@grant.free_at, deadline + @terms.lease].max # whether its answer arrives or not
       case outcome = @renewing.synchronize { @exchange.perform(request) }
       when :extended then extended(request.sent_at + @terms.lease)
       when :not_held
         @grant.lease_end = @grant.free_at = 0
-        raise Lost.new("key #{key.inspect} is not held any more", key: key)
+        raise loss
       when Error then raise outcome
-      else raise Indeterminate.new("key #{key.inspect}: no server confirmed a longer lease", key: key)
+      else raise Indeterminate.new("renewal of #{key.inspect} got no response; rely only on Ticket#remaining", key: key)
       end
       self
     end
@@ -121,7 +141,7 @@ module Ticketing
     end
 
     def held?
-      !@given_up && @released.nil? && !gone?
+      !@given_up && !@grant.voided && @released.nil? && !gone?
     end
 
     # A closed broker has given everything back; a forked child never had it.
@@ -133,19 +153,28 @@ module Ticketing
       @exchange.exclusively { @watch ||= @grant.watch = Watch.new(self, @exchange) }
     end
 
-    def confirm_release
-      @given_up = true # from here on another may have the key
-      @watch&.stop
-      request = Release.new(@exchange, @token, @terms.key_bytes)
-      outcome = @exchange.perform(request)
-      unless outcome.is_a?(Symbol)
-        @exchange.exclusively { @exchange.returns.give_back(@owner) } # goes on without the caller
-        reason = outcome ? outcome.message : "no answer within #{Release::SECONDS} s"
-        raise ReleaseUnconfirmed.new("key #{key.inspect} may be held until its lease ends: #{reason}",
-                                     key: key, owner: @owner, address: request.address)
+    def loss
+      cause = ": the server restarted with a new token sequence" if @grant.voided
+      Lost.new("key #{key.inspect} is no longer held#{cause}", key: key)
+    end
+
+    # Ends the ticket for its holder and runs the block, both under the lock, so that no interrupt separates them.
+    def give_up
+      @exchange.exclusively do
+        @watch&.stop
+        @given_up = true
+        yield
       end
-      @exchange.exclusively { @exchange.returns.let_go(@owner) }
-      outcome
+    end
+
+    def confirm_release
+      request = give_up { @exchange.returns.release(@owner, @grant) unless @grant.voided } or return :not_held
+      outcome = @exchange.complete(request, Clock.now + Release::SECONDS)
+      return outcome if outcome.is_a?(Symbol)
+
+      reason = [outcome ? outcome.message : "no response within #{Release::SECONDS} s", *@exchange.members.leader_trouble].join("; ")
+      raise ReleaseUnconfirmed.new("key #{key.inspect} may stay held until its lease expires: #{reason}",
+                                   key: key, owner: @owner, address: request.address)
     end
   end
 end

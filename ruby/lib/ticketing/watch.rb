@@ -21,7 +21,12 @@ module Ticketing
 
     def keep_alive(terms)
       # With a third of the spare time gone two more tries fit in.
-      change { @renew_below = terms.lease - (terms.lease - terms.work) / 3.0 }
+      renew_below(terms.lease - (terms.lease - terms.work) / 3.0)
+    end
+
+    # Renews whenever less than so many seconds of the lease remain.
+    def renew_below(seconds)
+      change { @renew_below = seconds }
     end
 
     def stop
@@ -101,11 +106,11 @@ module Ticketing
     end
 
     def tell
-      reason = @ticket.remaining.zero? ? "it is not held any more" : format("%.1f s are left of its lease", @ticket.remaining)
-      lost = Lost.new("key #{@ticket.key.inspect} is lost: #{reason}", key: @ticket.key)
+      reason = @ticket.remaining.zero? ? "it is no longer held" : format("its lease expires in %.1f s", @ticket.remaining)
+      lost = Lost.new("key #{@ticket.key.inspect} is lost: #{reason}; stop the work", key: @ticket.key)
       calls = @lock.synchronize do
         @thread = nil # who asks from now on is told by another one
-        @calls.slice!(0..)
+        @stopped ? [] : @calls.slice!(0..)
       end
       # Each on a thread of its own: one that fails or takes long keeps nobody else from hearing of it in time.
       calls.each { |call| Thread.new { call.call(lost) } }

@@ -1,0 +1,57 @@
+# frozen_string_literal: true
+
+module Ticketing
+  # What a server reports about itself on one connection: its capabilities, its role and the identity of its token sequence.
+  class Hello # :nodoc:
+    # Capabilities.
+    RESUMABLE = 1
+    TIMED = 2
+    # Flags.
+    LEADING = 1
+    VOLATILE = 2
+
+    # The identity of the token sequence, or 0 if unknown.
+    attr_reader :sequence
+    # The address by which other members name this one, or nil.
+    attr_reader :advertised
+
+    # +reply+ is the H frame, or nil for a server that sends none.
+    def initialize(capabilities, reply = nil)
+      @capabilities = capabilities
+      @reported = !reply.nil?
+      @flags = reply ? reply.flags : 0
+      @sequence = reply ? reply.sequence : 0
+      @grace_end = reply ? Clock.now + reply.grace_ms / 1000.0 : 0
+      @advertised = reply && Address.parse(reply.text[/\A[^ ]*/])
+    end
+
+    # Whether the server sends H frames, and so reports every change of its role.
+    def reported? = @reported
+    def resumable? = @capabilities.anybits?(RESUMABLE)
+    def timed? = @capabilities.anybits?(TIMED)
+    def leading? = @flags.anybits?(LEADING)
+    def volatile? = @flags.anybits?(VOLATILE)
+
+    # The rest of the grace period in seconds, or nil.
+    def grace
+      left = @grace_end - Clock.now
+      left if left.positive?
+    end
+
+    # Whether one token may denote different grants on the two servers. An unknown sequence conflicts only with a volatile one,
+    # so that tickets survive a rolling upgrade.
+    def conflicts?(other)
+      sequence != other.sequence && (volatile? || other.volatile? || [sequence, other.sequence].none?(0))
+    end
+
+    # Whether both servers are known to issue the same sequence.
+    def confirms?(other) = sequence != 0 && sequence == other.sequence
+
+    # Whether this server may be sent a token that +issuer+ granted.
+    def accepts?(issuer) = !conflicts?(issuer) && !(reported? && sequence.zero?)
+
+    BASE = new(0)
+    # A server that has the extensions but predates the H frame.
+    UNREPORTED = new(RESUMABLE)
+  end
+end

@@ -1,0 +1,142 @@
+# frozen_string_literal: true
+
+module Ticketing
+  # Tracks the links and sessions of a broker, and which of them reach the leader. Guarded by the lock of the exchange.
+  class Members # :nodoc:
+    # How long base-protocol sessions stay unused after the leader has gone: a follower would make an acquire indeterminate.
+    ELECTION_SECONDS = 3
+    # How long requests wait for a connection to an advertised leader before they use the listed addresses.
+    DIAL_SECONDS = 0.5
+    # The most links to advertised addresses.
+    LEARNED_LINKS = 8
+
+    attr_reader :sessions
+
+    def initialize(exchange, config)
+      @exchange = exchange
+      @config = config
+      servers = config.addresses.to_h { |address| [address, Server.new(address)] }
+      @listed = config.lines.map { |address| Link.new(exchange, servers[address], config) }
+      @learned = []
+      @sessions = []
+      @leader = @leader_gone_at = nil
+      @hint = nil # the last leader named; unlike @leader it does not expire
+    end
+
+    def links = @listed + @learned
+
+    def add(session)
+      # Behind NAT or a port forward, an advertised address can lead to an unrelated server.
+      raise ConnectionEnded, "it is not a member of this cluster" if !listed?(session.address) && session.hello.conflicts?(@hinted_by)
+
+      @sessions << session
+      @leader_gone_at = nil if leader?(session) && !session.server.died # a restarted leader may be a follower
+      session.server.died = false
+    end
+
+    # Returns whether the session was present.
+    def remove(session)
+      return false unless @sessions.delete(session)
+
+      @leader_gone_at ||= Clock.now if leader?(session) && !connected?(@leader)
+      true
+    end
+
+    # Stops a disconnected link to a former leader, whose address may be reassigned.
+    def prune(link)
+      link.stop if link.address != @hint && @learned.delete(link)
+    end
+
+    def leader?(session) = session.named?(@leader)
+
+    # Records that +speaker+ named the leader, and returns whether that is a change.
+    def leader_named(speaker, address)
+      changed = @leader != address
+      elected = changed && @leader_gone_at
+      @leader = @hint = address
+      @hinted_by = speaker.hello
+      @leader_gone_at = nil if changed || listed?(address) || leader?(speaker)
+      listed?(address) ? await_listed(speaker) : learn(address)
+      promote(elected) if changed || leader?(speaker)
+      changed
+    end
+
+    # The sessions that requests may use. A confirmed leader gets them all on one connection, which keeps them in order.
+    def usable
+      now = Clock.now
+      @leader = @leader_gone_at = nil if @leader_gone_at && now >= @leader_gone_at + ELECTION_SECONDS
+      leading, others = @sessions.reject { |session| follower?(session, now) }.partition { |session| leader?(session) }
+      confirmed = (leading.empty? ? others : leading).find { |session| session.hello.leading? }
+      return [confirmed] if confirmed
+      return leading if leading.any? || dialling_leader?(now)
+
+      @leader_gone_at ? others.select(&:places?) : others
+    end
+
+    def ready?
+      @sessions.any? { |session| session.hello.leading? || !session.server.follower?(Clock.now) }
+    end
+
+    # Whether only a new connection can find the leader, as behind a load balancer with the advertised address unreachable.
+    def stranded?
+      !@hint.nil? && usable.empty? && !listed?(@hint) && !connected?(@hint) && @leader_gone_at.nil?
+    end
+
+    # An error if every listed address rejects this client, else nil.
+    def rejection
+      errors = @listed.map(&:failure)
+      errors.first.class.new(errors.first.message) if errors.all? { |error| error.is_a?(AuthFailed) || error.is_a?(WrongProtocol) }
+    end
+
+    # Why there is no usable connection, for each address.
+    def failures
+      reasons = @listed.map { |link| "#{link.address}: #{connected?(link.address) ? "not the leader" : link.trouble}" }
+      [*reasons.uniq, *leader_trouble].join("; ")
+    end
+
+    # Why the named leader is not connected, or nil.
+    def leader_trouble
+      return if @hint.nil? || connected?(@hint)
+
+      link = links.find { |candidate| candidate.address == @hint }
+      link ? "the leader #{@hint} is unreachable (#{link.trouble})" : "the leader is #{@hint}; add it to the addresses"
+    end
+
+    private
+
+    def listed?(address) = @config.addresses.include?(address)
+    def connected?(address) = @sessions.any? { |session| session.named?(address) }
+
+    def follower?(session, now)
+      return !session.hello.leading? if session.hello.reported?
+
+      session.server.follower?(now) || (!session.redirected_to.nil? && !listed?(session.redirected_to))
+    end
+
+    def dialling_leader?(now)
+      links.any? { |link| link.address == @leader && link.connecting? } &&
+        (listed?(@leader) || connected?(@leader) || now < @learned_at + DIAL_SECONDS)
+    end
+
+    def await_listed(speaker)
+      speaker.server.follows unless leader?(speaker)
+      @leader_gone_at = Clock.now unless connected?(@leader)
+    end
+
+    def promote(elected)
+      links.select { |link| link.address == @leader }.each do |link|
+        elected ? link.server.starts : link.server.leads
+        link.hurry
+      end
+    end
+
+    def learn(address)
+      return if !@config.follow_leader || connected?(address)
+      return if @learned.size >= LEARNED_LINKS || @learned.any? { |link| link.address == address }
+
+      @learned_at = Clock.now
+      @learned << Link.new(@exchange, Server.new(address), @config)
+      @learned.last.start
+    end
+  end
+end

@@ -1,0 +1,29 @@
+# frozen_string_literal: true
+
+module Ticketing
+  # Lets signal handlers, where Ruby forbids locking a Mutex, call methods that lock one.
+  module Trap # :nodoc:
+    # Longer than any release, renewal or close.
+    WAIT_SECONDS = 6
+
+    # Returns the value of the block, which in a signal handler runs on another thread.
+    #
+    # The handler may have interrupted the owner of one of the +locks+ that the block needs. Waiting would deadlock, so the
+    # block then completes after the handler returns, and the result is +:background+.
+    def self.escape(*locks)
+      return yield unless active?
+
+      worker = Thread.new do # ends with the block
+        Thread.current.report_on_exception = false
+        yield
+      end
+      locks.none?(&:owned?) && worker.join(WAIT_SECONDS) ? worker.value : :background
+    end
+
+    def self.active?
+      Thread.current == Thread.main && Mutex.new.synchronize { false }
+    rescue ThreadError
+      true
+    end
+  end
+end

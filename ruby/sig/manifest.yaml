@@ -1,0 +1,5 @@
+dependencies:
+  - name: net-http
+  - name: openssl
+  - name: socket
+  - name: uri

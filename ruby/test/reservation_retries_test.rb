@@ -1,0 +1,66 @@
+# frozen_string_literal: true
+
+require_relative "scripted"
+
+# The reservation client with scripted HTTP responses, on virtual time.
+class ReservationRetriesTest < Minitest::Test
+  include Scripted
+  parallelize_me!
+
+  WAITING = [202, {id: "a", serial: "7", state: "waiting", poll_after_seconds: 45}].freeze
+  HELD = [200, {id: "a", serial: "7", state: "held", keys: ["k"], token: (2**62 + 1).to_s, expires_in_seconds: 30}].freeze
+
+  def setup
+    clock.stop
+    @requests = Queue.new
+  end
+
+  # Serves one response per connection, and returns the address. :drop closes the connection, and :hang keeps it open.
+  def serve(*responses)
+    listener = keep(TCPServer.new("127.0.0.1", 0))
+    in_thread { responses.each { |response| respond(keep(listener.accept), *response) } }
+    listener.local_address.inspect_sockaddr
+  end
+
+  def respond(socket, status, body = nil)
+    head = socket.gets("\r\n\r\n")
+    socket.read(head[/content-length: (\d+)/i, 1].to_i)
+    @requests << head[/\A\S+ \S+/].sub("/v1/reservations", "")
+    socket.write("HTTP/1.1 #{status} -\r\nConnection: close\r\nRetry-After: 3\r\n\r\n#{body&.to_json}") if status.is_a?(Integer)
+    socket.close unless status == :hang
+  end
+
+  def client(*addresses) = Ticketing::ReservationClient.new(addresses)
+
+  def test_fails_over_with_the_same_id_and_stays_there
+    cart = client(serve(:drop), serve([503, {code: "no_leader"}]), serve(HELD, 204)).create(keys: "k")
+    assert_equal [2**62 + 1, 1], [cart.token, Array.new(3) { @requests.pop }.uniq.size]
+    cart.release
+    assert_equal "DELETE /a?serial=7", @requests.pop
+  end
+
+  def test_a_lost_response_is_indeterminate
+    call = in_thread { client(serve(*[:drop] * 1000)).create(keys: "k") }
+    @requests.pop
+    clock.advance(15)
+    assert_raises(Ticketing::Indeterminate) { call.value }
+  end
+
+  def test_follows_the_poll_hint_and_retry_after
+    {WAITING => 45, [429, {code: "busy"}] => 3}.each do |response, seconds|
+      waiter = client(serve(WAITING, response, HELD)).create(id: "a", keys: "k")
+      call = in_thread { waiter.wait(600) }
+      assert_equal ["PUT /a", "POST /a/wait?serial=7&wait=30.0"], [@requests.pop, @requests.pop]
+      wait_until("pause") { call.backtrace_locations.first.base_label == "sleep" }
+      assert_predicate ends_after(seconds, call), :held?
+      @requests.clear
+    end
+  end
+
+  def test_an_interrupted_creation_is_released
+    call = in_thread { client(serve(:hang, HELD, 204)).hold(id: "a", keys: "k") { flunk } }
+    @requests.pop
+    call.kill.join
+    assert_equal ["PUT /a", "DELETE /a?serial=7"], [@requests.pop, @requests.pop]
+  end
+end
