@@ -25,7 +25,7 @@ module Ticketing
     def call
       @exchange.exclusively { @exchange.route(@acquire) }
       until @acquire.over?
-        @exchange.await(@acquire, @acquire.wake_at)
+        @acquire.sleep_until(@acquire.wake_at)
         report
         break if @acquire.over?
 
@@ -39,7 +39,7 @@ module Ticketing
 
     # Gives back, in the background, what was acquired or may yet be. In a forked child there is nothing to give back.
     def give_up
-      return if @exchange.foreign?
+      return if @exchange.foreign? || @acquire.outcome.is_a?(Error)
 
       release = @exchange.exclusively do
         @acquire.abandon("the call was interrupted")
@@ -53,8 +53,8 @@ module Ticketing
     def time_up
       cancel = @exchange.exclusively { @acquire.abandon("no response before the deadline") } or return
       @exchange.complete(cancel, @acquire.deadline)
-      while (till = @exchange.exclusively { extension(cancel) })
-        @exchange.await(cancel, till)
+      while !cancel.over? && (till = @exchange.exclusively { extension(cancel) })
+        cancel.sleep_until(till)
       end
       raise @acquire.timeout if cancel.outcome == :cancelled
     end

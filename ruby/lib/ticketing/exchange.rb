@@ -56,14 +56,9 @@ module Ticketing
       result
     end
 
-    # Waits until the request is over, has news or the time has come; now and then sooner. Can be interrupted.
-    def await(request, till)
-      @lock.synchronize { request.sleep_until(till, @lock) }
-    end
-
     # Waits until the request is over or the time has come. Returns its outcome, or nil. Can be interrupted.
     def complete(request, till)
-      await(request, till) until request.over? || Clock.now >= till
+      request.sleep_until(till) until request.over? || Clock.now >= till
       request.outcome
     end
 

@@ -2,7 +2,7 @@
 
 module Ticketing
   # What passes through the exchange: it is given to a session, written, and answered or lost. A thread may wait for its end.
-  # All is called under the lock of the exchange.
+  # All but #sleep_until is called under the lock of the exchange.
   class Request # :nodoc:
     FORBIDDEN = "the client token may not use it; check its key prefixes"
 
@@ -13,6 +13,7 @@ module Ticketing
       @exchange = exchange
       @key = key
       @deadline = deadline
+      @sleeping = Mutex.new
       @condition = ConditionVariable.new
     end
 
@@ -39,15 +40,17 @@ module Ticketing
 
     # Ends the current or the next #sleep_until.
     def wake
-      @woken = true
+      @sleeping.synchronize { @woken = true }
       @condition.broadcast
     end
 
-    # May return early.
-    def sleep_until(till, lock)
-      left = till - Clock.now
-      @condition.wait(lock, Clock.nap(left, longest_nap)) if !over? && !@woken && left.positive?
-      @woken = false
+    # May return early. It has its own mutex: thousands of threads that wake together and retake a shared one stall the process.
+    def sleep_until(till)
+      Trap.track(@sleeping).synchronize do
+        left = till - Clock.now
+        @condition.wait(@sleeping, Clock.nap(left, longest_nap)) if !over? && !@woken && left.positive?
+        @woken = false
+      end
     end
 
     def longest_nap

@@ -17,7 +17,12 @@ module Ticketing
         Thread.current.report_on_exception = false
         yield
       end
-      locks.none?(&:owned?) && worker.join(WAIT_SECONDS) ? worker.value : :background
+      [*locks, *Thread.current[:ticketing_lock]].none?(&:owned?) && worker.join(WAIT_SECONDS) ? worker.value : :background
+    end
+
+    # Adds a lock that this thread is about to take to those that ::escape checks, in place of the previous one.
+    def self.track(lock)
+      Thread.current[:ticketing_lock] = lock
     end
 
     def self.active?
