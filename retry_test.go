@@ -34,7 +34,7 @@ func TestOnlyListedTestsAreRetried(t *testing.T) {
 }
 
 func TestAtMostTenTestsAreRetried(t *testing.T) {
-	if err := exec.Command("bash", "-c", `. scripts/retry.sh; [ ${#wall_clock_tests[@]} -le 10 ]`).Run(); err != nil {
-		t.Errorf("scripts/retry.sh lists more than ten tests: %v", err)
+	if err := exec.Command("bash", "-c", `. scripts/retry.sh; [ ${#wall_clock_tests[@]} -le 8 ]`).Run(); err != nil {
+		t.Errorf("scripts/retry.sh and the Ruby suite's two make more than ten tests: %v", err)
 	}
 }

@@ -1,7 +1,8 @@
 # The only retry of failed tests. Sourced by scripts/test.
 # shellcheck shell=bash
 
-# Tests that measure real processes against the wall clock get one retry. At most ten, each as "PACKAGE TEST" with its reason.
+# Tests that measure real processes against the wall clock get one retry. Each is "PACKAGE TEST", with its reason.
+# At most eight: the limit is ten, and WallClock::TESTS in ruby/test/support.rb has two.
 wall_clock_tests=(
 )
 
