@@ -30,6 +30,13 @@ class CrowdTest < Minitest::Test
     wait_until("empty queue") { @daemon.status["waiters"].zero? }
   end
 
+  def test_thousands_of_threads_that_time_out_together_all_return
+    @broker.acquire("seat", 0, 250, 0)
+    calls = Array.new(3000) { in_thread { @broker.acquire("seat", 2, 30, 0) } }
+    calls.each { |call| assert_raises(Ticketing::Timeout, Ticketing::Indeterminate) { call.value } }
+    wait_until("empty queue") { @daemon.status["waiters"].zero? }
+  end
+
   def test_close_releases_every_ticket
     submit(Array.new(3000) { "key-#{_1}" }).each { assert_kind_of Ticketing::Acquire::Grant, @exchange.complete(_1, _1.deadline) }
     @broker.close
