@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/frames"
+	"github.com/ticketing-go/ticketing/internal/markdown"
 )
 
 // inside is set in the process that tries the package on a copy of this machine; its value is the folder of the packages.
@@ -49,6 +50,10 @@ func TestPackage(t *testing.T) {
 	release(t, "..", "1.0.0", dir)
 	release(t, "..", "1.0.1", dir)
 	tryArchive(t, filepath.Join(dir, "ticketing_1.0.0_linux_"+runtime.GOARCH))
+	run(t, "dpkg-deb", "--extract", filepath.Join(dir, deb("1.0.0")), filepath.Join(dir, "extracted"))
+	if err := markdown.CheckLinks(filepath.Join(dir, "extracted/usr/share/doc/ticketing"), ".."); err != nil {
+		t.Errorf("in the Debian package: %v", err)
+	}
 	if clean(t) {
 		release(t, elsewhere, "1.0.0", filepath.Join(dir, "again"))
 		for _, name := range []string{deb("1.0.0"), "ticketing_1.0.0_linux_" + runtime.GOARCH + ".tar.gz"} {
@@ -72,7 +77,10 @@ func TestPackage(t *testing.T) {
 // tryArchive unpacks an archive. The first commands of its README run what is in it, and no file needs the source.
 func tryArchive(t *testing.T, folder string) {
 	run(t, "tar", "-C", filepath.Dir(folder), "-xzf", folder+".tar.gz")
-	begin, _, found := strings.Cut(string(read(t, filepath.Join(folder, "README.md"))), "\n## What happens\n")
+	if err := markdown.CheckLinks(folder, ".."); err != nil {
+		t.Errorf("in the archive: %v", err)
+	}
+	begin, _, found := strings.Cut(string(read(t, filepath.Join(folder, "README.md"))), "\n## ")
 	commands := regexp.MustCompile(`(?m)^    (\S+)`).FindAllStringSubmatch(begin, -1)
 	if !found || len(commands) != 2 {
 		t.Errorf("README.md of the archive begins with the commands %q, want two", commands)

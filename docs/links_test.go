@@ -1,0 +1,59 @@
+// Package docs_test checks the links of the documentation, and runs its tutorials.
+package docs_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/ticketing-go/ticketing/internal/markdown"
+)
+
+func TestLinks(t *testing.T) {
+	if err := markdown.CheckLinks("..", ".."); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestPackage in deploy checks the same in the finished packages.
+func TestLinksOfThePackagedManual(t *testing.T) {
+	for _, kind := range []string{"archive", "deb"} {
+		dir := t.TempDir()
+		if out, err := exec.CommandContext(t.Context(), "../scripts/manual", kind, dir).CombinedOutput(); err != nil {
+			t.Fatalf("scripts/manual %s: %v\n%s", kind, err, out)
+		}
+		if err := markdown.CheckLinks(dir, ".."); err != nil {
+			t.Errorf("%s: %v", kind, err)
+		}
+	}
+}
+
+func TestBrokenLinksAreFound(t *testing.T) {
+	const (
+		headings = "# 5.3 The `DATA_DIR`\n# Twice\n# Twice\n\n"
+		source   = "https://github.com/ticketing-go/ticketing/blob/main/"
+	)
+	for text, valid := range map[string]bool{
+		"[a](page.md#53-the-data_dir)":      true,
+		"[a](#twice-1)":                     true,
+		"`[a](gone.md)`":                    true,
+		"[a](" + source + "go.mod)":         true,
+		"[a](" + source + "README.md#gone)": false,
+		"[a](#twice-2)":                     false,
+		"[a](..)":                           false,
+		"[a]\n\n[a]: gone.md":               false,
+		"| a |\n| - |\n| [a](gone.md) |":    false,
+		"![a](gone.png)":                    false,
+		`<img src="gone.png">`:              false,
+		`text <img src="gone.png">`:         false,
+	} {
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, "page.md"), []byte(headings+text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := markdown.CheckLinks(dir, ".."); (err == nil) != valid {
+			t.Errorf("%q: got %v, want valid=%v", text, err, valid)
+		}
+	}
+}
