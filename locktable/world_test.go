@@ -16,7 +16,7 @@ const (
 	worldNodes, worldLoops, worldClients, majority = 3, 2, 5, 2
 	worldRecords                                   = 3 // in flight; few, so that batches have to wait
 
-	// Clocks run apart by up to 250 ppm either way, so that two differ by at most the 500 ppm of CLUSTER.md.
+	// Clocks run apart by up to 250 ppm either way, so that two differ by at most the 500 ppm of GUARANTEES.md.
 	drift = 0.00025
 )
 

@@ -407,7 +407,7 @@ func TestKeysOfACluster(t *testing.T) {
 	everyone(leader, codec.Granted)
 }
 
-// CLUSTER.md: a grace is as long as the longest lease that a listener admits: 250 s on v1 and wire 3, 65,535 s as soon as
+// GUARANTEES.md: a grace is as long as the longest lease that a listener admits: 250 s on v1 and wire 3, 65,535 s as soon as
 // 0.3 or 0.1 is on.
 func TestLongestLeaseOfTheListeners(t *testing.T) {
 	for _, c := range []struct {

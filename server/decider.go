@@ -415,7 +415,7 @@ func (d *decider) Reply(r *locktable.Reply) {
 }
 
 // call runs f with the turn and has what follows from f decided: on this goroutine if the turn is free, else by do. It
-// returns false, without f having run, if the decider has ended. It must not be called with the turn.
+// returns false, without f having run, only if the turn is taken and the decider has ended. It must not be called with the turn.
 func (d *decider) call(f func()) bool {
 	if !d.turn.TryLock() {
 		return d.do(f)

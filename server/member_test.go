@@ -184,7 +184,7 @@ func TestALogThatCannotBeRead(t *testing.T) {
 	}
 }
 
-// CLUSTER.md: a cluster that was formed by `init --first-token` issues no lower token, and during its grace every acquire
+// GUARANTEES.md: a cluster that was formed by `init --first-token` issues no lower token, and during its grace every acquire
 // gets the definite no of its wire, from the next leader too, and no node is ready.
 func TestGraceOfACluster(t *testing.T) {
 	nodes, stop := startTrio(t)

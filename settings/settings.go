@@ -56,7 +56,7 @@ type Settings struct {
 	MaxTotalWaiters int // 1..65536
 	MaxKeys         int // 1..16777216; single mode only
 	FirstToken      uint64
-	Grace           time.Duration // counts only if GraceSet; else see CLUSTER.md
+	Grace           time.Duration // counts only if GraceSet; else see GUARANTEES.md
 	GraceSet        bool
 	DataDir         string // empty: all state is in memory
 	PersistAll      bool   // a standalone node keeps all state in DataDir, not only its token floor

@@ -25,7 +25,7 @@ const (
 )
 
 // TokenFile is what a single node with a data directory must not forget: which tokens it may have issued, and how
-// long its leases may still run (CLUSTER.md). One goroutine uses it at a time. Reserve and Longest wait for the disk now and
+// long its leases may still run (GUARANTEES.md). One goroutine uses it at a time. Reserve and Longest wait for the disk now and
 // then.
 type TokenFile struct {
 	dir  string

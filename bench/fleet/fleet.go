@@ -1,5 +1,5 @@
 // Package fleet starts, stops, kills and pauses the processes of a service: one node, or the members of a cluster on loopback
-// or in network namespaces. It decides which settings they get (OPERATIONS.md) and when they count as ready; it refuses to
+// or in network namespaces. It decides which settings they get (CONFIGURATION.md) and when they count as ready; it refuses to
 // know what clients say to them. A Fleet belongs to one goroutine; Node.Number may be read, and WatchCores run, by any.
 package fleet
 

@@ -13,8 +13,8 @@ type Limits struct {
 	HandOver time.Duration
 	// Drift is the share of a lease by which it may end late: clocks differ.
 	Drift float64
-	// Change is by how much a lease may grow at a change of leader, besides the time without a leader (CLUSTER.md,
-	// promise 3).
+	// Change is by how much a lease may grow at a change of leader, besides the time without a leader (GUARANTEES.md,
+	// guarantee 3).
 	Change time.Duration
 	// Early is how long before the end of its wait a TimedOut is due, and Timely how much later it may come.
 	Early, Timely time.Duration
@@ -26,7 +26,7 @@ type Limits struct {
 	Search time.Duration
 }
 
-// DefaultLimits are those of PROTOCOL.md and CLUSTER.md, and one minute of search.
+// DefaultLimits are those of PROTOCOL.md and GUARANTEES.md, and one minute of search.
 func DefaultLimits() Limits {
 	return Limits{HandOver: 100 * time.Millisecond, Drift: 0.001, Change: time.Second, Early: 100 * time.Millisecond,
 		Timely: 150 * time.Millisecond, NoticeDead: time.Second, Silence: 500 * time.Millisecond, Search: time.Minute}

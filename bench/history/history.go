@@ -1,5 +1,5 @@
 // Package history decides whether what the clients of a lock service saw can be explained by PROTOCOL.md and
-// CLUSTER.md: one holder at a time, fencing tokens that only grow, leases never cut short, waiters served in their
+// GUARANTEES.md: one holder at a time, fencing tokens that only grow, leases never cut short, waiters served in their
 // order, and no key left idle while somebody waits for it. It refuses to know sockets, wires and processes: it is given
 // operations with the times of one monotonic clock. A Recorder may be used by any number of goroutines at once; all
 // else belongs to the goroutine that calls it.
