@@ -71,7 +71,7 @@ func has(b markdown.Block, option string) bool {
 // download fetches the modules that the blocks need.
 func download(t *testing.T, blocks []markdown.Block) {
 	t.Helper()
-	steps := []string{"go mod download", "go -C examples/shop mod download", `repo=$PWD; cd "$TMPDIR"`}
+	steps := []string{"go mod download", "go -C examples/shop mod download", `repo=$PWD; cd "$(mktemp -d)"`}
 	for _, b := range blocks {
 		if has(b, "file") || has(b, "downloads") {
 			steps = append(steps, commands(t, b))
