@@ -21,7 +21,7 @@ import (
 
 const module = "github.com/ticketing-go/ticketing/"
 
-// permitted is who may import whom, besides the standard library: the table of the houses in docs/ARCHITECTURE.md. A
+// permitted is who may import whom, besides the standard library: see "Packages" in docs/ARCHITECTURE.md. A
 // folder without a line of its own falls under the line of the folder above. It is policy: a new line needs a reason, not
 // a failing build.
 var permitted = map[string][]string{
@@ -62,6 +62,8 @@ var permitted = map[string][]string{
 	"client":             {"client", "codec", "internal/input"},
 	"client/clienttest":  {"client", "codec", "locktable"},
 	"internal/testdb":    {},
+	"internal/markdown":  {"github.com/yuin/goldmark"},
+	"docs":               {},
 	"internal/webdriver": {"bench/daemon"},
 	"client/reservation": {"client/internal/lease", "bench/daemon"}, // bench in tests alone
 	"examples/recipes":   {"client/reservation", "bench/daemon"},
@@ -93,7 +95,7 @@ var permitted = map[string][]string{
 
 // permittedInTests is what test files may import besides.
 var permittedInTests = []string{
-	"bench/late", "docs/tables", "settings/authority",
+	"bench/late", "docs/tables", "internal/markdown", "settings/authority",
 	"github.com/lni/goutils/leaktest", "github.com/anishathalye/porcupine", "github.com/prometheus/client_golang/prometheus/testutil",
 	"github.com/prometheus/common", "github.com/prometheus/client_model", "golang.org/x/sys/unix",
 }
