@@ -26,19 +26,19 @@ type stageFlags struct {
 func (f *stageFlags) add(c *cobra.Command) {
 	c.GroupID, c.Args = "load", func(c *cobra.Command, args []string) error {
 		if len(args) > 0 && f.output.JSON == "-" {
-			return usage("%s takes no arguments; a file for --json comes with =: --json=%s", c.CommandPath(), args[0])
+			return usage("%s takes no arguments; to write JSON to a file, use --json=%s", c.CommandPath(), args[0])
 		}
 		return cobra.NoArgs(c, args)
 	}
 	set := c.Flags()
-	set.StringVar(&f.servers, "servers", "", "load what runs: one node, or all members of a cluster, `host:port,...`; never a service that sells")
-	set.StringVar(&f.tokenFile, "client-token-file", "", "with --servers: `file` with the client token (else TICKETING_CLIENT_TOKEN)")
+	set.StringVar(&f.servers, "servers", "", "test running servers, `host:port,...`: one node, or every member of a cluster")
+	set.StringVar(&f.tokenFile, "client-token-file", "", "with --servers: `file` with the client token (or TICKETING_CLIENT_TOKEN)")
 	set.StringVar(&f.tls, "tls", "", "with --servers: off, system-roots, the `file` of a CA, or insecure-skip-verify for tests (or TICKETING_TLS)")
-	set.IntVar(&f.stage.Nodes, "nodes", 0, "without --servers: start so many for this alone, 1, 3 or 5, and end them afterwards (default 1)")
-	set.StringVar(&f.stage.Server, "ticketingd", "", "without --servers: the `program` (else the one beside this one, or in PATH)")
-	set.StringVar(&f.output.JSON, "json", "", "write the outcome as JSON to `FILE`; without a name: print it")
+	set.IntVar(&f.stage.Nodes, "nodes", 0, "without --servers: number of temporary nodes to start, 1, 3 or 5 (default 1)")
+	set.StringVar(&f.stage.Server, "ticketingd", "", "without --servers: server `program` (default ticketingd in this program's directory, or in PATH)")
+	set.StringVar(&f.output.JSON, "json", "", "write the result as JSON to `FILE`, or to stdout if no file is given")
 	set.Lookup("json").NoOptDefVal = "-"
-	set.StringVar(&f.output.Report, "report", "", "write the outcome as one page of HTML to `FILE`")
+	set.StringVar(&f.output.Report, "report", "", "write a self-contained HTML report to `FILE`")
 	set.StringVar(&f.output.Histograms, "histograms", "", "write the HDR histograms to `FILE`, in nanoseconds")
 }
 
@@ -47,14 +47,14 @@ func (w *World) target(f *stageFlags) error {
 	f.output.Text, _ = w.Errs.(*os.File)
 	switch {
 	case f.servers == "" && f.tokenFile+f.tls != "":
-		return usage("--client-token-file and --tls go with --servers")
+		return usage("--client-token-file and --tls require --servers")
 	case f.servers == "":
 		if f.stage.Nodes == 0 {
 			f.stage.Nodes = 1
 		}
 		return nil
 	case f.stage.Nodes != 0:
-		return usage("--servers or --nodes, not both")
+		return usage("use --servers or --nodes, not both")
 	}
 	if f.tls == "" {
 		f.tls = w.setting("TICKETING_TLS")
@@ -124,18 +124,19 @@ func whileRead(ctx context.Context) (context.Context, context.CancelFunc) {
 }
 
 const rehearseHelp = `
-It starts a node of its own and ends it afterwards, or loads the servers that --servers names; TICKETING_ADDR does not count here.
-Never name a service that sells: it takes all it can get.
-Exit codes: 0, 1 where the service broke a promise or the run says nothing, 2 for a bad flag.`
+Starts temporary nodes unless --servers is given; TICKETING_ADDR is ignored.
+Never run it against production: it saturates the servers.
+
+Exit codes: 0 passed, 1 a guarantee was violated or the run is invalid, 2 invalid usage.`
 
 func (w *World) drillCommand() *cobra.Command {
 	var f stageFlags
 	o := rehearse.DrillDefaults()
 	c := &cobra.Command{
-		Use: "drill", Short: "Rehearse an on-sale: a million buyers, and a check of what they were told",
-		Long: "Has buyers arrive, each for one of some sections: he takes its key, holds it while he takes a seat out of stock, and gives it back.\n" +
-			"Who is told B comes again a little later; some die while they hold. It checks as it goes: one holder a key, rising fencing tokens,\n" +
-			"nobody overtaken, nobody lost, and as many seats sold as are missing.\n" + rehearseHelp,
+		Use: "drill", Short: "Simulate a ticket sale with a million buyers, and verify the guarantees",
+		Long: "Simulates a ticket sale. Each buyer locks a section, takes a seat and releases the lock; some crash while holding it.\n" +
+			"All buyers queue in the server. If it is full, the rest wait outside, not in FIFO order, and the report counts them.\n" +
+			"The drill checks mutual exclusion, increasing fencing tokens, FIFO order, and that no buyer or seat is lost.\n" + rehearseHelp,
 		Example: "  ticketing drill --report sale.html\n  ticketing drill --nodes 3 --kill-leader 10s --buyers 200000",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if f.stage.KillLeader > 0 && f.stage.Nodes == 0 && f.servers == "" {
@@ -153,18 +154,18 @@ func (w *World) drillCommand() *cobra.Command {
 	}
 	f.add(c)
 	set := c.Flags()
-	set.Var(countFlag[int]{&o.Buyers}, "buyers", "how many come")
-	set.Var(countFlag[int]{&o.Sections}, "sections", "keys that they want, each buyer one")
-	set.Var(countFlag[int]{&o.Seats}, "seats", "in stock, over all sections (default 80 % of the buyers)")
-	set.Var(countFlag[int]{&o.Conns}, "connections", "that carry all buyers; 8192 at most")
-	set.StringVar((*string)(&o.Arrive), "arrive", string(o.Arrive), "burst: all within a second; ramp: more and more; poisson: at chance")
-	set.StringVar(&o.Admin, "admin", "", "with --servers: their admin listeners, `host:port,...`, to report the peak of waiters")
-	set.Float64Var(&o.Die, "die", o.Die, "share of the buyers that die while they hold a key")
-	set.Uint64Var(&o.Seed, "seed", o.Seed, "decides what chance decides (default another each time)")
+	set.Var(countFlag[int]{&o.Buyers}, "buyers", "number of buyers")
+	set.Var(countFlag[int]{&o.Sections}, "sections", "number of sections, each with its own key")
+	set.Var(countFlag[int]{&o.Seats}, "seats", "total seats in all sections (default 80% of the buyers)")
+	set.Var(countFlag[int]{&o.Conns}, "connections", "connections shared by all buyers, at most 8192")
+	set.StringVar((*string)(&o.Arrive), "arrive", string(o.Arrive), "arrival pattern: burst (all within a second), ramp (rising rate) or poisson (random, at a constant rate)")
+	set.StringVar(&o.Admin, "admin", "", "with --servers: their admin listeners, `host:port,...`, to report peak waiters")
+	set.Float64Var(&o.Die, "die", o.Die, "fraction of buyers that crash while holding a lock")
+	set.Uint64Var(&o.Seed, "seed", o.Seed, "random seed (default a new one for each run)")
 	set.Lookup("seed").DefValue = "0"
 	times(c, map[string]*time.Duration{"over": &o.Over, "hold": &o.Hold, "lease": &o.Lease, "wait": &o.Wait, "kill-leader": &f.stage.KillLeader},
-		map[string]string{"over": "in which they arrive (ramp, poisson)", "hold": "how long a buyer holds his key, on average", "lease": "of a key",
-			"wait": "in the queue; who is told T comes again", "kill-leader": "kill the leader so often, of a cluster that is started here"})
+		map[string]string{"over": "period over which buyers arrive (ramp, poisson)", "hold": "mean time that a buyer holds the lock", "lease": "lease of each lock",
+			"wait": "maximum wait per acquire; a buyer that times out retries", "kill-leader": "kill the leader at this interval; requires --nodes 3 or 5"})
 	return c
 }
 
@@ -172,13 +173,13 @@ func (w *World) benchCommand() *cobra.Command {
 	var f stageFlags
 	o := rehearse.BenchDefaults()
 	c := &cobra.Command{
-		Use: "bench", Short: "Measure servers: own keys, hot keys, or a mixture",
-		Long: "Measures grants a second and the time to a grant.\n\n" +
-			"  pair   each client takes and gives back a key of its own\n" +
-			"  hot    clients wait for the same keys, which go from one to the next\n" +
-			"  mixed  keys of which some are wanted more, held for a time; some clients do not queue, some die\n\n" +
-			"Without --rate each client begins again at once. With it so many arrive each second, and times count from when they should have\n" +
-			"been sent, so that no stall hides; what could not be sent makes the run void.\n" + rehearseHelp,
+		Use: "bench", Short: "Measure lock throughput and latency",
+		Long: "Measures grants per second and acquire latency under one of three workloads:\n\n" +
+			"  pair   each client acquires and releases its own key\n" +
+			"  hot    clients contend for the same keys\n" +
+			"  mixed  skewed key popularity, hold times, try-locks and crashing holders\n\n" +
+			"Without --rate, each client starts its next acquire immediately (closed loop). With --rate, latency counts from the\n" +
+			"scheduled send time, so it includes stalls, and the run is invalid if a request cannot be sent.\n" + rehearseHelp,
 		Example: "  ticketing bench\n  ticketing bench --workload hot --connections 1000 --depth 1 --servers 10.0.0.1:5225",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := w.target(&f); err != nil {
@@ -197,16 +198,17 @@ func (w *World) benchCommand() *cobra.Command {
 	f.add(c)
 	set := c.Flags()
 	set.StringVar((*string)(&o.Workload), "workload", string(o.Workload), "pair, hot or mixed")
-	set.Var(countFlag[int]{&o.Conns}, "connections", "8192 at most")
-	set.Var(countFlag[int]{&o.Depth}, "depth", "clients on each connection")
-	set.Var(countFlag[int]{&o.Keys}, "keys", "that all want (hot, mixed: 10000)")
-	set.Var(countFlag[int]{&o.KeyBytes}, "key-bytes", "20 to 128")
-	set.Float64Var(&o.Skew, "skew", 0, "exponent of Zipf's law, above 1; 0: all keys alike (mixed: 1.1)")
-	set.Float64Var(&o.Try, "try", 0, "share of acquires that do not queue (mixed: 0.1)")
-	set.Float64Var(&o.Die, "die", 0, "share of holders that never release (mixed: 0.0001)")
-	set.Float64Var(&o.Rate, "rate", 0, "arrivals a second; 0: each client begins again at once")
+	set.Var(countFlag[int]{&o.Conns}, "connections", "number of connections, at most 8192")
+	set.Var(countFlag[int]{&o.Depth}, "depth", "concurrent clients per connection")
+	set.Var(countFlag[int]{&o.Keys}, "keys", "number of shared keys for hot and mixed (mixed: 10000)")
+	set.Var(countFlag[int]{&o.KeyBytes}, "key-bytes", "key length in bytes, 20 to 128")
+	set.Float64Var(&o.Skew, "skew", 0, "Zipf exponent of key popularity, above 1, or 0 for uniform (mixed: 1.1)")
+	set.Float64Var(&o.Try, "try", 0, "fraction of acquires that do not wait (mixed: 0.1)")
+	set.Float64Var(&o.Die, "die", 0, "fraction of holders that never release (mixed: 0.0001)")
+	set.Float64Var(&o.Rate, "rate", 0, "acquires per second; 0 runs a closed loop")
 	times(c, map[string]*time.Duration{"hold": &o.Hold, "lease": &o.Lease, "wait": &o.Wait, "warm": &o.Warm, "duration": &o.Duration},
-		map[string]string{"hold": "how long a key is held, on average (mixed: 1ms)", "lease": "of a key", "wait": "in a queue", "warm": "before the measurement",
-			"duration": "of the measurement"})
+		map[string]string{"hold": "mean time that a lock is held (mixed: 1ms)", "lease": "lease of each lock", "wait": "maximum wait per acquire",
+			"warm":     "warm-up time before the measurement",
+			"duration": "length of the measurement"})
 	return c
 }

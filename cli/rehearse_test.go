@@ -48,10 +48,10 @@ func TestRehearsals(t *testing.T) {
 		}
 	}
 	for hint, args := range map[string][]string{ // order does not matter: each fails by itself
-		"--json=sale.json":   {"drill", "--json", "sale.json"},
-		"leaders are killed": {"drill", "--servers", "127.0.0.1:1", "--kill-leader", "30s"},
-		"hold: 2.5s":         {"drill", "--hold", "2.5", "--lease", "3"},
-		"dial tcp":           {"bench", "--servers", "127.0.0.1:1, 127.0.0.1:2"},
+		"--json=sale.json": {"drill", "--json", "sale.json"},
+		"requires --nodes": {"drill", "--servers", "127.0.0.1:1", "--kill-leader", "30s"},
+		"--hold 2.5s":      {"drill", "--hold", "2.5", "--lease", "3"},
+		"dial tcp":         {"bench", "--servers", "127.0.0.1:1, 127.0.0.1:2"},
 	} {
 		if _, _, errs := run(args...); !strings.Contains(errs, hint) || strings.Contains(errs, "no such host") {
 			t.Errorf("%v: %q does not say %q", args, errs, hint)
@@ -86,12 +86,12 @@ func TestRehearsalSparesTheServiceInUse(t *testing.T) {
 		{"bench", "--connections", "2", "--duration", "0.3", "--warm", "0"},
 	} {
 		cmd, out := console{"TICKETING_ADDR": inUse.Addr().String()}.program(t, append(args, "--ticketingd", server)...)
-		if err := cmd.Run(); err != nil || visited.Load() || !strings.Contains(out.String(), ", started for this alone\n") {
+		if err := cmd.Run(); err != nil || visited.Load() || !strings.Contains(out.String(), " (temporary)\n") {
 			t.Errorf("%v: %v, loaded the service in use: %v:\n%s", args, err, visited.Load(), out)
 		}
 	}
 	cmd, out := console{}.program(t, "bench", "--servers", inUse.Addr().String())
-	if err := cmd.Run(); err == nil || !strings.HasPrefix(out.String(), "Load on: "+inUse.Addr().String()+"\n") {
+	if err := cmd.Run(); err == nil || !strings.HasPrefix(out.String(), "Target: "+inUse.Addr().String()+"\n") {
 		t.Errorf("%v: it does not say what is loaded:\n%s", err, out)
 	}
 }

@@ -115,7 +115,7 @@ func (l *loop) poll() {
 			st.since = min(st.since+late, l.now) // a loop that was held up has offered the kernel nothing meanwhile
 			if s.state == authenticated && s.slow && l.now-st.since >= stallTimeout {
 				l.n.slow.Add(1)
-				s.debug("closed: it does not take its answers", "unwritten", st.unwritten())
+				s.debug("connection closed: the client is not reading its replies", "unwritten", st.unwritten())
 				s.drop()
 				continue
 			}

@@ -121,7 +121,7 @@ func (s *session) foreign(r *codec.Request, frame []byte) bool {
 		if r.Set != nil {
 			key = r.Set
 		}
-		s.l.e.log.Warn("a client asked for a key outside its prefixes: connection closed", "name", s.who.Name,
+		s.l.e.log.Warn("connection closed: the client requested a key outside its prefixes", "name", s.who.Name,
 			"client", s.c.RemoteAddr().String(), "key", string(key), "prefixes", s.who.Prefixes)
 	}
 	if len(s.wire.AppendFault(nil, codec.BadKey)) == 0 { // wire 3 says it of the request, or not at all

@@ -132,7 +132,7 @@ func Start(cfg Config) (*Engine, error) {
 		e.acceptors.Go(func() { e.accept(p) }) // ends with closePorts
 	}
 	if most < cfg.MaxConnections {
-		e.log.Warn("descriptor limit lowers the connection cap", "configured", cfg.MaxConnections, "cap", most)
+		e.log.Warn("the open file limit is too low for MAX_CONNECTIONS; raise ulimit -n or LimitNOFILE", "configured", cfg.MaxConnections, "cap", most)
 	}
 	return e, nil
 }

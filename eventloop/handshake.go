@@ -105,7 +105,7 @@ func (s *session) failed(why failure) {
 	if !s.counted {
 		s.counted = true
 		s.l.n.failed(why)
-		s.debug("not authenticated", "reason", failureNames[why])
+		s.debug("authentication failed", "reason", failureNames[why])
 	}
 }
 

@@ -48,7 +48,7 @@ func (s *session) keep(b []byte) {
 	} else {
 		s.l.n.overrun.Add(1)
 	}
-	s.debug("closed: it sends more than is decided", "kept_bytes", s.pending(), "slow", s.slow)
+	s.debug("connection closed: its input buffer limit is exceeded", "kept_bytes", s.pending(), "slow", s.slow)
 	s.drop()
 }
 
@@ -80,7 +80,7 @@ func (l *loop) shed() {
 			return
 		}
 		if !s.ending() {
-			s.debug("closed: all together send more than is decided", "kept_bytes", s.pending())
+			s.debug("connection closed: the shared input buffer limit is exceeded", "kept_bytes", s.pending())
 		}
 		s.forsake = true
 		s.discard()

@@ -175,7 +175,7 @@ func (l *loop) open(c gnet.Conn, p *port) bool {
 		l.n.accepted.Add(1)
 	} else {
 		l.n.overCap.Add(1)
-		s.debug("closed: all connections are taken", "limit", e.lobby.limit.Load())
+		s.debug("connection closed: the connection limit is reached", "limit", e.lobby.limit.Load())
 		if e.cfg.TLS == nil || !e.lobby.turnAway() {
 			return false
 		}

@@ -323,7 +323,7 @@ func (s *session) undelivered() {
 // fault ends decoding at a bad frame, which buf starts with: the Host answers what is in flight and then says Left.
 func (s *session) fault(reason codec.Reason, buf []byte) {
 	s.l.n.faults[reason].Add(1)
-	s.debug("bad frame", "reason", reason.String(), "frame", firstBytes(buf))
+	s.debug("malformed frame", "reason", reason.String(), "frame", firstBytes(buf))
 	s.suspect(buf, true)
 	s.state, s.reason = faulted, reason
 	s.deadline = s.l.now + leaveTimeout
@@ -342,7 +342,7 @@ func (s *session) left() {
 		s.end(s.wire.AppendFault(nil, s.reason))
 	case authenticated:
 		s.l.n.slow.Add(1)
-		s.debug("closed: too many answers are held back for it")
+		s.debug("connection closed: too many replies are pending")
 		s.drop()
 	}
 }

@@ -228,7 +228,7 @@ func TestBadRecordBeforeAReset(t *testing.T) {
 	}
 	reset(bad.Conn)
 	close(stop)
-	until(t, "a line in the log", 5*time.Second, func() bool { return log.has("bad TLS record") })
+	until(t, "a line in the log", 5*time.Second, func() bool { return log.has("malformed TLS record") })
 	good := r.dial()
 	good.send(acquire(2, "k"))
 	good.granted(2, "k")

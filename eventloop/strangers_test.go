@@ -87,9 +87,9 @@ func TestDebugLines(t *testing.T) {
 	}
 	r.raw().wantEnd()
 	for _, want := range [][]string{
-		{"not authenticated", "reason=wrong_answer", "client=127.0.0.1:", "wire=1"},
-		{"bad frame", "reason=bad_op", `Hello`, "client=127.0.0.1:"},
-		{"all connections are taken", "limit=2", "client=127.0.0.1:"},
+		{"authentication failed", "reason=wrong_answer", "client=127.0.0.1:", "wire=1"},
+		{"malformed frame", "reason=bad_op", `Hello`, "client=127.0.0.1:"},
+		{"connection limit is reached", "limit=2", "client=127.0.0.1:"},
 	} {
 		until(t, strings.Join(want, " "), 5*time.Second, func() bool { return log.has(want...) })
 	}

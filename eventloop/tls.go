@@ -155,7 +155,7 @@ func (t *secure) pump(buf []byte) {
 		}
 		if err != io.EOF { // a close_notify is io.EOF
 			l.n.failed(failedRecord)
-			s.debug("closed: bad TLS record", "error", err)
+			s.debug("connection closed: malformed TLS record", "error", err)
 			t.broken = true
 		}
 		t.flush()  // last: it may find the connection broken and close it
@@ -167,7 +167,7 @@ func (t *secure) pump(buf []byte) {
 	t.flush()
 	if updates && !s.ending() && s.c.OutboundBuffered() > maxKeptSlow {
 		l.n.slow.Add(1)
-		s.debug("closed: it asks for new keys and does not read them")
+		s.debug("connection closed: the client requests TLS key updates without reading them")
 		s.drop()
 	}
 }

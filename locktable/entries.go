@@ -363,7 +363,7 @@ func (t *Table) giveMore(g *grant, all, rest KeySet) {
 // give makes g the holder of k, which must have none.
 func (k *key) give(g *grant) {
 	if k.holder != nil {
-		panic(fmt.Sprintf("locktable: stopped before two holders: key %q is held by token %d and was to be granted to %d", k.name[1:], k.holder.token, g.token))
+		panic(fmt.Sprintf("locktable: stopping to prevent two holders: key %q is held by token %d and was about to be granted to %d", k.name[1:], k.holder.token, g.token))
 	}
 	k.holder = g
 }
@@ -372,7 +372,7 @@ func (k *key) give(g *grant) {
 func (t *Table) issue() Token {
 	token := t.rep.next
 	if token <= t.issued && !planting {
-		panic(fmt.Sprintf("locktable: stopped before a falling token: %d was to be issued after %d", token, t.issued))
+		panic(fmt.Sprintf("locktable: stopping to prevent a non-increasing token: %d was about to be issued after %d", token, t.issued))
 	}
 	t.issued = token
 	if !planting || !planted(TokenReused, uint64(t.rep.clock/1e6)) {

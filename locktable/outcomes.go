@@ -193,7 +193,7 @@ func (t *Table) grantResolved(now, proposed time.Duration, w *waiter, token Toke
 	}
 	g := w.first.key.holder
 	if (g == nil || g.token != token) && !planting {
-		panic(fmt.Sprintf("locktable: stopped before a grant was answered to somebody who does not hold it: key %q, token %d", w.first.key.name[1:], token))
+		panic(fmt.Sprintf("locktable: stopping to prevent a grant reply to a client that is not the holder: key %q, token %d", w.first.key.name[1:], token))
 	}
 	g.hold = hold{granted: now, order: w.order}
 	for s := range w.sessions {

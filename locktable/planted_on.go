@@ -19,7 +19,7 @@ func Plant(name string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("locktable: no fault %q; there are %q", name, faultNames)
+	return fmt.Errorf("locktable: unknown fault %q; must be one of %q", name, faultNames)
 }
 
 // planted says whether fault f happens now: once every few dozen opportunities, and the same on every node, since n is

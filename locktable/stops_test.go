@@ -30,11 +30,11 @@ func TestStopsBeforeHarm(t *testing.T) {
 		harm func(*Table)
 	}{
 		{"two holders", func(table *Table) { grant(table, 2, KeySet("\x01b\x01b")) }},
-		{"falling token", func(table *Table) {
+		{"non-increasing token", func(table *Table) {
 			table.rep.next--
 			grant(table, 2, KeySet("\x01b"))
 		}},
-		{"does not hold it", func(table *Table) {
+		{"not the holder", func(table *Table) {
 			table.Acquire(0, &Acquire{Session: 1, Keys: KeySet("\x01b"), Lease: time.Hour})
 			r := table.Propose(0)
 			table.apply(r)

@@ -21,7 +21,7 @@ type incomingSnapshots struct {
 }
 
 // errLate crosses the network as text, which leaders of every release match: it must not change.
-var errLate = errors.New("raftglue: a snapshot of what is applied already")
+var errLate = errors.New("raftglue: the snapshot is already applied")
 
 // Create is part of raft.SnapshotStore.
 func (s *incomingSnapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,

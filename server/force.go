@@ -67,4 +67,4 @@ func (s *Server) Release(ctx context.Context, key []byte, token uint64, note str
 	}
 }
 
-var errUnsure = errors.New("server: the release was proposed and may yet take effect")
+var errUnsure = errors.New("server: the release was proposed but not confirmed; outcome unknown")

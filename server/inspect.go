@@ -112,7 +112,7 @@ func (s *Server) Leads() (leads bool) {
 	return leads
 }
 
-var errAlone = errors.New("server: a single node has no other member to ask")
+var errAlone = errors.New("server: a standalone node has no other members")
 
 // Leader is admin.Source's.
 func (s *Server) Leader(ctx context.Context) (net.Conn, error) {

@@ -71,7 +71,7 @@ func (b *unread) run(w io.Writer, direct *slog.Logger) {
 func (b *unread) put(w io.Writer, direct *slog.Logger, line []byte) {
 	_, _ = w.Write(line) // a log that takes nothing has nowhere to say so
 	if n := b.lost.Swap(0); n > 0 {
-		direct.Warn("log lines are lost: they were not read", "lines", n)
+		direct.Warn("log lines dropped: the log reader is too slow", "lines", n)
 	}
 }
 

@@ -24,7 +24,7 @@ func (s *Server) notifyWhenReady(socket string) {
 			return
 		}
 		if err := notifyReady(socket); err != nil {
-			s.log.Warn("systemd was not told that this node serves", "error", err)
+			s.log.Warn("cannot notify systemd of readiness", "error", err)
 		}
 	})
 }

@@ -55,19 +55,19 @@ func (s *Server) watchRefusals() {
 // look logs what has been refused since the last look, at now.
 func (r *refusals) look(now time.Duration, loops eventloop.Stats, busy []busyCount) {
 	for _, b := range busy {
-		r.tell(now, "acquires answered busy", b.reason, b.count)
+		r.tell(now, "acquires rejected as busy", b.reason, b.count)
 	}
 	for reason, n := range loops.HandshakeFailures {
 		if reason != "left" { // health checks connect and leave
-			r.tell(now, "clients not authenticated", reason, n)
+			r.tell(now, "client authentication failures", reason, n)
 		}
 	}
 	for reason, n := range loops.FrameFaults {
-		r.tell(now, "connections closed for a bad frame", reason, n)
+		r.tell(now, "connections closed after a malformed frame", reason, n)
 	}
-	r.tell(now, "connections refused or closed", "over_limit", loops.OverCap)
-	r.tell(now, "connections refused or closed", "slow", loops.SlowCloses)
-	r.tell(now, "connections refused or closed", "overrun", loops.Overruns)
+	r.tell(now, "connections rejected or closed", "over_limit", loops.OverCap)
+	r.tell(now, "connections rejected or closed", "slow", loops.SlowCloses)
+	r.tell(now, "connections rejected or closed", "overrun", loops.Overruns)
 }
 
 func (r *refusals) tell(now time.Duration, what, reason string, count uint64) {
@@ -111,7 +111,7 @@ func (d *decider) logBusy(r *locktable.Reply) {
 		}
 	}
 	d.busySeen = now
-	d.log.Debug("acquire answered busy", "reason", reason, "key", string(r.Key), "id", r.ID)
+	d.log.Debug("acquire rejected as busy", "reason", reason, "key", string(r.Key), "id", r.ID)
 }
 
 // debugs says whether a log takes lines at level debug.
@@ -127,7 +127,7 @@ func (s *Server) mistaken(from netip.Addr, port, client codec.Wire) {
 		if l.Addr != "" {
 			help = "connect the client to " + l.Addr + " (" + l.Setting + ")"
 		}
-		s.log.Warn("a client speaks another wire than the port it came to", "client", from.String(), "port_wire", port.Name(),
+		s.log.Warn("client uses the wrong protocol version for this port", "client", from.String(), "port_wire", port.Name(),
 			"client_wire", client.Name(), "help", help)
 	}
 }

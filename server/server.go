@@ -137,7 +137,7 @@ func (s *Server) stopUnless(signals <-chan os.Signal) error {
 			return nil
 		case sig := <-signals:
 			if sig != syscall.SIGHUP {
-				s.log.Warn("stopped at once", "signal", sig.String())
+				s.log.Warn("signal received during shutdown; exiting immediately", "signal", sig.String())
 				return nil
 			}
 		}

@@ -36,14 +36,14 @@ func (s *Server) Stop() {
 	if s.node != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), transferTimeout)
 		if err := s.node.Transfer(ctx); err != nil {
-			s.log.Warn("leadership not handed over", "error", err.Error())
+			s.log.Warn("leadership transfer failed during shutdown", "error", err.Error())
 		}
 		cancel()
 	}
 	if s.engine != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), finishTimeout)
 		if err := s.engine.Finish(ctx); err != nil {
-			s.log.Warn("connections were cut off", "error", err.Error())
+			s.log.Warn("connections did not drain before shutdown", "error", err.Error())
 		}
 		cancel()
 	}
@@ -66,7 +66,7 @@ func (s *Server) Stop() {
 	if s.audit != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), auditTimeout)
 		if err := s.audit.Close(ctx); err != nil {
-			s.log.Warn("the audit is not whole", "error", err.Error())
+			s.log.Warn("cannot flush the audit log; events may be missing", "error", err.Error())
 		}
 		cancel()
 	}
@@ -76,7 +76,7 @@ func (s *Server) Stop() {
 	}
 	for _, c := range s.claims {
 		if err := c.Close(); err != nil {
-			s.log.Warn("port not given up", "error", err.Error())
+			s.log.Warn("cannot release the port", "error", err.Error())
 		}
 	}
 }

@@ -80,7 +80,7 @@ func (t *lockTable) GraceLeft(time.Duration) time.Duration { return 0 }
 func (t *lockTable) Undelivered(time.Duration, locktable.Session, []byte, locktable.Token) {}
 
 func (t *lockTable) Install(time.Duration, *locktable.Snapshot) error {
-	return errors.New("server: the reference without locks has no snapshots")
+	return errors.New("server: the no-op lock table does not support snapshots")
 }
 
 func (t *lockTable) Leave(_ time.Duration, s locktable.Session, answer bool) {

@@ -35,13 +35,13 @@ type options struct {
 
 func main() {
 	var o options
-	seconds := flag.Float64("supervise", -1, "start a dead node again after so many `SECONDS`")
+	seconds := flag.Float64("supervise", -1, "restart an exited node after `SECONDS`; negative disables restarts")
 	flag.StringVar(&o.server, "server", "", "ticketingd")
 	flag.StringVar(&o.cli, "cli", "", "ticketing")
-	flag.IntVar(&o.nodes, "nodes", 3, "3 or 5")
+	flag.IntVar(&o.nodes, "nodes", 3, "number of nodes, 3 or 5")
 	flag.StringVar(&o.data, "data", "", "`DIR` for the nodes' data directories; without it all state is in memory")
-	flag.BoolVar(&o.json, "json", false, "print one line of JSON, again after each change")
-	flag.BoolVar(&o.interop, "interop", false, "the dialogue of the interop harness: addresses and token from INTEROP_*, all wires")
+	flag.BoolVar(&o.json, "json", false, "print the cluster state as one line of JSON after every change")
+	flag.BoolVar(&o.interop, "interop", false, "run under the interop harness: serve all protocol versions, with addresses and token from INTEROP_*")
 	flag.Parse()
 	o.supervise = time.Duration(*seconds * float64(time.Second))
 	if flag.NArg() > 0 || o.nodes != 3 && o.nodes != 5 || o.server == "" || o.cli == "" {
@@ -136,7 +136,7 @@ func (c *cluster) serve(ctx context.Context, lines <-chan string) error {
 			if n.Running() {
 				continue // started again meanwhile
 			}
-			c.say("slot %d has ended", n.Slot)
+			c.say("slot %d exited", n.Slot)
 			if c.o.supervise >= 0 {
 				time.AfterFunc(c.o.supervise, func() { again <- n })
 			}
@@ -145,12 +145,12 @@ func (c *cluster) serve(ctx context.Context, lines <-chan string) error {
 		case line := <-lines:
 			words := strings.Fields(line)
 			if len(words) != 2 || words[0] != "restart" {
-				c.say("unknown line %q; known: restart SLOT", line)
+				c.say("unknown command %q; use restart SLOT", line)
 				continue
 			}
 			slot, err := strconv.Atoi(words[1])
 			if err != nil || slot < 0 || slot >= len(c.Nodes) {
-				c.say("slot %q: allowed are 0..%d", words[1], len(c.Nodes)-1)
+				c.say("slot %q: must be in 0..%d", words[1], len(c.Nodes)-1)
 				continue
 			}
 			c.restart(c.Nodes[slot])
@@ -210,10 +210,10 @@ func (c *cluster) show() {
 		fmt.Printf("slot %d  clients %s  peer %s  admin http://%s/status  api http://%s  pid %d  log %s\n",
 			n.Slot, n.Addr, n.Peer, n.Admin, n.HTTP, n.PID(), n.LogFile())
 	}
-	fmt.Printf("lock: TICKETING_ADDR=%s ticketing lock seat-12 -- echo it is mine\n", strings.Join(clients["v1"], ","))
+	fmt.Printf("lock: TICKETING_ADDR=%s ticketing lock seat-12 -- echo locked\n", strings.Join(clients["v1"], ","))
 	fmt.Printf("reserve: curl -X PUT -d '{\"keys\":[\"seat-12\"]}' http://%s/v1/reservations/cart-1\n", c.Nodes[0].HTTP)
 	fmt.Printf("members: PEER_TOKEN_FILE=%s ticketing members --peer %s\n", c.PeerTokenFile(), c.Nodes[0].Peer)
-	fmt.Println("Ctrl-C stops all; a line `restart SLOT` starts a node again")
+	fmt.Println("Press Ctrl-C to stop the cluster, or enter `restart SLOT` to restart a node")
 }
 
 func (c *cluster) say(format string, args ...any) {

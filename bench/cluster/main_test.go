@@ -113,7 +113,7 @@ func (p *program) stop(last shown) {
 func TestPrintedCommands(t *testing.T) {
 	bin := build(t)
 	p := startForPeople(t, bin)
-	for _, c := range []struct{ name, want string }{{"lock: ", "it is mine"}, {"members: ", "voter"}} { // as they are printed
+	for _, c := range []struct{ name, want string }{{"lock: ", "locked\n"}, {"members: ", "voter"}} { // as they are printed
 		command, found := "", false
 		for !found {
 			select {

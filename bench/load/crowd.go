@@ -305,7 +305,7 @@ func (c *Crowd) stray(k *conn, r *frames.Reply) error {
 		c.log.Stray(fmt.Sprintf("connection %d at %v: %c owner %d token %d %q", k.index, c.at, r.Op, r.Owner, r.Token, r.Text))
 		return nil
 	}
-	return fmt.Errorf("%w: %c owner %d token %d %q answers nothing", ErrRefused, r.Op, r.Owner, r.Token, r.Text)
+	return fmt.Errorf("%w: reply %c owner %d token %d %q matches no request", ErrRefused, r.Op, r.Owner, r.Token, r.Text)
 }
 
 // answered ends the actor's request, and tells the log and the player.

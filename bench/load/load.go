@@ -101,7 +101,7 @@ func (r Result) String() string {
 	s := fmt.Sprintf("%-5s %4d x %-3d key %-3d %10.0f replies/s  cpu/reply %.3f us (cores %.2f, generator %.2f)  acquire p50 %.1f p99 %.1f us",
 		r.Workload, r.Conns, r.Depth, r.KeyBytes, r.RepliesPerSecond, r.ServerCPUPerOp, r.ServerCores, r.GeneratorCores, r.AcquireP50, r.AcquireP99)
 	if r.HandOvers > 0 {
-		s += fmt.Sprintf("  hand-over p50 %.1f p99 %.1f us", r.HandOverP50, r.HandOverP99)
+		s += fmt.Sprintf("  handoff p50 %.1f p99 %.1f us", r.HandOverP50, r.HandOverP99)
 	}
 	if r.Void != "" {
 		s += "  VOID: " + r.Void

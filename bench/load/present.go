@@ -70,7 +70,7 @@ func (p *poller) pollUntil(left *int, take func(*conn, *frames.Reply) error) err
 		if *left != seen {
 			last, seen = p.now(), *left
 		} else if p.now()-last > stallTimeout {
-			return fmt.Errorf("%w: %d still due", ErrStalled, *left)
+			return fmt.Errorf("%w: %d replies outstanding", ErrStalled, *left)
 		}
 	}
 	return nil

@@ -273,7 +273,7 @@ func (q *Queues) reply(c *conn, r *frames.Reply) error {
 	}
 	switch {
 	case r.Op == frames.Queued && w.place != 0 && w.place != r.Place:
-		return fmt.Errorf("%w: owner %d has lost its place", ErrRefused, r.Owner)
+		return fmt.Errorf("%w: owner %d lost its queue position", ErrRefused, r.Owner)
 	case r.Op == frames.Queued && w.place == 0:
 		if r.Place <= client.lastPlace {
 			return fmt.Errorf("%w: owner %d was queued before an earlier acquire of its connection", ErrRefused, r.Owner)

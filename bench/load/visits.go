@@ -37,13 +37,13 @@ func (l *Visits) check() error {
 	case l.Conns < 1 || l.Depth < 1:
 		return fmt.Errorf("%w: %d connections × %d", ErrRange, l.Conns, l.Depth)
 	case l.KeyBytes < MinKeyBytes || l.KeyBytes > MaxKeyBytes:
-		return fmt.Errorf("%w: keys have %d to %d bytes, not %d", ErrRange, MinKeyBytes, MaxKeyBytes, l.KeyBytes)
+		return fmt.Errorf("%w: key length must be %d to %d bytes, not %d", ErrRange, MinKeyBytes, MaxKeyBytes, l.KeyBytes)
 	case l.Skew != 0 && l.Skew <= 1:
-		return fmt.Errorf("%w: skew is 0, or above 1, not %v", ErrRange, l.Skew)
+		return fmt.Errorf("%w: skew must be 0 or above 1, not %v", ErrRange, l.Skew)
 	case l.Lease < 1 || l.Lease > leaseSeconds:
-		return fmt.Errorf("%w: leases have 1 to %d s, not %d", ErrRange, leaseSeconds, l.Lease)
+		return fmt.Errorf("%w: lease must be 1 to %d s, not %d", ErrRange, leaseSeconds, l.Lease)
 	case l.Try < 0 || l.Try > 1 || l.Die < 0 || l.Die > 1:
-		return fmt.Errorf("%w: shares are 0 to 1", ErrRange)
+		return fmt.Errorf("%w: the try and die fractions must be 0 to 1", ErrRange)
 	}
 	return nil
 }
@@ -114,7 +114,7 @@ func (l Visits) Run(t Target) (Result, error) {
 	}
 	result.fill()
 	if result.Unsent > 0 {
-		result.Void = fmt.Sprintf("%d of %d arrivals could not be sent: more connections, more depth, or a lower rate", result.Unsent, result.Arrivals)
+		result.Void = fmt.Sprintf("%d of %d arrivals could not be sent; raise the connections or depth, or lower the rate", result.Unsent, result.Arrivals)
 	}
 	if l.Keys == 0 && l.Die == 0 {
 		result.judge()

@@ -67,34 +67,34 @@ func (o *BenchOptions) run() (interface {
 }, error) {
 	for name, d := range map[string]time.Duration{"lease": o.Lease, "wait": o.Wait} { // order does not matter: one is enough
 		if d%time.Second != 0 || d < 0 || d > 255*time.Second {
-			return nil, fmt.Errorf("%w: %s: whole seconds up to 255, not %v", ErrOptions, name, d)
+			return nil, fmt.Errorf("%w: --%s must be whole seconds up to 255, not %v", ErrOptions, name, d)
 		}
 	}
 	visits := load.Visits{Conns: o.Conns, Depth: o.Depth, KeyBytes: o.KeyBytes, Wait: uint8(o.Wait / time.Second), Lease: uint8(o.Lease / time.Second),
 		Hold: o.Hold, Try: o.Try, Die: o.Die, Rate: o.Rate, Warm: o.Warm, Measure: o.Duration}
 	switch {
 	case o.Duration < 100*time.Millisecond:
-		return nil, fmt.Errorf("%w: duration: 100 ms at least, not %v", ErrOptions, o.Duration)
+		return nil, fmt.Errorf("%w: --duration must be at least 100 ms, not %v", ErrOptions, o.Duration)
 	case o.Lease < time.Second || o.Lease > 250*time.Second:
-		return nil, fmt.Errorf("%w: lease: 1 s to 250 s, not %v", ErrOptions, o.Lease)
+		return nil, fmt.Errorf("%w: --lease must be 1 to 250 s, not %v", ErrOptions, o.Lease)
 	case o.Warm < 0 || o.Hold < 0:
-		return nil, fmt.Errorf("%w: times: not below 0", ErrOptions)
+		return nil, fmt.Errorf("%w: --warm and --hold must not be negative", ErrOptions)
 	case !(o.Rate >= 0 && o.Rate <= MaxRate):
-		return nil, fmt.Errorf("%w: rate: 0 to %s, not %v", ErrOptions, grouped(MaxRate), o.Rate)
+		return nil, fmt.Errorf("%w: --rate must be 0 to %s, not %v", ErrOptions, grouped(MaxRate), o.Rate)
 	case o.Conns < 1 || o.Conns > MaxConns || o.Depth < 1:
-		return nil, fmt.Errorf("%w: connections: 1 to %d with at least one client each, not %d × %d", ErrOptions, MaxConns, o.Conns, o.Depth)
+		return nil, fmt.Errorf("%w: --connections must be 1 to %d and --depth at least 1, not %d and %d", ErrOptions, MaxConns, o.Conns, o.Depth)
 	case o.Workload != Pair && o.Workload != Hot && o.Workload != Mixed:
-		return nil, fmt.Errorf("%w: workload: %s, %s or %s, not %q", ErrOptions, Pair, Hot, Mixed, o.Workload)
+		return nil, fmt.Errorf("%w: --workload must be %s, %s or %s, not %q", ErrOptions, Pair, Hot, Mixed, o.Workload)
 	case o.Workload == Pair && (o.Keys != 1 || o.Skew != 0):
-		return nil, fmt.Errorf("%w: keys and skew: not with %s, where each client has a key of its own", ErrOptions, Pair)
+		return nil, fmt.Errorf("%w: --keys and --skew do not apply to workload %s, where each client has its own key", ErrOptions, Pair)
 	case o.Workload == Pair:
 		return visits, nil
 	case o.Keys < 1:
-		return nil, fmt.Errorf("%w: keys: 1 at least, not %d", ErrOptions, o.Keys)
+		return nil, fmt.Errorf("%w: --keys must be at least 1, not %d", ErrOptions, o.Keys)
 	case o.Workload == Hot && o.Rate == 0 && o.Hold == 0 && o.Wait > 0 && o.Skew == 0 && o.Try == 0 && o.Die == 0:
 		waiters := o.Conns*o.Depth/o.Keys - 1
 		if waiters < 1 {
-			return nil, fmt.Errorf("%w: %d keys for %d clients: nobody would wait", ErrOptions, o.Keys, o.Conns*o.Depth)
+			return nil, fmt.Errorf("%w: with %d keys for %d clients, no client would wait; lower --keys", ErrOptions, o.Keys, o.Conns*o.Depth)
 		}
 		return load.HotKeys{Keys: o.Keys, Waiters: waiters, Conns: o.Conns, KeyBytes: o.KeyBytes, Wait: visits.Wait, Lease: visits.Lease, Warm: o.Warm,
 			Measure: o.Duration}, nil
@@ -135,7 +135,7 @@ func Bench(ctx context.Context, o BenchOptions) (*load.Result, error) {
 		s.Grants, s.Busy = float64(s.total.Grants-last.total.Grants)/span, float64(s.total.Busy-last.total.Busy)/span
 		s.P50, s.P99 = load.Microseconds(r.AcquireTimes, 50)/1e3, load.Microseconds(r.AcquireTimes, 99)/1e3
 		samples, last = append(samples, s), s
-		shown.show(int(since/time.Millisecond), fmt.Sprintf("grants/s %s  B/s %s  wait p50 %s p99 %s", grouped(int(s.Grants)), grouped(int(s.Busy)),
+		shown.show(int(since/time.Millisecond), fmt.Sprintf("grants/s %s  busy/s %s  wait p50 %s p99 %s", grouped(int(s.Grants)), grouped(int(s.Busy)),
 			seconds(s.P50), seconds(s.P99)), s.At)
 		return nil
 	}
@@ -169,7 +169,7 @@ func (o *BenchOptions) write(r *load.Result, samples []Sample) (err error) {
 	}
 	if out.Histograms != "" {
 		err = errors.Join(err, writeHistograms(out.Histograms, time.Now(), map[string]*hdrhistogram.Histogram{
-			"acquire": r.AcquireTimes, "release": r.ReleaseTimes, "hand-over": r.HandOverTimes}))
+			"acquire": r.AcquireTimes, "release": r.ReleaseTimes, "handoff": r.HandOverTimes}))
 	}
 	if out.Report != "" {
 		err = errors.Join(err, writeReport(out.Report, benchPage(r, samples)))
@@ -181,22 +181,22 @@ func (o *BenchOptions) write(r *load.Result, samples []Sample) (err error) {
 func benchRows(r *load.Result) [][2]string {
 	us := func(v float64) string { return seconds(v / 1e3) }
 	rows := [][2]string{
-		{"grants", grouped(int(r.GrantsPerSecond)) + " a second"},
-		{"replies", grouped(int(r.RepliesPerSecond)) + " a second"},
-		{"acquire to grant", fmt.Sprintf("half %s, 99 %% %s, longest %s", us(r.AcquireP50), us(r.AcquireP99), us(r.AcquireMax))},
+		{"grants", grouped(int(r.GrantsPerSecond)) + " per second"},
+		{"replies", grouped(int(r.RepliesPerSecond)) + " per second"},
+		{"acquire latency", fmt.Sprintf("p50 %s, p99 %s, max %s", us(r.AcquireP50), us(r.AcquireP99), us(r.AcquireMax))},
 	}
 	add := func(when bool, name, format string, args ...any) {
 		if when {
 			rows = append(rows, [2]string{name, fmt.Sprintf(format, args...)})
 		}
 	}
-	add(r.HandOvers > 0, "hand-over", "half %s, 99 %% %s: from one holder's release to the next one's grant", us(r.HandOverP50), us(r.HandOverP99))
-	add(r.RoundTripP50 > 0, "release", "half %s", us(r.RoundTripP50))
+	add(r.HandOvers > 0, "hand-over", "p50 %s, p99 %s, from a release to the next grant", us(r.HandOverP50), us(r.HandOverP99))
+	add(r.RoundTripP50 > 0, "release", "p50 %s", us(r.RoundTripP50))
 	add(r.Arrivals > 0, "arrivals", "%s planned, %s not sent", grouped(int(r.Arrivals)), grouped(int(r.Unsent)))
-	add(r.Busy+r.TimedOut+r.Lost+r.Died > 0, "without a grant", "%s busy, %s timed out, %s lost; %s holders died", grouped(int(r.Busy)), grouped(int(r.TimedOut)),
+	add(r.Busy+r.TimedOut+r.Lost+r.Died > 0, "failures", "%s busy, %s timed out, %s lost; %s holders crashed", grouped(int(r.Busy)), grouped(int(r.TimedOut)),
 		grouped(int(r.Lost)), grouped(int(r.Died)))
-	add(r.ServerCores > 0, "server", "%.2f cores, %.2f µs of them for a reply", r.ServerCores, r.ServerCPUPerOp)
-	add(true, "this client", "%.2f cores%s", r.GeneratorCores, limited(r))
+	add(r.ServerCores > 0, "server", "%.2f cores, %.2f µs of CPU per reply", r.ServerCores, r.ServerCPUPerOp)
+	add(true, "load generator", "%.2f cores%s", r.GeneratorCores, limited(r))
 	add(true, "load", "%s, %d connections × %d, keys of %d bytes, %.1f s; %s", r.Workload, r.Conns, r.Depth, r.KeyBytes, r.Seconds, machine())
 	return rows
 }
@@ -204,7 +204,7 @@ func benchRows(r *load.Result) [][2]string {
 // limited warns where the client may be what was measured.
 func limited(r *load.Result) string {
 	if r.GeneratorCores > 0.9 {
-		return ": it may be what limits the rate"
+		return "; the generator may be the bottleneck"
 	}
 	return ""
 }
@@ -212,11 +212,11 @@ func limited(r *load.Result) string {
 func benchVerdict(r *load.Result) string {
 	switch {
 	case len(r.Violations) > 0:
-		return "FAILED: the service broke a promise: " + r.Violations[0]
+		return "FAILED: a guarantee was violated: " + r.Violations[0]
 	case r.Void != "":
-		return "Void: " + r.Void
+		return "Invalid run: " + r.Void
 	}
-	return fmt.Sprintf("%s grants a second.", grouped(int(r.GrantsPerSecond)))
+	return fmt.Sprintf("%s grants per second.", grouped(int(r.GrantsPerSecond)))
 }
 
 func benchText(r *load.Result) string {
@@ -228,11 +228,11 @@ func benchText(r *load.Result) string {
 }
 
 func benchPage(r *load.Result, samples []Sample) page {
-	p := page{Title: "Measurement: " + r.Workload, Passed: len(r.Violations) == 0 && r.Void == "", Verdict: benchVerdict(r), Broken: r.Violations,
+	p := page{Title: "Benchmark: " + r.Workload, Passed: len(r.Violations) == 0 && r.Void == "", Verdict: benchVerdict(r), Broken: r.Violations,
 		Rows: benchRows(r), Figures: []figure{
 			{"Grants", grouped(int(r.GrantsPerSecond)) + "/s", "acquired and released"},
-			{"Typical wait", seconds(r.AcquireP50 / 1e3), "from acquire to grant"},
-			{"1 in 100 waited", seconds(r.AcquireP99 / 1e3), "longest " + seconds(r.AcquireMax/1e3)},
+			{"Wait p50", seconds(r.AcquireP50 / 1e3), "from acquire to grant"},
+			{"Wait p99", seconds(r.AcquireP99 / 1e3), "max " + seconds(r.AcquireMax/1e3)},
 		}}
 	rate := plot{Lines: []plotLine{{"Grants", "/s"}, {"Busy", "/s"}}, Values: make([][]*float64, 2), Marks: []mark{}}
 	for i := range samples {
@@ -240,6 +240,6 @@ func benchPage(r *load.Result, samples []Sample) page {
 		rate.Times = append(rate.Times, s.At)
 		rate.Values[0], rate.Values[1] = append(rate.Values[0], &s.Grants), append(rate.Values[1], &s.Busy)
 	}
-	p.Plots = slices.DeleteFunc([]plot{rate, percentiles("share of the acquires", r.AcquireTimes)}, func(p plot) bool { return len(p.Times) == 0 })
+	p.Plots = slices.DeleteFunc([]plot{rate, percentiles("percentile of acquires", r.AcquireTimes)}, func(p plot) bool { return len(p.Times) == 0 })
 	return p
 }

@@ -77,25 +77,25 @@ func (o *DrillOptions) check() error {
 	}
 	switch {
 	case o.Buyers < 1 || o.Buyers > MaxBuyers:
-		return bad("buyers: 1 to %s, not %s", grouped(MaxBuyers), grouped(o.Buyers))
+		return bad("--buyers must be 1 to %s, not %s", grouped(MaxBuyers), grouped(o.Buyers))
 	case o.Sections < 1 || o.Sections > MaxSections:
-		return bad("sections: 1 to %s, not %s", grouped(MaxSections), grouped(o.Sections))
+		return bad("--sections must be 1 to %s, not %s", grouped(MaxSections), grouped(o.Sections))
 	case o.Seats < 0:
-		return bad("seats: not below 0")
+		return bad("--seats must not be negative")
 	case o.Conns < 1 || o.Conns > MaxConns:
-		return bad("connections: 1 to %s, not %s; a buyer is an entry in a queue, and many share a connection", grouped(MaxConns), grouped(o.Conns))
+		return bad("--connections must be 1 to %s, not %s; many buyers can share one connection", grouped(MaxConns), grouped(o.Conns))
 	case o.Arrive != Burst && o.Arrive != Ramp && o.Arrive != Poisson:
-		return bad("arrivals: %s, %s or %s, not %q", Burst, Ramp, Poisson, o.Arrive)
+		return bad("--arrive must be %s, %s or %s, not %q", Burst, Ramp, Poisson, o.Arrive)
 	case o.Over < 0 || o.Hold < 0:
-		return bad("times: not below 0")
+		return bad("--over and --hold must not be negative")
 	case o.Lease < time.Second || o.Lease > 250*time.Second || o.Lease%time.Second != 0:
-		return bad("lease: whole seconds from 1 to 250, not %v", o.Lease)
+		return bad("--lease must be whole seconds from 1 to 250, not %v", o.Lease)
 	case o.Wait < time.Second || o.Wait > 255*time.Second || o.Wait%time.Second != 0:
-		return bad("wait: whole seconds from 1 to 255, not %v", o.Wait)
+		return bad("--wait must be whole seconds from 1 to 255, not %v", o.Wait)
 	case o.Hold*4 > o.Lease:
-		return bad("hold: %v on average is too much for a lease of %v", o.Hold, o.Lease)
+		return bad("--hold %v is too long for --lease %v; shorten the hold or lengthen the lease", o.Hold, o.Lease)
 	case o.Die < 0 || o.Die > 0.5:
-		return bad("share that dies: 0 to 0.5, not %v", o.Die)
+		return bad("--die must be 0 to 0.5, not %v", o.Die)
 	}
 	return o.Output.check()
 }
@@ -120,7 +120,7 @@ func (o *DrillOptions) arrivals(rnd *rand.Rand) []time.Duration {
 }
 
 // errAway ends a drill in which nobody is served though somebody waits.
-var errAway = errors.New("the service serves nobody any more")
+var errAway = errors.New("the server stopped granting locks; check its log")
 
 // Drill runs an on-sale and shows how it goes. The error is ErrFailed if the service broke a promise, that of ctx if it was ended
 // before the last buyer was served, ErrOptions, or one that ended the drill.
@@ -191,7 +191,7 @@ func (b *buyers) sell(ctx context.Context, s *running, shown progress) error {
 // show takes a sample and shows it.
 func (b *buyers) show(to progress) {
 	s := b.sample(b.Now())
-	to.show(s.Done, fmt.Sprintf("waiting %s  grants/s %s  B/s %s  wait p50 %s p99 %s", grouped(s.Waiting), grouped(int(s.Grants)), grouped(int(s.Busy)),
+	to.show(s.Done, fmt.Sprintf("waiting %s  grants/s %s  busy/s %s  wait p50 %s p99 %s", grouped(s.Waiting), grouped(int(s.Grants)), grouped(int(s.Busy)),
 		seconds(s.P50), seconds(s.P99)), s.At)
 }
 

@@ -119,11 +119,11 @@ func (o *Outcome) err(ended error) {
 	switch {
 	case len(o.Broken) > 0:
 		o.Err = fmt.Errorf("%w: %s", ErrFailed, o.Broken[0])
-		o.Verdict = fmt.Sprintf("FAILED: a promise was broken %d times. The first: %s", len(o.Broken), o.Broken[0])
+		o.Verdict = fmt.Sprintf("FAILED: guarantee violations: %d. The first: %s", len(o.Broken), o.Broken[0])
 	case errors.Is(ended, context.Canceled):
-		o.Err, o.Verdict = ended, fmt.Sprintf("Stopped after %s of %s buyers. No promise was broken until then.", grouped(o.Served+o.Died), grouped(o.Buyers))
+		o.Err, o.Verdict = ended, fmt.Sprintf("Interrupted after %s of %s buyers, with no guarantee violated.", grouped(o.Served+o.Died), grouped(o.Buyers))
 	case ended != nil:
-		o.Err, o.Verdict = ended, fmt.Sprintf("ENDED after %s of %s buyers: %v", grouped(o.Served+o.Died), grouped(o.Buyers), ended)
+		o.Err, o.Verdict = ended, fmt.Sprintf("ABORTED after %s of %s buyers: %v", grouped(o.Served+o.Died), grouped(o.Buyers), ended)
 	default:
 		o.Passed = true
 		o.Verdict = fmt.Sprintf("Passed: %s buyers were served in %s, %s seats of %s were sold, and no key ever had two holders.",
@@ -138,32 +138,32 @@ func (o *Outcome) Text() string {
 		fmt.Fprintf(&b, "  %-18s %s\n", name, fmt.Sprintf(format, args...))
 	}
 	fmt.Fprintf(&b, "\n%s\n\n", o.Verdict)
-	line("wait for the key", "half %s, 99 %% %s, longest %s", seconds(o.WaitP50), seconds(o.WaitP99), seconds(o.WaitMax))
-	line("grants", "%s a second; at most %s without one", grouped(int(o.Rate)), seconds(o.Silence))
+	line("wait time", "p50 %s, p99 %s, max %s", seconds(o.WaitP50), seconds(o.WaitP99), seconds(o.WaitMax))
+	line("grants", "%s per second; longest pause %s", grouped(int(o.Rate)), seconds(o.Silence))
 	line("seats", "%s sold of %s; %s buyers found none left", grouped(o.Sold), grouped(o.Stock), grouped(o.TurnedAway))
-	line("in the server", "%s", o.peak())
+	line("peak waiters", "%s", o.peak())
 	line("waited outside", "%s", o.sentAway())
 	if o.TimedOut+o.Lost+o.Late > 0 {
-		line("came again too", "%s after a T, %s after a lost connection, %s whose write came too late", grouped(o.TimedOut), grouped(o.Lost), grouped(o.Late))
+		line("retries", "%s after a timeout, %s after a lost connection, %s after a late write", grouped(o.TimedOut), grouped(o.Lost), grouped(o.Late))
 	}
 	if o.Died > 0 {
-		line("died holding", "%s; their keys came free with the lease", grouped(o.Died))
+		line("crashed holders", "%s; their locks were left to expire", grouped(o.Died))
 	}
 	line("order", "%s", o.order())
-	line("connections", "%s for all buyers: a buyer is an entry in a queue, not a connection", grouped(o.Conns))
+	line("connections", "%s, shared by all buyers", grouped(o.Conns))
 	if o.PeakRSS > 0 {
-		line("server memory", "%d MiB at most", o.PeakRSS>>20)
+		line("server memory", "%d MiB peak RSS", o.PeakRSS>>20)
 	}
 	for _, e := range o.Events {
 		line(fmt.Sprintf("at %.1f s", e.At), "%s", e.Text)
 	}
-	line("again", "--seed %d; %s", o.Seed, o.Machine)
+	line("reproduce", "--seed %d; %s", o.Seed, o.Machine)
 	for i, broken := range o.Broken {
 		if i == 10 {
 			fmt.Fprintf(&b, "  … and %d more\n", len(o.Broken)-i)
 			break
 		}
-		fmt.Fprintf(&b, "  BROKEN: %s\n", broken)
+		fmt.Fprintf(&b, "  VIOLATION: %s\n", broken)
 	}
 	return b.String()
 }
@@ -179,14 +179,14 @@ func (o *Outcome) peak() string {
 	if o.PeakWaiters == nil {
 		return "unknown; pass --admin to read the server's metrics"
 	}
-	return grouped(*o.PeakWaiters) + " waiters at the peak, by its metrics"
+	return grouped(*o.PeakWaiters) + " in the server, from its metrics"
 }
 
 func (o *Outcome) order() string {
 	if !o.Resumable {
-		return fmt.Sprintf("checked for %s buyers; this server does not support the W frame", grouped(o.overtake))
+		return fmt.Sprintf("FIFO checked for %s buyers; this server does not support resumable acquires with the W frame", grouped(o.overtake))
 	}
-	checked := fmt.Sprintf("checked for all %s grants", grouped(o.Grants))
+	checked := fmt.Sprintf("FIFO checked for all %s grants", grouped(o.Grants))
 	if o.Resumed > 0 {
 		checked += fmt.Sprintf("; %s overtook a buyer that was reconnecting", grouped(o.Overtook))
 	}

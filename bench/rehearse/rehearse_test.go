@@ -87,6 +87,11 @@ func checkFiles(t *testing.T, files Output, out *Outcome) {
 		t.Errorf("histogram log: %v, %v", h, err)
 	}
 	page, err := os.ReadFile(files.Report)
+	for _, want := range []string{"<dt>Peak waiters</dt>", "<dt>Waited outside</dt>", ">order</th><td>FIFO checked for all "} {
+		if !strings.Contains(string(page), want) {
+			t.Errorf("the report lacks %q", want)
+		}
+	}
 	if err != nil || !strings.Contains(string(page), "Passed: ") || strings.Contains(string(page), "http-equiv") || strings.Contains(string(page), "src=") {
 		t.Errorf("report: %v, %d bytes", err, len(page))
 	}
@@ -258,11 +263,11 @@ func TestBadOptions(t *testing.T) {
 		"buyers":      func(o *DrillOptions) { o.Buyers = 0 },
 		"sections":    func(o *DrillOptions) { o.Sections = -1 },
 		"connections": func(o *DrillOptions) { o.Conns = MaxConns + 1 },
-		"arrivals":    func(o *DrillOptions) { o.Arrive = "all at once" },
+		"--arrive":    func(o *DrillOptions) { o.Arrive = "all at once" },
 		"lease":       func(o *DrillOptions) { o.Lease = 1500 * time.Millisecond },
 		"wait":        func(o *DrillOptions) { o.Wait = 0 },
 		"hold":        func(o *DrillOptions) { o.Hold = time.Hour },
-		"share":       func(o *DrillOptions) { o.Die = 2 },
+		"--die":       func(o *DrillOptions) { o.Die = 2 },
 		"leader":      func(o *DrillOptions) { o.Stage.KillLeader = 30 * time.Second },
 		"nodes":       func(o *DrillOptions) { o.Stage.Nodes = 2 },
 	} {
@@ -279,7 +284,7 @@ func TestBadOptions(t *testing.T) {
 		"wait":        func(o *BenchOptions) { o.Workload, o.Keys = Hot, 5000 }, // nobody would
 		"duration":    func(o *BenchOptions) { o.Duration = 0 },
 		"lease":       func(o *BenchOptions) { o.Lease = -time.Second },
-		"times":       func(o *BenchOptions) { o.Hold = -1 },
+		"--hold":      func(o *BenchOptions) { o.Hold = -1 },
 		"rate":        func(o *BenchOptions) { o.Rate = -5 },
 		"skew":        func(o *BenchOptions) { o.Skew = 1.1 }, // of keys that nobody shares
 	} {
@@ -313,7 +318,7 @@ func TestBench(t *testing.T) {
 			if err != nil || r.Grants < 100 {
 				t.Errorf("%s at %v a second: %+v, %v", workload, rate, r, err)
 			}
-			if page, err := os.ReadFile(o.Output.Report); err != nil || !strings.Contains(string(page), " grants a second.") {
+			if page, err := os.ReadFile(o.Output.Report); err != nil || !strings.Contains(string(page), " grants per second.") {
 				t.Errorf("%s: report: %v", workload, err)
 			}
 		}

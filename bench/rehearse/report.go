@@ -68,7 +68,7 @@ func writeReport(file string, p page) error {
 
 // percentiles is the curve of a histogram: by nines, so that the last have as much room as the first.
 func percentiles(of string, h *hdrhistogram.Histogram) plot {
-	p := plot{Shares: of, Lines: []plotLine{{"Waited at most", "ms"}}, Values: [][]*float64{nil}, Marks: []mark{}}
+	p := plot{Shares: of, Lines: []plotLine{{"Wait time", "ms"}}, Values: [][]*float64{nil}, Marks: []mark{}}
 	most := math.Log10(float64(max(10, h.TotalCount())))
 	for nines := 0.0; nines <= most; nines += 0.05 {
 		value := load.Microseconds(h, 100*(1-math.Pow(10, -nines))) / 1e3
@@ -81,22 +81,25 @@ func percentiles(of string, h *hdrhistogram.Histogram) plot {
 
 // page is the report of a drill.
 func (o *Outcome) page() page {
-	p := page{Title: "On-sale rehearsal", Passed: o.Passed, Verdict: o.Verdict, Broken: o.Broken,
+	p := page{Title: "Ticket sale drill", Passed: o.Passed, Verdict: o.Verdict, Broken: o.Broken,
 		Figures: []figure{
 			{"Buyers served", grouped(o.Served), "in " + seconds(o.Seconds*1e3)},
 			{"Seats sold", grouped(o.Sold), "of " + grouped(o.Stock) + " in stock"},
-			{"Grants", grouped(int(o.Rate)) + "/s", "longest pause " + seconds(o.Silence)},
-			{"Typical wait", seconds(o.WaitP50), "from arrival to the grant"},
-			{"1 in 100 waited", seconds(o.WaitP99), "longest " + seconds(o.WaitMax)},
-			{"Sent away (B)", grouped(o.Busy), "times, to come again"},
+			{"Grants", grouped(int(o.Rate)) + "/s", "max gap " + seconds(o.Silence)},
+			{"Wait p50", seconds(o.WaitP50), "arrival to grant"},
+			{"Wait p99", seconds(o.WaitP99), "max " + seconds(o.WaitMax)},
+			{"Waited outside", grouped(o.Outside), "buyers not queued"},
 		},
+	}
+	if o.PeakWaiters != nil {
+		p.Figures = append(p.Figures, figure{"Peak waiters", grouped(*o.PeakWaiters), "in the server"})
 	}
 	marks := []mark{}
 	for _, e := range o.Events {
 		marks = append(marks, mark(e))
 	}
 	waiting := plot{Lines: []plotLine{{"Waiting buyers", ""}, {"Grants", "/s"}}, Values: make([][]*float64, 2), Marks: marks}
-	busy := plot{Lines: []plotLine{{"Wait of those served, 99 %", "ms"}, {"Sent away (B)", "/s"}}, Values: make([][]*float64, 2), Marks: marks}
+	busy := plot{Lines: []plotLine{{"Wait p99", "ms"}, {"Busy replies", "/s"}}, Values: make([][]*float64, 2), Marks: marks}
 	for i := range o.Samples {
 		s := &o.Samples[i]
 		number := float64(s.Waiting)
@@ -108,9 +111,9 @@ func (o *Outcome) page() page {
 		}
 		busy.Values[0], busy.Values[1] = append(busy.Values[0], p99), append(busy.Values[1], &s.Busy)
 	}
-	p.Plots = []plot{waiting, busy, percentiles("share of the buyers", o.waits)}
+	p.Plots = []plot{waiting, busy, percentiles("percentile of buyers", o.waits)}
 	for _, l := range strings.Split(o.Text(), "\n") {
-		if len(l) > 21 && strings.HasPrefix(l, "  ") && !strings.HasPrefix(l, "  BROKEN") {
+		if len(l) > 21 && strings.HasPrefix(l, "  ") && !strings.HasPrefix(l, "  VIOLATION") {
 			p.Rows = append(p.Rows, [2]string{strings.TrimSpace(l[2:20]), strings.TrimSpace(l[20:])})
 		}
 	}

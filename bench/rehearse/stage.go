@@ -62,13 +62,13 @@ func (s Stage) start(ctx context.Context, conns int, env ...string) (*running, e
 	r := &running{Stage: s, target: s.Target, quit: make(chan struct{})}
 	switch {
 	case s.KillLeader != 0 && s.KillLeader < 5*time.Second:
-		return nil, fmt.Errorf("%w: a leader may be killed every 5 s, not every %v", ErrOptions, s.KillLeader)
+		return nil, fmt.Errorf("%w: --kill-leader must be at least 5 s, not %v", ErrOptions, s.KillLeader)
 	case s.KillLeader != 0 && s.Nodes != 3 && s.Nodes != 5:
-		return nil, fmt.Errorf("%w: leaders are killed in a cluster that is started here, of 3 or 5 nodes", ErrOptions)
+		return nil, fmt.Errorf("%w: --kill-leader requires --nodes 3 or 5", ErrOptions)
 	case s.Nodes == 0:
 		return r, nil
 	case s.Nodes != 1 && s.Nodes != 3 && s.Nodes != 5:
-		return nil, fmt.Errorf("%w: nodes: 1, 3 or 5, not %d", ErrOptions, s.Nodes)
+		return nil, fmt.Errorf("%w: --nodes must be 1, 3 or 5, not %d", ErrOptions, s.Nodes)
 	}
 	var err error
 	if r.dir, err = os.MkdirTemp("", "ticketing-rehearsal-"); err != nil {
@@ -120,7 +120,7 @@ func (s Stage) program(ctx context.Context, dir string) (string, error) {
 	}
 	found, err := exec.LookPath("ticketingd")
 	if err != nil {
-		return "", fmt.Errorf("%w: no ticketingd beside this program or in PATH: name it with --ticketingd", ErrOptions)
+		return "", fmt.Errorf("%w: ticketingd is not in this program's directory or in PATH; pass --ticketingd", ErrOptions)
 	}
 	return found, nil
 }
@@ -128,7 +128,7 @@ func (s Stage) program(ctx context.Context, dir string) (string, error) {
 // hint says what may help where connections were refused.
 func (r *running) hint(conns int) string {
 	if r.fleet == nil && conns > defaultConns {
-		return fmt.Sprintf("; a server takes 1,024 connections unless MAX_CONNECTIONS says more than the %s asked for", grouped(conns))
+		return fmt.Sprintf("; check that the server's MAX_CONNECTIONS is above the %s connections requested", grouped(conns))
 	}
 	return ""
 }
@@ -184,7 +184,7 @@ func (r *running) look() {
 func (r *running) kill() error {
 	leader := r.fleet.Leader()
 	if leader == nil {
-		r.happened("nobody leads: no node killed")
+		r.happened("No leader to kill")
 		return nil
 	}
 	leader.Kill()
@@ -207,14 +207,14 @@ func (r *running) invite(to *os.File) {
 	}
 	loaded := strings.Join(append([]string{r.target.Addr}, r.target.Others...), "  ")
 	if r.fleet == nil {
-		fmt.Fprintf(to, "Load on: %s\n", loaded)
+		fmt.Fprintf(to, "Target: %s\n", loaded)
 		return
 	}
 	pages := make([]string, len(r.fleet.Nodes))
 	for i, n := range r.fleet.Nodes {
 		pages[i] = "http://" + n.Admin + "/"
 	}
-	fmt.Fprintf(to, "Load on: %s, started for this alone\nDashboard: %s\n", loaded, strings.Join(pages, "  "))
+	fmt.Fprintf(to, "Target: %s (temporary)\nDashboard: %s\n", loaded, strings.Join(pages, "  "))
 }
 
 func (r *running) happened(text string) {

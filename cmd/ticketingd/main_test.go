@@ -195,7 +195,7 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 	d.signal(t, syscall.SIGTERM)
 	d.says(t, "msg=stopping")
 	d.signal(t, syscall.SIGTERM)
-	d.says(t, "stopped at once")
+	d.says(t, "exiting immediately")
 	if err := d.Wait(); err != nil {
 		t.Errorf("%v, want exit code 0", err)
 	}
