@@ -71,7 +71,7 @@ func (cb *callbacks) OnClose(c gnet.Conn, err error) gnet.Action {
 			s.readRest()
 		}
 		s.closed()
-		s.l.leave()
+		s.l.leaveClose()
 	}
 	return gnet.None
 }

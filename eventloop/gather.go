@@ -29,6 +29,21 @@ func (l *loop) leaveRead(bytes int) {
 		l.leave()
 		return
 	}
+	l.leaveGathering()
+}
+
+// leaveClose is leave after a connection has closed. It never pauses: each flush makes the Host sweep some of the closed
+// connections' waiters, so flushing singly would do all the work of a mass disconnect in one pass.
+func (l *loop) leaveClose() {
+	if l.depth > 1 || !l.handed {
+		l.leave()
+		return
+	}
+	l.leaveGathering()
+}
+
+func (l *loop) leaveGathering() {
+	g := &l.gathering
 	if g.reads++; g.reads == 1 {
 		_ = l.el.Execute(context.Background(), g.task)
 	}
