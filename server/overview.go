@@ -15,6 +15,7 @@ type overview struct {
 	oldestWait, longestHold admin.KeyTime
 	idle                    int // free keys whose first waiter needs nothing else
 	behindReservations      int
+	anyReserved             bool // a reservation holds some key
 }
 
 // overviewRest: after a look at all keys there is none for this many times as long as it took. The look itself mostly pauses (inspect.go),
@@ -29,6 +30,7 @@ func (s *Server) lookOver(n *admin.Numbers) {
 	if began := time.Now(); began.After(o.until) {
 		o.oldestWait, o.longestHold, o.idle, o.behindReservations = admin.KeyTime{}, admin.KeyTime{}, 0, 0
 		if n.Table.Waiters > 0 {
+			o.anyReserved = n.Reservations.Keys > 0
 			s.WalkKeys(o.see, nil)
 		}
 		took := time.Since(began)
@@ -50,6 +52,9 @@ func (o *overview) see(v *locktable.KeyView) {
 	if v.Reserved { // a cart is held for minutes by design
 		o.behindReservations += v.Waiters
 		return
+	}
+	if o.anyReserved && v.Token == 0 && !v.Idle {
+		return // kept for a key set, whose wait counts at the key that blocks it
 	}
 	if v.Idle {
 		o.idle++

@@ -64,7 +64,7 @@ func TestSemaphoreControlsThroughAFollower(t *testing.T) {
 	p := openPage(t, "http://"+node.Admin+"/")
 	p.Look(1280, 800, "light")
 	p.Text(door, `Open.*1 of 1.*Waiting\s+1\s.*limit 50/s`)
-	p.Text("#semaphores li:nth-child(2)", `^<i>x.*Not open opens in 1\sh \d+\smin`)
+	p.Text("#semaphores li:nth-child(2)", `^<i>x.*Opens in 1\sh \d+\smin`)
 	p.Text("#state", "^QUEUEING$")
 	p.Text("#waiting", "^1$")
 	p.fits()

@@ -11,7 +11,7 @@ const sum = (rows, name) => rows.reduce((total, row) => total + (row[name] ?? 0)
 // waiting counts the connected waiters and waiting reservations of a row or a key.
 export const waiting = of => (of?.waiters ?? 0) + (of?.reservations_waiting ?? 0)
 export const isStuck = key => !key.reserved && key.waiters > 0 && key.held_seconds >= stuckAfter
-const expectsGrant = row => row.waiters > (row.behind_reservations ?? 0)
+const expectsGrant = row => row.waiters > 0 && (row.oldest_wait || !row.behind_reservations)
 
 // judge takes the rows, members, how many seconds ago the last row came, and why the leader, or else this node, is not ready; '': it is.
 // loud: the whole strip is filled.

@@ -39,10 +39,10 @@ function grouped() {
   const last = names.at(-1)
   let common = 0
   while (common < names[0].length && names.every(name => name[common] === names[0][common]) && common < last.length) common++
-  common = names[0].slice(0, common).search(/[^/:.]*$/)
+  common = names[0].slice(0, common).search(/[^/:.#]*$/)
   const groups = new Map()
   for (const name of names) {
-    const group = name.slice(common).match(/^([^/:.]+)[/:.]/)?.[1] ?? ''
+    const group = name.slice(common).match(/^([^/:.#]+)[/:.#]/)?.[1] ?? ''
     if (!groups.has(group)) groups.set(group, [])
     groups.get(group).push(name)
   }

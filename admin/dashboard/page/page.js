@@ -130,22 +130,22 @@ function showNumbers() {
   writeParts($('waiting'), [[number(waiting(row)), '']])
   const peak = live.rows.reduce((most, r) => waiting(r) >= waiting(most) ? r : most)
   write($('waiting-note'), waiting(peak) ? `peak ${number(waiting(peak))} at ${clock(peak.t)}` : 'none in 15 min')
-  writeParts($('hand-overs'), [[number(row.hand_overs ?? 0), '/s']])
-  write($('hand-overs-note'), `${rate(sum(minute, 'hand_overs') / minute.length)} over the last minute`)
+  writeParts($('grants'), [[number(row.grants ?? 0), '/s']])
+  write($('grants-note'), `${rate(sum(minute, 'grants') / minute.length)} over 1 min`)
   const oldest = row.oldest_wait
   writeParts($('oldest'), oldest ? parts(oldest.seconds) : [['–', '']])
   $('oldest').classList.toggle('alert', Boolean(row.longest_hold?.seconds >= stuckAfter && row.longest_hold.key === oldest?.key))
   write($('oldest-note'), oldest ? `for ${oldest.key}` : 'none')
   const waited = live.rows.findLast(r => r.wait_p50 !== undefined && r.t > row.t - 60)
   writeParts($('wait'), waited ? parts(waited.wait_p50) : [['–', '']])
-  write($('wait-note'), waited ? `p99 ${duration(waited.wait_p99)}` : 'no handoff in the last minute')
+  write($('wait-note'), waited ? `p99 ${duration(waited.wait_p99)}` : 'no recent samples')
   writeParts($('held'), [[number(row.held ?? 0), '']])
   const hold = live.rows.findLast(r => r.hold_p50 !== undefined && r.t > row.t - 60)
-  write($('held-note'), hold ? `p50 hold ${duration(hold.hold_p50)}` : 'no lock ended in the last minute')
+  write($('held-note'), hold ? `p50 hold ${duration(hold.hold_p50)}` : '')
   const expired = sum(minute, 'expiries'), ended = sum(minute, 'releases') + expired
   const share = ended ? 100 * expired / ended : 0
   writeParts($('expired'), ended ? [[share === 0 ? '0' : share < 10 ? Math.max(0.1, share).toFixed(1) : share.toFixed(0), '%']] : [['–', '']])
-  write($('expired-note'), `${number(expired)} of ${number(ended)} in the last minute`)
+  write($('expired-note'), `${number(expired)} of ${number(ended)} in 1 min`)
 }
 
 function showCharts() {

@@ -103,7 +103,8 @@ function fill(row, now) {
   row.samples.push({at: now, granted: s.granted})
   const opensIn = Math.ceil((Date.parse(s.open_at ?? '') - now) / 1000)
 
-  set('state', s.stalled ? 'Stalled' : states[s.state], s.reason ?? (opensIn > 0 ? `opens in ${duration(opensIn)}` : ''))
+  if (s.state === 'not_open' && opensIn > 0) set('state', 'Opens', `in ${duration(opensIn)}`)
+  else set('state', s.stalled ? 'Stalled' : states[s.state], s.reason ?? (opensIn > 0 ? `opens in ${duration(opensIn)}` : ''))
   set('inside', number(s.held + s.offered), `of ${number(s.capacity)}${s.offered ? `, ${number(s.offered)} offered` : ''}`)
   set('queue', number(s.waiting), s.shuffle && opensIn > 0 ? 'shuffled' : '')
   set('rate', first ? rate(1000 * (s.granted - first.granted) / (now - first.at)) : '–', s.rate ? `limit ${s.rate}` : 'no limit')
