@@ -34,7 +34,7 @@ func (r *Reservation) Wait(ctx context.Context, progress func(Status)) error {
 		case status.State == Waiting && progress != nil:
 			progress(status)
 		}
-		if err = r.pollFor(ctx, status.PollAfter); transient(err) {
+		if err = r.pollFor(ctx, min(status.PollAfter, maxWait)); transient(err) {
 			sleep(ctx, backoff(err))
 		} else if err != nil {
 			return err
@@ -43,11 +43,10 @@ func (r *Reservation) Wait(ctx context.Context, progress func(Status)) error {
 	return ctx.Err()
 }
 
-// pollFor spends one advised interval, as much of it as possible in a long poll.
+// pollFor spends an interval in a long poll, so that an early grant is claimed immediately.
 func (r *Reservation) pollFor(ctx context.Context, interval time.Duration) error {
 	end := time.Now().Add(interval)
-	sleep(ctx, interval-maxWait)
-	if err := r.update(ctx, call{method: http.MethodPost, path: "/wait", wait: min(interval, maxWait)}); err != nil {
+	if err := r.update(ctx, call{method: http.MethodPost, path: "/wait", wait: interval}); err != nil {
 		return err
 	}
 	status := r.Status()

@@ -48,7 +48,7 @@ func TestWaitFollowsTheHint(t *testing.T) {
 				return 202, `{"serial":"7","state":"waiting","poll_after_seconds":50}`
 			}).Ref("a", "7")
 			must(t, r.Wait(t.Context(), nil))
-			if want := []int{0, 20, 70, 120, 122, 142}; !slices.Equal(polls[:6], want) || r.Remaining() != 9*time.Second {
+			if want := []int{0, 0, 30, 60, 62, 62}; !slices.Equal(polls[:6], want) || r.Remaining() != 9*time.Second {
 				t.Errorf("parks = %v: polls at %v, want %v; %v remaining", parks, polls, want, r.Remaining())
 			}
 		})

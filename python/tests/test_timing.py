@@ -47,7 +47,7 @@ def test_wait_follows_the_hint(clock, parks):
 
     reservation = Client("127.0.0.1:1").ref("a", "7")
     clock.play(reservation._wait(None, None), respond)
-    assert polls[:4] == [0, 20, 70, 120]
+    assert polls[:4] == [0, 0, 30, 60]
     assert reservation.remaining == pytest.approx(9)
 
 

@@ -183,11 +183,10 @@ class BaseReservation:
                 raise WaitTimeoutError("not granted within the timeout") from failure
 
     def _poll_for(self, interval: float, deadline: float) -> Steps[None]:
-        """Spend one advised interval, as much of it as possible in a long poll."""
-        interval = max(0, min(interval, deadline - now()))
+        """Spend an interval in a long poll, so that an early grant is claimed immediately."""
+        interval = max(0, min(interval, MAX_WAIT_SECONDS, deadline - now()))
         end = now() + interval
-        yield interval - MAX_WAIT_SECONDS
-        yield from self._poll(min(interval, MAX_WAIT_SECONDS), deadline - now() + LAST_POLL_SECONDS)
+        yield from self._poll(interval, deadline - now() + LAST_POLL_SECONDS)
         if self.status.state == "held":  # the lease is counted from the start of the long poll: get a tighter bound
             yield from self._poll(0, deadline - now() + LAST_POLL_SECONDS)
         elif now() < deadline:  # a loaded server may respond early
