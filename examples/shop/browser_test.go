@@ -69,7 +69,6 @@ func TestBrowserKeepsItsPositionAndBuys(t *testing.T) {
 	p.Eval("document.getElementById('position').textContent = '', performance.clearResourceTimings()", nil)
 	p.Await("performance.getEntriesByType('resource').some(request => request.responseStatus === 200)")
 	p.Text("#position", "^12$")
-	p.shows("queue")
 
 	for i, seats := range [][]int{
 		{2, 3, 4}, {5, 6, 7, 8}, {13, 14}, {15, 16, 17}, {20, 21}, {23, 24, 25, 26}, {35, 36}, {48, 49}, {53, 54}, {65, 66, 67}, {70, 71},
@@ -77,6 +76,10 @@ func TestBrowserKeepsItsPositionAndBuys(t *testing.T) {
 	} {
 		if ahead[i].await("cart", "reserve", seats...); i < 12 {
 			ahead[i].expect("bought", "", "pay", seats...)
+		}
+		if i == 8 { // the estimate is based on completed visits
+			p.Text("#estimate", "min")
+			p.shows("queue")
 		}
 	}
 	behind.expect("queue", "", "view")

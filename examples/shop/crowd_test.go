@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,16 +18,16 @@ import (
 
 var full = flag.Bool("full", false, "run TestCrowd with 20,000 buyers and 2,000 seats")
 
-// A scenario is a sale in compressed time. Buyers arrive evenly during arrival.
+// A scenario is a sale in compressed time. Buyers arrive evenly during arrival, and all leave after limit.
 type scenario struct {
-	buyers, seats, capacity int
-	arrival, think, cart    time.Duration
-	faults                  bool
+	buyers, seats, capacity     int
+	arrival, think, cart, limit time.Duration
+	faults                      bool
 }
 
 var (
-	fullSale  = scenario{buyers: 20_000, seats: 2000, capacity: 200, arrival: 10 * time.Second, think: time.Second, cart: 15 * time.Second}
-	shortSale = scenario{buyers: 300, seats: 150, capacity: 30, arrival: time.Second / 2, think: time.Second / 3, cart: 5 * time.Second}
+	fullSale  = scenario{buyers: 20_000, seats: 2000, capacity: 200, arrival: 10 * time.Second, think: time.Second, cart: 15 * time.Second, limit: 2 * patience}
+	shortSale = scenario{buyers: 300, seats: 150, capacity: 30, arrival: time.Second / 2, think: time.Second / 3, cart: 5 * time.Second, limit: patience}
 )
 
 // A visit is what one bot experienced.
@@ -37,6 +38,7 @@ type visit struct {
 	permit                        uint64        // fencing token of the first admission; 0 if unknown
 	checkout                      time.Duration // spent waiting for payments, failed attempts included
 	requests, failures, conflicts int
+	stopped                       func() error // non-nil once the run is over
 	expired                       int
 }
 
@@ -48,6 +50,7 @@ func (v *visit) record(action string, sent time.Time, got view, err error) {
 		v.checkout += time.Since(sent)
 	}
 	switch {
+	case v.stopped() != nil:
 	case err != nil:
 		v.failures++
 	case v.queued.IsZero():
@@ -87,14 +90,16 @@ func (s scenario) play(t testing.TB) []*visit {
 	first, firstServer := d.webServer(flags)
 	second, _ := d.webServer(flags)
 
+	var confirmed atomic.Int64
 	var crowd sync.WaitGroup
 	defer crowd.Wait()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), s.limit)
 	defer cancel()
 	visits, start := make([]*visit, s.buyers), time.Now()
 	for i := range visits {
 		v := &visit{bot: newBot(i, []string{first, second}, s.think)}
 		visits[i], v.observe = v, v.record
+		v.stopped = ctx.Err
 		if s.faults {
 			d.tracePermit(v)
 		}
@@ -103,6 +108,9 @@ func (s scenario) play(t testing.TB) []*visit {
 			v.arrived = time.Now()
 			v.last = v.shop(ctx)
 			v.finished = time.Now()
+			if v.last.Stage == "bought" && confirmed.Add(int64(len(v.last.Seats))) == int64(s.seats) && !s.faults {
+				cancel() // a measurement need not wait a minute for the whole queue to see "sold out"
+			}
 		})
 	}
 	if s.faults {
@@ -114,8 +122,12 @@ func (s scenario) play(t testing.TB) []*visit {
 		}
 	}
 	crowd.Wait()
-	must(t, ctx.Err())
-	d.checkSoldOnce(s.seats, visits)
+	if s.faults {
+		must(t, ctx.Err())
+	}
+	if !errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		d.checkSoldOnce(s.seats, visits)
+	}
 	slices.SortFunc(visits, func(a, b *visit) int { return a.arrived.Compare(b.arrived) })
 	return visits
 }
@@ -180,13 +192,17 @@ func figures(visits []*visit) map[string]float64 {
 		}
 		if v.last.Stage == "bought" {
 			f["orders"]++
-			f["sellout-s"] = max(f["sellout-s"], v.finished.Sub(visits[0].arrived).Seconds())
+			f["seats-sold"] += float64(len(v.last.Seats))
+			f["last-sale-s"] = max(f["last-sale-s"], v.finished.Sub(visits[0].arrived).Seconds())
 		}
 	}
 	for _, v := range patient[:int(f["orders"])] {
 		if v.last.Stage == "bought" {
 			f["fairness-%"] += 100 / f["orders"]
 		}
+	}
+	if len(checkouts) == 0 {
+		return f
 	}
 	slices.Sort(checkouts)
 	for _, percentile := range []int{50, 99} {
@@ -211,12 +227,13 @@ func TestCrowd(t *testing.T) {
 	}
 }
 
-// BenchmarkAdmission plays the full sale without faults, with and without the waiting room.
+// BenchmarkAdmission plays the full sale without faults, with and without the waiting room. A sale that has not sold out
+// within its limit is a result, not a failure: see seats-sold.
 func BenchmarkAdmission(b *testing.B) {
 	for _, capacity := range []int{fullSale.capacity, 0} {
 		b.Run(fmt.Sprint("capacity=", capacity), func(b *testing.B) {
 			s := fullSale
-			s.capacity = capacity
+			s.capacity, s.limit = capacity, 2*time.Minute
 			for unit, value := range figures(s.play(b)) {
 				b.ReportMetric(value, unit)
 			}
