@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -16,7 +17,10 @@ import (
 	"github.com/ticketing-go/ticketing/internal/testdb"
 )
 
-var full = flag.Bool("full", false, "run TestCrowd with 20,000 buyers and 2,000 seats")
+var (
+	full    = flag.Bool("full", false, "run TestCrowd with 20,000 buyers and 2,000 seats")
+	arrival = flag.Duration("arrival", 30*time.Second, "time over which buyers arrive in BenchmarkAdmission")
+)
 
 // A scenario is a sale in compressed time. Buyers arrive evenly during arrival, and all leave after limit.
 type scenario struct {
@@ -230,13 +234,27 @@ func TestCrowd(t *testing.T) {
 // BenchmarkAdmission plays the full sale without faults, with and without the waiting room. A sale that has not sold out
 // within its limit is a result, not a failure: see seats-sold.
 func BenchmarkAdmission(b *testing.B) {
+	_, err := daemonProgram() // the build must not count as server time
+	must(b, err)
 	for _, capacity := range []int{fullSale.capacity, 0} {
 		b.Run(fmt.Sprint("capacity=", capacity), func(b *testing.B) {
 			s := fullSale
 			s.capacity, s.limit = capacity, 2*time.Minute
+			s.arrival = *arrival
+			own, servers := cpuSeconds(b, syscall.RUSAGE_SELF), cpuSeconds(b, syscall.RUSAGE_CHILDREN)
+			b.Cleanup(func() { // runs last: a child's time counts once it has exited
+				b.ReportMetric(cpuSeconds(b, syscall.RUSAGE_SELF)-own, "crowd-cpu-s")
+				b.ReportMetric(cpuSeconds(b, syscall.RUSAGE_CHILDREN)-servers, "servers-cpu-s")
+			})
 			for unit, value := range figures(s.play(b)) {
 				b.ReportMetric(value, unit)
 			}
 		})
 	}
+}
+
+func cpuSeconds(t testing.TB, who int) float64 {
+	var usage syscall.Rusage
+	must(t, syscall.Getrusage(who, &usage))
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano()).Seconds()
 }
