@@ -91,9 +91,10 @@ func (q *Queues) Arrive() error {
 	return q.until(func() (bool, error) { return q.unanswered == 0, nil })
 }
 
-// Idle sends only the periodic re-sends and liveness probes, evenly spaced, for d.
+// Idle sends only the periodic re-sends and liveness probes, evenly spaced, for d. Clients probe only a connection that has been silent
+// for probeInterval, so re-sends take the place of probes.
 func (q *Queues) Idle(d time.Duration) error {
-	perSecond := float64(len(q.waiters))/resendInterval.Seconds() + float64(len(q.clients))/probeInterval.Seconds()
+	perSecond := max(float64(len(q.waiters))/resendInterval.Seconds(), float64(len(q.clients))/probeInterval.Seconds())
 	from, sent := q.poller.now(), 0
 	return q.until(func() (bool, error) {
 		passed := min(q.poller.now()-from, d)
