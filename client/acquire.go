@@ -137,14 +137,11 @@ func (b *Broker) queue(ctx context.Context, r *request, w watch) {
 	for news := false; ; {
 		b.mu.Lock()
 		now, ahead := b.now(), r.ahead
-		left := r.lastCall(true) - now
-		if left <= 0 {
-			left = r.lastCall(r.joined) - now
-		}
+		left, margin := r.untilLastCall(now), r.margin()
 		sleep := min(left, r.refresh(now), maxSleep)
 		b.mu.Unlock()
 		if left <= 0 {
-			b.leave(r, errWaitOver, deadlineMargin)
+			b.leave(r, errWaitOver, max(minMargin, margin+left))
 			return
 		}
 		r.timer.Reset(sleep)

@@ -8,12 +8,38 @@ import (
 const (
 	// callOffLimit is how long a call whose context has ended waits for the server to confirm the cancellation.
 	callOffLimit = 400 * time.Millisecond
-	// deadlineMargin is how long before its deadline a resumable acquire is canceled, so that the confirmation arrives in time.
-	deadlineMargin = 200 * time.Millisecond
+	// A resumable acquire is canceled one round trip plus marginSlack before its deadline, within minMargin and maxMargin, so that
+	// the confirmation arrives in time.
+	marginSlack = 100 * time.Millisecond
+	minMargin   = 200 * time.Millisecond
+	maxMargin   = 500 * time.Millisecond
 )
 
 // errWaitOver is the reason for canceling an acquire that nears its deadline. Unlike other reasons, it yields to a grant.
 var errWaitOver = &Error{Kind: ErrTimeout}
+
+// margin returns how long before its deadline r is canceled if it is resumable. Broker.mu is held.
+func (r *request) margin() time.Duration {
+	if r.session == nil || !r.joined { // a first send is worthwhile for longer: the key may be free
+		return minMargin
+	}
+	return min(max(r.session.roundTrip+marginSlack, minMargin), maxMargin)
+}
+
+// untilLastCall returns how long r may sleep without missing its last call, or at most 0 once that has come. The margin depends
+// on the connection, so it is not read before maxMargin. Broker.mu is held.
+func (r *request) untilLastCall(now instant) time.Duration {
+	if left := r.deadline - maxMargin - now; left > 0 {
+		return left
+	}
+	if left := r.lastCall(true) - now; left > 0 {
+		if r.session == nil || r.written == 0 { // it may yet be sent on a connection with a wider margin
+			return min(left, marginSlack/2)
+		}
+		return left
+	}
+	return r.lastCall(r.joined) - now
+}
 
 // leave ends an acquire for the reason why. One that was sent ends with ErrIndeterminate unless the server confirms the
 // cancellation within limit.

@@ -65,6 +65,9 @@ func (r *request) answeredOn(s *session) {
 		s.leaderGone = 0
 	}
 	if r.question.session == s {
+		if r.question.asked == r.first { // a copy can cross the reply to an earlier frame
+			s.roundTrip = min(s.roundTrip, s.readAt-r.first)
+		}
 		s.inFlight -= s.slots(r)
 		r.question = question{}
 	}

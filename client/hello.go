@@ -30,6 +30,8 @@ type handshake struct {
 	rejected codec.Reason // why the server rejected the probe, if it did
 	leader   string       // as the server named it; empty: it did not
 	resumes  bool         // the server supports resumable acquires
+
+	roundTrip time.Duration // of the probe
 }
 
 // connect returns a usable session with n. Until *baseUntil it assumes that n supports only the base protocol.
@@ -93,7 +95,9 @@ func (b *Broker) shakeHands(n *node, probe string) (*handshake, error) {
 	}
 	timeout := errNoGreeting
 	if h.buf, err = b.logIn(h.conn); err == nil && probe != "" {
+		sent := time.Now()
 		timeout, err = errUnanswered, h.exchange(probe)
+		h.roundTrip = time.Since(sent)
 	}
 	if !stop() {
 		err = timeout

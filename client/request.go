@@ -97,7 +97,7 @@ func (r *request) waitSeconds(now instant, places bool) uint16 {
 // lastCall returns when an acquire stops asking for its key.
 func (r *request) lastCall(resumable bool) instant {
 	if resumable {
-		return r.deadline - deadlineMargin
+		return r.deadline - r.margin()
 	}
 	return r.deadline
 }

@@ -47,10 +47,11 @@ type session struct {
 	admitted  bool    // it is or was usable
 	opened    instant // when it was admitted
 
-	inFlight   int         // used slots of the acquire window
-	quietSince instant     // the last answer, or the write that ended an idle period
-	watchdog   *time.Timer // runs checkLiveness
-	checkAt    instant     // when it fires; 0: it is stopped
+	roundTrip  time.Duration // the shortest seen
+	inFlight   int           // used slots of the acquire window
+	quietSince instant       // the last answer, or the write that ended an idle period
+	watchdog   *time.Timer   // runs checkLiveness
+	checkAt    instant       // when it fires; 0: it is stopped
 
 	ended   bool
 	cause   error
@@ -83,6 +84,7 @@ func newSession(b *Broker, n *node, h *handshake) *session {
 	s := &session{
 		Broker: b, node: n, conn: h.conn, follows: h.leader, wake: make(chan struct{}, 1), gone: make(chan struct{}),
 		places: h.resumes, wire: codec.ClientV1, tokens: map[subject]*request{}, sharing: map[subject][]*request{}, orphans: map[uint64]string{},
+		roundTrip: h.roundTrip,
 	}
 	if s.places {
 		s.wire = codec.ClientV1Places
@@ -197,7 +199,7 @@ func (s *session) append(buf []byte, r *request, now instant, key []byte) []byte
 		if s.timed {
 			s.request.Flags |= codec.Timed
 			if s.request.Wait > 0 {
-				s.request.Wait = r.deadline - deadlineMargin/2 - now
+				s.request.Wait = r.deadline - minMargin/2 - now
 			}
 			if r.set != nil {
 				s.request.Key, s.request.Set = nil, r.set
