@@ -13,14 +13,16 @@ import (
 const StrongTokenBytes = 16
 
 var (
-	commentMarker = regexp.MustCompile("^(#|;|//|```|\\[.*\\]$)")                          // includes code fences and section headings
-	decoration    = regexp.MustCompile(`(?i)^(#[^\pL\pN\s]*|[-=]{3,}|token\s+name)(\s|$)`) // rulers and column headings
+	commentMarker = regexp.MustCompile("^(#|;|//|```|\\[.*\\]$)")                                          // includes code fences and section headings
+	decoration    = regexp.MustCompile(`(?i)^(#[^\pL\pN\s]*|[-=;/*_~+#─]{3,}|token\s+name)(\s|$)`)         // rulers and column headings
+	wordHeading   = regexp.MustCompile(`^\[([A-Z]?[a-z]+|[A-Z]+)([-_.]([A-Z]?[a-z]+|[A-Z]+|\d{1,4}))*\]$`) // of any length
 )
 
 // IsTokenComment reports whether a line of a token file is a comment or decoration. A generated token can start with a comment
-// marker, so a first word of StrongTokenBytes or more is a token, unless it is a ruler.
+// marker, so a first word of StrongTokenBytes or more is a token, unless it is a ruler or a section heading made of words.
 func IsTokenComment(text string) bool {
-	return decoration.MatchString(text) || commentMarker.MatchString(text) && len(strings.Fields(text)[0]) < StrongTokenBytes
+	return decoration.MatchString(text) || wordHeading.MatchString(text) ||
+		commentMarker.MatchString(text) && len(strings.Fields(text)[0]) < StrongTokenBytes
 }
 
 // TokenWarning explains how a token that looks quoted, commented out or assigned is read. It returns "" for other tokens.
