@@ -22,10 +22,11 @@ class ReservationRetriesTest < Minitest::Test
     listener.local_address.inspect_sockaddr
   end
 
-  def respond(socket, status, body = nil)
+  def respond(socket, status, body = nil, gate = nil)
     head = socket.gets("\r\n\r\n")
     socket.read(head[/content-length: (\d+)/i, 1].to_i)
     @requests << head[/\A\S+ \S+/].sub("/v1/reservations", "")
+    gate&.pop
     socket.write("HTTP/1.1 #{status} -\r\nConnection: close\r\nRetry-After: 3\r\n\r\n#{body&.to_json}") if status.is_a?(Integer)
     socket.close unless status == :hang
   end
@@ -55,6 +56,16 @@ class ReservationRetriesTest < Minitest::Test
       assert_predicate ends_after(seconds, call), :held?
       @requests.clear
     end
+  end
+
+  def test_a_long_poll_does_not_use_up_the_lease
+    reply = Queue.new
+    waiter = client(serve(WAITING, [*HELD, reply], HELD)).create(id: "a", keys: "k")
+    call = in_thread { waiter.wait(600) }
+    2.times { @requests.pop }
+    clock.advance(29)
+    reply.close
+    assert_in_delta 30, call.value.remaining
   end
 
   def test_an_interrupted_creation_is_released

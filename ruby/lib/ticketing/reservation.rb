@@ -121,6 +121,8 @@ module Ticketing
     def poll_until(deadline)
       started = Clock.now
       call("wait", wait: (deadline - started - REPLY_SECONDS).clamp(0, [poll_after, LONGEST_POLL_SECONDS].min), deadline: deadline)
+      # The lease is counted from the start of the long poll, so a second poll gives a tighter bound.
+      call("wait", deadline: deadline) if state == :held && Clock.now > started + REPLY_SECONDS
       @outage = nil
       [started + poll_after, deadline].min
     rescue NotConnected, Indeterminate, ReservationError::Busy, ReservationError::Upgrading => error
