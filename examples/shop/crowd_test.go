@@ -19,7 +19,7 @@ import (
 
 var (
 	full    = flag.Bool("full", false, "run TestCrowd with 20,000 buyers and 2,000 seats")
-	arrival = flag.Duration("arrival", 30*time.Second, "time over which buyers arrive in BenchmarkAdmission")
+	arrival = flag.Duration("arrival", time.Minute, "time over which buyers arrive in BenchmarkAdmission")
 )
 
 // A scenario is a sale in compressed time. Buyers arrive evenly during arrival, and all leave after limit.
