@@ -256,7 +256,7 @@ func (s *Server) join() error {
 		s.peerCerts = certs
 		cfg.PeerTLSServer, cfg.PeerTLSClient = certs.ServerConfig(), certs.ClientConfig("")
 	}
-	if mayFollowOnOneProcessor(&s.settings) {
+	if mayFollowOnOneCore(&s.settings) {
 		m.procs.enable()
 	}
 	node, err := raftglue.Start(cfg)

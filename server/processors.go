@@ -20,9 +20,9 @@ type processors struct {
 	snapshots int // being written or restored
 }
 
-// mayFollowOnOneProcessor reports whether a follower has no other work that could delay its heartbeats: an embedding program,
+// mayFollowOnOneCore reports whether a follower has no other work that could delay its heartbeats: an embedding program,
 // HTTP forwarding, TLS handshakes or disk writes. An explicit GOMAXPROCS is always respected.
-func mayFollowOnOneProcessor(cfg *settings.Settings) bool {
+func mayFollowOnOneCore(cfg *settings.Settings) bool {
 	return cfg.OwnsProcess && os.Getenv("GOMAXPROCS") == "" &&
 		cfg.HTTPBind == "" && cfg.TLSCert == "" && cfg.DataDir == "" && cfg.AuditDir == ""
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/ticketing-go/ticketing/settings"
 )
 
-func TestOnlyASteadyFollowerRunsOnOneProcessor(t *testing.T) {
+func TestOnlyASteadyFollowerRunsOnOneCore(t *testing.T) {
 	got := 0
 	p := processors{full: 4, set: func(n int) int { got = n; return 0 }}
 	want := func(state string, n int) {
@@ -36,12 +36,12 @@ func TestFollowerWithOtherWorkKeepsItsProcessors(t *testing.T) {
 		"embedded": {}, "HTTP": {OwnsProcess: true, HTTPBind: "x"}, "TLS": {OwnsProcess: true, TLSCert: "x"},
 		"durable": {OwnsProcess: true, DataDir: "x"}, "audit log": {OwnsProcess: true, AuditDir: "x"}, "plain": {OwnsProcess: true},
 	} {
-		if got := mayFollowOnOneProcessor(&cfg); got != (name == "plain") {
+		if got := mayFollowOnOneCore(&cfg); got != (name == "plain") {
 			t.Errorf("%s: got %v", name, got)
 		}
 	}
 	t.Setenv("GOMAXPROCS", "4")
-	if mayFollowOnOneProcessor(&settings.Settings{OwnsProcess: true}) {
+	if mayFollowOnOneCore(&settings.Settings{OwnsProcess: true}) {
 		t.Error("an explicit GOMAXPROCS is overridden")
 	}
 }

@@ -45,7 +45,7 @@ func TestSpellingsMatchTheirCleanForm(t *testing.T) {
 		"bind=127.0.0.1:7000":                        {"bind = tcp://127.0.0.1:7000/", "bind = 7000\nadmin_bind = 127.0.0.1\nadvertise = 127.0.0.1"},
 		"":                                           {"bind = 127.0.0.1", `data_dir = ""`, "data_dir = # none yet"},
 		"admin_bind=":                                {"admin_bind = off", "admin_bind = None"},
-		"data_dir=/srv/shop/x#1":                    {"data_dir = ~/x#1 # disk", `data_dir = "$HOME/x#1" ; disk`, "data_dir = “/srv/shop/x#1”"},
+		"data_dir=/srv/shop/x#1":                     {"data_dir = ~/x#1 # disk", `data_dir = "$HOME/x#1" ; disk`, "data_dir = “/srv/shop/x#1”"},
 		"client_tokens=$A,$B": {
 			"client_tokens = $A, $B, # two", "client_tokens: [$A,$B]", `client_tokens = ["$A", "$B"]`, "client_tokens: # two\n - $A # old\n - '$B'",
 		},

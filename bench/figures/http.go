@@ -43,7 +43,7 @@ func (c *command) withSale(measure func(*sale) error) error {
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
+	defer func() { _ = os.RemoveAll(dir) }()
 	s := &sale{}
 	s.Fleet, err = fleet.New(fleet.Options{Bin: c.server, Nodes: members, Dir: dir, HTTP: true, Env: []string{"ADMIN_TOKEN=" + token}})
 	if err != nil {
@@ -110,7 +110,7 @@ func (s *sale) enqueue(count int) error {
 	if err != nil {
 		return err
 	}
-	defer talk.Close()
+	defer func() { _ = talk.Close() }()
 	return h.Advance(patience, func(answered int) bool { return answered == count })
 }
 
@@ -172,7 +172,7 @@ func (c *command) parkedPolls(r *report, s *sale) (err error) {
 	if err != nil {
 		return err
 	}
-	defer talk.Close()
+	defer func() { _ = talk.Close() }()
 	if err := h.Advance(patience, func(int) bool {
 		door, _ := s.leader.Semaphore(http.MethodGet, "door", "") // polled again after an error
 		return door.Waiting == count

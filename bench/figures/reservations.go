@@ -50,7 +50,7 @@ func (c *command) reservations(r *report, _ int) error {
 		if err != nil {
 			return err
 		}
-		defer talk.Close()
+		defer func() { _ = talk.Close() }()
 		if began, err = time.Now(), killed.Start(); err != nil {
 			return err
 		}

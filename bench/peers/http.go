@@ -89,7 +89,7 @@ func createAt(target load.Target, conns int, d time.Duration, status int, reques
 		if err != nil {
 			return load.Result{}, err
 		}
-		defer t.Close()
+		defer func() { _ = t.Close() }()
 		return t.Run(target.CPU, d/5, d)
 	})
 }

@@ -2,10 +2,10 @@ package rehearse
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/internal/input"
 )
 
 const scrapeEvery = 200 * time.Millisecond
@@ -13,7 +13,7 @@ const scrapeEvery = 200 * time.Millisecond
 // watchWaiters samples the waiters in the servers' own metrics, until peak is called. peak returns the highest sample, or nil if the
 // admin addresses are unknown.
 func (r *running) watchWaiters(addresses string) (peak func() *int, err error) {
-	admins := input.List(addresses)
+	admins := strings.Fields(strings.ReplaceAll(addresses, ",", " "))
 	for _, addr := range admins {
 		if _, err := waitersAt(addr); err != nil {
 			return nil, fmt.Errorf("%w: cannot read the metrics at %s: %w", ErrOptions, addr, err)
