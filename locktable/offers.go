@@ -12,6 +12,7 @@ type semaphoreEpoch struct {
 	granting   int           // grants in flight
 	unproposed int           // of those, the ones still in the batch
 	lastGrant  time.Duration // when the latest was proposed
+	late       time.Duration // how long after it was due
 	listed     bool          // in salesEpoch.semaphores
 	timer      time.Duration // its earliest entry in salesEpoch.timers; 0 if none is known
 
@@ -31,6 +32,10 @@ const (
 	rateResolution = time.Millisecond
 	// ratePipeline is the time's worth of rate-limited grants that may be in flight. It bounds the burst after a stalled log.
 	ratePipeline = 20 * time.Millisecond
+	// timerLatency is how late a timer usually fires, at most.
+	timerLatency = 2 * time.Millisecond
+	// exactSpacing is the shortest interval that timer latency hardly stretches. Shorter ones make up for it.
+	exactSpacing = 20 * time.Millisecond
 	// openingCheck is how often a future opening is compared with the wall clock, which may be stepped.
 	openingCheck = time.Second
 )
@@ -203,7 +208,7 @@ func (t *Table) mayGrantPermit(now time.Duration, sem *semaphore) bool {
 	if sem.rate.Grants == 0 {
 		return true
 	}
-	group, interval := sem.rate.spacing()
+	group, interval, _ := sem.rate.spacing()
 	return now >= sem.nextGrant() && sem.unproposed < group && sem.granting < group*max(1, int(ratePipeline/interval))
 }
 
@@ -212,14 +217,30 @@ func (s *semaphore) nextGrant() time.Duration {
 	if s.rate.Grants == 0 || s.granted == 0 && s.granting == s.unproposed {
 		return 0
 	}
-	_, interval := s.rate.spacing()
-	return s.lastGrant + interval
+	_, interval, slack := s.rate.spacing()
+	return s.lastGrant + interval - min(s.late, slack)
 }
 
-// spacing divides a rate into groups of grants and the interval between them, such that no period exceeds it.
-func (r Rate) spacing() (group int, interval time.Duration) {
+// startInterval records that a grant is being proposed.
+func (s *semaphore) startInterval(now time.Duration) {
+	if now == s.lastGrant { // the same group
+		return
+	}
+	late := now - s.nextGrant()
+	if late < 0 || late > exactSpacing { // not a timer's latency
+		late = 0
+	}
+	s.lastGrant, s.late = now, late
+}
+
+// spacing divides a rate into groups of grants and the interval between them, such that no period exceeds it. A late group may
+// shorten the next interval by up to slack; the intervals of a period are longer by that much in total, so the bound stays exact.
+func (r Rate) spacing() (group int, interval, slack time.Duration) {
 	slots := int(r.Per / rateResolution)
 	group = (r.Grants + slots - 1) / slots
 	groups := time.Duration(r.Grants / group)
-	return group, (r.Per + groups - 1) / groups
+	if interval = r.Per / groups; interval < exactSpacing {
+		slack = min(timerLatency, interval*3/4)
+	}
+	return group, (r.Per + slack + groups - 1) / groups, slack
 }

@@ -152,7 +152,7 @@ func (t *Table) salesProposed(now time.Duration, f *flight) {
 	for _, e := range f.saleEntries {
 		f.record.Version = FormatReservations
 		if sem := e.paced; sem != nil {
-			sem.lastGrant = now
+			sem.startInterval(now)
 			sem.unproposed--
 			t.selling.review(sem)
 		}

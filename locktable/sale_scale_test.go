@@ -294,3 +294,24 @@ func BenchmarkMillionReservations(b *testing.B) {
 		b.ReportMetric(float64(len(s.Snapshot(nil)))/(1<<20), "snapshot-MiB")
 	})
 }
+
+func TestRateIsReachedWithLateTimers(t *testing.T) {
+	for _, rate := range []int{200, 500, 800, 2501} {
+		s, rnd := newSaleTable(roomy), rand.New(rand.NewPCG(1, 2))
+		s.play(fmt.Sprintf("op sets door capacity=50000 rate=%d", rate), "op pauses door")
+		s.crowd(0, 3*rate)
+		s.play("op resumes door")
+		for end := s.now + 2*time.Second; s.now < end; {
+			at, _ := s.Deadline()
+			s.advance(max(at-s.now, 0) + time.Duration(rnd.Int64N(int64(time.Millisecond))))
+		}
+		if len(s.grants) < 2*rate*98/100 {
+			t.Errorf("rate %d/s: %d grants in 2 s", rate, len(s.grants))
+		}
+		for i := rate; i < len(s.grants); i++ {
+			if micros := s.grants[i].Micros - s.grants[i-rate].Micros; micros < 1e6 {
+				t.Fatalf("rate %d/s: %d grants within %d µs", rate, rate+1, micros)
+			}
+		}
+	}
+}
