@@ -166,6 +166,8 @@ func (k *kept) store(p promise) error {
 
 // finish stores how long the remaining leases run, and unlocks the directory.
 func (k *kept) finish() {
+	// There is no more traffic to provide for. Only the writer may clear recent: a review in progress relies on it.
+	k.withTurn(func() { k.recent = 0 })
 	begun := time.Now()
 	err := k.reviewGrace(func() bool { return time.Since(begun) > diskTimeout/2 })
 	if err = errors.Join(err, k.close()); err != nil {
@@ -196,7 +198,6 @@ func (k *kept) stalled(now time.Duration) time.Duration {
 func (k *kept) stop() {
 	k.decider.turn.Lock()
 	k.stopped.Store(true)
-	k.recent = 0 // no more traffic to provide for
 	close(k.wants)
 	k.decider.turn.Unlock()
 	late := time.NewTimer(diskTimeout)

@@ -135,3 +135,33 @@ func TestGracePeriodCoversEveryRunningLease(t *testing.T) {
 		}
 	})
 }
+
+func TestStopDuringAReviewKeepsALeaseThatTheScanMissed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startTokenNode(t, t.TempDir())
+		n.acquire("earlier", time.Hour)(0)
+		renew := n.acquire("seat", time.Minute)
+		<-time.After(graceReview + time.Second) // the next review may lower the hour
+
+		// The writer runs that review in place of a write. Before its last step, the seat is renewed and the node stops.
+		k, paused, proceed, steps := n.kept, make(chan struct{}), make(chan struct{}), 0
+		interrupted := func() bool {
+			if steps++; steps == locktable.Shards/shardsPerTurn {
+				close(paused)
+				<-proceed
+			}
+			return false
+		}
+		k.keep = func(promise) (promise, error) {
+			err := k.reviewGrace(interrupted)
+			return *k.stored.Load(), err
+		}
+		k.wants <- promise{}
+		<-paused
+		renew(time.Hour)
+		n.stop()
+		close(proceed)
+		<-k.ended
+		n.wantGrace(59*time.Minute, 2*time.Hour)
+	})
+}
