@@ -88,6 +88,8 @@ type decider struct {
 
 	operators operators
 
+	reservationRequests int // unanswered, excluding long polls, which end with their callers
+
 	jobs struct {
 		sync.Mutex
 		list []func()

@@ -19,10 +19,7 @@ const maxReservationRequests = 2 * httpapi.MaxConnections
 var errOverloaded = fmt.Errorf("%w: too many requests are waiting for a commit; retry later", locktable.ErrBusy)
 
 // reservations executes requests of the HTTP API on the lock table.
-type reservations struct {
-	server   *Server
-	inFlight int // excluding long polls, which end with their callers; guarded by the turn
-}
+type reservations struct{ server *Server }
 
 var (
 	reservationOps = map[httpapi.Op]locktable.ReservationOp{
@@ -83,14 +80,18 @@ func (b *reservations) Execute(ctx context.Context, r *httpapi.Request) httpapi.
 // submit runs with the turn. It sends exactly one result to done, which must have room for it.
 func (b *reservations) submit(q *locktable.ReservationRequest, done chan<- httpapi.Result) {
 	d, weight := b.server.decider, 1
+	if d.stopping { // a change that is in flight during the leadership transfer would end with an unknown outcome
+		done <- httpapi.Result{Outcome: httpapi.NotLeader}
+		return
+	}
 	if q.Park {
 		weight = 0
 	}
 	q.Done = func(r locktable.Reservation, err error) {
-		b.inFlight -= weight
+		d.reservationRequests -= weight
 		done <- resultOf(&r, d.unlessProbing(err))
 	}
-	if b.inFlight += weight; b.inFlight > maxReservationRequests {
+	if d.reservationRequests += weight; d.reservationRequests > maxReservationRequests {
 		q.Done(locktable.Reservation{}, errOverloaded)
 		return
 	}
