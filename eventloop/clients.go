@@ -20,7 +20,7 @@ type Client struct {
 const nameless = "-"
 
 // mayUse says whether every key of a request begins as it must. A join that is called off acquires nothing, whatever its key:
-// clients ask with one whether a server knows places (PROTOCOL.md section 9).
+// clients ask with one whether a server knows places (PROTOCOL.md section 10).
 func (c *Client) mayUse(r *codec.Request) bool {
 	if len(c.Prefixes) == 0 || r.CallsOff() {
 		return true

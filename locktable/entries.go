@@ -14,7 +14,7 @@ type Proposer struct {
 }
 
 // StartTerms is what a start entry fixes: the lowest token that may be issued from then on, and a time without grants
-// (CLUSTER.md: grace). The first start entry begins a grace; a later one may end it sooner, and never later.
+// (GUARANTEES.md: grace period). The first start entry begins a grace; a later one may end it sooner, and never later.
 type StartTerms struct {
 	FirstToken Token
 	Grace      time.Duration
