@@ -31,7 +31,7 @@ func tell(op frames.Op, text []byte) string { return fmt.Sprintf("%c%q", op, tex
 
 // headers are the bytes in front of a request's key, by op, and leaseAt where its lease is.
 var (
-	headers = map[byte]int{'A': 11, 'R': 9, 'J': 21, 'X': 10}
+	headers = map[byte]int{'A': 11, 'R': 9, 'J': 21, 'X': 10, 'W': 27}
 	leaseAt = map[byte]int{'A': 2, 'J': 2, 'X': 9}
 )
 
@@ -53,6 +53,9 @@ func verdict(in []byte) (t talk, ok bool) {
 		header, known := headers[rest[0]]
 		if !known {
 			return finish("bad_op", false)
+		}
+		if rest[0] == 'W' && len(rest) >= header {
+			return t, false // its keys are counted, not delimited: the codec's reference decoder covers them
 		}
 		end := -1
 		if len(rest) > header {
