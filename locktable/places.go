@@ -41,6 +41,16 @@ func (t *Table) learnPlaces(now time.Duration, r *Record) {
 	}
 }
 
+// highestPlace bounds the places that may have been given regardless of the clock. After a serial from a clock far in the future,
+// every leader counts on from that serial, and its successor does not know how far.
+func (t *Table) highestPlace(now time.Duration) uint64 {
+	const margin = uint64(placeAhead / time.Microsecond)
+	if serial := t.sales.lastSerial; serial > t.micros(now)+margin {
+		return max(t.lastPlace, serial+margin)
+	}
+	return t.lastPlace
+}
+
 // placeShown is the place that a join shows, 0 if it shows none that counts.
 func (t *Table) placeShown(now time.Duration, a *Acquire) uint64 {
 	if a.Place == 0 || a.Flags&Placed == 0 || planting && planted(PlaceForgotten, t.order) {
@@ -50,7 +60,7 @@ func (t *Table) placeShown(now time.Duration, a *Acquire) uint64 {
 	if clock := t.micros(now); a.Flags&Timed != 0 && dated < clock { // a place does not age while its acquire waits
 		dated = min(dated+uint64(a.Age/time.Microsecond), clock)
 	}
-	if !PlaceCounts(dated, now+t.wall, t.lastPlace) {
+	if !PlaceCounts(dated, now+t.wall, t.highestPlace(now)) {
 		t.counts.PlacesOutOfRange++
 		return 0
 	}
