@@ -30,6 +30,8 @@ type waiter struct {
 
 // rare is what a waiter has only if it waits for a set of keys, or was sent more than once.
 type rare struct {
+	spared bool // its wait ended during a grant that Raft refused, so it may be granted until the next Tick
+
 	links  []link   // of the second and further keys of a set
 	claims []*claim // of further copies of the same acquire
 	joined int      // copies that came since its grant is in flight: undecided acquires
@@ -293,6 +295,10 @@ func (t *Table) requeue(w *waiter) {
 	}
 	t.enqueue(w)
 	at := w.tm.at()
+	if at <= millisUp(t.now) {
+		w.rare = cmp.Or(w.rare, new(rare))
+		w.rare.spared = true
+	}
 	if t.refused && w.flags&Idempotent == 0 && at == due(w.arrived, 0) {
 		c := attemptCommand(w)
 		c.barred = true

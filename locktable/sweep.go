@@ -141,7 +141,7 @@ func (t *Table) orphaned(w *waiter) bool {
 // that ends together with the grace period is in time.
 func (t *Table) overdue(w *waiter) bool {
 	tick := int64(t.now / time.Millisecond)
-	return max(w.tm.at(), t.waits.tick+1) <= tick && tick > millisUp(t.graceOver)
+	return max(w.tm.at(), t.waits.tick+1) <= tick && tick > millisUp(t.graceOver) && (w.rare == nil || !w.rare.spared)
 }
 
 // dismissAll answers every queued acquire, in the order of places. Beyond singlyMost resumable waiters it answers one per session

@@ -205,3 +205,14 @@ func TestTimedPlaceOutlivesTheHour(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusedAttemptOnAFreeKeyIsNotOverdue(t *testing.T) {
+	c := newCrowdTable(t, false)
+	c.free(0)
+	c.settle(0)
+	c.Acquire(0, crowdAcquire(2, 7, 0))
+	r := c.Propose(0)
+	c.Refuse(time.Second, r.By, r.Seq)
+	c.settle(time.Second)
+	c.wantOnlyGrant(7)
+}
