@@ -3,7 +3,7 @@
 // load by load, so that what else the machine does meets both; the figure is the median of the runs' ratios.
 //
 //	go run ./bench/figures --runs 5                    # builds both
-//	go run ./bench/figures --server BIN --write BENCHMARKS.md
+//	go run ./bench/figures --server BIN --write FILE
 //	go run ./bench/figures --old BIN --server BIN      # paired, old against new
 //
 // It refuses to know the server's insides: sockets, /proc and the admin page are all that it reads.
