@@ -201,10 +201,23 @@ func (g *group) clear() {
 	}
 	front := g.front()
 	collect(front)
-	if front == g.id || errors.Is(syscall.Kill(-front, 0), syscall.ESRCH) {
+	if front == g.id || front != 0 && front != unix.Getpgrp() && vanishes(front) {
 		g.bring(unix.Getpgrp())
 	}
 	if typed {
 		syscall.Kill(0, syscall.SIGINT)
+	}
+}
+
+// vanishLimit is how long a killed job may take to exit. Meanwhile its mark is unreadable, but its process group still exists.
+const vanishLimit = 300 * time.Millisecond
+
+// vanishes reports whether a process group is gone within vanishLimit.
+func vanishes(id int) bool {
+	for began := time.Now(); ; time.Sleep(5 * time.Millisecond) {
+		collect(id)
+		if gone := errors.Is(syscall.Kill(-id, 0), syscall.ESRCH); gone || time.Since(began) > vanishLimit {
+			return gone
+		}
 	}
 }
