@@ -106,7 +106,7 @@ func (s *session) answerJoin(r *codec.Reply) error {
 		}
 		return nil
 	}
-	if a.why != nil && a.why != errWaitOver && r.Kind != codec.Busy { // it was called off
+	if a.why != nil && a.why != errWaitOver && r.Kind != codec.Busy { // it was canceled
 		if r.Kind == codec.Granted {
 			s.giveBack(context.Background(), grant{a.key, r.Token, s.sequence}, a.lease)
 		}

@@ -243,7 +243,7 @@ func (t *Table) Release(now time.Duration, r *Release) {
 	t.finish()
 }
 
-// Extend has the lease of the token that r names begin anew: it ends no sooner than it would
+// Extend renews the lease of the token that r names: it ends no sooner than it would
 // have, and no sooner than lease from the commit on. The answer is Extended or NotHeld.
 func (t *Table) Extend(now time.Duration, r *Release, lease time.Duration) {
 	x := *r
