@@ -236,7 +236,10 @@ func TestAPortForClients(t *testing.T) {
 			defer c.Close()
 		}
 	}()
-	console{}.must(t, "", "keys --admin "+l.Addr().String(), exitBad, "is not an admin listener")
+	for range 100 { // the greeting races with the request
+		console{}.must(t, "", "keys --admin "+l.Addr().String(), exitBad, "is not an admin listener")
+		console{}.must(t, "", "keys --admin http://"+l.Addr().String(), exitBad, "is not an admin listener")
+	}
 }
 
 func TestWatch(t *testing.T) {

@@ -98,7 +98,7 @@ func (w *World) pages(at string, asJSON bool) *pages {
 	}
 	p := &pages{nodes: []string{strings.TrimSuffix(at, "/")}, token: sync.OnceValues(w.adminToken), trust: w.Trust, json: asJSON, out: w.Out}
 	over := http.DefaultTransport.(*http.Transport).Clone()
-	over.DialContext = (&net.Dialer{Timeout: dialTime}).DialContext
+	over.DialContext = dialAdmin
 	p.client.Transport = over
 	p.client.CheckRedirect = func(_ *http.Request, before []*http.Request) error {
 		if before[0].Method != http.MethodGet || len(before) > 9 {
@@ -167,10 +167,7 @@ func (p *pages) baseOf(ctx context.Context, node string) (string, error) {
 	if err != nil {
 		return "", usage("%v", err)
 	}
-	resp, err := p.client.Do(r)
-	if err != nil && strings.Contains(err.Error(), "malformed HTTP") { // net/http has no value for it
-		return "", fmt.Errorf("%s is not an admin listener and may be a client port; pass --admin HOST:PORT (port 5280 by default)", node)
-	}
+	resp, err := p.do(r)
 	if err != nil {
 		return "", err
 	}
@@ -218,7 +215,7 @@ func (p *pages) askNode(ctx context.Context, node, method, path string, body any
 	if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
-	resp, err := p.client.Do(r)
+	resp, err := p.do(r)
 	if err != nil {
 		return nil, err
 	}

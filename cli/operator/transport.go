@@ -1,0 +1,53 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+)
+
+// requestFirst is a connection that reads nothing before its first write.
+//
+// A client port greets as soon as it accepts. If net/http reads that greeting before it has sent its request, it logs the bytes and
+// returns an internal error instead of reporting a malformed response.
+type requestFirst struct {
+	net.Conn
+	readable  chan struct{}
+	allowRead func()
+}
+
+func dialAdmin(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := (&net.Dialer{Timeout: dialTime}).DialContext(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	readable := make(chan struct{})
+	return &requestFirst{conn, readable, sync.OnceFunc(func() { close(readable) })}, nil
+}
+
+func (c *requestFirst) Read(p []byte) (int, error) {
+	<-c.readable
+	return c.Conn.Read(p)
+}
+
+func (c *requestFirst) Write(p []byte) (int, error) {
+	defer c.allowRead()
+	return c.Conn.Write(p)
+}
+
+func (c *requestFirst) Close() error {
+	defer c.allowRead()
+	return c.Conn.Close()
+}
+
+// do sends a request, and explains a response that is not HTTP.
+func (p *pages) do(r *http.Request) (*http.Response, error) {
+	resp, err := p.client.Do(r)
+	if err != nil && strings.Contains(err.Error(), "malformed HTTP") { // net/http has no error value for this
+		return nil, fmt.Errorf("%s is not an admin listener and may be a client port; pass --admin HOST:PORT (port 5280 by default)", r.URL.Host)
+	}
+	return resp, err
+}
