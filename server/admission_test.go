@@ -161,13 +161,13 @@ func TestInFlightLastsUntilTheCommit(t *testing.T) {
 	s := eventloop.NewSessionID(0, 0, 1)
 	l := &simLoop{d: d, todo: []offer{acquireOf(s, 1, "k", 0, time.Hour), acquireOf(s, 2, "k", time.Hour, time.Hour)}}
 	l.offerAll()
-	d.decider.do(func() {})
+	d.settle()
 	if n := d.h.admission.acquires.Load(); n == 0 {
 		t.Error("an acquire that is not committed is not in flight")
 	}
 	d.mustCommit()
 	l.must(1)
-	d.decider.do(func() {})
+	d.settle()
 	if n := d.h.admission.acquires.Load(); n != 0 {
 		t.Errorf("%d in flight with a holder and a waiter, want 0", n)
 	}
@@ -189,7 +189,7 @@ func TestTurnedAwayInOrder(t *testing.T) {
 		offered := func(o ...offer) {
 			l.todo = o
 			l.offerAll()
-			d.decider.do(func() {}) // what was handed over has been decided
+			d.settle()
 			l.read()
 		}
 		if refused {

@@ -143,6 +143,13 @@ func TestLeasesEndUnderFullBatches(t *testing.T) {
 	}
 }
 
+// settle returns once all submitted requests have been processed. A job cannot show that: it runs before the requests of its round.
+func (d *desk) settle() {
+	for pending := true; pending; {
+		d.decider.do(func() { pending = d.h.waiting() })
+	}
+}
+
 // commit commits the oldest record that is held, and says whether there was one.
 func (d *desk) commit() (did bool) {
 	d.decider.call(func() {
@@ -352,6 +359,7 @@ func TestSessionEndsWithAGrantInFlight(t *testing.T) {
 	d.h.Disconnected(first)
 	l.todo = []offer{acquireOf(second, 2, "k", time.Hour, time.Hour)}
 	l.offerAll()
+	d.settle() // a commit that precedes the disconnect is the case of TestUndeliveredGrantGoesToTheNextWaiter
 	end := time.Now().Add(wakeLimit)
 	for len(l.got) == 0 || l.got[len(l.got)-1].session != second {
 		if time.Now().After(end) {
@@ -377,7 +385,7 @@ func TestLeaveAnswersWhatIsInFlightFirst(t *testing.T) {
 	l.offerAll()
 	l.todo = []offer{releaseOf(other, 4, 1<<40, "nobody")} // answered at once, behind all of that: a fence
 	l.offerAll()
-	d.decider.do(func() {}) // what was handed over has been decided
+	d.settle()
 	l.read()
 	for _, g := range l.got[1:] {
 		if g.session == s {

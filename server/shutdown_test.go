@@ -23,7 +23,7 @@ func TestStopAnswersEverybody(t *testing.T) {
 	l.must(1)
 	l.todo = []offer{acquireOf(s, 2, "k", time.Hour, time.Hour), acquireOf(s, 3, "l", time.Hour, time.Hour)}
 	l.offerAll()
-	d.decider.do(func() {}) // a job comes before the requests of its round
+	d.settle()
 	d.decider.do(d.decider.stop)
 	l.todo = []offer{acquireOf(s, 4, "m", time.Hour, time.Hour), releaseOf(s, 5, 1, "k")}
 	kinds := map[uint64]codec.Kind{}
