@@ -89,6 +89,7 @@ type decider struct {
 	operators operators
 
 	reservationRequests int // unanswered, excluding long polls, which end with their callers
+	semaphoreChanges    int // unanswered
 
 	jobs struct {
 		sync.Mutex

@@ -14,6 +14,8 @@ const semaphoreRetry = 20 * time.Millisecond
 
 var errSemaphoresNotStored = fmt.Errorf("%w: a standalone node with DATA_DIR needs PERSIST=all for semaphores", locktable.ErrRejected)
 
+var errShuttingDown = fmt.Errorf("%w: the node is shutting down and changed nothing; retry", locktable.ErrBusy)
+
 // semaphores implements admin.Semaphores.
 type semaphores struct{ server *Server }
 
@@ -53,7 +55,7 @@ func (s semaphores) submit(ctx context.Context, q locktable.SemaphoreRequest) (l
 		view = v
 		done <- d.unlessProbing(err)
 	}
-	if !d.inTouch() || !d.call(func() { d.table.SubmitSemaphore(d.now(), &q) }) {
+	if !d.inTouch() || !d.call(func() { d.submitSemaphore(q) }) {
 		return view, locktable.ErrNotLeader
 	}
 	select {
@@ -62,4 +64,19 @@ func (s semaphores) submit(ctx context.Context, q locktable.SemaphoreRequest) (l
 	case <-ctx.Done():
 		return locktable.SemaphoreView{}, fmt.Errorf("the change was not committed in time; outcome unknown: %w", ctx.Err())
 	}
+}
+
+// submitSemaphore runs with the turn. A stopping leader finishes the changes that it has accepted, and accepts no more.
+func (d *decider) submitSemaphore(q locktable.SemaphoreRequest) {
+	done := q.Done
+	if d.stopping {
+		done(locktable.SemaphoreView{}, errShuttingDown)
+		return
+	}
+	d.semaphoreChanges++
+	q.Done = func(v locktable.SemaphoreView, err error) {
+		d.semaphoreChanges--
+		done(v, err)
+	}
+	d.table.SubmitSemaphore(d.now(), &q)
 }

@@ -104,7 +104,7 @@ func (s *Server) waitInFlight() {
 // idle says whether nothing is undecided and nothing waits to be handed over; it is called with the turn.
 func (d *decider) idle() bool {
 	acquires, releases := d.table.Undecided()
-	if acquires > 0 || releases > 0 || d.reservationRequests > 0 {
+	if acquires > 0 || releases > 0 || d.reservationRequests > 0 || d.semaphoreChanges > 0 {
 		return false
 	}
 	for _, l := range d.host.links {
