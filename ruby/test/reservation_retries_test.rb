@@ -68,6 +68,13 @@ class ReservationRetriesTest < Minitest::Test
     assert_in_delta 30, call.value.remaining
   end
 
+  def test_a_renewal_leaves_a_silent_server_before_the_lease_ends
+    cart = client(serve(HELD, :hang), serve(HELD)).create(id: "a", keys: "k")
+    clock.advance(29.8)
+    assert in_thread { cart.renew }.join(Ticketing.const_get(:Transport)::RESPONSE_SECONDS - 1), "still waiting for the silent server"
+    assert_in_delta 30, cart.remaining
+  end
+
   def test_an_interrupted_creation_is_released
     call = in_thread { client(serve(:hang, HELD, 204)).hold(id: "a", keys: "k") { flunk } }
     @requests.pop

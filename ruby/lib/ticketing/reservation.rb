@@ -87,7 +87,7 @@ module Ticketing
     # Renews the lease for +lease+ seconds, by default for its original duration. Never shortens it. Returns self.
     def renew(lease: nil)
       body = {lease_seconds: lease && Terms.duration(:lease, lease, 0..).ceil}.compact
-      call("renew", body: body)
+      call("renew", body: body, fail_over_after: (remaining / 2.0).nonzero?) # the other half is for another address
     end
 
     # Leaves the queue or releases the keys. Succeeds if the reservation has already ended.

@@ -25,9 +25,10 @@ module Ticketing
     end
 
     # Returns the decoded response and the time at which its request was sent. +wait+ is the duration of a long poll.
-    def request(method, path, body: nil, serial: nil, wait: 0, deadline: nil)
+    # +fail_over_after+ shortens the first attempt, in seconds.
+    def request(method, path, body: nil, serial: nil, wait: 0, deadline: nil, fail_over_after: nil)
       poll_end = Clock.now + wait
-      with_failover([deadline, poll_end + @timeout].compact.min) do |endpoint, seconds|
+      with_failover([deadline, poll_end + @timeout].compact.min, fail_over_after) do |endpoint, seconds|
         sent_at = Clock.now
         left = (poll_end - sent_at).round(3).clamp(0, wait)
         query = URI.encode_www_form({serial: serial, wait: left.nonzero?}.compact)
@@ -48,14 +49,14 @@ module Ticketing
 
     private
 
-    def with_failover(deadline)
+    def with_failover(deadline, first_seconds)
       failures = []
       @endpoints.rotate(@endpoints.index(@current)).cycle do |endpoint|
         @current = endpoint
         left = deadline - Clock.now
         break unless left.positive?
 
-        return yield endpoint, left
+        return yield endpoint, [left, (first_seconds if failures.empty?)].compact.min
       rescue NotConnected, Indeterminate => error
         failures << error
         sleep((deadline - Clock.now).clamp(0, rand(RETRY_SECONDS))) if (failures.size % @endpoints.size).zero?
