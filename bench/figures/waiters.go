@@ -15,7 +15,7 @@ import (
 const (
 	waitersPerClient = 1000
 	manyKeys         = 64
-	failoverHold     = 250 * time.Millisecond // how long holders keep a key while the waiters return
+	failoverHold     = time.Millisecond // how long holders keep a key while the waiters return
 	bystanderPause   = 2 * time.Millisecond
 	waitersTimeout   = time.Minute
 )
@@ -42,7 +42,7 @@ var (
 	tenfoldTime   = &definition{load: "10,000,000 waiters, 1 key", figure: "time to queue one, µs", reference: "with 1,000,000", digits: 2}
 	tenfoldMemory = &definition{load: "10,000,000 waiters, 1 key", figure: "peak RSS per waiter, bytes", reference: "with 1,000,000"}
 	returnTime    = &definition{load: "leader killed, 1,000,000 waiters, 64 keys", figure: "time until all have resumed, none lost, s", absolute: true, digits: 2}
-	returnOrder   = &definition{load: "leader killed, keys held for 250 ms", figure: "grants out of FIFO order, worst key", absolute: true}
+	returnOrder   = &definition{load: "leader killed, keys held for 1 ms", figure: "grants out of FIFO order, worst key", absolute: true}
 )
 
 // waiters measures a standalone node with default settings and a million waiters.

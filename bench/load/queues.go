@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -83,8 +84,10 @@ func (q *Queues) Close() {
 // Arrive sends every acquire, and returns when each is queued or granted.
 func (q *Queues) Arrive() error {
 	q.unanswered = len(q.waiters)
-	for i := range q.clients {
-		if err := q.fillWindow(&q.clients[i]); err != nil {
+	// Each client starts with one acquire, in random order. Otherwise the heads of the queues would belong to the clients that
+	// return first after a failover, which would hide overtaking.
+	for _, i := range rand.Perm(len(q.clients)) {
+		if err := q.fillWindow(&q.clients[i], 1); err != nil {
 			return err
 		}
 	}
@@ -203,8 +206,8 @@ func (q *Queues) acquire(i int) {
 	w.pending = true
 }
 
-func (q *Queues) fillWindow(c *queuesClient) error {
-	for ; c.next < len(q.waiters) && c.inFlight < sendWindow; c.next += len(q.clients) {
+func (q *Queues) fillWindow(c *queuesClient, window int) error {
+	for ; c.next < len(q.waiters) && c.inFlight < window; c.next += len(q.clients) {
 		if q.waiters[c.next].token == 0 {
 			q.acquire(c.next)
 		}
@@ -245,7 +248,7 @@ func (q *Queues) take(c *conn, buf []byte) (int, error) {
 		err = q.releaseAfter(0)
 	}
 	if client, _ := q.connsOf(c); err == nil && client.conn != nil {
-		err = q.fillWindow(client)
+		err = q.fillWindow(client, sendWindow)
 	}
 	return n, err
 }
