@@ -45,6 +45,7 @@ type fake struct {
 	mu      sync.Mutex
 	leading bool
 	latest  uint64 // token
+	chances int    // that the fault has had
 	held    map[string]fakeHold
 	queues  map[string][]*fakeWaiter
 	unkept  []byte // changes to be written: for longer than a moment only with the fault hasty
@@ -158,6 +159,15 @@ func (f *fake) campaign() {
 		}
 		f.mu.Unlock()
 	}
+}
+
+// strikes reports whether the fault occurs now: at every nth chance, so that no run goes without it.
+func (f *fake) strikes(fault string, nth int) bool {
+	if f.fault != fault {
+		return false
+	}
+	f.chances++
+	return f.chances%nth == 0
 }
 
 // leader is the file that names the leader.
@@ -291,7 +301,7 @@ func (f *fake) request(header []byte, key string, reply func([]byte)) *fakeWaite
 		case held && h.Token == token:
 			// Nobody notices where nobody waits.
 			waits := slices.ContainsFunc(f.queues[key], func(w *fakeWaiter) bool { return !w.settled })
-			if f.fault != "lost-release" || !waits || rand.IntN(2) > 0 {
+			if !waits || !f.strikes("lost-release", 2) {
 				f.free(key)
 			}
 			reply(frame('R', key, token))
@@ -306,10 +316,10 @@ func (f *fake) request(header []byte, key string, reply func([]byte)) *fakeWaite
 	w := &fakeWaiter{reply: reply, owner: binary.BigEndian.Uint64(header[3:]), key: key,
 		lease: int64(header[2]) * int64(time.Second)}
 	_, held := f.held[key]
-	if f.fault == "silent" && rand.IntN(300) == 0 { // so long that enough is left when the drill's own stalls are taken off
+	if f.strikes("silent", 100) { // so long that enough is left when the drill's own stalls are taken off
 		<-time.After(2 * time.Second)
 	}
-	if f.fault == "double-grant" && rand.IntN(10) == 0 {
+	if held && f.strikes("double-grant", 10) {
 		held = false
 	}
 	switch wait := time.Duration(header[1]) * time.Second; {
@@ -345,7 +355,7 @@ func (f *fake) free(key string) {
 	f.keep(key)
 	for q := f.queues[key]; len(q) > 0; q = f.queues[key] {
 		w := q[0]
-		if f.fault == "fifo" && len(q) > 1 && rand.IntN(2) == 0 {
+		if len(q) > 1 && f.strikes("fifo", 2) {
 			w, q[1] = q[1], q[0]
 		}
 		f.queues[key] = q[1:]
