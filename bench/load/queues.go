@@ -35,7 +35,8 @@ type Queues struct {
 	unanswered int // waiters whose latest acquire has no reply yet
 	grants     int // in all
 	closed     bool
-	cycling    bool // holders release at once and queue again
+	cycling    bool          // holders release at once and queue again
+	hold       time.Duration // with Return: how long holders keep a key
 }
 
 type queuedWaiter struct {
@@ -130,7 +131,7 @@ func (q *Queues) Cycle(d time.Duration) (float64, error) {
 // Return is for after the leader's death: each client re-sends its acquires to the next leader, oldest first. Meanwhile holders
 // release when they have held for hold. It returns when every waiter is back at its place, or granted.
 func (q *Queues) Return(hold time.Duration) error {
-	q.unanswered = len(q.waiters) - q.grants
+	q.unanswered, q.hold = len(q.waiters)-q.grants, hold
 	for i := range q.clients {
 		q.clients[i] = queuesClient{next: i}
 	}
@@ -244,8 +245,8 @@ func (q *Queues) connsOf(c *conn) (*queuesClient, []*conn) {
 
 func (q *Queues) take(c *conn, buf []byte) (int, error) {
 	n, err := q.poller.each(c, buf, q.reply)
-	if err == nil && q.cycling {
-		err = q.releaseAfter(0)
+	if err == nil && (q.cycling || q.hold > 0) { // clients send releases before acquires
+		err = q.releaseAfter(q.hold)
 	}
 	if client, _ := q.connsOf(c); err == nil && client.conn != nil {
 		err = q.fillWindow(client, sendWindow)
