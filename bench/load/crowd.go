@@ -354,6 +354,9 @@ func (c *Crowd) Step(timeout time.Duration) error {
 			timeout = max(0, min(timeout, t[0].at-c.now()))
 		}
 	}
+	if c.redial.dialing() {
+		timeout = min(timeout, redialPoll)
+	}
 	if err := c.poll(timeout, c); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 const (
 	redialFirst = 20 * time.Millisecond
 	redialLast  = 500 * time.Millisecond
+	redialPoll  = time.Millisecond // a finished dial does not wake the poller
 )
 
 // redial makes connections anew, each on a goroutine that ends with it.
@@ -44,6 +45,8 @@ func newRedial(t Target, conns int) redial {
 }
 
 func (r *redial) stop() { r.stopped.Store(true) }
+
+func (r *redial) dialing() bool { return len(r.place)+len(r.done) > 0 }
 
 // address is the leader's, if it is known, or that of the next seed.
 func (r *redial) address() string {
@@ -128,7 +131,11 @@ func (c *Crowd) connectAgain() {
 			r.due = append(r.due, a)
 			continue
 		}
-		r.made++
+		if r.made++; a.addr == r.leader { // the election is over
+			for i := range r.due {
+				r.due[i].at = 0
+			}
+		}
 		a.conn.index, a.conn.node = a.index, r.node(a.addr)
 		c.conns[a.index] = a.conn
 		c.fillWindow(a.conn)
