@@ -54,6 +54,7 @@ func (t *Table) acquire(now, arrived time.Duration, a *Acquire, order uint64) {
 		return
 	}
 	place := t.placeShown(now, a)
+	t.noteReturn(now, a, place)
 	open, no := t.admit(a, keys, place)
 	if no != 0 {
 		t.answerAcquire(a, no)

@@ -14,9 +14,9 @@ func (p position) before(q position) bool {
 }
 
 // eligible is the one rule for who may be granted a key: there is no grace period, the key is free once the entries in flight
-// commit, and neither a connected waiter nor a reservation is ahead. k is nil if the key is not active.
+// commit, and neither a connected waiter nor a reservation is ahead or about to return. k is nil if the key is not active.
 func (t *Table) eligible(name []byte, k *key, at position) bool {
-	if t.grace || k != nil && (!k.free() || k.head != nil && (position{k.head.place, k.head.order}).before(at)) {
+	if t.grace || t.returns.holdsBack(at) || k != nil && (!k.free() || k.head != nil && (position{k.head.place, k.head.order}).before(at)) {
 		return false
 	}
 	return t.selling == nil || !t.reservationAhead(name, at)

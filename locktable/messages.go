@@ -159,6 +159,9 @@ type Limits struct {
 	// MaxResumableWaiters, if above 0, is the only limit of waiters for Placed acquires, new or returning, and they do not count against
 	// MaxTotalWaiters. A set counts once per key. There is no hysteresis.
 	MaxResumableWaiters int
+	// ReturnWindow is how long after the start of an epoch the grants of resumed acquires may be held back, so that older ones can
+	// return first. 0: they are not.
+	ReturnWindow time.Duration
 	// MaxReservations bounds reservations in any state, and their bytes to 384 each on average, without hysteresis. No other limit
 	// counts them or their keys. 0 means DefaultMaxReservations.
 	MaxReservations int

@@ -23,6 +23,8 @@ type stint struct {
 	grace       bool // nothing is granted before graceOver
 	graceOver   time.Duration
 
+	returns returns
+
 	waits  wheel[*waiter]
 	leases wheel[*grant]
 

@@ -14,6 +14,7 @@ type session struct {
 	barred     int32 // of those, the releases that wait for a barrier
 	barredFrom Token // the lowest token that they can mean: the next to be issued when the first of them came
 	silent     bool  // Leave was called
+	returned   bool  // it has resumed an acquire at the start of this epoch
 	// Resumable acquires are listed apart from the others, because there can be too many to walk.
 	plain, resumable sent
 	lines            []*line // in no order that means anything, but the same on every run

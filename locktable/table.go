@@ -135,6 +135,9 @@ func (t *Table) Deadline() (at time.Duration, ok bool) {
 	if t.grace && t.waiting > 0 || t.waking() {
 		at = min(at, t.graceOver)
 	}
+	if until := t.returns.holdUntil; until != 0 {
+		at = min(at, until)
+	}
 	if next := t.leases.next(); next < never && !t.refused {
 		at = min(at, time.Duration(next)*time.Millisecond)
 	}
@@ -162,6 +165,7 @@ func (t *Table) Tick(now time.Duration) (more bool) {
 	if t.now = now; t.sweeping() {
 		t.sweep()
 	}
+	t.endHold(now)
 	if t.grace && now >= t.graceOver {
 		t.endGrace()
 	} else if t.waking() {

@@ -77,6 +77,9 @@ func (m *member) send(r *locktable.Record) {
 	})
 }
 
+// returnWindow bounds how long a new leader delays grants while clients resume their acquires.
+const returnWindow = time.Second
+
 // startRetry is how long after a refused start entry the next one is proposed: Raft refuses all while leadership is
 // being handed over.
 const startRetry = 10 * time.Millisecond

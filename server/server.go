@@ -240,7 +240,7 @@ func (s *Server) limits() locktable.Limits {
 		MaxReservations: s.settings.MaxReservations, MaxReservationLease: s.settings.MaxReservationLease,
 	}
 	if s.settings.Clustered() {
-		l.MaxKeys = maxClusterKeys
+		l.MaxKeys, l.ReturnWindow = maxClusterKeys, returnWindow
 	}
 	return l
 }
