@@ -190,7 +190,7 @@ func benchRows(r *load.Result) [][2]string {
 			rows = append(rows, [2]string{name, fmt.Sprintf(format, args...)})
 		}
 	}
-	add(r.HandOvers > 0, "hand-over", "p50 %s, p99 %s, from a release to the next grant", us(r.HandOverP50), us(r.HandOverP99))
+	add(r.HandOvers > 0, "handoff", "p50 %s, p99 %s, from a release to the next grant", us(r.HandOverP50), us(r.HandOverP99))
 	add(r.RoundTripP50 > 0, "release", "p50 %s", us(r.RoundTripP50))
 	add(r.Arrivals > 0, "arrivals", "%s planned, %s not sent", grouped(int(r.Arrivals)), grouped(int(r.Unsent)))
 	add(r.Busy+r.TimedOut+r.Lost+r.Died > 0, "failures", "%s busy, %s timed out, %s lost; %s holders crashed", grouped(int(r.Busy)), grouped(int(r.TimedOut)),

@@ -119,7 +119,7 @@ func (d *Dialect) Check(ctx context.Context, tx *sql.Tx, key string, token uint6
 // check records token for every key. If repeat is set, it also accepts the token that is already recorded.
 func (d *Dialect) check(ctx context.Context, tx transaction, keys []string, token uint64, repeat bool) error {
 	if token == 0 || token > math.MaxInt64 {
-		return fmt.Errorf("fence: token %d: allowed are 1..%d", token, int64(math.MaxInt64))
+		return fmt.Errorf("fence: token %d is outside the range 1..%d", token, int64(math.MaxInt64))
 	}
 	keys = slices.Compact(slices.Sorted(slices.Values(keys))) // one lock order, so that overlapping sets cannot deadlock
 	var outdated bool
