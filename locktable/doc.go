@@ -41,7 +41,8 @@
 // A waiter stands in the queue of each of its keys, at the place of its arrival, and is granted when it is at the head of
 // all of them and all the keys are free. Arrival order is the same in all queues, so the oldest waiter of all waits for
 // holders only: nothing can deadlock or starve. Two waiters that could both be granted share no key (one would stand
-// behind the other), so a step that frees keys grants them all at once, in order of arrival.
+// behind the other), so a step that frees keys grants them all at once, in order of arrival. A grace period delays
+// these grants, and so does a new leader's wait for returning clients.
 //
 // # Reservations and semaphores
 //
