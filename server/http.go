@@ -9,7 +9,7 @@ import (
 )
 
 // listenHTTP creates the HTTP API. A node without HTTP_BIND has one too, for the requests that other members forward.
-func (s *Server) listenHTTP(loops int) (err error) {
+func (s *Server) listenHTTP(loops int) error {
 	cfg := httpapi.Config{
 		Addr: s.settings.HTTPBind, Clients: httpClients(s.settings.Clients), Hosts: []string{s.settings.NodeName},
 		MaxLease: s.settings.MaxReservationLease, Log: s.log,
@@ -25,9 +25,11 @@ func (s *Server) listenHTTP(loops int) (err error) {
 	if cfg.Addr != "" {
 		cfg.Connections = s.shareDescriptors(loops)
 	}
-	if s.api, err = httpapi.Listen(cfg, &reservations{server: s}); err != nil {
+	api, err := httpapi.Listen(cfg, &reservations{server: s})
+	if err != nil {
 		return claimError(cfg.Addr, err)
 	}
+	s.api = api
 	s.api.SetLeader(httpapi.Leader{Self: !s.settings.Clustered()})
 	return nil
 }

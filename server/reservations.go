@@ -19,7 +19,13 @@ const maxReservationRequests = 2 * httpapi.MaxConnections
 var errOverloaded = fmt.Errorf("%w: too many requests are waiting for a commit; retry later", locktable.ErrBusy)
 
 // reservations executes requests of the HTTP API on the lock table.
-type reservations struct{ server *Server }
+type reservations struct {
+	server *Server
+
+	// With the turn:
+	order     idOrder
+	deletions deletions
+}
 
 var (
 	reservationOps = map[httpapi.Op]locktable.ReservationOp{
@@ -49,8 +55,9 @@ func (b *reservations) Execute(ctx context.Context, r *httpapi.Request) httpapi.
 	if r.Op == httpapi.Lookup {
 		return b.lookup(r.Keys)
 	}
-	q, done := tableRequest(r), make(chan httpapi.Result, 1)
-	if !d.call(func() { b.submit(q, done) }) {
+	q := tableRequest(r)
+	done := make(chan httpapi.Result, 1)
+	if !d.call(func() { b.submit(ctx, r, q, done) }) {
 		return httpapi.Result{Outcome: httpapi.NotLeader}
 	}
 	if r.Wait > 0 {
@@ -78,24 +85,74 @@ func (b *reservations) Execute(ctx context.Context, r *httpapi.Request) httpapi.
 }
 
 // submit runs with the turn. It sends exactly one result to done, which must have room for it.
-func (b *reservations) submit(q *locktable.ReservationRequest, done chan<- httpapi.Result) {
-	d, weight := b.server.decider, 1
-	if d.stopping { // a change that is in flight during the leadership transfer would end with an unknown outcome
-		done <- httpapi.Result{Outcome: httpapi.NotLeader}
-		return
-	}
+func (b *reservations) submit(ctx context.Context, r *httpapi.Request, q *locktable.ReservationRequest, done chan<- httpapi.Result) {
+	d := b.server.decider
+	weight := 1
 	if q.Park {
 		weight = 0
 	}
-	q.Done = func(r locktable.Reservation, err error) {
-		d.reservationRequests -= weight
-		done <- resultOf(&r, d.unlessProbing(err))
-	}
-	if d.reservationRequests += weight; d.reservationRequests > maxReservationRequests {
-		q.Done(locktable.Reservation{}, errOverloaded)
+	switch {
+	case d.reservationRequests+weight > maxReservationRequests:
+		done <- resultOf(&locktable.Reservation{}, errOverloaded)
+		return
+	case b.overtaken(r):
+		done <- httpapi.Result{Outcome: httpapi.Overtaken, Clock: d.now()}
 		return
 	}
-	d.table.SubmitReservation(d.now(), q)
+	d.reservationRequests += weight
+	q.Done = func(v locktable.Reservation, err error) {
+		d.reservationRequests -= weight
+		result := resultOf(&v, d.unlessProbing(err))
+		result.Clock = d.now()
+		done <- result
+	}
+	if r.Op == httpapi.Create || r.Op == httpapi.Delete {
+		b.startInOrder(ctx, r, q)
+		return
+	}
+	b.start(ctx, q)
+}
+
+// overtaken reports whether r is a creation whose caller may have deleted the ID since, here or on an earlier leader.
+func (b *reservations) overtaken(r *httpapi.Request) bool {
+	if r.CallerSeen == nil {
+		return false
+	}
+	deleted := b.deletions.latest(reservationID{r.Client, r.ID})
+	return r.CallerSeen.At < max(deleted, b.server.decider.leadsSince)
+}
+
+// startInOrder starts a creation after the earlier deletions of its ID, and a deletion after the earlier creations.
+func (b *reservations) startInOrder(ctx context.Context, r *httpapi.Request, q *locktable.ReservationRequest) {
+	d := b.server.decider
+	id := reservationID{r.Client, r.ID}
+	if r.Op == httpapi.Delete {
+		b.deletions.record(id, d.now())
+	}
+	respond := q.Done
+	q.Done = func(v locktable.Reservation, err error) {
+		for _, next := range b.order.leave(id) {
+			d.post(next) // Done must not call the table
+		}
+		respond(v, err)
+	}
+	start := func() { b.start(ctx, q) }
+	if b.order.enter(id, r.Op, start) {
+		start()
+	}
+}
+
+// start hands q to the table. It runs with the turn.
+func (b *reservations) start(ctx context.Context, q *locktable.ReservationRequest) {
+	d := b.server.decider
+	switch {
+	case d.stopping: // a change that is in flight during the leadership transfer would end with an unknown outcome
+		q.Done(locktable.Reservation{}, locktable.ErrNotLeader)
+	case q.Op == locktable.PutReservation && ctx.Err() != nil:
+		q.Done(locktable.Reservation{}, ctx.Err())
+	default:
+		d.table.SubmitReservation(d.now(), q)
+	}
 }
 
 func (b *reservations) lookup(keys []string) httpapi.Result {
@@ -130,8 +187,10 @@ func tableRequest(r *httpapi.Request) *locktable.ReservationRequest {
 	if len(r.Prefixes) > 0 { // tokens may share a name without sharing prefixes
 		q.Allow = func(set locktable.KeySet, semaphore string) bool {
 			var keys []string
-			for ; len(set) > 0; set = set[1+len(set.First()):] {
-				keys = append(keys, string(set.First()))
+			for len(set) > 0 {
+				key := set.First()
+				keys = append(keys, string(key))
+				set = set[1+len(key):]
 			}
 			return r.MayUse(keys, semaphore)
 		}
@@ -143,7 +202,8 @@ func tableRequest(r *httpapi.Request) *locktable.ReservationRequest {
 	q.Lot = rand.Uint64()
 	q.Terms = locktable.Terms{Semaphore: r.Semaphore, Queue: r.Queue, Lease: r.Lease, Idle: r.Idle, Claim: r.Claim}
 	for _, k := range r.Keys {
-		q.Terms.Keys = append(append(q.Terms.Keys, byte(len(k))), k...)
+		q.Terms.Keys = append(q.Terms.Keys, byte(len(k)))
+		q.Terms.Keys = append(q.Terms.Keys, k...)
 	}
 	return q
 }

@@ -3,23 +3,15 @@ package server
 import (
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/ticketing-go/ticketing/internal/httpapi"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
 func TestStoppingLeaderDrainsReservationRequests(t *testing.T) {
-	d := newDecider(newHost(1), locktable.Limits{MaxKeys: 8, MaxRecords: maxRecords, MaxEntries: maxEntries}, 1)
-	d.table.Commit(d.now(), d.table.Begin(d.now(), locktable.Proposer{Stint: 1}, locktable.StartTerms{}))
-	backend := &reservations{server: &Server{decider: d}}
-	put := func(id string) <-chan httpapi.Result {
-		done := make(chan httpapi.Result, 1)
-		backend.submit(tableRequest(&httpapi.Request{
-			Op: httpapi.Create, ID: id, Keys: []string{id}, Lease: time.Hour / 2, Idle: time.Hour, Claim: time.Minute,
-		}), done)
-		return done
-	}
+	l := newStalledLeader(t)
+	d := l.server.decider
+	put := func(id string) <-chan httpapi.Result { return l.send(t.Context(), cartRequest(id)) }
 
 	before := put("before")
 	d.stop()

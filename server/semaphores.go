@@ -50,12 +50,16 @@ func (s semaphores) Change(ctx context.Context, q locktable.SemaphoreRequest) (l
 
 func (s semaphores) submit(ctx context.Context, q locktable.SemaphoreRequest) (locktable.SemaphoreView, error) {
 	var view locktable.SemaphoreView
-	d, done := s.server.decider, make(chan error, 1)
+	d := s.server.decider
+	done := make(chan error, 1)
 	q.Done = func(v locktable.SemaphoreView, err error) {
 		view = v
 		done <- d.unlessProbing(err)
 	}
-	if !d.inTouch() || !d.call(func() { d.submitSemaphore(q) }) {
+	if !d.inTouch() {
+		return view, locktable.ErrNotLeader
+	}
+	if !d.call(func() { d.submitSemaphore(q) }) {
 		return view, locktable.ErrNotLeader
 	}
 	select {

@@ -58,13 +58,14 @@ func Listen(cfg Config, backend Backend) (*API, error) {
 	if cfg.Addr == "" {
 		return a, nil
 	}
-	var err error
-	if a.listener, err = connlimit.Listen(cfg.Addr, cfg.Connections); err != nil {
+	listener, err := connlimit.Listen(cfg.Addr, cfg.Connections)
+	if err != nil {
 		return nil, err
 	}
+	a.listener = listener
 	a.mux = a.routes()
 	a.server = &http.Server{
-		Handler: http.HandlerFunc(a.serve), ConnState: a.listener.Track, MaxHeaderBytes: maxHeaderBytes,
+		Handler: http.HandlerFunc(a.serve), ConnState: a.listener.Track, ConnContext: withSocket, MaxHeaderBytes: maxHeaderBytes,
 		ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
 		ErrorLog: slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug),
 	}
@@ -127,7 +128,8 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 	r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
 	if rejected == nil && who != nil && r.ContentLength != 0 {
 		var large bool
-		if large, rejected = a.bufferBody(r); large {
+		large, rejected = a.bufferBody(r)
+		if large {
 			defer a.largeBodies.release()
 		}
 	}

@@ -49,14 +49,27 @@ type Request struct {
 	Queue       bool
 	Lease       time.Duration // Renew: 0 is the reservation's own
 	Idle, Claim time.Duration
+
+	// Create: a Result.Clock of this leader, after which the caller was still waiting for the response. A DELETE since then may
+	// be the caller's own, so the outcome is Overtaken. Older members leave it nil.
+	CallerSeen *Clock
 }
+
+// Clock is a reading of the leader's monotonic clock. It is a struct because gob does not send a pointer to a zero number.
+type Clock struct{ At time.Duration }
 
 // MayUse reports whether the client's prefixes cover all of keys, and the permits of semaphore unless that is empty.
 func (r *Request) MayUse(keys []string, semaphore string) bool {
+	if len(r.Prefixes) == 0 {
+		return true
+	}
 	foreign := func(key string) bool {
 		return !slices.ContainsFunc(r.Prefixes, func(p string) bool { return strings.HasPrefix(key, p) })
 	}
-	return len(r.Prefixes) == 0 || !slices.ContainsFunc(keys, foreign) && (semaphore == "" || !foreign(semaphore+"#"))
+	if semaphore != "" && foreign(semaphore+"#") {
+		return false
+	}
+	return !slices.ContainsFunc(keys, foreign)
 }
 
 // Outcome classifies a Result.
@@ -80,6 +93,7 @@ const (
 	Upgrading
 	Forbidden // by the client's prefixes
 	Invalid   // by the leader's limits
+	Overtaken // Create had no effect; see Request.CallerSeen
 )
 
 // Result is the response to a Request.
@@ -97,6 +111,8 @@ type Result struct {
 	PollAfter time.Duration
 	Blocked   string
 	OpenAt    time.Time
+
+	Clock time.Duration // when the leader responded; 0: unknown
 }
 
 // KeyState is the result of a lookup for one key.

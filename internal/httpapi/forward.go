@@ -48,6 +48,7 @@ type link struct {
 	lastID  atomic.Uint64
 	replies atomic.Uint64 // received so far
 	pending pending[chan Result]
+	clock   leaderClock
 }
 
 func openLink(ctx context.Context, backend Backend) *link {
@@ -73,7 +74,8 @@ func (l *link) run(backend Backend) error {
 	late.Stop()
 	close(l.ready)
 	go func() { l.fail(send(l.ctx, conn, l.calls)) }() // ends with l.ctx
-	for decoder := gob.NewDecoder(in); ; {
+	decoder := gob.NewDecoder(in)
+	for {
 		var r reply
 		if err := decoder.Decode(&r); err != nil {
 			return err
@@ -113,7 +115,9 @@ func (l *link) execute(ctx context.Context, r *Request) Result {
 	if errors.Is(context.Cause(l.ctx), errOldLeader) {
 		return Result{Outcome: Upgrading}
 	}
-	id, heard, done := l.lastID.Add(1), l.replies.Load(), make(chan Result, 1)
+	id := l.lastID.Add(1)
+	heard := l.replies.Load()
+	done := make(chan Result, 1)
 	l.pending.put(id, done)
 	defer l.pending.take(id)
 	if !l.enqueue(ctx, call{id, r}) {
@@ -124,8 +128,10 @@ func (l *link) execute(ctx context.Context, r *Request) Result {
 		return result
 	case <-l.ctx.Done():
 	case <-ctx.Done():
-		if errors.Is(ctx.Err(), context.DeadlineExceeded) && l.replies.Load() == heard && r.Timeout > leaderWait/2 {
-			l.fail(ctx.Err()) // a silent connection may be half-open; the last moments of a retry prove nothing
+		silent := errors.Is(ctx.Err(), context.DeadlineExceeded) && l.replies.Load() == heard
+		waitedLong := r.Timeout > leaderWait/2 // the last moments of a retry prove nothing
+		if silent && waitedLong {
+			l.fail(ctx.Err()) // the connection may be half-open
 		}
 		// An abandoned poll must not claim an offer. Closing the connection also cancels it.
 		prompt, cancel := context.WithTimeout(l.ctx, leaderWait)
@@ -180,7 +186,8 @@ func (a *API) ServeMember(w http.ResponseWriter, r *http.Request) {
 			cancel()
 		}
 	}
-	for decoder := gob.NewDecoder(buffered); ; {
+	decoder := gob.NewDecoder(buffered)
+	for {
 		var c call
 		if decoder.Decode(&c) != nil {
 			return
@@ -204,7 +211,8 @@ func (a *API) ServeMember(w http.ResponseWriter, r *http.Request) {
 // send writes messages until ctx ends or a write fails.
 func send[M any](ctx context.Context, conn io.Writer, messages <-chan M) error {
 	out := bufio.NewWriterSize(conn, sendBuffer)
-	for encoder := gob.NewEncoder(out); ; {
+	encoder := gob.NewEncoder(out)
+	for {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()

@@ -144,3 +144,29 @@ func TestLeadersThatDoNotServe(t *testing.T) {
 		})
 	}
 }
+
+func TestAnOvertakenCreationIsResentOnlyWhileItsCallerWaits(t *testing.T) {
+	const deletedAt = time.Hour
+	for leaves, want := range map[bool]Outcome{false: Held, true: Unknown} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, hangUp := context.WithCancel(t.Context())
+			defer hangUp()
+			var created atomic.Bool
+			f := newFollower(t, leaderThat(func(_ context.Context, r *Request) Result {
+				if r.CallerSeen.At >= deletedAt {
+					created.Store(true)
+					return Result{Outcome: Held}
+				}
+				if leaves {
+					hangUp()
+				}
+				return Result{Outcome: Overtaken, Clock: deletedAt}
+			}))
+			got := f.execute(ctx, &Request{Op: Create})
+			synctest.Wait()
+			if got.Outcome != want || created.Load() == leaves {
+				t.Errorf("caller leaves: %t; outcome %d, created: %t", leaves, got.Outcome, created.Load())
+			}
+		})
+	}
+}

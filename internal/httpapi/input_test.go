@@ -92,7 +92,7 @@ func TestRequestsAreNormalized(t *testing.T) {
 		seen <- r
 		return Result{Outcome: Held, Token: 1<<64 - 2, ExpiresIn: 1999999 * time.Microsecond}
 	}).Addr())
-	want := &Request{Op: Create, Client: "-", ID: "a", Timeout: leaderWait, Keys: []string{"k", "😀"}, Lease: 30 * time.Second, Idle: 300 * time.Second, Claim: 30 * time.Second}
+	want := &Request{Op: Create, Client: "-", ID: "a", Timeout: leaderWait, Keys: []string{"k", "😀"}, Lease: 30 * time.Second, Idle: 300 * time.Second, Claim: 30 * time.Second, CallerSeen: &Clock{}}
 	for _, body := range []string{
 		`{"keys":["k","😀"]}`,
 		`{"keys":["\ud83d\ude00","k"],"semaphore":null,"queue":false,"lease_seconds":30.0,"idle_seconds":300,"claim_seconds":null}`,

@@ -24,6 +24,8 @@ type router struct {
 	open    context.Context
 	close   context.CancelFunc
 	epoch   atomic.Pointer[epoch]
+
+	ownClock leaderClock // for the epochs in which this node leads
 }
 
 // epoch is the period during which this node knows one leader.
@@ -58,48 +60,90 @@ func (r *router) setLeader(l Leader) {
 
 // execute has the leader run req, and retries where that is safe. It returns Unknown after leaderWait without a leader.
 func (r *router) execute(ctx context.Context, req *Request) Result {
-	began := time.Now()
-	until, giveUp := began.Add(req.Wait), began.Add(leaderWait)
+	until := time.Now().Add(req.Wait)
+	giveUp := time.Now().Add(leaderWait)
+	backoff := firstRetry
 	req.Timeout = leaderWait
-	for backoff := firstRetry; ; began = time.Now() {
+	for {
+		began := time.Now()
 		e := r.epoch.Load()
 		result := r.attempt(ctx, e, req)
-		if result.Outcome != NotLeader && (result.Outcome != Unknown || !req.Op.repeatable()) {
+		if !retryable(req.Op, result.Outcome) {
 			return result
 		}
 		if req.Wait > 0 {
 			giveUp = giveUp.Add(time.Since(began)) // time spent parked was not spent without a leader
 		}
-		select {
-		case <-e.ctx.Done():
-			backoff = firstRetry
-		case <-time.After(min(backoff/2+rand.N(backoff/2), time.Until(giveUp))):
-			backoff = min(2*backoff, lastRetry)
-		case <-ctx.Done():
+		if result.Outcome != Overtaken {
+			backoff = e.pause(ctx, backoff, giveUp)
 		}
 		req = new(*req) // the abandoned attempt may still be reading the original
 		req.Wait = max(0, time.Until(until))
 		req.Timeout = leaderWait - max(0, time.Since(until))
-		if ctx.Err() != nil || r.open.Err() != nil || req.Timeout <= 0 || !time.Now().Before(giveUp) {
+		canceled := ctx.Err() != nil || r.open.Err() != nil
+		outOfTime := req.Timeout <= 0 || !time.Now().Before(giveUp)
+		if canceled || outOfTime {
 			return Result{Outcome: Unknown}
 		}
 	}
 }
 
+func retryable(op Op, outcome Outcome) bool {
+	if outcome == Unknown {
+		return op.repeatable()
+	}
+	return outcome == NotLeader || outcome == Overtaken
+}
+
+// pause waits before a retry, at most until the leader changes. It returns the next backoff.
+func (e *epoch) pause(ctx context.Context, backoff time.Duration, giveUp time.Time) time.Duration {
+	jittered := backoff/2 + rand.N(backoff/2)
+	select {
+	case <-e.ctx.Done():
+		return firstRetry
+	case <-time.After(min(jittered, time.Until(giveUp))):
+	case <-ctx.Done():
+	}
+	return min(2*backoff, lastRetry)
+}
+
 func (r *router) attempt(ctx context.Context, e *epoch, req *Request) Result {
 	switch {
 	case e.Self:
-		return r.backend.Execute(ctx, req)
+		return r.ownClock.send(ctx, req, r.backend.Execute)
 	case e.Leader == Leader{}:
 		return Result{Outcome: NotLeader}
 	}
-	e.mu.Lock()
-	if e.link == nil || e.link.ctx.Err() != nil {
-		e.link = openLink(e.ctx, r.backend)
-	}
-	l := e.link
-	e.mu.Unlock()
+	l := e.connect(r.backend)
 	ctx, cancel := context.WithTimeout(ctx, req.Wait+req.Timeout)
 	defer cancel()
-	return l.execute(ctx, req)
+	return l.clock.send(ctx, req, l.execute)
+}
+
+// connect returns the link to the leader, and replaces one that has failed.
+func (e *epoch) connect(backend Backend) *link {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.link == nil || e.link.ctx.Err() != nil {
+		e.link = openLink(e.ctx, backend)
+	}
+	return e.link
+}
+
+// leaderClock is a recent Result.Clock of one leader process.
+type leaderClock struct{ reading atomic.Int64 }
+
+// send executes req. It sends a creation only for a caller that still waits, and sets Request.CallerSeen.
+func (c *leaderClock) send(ctx context.Context, req *Request, execute func(context.Context, *Request) Result) Result {
+	if req.Op == Create {
+		req.CallerSeen = &Clock{time.Duration(c.reading.Load())} // before the check, so that the caller was there afterwards
+		if callerLeft(ctx) {
+			return Result{Outcome: Unknown}
+		}
+	}
+	result := execute(ctx, req)
+	if result.Clock != 0 {
+		c.reading.Store(int64(result.Clock))
+	}
+	return result
 }
