@@ -34,6 +34,8 @@ type consensus struct {
 	leading atomic.Bool   // as told last
 	removed atomic.Bool   // the leader says that this incarnation is no member any more
 
+	storedReads atomic.Uint32 // the value of keyMembersRead; 0: none
+
 	// futures holds the records that Raft has not resolved; unresolved counts them, so that sending never waits.
 	futures    chan proposed
 	unresolved atomic.Int32
@@ -92,6 +94,9 @@ func (n *Node) startConsensus(st *store.State, begin []peers.Member) error {
 	c.back = newComeback(func(id raft.ServerID) bool { _, ok := c.seat(id); return ok })
 	kept, err := newTerms(st.Stable)
 	if err != nil {
+		return fmt.Errorf("starting Raft: %w", err)
+	}
+	if err := n.loadReads(c); err != nil {
 		return fmt.Errorf("starting Raft: %w", err)
 	}
 	c.trans = newTransport(c, kept, n.peerTimeout(), cfg.Logger)

@@ -1,6 +1,7 @@
 package raftglue
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -46,4 +47,49 @@ func TestSuccessorKnowsWhatTheDeadLeaderRead(t *testing.T) {
 			t.Errorf("the successor may write format %d, want 3", got)
 		}
 	})
+}
+
+func TestQuorumRemembersFormatsAcrossRestart(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, after [3]uint8 // what each slot reads; slot 2 stays down after the restart
+		want          uint8
+	}{
+		"format 3":                      {[3]uint8{3, 3, 3}, [3]uint8{3, 3}, 3},
+		"a later format":                {[3]uint8{4, 4, 4}, [3]uint8{4, 4}, 4},
+		"the missing member is older":   {[3]uint8{4, 4, 3}, [3]uint8{4, 4}, 3},
+		"upgraded during the restart":   {[3]uint8{3, 3, 3}, [3]uint8{4, 4}, 3},
+		"one rolled back while stopped": {[3]uint8{4, 4, 4}, [3]uint8{4, 2}, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			virtual(t, func(t *testing.T) {
+				w := durableWorld(t, dir)
+				inDir, reads := w.edit, c.before
+				w.edit = func(slot int, cfg *Config) {
+					inDir(slot, cfg)
+					cfg.Reads = reads[slot]
+				}
+				defer w.stopAll()
+				w.serve()
+				wait(time.Second)
+				reads = c.after
+				for range 2 { // the first restart must not erase the memory
+					w.stopAll()
+					w.start(0)
+					w.start(1)
+					leader := w.led()
+					wait(time.Second)
+					if got := leader.reg.now().Reads; got != c.want {
+						t.Fatalf("the leader may write format %d, want %d", got, c.want)
+					}
+					leader.reg.mu.Lock()
+					tooNew := slices.ContainsFunc(leader.reg.roles, func(r Role) bool { return r.Reads > c.want })
+					leader.reg.mu.Unlock()
+					if tooNew {
+						t.Fatalf("the leader was briefly allowed a format above %d", c.want)
+					}
+				}
+			})
+		})
+	}
 }

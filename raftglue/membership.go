@@ -87,6 +87,7 @@ func (n *Node) runMembership(c *consensus) {
 		case <-n.stop:
 			return
 		}
+		n.storeReads(c)
 		if !c.leading.Load() {
 			n.membership.lost()
 			c.trans.appends.setMembers(nil)
@@ -205,7 +206,7 @@ func (n *Node) probe(c *consensus) (*view, error) {
 	round, commit := time.Now(), c.raft.CommitIndex()
 	self := n.raftID()
 	answers, failures := make([]*peers.Reply, len(cfg.Servers)), make([]error, len(cfg.Servers))
-	ping := &peers.Question{Op: peers.OpPing, Reads: n.membersRead(c)}
+	ping := &peers.Question{Op: peers.OpPing, Reads: n.presumedReads(c)}
 	var wg sync.WaitGroup
 	for i, s := range cfg.Servers {
 		m, err := parseMember(s)
@@ -234,7 +235,7 @@ func (n *Node) probe(c *consensus) (*view, error) {
 	reads := n.cfg.Reads
 	for i, s := range cfg.Servers {
 		s := n.see(s.ID, answers[i], failures[i], round, commit)
-		reads = min(reads, cmp.Or(s.reads, n.membersRead(c)))
+		reads = min(reads, cmp.Or(s.reads, n.presumedReads(c)))
 	}
 	for _, j := range ms.joiners {
 		reads = min(reads, j.reads)
@@ -364,7 +365,9 @@ func (n *Node) register(c *consensus, q *peers.Question, reached bool) (r *peers
 	known = slices.Contains(table, j)
 	if known || reached {
 		ms.joiners[slot] = joiner{j, time.Now(), max(q.Reads, 1)}
-		n.setReads(c, min(n.membersRead(c), max(q.Reads, 1)))
+		if reads := max(q.Reads, 1); reads < n.presumedReads(c) {
+			n.setReads(c, min(n.membersRead(c), reads))
+		}
 		n.wakeMembership()
 	}
 	return &peers.Reply{Cluster: id.cluster, Terms: id.terms, Size: id.size, Hello: &peers.Hello{Slot: slot}}, known
