@@ -116,6 +116,7 @@ func Open(path, client string, slot int) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
+	removeUnfinishedSnapshots(path)
 	d := &Dir{Path: path, lock: lock}
 	if err := d.read(client, slot); err != nil {
 		lock.Close()
@@ -293,7 +294,7 @@ func (d *Dir) openLog(o Options) (*State, error) {
 	}
 	vfs := &logFiles{VFS: o.Files}
 	files := segment.NewFiler(path, vfs)
-	list := &segmentList{files: files}
+	list := &segmentList{files: files, dir: path}
 	w, err := wal.Open(path, wal.WithLogger(o.Log), wal.WithSegmentFiler(files), wal.WithMetaStore(list))
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("opening the log: %w", err), list.Close())
@@ -324,9 +325,6 @@ func (d *Dir) watched(watch *diskWatch, log hclog.Logger) (*State, error) {
 	case string(owner) != string(d.ID.Incarnation[:]):
 		return nil, errStateForeign
 	}
-	for _, unfinished := range withSuffix(filepath.Join(d.Path, snapshotsName), ".tmp") {
-		_ = os.RemoveAll(unfinished) // it only wastes space
-	}
 	snaps, err := raft.NewFileSnapshotStoreWithLogger(d.Path, keepSnapshots, log)
 	if err != nil {
 		return nil, err
@@ -338,7 +336,7 @@ func (d *Dir) watched(watch *diskWatch, log hclog.Logger) (*State, error) {
 	if err := watch.overtaken(snaps); err != nil {
 		return nil, err
 	}
-	return &State{cache, watch, watchedSnapshots{snaps, watch.fail}, watch.size, watch.close}, nil
+	return &State{cache, watch, watchedSnapshots{snaps, d.Path, watch.fail}, watch.size, watch.close}, nil
 }
 
 // Close gives the directory free.

@@ -14,12 +14,14 @@ import (
 type segmentList struct {
 	metadb.BoltMetaDB
 	files types.SegmentFiler
+	dir   string
 }
 
 // Load is part of types.MetaStore.
 func (l *segmentList) Load(dir string) (types.PersistentState, error) {
 	list, err := l.BoltMetaDB.Load(dir)
 	if err == nil && len(list.Segments) > 0 {
+		l.trimSealed(list)
 		err = l.replaceFull(&list)
 	}
 	return list, err

@@ -2,6 +2,7 @@ package store
 
 import (
 	"os"
+	"path/filepath"
 
 	"github.com/hashicorp/raft"
 )
@@ -10,7 +11,18 @@ import (
 // does: its log would grow without end, or it would never catch up. A shortage of descriptors only fails the attempt.
 type watchedSnapshots struct {
 	raft.SnapshotStore
+	dir  string // the data directory
 	fail func(error)
+}
+
+// unfinishedSuffix ends the name of a snapshot's directory until hashicorp/raft has written all of it.
+const unfinishedSuffix = ".tmp"
+
+// removeUnfinishedSnapshots must precede the first write to a locked data directory, because such a snapshot may have filled the disk.
+func removeUnfinishedSnapshots(dir string) {
+	for _, unfinished := range withSuffix(filepath.Join(dir, snapshotsName), unfinishedSuffix) {
+		_ = os.RemoveAll(unfinished) // it only wastes space
+	}
 }
 
 // Create is part of raft.SnapshotStore.
@@ -28,18 +40,20 @@ func (s watchedSnapshots) Create(version raft.SnapshotVersion, index, term uint6
 		}
 		return nil, err
 	}
-	return watchedSink{sink, s.fail}, nil
+	return watchedSink{sink, filepath.Join(s.dir, snapshotsName, sink.ID()+unfinishedSuffix), s.fail}, nil
 }
 
 // watchedSink is a snapshot that is being written.
 type watchedSink struct {
 	raft.SnapshotSink
+	path string
 	fail func(error)
 }
 
 // Write is part of io.Writer.
 func (s watchedSink) Write(b []byte) (n int, err error) {
 	if n, err = s.SnapshotSink.Write(b); err != nil {
+		_ = os.RemoveAll(s.path) // Raft's Cancel keeps what it cannot flush, and others may need the space
 		s.fail(err)
 	}
 	return n, err

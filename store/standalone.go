@@ -28,21 +28,30 @@ func OpenStandalone(path string, o Options, bootstrap func(*Identity, *State) er
 	if err != nil {
 		return nil, nil, err
 	}
-	tokens := &TokenFile{dir: path}
-	if err = tokens.readAnyVersion(); err == nil && tokens.now.Version == tokensVersion {
-		if err = tokens.migrate(o, bootstrap); err != nil {
-			err = fmt.Errorf("DATA_DIR %s: cannot migrate to PERSIST=all (no data was lost): %w", path, err)
-		}
-	}
-	if err != nil {
+	d := &Dir{Path: filepath.Join(path, standaloneName), lock: lock}
+	removeUnfinishedSnapshots(d.Path)
+	if err := migrateIfNeeded(path, o, bootstrap); err != nil {
 		return nil, nil, errors.Join(err, lock.Close())
 	}
-	d := &Dir{Path: filepath.Join(path, standaloneName), lock: lock}
 	st, err := d.recoverStandalone(o)
 	if err != nil {
 		return nil, nil, errors.Join(forStandalone(path, err), lock.Close())
 	}
 	return d, st, nil
+}
+
+func migrateIfNeeded(path string, o Options, bootstrap func(*Identity, *State) error) error {
+	tokens := &TokenFile{dir: path}
+	if err := tokens.readAnyVersion(); err != nil {
+		return err
+	}
+	if tokens.now.Version == logVersion {
+		return nil
+	}
+	if err := tokens.migrate(o, bootstrap); err != nil {
+		return fmt.Errorf("DATA_DIR %s: cannot migrate to PERSIST=all (no data was lost): %w", path, err)
+	}
+	return nil
 }
 
 // migrate builds a complete log next to the token file, then commits by replacing the token file. Until then the token file

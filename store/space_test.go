@@ -1,0 +1,113 @@
+package store
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/hashicorp/raft"
+	wal "github.com/hashicorp/raft-wal"
+)
+
+func setSegmentSize(t *testing.T, bytes int) {
+	before := wal.DefaultSegmentSize
+	wal.DefaultSegmentSize = bytes
+	t.Cleanup(func() { wal.DefaultSegmentSize = before })
+}
+
+func TestOverwritingTheEndOfTheLogWastesNoSegment(t *testing.T) {
+	const segmentBytes, failovers, batch = 1 << 20, 5, 200
+	setSegmentSize(t, segmentBytes)
+	dir := t.TempDir()
+	memberDir(t, dir, 1)
+	d, st, err := startFrom(dir, quietDisk(t))
+	must(t, err)
+	last := uint64(1)
+	for term := range uint64(failovers) {
+		var entries []*raft.Log // empty, so that the index is as large as it can be
+		for i := range uint64(batch + 1) {
+			entries = append(entries, &raft.Log{Index: last + 1 + i, Term: term + 1})
+		}
+		last += batch
+		must(t, st.Log.StoreLogs(entries), st.Log.DeleteRange(last+1, last+1))
+	}
+	segments := withSuffix(filepath.Join(dir, walName), ".wal")
+	wantOneSegment := func(when string) {
+		var total int64
+		for _, path := range segments {
+			info, err := os.Stat(path)
+			must(t, err)
+			total += info.Size()
+		}
+		if total >= 2*segmentBytes {
+			t.Errorf("%s, the log takes %d bytes in segments of %d", when, total, segmentBytes)
+		}
+	}
+	wantOneSegment("after the failovers")
+	must(t, st.Close(), d.Close())
+
+	for _, path := range segments { // as earlier releases left them
+		must(t, os.Truncate(path, segmentBytes))
+	}
+	d, st, err = startFrom(dir, quietDisk(t)) // verifies every entry
+	must(t, err)
+	wantOneSegment("after an upgrade")
+	if got, err := st.Log.LastIndex(); err != nil || got != last {
+		t.Errorf("the log ends at %d, %v; want %d", got, err, last)
+	}
+	must(t, st.Close(), d.Close())
+}
+
+func TestUnfinishedSnapshotIsRemovedBeforeTheFirstWrite(t *testing.T) {
+	member, standalone := t.TempDir(), t.TempDir()
+	memberDir(t, member, 1)
+	migrated(t, standalone)
+	sync := syncDir
+	defer func() { syncDir = sync }()
+	for dir, start := range map[string]func() (*Dir, *State, error){
+		member: func() (*Dir, *State, error) { return startFrom(member, quietDisk(t)) },
+		filepath.Join(standalone, standaloneName): func() (*Dir, *State, error) { return OpenStandalone(standalone, smallDisk(t), firstEntry) },
+	} {
+		unfinished := filepath.Join(dir, snapshotsName, "1-1-1.tmp")
+		must(t, os.MkdirAll(unfinished, 0o700))
+		syncDir = func(path string) error {
+			if exists(unfinished) {
+				return syscall.ENOSPC
+			}
+			return sync(path)
+		}
+		d, st, err := start()
+		must(t, err)
+		must(t, st.Close(), d.Close())
+	}
+}
+
+func TestSnapshotThatDoesNotFitIsRemovedBeforeTheNodeFails(t *testing.T) {
+	dir := t.TempDir()
+	memberDir(t, dir, 1)
+	failed := false
+	o := quietDisk(t)
+	o.Fail = func(error) {
+		failed = true
+		if left := withSuffix(filepath.Join(dir, snapshotsName), ""); len(left) > 0 {
+			t.Errorf("the node fails and leaves %v", left)
+		}
+	}
+	d, st, err := startFrom(dir, o)
+	must(t, err)
+	_, transport := raft.NewInmemTransport("")
+	sink, err := st.Snapshots.Create(raft.SnapshotVersionMax, 1, 1, raft.Configuration{}, 1, transport)
+	must(t, err)
+
+	var limit syscall.Rlimit
+	must(t, syscall.Getrlimit(syscall.RLIMIT_FSIZE, &limit))
+	must(t, syscall.Setrlimit(syscall.RLIMIT_FSIZE, &syscall.Rlimit{Cur: 1 << 20, Max: limit.Max}))
+	_, err = sink.Write(bytes.Repeat([]byte{1}, 2<<20))
+	must(t, syscall.Setrlimit(syscall.RLIMIT_FSIZE, &limit))
+	if err == nil || !failed {
+		t.Errorf("the write returned %v; the node failed: %v", err, failed)
+	}
+	must(t, st.Close(), d.Close())
+}
