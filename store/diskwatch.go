@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -144,7 +145,12 @@ func (d *diskWatch) read(i uint64, l *raft.Log) (err error) {
 			err = fmt.Errorf("entry %d: %w: %v", i, errSpoilt, p)
 		}
 	}()
-	if err := d.wal.GetLog(i, l); errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, wal.ErrClosed) {
+	err = d.wal.GetLog(i, l)
+	// raft-wal can close a deleted segment under a reader. It has published the new segment list by then, so a retry uses that.
+	for errors.Is(err, os.ErrClosed) {
+		err = d.wal.GetLog(i, l)
+	}
+	if errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, wal.ErrClosed) {
 		return err
 	} else if err != nil {
 		return fmt.Errorf("entry %d: %w: %w", i, errSpoilt, err)
