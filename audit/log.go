@@ -57,8 +57,9 @@ type Log struct {
 	lostTo  uint64     // position up to which they did not
 	failing time.Time  // since when nothing can be written; zero: it can
 
-	quit  chan struct{} // closed by Close
-	ended chan struct{} // closed when all is written after that
+	quit  chan struct{}      // closed by Close
+	ended chan struct{}      // closed when all is written after that
+	syncs chan chan struct{} // requests of Sync, each closed when it is done
 
 	lines, gaps atomic.Uint64
 
@@ -89,6 +90,7 @@ func Open(dir string, keep time.Duration, domain func() string, log *slog.Logger
 		return nil, fmt.Errorf("AUDIT_DIR: %w", err)
 	}
 	l := &Log{dir: dir, keep: keep, domain: domain, log: log, room: maxWaitingBytes, quit: make(chan struct{}), ended: make(chan struct{})}
+	l.syncs = make(chan chan struct{})
 	go l.run() // until Close
 	return l, nil
 }
@@ -102,6 +104,32 @@ func (l *Log) Close(ctx context.Context) error {
 	case <-ctx.Done():
 		return fmt.Errorf("AUDIT_DIR: the last events were not written before shutdown: %w", ctx.Err())
 	}
+}
+
+// Sync returns once every earlier event is on disk or counted as a gap. It returns ctx's error if that ends first.
+func (l *Log) Sync(ctx context.Context) error {
+	synced := make(chan struct{})
+	select {
+	case l.syncs <- synced:
+	case <-l.ended:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	select {
+	case <-synced:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Backlogged reports whether unwritten events fill a quarter of the buffer. A caller that can afford to wait then calls Sync,
+// so that no event is dropped.
+func (l *Log) Backlogged() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.full)*waitingBlockBytes >= l.room/4
 }
 
 // Stats may be called by any goroutine.
@@ -222,6 +250,10 @@ func (l *Log) run() {
 			l.write()
 		case <-sync.C:
 			l.sync()
+		case synced := <-l.syncs:
+			l.write()
+			l.sync()
+			close(synced)
 		case <-l.quit:
 			l.write()
 			l.stop()

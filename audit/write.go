@@ -80,6 +80,11 @@ func (l *Log) event(in *reader) {
 		return
 	case aLoss:
 		from, to := in.number(), in.number()
+		l.open()
+		if to < l.seen.position { // a replay dropped events that an earlier start has written
+			return
+		}
+		from = max(from, l.seen.position)
 		if from == to { // ends alone, which gap does not count
 			l.gaps.Add(1)
 		}

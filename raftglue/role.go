@@ -49,6 +49,10 @@ func (n *Node) watchRole(c *consensus) {
 	for {
 		select {
 		case leading = <-c.notify:
+			if leading && n.standalone {
+				// Its start entry depends on the replayed state. If the barrier fails, so does that entry.
+				_ = n.await(c.raft.Barrier(0))
+			}
 			c.leading.Store(leading)
 			if leading {
 				c.elections.Add(1)

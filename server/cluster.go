@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ticketing-go/ticketing/audit"
 	"github.com/ticketing-go/ticketing/codec"
 	"github.com/ticketing-go/ticketing/internal/httpapi"
 	"github.com/ticketing-go/ticketing/locktable"
@@ -28,6 +29,7 @@ type member struct {
 	// notice tells the clients who leads.
 	notice func(l *codec.Leader, self bool)
 	api    *httpapi.API // told who leads; nil: none
+	audit  *audit.Log   // nil: none
 	// skipped, if set, is told that a raised FIRST_TOKEN has skipped the tokens before next.
 	skipped func(next locktable.Token)
 	// terms returns the token floor and the grace period for a start entry.
@@ -48,7 +50,7 @@ type member struct {
 }
 
 func newMember(s *Server) *member {
-	m := &member{decider: s.decider, log: s.log, api: s.api, ready: make(chan struct{}), terms: (*raftglue.Node).Terms}
+	m := &member{decider: s.decider, log: s.log, api: s.api, audit: s.audit, ready: make(chan struct{}), terms: (*raftglue.Node).Terms}
 	m.self = codec.Leader{
 		Addr: s.settings.Advertise, Addr03: s.settings.Advertise03, Addr01: s.settings.Advertise01,
 	}

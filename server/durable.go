@@ -220,8 +220,9 @@ func (s *Server) beginAlone() error {
 			return err
 		}
 		first, s.ownSequence = locktable.Token(file.First()), storedSequence(file.Sequence())
-		if !s.settings.GraceSet {
-			grace = file.Grace()
+		grace, err = s.storeGrace(file)
+		if err != nil {
+			return errors.Join(err, file.Close())
 		}
 		if s.audit != nil { // which has to go on in its file though the host, and so the node, has another name now
 			if s.tokensOf, err = file.Name(s.settings.NodeName); err != nil {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/store"
 )
 
 const (
@@ -16,6 +17,27 @@ const (
 	shardsPerTurn = 8
 )
 
+// chooseGrace returns the grace period of a standalone node's start, given what remains of the one in its data directory.
+func (s *Server) chooseGrace(remaining time.Duration) time.Duration {
+	if !s.settings.GraceSet {
+		return remaining
+	}
+	if s.settings.Grace < remaining {
+		s.log.Warn("GRACE shortens the grace period; leases from before the restart may still be running",
+			"grace", s.settings.Grace, "left", remaining.Round(time.Millisecond))
+	}
+	return s.settings.Grace
+}
+
+// storeGrace returns this start's grace period, once the token file covers it: a restart without GRACE must wait for the rest.
+func (s *Server) storeGrace(file *store.TokenFile) (time.Duration, error) {
+	grace := s.chooseGrace(file.Grace())
+	if !s.settings.GraceSet {
+		return grace, nil
+	}
+	return grace, file.Longest(grace)
+}
+
 // reviewGrace lowers the stored grace period to the longest time that a lease may still run. It runs on the writer
 // goroutine, and gives up as soon as interrupted returns true.
 func (k *kept) reviewGrace(interrupted func() bool) error {
@@ -25,12 +47,17 @@ func (k *kept) reviewGrace(interrupted func() bool) error {
 	k.withTurn(func() {
 		if d.table.Leading() && len(k.waiting) == 0 {
 			// Leases of an earlier start may run until this start's grace period ends.
-			need, holders = max(k.recent, d.table.GraceLeft(d.now())), d.table.Counts().Held > 0
+			need = max(k.recent, d.table.GraceLeft(d.now()))
+			holders = d.table.Counts().Held > 0
 			k.recent = 0
 		}
 	})
 	for first := 0; holders && first < locktable.Shards; first += shardsPerTurn {
-		if need >= worthwhile || interrupted() || !k.withTurn(func() { need = max(need, d.longestLeaseLeft(first)) }) {
+		if need >= worthwhile || interrupted() {
+			return nil
+		}
+		scanned := k.withTurn(func() { need = max(need, d.longestLeaseLeft(first)) })
+		if !scanned {
 			return nil
 		}
 	}
@@ -39,9 +66,11 @@ func (k *kept) reviewGrace(interrupted func() bool) error {
 		// recent covers grants and renewals that the scan missed. Memory is lowered before the disk, so a longer lease
 		// waits for a write that follows this one.
 		stored.lease = max(need, k.recent)
-		if lowered = stored.lease < worthwhile && len(k.waiting) == 0; lowered {
+		lowered = stored.lease < worthwhile && len(k.waiting) == 0
+		if lowered {
 			k.stored.Store(&stored)
-			k.known, k.asked.lease = stored, stored.lease
+			k.known = stored
+			k.asked.lease = stored.lease
 		}
 	})
 	if !lowered {

@@ -11,7 +11,8 @@ import (
 // beginPersistent starts a standalone node with PERSIST=all: a member whose log has one voter. It returns once the log has
 // been replayed, so that clients never see a standalone node that does not lead.
 func (s *Server) beginPersistent() error {
-	m, leading := newMember(s), make(chan struct{}, 1)
+	m := newMember(s)
+	leading := make(chan struct{}, 1)
 	m.self = codec.Leader{}
 	m.notice = func(_ *codec.Leader, self bool) {
 		if self && len(leading) == 0 { // the turn serializes calls
@@ -20,24 +21,28 @@ func (s *Server) beginPersistent() error {
 	}
 	m.terms = func(n *raftglue.Node) (uint64, time.Duration) {
 		first, grace := n.Terms()
-		if s.settings.GraceSet {
-			grace = s.settings.Grace
+		// The log has been replayed. Once it has a start entry, it knows the grace period better than the migration did.
+		if m.hasApplied() {
+			grace = s.decider.table.GraceLeft(s.decider.now())
 		}
-		return max(first, s.settings.FirstToken), grace
+		return max(first, s.settings.FirstToken), s.chooseGrace(grace)
 	}
+	var machine raftglue.Machine = m
 	if s.audit != nil {
+		machine = &auditedReplay{member: m}
 		m.skipped = s.audit.Restored // records a gap, or the audit check would report missing grants
 	}
 	s.member = m
 	s.decider.start()
 	node, err := raftglue.StartStandalone(raftglue.Config{
-		DataDir: s.settings.DataDir, NodeName: s.settings.NodeName, Log: s.log, Machine: m, Reads: locktable.LatestFormat(),
+		DataDir: s.settings.DataDir, NodeName: s.settings.NodeName, Log: s.log, Machine: machine, Reads: locktable.LatestFormat(),
 	})
 	if err != nil {
 		return err
 	}
 	id, _, _ := node.Identity()
-	s.node, s.ownSequence = node, storedSequence(id)
+	s.node = node
+	s.ownSequence = storedSequence(id)
 	m.node.Store(node)
 	close(m.ready)
 	select {
@@ -47,6 +52,11 @@ func (s *Server) beginPersistent() error {
 	case err := <-node.Failed():
 		return err
 	}
+}
+
+// hasApplied reports whether the table has applied a start entry or a snapshot. It is called with the turn.
+func (m *member) hasApplied() bool {
+	return m.starter != [16]byte{} || m.unsure
 }
 
 // start runs the decider's goroutine, unless it is running already.

@@ -17,12 +17,17 @@ var errSnapshotAfterStop = errors.New("server: cannot take a snapshot: the serve
 // CaptureSnapshot implements raftglue.SnapshotStreamer. write holds the table only for short steps.
 func (m *member) CaptureSnapshot() (write func(io.Writer) error, release func()) {
 	var c *locktable.Capture
-	if !m.decider.call(func() { c = m.decider.table.Capture() }) {
+	captured := m.decider.call(func() { c = m.decider.table.Capture() })
+	if !captured {
 		return func(io.Writer) error { return errSnapshotAfterStop }, func() {}
 	}
 	write = func(w io.Writer) error {
 		defer m.procs.duringSnapshot()()
-		return c.Stream(w, m.decider.call)
+		if err := c.Stream(w, m.decider.call); err != nil {
+			return err
+		}
+		m.syncAudit()
+		return nil
 	}
 	return write, func() { m.decider.call(c.Release) }
 }
@@ -51,7 +56,7 @@ func (m *member) Snapshot() func() []byte {
 	return func() []byte {
 		defer release()
 		var b bytes.Buffer
-		if write(&b) != nil {
+		if err := write(&b); err != nil {
 			return nil
 		}
 		return b.Bytes()
