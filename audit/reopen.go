@@ -42,9 +42,10 @@ func replay(s *scanner) (seen resume, size int64, last string, err error) {
 	for {
 		e, err := s.next()
 		var invalid *input.Error
+		edited := errors.As(err, &invalid) && s.text != "" && !strings.Contains(s.text, "\x00") // a power loss leaves zeros instead
 		switch {
-		case errors.As(err, &invalid) && s.text != "" && !strings.Contains(s.text, "\x00"):
-			continue // an edit must not cost the events after it; a power loss leaves zeros instead
+		case edited:
+			continue // an edit must not cost the events after it
 		case invalid != nil, errors.Is(err, io.EOF):
 			return seen, size, s.line.Text + "\n", nil
 		case err != nil:

@@ -24,7 +24,8 @@ func newScanner(file *os.File) *scanner { return &scanner{lines: input.NewScanne
 func (s *scanner) next() (Event, error) {
 	for {
 		line, err := s.lines.Next()
-		if s.text = line.Text; err != nil {
+		s.text = line.Text
+		if err != nil {
 			return Event{}, err
 		}
 		if line.Text[0] == '#' || strings.HasPrefix(line.Text, "//") {
@@ -32,8 +33,11 @@ func (s *scanner) next() (Event, error) {
 		}
 		var e Event
 		var syntax *json.SyntaxError
-		switch err := json.Unmarshal([]byte(line.Text), &e); {
-		case errors.As(err, &syntax) && !line.Terminated && (s.line.Number > 0 || line.Text[0] == '{'):
+		err = json.Unmarshal([]byte(line.Text), &e)
+		cutShort := errors.As(err, &syntax) && !line.Terminated
+		looksLikeAudit := s.line.Number > 0 || line.Text[0] == '{'
+		switch {
+		case cutShort && looksLikeAudit:
 			s.torn = line.Errorf("the last event is incomplete and was skipped")
 			return Event{}, io.EOF
 		case err != nil:

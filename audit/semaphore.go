@@ -35,7 +35,8 @@ func (l *Log) SemaphoreChanged(e *locktable.SemaphoreEvent) {
 		change = []byte("null")
 	}
 	defer l.mu.Unlock() // locked by add
-	if l.add(uint64(e.Next), uint64(e.Next), headBytes+len(change)+len(e.Note)) {
+	fits := l.add(uint64(e.Next), uint64(e.Next), headBytes+len(change)+len(e.Note))
+	if fits {
 		b := appendNumbers(append(l.waiting, aSemaphore), e.Seq, uint64(e.Next), e.Micros)
 		l.waiting = appendText(appendText(b, change), e.Note)
 	}
@@ -77,7 +78,8 @@ func orderChanges(events []Event) {
 	slices.SortFunc(changes, func(a, b Event) int { return cmp.Compare(a.Seq, b.Seq) })
 	for i := range events {
 		if events[i].Event == Semaphore {
-			events[i], changes = changes[0], changes[1:]
+			events[i] = changes[0]
+			changes = changes[1:]
 		}
 	}
 }

@@ -22,7 +22,8 @@ func decodeTimed(buf []byte, r *Request) (n int, err error) {
 		return 0, nil
 	}
 	wait, lease, count := readMillis(buf[1:]), buf[5], int(buf[timedHeader-1])
-	if lease == 0 && wait != 0 || lease > maxLeaseSeconds8 { // both 0 cancel the acquire
+	waitsForNoLease := lease == 0 && wait != 0 // both 0 cancel the acquire
+	if waitsForNoLease || lease > maxLeaseSeconds8 {
 		return 0, ErrBadLease
 	}
 	end, err := timedEnd(buf, count)
@@ -64,7 +65,8 @@ func timedEnd(buf []byte, count int) (end int, err error) {
 		if size > MaxKeyBytes {
 			return 0, ErrBadKey
 		}
-		if end += 1 + size; len(buf) <= end {
+		end += 1 + size
+		if len(buf) <= end {
 			return 0, nil
 		}
 		key := buf[end-size : end]

@@ -29,7 +29,7 @@ func referenceTimed(buf []byte) verdict {
 		r.Flags |= codec.Idempotent
 	}
 	switch {
-	case buf[5] > 250 || r.Lease == 0 && r.Wait > 0:
+	case buf[5] > 250, r.Lease == 0 && r.Wait > 0:
 		return verdict{err: codec.ErrBadLease}
 	case buf[26] < 1 || buf[26] > 16:
 		return verdict{err: codec.ErrBadKey}
@@ -52,7 +52,8 @@ func referenceTimed(buf []byte) verdict {
 		return verdict{err: codec.ErrBadRequest}
 	}
 	end := len(buf) - len(rest)
-	if r.Set = buf[header:end]; buf[26] == 1 {
+	r.Set = buf[header:end]
+	if buf[26] == 1 {
 		r.Key, r.Set = r.Set[1:], nil
 	}
 	return verdict{n: end + 1, r: r}

@@ -72,7 +72,8 @@ func TestSecretRotatesWithoutASignal(t *testing.T) {
 	var leader *fleet.Node
 	stale := func(n *fleet.Node) bool { return strings.Count(n.Log(1<<20), "token file reloaded") < 2 }
 	for deadline := time.Now().Add(time.Minute); leader == nil || slices.ContainsFunc(f.Members, stale); <-time.After(50 * time.Millisecond) {
-		if leader = f.Leader(); time.Now().After(deadline) {
+		leader = f.Leader()
+		if time.Now().After(deadline) {
 			t.Fatal("the token files were not reloaded")
 		}
 	}

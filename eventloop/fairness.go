@@ -67,7 +67,8 @@ func (l *loop) ring() {
 		return
 	}
 	_, err := l.turns.doorbell.WriteString("\n")
-	if l.turns.rung = err == nil; err != nil {
+	l.turns.rung = err == nil
+	if err != nil {
 		l.runLater(&l.turns.timer, turnsPause, l.turns.rings)
 	}
 }
@@ -88,10 +89,13 @@ func (l *loop) nextPass() {
 	l.writeReplies()
 	for left := turnsRequests; left > 0 && len(t.deferred) > 0; left -= max(l.share(), repliesPerWrite) {
 		s := t.deferred[0]
-		t.deferred[0], t.deferred = nil, t.deferred[1:]
-		s.inLine, s.deferred, t.serving = false, false, true
+		t.deferred[0] = nil
+		t.deferred = t.deferred[1:]
+		s.inLine, s.deferred = false, false
+		t.serving = true
 		s.resume()
-		if t.serving = false; s.blocked {
+		t.serving = false
+		if s.blocked {
 			l.runLater(&t.timer, turnsPause, t.rings)
 			return
 		}
@@ -101,7 +105,11 @@ func (l *loop) nextPass() {
 	}
 }
 
-func (l *loop) share() int { return max(passRequests/max(len(l.places)-len(l.free), 1), shareLeast) }
+// share is one session's part of the requests of a pass.
+func (l *loop) share() int {
+	sessions := max(len(l.places)-len(l.free), 1)
+	return max(passRequests/sessions, shareLeast)
+}
 
 // quota is how many frames of so many bytes a session may decode now.
 func (l *loop) quota(bytes int) int {
@@ -119,7 +127,8 @@ func (l *loop) mayDefer(bytes int) bool { return bytes <= maxDeferred && l.kept 
 // deferRest holds what s has not decoded until its next turn.
 func (s *session) deferRest() {
 	t := &s.l.turns
-	s.deferred, s.frameStart, s.frameSpent = true, 0, 0
+	s.deferred = true
+	s.frameStart, s.frameSpent = 0, 0
 	if !s.inLine {
 		s.inLine = true
 		t.deferred = append(t.deferred, s)

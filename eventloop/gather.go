@@ -44,7 +44,8 @@ func (l *loop) leaveClose() {
 
 func (l *loop) leaveGathering() {
 	g := &l.gathering
-	if g.reads++; g.reads == 1 {
+	g.reads++
+	if g.reads == 1 {
 		_ = l.el.Execute(context.Background(), g.task)
 	}
 	if g.reads%gatherMost == 0 {

@@ -52,7 +52,8 @@ func (s *session) helloIsStale() bool {
 }
 
 func (s *session) appendHello(dst []byte) []byte {
-	s.wantsHello, s.helloSeen = true, s.l.e.helloChanges.Load() // before the hello is read, so that no change is missed
+	s.wantsHello = true
+	s.helloSeen = s.l.e.helloChanges.Load() // before the hello is read, so that no change is missed
 	return codec.AppendHello(dst, s.l.e.cfg.Hello())
 }
 

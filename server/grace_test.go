@@ -146,7 +146,8 @@ func TestStopDuringAReviewKeepsALeaseThatTheScanMissed(t *testing.T) {
 		// The writer runs that review in place of a write. Before its last step, the seat is renewed and the node stops.
 		k, paused, proceed, steps := n.kept, make(chan struct{}), make(chan struct{}), 0
 		interrupted := func() bool {
-			if steps++; steps == locktable.Shards/shardsPerTurn {
+			steps++
+			if steps == locktable.Shards/shardsPerTurn {
 				close(paused)
 				<-proceed
 			}
