@@ -105,16 +105,24 @@ func describe(spec *huma.OpenAPI) []byte {
 	}
 	spec.Paths[reservationPath].Put.RequestBody.Content["application/json"].Example = newReservation{Keys: []key{"seat-12", "seat-13"}}
 
-	// API.create enforces these two rules. huma's error for oneOf names no field, and its uniqueItems is quadratic.
+	// API.create enforces these rules: huma's error for a choice names no field, and its uniqueItems is quadratic. The choice is
+	// not a oneOf, which client generators turn into a union without the other fields.
 	create := spec.Components.Schemas.Schema(reflect.TypeFor[newReservation](), false, "")
 	with := func(field, kind string) *huma.Schema {
 		return &huma.Schema{Required: []string{field}, Properties: map[string]*huma.Schema{field: {Type: kind}}}
 	}
-	create.Extensions = map[string]any{"oneOf": []*huma.Schema{with("keys", huma.TypeArray), with("semaphore", huma.TypeString)}}
-	create.Properties["keys"].Extensions = map[string]any{"uniqueItems": true}
+	withSemaphore := with("semaphore", huma.TypeString)
+	create.Extensions = map[string]any{"if": with("keys", huma.TypeArray), "then": &huma.Schema{Not: withSemaphore}, "else": withSemaphore}
+	describeNewKeys(create.Properties["keys"])
 
 	description, _ := json.Marshal(spec) // holds only plain values
 	return description
+}
+
+// describeNewKeys adds the rules for keys that a request acquires.
+func describeNewKeys(keys *huma.Schema) {
+	keys.Extensions = map[string]any{"uniqueItems": true}
+	keys.Items.Extensions = map[string]any{"pattern": `^[^ \r\n]*$`}
 }
 
 // route registers an operation with the options and errors that all have in common.

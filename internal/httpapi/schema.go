@@ -148,8 +148,10 @@ func setLimits(schemas huma.Registry, maxLease time.Duration) {
 	fieldsOf := func(body any) map[string]*huma.Schema {
 		return schemas.Schema(reflect.TypeOf(body), false, "").Properties
 	}
+	// Defaults are given as text, because client generators make a field with a default required, or always send it.
 	bound := func(s *huma.Schema, absent, limit time.Duration) {
-		s.Default, s.Maximum = min(absent, limit).Seconds(), new(limit.Seconds())
+		s.Maximum = new(limit.Seconds())
+		s.Description += fmt.Sprintf(" Default: %.0f.", min(absent, limit).Seconds())
 	}
 	create := fieldsOf(newReservation{})
 	create["keys"].MaxItems = new(maxKeys)
@@ -163,6 +165,6 @@ func setLimits(schemas huma.Registry, maxLease time.Duration) {
 		s.PrecomputeMessages()
 	}
 	for _, response := range []any{reservation{}, keyStates{}, problem{}, fieldError{}} {
-		schemas.Schema(reflect.TypeOf(response), false, "").AdditionalProperties = true // later releases may add fields
+		schemas.Schema(reflect.TypeOf(response), false, "").AdditionalProperties = nil // later releases may add fields
 	}
 }

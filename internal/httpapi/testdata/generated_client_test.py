@@ -1,0 +1,33 @@
+"""Runs a purchase through the client that openapi-python-client generates; see scripts/generators."""
+
+import os
+
+from generated import AuthenticatedClient
+from generated.api.default import (
+    create_reservation,
+    delete_reservation,
+    get_reservation,
+    lookup_keys,
+    renew_reservation,
+    wait_for_reservation,
+)
+from generated.models import KeyList, NewReservation, Renewal
+
+client = AuthenticatedClient(os.environ["TICKETING_URL"], os.environ["TICKETING_CLIENT_TOKEN"], raise_on_unexpected_status=True)
+
+visit = create_reservation.sync("visit", client=client, body=NewReservation(semaphore="door"))
+assert visit.state == "held", visit
+cart = create_reservation.sync("cart", client=client, body=NewReservation(keys=["seat"], lease_seconds=600))
+assert cart.expires_in_seconds > 300, cart
+taken = create_reservation.sync("next", client=client, body=NewReservation(keys=["seat"]))
+assert (taken.code, taken.keys) == ("unavailable", ["seat"]), taken
+waiter = create_reservation.sync("next", client=client, body=NewReservation(keys=["seat"], queue=True), wait=0.01)
+assert waiter.state == "waiting", waiter
+assert lookup_keys.sync(client=client, body=KeyList(["seat"])).keys["seat"] == "held"
+assert renew_reservation.sync("cart", client=client).token == cart.token
+assert renew_reservation.sync("cart", client=client, body=Renewal(lease_seconds=1800)).expires_in_seconds > 600
+assert delete_reservation.sync_detailed("cart", client=client, serial=cart.serial).status_code == 204
+assert get_reservation.sync("cart", client=client).code == "not_found"
+assert int(wait_for_reservation.sync("next", client=client, serial=waiter.serial, wait=30).token) > int(cart.token)
+for name in ("next", "visit"):
+    delete_reservation.sync(name, client=client)
