@@ -9,6 +9,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/admin/answer"
 	"github.com/ticketing-go/ticketing/audit"
+	"github.com/ticketing-go/ticketing/internal/input"
 )
 
 // audit is GET /audit: what this node has written, as lines of JSON.
@@ -64,5 +65,5 @@ func parseTime(given string) (time.Time, error) {
 	if seconds, err := strconv.ParseInt(given, 10, 64); err == nil {
 		return time.Unix(seconds, 0), nil
 	}
-	return time.Parse(time.RFC3339, given)
+	return input.Time(given)
 }

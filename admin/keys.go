@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/admin/answer"
+	"github.com/ticketing-go/ticketing/internal/input"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -202,7 +203,8 @@ func readLimit(w http.ResponseWriter, q url.Values, fallback int) (int, bool) {
 	if q.Get("limit") == "" {
 		return fallback, true
 	}
-	n, err := strconv.Atoi(q.Get("limit"))
+	var n int
+	err := input.SetCount(&n, q.Get("limit"))
 	if err != nil || n < 1 || n > keysMost {
 		http.Error(w, "limit must be 1.."+strconv.Itoa(keysMost), http.StatusBadRequest)
 		return 0, false

@@ -117,7 +117,11 @@ func TestOnlyProbesWorkWithoutTLS(t *testing.T) {
 		{"/status", "kube-probe/1.31", false}, {"/healthz", "Go-http-client/1.1", false},
 	} {
 		plain, secure := status("http", c.path, c.agent), status("https", c.path, c.agent)
-		if secure == http.StatusBadRequest || c.served && plain != secure || !c.served && plain != http.StatusBadRequest {
+		wantPlain := http.StatusBadRequest
+		if c.served {
+			wantPlain = secure
+		}
+		if secure == http.StatusBadRequest || plain != wantPlain {
 			t.Errorf("%+v: status %d over HTTP, %d over HTTPS", c, plain, secure)
 		}
 	}

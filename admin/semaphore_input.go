@@ -6,13 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/ticketing-go/ticketing/admin/answer"
+	"github.com/ticketing-go/ticketing/internal/input"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -27,7 +29,8 @@ func readSemaphoreRequest(body io.Reader, q *locktable.SemaphoreRequest) error {
 	case locktable.CloseSemaphore:
 		var given answer.SemaphoreClose
 		err := decodeOptional(body, &given)
-		if q.Reason = given.Reason; strings.ContainsFunc(q.Reason, unicode.IsControl) {
+		q.Reason = given.Reason
+		if strings.ContainsFunc(q.Reason, unicode.IsControl) {
 			return errors.New("reason must not contain control characters")
 		}
 		return err
@@ -36,15 +39,47 @@ func readSemaphoreRequest(body io.Reader, q *locktable.SemaphoreRequest) error {
 	}
 }
 
+// typedValue is a JSON string, or the text of another JSON value, so that 1000 and "1,000" are parsed alike.
+type typedValue string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (v *typedValue) UnmarshalJSON(text []byte) error {
+	if text[0] == '"' {
+		return json.Unmarshal(text, (*string)(v))
+	}
+	*v = typedValue(text)
+	return nil
+}
+
+// typedChange is answer.SemaphoreChange as people write it.
+type typedChange struct {
+	Capacity *typedValue `json:"capacity"`
+	Rate     *string     `json:"rate"`
+	OpenAt   *string     `json:"open_at"`
+	Shuffle  *typedValue `json:"shuffle"`
+}
+
 func readSemaphoreChange(body io.Reader, q *locktable.SemaphoreRequest) error {
-	var given answer.SemaphoreChange
+	var given typedChange
 	if err := decodeOptional(body, &given); err != nil {
 		return err
 	}
-	if given == (answer.SemaphoreChange{}) {
+	if given == (typedChange{}) {
 		return errors.New("body must name capacity, rate, open_at or shuffle")
 	}
-	q.Capacity, q.Shuffle = given.Capacity, given.Shuffle
+	if given.Capacity != nil {
+		q.Capacity = new(int)
+		if err := input.SetCount(q.Capacity, string(*given.Capacity)); err != nil {
+			return fmt.Errorf("capacity %w", err)
+		}
+	}
+	if given.Shuffle != nil {
+		on, err := input.Bool(string(*given.Shuffle))
+		if err != nil {
+			return fmt.Errorf("shuffle %w", err)
+		}
+		q.Shuffle = &on
+	}
 	if given.Rate != nil {
 		rate, err := parseRate(*given.Rate)
 		if err != nil {
@@ -80,19 +115,24 @@ func decodeOptional(body io.Reader, into any) error {
 	return err
 }
 
-var rateUnits = map[string]time.Duration{"s": time.Second, "sec": time.Second, "m": time.Minute, "min": time.Minute}
+// rateParts splits 50/s and 50 per second.
+var rateParts = regexp.MustCompile(`^(.+?)(?:/| per ) *([A-Za-z]+)$`)
 
 // parseRate rejects 0/s, which reads as a pause and would mean no limit.
 func parseRate(text string) (locktable.Rate, error) {
-	if text == "off" {
+	text = input.Value(text)
+	if input.IsOff(text) || slices.Contains([]string{"unlimited", "no limit", "-"}, strings.ToLower(text)) { // as they are displayed
 		return locktable.Rate{}, nil
 	}
-	count, unit, _ := strings.Cut(text, "/")
-	grants, err := strconv.Atoi(count)
-	if err != nil || grants < 1 || grants > locktable.MaxSemaphoreRate || rateUnits[unit] == 0 {
-		return locktable.Rate{}, fmt.Errorf("rate %.40q must be N/s or N/m with N from 1 to %d, or off", text, locktable.MaxSemaphoreRate)
+	if parts := rateParts.FindStringSubmatch(text); parts != nil {
+		grants, isCount := input.Count(parts[1])
+		per, _ := input.Duration("1"+parts[2], 0)
+		inRange := isCount && grants >= 1 && grants <= locktable.MaxSemaphoreRate
+		if inRange && (per == time.Second || per == time.Minute) {
+			return locktable.Rate{Grants: int(grants), Per: per}, nil
+		}
 	}
-	return locktable.Rate{Grants: grants, Per: rateUnits[unit]}, nil
+	return locktable.Rate{}, fmt.Errorf("rate %.40q must be N/s or N/m with N from 1 to %d, or unlimited", text, locktable.MaxSemaphoreRate)
 }
 
 // maxOpenYears keeps a countdown within the range of time.Duration.
@@ -100,20 +140,27 @@ const maxOpenYears = 100
 
 // parseOpenAt returns the zero time for "now", which opens the semaphore whatever the clock shows.
 func parseOpenAt(text string, now time.Time) (time.Time, error) {
-	if text == "now" {
+	text, _, _ = strings.Cut(input.Value(text), " (in ") // the countdown that the CLI prints
+	if strings.EqualFold(text, "now") {
 		return time.Time{}, nil
 	}
-	at, err := time.Parse(time.RFC3339, text)
-	if strings.HasPrefix(text, "+") {
-		var delay time.Duration
-		delay, err = time.ParseDuration(text)
-		at = now.Add(delay).Truncate(time.Millisecond)
-	}
-	if err != nil {
-		return at, fmt.Errorf("open_at %.40q must be RFC 3339 with a zone (2027-01-10T10:00:00+01:00), a delay (+10m) or now", text)
+	at, ok := timeOrDelay(text, now)
+	if !ok {
+		return at, fmt.Errorf("open_at %.40q must be a time with a zone (2027-01-10T10:00+01:00), a delay (+10m) or now", text)
 	}
 	if at.After(now.AddDate(maxOpenYears, 0, 0)) {
 		return at, fmt.Errorf("open_at %.40q is more than %d years ahead", text, maxOpenYears)
 	}
 	return at, nil
+}
+
+func timeOrDelay(text string, now time.Time) (time.Time, bool) {
+	for _, prefix := range []string{"+", "in "} {
+		if rest, found := strings.CutPrefix(text, prefix); found {
+			delay, ok := input.Duration(rest, 0)
+			return now.Add(delay).Truncate(time.Millisecond), ok
+		}
+	}
+	at, err := input.Time(text)
+	return at, err == nil
 }

@@ -72,7 +72,7 @@ func (p *pages) changeSemaphore(op locktable.SemaphoreOp) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		by, _, _ := net.SplitHostPort(operatorOf(r))
 		q := locktable.SemaphoreRequest{Op: op, Name: semaphoreName(r), Note: by}
-		if err := readSemaphoreRequest(r.Body, &q); err != nil {
+		if err := cmp.Or(readSemaphoreRequest(r.Body, &q), p.checkNewName(&q)); err != nil {
 			semaphoreError(w, q.Name, fmt.Errorf("%w: %w", locktable.ErrInvalid, err))
 			return
 		}
@@ -89,6 +89,17 @@ func (p *pages) changeSemaphore(op locktable.SemaphoreOp) http.HandlerFunc {
 		}
 		writeJSON(w, semaphoreOf(&v))
 	}
+}
+
+// checkNewName rejects a carriage return in the name of a new semaphore. Earlier releases accepted it.
+func (p *pages) checkNewName(q *locktable.SemaphoreRequest) error {
+	if q.Op != locktable.SetSemaphore || !strings.Contains(q.Name, "\r") {
+		return nil
+	}
+	if _, exists := p.semaphores.Get(q.Name); exists {
+		return nil
+	}
+	return errors.New("name must not contain line breaks")
 }
 
 // semaphoreName also accepts /semaphores/-?name=NAME, because browsers remove the names . and .. from a path even when escaped.

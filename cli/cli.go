@@ -149,7 +149,7 @@ func unknown(c *cobra.Command, args []string) error {
 	if like := c.SuggestionsFor(args[0]); len(like) > 0 {
 		return usage("unknown command %q: did you mean %s?", args[0], strings.Join(like, " or "))
 	}
-	return usage("unknown command %q: see ticketing --help", args[0])
+	return usage("unknown command %q: see %s --help", args[0], c.CommandPath())
 }
 
 // unknownFlag is for what is no flag, and suggests one.
@@ -157,6 +157,9 @@ func unknownFlag(c *cobra.Command, err error) error {
 	var no *pflag.NotExistError
 	if !errors.As(err, &no) {
 		return err
+	}
+	if words := c.Flags().Args(); c.HasSubCommands() && len(words) > 0 { // the flag is one of the command that was meant
+		return unknown(c, words)
 	}
 	name, given := no.GetSpecifiedName(), "--"+no.GetSpecifiedName()
 	if short := no.GetSpecifiedShortnames(); short != "" { // -wait, which would be five short ones

@@ -305,8 +305,8 @@ func (w *World) releaseCommand() *cobra.Command {
 			"old TOKEN can match a new holder. To release another client's lock, see ticketing release --force --help.\n" + keysHelp,
 		RunE: func(c *cobra.Command, args []string) error {
 			o := outcome{Key: args[0], Outcome: "invalid_input"}
-			token, err := strconv.ParseUint(args[1], 10, 64)
-			if err != nil {
+			token, ok := input.Count(args[1])
+			if !ok {
 				return w.conclude(&f, o, usage("token %q: want the number that ticketing acquire printed", args[1]))
 			}
 			b, err := w.connect(&f)

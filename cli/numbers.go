@@ -14,19 +14,7 @@ import (
 type countFlag[T int | uint64] struct{ value *T }
 
 // Set implements pflag.Value.
-func (f countFlag[T]) Set(s string) error {
-	n, ok := input.Count(s)
-	if !ok {
-		var err error
-		n, err = strconv.ParseUint(s, 0, 64) // hexadecimal
-		ok = err == nil
-	}
-	if !ok || T(n) < 0 {
-		return errors.New("must be a whole number, such as 10000 or 10k")
-	}
-	*f.value = T(n)
-	return nil
-}
+func (f countFlag[T]) Set(s string) error { return input.SetCount(f.value, s) }
 
 // String implements pflag.Value.
 func (f countFlag[T]) String() string { return fmt.Sprint(*f.value) }

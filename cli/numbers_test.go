@@ -2,6 +2,7 @@ package cli
 
 import (
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -16,8 +17,24 @@ func TestClusterCommandsAcceptTypedValues(t *testing.T) {
 		{"first-token", "4,501,000", "4501000"}, {"first-token", "0x10", "16"}, {"first-token", "4.501", ""},
 	} {
 		value := w.initCommand().Flags().Lookup(c.flag).Value
-		if err := value.Set(c.text); (err != nil) != (c.want == "") || err == nil && value.String() != c.want {
+		err := value.Set(c.text)
+		if (err != nil) != (c.want == "") || (err == nil && value.String() != c.want) {
 			t.Errorf("%+v: got %s, %v", c, value, err)
+		}
+	}
+}
+
+func TestAMistypedCommandIsNamedBeforeItsFlags(t *testing.T) {
+	for line, want := range map[string]string{
+		"semaphore create door --capacity 1": `unknown command "create": did you mean set?`,
+		"semaphore frobnicate --json":        "see ticketing semaphore --help",
+		"lokc seat --wait 1":                 `unknown command "lokc": did you mean lock?`,
+		"lock seat --wiat 1":                 "unknown flag --wiat",
+	} {
+		var errs strings.Builder
+		w := &World{Environ: func(string) (string, bool) { return "", false }, Out: &errs, Errs: &errs}
+		if code := Run(t.Context(), w, strings.Fields(line)); code != exitUsage || !strings.Contains(errs.String(), want) {
+			t.Errorf("%s: exit code %d and %q, want %q", line, code, errs.String(), want)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func (f *stageFlags) add(c *cobra.Command) {
 	set.StringVar(&f.servers, "servers", "", "test running servers, `host:port,...`: one node, or every member of a cluster")
 	set.StringVar(&f.tokenFile, "client-token-file", "", "with --servers: `file` with the client token (or TICKETING_CLIENT_TOKEN)")
 	set.StringVar(&f.tls, "tls", "", "with --servers: off, system-roots, the `file` of a CA, or insecure-skip-verify for tests (or TICKETING_TLS)")
-	set.IntVar(&f.stage.Nodes, "nodes", 0, "without --servers: number of temporary nodes to start, 1, 3 or 5 (default 1)")
+	set.Var(countFlag[int]{&f.stage.Nodes}, "nodes", "without --servers: number of temporary nodes to start, 1, 3 or 5 (default 1)")
 	set.StringVar(&f.stage.Server, "ticketingd", "", "without --servers: server `program` (default ticketingd in this program's directory, or in PATH)")
 	set.StringVar(&f.output.JSON, "json", "", "write the result as JSON to `FILE`, or to stdout if no file is given")
 	set.Lookup("json").NoOptDefVal = "-"
@@ -161,7 +161,7 @@ func (w *World) drillCommand() *cobra.Command {
 	set.StringVar((*string)(&o.Arrive), "arrive", string(o.Arrive), "arrival pattern: burst (all within a second), ramp (rising rate) or poisson (random, at a constant rate)")
 	set.StringVar(&o.Admin, "admin", "", "with --servers: their admin listeners, `host:port,...`, to report peak waiters")
 	set.Float64Var(&o.Die, "die", o.Die, "fraction of buyers that crash while holding a lock")
-	set.Uint64Var(&o.Seed, "seed", o.Seed, "random seed (default a new one for each run)")
+	set.Var(countFlag[uint64]{&o.Seed}, "seed", "random seed (default a new one for each run)")
 	set.Lookup("seed").DefValue = "0"
 	times(c, map[string]*time.Duration{"over": &o.Over, "hold": &o.Hold, "lease": &o.Lease, "wait": &o.Wait, "kill-leader": &f.stage.KillLeader},
 		map[string]string{"over": "period over which buyers arrive (ramp, poisson)", "hold": "mean time that a buyer holds the lock", "lease": "lease of each lock",

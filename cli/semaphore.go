@@ -8,6 +8,11 @@ import (
 	"github.com/ticketing-go/ticketing/cli/operator"
 )
 
+// semaphoreSynonyms are words that people try in place of a subcommand.
+var semaphoreSynonyms = map[string][]string{
+	"set": {"create", "add", "new", "update"}, "resume": {"open", "unpause"}, "show": {"get", "status"}, "delete": {"remove", "rm"},
+}
+
 // semaphoreCommand groups the semaphore commands of package operator, which parse their own flags.
 func (w *World) semaphoreCommand() *cobra.Command {
 	group := &cobra.Command{
@@ -24,6 +29,7 @@ func (w *World) semaphoreCommand() *cobra.Command {
 				return w.operate(sub.Context(), append([]string{group.Name(), sub.Name()}, args...))
 			},
 		}
+		sub.SuggestFor = semaphoreSynonyms[sub.Name()]
 		sub.Flags().AddGoFlagSet(c.Flags()) // for completion and manual pages
 		group.AddCommand(sub)
 	}

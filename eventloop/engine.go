@@ -38,7 +38,7 @@ type Listener struct {
 	Wire codec.Wire
 }
 
-// Config is what Start needs. Only Listeners, MaxConnections and Host must be set.
+// Config is what Start needs. Only MaxConnections and Host must be set.
 type Config struct {
 	Listeners []Listener
 	// Loops is the number of event loops; 0: one on up to two cores, else two. Outside Linux it is 1.
@@ -101,7 +101,7 @@ type Engine struct {
 // Start binds all listeners and returns once every loop accepts. Connections may be served, and Host called, before it
 // has returned. The error wraps what binding failed with.
 func Start(cfg Config) (*Engine, error) {
-	if len(cfg.Listeners) == 0 || cfg.Host == nil || cfg.MaxConnections < 1 || cfg.Loops < 0 || cfg.Loops > maxLoops {
+	if cfg.Host == nil || cfg.MaxConnections < 1 || cfg.Loops < 0 || cfg.Loops > maxLoops {
 		return nil, ErrConfig
 	}
 	cfg.Loops = PlannedLoops(cfg.Loops)

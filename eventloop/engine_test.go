@@ -120,7 +120,7 @@ func TestFinishDoesNotWait(t *testing.T) {
 func TestStartErrors(t *testing.T) {
 	h := &fakeHost{}
 	for _, c := range []Config{
-		{}, {Host: h, MaxConnections: 1}, {Host: h, Listeners: []Listener{{"127.0.0.1:0", codec.V1}}, MaxConnections: 1},
+		{}, {Host: h}, {Host: h, Listeners: []Listener{{"127.0.0.1:0", codec.V1}}, MaxConnections: 1},
 		{Host: h, Listeners: []Listener{{"127.0.0.1:1", nil}}, MaxConnections: 1},
 	} {
 		if _, err := Start(c); !errors.Is(err, ErrConfig) {

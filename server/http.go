@@ -37,6 +37,9 @@ func (s *Server) listenHTTP(loops int) error {
 // shareDescriptors returns the connection limit of the HTTP API. Under a tight descriptor limit the API gets half, and
 // MaxConnections is lowered to the rest.
 func (s *Server) shareDescriptors(loops int) int {
+	if len(s.settings.Listeners()) == 0 {
+		s.settings.MaxConnections = 1 // the least that the event loops accept
+	}
 	locks := s.settings.MaxConnections
 	room := eventloop.ConnectionRoom(locks+httpapi.MaxConnections, loops)
 	api := max(1, min(httpapi.MaxConnections, max(room-locks, room/2)))

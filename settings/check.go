@@ -62,8 +62,8 @@ func (c *checker) nodeName() error {
 
 func (c *checker) listeners() error {
 	on := c.s.Listeners()
-	if len(on) == 0 {
-		return c.bad("BIND", "all client listeners are off; set BIND or one of LISTEN_V3, LISTEN_0_3, LISTEN_0_1")
+	if len(on) == 0 && c.s.HTTPBind == "" {
+		return c.bad("BIND", "all client listeners are off; set BIND or one of HTTP_BIND, LISTEN_V3, LISTEN_0_3, LISTEN_0_1")
 	}
 	for i, l := range on {
 		for _, other := range on[:i] {
@@ -132,8 +132,8 @@ func (c *checker) clientTLS() error {
 
 func (c *checker) admin() error {
 	s := c.s
-	if _, given := c.src.values["ADMIN_BIND"]; !given && s.Bind != "" {
-		_, port, _ := splitAddress(s.Bind)
+	if _, given := c.src.values["ADMIN_BIND"]; !given && s.portBase() != "" {
+		_, port, _ := splitAddress(s.portBase())
 		if port > 0 {
 			port += adminPortOffset
 		}
@@ -202,7 +202,7 @@ func (c *checker) cluster() error {
 	}
 	if s.Slot < 0 {
 		self := "ADVERTISE"
-		if c.src.values[self].from == "" {
+		if c.src.values[self].from == "" && s.Bind != "" {
 			self = "BIND" // as which it counts
 		}
 		return c.bad(self, "must be one of %s (%s); set ADVERTISE to this node's entry",
@@ -235,7 +235,7 @@ func (c *checker) peers() error {
 		return nil
 	}
 	if s.PeerBind == "" {
-		base := s.Listeners()[0]
+		base := append(s.Listeners(), Listener{Setting: "ADVERTISE", Addr: s.Advertise})[0]
 		host, port, _ := splitAddress(base.Addr)
 		if port == 0 || port+s.PeerPortOffset > 65535 {
 			return c.bad("PEER_BIND", "cannot derive a default from the port of %s + %d; set an address", base.Setting, s.PeerPortOffset)

@@ -1,10 +1,27 @@
 package settings
 
+import (
+	"net"
+	"strconv"
+)
+
 // Upper bounds of MAX_RESERVATIONS and MAX_RESERVATION_LEASE.
 const (
 	maxReservationsCap    = 1 << 22
 	maxReservationSeconds = 7200
 )
+
+// portBase returns the address from whose port the admin and peer ports derive: BIND or, on a node that serves only HTTP, the
+// address that stands in for it.
+func (s *Settings) portBase() string {
+	switch {
+	case len(s.Listeners()) > 0:
+		return s.Bind
+	case s.Advertise != "":
+		return s.Advertise
+	}
+	return net.JoinHostPort("127.0.0.1", strconv.Itoa(defaultPort))
+}
 
 // httpAPI checks HTTP_BIND against the other listeners, whose defaults must be filled in.
 func (c *checker) httpAPI() error {

@@ -360,7 +360,7 @@ func (src *sources) adoptDebugMode(up map[string]given) error {
 	if !ok || g.value == "" {
 		return nil
 	}
-	on, err := parseBool(g.value)
+	on, err := input.Bool(g.value)
 	if err != nil {
 		return &Error{Setting: g.from, Value: g.value, Allowed: "must be 0 or 1"}
 	}

@@ -84,7 +84,7 @@ var table = []row{
 	{name: "HTTP_BIND", allowed: "host:port", help: "listener of the HTTP API for reservations",
 		set: listen(func(s *Settings) *string { return &s.HTTPBind })},
 	{name: "ADVERTISE", shown: "same as `BIND`", allowed: "host:port", help: "address advertised to protocol 1 clients; in a cluster, this node's entry in `CLUSTER`",
-		set: withPort(func(s *Settings) int { return portOf(s.Bind, 0) }, address(func(s *Settings) *string { return &s.Advertise }))},
+		set: withPort(func(s *Settings) int { return portOf(s.portBase(), 0) }, address(func(s *Settings) *string { return &s.Advertise }))},
 	{name: "ADVERTISE_0_3", shown: "same as `LISTEN_0_3`", allowed: "host:port", help: "address advertised to protocol 0.3 clients",
 		set: withPort(func(s *Settings) int { return portOf(s.Listen03, 0) }, address(func(s *Settings) *string { return &s.Advertise03 }))},
 	{name: "ADVERTISE_0_1", shown: "same as `LISTEN_0_1`", allowed: "host:port", help: "address advertised to protocol 0.1 clients",
@@ -98,7 +98,7 @@ var table = []row{
 		path: true, set: text(func(s *Settings) *string { return &s.ClientTokensFile })},
 	{name: "ALLOW_OPEN", start: "false", allowed: "true or false", boolean: true,
 		help: "allow a non-loopback client listener without authentication", set: func(s *Settings, v string) (err error) {
-			s.AllowOpen, err = parseBool(v)
+			s.AllowOpen, err = input.Bool(v)
 			return err
 		}},
 	{name: "TLS_CERT", allowed: "PEM file; requires `TLS_KEY`", help: "server certificate chain for the client listeners; reloaded on change",
@@ -183,7 +183,7 @@ var table = []row{
 		set: duration(time.Second, 1, maxStuckSeconds, func(s *Settings, n int) { s.StuckAfter = time.Duration(n) * time.Second })},
 	{name: "EXTENSIONS", start: "on", allowed: "on or off", help: "protocol 1 extensions, such as resumable acquires and lease renewal; off serves the base protocol only; must match on all members",
 		set: func(s *Settings, v string) (err error) {
-			s.Extensions, err = parseBool(v)
+			s.Extensions, err = input.Bool(v)
 			return err
 		}},
 	{name: "EVENT_LOOPS", start: "0", allowed: span(0, maxEventLoops), help: "number of event loops; 0 selects one on up to two cores, otherwise two; a single loop processes all requests in arrival order",

@@ -68,7 +68,7 @@ func listen(field func(*Settings) *string) func(*Settings, string) error {
 
 // isSwitch reports whether v is a word such as on, off or 0, which must not be taken for a host or port.
 func isSwitch(v string) bool {
-	_, err := parseBool(v)
+	_, err := input.Bool(v)
 	return err == nil || input.IsOff(v)
 }
 
@@ -92,8 +92,8 @@ func portOf(addr string, offset int) int {
 	return noPort
 }
 
-func peerPort(s *Settings) int  { return portOf(s.Bind, s.PeerPortOffset) }
-func adminPort(s *Settings) int { return portOf(s.Bind, adminPortOffset) }
+func peerPort(s *Settings) int  { return portOf(s.portBase(), s.PeerPortOffset) }
+func adminPort(s *Settings) int { return portOf(s.portBase(), adminPortOffset) }
 
 // address is for what other machines are told: a host that means something to them, and a port above 0.
 func address(field func(*Settings) *string) func(*Settings, string) error {
@@ -124,7 +124,8 @@ func splitAddress(v string) (host string, port int, ok bool) {
 }
 
 func oneOf(v, no, yes string) (bool, error) {
-	if v = strings.ToLower(v); v != no && v != yes {
+	v = strings.ToLower(v)
+	if v != no && v != yes {
 		return false, notOneOf(v, no, yes)
 	}
 	return v == yes, nil
@@ -137,16 +138,6 @@ func notOneOf(v string, choices ...string) error {
 		message += "; did you mean " + similar + "?"
 	}
 	return errors.New(message)
-}
-
-func parseBool(v string) (bool, error) {
-	switch strings.ToLower(v) {
-	case "true", "1", "yes", "y", "on", "enable", "enabled":
-		return true, nil
-	case "false", "0", "no", "n", "off", "disable", "disabled":
-		return false, nil
-	}
-	return false, errors.New("must be true or false (or on, off, yes, no)")
 }
 
 func setTLSMinVersion(s *Settings, v string) error {

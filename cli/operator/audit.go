@@ -27,7 +27,7 @@ func (w *World) auditCommand() *Command {
 	c := newCommand("print and verify the audit log", auditHelp, "audit", "FILE...")
 	c.flags.StringVar(&want.Key, "key", "", "show only this `key` or semaphore")
 	c.flags.StringVar(&want.Client, "client", "", "show only this client `name`")
-	c.flags.Uint64Var(&want.Token, "token", 0, "show only this fencing `token`")
+	c.flags.Func("token", "show only this fencing `token`", setCount(&want.Token))
 	asJSON := c.flags.Bool("json", false, "print one JSON event per line")
 	c.run = func(_ context.Context, args []string) error { return w.readAudit(args, want, *asJSON) }
 	return c

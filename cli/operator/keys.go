@@ -38,7 +38,8 @@ func (w *World) keysCommand() *Command {
 		}, "keys")
 	c.flags.StringVar(&prefix, "prefix", "", "list only keys with this `prefix`")
 	c.flags.StringVar(&sort, "sort", "waiters", "sort `order`: waiters, oldest (longest wait), held (longest hold) or stuck (longest hold with waiters, excluding reservations)")
-	c.flags.IntVar(&limit, "limit", 20, "`number` of keys to list, up to 1000")
+	limit = 20
+	c.flags.Func("limit", "`number` of keys to list, up to 1000 (default 20)", setCount(&limit))
 	return c
 }
 
@@ -181,7 +182,7 @@ func (w *World) releaseCommand() *Command {
 	c.flags.BoolVar(&f.on, "force", false, "release another client's lock through the admin API")
 	c.flags.StringVar(&f.why, "why", "", "`reason` to record in the log and the audit log")
 	c.flags.BoolVar(&f.yes, "yes", false, "skip the confirmation; requires --token")
-	c.flags.Uint64Var(&f.token, "token", 0, "release only if the holder has this fencing `token`")
+	c.flags.Func("token", "release only if the holder has this fencing `token`", setCount(&f.token))
 	return c
 }
 

@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/input"
 	"github.com/ticketing-go/ticketing/settings"
 )
 
@@ -100,6 +101,11 @@ func (c *Command) execute(ctx context.Context, w *World, args []string) error {
 		return usage("ticketing %s; got %q", c.Use, given)
 	}
 	return c.run(ctx, given)
+}
+
+// setCount parses a flag as the settings parse numbers. Package flag would read 010 as 8, and reject 1,000.
+func setCount[T int | uint64](value *T) func(string) error {
+	return func(s string) error { return input.SetCount(value, s) }
 }
 
 func (c *Command) help(out io.Writer) {

@@ -5,16 +5,17 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
 
 	"github.com/ticketing-go/ticketing/admin/answer"
+	"github.com/ticketing-go/ticketing/internal/input"
 )
 
 // maxSemaphoreListBytes fits 10,000 semaphores whose names and reasons JSON escapes throughout.
@@ -47,35 +48,37 @@ func SemaphoreCommands(w *World) []*Command {
 }
 
 func (w *World) setSemaphoreCommand() *Command {
-	var c *Command
-	given := answer.SemaphoreChange{}
-	c = w.operator("create a semaphore or change its controls", `
+	var change answer.SemaphoreChange
+	c := w.operator("create a semaphore or change its controls", `
 Creates a semaphore, or changes only the controls that are given. A new semaphore needs --capacity.
 
     ticketing semaphore set door --capacity 500 --rate 50/s --open-at +10m --shuffle`,
 		func(ctx context.Context, p *pages, args []string) error {
-			var change answer.SemaphoreChange
-			c.flags.Visit(func(f *flag.Flag) {
-				switch f.Name {
-				case "capacity":
-					change.Capacity = given.Capacity
-				case "rate":
-					change.Rate = given.Rate
-				case "open-at":
-					change.OpenAt = given.OpenAt
-				case "shuffle":
-					change.Shuffle = given.Shuffle
-				}
-			})
 			if change == (answer.SemaphoreChange{}) {
 				return usage("nothing to set: give --capacity, --rate, --open-at or --shuffle")
 			}
 			return p.semaphore(ctx, http.MethodPatch, args[0], "", change)
 		}, "semaphore set", "NAME")
-	given.Capacity = c.flags.Int("capacity", 0, "`number` of permits; lowering it evicts no holder")
-	given.Rate = c.flags.String("rate", "", "highest grant `rate`, such as 50/s or 600/m, or off")
-	given.OpenAt = c.flags.String("open-at", "", "grant nothing before this `time`: RFC 3339 with a zone, +10m, or now")
-	given.Shuffle = c.flags.Bool("shuffle", false, "serve reservations made before the opening in random order; --shuffle=false turns it off")
+	c.flags.Func("capacity", "`number` of permits; lowering it evicts no holder", func(s string) error {
+		change.Capacity = new(int)
+		return input.SetCount(change.Capacity, s)
+	})
+	c.flags.Func("rate", "highest grant `rate`, such as 50/s or 600/m, or unlimited", func(s string) error {
+		change.Rate = &s
+		return nil
+	})
+	c.flags.Func("open-at", "grant nothing before this `time`: a date and time with a zone, a delay such as +10m, or now", func(s string) error {
+		change.OpenAt = &s
+		return nil
+	})
+	c.flags.BoolFunc("shuffle", "serve reservations made before the opening in random order; --shuffle=false turns it off", func(s string) error {
+		on, err := strconv.ParseBool(s) // also takes t and f, as other flags do
+		if err != nil {
+			on, err = input.Bool(s)
+		}
+		change.Shuffle = &on
+		return err
+	})
 	return c
 }
 
@@ -169,11 +172,15 @@ func (p *pages) exchange(ctx context.Context, method, path string, body, result 
 
 // sendToLeader waits out an election: it retries for adminTimeout after 503, which means that nothing was changed.
 func (p *pages) sendToLeader(ctx context.Context, method, path string, body any) (io.ReadCloser, error) {
-	for giveUp := time.Now().Add(adminTimeout); ; time.Sleep(leaderRetry) {
+	giveUp := time.Now().Add(adminTimeout)
+	for {
 		response, err := p.send(ctx, method, path, body)
-		if rejected, ok := errors.AsType[*refusal](err); !ok || rejected.code != http.StatusServiceUnavailable || time.Now().After(giveUp) {
+		rejected, ok := errors.AsType[*refusal](err)
+		unavailable := ok && rejected.code == http.StatusServiceUnavailable
+		if !unavailable || time.Now().After(giveUp) {
 			return response, err
 		}
+		time.Sleep(leaderRetry)
 	}
 }
 

@@ -74,7 +74,7 @@ func TestReadToken(t *testing.T) {
 		if err != nil {
 			message = err.Error()
 		}
-		if token != c.token || !strings.Contains(message, c.message) || c.message == "" && message != "" || strings.Contains(message, "hunter2") {
+		if token != c.token || !strings.Contains(message, c.message) || (c.message == "" && message != "") || strings.Contains(message, "hunter2") {
 			t.Errorf("%q: got %q, %q; want %q, %q", c.content, token, message, c.token, c.message)
 		}
 	}
@@ -101,15 +101,16 @@ func TestNumbers(t *testing.T) {
 		"010": 10, "+7": 7, "10_000": 1e4, "10,000": 1e4, "1 000 000": 1e6, "1.5k": 1500, "64Ki": 65536, "18446744073709551615": 1<<64 - 1,
 		"": 0, "1.000": 0, "1,5": 0, "1.5": 0, "-1": 0, "1m": 0, "18446744073709551616": 0,
 	} {
-		if got, ok := Count(text); ok != (want > 0) || ok && got != want {
+		if got, ok := Count(text); ok != (want > 0) || (ok && got != want) {
 			t.Errorf("Count(%q) = %d, %v; want %d", text, got, ok, want)
 		}
 	}
 	for text, want := range map[string]time.Duration{
 		"30": 30 * time.Second, "1m30S": 90 * time.Second, "2 mins": 2 * time.Minute, "5 ms": 5 * time.Millisecond, "90 Days": 90 * day,
+		"1d12h": 36 * time.Hour, "2 h 10 min": 130 * time.Minute, "1d 5": 0, "1h 3 months": 0, "15000w 15000w 15000w": 0,
 		"-1s": 0, "3 months": 0, "10000000000": 0, "s": 0,
 	} {
-		if got, ok := Duration(text, time.Second); ok != (want > 0) || ok && got != want {
+		if got, ok := Duration(text, time.Second); ok != (want > 0) || (ok && got != want) {
 			t.Errorf("Duration(%q) = %v, %v; want %v", text, got, ok, want)
 		}
 	}
@@ -136,10 +137,14 @@ func FuzzText(f *testing.F) {
 		if !strings.Contains(text, Value(text)) {
 			t.Errorf("Value = %q, which is not part of the input", Value(text))
 		}
+		if at, err := Time(text); err == nil && !strings.Contains(text, at.Format(time.DateOnly)) {
+			t.Errorf("Time = %v", at)
+		}
 		if d, ok := Duration(text, time.Second); ok && d < 0 {
 			t.Errorf("Duration = %v", d)
 		}
-		if text = "\ufeff" + text; utf8.ValidString(text) && scan(text) != scan(inUTF16(text, binary.BigEndian)) {
+		text = "\ufeff" + text
+		if utf8.ValidString(text) && scan(text) != scan(inUTF16(text, binary.BigEndian)) {
 			t.Error("UTF-8 and UTF-16 give different lines")
 		}
 	})

@@ -71,7 +71,8 @@ func NewScanner(r io.Reader, path string) *Scanner {
 func (s *Scanner) Next() (Line, error) {
 	for s.lines.Scan() {
 		s.line.Number++
-		if s.line.Text = Trim(s.lines.Text()); s.line.Text != "" {
+		s.line.Text = Trim(s.lines.Text())
+		if s.line.Text != "" {
 			return s.line, nil
 		}
 	}
@@ -113,7 +114,8 @@ func ReadLines(path string) ([]Line, error) {
 	defer func() { _ = file.Close() }()
 	limited := &io.LimitedReader{R: file, N: maxFileBytes + 1}
 	var lines []Line
-	for s := NewScanner(limited, path); ; {
+	s := NewScanner(limited, path)
+	for {
 		line, err := s.Next()
 		switch {
 		case limited.N == 0:

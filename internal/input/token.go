@@ -21,8 +21,10 @@ var (
 // IsTokenComment reports whether a line of a token file is a comment or decoration. A generated token can start with a comment
 // marker, so a first word of StrongTokenBytes or more is a token, unless it is a ruler or a section heading made of words.
 func IsTokenComment(text string) bool {
-	return decoration.MatchString(text) || wordHeading.MatchString(text) ||
-		commentMarker.MatchString(text) && len(strings.Fields(text)[0]) < StrongTokenBytes
+	if decoration.MatchString(text) || wordHeading.MatchString(text) {
+		return true
+	}
+	return commentMarker.MatchString(text) && len(strings.Fields(text)[0]) < StrongTokenBytes
 }
 
 // TokenWarning explains how a token that looks quoted, commented out or assigned is read. It returns "" for other tokens.

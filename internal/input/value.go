@@ -1,6 +1,7 @@
 package input
 
 import (
+	"errors"
 	"net"
 	"net/netip"
 	"os"
@@ -124,6 +125,17 @@ func IsOff(s string) bool {
 		return true
 	}
 	return false
+}
+
+// Bool parses true or false, or a synonym such as on or no.
+func Bool(s string) (bool, error) {
+	switch strings.ToLower(s) {
+	case "true", "1", "yes", "y", "on", "enable", "enabled":
+		return true, nil
+	case "false", "0", "no", "n", "off", "disable", "disabled":
+		return false, nil
+	}
+	return false, errors.New("must be true or false (or on, off, yes, no)")
 }
 
 // ExpandHome replaces a leading ~, $HOME or ${HOME} with home. It leaves the path unchanged if home is empty.
