@@ -87,7 +87,7 @@ func TestSeats(t *testing.T) {
 	c := newClient(t, startFleet(t, 1, "MAX_RESERVATIONS=2").Nodes[0].HTTP)
 	first := c.do(`PUT a {"keys":["s2","s1"],"lease_seconds":600}`).want(200, `"keys":["s1","s2"]`)
 	c.do(`PUT a {"keys":["s1","s2"],"lease_seconds":600,"queue":false}`).want(200, `"serial":"`+first.Serial, `"token":"`+first.Token)
-	c.do(`PUT a {"keys":["s1"]}`).want(409, `"conflict"`)
+	c.do(`PUT a {"keys":["s1"]}`).want(409, `"conflict"`, "/wait")
 	c.do(`PUT b {"keys":["s2","s3"]}`).want(409, `"unavailable"`, `"keys":["s2"]`)
 	c.do(`PUT b?wait=0.05 {"keys":["s2","s3"],"queue":true}`).want(202, `"waiting"`, "poll_after_seconds")
 	c.do(`POST /v1/keys/lookup {"keys":["s2","s3","s4"]}`).want(200, `{"s2":"held","s3":"queued","s4":"free"}`)

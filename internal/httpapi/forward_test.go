@@ -67,7 +67,8 @@ func TestConcurrentRequestsShareOneConnection(t *testing.T) {
 				}
 			})
 		}
-		if all.Wait(); f.dials.Load() != 1 {
+		all.Wait()
+		if f.dials.Load() != 1 {
 			t.Errorf("%d connections", f.dials.Load())
 		}
 	})

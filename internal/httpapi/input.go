@@ -44,7 +44,8 @@ func (a *API) bufferBody(r *http.Request) (large bool, _ *problem) {
 		return false, errTooLarge
 	}
 	body, err := io.ReadAll(io.LimitReader(r.Body, smallBodyBytes+1))
-	if large = len(body) > smallBodyBytes; large {
+	large = len(body) > smallBodyBytes
+	if large {
 		select {
 		case a.largeBodies <- struct{}{}:
 		case <-time.After(largeBodyWait):
@@ -84,12 +85,17 @@ func screenJSON(body []byte) *problem {
 	if !utf8.Valid(body) {
 		return malformed("body", "expected UTF-8")
 	}
-	values, quoted, opened := 0, false, 0
-	fields := map[string]bool{} // request bodies have no nested objects
+	var (
+		values int
+		quoted bool
+		opened int                 // index of the latest opening quote
+		fields = map[string]bool{} // request bodies have no nested objects
+	)
 	for i := 0; i < len(body) && values <= maxBodyValues; i++ {
 		switch c := body[i]; {
 		case c == '"':
-			if quoted = !quoted; quoted {
+			quoted = !quoted
+			if quoted {
 				opened = i
 			}
 		case c == ':' && !quoted:
@@ -104,11 +110,13 @@ func screenJSON(body []byte) *problem {
 			values++
 		case c == '\\':
 			if first := escapedRune(body[i:]); utf16.IsSurrogate(first) {
-				if i += escapeBytes; utf16.DecodeRune(first, escapedRune(body[i:])) == utf8.RuneError {
+				i += escapeBytes
+				second := escapedRune(body[i:])
+				if utf16.DecodeRune(first, second) == utf8.RuneError {
 					return malformed("body", "unpaired UTF-16 surrogate")
 				}
 			}
-			i++
+			i++ // the escaped character
 		case !quoted && (c == ',' || c == '[' || c == '{'):
 			values++
 		}

@@ -86,6 +86,23 @@ func TestBadInputNamesTheFieldAndChangesNothing(t *testing.T) {
 	}
 }
 
+func TestAKeyWithALineBreakIsAcceptedOnlyWhileInUse(t *testing.T) {
+	states := map[string]KeyState{"held\r": KeyHeld, "queued\r": KeyQueued, "new\r": KeyFree}
+	c := newClient(t, startAPI(t, func(_ context.Context, r *Request) Result {
+		if r.Op != Lookup {
+			return Result{Outcome: Held}
+		}
+		found := Result{Outcome: Done}
+		for _, k := range r.Keys {
+			found.States = append(found.States, states[k])
+		}
+		return found
+	}).Addr())
+	c.do(`PUT a {"keys":["held\r","new\r"]}`).want(422, "body.keys", `new\\r`, "line break")
+	c.do(`PUT a {"keys":["held\r","queued\r","plain"]}`).want(200)
+	c.do(`POST /v1/keys/lookup {"keys":["new\r"]}`).want(200, "free")
+}
+
 func TestRequestsAreNormalized(t *testing.T) {
 	seen := make(chan *Request, 1)
 	c := newClient(t, startAPI(t, func(_ context.Context, r *Request) Result {
@@ -184,13 +201,17 @@ func FuzzCreate(f *testing.F) {
 	f.Add("", []byte(`{"semaphore":"door","idle_seconds":1,"claim_seconds":null}`))
 	var seen *Request
 	a := startAPI(f, func(_ context.Context, r *Request) Result {
+		if r.Op == Lookup {
+			return Result{Outcome: Done, States: []KeyState{KeyFree}}
+		}
 		seen = r
 		return Result{Outcome: Held}
 	})
 	f.Fuzz(func(t *testing.T, query string, body []byte) {
 		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPut, "http://localhost/v1/reservations/a", bytes.NewReader(body))
 		seen, r.URL.RawQuery = nil, query
-		if a.serve(w, r); w.Code >= 500 || (w.Code == 200) != (seen != nil) {
+		a.serve(w, r)
+		if w.Code >= 500 || (w.Code == 200) != (seen != nil) {
 			t.Fatalf("got %d %s, and the backend %+v", w.Code, w.Body, seen)
 		}
 		if seen == nil {
@@ -199,7 +220,7 @@ func FuzzCreate(f *testing.F) {
 		valid := len(seen.Keys) <= maxKeys && min(seen.Lease, seen.Claim, seen.Idle) >= time.Second && max(seen.Lease, seen.Claim) <= a.cfg.MaxLease
 		previous := ""
 		for _, k := range seen.Keys {
-			valid, previous = valid && k > previous && len(k) <= maxKeyBytes && utf8.ValidString(k) && !strings.ContainsAny(k, " \n"), k
+			valid, previous = valid && k > previous && len(k) <= maxKeyBytes && utf8.ValidString(k) && !strings.ContainsAny(k, " \r\n"), k
 		}
 		if !valid {
 			t.Fatalf("the backend received %+v", seen)

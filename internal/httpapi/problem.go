@@ -57,7 +57,7 @@ var (
 		Forbidden:        define(http.StatusForbidden, "forbidden", "a key or semaphore is outside this client's key prefixes"),
 		NotFound:         define(http.StatusNotFound, "not_found", "no such reservation: it has ended, has another serial, or never existed"),
 		UnknownSemaphore: define(http.StatusNotFound, "unknown_semaphore", "no such semaphore: create it with ticketing semaphore set"),
-		Conflict:         define(http.StatusConflict, "conflict", "a reservation with this ID has a different body: delete it, or use another ID"),
+		Conflict:         define(http.StatusConflict, "conflict", "a reservation with this ID exists with other terms: continue it with POST /v1/reservations/{id}/wait, which keeps its place, or use another ID"),
 		Unavailable:      define(http.StatusConflict, "unavailable", "not available: others hold or wait for it, or a semaphore withholds it"),
 		NotHeld:          define(http.StatusConflict, "not_held", "the reservation is still waiting and has no lease to renew"),
 		Closed:           define(http.StatusGone, "closed", "the semaphore is closed"),

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/ticketing-go/ticketing/locktable"
@@ -26,7 +27,8 @@ func (r *Request) setTarget(keys []key, semaphore key) *problem {
 	if p := semaphore.checkBytes("body.semaphore", locktable.MaxSemaphoreNameBytes); p != nil {
 		return p
 	}
-	r.Semaphore, r.Keys = string(semaphore), make([]string, len(keys))
+	r.Semaphore = string(semaphore)
+	r.Keys = make([]string, len(keys))
 	for i, k := range keys {
 		if p := k.checkBytes("body.keys", maxKeyBytes); p != nil {
 			return p
@@ -40,7 +42,8 @@ func (r *Request) setTarget(keys []key, semaphore key) *problem {
 }
 
 func (a *API) create(ctx context.Context, in *createInput) (*reservationOutput, error) {
-	body, r := &in.Body, newRequest(ctx, Create, in.ID, "")
+	body := &in.Body
+	r := newRequest(ctx, Create, in.ID, "")
 	if (len(body.Keys) == 0) == (body.Semaphore == "") {
 		return nil, invalid("body", "expected exactly one of keys and semaphore")
 	}
@@ -53,13 +56,38 @@ func (a *API) create(ctx context.Context, in *createInput) (*reservationOutput, 
 			return nil, invalid("body.keys", fmt.Sprintf("duplicate key %q", r.Keys[i]))
 		}
 	}
-	if r.Queue = r.Semaphore != ""; body.Queue != nil {
+	if p := a.rejectLineBreaks(ctx, r.Keys); p != nil {
+		return nil, p
+	}
+	r.Queue = r.Semaphore != ""
+	if body.Queue != nil {
 		r.Queue = *body.Queue
 	}
 	r.Lease = body.Lease.or(min(defaultLease, a.cfg.MaxLease))
 	r.Claim = body.Claim.or(min(defaultClaim, a.cfg.MaxLease))
 	r.Idle = body.Idle.or(defaultIdle)
 	return a.executeAndWait(ctx, r, in.Wait)
+}
+
+// rejectLineBreaks rejects a key with a carriage return, unless it is in use: earlier releases accepted such keys.
+func (a *API) rejectLineBreaks(ctx context.Context, keys []string) *problem {
+	r := newRequest(ctx, Lookup, "", "")
+	for _, k := range keys {
+		if strings.Contains(k, "\r") {
+			r.Keys = append(r.Keys, k)
+		}
+	}
+	if len(r.Keys) == 0 {
+		return nil
+	}
+	result := a.router.execute(ctx, r)
+	if result.Outcome != Done {
+		return problemOf(&result)
+	}
+	if i := slices.Index(result.States, KeyFree); i >= 0 {
+		return invalid("body.keys", fmt.Sprintf("key %q contains a line break", r.Keys[i]))
+	}
+	return nil
 }
 
 func (a *API) wait(ctx context.Context, in *waitInput) (*reservationOutput, error) {
@@ -106,12 +134,14 @@ func (a *API) lookup(ctx context.Context, in *lookupInput) (*lookupOutput, error
 func (a *API) executeAndWait(ctx context.Context, r *Request, wait waitSeconds) (*reservationOutput, error) {
 	until := time.Now().Add(time.Duration(float64(wait) * float64(time.Second)))
 	result := a.router.execute(ctx, r)
-	switch {
-	case wait == 0 || result.Outcome != Waiting:
-	case a.parked.tryTake():
+	if wait == 0 || result.Outcome != Waiting {
+		return present(r.ID, &result)
+	}
+	mayPark := a.parked.tryTake()
+	if mayPark {
 		defer a.parked.release()
 		result = a.longPoll(ctx, r.ID, &result, until)
-	case r.Op != Create: // a creation has succeeded, and must report that
+	} else if r.Op != Create { // a creation has succeeded, and must report that
 		return nil, errManyParked
 	}
 	return present(r.ID, &result)
