@@ -27,7 +27,10 @@ func mayFollowOnOneCore(cfg *settings.Settings) bool {
 		cfg.HTTPBind == "" && cfg.TLSCert == "" && cfg.DataDir == "" && cfg.AuditDir == ""
 }
 
-func (p *processors) enable() { p.set, p.full = runtime.GOMAXPROCS, runtime.GOMAXPROCS(0) }
+func (p *processors) enable() {
+	p.set = runtime.GOMAXPROCS
+	p.full = runtime.GOMAXPROCS(0)
+}
 
 // setRole restores all processors as soon as the leader is lost, before any election.
 func (p *processors) setRole(r raftglue.Role) {

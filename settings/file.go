@@ -49,7 +49,8 @@ func parseConfig(lines []input.Line) (values, upstream map[string]given, err err
 		if n := firstSeen[name]; n > 0 {
 			return nil, nil, line.Errorf("%s is set twice; remove this line or line %d", key, n)
 		}
-		firstSeen[name], lines = line.Number, lines[1:]
+		firstSeen[name] = line.Number
+		lines = lines[1:]
 		if r == nil || r.list {
 			if value, lines, err = joinList(value, lines); err != nil {
 				return nil, nil, line.Errorf("%s: %v", key, err)

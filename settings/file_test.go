@@ -18,7 +18,8 @@ func loadText(t *testing.T, content string) (s Settings, message string, err err
 	t.Helper()
 	content = strings.NewReplacer("$A", tokenA, "$B", tokenB).Replace(content)
 	s, warnings, err := Load([]string{"--config", writeFile(t, "conf", content)}, []string{"HOME=/srv/shop"})
-	if message = strings.Join(warnings, "\n"); err != nil {
+	message = strings.Join(warnings, "\n")
+	if err != nil {
 		message = err.Error()
 	}
 	if strings.Contains(message, "hunter2") {

@@ -94,7 +94,7 @@ func (src *sources) resolvePath(g given) (string, error) {
 		path, _ = input.Unquote(input.Trim(g.value))
 	}
 	path = input.ExpandHome(path, src.home)
-	if path != g.value && (holdsData(g.value) || exists(g.value) && !exists(path)) {
+	if path != g.value && literalWins(g.value, path) {
 		src.warnings = append(src.warnings, fmt.Sprintf(
 			"%s: using the literal path %q because it already exists; to use %q, stop the node and move it there", g.from, g.value, path))
 		return g.value, nil
@@ -113,6 +113,11 @@ func (src *sources) resolvePath(g given) (string, error) {
 	return path, nil
 }
 
+func literalWins(literal, interpreted string) bool {
+	onlyLiteralExists := exists(literal) && !exists(interpreted)
+	return onlyLiteralExists || holdsData(literal)
+}
+
 func exists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil
@@ -121,7 +126,10 @@ func exists(path string) bool {
 // holdsData reports whether path is anything but absent or an empty directory.
 func holdsData(path string) bool {
 	entries, err := os.ReadDir(path)
-	return len(entries) > 0 || err != nil && exists(path)
+	if err != nil {
+		return exists(path)
+	}
+	return len(entries) > 0
 }
 
 // warnOfTypos reports variables that resemble a setting. They are not errors, since the environment is shared with other
@@ -132,7 +140,8 @@ func (src *sources) warnOfTypos(environ map[string]string) {
 		upper := strings.ToUpper(variable)
 		name, prefixed := strings.CutPrefix(upper, namePrefix)
 		known := rowByName(name) != nil && (variable == upper || variable == strings.ToLower(variable))
-		if known || prefixed && (name == "CLIENT_TOKEN" || name == "PORT") { // set for the CLI, and by Kubernetes for a Service
+		forOthers := prefixed && (name == "CLIENT_TOKEN" || name == "PORT") // set for the CLI, and by Kubernetes for a Service
+		if known || forOthers {
 			continue
 		}
 		if similar := input.Suggest(name, names); similar != "" && (prefixed || strings.Contains(similar, "_")) {

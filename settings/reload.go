@@ -53,7 +53,9 @@ func (s *Settings) ReloadPeerToken(log *slog.Logger) (token Secret, ok bool) {
 }
 
 func reloadToken(log *slog.Logger, setting, path string) (Secret, bool) {
-	if info, err := os.Stat(path); path == "" || err == nil && !info.Mode().IsRegular() {
+	info, err := os.Stat(path)
+	readOnce := err == nil && !info.Mode().IsRegular() // a pipe or a device
+	if path == "" || readOnce {
 		return Secret{}, false
 	}
 	token, warnings, err := readOneToken(setting, path)

@@ -52,8 +52,11 @@ func readClients(path string) (clients []Client, warnings []string, err error) {
 func parseClient(line string) (Client, error) {
 	fields := strings.FieldsFunc(line, func(r rune) bool { return r == ' ' || r == '\t' })
 	for i := 1; i < len(fields); i++ {
+		f := fields[i]
+		loneMarker := strings.Trim(f, "#") == "" || f == ";" || f == "//"
 		// After the name, #word is a prefix: dropping it as a comment could grant access to all keys.
-		if f := fields[i]; strings.Trim(f, "#") == "" || f == ";" || f == "//" || i == 1 && f[0] == '#' {
+		inPlaceOfName := i == 1 && f[0] == '#'
+		if loneMarker || inPlaceOfName {
 			fields = fields[:i]
 		}
 	}
@@ -84,7 +87,8 @@ func parsePrefixes(fields []string) (prefixes []string, err error) {
 		if i < len(prefixes)-1 {
 			p = strings.TrimSuffix(p, ",")
 		}
-		if p, _ = input.Unquote(p); p == "" || len(p) > maxPrefixBytes || !utf8.ValidString(p) {
+		p, _ = input.Unquote(p)
+		if p == "" || len(p) > maxPrefixBytes || !utf8.ValidString(p) {
 			return nil, fmt.Errorf("invalid key prefix; use 1..%d bytes of UTF-8", maxPrefixBytes)
 		}
 		prefixes[i] = strings.TrimRight(p, "*")
