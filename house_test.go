@@ -31,7 +31,7 @@ var permitted = map[string][]string{
 	"penalty":            {},
 	"internal/input":     {},
 	"internal/connlimit": {},
-	"internal/httpapi":   {"bench", "internal/connlimit", "locktable", "penalty", "github.com/danielgtaylor/huma/v2"}, // bench in tests alone
+	"internal/httpapi":   {"bench", "internal/connlimit", "locktable", "penalty", "github.com/danielgtaylor/huma/v2", "golang.org/x/sys/unix"}, // bench in tests alone
 	"eventloop": {
 		"codec", "penalty", "github.com/panjf2000/gnet/v2", "github.com/valyala/bytebufferpool", "golang.org/x/sys/unix",
 	},
@@ -46,7 +46,7 @@ var permitted = map[string][]string{
 	"audit":    {"locktable", "internal/input"},
 	"admin": {
 		"audit",
-		"admin/answer", "admin/dashboard", "internal/connlimit", "penalty",
+		"admin/answer", "admin/dashboard", "internal/connlimit", "internal/input", "penalty",
 		"eventloop", "locktable", "peers", "raftglue", // for the numbers that they count
 		"github.com/prometheus/client_golang",
 	},
