@@ -1,12 +1,12 @@
-# A minimal image: two static binaries and their configuration. State is stored in the /data volume; name the volume, so that
-# fencing tokens keep increasing when the container is replaced.
+# A minimal image: two static binaries, their configuration, CA roots and /licenses. State is stored in the /data volume; name the
+# volume, so that fencing tokens keep increasing when the container is replaced.
 #
 #   docker build -f deploy/Dockerfile -t ticketing .
 #   docker run -p 127.0.0.1:5225:5225 -v ticketing:/data -e CLIENT_TOKENS=… ticketing
 #
 # For the HTTP API, add: -p 127.0.0.1:5290:5290 -e HTTP_BIND=0.0.0.0:5290 -e PERSIST=all
 #
-# --build-arg VERSION=1.2.0 sets the version. With Podman, add `--format docker` to keep the health check.
+# --build-arg VERSION=1.2.0-rc1 overrides the version. With Podman, add `--format docker` to keep the health check.
 FROM --platform=$BUILDPLATFORM golang:1.26 AS build
 ARG TARGETOS TARGETARCH VERSION
 WORKDIR /src
@@ -16,9 +16,13 @@ COPY . .
 RUN CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH go build -trimpath -buildvcs=false -o /out/ \
     -ldflags "-s -w -X github.com/ticketing-go/ticketing/settings.release=$VERSION" ./cmd/ticketingd ./cmd/ticketing \
  && mkdir -m 700 /data
+RUN mkdir /out/licenses && cp LICENSE /out/licenses/ \
+ && CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH scripts/notices >/out/licenses/THIRD_PARTY_NOTICES
 
 FROM scratch
 COPY --from=build /out/ /
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
+COPY --from=build /usr/share/doc/ca-certificates/copyright /licenses/ca-certificates
 COPY --from=build --chown=65532:65532 /data /data
 USER 65532:65532
 # The defaults are in a file because any TICKETING_ variable disables unprefixed ones. ENV makes the health check query

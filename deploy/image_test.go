@@ -2,11 +2,13 @@ package deploy
 
 import (
 	"bytes"
+	"crypto/x509"
 	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -15,7 +17,7 @@ import (
 // insideImage is set in the process that tries the image in namespaces of its own; its value is the folder of the image's files.
 const insideImage = "TICKETING_TEST_IMAGE"
 
-// TestImage runs what the Dockerfile makes, without a container engine: nothing but the two programs and their settings, read-only, as its
+// TestImage runs what the Dockerfile makes, without a container engine: nothing but its files, read-only, as its
 // user. A lock is taken, the health check passes, and SIGTERM ends it with 0.
 func TestImage(t *testing.T) {
 	if image := os.Getenv(insideImage); image != "" {
@@ -34,23 +36,32 @@ func TestImage(t *testing.T) {
 		}
 	}
 	image := t.TempDir()
-	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", image+"/", "../cmd/ticketingd", "../cmd/ticketing")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
-	if err := os.Mkdir(filepath.Join(image, "data"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	for _, m := range regexp.MustCompile(`(?m)^COPY deploy/(\S+) (/\S+)$`).FindAllStringSubmatch(string(read(t, "Dockerfile")), -1) {
-		if err := os.WriteFile(filepath.Join(image, m[2]), read(t, m[1]), 0o644); err != nil {
-			t.Fatal(err)
-		}
+	buildImage(t, image)
+	checkNotices(t, filepath.Join(image, "licenses/THIRD_PARTY_NOTICES"), filepath.Join(image, "ticketingd"), filepath.Join(image, "ticketing"))
+	if !x509.NewCertPool().AppendCertsFromPEM(read(t, filepath.Join(image, "etc/ssl/certs/ca-certificates.crt"))) {
+		t.Error("the image has no CA roots where Go looks for them")
 	}
 	cmd := exec.Command("unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", os.Args[0], "-test.run=^TestImage$", "-test.v")
 	cmd.Env = append(os.Environ(), insideImage+"="+image)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("in the image: %v\n%s", err, out)
+	}
+}
+
+// buildImage runs the Dockerfile's build commands and copies its files into image. This machine stands in for the build stage.
+func buildImage(t *testing.T, image string) {
+	file := strings.ReplaceAll(string(read(t, "Dockerfile")), "\\\n", "")
+	intoImage := strings.NewReplacer("/out/", `"$IMAGE"/`, " /data", ` "$IMAGE"/data`)
+	for _, m := range regexp.MustCompile(`(?m)^RUN (.*/out/.*)$`).FindAllStringSubmatch(file, -1) {
+		build := exec.Command("sh", "-c", intoImage.Replace(m[1]))
+		build.Dir = ".."
+		build.Env = append(os.Environ(), "IMAGE="+image, "TARGETOS=linux", "TARGETARCH="+runtime.GOARCH, "VERSION=")
+		if out, err := build.CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v\n%s", m[0], err, out)
+		}
+	}
+	for _, m := range regexp.MustCompile(`(?m)^COPY (?:deploy/|--from=build )(\S*[^/ ]) (/\S+)$`).FindAllStringSubmatch(file, -1) {
+		run(t, "install", "-D", "-m", "644", m[1], filepath.Join(image, m[2]))
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/frames"
 	"github.com/ticketing-go/ticketing/internal/markdown"
+	"github.com/ticketing-go/ticketing/settings"
 )
 
 // inside is set in the process that tries the package on a copy of this machine; its value is the folder of the packages.
@@ -48,12 +49,14 @@ func TestPackage(t *testing.T) {
 	elsewhere := filepath.Join(dir, "elsewhere")
 	run(t, "git", "clone", "-q", "..", elsewhere)
 	release(t, "..", "1.0.0", dir)
-	release(t, "..", "1.0.1", dir)
+	release(t, "..", "", dir) // the version of the source
 	tryArchive(t, filepath.Join(dir, "ticketing_1.0.0_linux_"+runtime.GOARCH))
 	run(t, "dpkg-deb", "--extract", filepath.Join(dir, deb("1.0.0")), filepath.Join(dir, "extracted"))
 	if err := markdown.CheckLinks(filepath.Join(dir, "extracted/usr/share/doc/ticketing"), ".."); err != nil {
 		t.Errorf("in the Debian package: %v", err)
 	}
+	checkNotices(t, filepath.Join(dir, "extracted/usr/share/doc/ticketing/copyright"),
+		filepath.Join(dir, "extracted/usr/bin/ticketingd"), filepath.Join(dir, "extracted/usr/bin/ticketing"))
 	if clean(t) {
 		release(t, elsewhere, "1.0.0", filepath.Join(dir, "again"))
 		for _, name := range []string{deb("1.0.0"), "ticketing_1.0.0_linux_" + runtime.GOARCH + ".tar.gz"} {
@@ -80,6 +83,7 @@ func tryArchive(t *testing.T, folder string) {
 	if err := markdown.CheckLinks(folder, ".."); err != nil {
 		t.Errorf("in the archive: %v", err)
 	}
+	checkNotices(t, filepath.Join(folder, "THIRD_PARTY_NOTICES"), filepath.Join(folder, "ticketingd"), filepath.Join(folder, "ticketing"))
 	begin, _, found := strings.Cut(string(read(t, filepath.Join(folder, "README.md"))), "\n## ")
 	commands := regexp.MustCompile(`(?m)^    (\S+)`).FindAllStringSubmatch(begin, -1)
 	if !found || len(commands) != 2 {
@@ -153,7 +157,8 @@ func tryPackage(t *testing.T, packages string) {
 		t.Helper()
 		return run(t, "chroot", append([]string{machine}, args...)...)
 	}
-	for _, version := range []string{"1.0.0", "1.0.1"} {
+	current, _ := settings.Version()
+	for _, version := range []string{"1.0.0", current} {
 		if err := os.WriteFile(filepath.Join(machine, deb(version)), read(t, filepath.Join(packages, deb(version))), 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -167,9 +172,11 @@ func tryPackage(t *testing.T, packages string) {
 	stop()
 
 	in("sh", "-c", "echo 'grace = 0' >>/etc/ticketing/ticketing.conf") // what an operator has written stays
-	in("dpkg", "--install", "/"+deb("1.0.1"))
-	if got := in("ticketingd", "--version"); !strings.HasPrefix(got, "ticketingd 1.0.1 ") {
-		t.Errorf("after the upgrade ticketingd --version says %q", got)
+	in("dpkg", "--install", "/"+deb(current))
+	for _, program := range []string{"ticketingd", "ticketing"} {
+		if got := in(program, "--version"); !strings.HasPrefix(got, program+" "+current+" ") {
+			t.Errorf("after the upgrade %s --version says %q", program, got)
+		}
 	}
 	stop = startAsUnit(t, machine)
 	if second := lock(t, token); second <= first {
@@ -181,7 +188,7 @@ func tryPackage(t *testing.T, packages string) {
 	if _, err := os.Stat(filepath.Join(machine, "etc/ticketing/client-tokens")); err != nil {
 		t.Errorf("removed, not purged: %v", err)
 	}
-	in("dpkg", "--install", "/"+deb("1.0.1"))
+	in("dpkg", "--install", "/"+deb(current))
 	if _, err := os.Lstat(filepath.Join(machine, "etc/systemd/system/multi-user.target.wants/ticketingd.service")); err != nil {
 		t.Errorf("removed and installed again, the daemon does not start at a boot: %v", err)
 	}

@@ -2,7 +2,6 @@ package settings
 
 import (
 	"fmt"
-	"runtime/debug"
 	"strings"
 )
 
@@ -37,23 +36,3 @@ case, either all with the prefix TICKETING_ or all without. Secrets have no flag
 
 // plain takes the marks of Markdown out.
 func plain(s string) string { return strings.ReplaceAll(s, "`", "") }
-
-// release is the version that scripts/release builds; the linker writes it. Empty: what Go knows of the module counts.
-var release string
-
-// Version says what was built. commit is empty where the build did not see a repository.
-func Version() (version, commit string) {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "unknown", ""
-	}
-	if version = release; version == "" {
-		version = info.Main.Version
-	}
-	for _, s := range info.Settings {
-		if s.Key == "vcs.revision" {
-			commit = s.Value
-		}
-	}
-	return version, commit
-}
