@@ -1,0 +1,86 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+    tags: ["v*"]
+  pull_request:
+  schedule:
+    - cron: "17 5 * * 1" # vulnerabilities are also published while the code stands still
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    if: github.event_name != 'schedule'
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    container:
+      # The tests install Debian packages, and create network and mount namespaces as root.
+      image: golang:1.26
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # compatibility checks build earlier releases
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/run
+
+  vulnerabilities:
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          check-latest: true
+      - run: go install golang.org/x/vuln/cmd/govulncheck@v1.11.0
+      - name: Check the modules that users build or import
+        run: |
+          for module in . client/metrics client/tracing examples/shop; do
+            govulncheck -C "$module" ./...
+          done
+
+  packages:
+    if: github.event_name != 'schedule'
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          check-latest: true
+      - run: scripts/release
+      - name: Check that the tag names this version
+        if: github.ref_type == 'tag'
+        run: test -f "dist/ticketing_${GITHUB_REF_NAME#v}_amd64.deb"
+      - uses: actions/upload-artifact@v7
+        with:
+          name: dist
+          path: dist/
+
+  release:
+    if: github.ref_type == 'tag'
+    needs: [test, vulnerabilities, packages]
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v8
+        with:
+          name: dist
+          path: dist/
+      - run: gh release create "$GITHUB_REF_NAME" dist/* --verify-tag --notes "See $CHANGELOG"
+        env:
+          GH_REPO: ${{ github.repository }}
+          GH_TOKEN: ${{ github.token }}
+          CHANGELOG: ${{ github.server_url }}/${{ github.repository }}/blob/${{ github.ref_name }}/CHANGELOG.md
