@@ -74,7 +74,8 @@ func TestBrowserKeepsItsPositionAndBuys(t *testing.T) {
 		{2, 3, 4}, {5, 6, 7, 8}, {13, 14}, {15, 16, 17}, {20, 21}, {23, 24, 25, 26}, {35, 36}, {48, 49}, {53, 54}, {65, 66, 67}, {70, 71},
 		{83, 84, 85}, {11, 12}, {37, 38, 39}, {61, 62},
 	} {
-		if ahead[i].await("cart", "reserve", seats...); i < 12 {
+		ahead[i].await("cart", "reserve", seats...)
+		if i < 12 {
 			ahead[i].expect("bought", "", "pay", seats...)
 		}
 		if i == 8 { // the estimate is based on completed visits

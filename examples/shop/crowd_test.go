@@ -69,7 +69,8 @@ func (v *visit) record(action string, sent time.Time, got view, err error) {
 // tracePermit reads the buyer's permit from Ticketing when the buyer first leaves the queue. The shop does not reveal it.
 func (d *deployment) tracePermit(v *visit) {
 	v.observe = func(action string, sent time.Time, got view, err error) {
-		if v.record(action, sent, got, err); err != nil || got.Stage == "queue" {
+		v.record(action, sent, got, err)
+		if err != nil || got.Stage == "queue" {
 			return
 		}
 		v.observe = v.record

@@ -86,6 +86,7 @@ func run(c config) error {
 	}
 	defer node.Kill()
 	fmt.Printf("Dashboard: http://%s\n", node.Admin)
+	fmt.Printf("           Its controls ask for the admin token, which is valid for this run only: %s\n", c.adminToken)
 	c.ticketing, c.admin = node.HTTP, node.Admin
 	if c.database != "" { // this node's tokens start at 1, so it needs keys that the database has not fenced before
 		c.name += time.Now().Format("-20060102-150405")
@@ -97,10 +98,12 @@ func run(c config) error {
 // serve runs one web server until ctx ends.
 func serve(ctx context.Context, c config) (err error) {
 	s := &sale{config: c}
-	if s.reservations, err = reservation.New(c.ticketing, reservation.Options{Token: c.clientToken}); err != nil {
+	s.reservations, err = reservation.New(c.ticketing, reservation.Options{Token: c.clientToken})
+	if err != nil {
 		return err
 	}
-	if s.store, err = openStore(ctx, c.database, c.name); err != nil {
+	s.store, err = openStore(ctx, c.database, c.name)
+	if err != nil {
 		return fmt.Errorf("open the database: %w", err)
 	}
 	defer func() { _ = s.store.db.Close() }()

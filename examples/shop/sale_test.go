@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -13,6 +14,13 @@ func TestOneCommand(t *testing.T) {
 	t.Parallel()
 	url, shop := startShop(t, strings.Fields("-crowd 1 -seats 1 -open-in 0"))
 	newVisitor(t, url).await("sold-out", "join")
+
+	printed := regexp.MustCompile(`Dashboard: (\S+)\n.*admin token.*: (\S+)\n`).FindStringSubmatch(shop.Log())
+	if printed == nil {
+		t.Fatalf("no dashboard address and admin token in %q", shop.Log())
+	}
+	operator := sale{config: config{name: "concert", capacity: 1, admin: printed[1], adminToken: printed[2]}}
+	must(t, operator.closeDoor(t.Context()))
 	must(t, shop.Stop())
 }
 

@@ -101,7 +101,8 @@ func startShop(t testing.TB, args []string, env ...string) (url string, p *daemo
 	p, err := daemon.Start(daemon.Options{Bin: os.Args[0], Args: append(args, "-listen", "127.0.0.1:0"), Env: env})
 	must(t, err)
 	t.Cleanup(func() {
-		if p.Stop(); t.Failed() {
+		p.Stop()
+		if t.Failed() {
 			t.Logf("web server:\n%.3000s", p.Log())
 		}
 	})
