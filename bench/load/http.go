@@ -24,11 +24,9 @@ type HTTP struct {
 
 // Connect opens the connections. The caller closes the Talk, and drives it with either Talk.Run or Advance.
 func (h *HTTP) Connect(target Target, conns int) (_ *Talk, err error) {
-	target.Greet = func(net.Conn) error { return nil }
-	h.headers, h.inFlight = "Host: "+target.Addr+"\r\n", make([][]byte, conns)
-	if len(target.Token) > 0 {
-		h.headers += "Authorization: Bearer " + string(target.Token) + "\r\n"
-	}
+	h.headers = httpHeaders(target)
+	h.inFlight = make([][]byte, conns)
+	target.Greet = noGreeting
 	h.talk, err = TalkTo(target, conns, h)
 	return h.talk, err
 }
@@ -60,30 +58,61 @@ func (h *HTTP) next(t *Talk, conn int) {
 	}
 	method, path, body := h.Request(h.sent)
 	h.sent++
-	h.inFlight[conn] = fmt.Appendf(h.inFlight[conn][:0], "%s %s HTTP/1.1\r\n%sContent-Length: %d\r\n\r\n%s", method, path, h.headers, len(body), body)
+	h.inFlight[conn] = appendRequest(h.inFlight[conn][:0], method, path, h.headers, body)
 	t.Say(conn, h.inFlight[conn])
 }
 
 // Heard consumes a complete response and sends the next request.
 func (h *HTTP) Heard(t *Talk, conn int, buf []byte) (int, error) {
-	head, body, complete := bytes.Cut(buf, []byte("\r\n\r\n"))
-	if !complete {
-		return 0, nil
+	status, size, err := httpResponse(buf)
+	if size == 0 {
+		return 0, err
 	}
-	status, length := numberBetween(head, " ", " "), numberBetween(head, "Content-Length: ", "\r")
-	switch {
-	case len(body) < length:
-		return 0, nil
-	case length >= 0 && status == http.StatusServiceUnavailable:
+	switch status {
+	case http.StatusServiceUnavailable:
 		t.Say(conn, h.inFlight[conn])
-	case length >= 0 && status == h.Status:
+	case h.Status:
 		h.answered++
 		t.Done(conn, 1)
 		h.next(t, conn)
 	default:
-		return 0, fmt.Errorf("want status %d and a Content-Length, got %.500q", h.Status, buf)
+		return 0, fmt.Errorf("want status %d, got %.500q", h.Status, buf)
 	}
-	return len(buf) - len(body) + length, nil
+	return size, nil
+}
+
+func noGreeting(net.Conn) error { return nil }
+
+func httpHeaders(target Target) string {
+	headers := "Host: " + target.Addr + "\r\n"
+	if len(target.Token) > 0 {
+		headers += "Authorization: Bearer " + string(target.Token) + "\r\n"
+	}
+	return headers
+}
+
+func appendRequest(buf []byte, method, path, headers, body string) []byte {
+	return fmt.Appendf(buf, "%s %s HTTP/1.1\r\n%sContent-Length: %d\r\n\r\n%s", method, path, headers, len(body), body)
+}
+
+// httpResponse returns the status and the size in bytes of the first response in buf. The size is 0 until the response is complete.
+func httpResponse(buf []byte) (status, size int, err error) {
+	head, body, complete := bytes.Cut(buf, []byte("\r\n\r\n"))
+	if !complete {
+		return 0, 0, nil
+	}
+	status = numberBetween(head, " ", " ")
+	length := numberBetween(head, "Content-Length: ", "\r")
+	if status == http.StatusNoContent {
+		length = 0
+	}
+	if length < 0 {
+		return 0, 0, fmt.Errorf("want a Content-Length, got %.500q", buf)
+	}
+	if len(body) < length {
+		return 0, 0, nil
+	}
+	return status, len(buf) - len(body) + length, nil
 }
 
 // numberBetween returns the number from the first start to the next end or the end of text, or -1.

@@ -1,6 +1,6 @@
 // Command peers measures Ticketing beside the locks that people build on other services, each in the way that its documents advise,
-// on one machine, one after the other. It decides what is compared and how; a peer is asked only for what it is good at too. All servers have
-// their data in memory and are ended with this command, which is a module of its own so that nobody else needs the peers' clients.
+// on one machine, one after the other. It decides what is compared and how; a peer is asked only for what it is good at too. All servers but one have
+// their data in memory, and are ended with this command, which is a module of its own so that nobody else needs the peers' clients.
 //
 //	scripts/peers            # installs them, compares, prints
 //	scripts/peers --write BENCHMARKS.md
@@ -131,6 +131,7 @@ func all(server, programs string) []peer {
 		&redis{programs: programs, recipe: lean}, &redis{programs: programs, recipe: list},
 		&postgres{programs: programs}, &etcd{programs: programs, nodes: 1}, &zookeeper{programs: programs},
 		&ours{bin: server, nodes: 3}, &etcd{programs: programs, nodes: 3},
+		&ours{bin: server, nodes: 3, durable: true}, &httpLocks{ours{bin: server, nodes: 1}}, &httpLocks{ours{bin: server, nodes: 3}},
 	}
 	return slices.DeleteFunc(peers, func(p peer) bool { // scripts/peers has said that it did not find it
 		r, is := p.(*redis)
@@ -154,7 +155,7 @@ func compare(ctx context.Context, peers []peer, all []measure, only string, runs
 	for _, p := range chosen(peers, only) {
 		started = append(started, p)
 		for try := 1; ; try++ { // a free port may be taken before its server listens
-			dir, err := os.MkdirTemp(memory(), "ticketing-peer-")
+			dir, err := os.MkdirTemp(dataHome(p), "ticketing-peer-")
 			if err != nil {
 				return nil, err
 			}
@@ -214,8 +215,11 @@ func chosen(peers []peer, only string) (some []peer) {
 	return some
 }
 
-// memory is a folder whose files are in memory, where there is one.
-func memory() string {
+// dataHome returns the folder for a peer's files. It is in memory, except for the durable cluster, which shows the cost of fsync.
+func dataHome(p peer) string {
+	if o, is := p.(*ours); is && o.durable {
+		return "/var/tmp" // unlike /tmp, never a tmpfs
+	}
 	if exists("/dev/shm") {
 		return "/dev/shm"
 	}

@@ -18,6 +18,7 @@ type ours struct {
 	nodes   int
 	library bool // locks are taken with the client for Go instead of the load generator
 	http    bool // reservations are created through the HTTP API
+	durable bool // with DATA_DIR
 	fleet   *fleet.Fleet
 	broker  *client.Broker // nil without library
 }
@@ -25,6 +26,9 @@ type ours struct {
 func (o *ours) name() string {
 	if o.library {
 		return "Ticketing, Go client"
+	}
+	if o.durable {
+		return fmt.Sprintf("Ticketing, %d nodes, `DATA_DIR`", o.nodes)
 	}
 	if o.nodes > 1 {
 		return fmt.Sprintf("Ticketing, %d nodes", o.nodes)
@@ -42,7 +46,7 @@ func (o *ours) how() string {
 }
 
 func (o *ours) start(ctx context.Context, dir string) (err error) {
-	options := fleet.Options{Bin: o.bin, Nodes: o.nodes, Dir: dir, Env: []string{"LOG_LEVEL=error", "MAX_CONNECTIONS=8192"}}
+	options := fleet.Options{Bin: o.bin, Nodes: o.nodes, Dir: dir, Durable: o.durable, Env: []string{"LOG_LEVEL=error", "MAX_CONNECTIONS=8192"}}
 	if o.http {
 		options = withReservations(options)
 	}

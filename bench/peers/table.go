@@ -160,7 +160,8 @@ func (t *table) bars() map[string][]paper.Bar {
 	for title, name := range map[string]string{"One hot key, 1,000 waiters: handoffs per second": "handoffs/s, 1,000 waiters",
 		"Uncontended keys, 64 connections: acquire/release pairs per second": "pairs/s, 64 × 1"} { // order does not matter
 		for _, p := range t.peers {
-			if _, is := p.(*noLocks); is {
+			switch p.(type) {
+			case *noLocks, *httpLocks:
 				continue
 			}
 			if values, void := t.of(p, measure{name: name}, perSecond); len(values) > 0 && !void && t.reference(p).(*ours).nodes == 1 {
@@ -221,7 +222,8 @@ func (t *table) reference(p peer) peer { return reference(t.peers, p) }
 
 func reference(peers []peer, p peer) (found peer) {
 	for _, q := range peers {
-		if _, is := q.(*ours); is {
+		switch q.(type) {
+		case *ours, *httpLocks:
 			found = q
 		}
 		if q == p {
