@@ -5,10 +5,14 @@ linters:
   enable:
     - errcheck
     - errorlint
+    - funlen
+    - gocritic
+    - godox
     - govet
     - ineffassign
     - misspell
     - nolintlint
+    - revive
     - staticcheck
     - unconvert
     - unparam
@@ -23,6 +27,25 @@ linters:
         - fmt.Fprint # to standard output and error: there is nobody to tell
         - fmt.Fprintf
         - fmt.Fprintln
+    funlen:
+      lines: 70
+      statements: -1
+    gocritic:
+      disable-all: true
+      enabled-checks: [ruleguard]
+      settings:
+        ruleguard:
+          failOn: all
+          rules: ${base-path}/scripts/ruleguard/rules.go
+    godox:
+      keywords: [TODO, FIXME, XXX, HACK]
+    revive:
+      rules:
+        - name: exported
+          arguments: [disable-stuttering-check]
+        - name: file-length-limit
+          arguments: [{max: 600}]
+        - name: package-comments
     nolintlint:
       require-explanation: true
       require-specific: true

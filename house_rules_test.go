@@ -14,13 +14,6 @@ import (
 	"strings"
 )
 
-// Limits of the house.
-const (
-	maxFileLines     = 600
-	maxFunctionLines = 70
-	maxCommandLines  = 150 // of a file under cmd
-)
-
 // rule is one rule about one file; check returns what is wrong, a line each.
 type rule struct {
 	name  string
@@ -30,11 +23,8 @@ type rule struct {
 var rules = []rule{
 	{"imports", importsOutsideTable},
 	{"purity", impurities},
-	{"lengths", lengths},
-	{"exported names have comments", exportedWithoutComment},
 	{"names", bannedNames},
 	{"no sleep in tests", sleepsInTests},
-	{"no promises", promises},
 	{"words", turns},
 	{"goroutines end", goWithoutEnd},
 }
@@ -180,82 +170,6 @@ func mapRanges(files []*source) (bad []string, err error) {
 	return bad, nil
 }
 
-func lengths(s *source) (bad []string) {
-	lines := strings.Count(s.text, "\n")
-	if lines > maxFileLines {
-		bad = append(bad, fmt.Sprintf("%s: %d lines; %d at most", s.path, lines, maxFileLines))
-	}
-	if s.in("cmd") && !s.isTest() && lines >= maxCommandLines {
-		bad = append(bad, fmt.Sprintf("%s: %d lines; a command has less than %d and leaves the work to packages", s.path, lines, maxCommandLines))
-	}
-	for _, d := range s.tree.Decls {
-		f, ok := d.(*ast.FuncDecl)
-		if !ok {
-			continue
-		}
-		if n := s.line(f.End()) - s.line(f.Pos()) + 1; n > maxFunctionLines {
-			bad = append(bad, s.at(f.Pos(), "%s has %d lines; %d at most", f.Name.Name, n, maxFunctionLines))
-		}
-	}
-	return bad
-}
-
-// wellKnown are methods whose contract every reader of Go knows.
-var wellKnown = []string{"Error", "String", "Unwrap", "Len", "Less", "Swap", "Push", "Pop"}
-
-func exportedWithoutComment(s *source) (bad []string) {
-	if s.isTest() || s.tree.Name.Name == "main" {
-		return nil
-	}
-	for _, d := range s.tree.Decls {
-		switch d := d.(type) {
-		case *ast.FuncDecl:
-			if d.Doc == nil && d.Name.IsExported() && exportedReceiver(d) && !(d.Recv != nil && slices.Contains(wellKnown, d.Name.Name)) {
-				bad = append(bad, s.at(d.Pos(), "%s has no comment", d.Name.Name))
-			}
-		case *ast.GenDecl:
-			bad = append(bad, undocumentedSpecs(s, d)...)
-		}
-	}
-	return bad
-}
-
-func exportedReceiver(f *ast.FuncDecl) bool {
-	if f.Recv == nil {
-		return true
-	}
-	exported := false
-	ast.Inspect(f.Recv.List[0].Type, func(n ast.Node) bool {
-		if id, ok := n.(*ast.Ident); ok {
-			exported = exported || id.IsExported()
-			return false
-		}
-		return true
-	})
-	return exported
-}
-
-// undocumentedSpecs takes a comment over a group for all in it, and the type of a group of constants for its meaning.
-func undocumentedSpecs(s *source, d *ast.GenDecl) (bad []string) {
-	typed := false
-	for _, spec := range d.Specs {
-		switch spec := spec.(type) {
-		case *ast.TypeSpec:
-			if spec.Name.IsExported() && d.Doc == nil && spec.Doc == nil && spec.Comment == nil {
-				bad = append(bad, s.at(spec.Pos(), "%s has no comment", spec.Name.Name))
-			}
-		case *ast.ValueSpec:
-			typed = typed || d.Tok == token.CONST && spec.Type != nil
-			for _, name := range spec.Names {
-				if name.IsExported() && d.Doc == nil && spec.Doc == nil && spec.Comment == nil && !typed {
-					bad = append(bad, s.at(name.Pos(), "%s has no comment", name.Name))
-				}
-			}
-		}
-	}
-	return bad
-}
-
 // Words that say nothing about what a thing is.
 var (
 	emptySuffixes = []string{"Manager", "Handler", "Helper", "Helpers", "Util", "Utils", "Service", "Processor"}
@@ -307,19 +221,6 @@ func sleepsInTests(s *source) (bad []string) {
 	return bad
 }
 
-var promise = regexp.MustCompile(`\b(TODO|FIXME|XXX|HACK)\b|(?i)\b(not implemented|unimplemented|for now)\b`)
-
-func promises(s *source) (bad []string) {
-	for _, g := range s.tree.Comments {
-		for _, c := range g.List {
-			if word := promise.FindString(c.Text); word != "" {
-				bad = append(bad, s.at(c.Pos(), "%q promises work for later", word))
-			}
-		}
-	}
-	return bad
-}
-
 // turnWord finds the noun, in names too, and "in turn", which is none.
 var turnWord = regexp.MustCompile(`(\bin )?(\b[Tt]|[a-z]T)urns?\b`)
 
@@ -362,22 +263,6 @@ func commentLines(s *source) map[int]string {
 		said[s.line(g.Pos())] += g.Text()
 	}
 	return said
-}
-
-func packagesWithoutComment(all []*source) (bad []string) {
-	has := make(map[string]bool)
-	for _, s := range all {
-		if !s.isTest() {
-			has[s.dir()] = has[s.dir()] || s.tree.Doc != nil
-		}
-	}
-	for dir, ok := range has {
-		if !ok {
-			bad = append(bad, dir+": no file has a package comment")
-		}
-	}
-	sort.Strings(bad)
-	return bad
 }
 
 // machinePath is put together so that this file does not hold what it looks for.

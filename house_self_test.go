@@ -13,10 +13,6 @@ func parseInto(fset *token.FileSet, s *source) (*source, error) {
 	return &source{s.path, s.text, fset, tree}, err
 }
 
-func longFunction(lines int) string {
-	return "package p\nfunc f() {\n" + strings.Repeat("\tf()\n", lines-2) + "}\n"
-}
-
 // TestRulesHaveTeeth tries each rule on a snippet that breaks it, and on one that is close to it and fine.
 func TestRulesHaveTeeth(t *testing.T) {
 	const gnet = `import _ "github.com/panjf2000/gnet/v2"`
@@ -34,21 +30,11 @@ func TestRulesHaveTeeth(t *testing.T) {
 		{"purity", "locktable/x.go", "package locktable\nimport \"time\"\nvar x = time.Now()", "package locktable\nimport \"time\"\nvar x = time.Second"},
 		{"purity", "locktable/x.go", "package locktable\nimport _ \"sync\"", "package locktable\nimport _ \"sort\""},
 		{"purity", "locktable/x.go", "package locktable\nvar x chan int", "package locktable\nvar x []int"},
-		{"lengths", "p/x.go", longFunction(maxFunctionLines + 1), longFunction(maxFunctionLines)},
-		{"lengths", "p/x.go", "package p\n" + strings.Repeat("\n", maxFileLines), "package p\n" + strings.Repeat("\n", maxFileLines-1)},
-		{"lengths", "cmd/p/x.go", "package p\n" + strings.Repeat("\n", maxCommandLines-1), "package p\n" + strings.Repeat("\n", maxCommandLines-2)},
-		{"exported names have comments", "p/x.go", "package p\nfunc F() {}", "package p\n\n// F does.\nfunc F() {}"},
-		{"exported names have comments", "p/x.go", "package p\ntype T int", "package p\ntype t int"},
-		{"exported names have comments", "p/x.go", "package p\n\n// T is.\ntype T int\nfunc (t *T) M() {}", "package p\ntype t int\nfunc (t) M() {}"},
-		{"exported names have comments", "p/x.go", "package p\nvar (\nA = 1\n)", "package p\nvar (\nA = 1 // one\n)"},
-		{"exported names have comments", "p/x.go", "package p\nconst A = 1", "package p\nconst (\nA T = iota\nB\n)"},
 		{"names", "p/x.go", "package p\ntype lockManager struct{}", "package p\ntype locks struct{}"},
 		{"names", "p/x.go", "package p\nfunc requestHandler() {}", "package p\nfunc request() {}"},
 		{"names", "x/x.go", "package util", "package useful"},
 		{"no sleep in tests", "p/x_test.go", "package p\nimport \"time\"\nfunc f() { time.Sleep" + "(1) }",
 			"package p\nimport (\"time\"; \"testing/synctest\")\nvar _ = synctest.Wait\nfunc f() { time.Sleep" + "(1) }"},
-		{"no promises", "p/x.go", "package p\n// TO" + "DO: all of it", "package p\n// To do this, call f."},
-		{"no promises", "p/x.go", "package p\n// This will do for" + " now.", "package p\n// It is nowhere."},
 		{"words", "bench/x.go", "package p\nvar hotTurns int", "package p\n// One returns after another, in turn.\nvar x int"},
 		{"words", "bench/x.go", "package p\n// Each has its turn.", "package p\nvar turned int"},
 		{"words", "bench/x.go", "package p\n// In turns.", "package p"},
@@ -103,12 +89,6 @@ func TestMapOrderRuleHasTeeth(t *testing.T) {
 }
 
 func TestOtherRulesHaveTeeth(t *testing.T) {
-	bare, _ := parseSource("p/x.go", "package p")
-	told, _ := parseSource("q/x.go", "// Package q is.\npackage q")
-	inTest, _ := parseSource("p/x_test.go", "// Package p is.\npackage p")
-	if got := packagesWithoutComment([]*source{bare, told, inTest}); len(got) != 1 || !strings.HasPrefix(got[0], "p:") {
-		t.Errorf("package comments: %q, want p alone", got)
-	}
 	for text, want := range map[string]int{
 		"cd /" + "work/x": 1, "see \"/" + "home/me/x\"": 1, "=/" + "root/go": 1, "a/" + "work/x": 0, "the /" + "work of": 0, "/usr/bin": 0,
 	} {
