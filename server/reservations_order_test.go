@@ -18,6 +18,8 @@ type stalledLeader struct {
 func newStalledLeader(t *testing.T) stalledLeader {
 	d := newDecider(newHost(1), locktable.Limits{MaxKeys: 8, MaxRecords: maxRecords, MaxEntries: maxEntries}, 1)
 	d.table.Commit(d.now(), d.table.Begin(d.now(), locktable.Proposer{Stint: 1}, locktable.StartTerms{}))
+	d.kick = func(int) {}
+	d.commit = alone{d.table}
 	return stalledLeader{&reservations{server: &Server{decider: d}}, t}
 }
 
@@ -37,9 +39,7 @@ func (l stalledLeader) do(r *httpapi.Request, want httpapi.Outcome) httpapi.Resu
 	done := l.send(l.t.Context(), r)
 	d := l.server.decider
 	for d.reservationRequests > 0 {
-		if record := d.table.Propose(d.now()); record != nil {
-			d.table.Commit(d.now(), record)
-		}
+		d.propose(d.now())
 		d.runJobs()
 	}
 	got := <-done
