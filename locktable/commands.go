@@ -101,8 +101,8 @@ func (t *Table) graceAdmits(now time.Duration, a *Acquire) bool {
 // admit says whether the keys of an acquire are its own at once, or else may be waited for; no is the answer if neither.
 // place is the one that it has shown, 0 if it has none.
 func (t *Table) admit(a *Acquire, keys []named, place uint64) (open bool, no Kind) {
-	if t.selling != nil && t.namesPermit(keys) {
-		t.saleCounts.DirectAcquires++
+	if t.engine.owns(keys) {
+		t.engine.counts.DirectAcquires++
 		return false, Busy
 	}
 	most, at := t.limits.MaxWaiters, newcomer
@@ -309,9 +309,13 @@ func (t *Table) releaseGrant(now time.Duration, g *grant, r *Release, order uint
 // barrier can tell: the token may be one that is about to be issued, or has been by a leader that this node does not know.
 func (t *Table) namedBy(r *Release) (g *grant, exact, unsure bool) {
 	g, exact, unsure = t.grantNamedBy(r)
-	if g != nil && !t.clients.mayEnd(g.client, r.Client) {
+	if g == nil {
+		return nil, exact, unsure
+	}
+	if !t.clients.mayEnd(g.client, r.Client) {
 		return nil, false, false
 	}
+	t.inherit(g)
 	return g, exact, unsure
 }
 
@@ -322,7 +326,9 @@ func (t *Table) grantNamedBy(r *Release) (g *grant, exact, unsure bool) {
 		if k == nil || k.holder == nil || k.holder.flags&ByKey == 0 {
 			return nil, false, true
 		}
-		if g = k.holder; g.session != r.Session && !t.hasEnded(g.session) {
+		g = k.holder
+		t.inherit(g)
+		if g.session != r.Session && !t.hasEnded(g.session) {
 			return nil, false, true
 		}
 		return g, true, false

@@ -14,6 +14,7 @@
 //	proposing.go   a stint of leadership: deadlines, and the record that is made of what was decided
 //	outcomes.go    what follows when a record commits or is refused, or leadership is lost
 //	entries.go     what a record says, and what it changes; encoding.go: its bytes; snapshot.go: all that records have made
+//	inherit.go     how a new leader takes over the grants
 //	returns.go     how a new leader waits for resumed acquires
 //	eligibility.go who may be granted a key; formats.go: the versions of records and snapshots
 //
@@ -51,9 +52,10 @@
 // one queue of reservations in front of ordinary keys.
 //
 //	reservation_messages.go, semaphore_messages.go   requests and responses; sale_views.go: estimates and gauges
+//	engine.go                                        the type that runs them, and the hooks that the table calls
 //	sales.go, semaphores.go                          the replicated state; sale_entries.go: how entries change it
-//	sale_epoch.go                                    the leader's request loop, and what is in flight
+//	sale_epoch.go                                    the leader's request loop; sale_flights.go: what is in flight
 //	reservation_requests.go, semaphore_requests.go   how each request is decided
 //	reservation_polls.go                             long polls, advice and idleness
-//	offers.go                                        who is served when: capacity, rate and opening
+//	offers.go                                        who is served when; rate.go, permits.go: how often, and with which key
 package locktable

@@ -187,7 +187,7 @@ func (t *Table) apply(r *Record) {
 			case Extension:
 				ended = t.applyExtension(e)
 			case createEntry, offerEntry, leaseEntry, dropEntry, semaphoreEntry:
-				ended = t.applySale(e.Kind, e.Rest.sale, r.Micros)
+				ended = t.engine.applySale(e.Kind, e.Rest.sale, r.Micros)
 			}
 		}
 		res.ended = append(res.ended, ended)
@@ -233,7 +233,7 @@ func (t *Table) applyEnd(e *Entry, micros uint64) bool {
 	t.held -= 1 + len(g.more())
 	t.dropped = append(t.dropped, g)
 	if g.reserved {
-		t.endReservation(g, e.Why, micros)
+		t.engine.endReservation(g, e.Why, micros)
 	}
 	if t.changed != nil {
 		t.tellChanges(g)
@@ -331,6 +331,9 @@ func (t *Table) applyGrant(a *Ask, micros uint64) Token {
 	g.token, g.lease, g.at, g.owner, g.flags = t.issue(), a.Lease, t.rep.clock, a.Owner, a.Flags
 	g.micros, g.client, g.age = micros, t.clients.number(a.Client), a.Age
 	g.key = first
+	if !t.leading {
+		pushBehind(t.unarmed, g)
+	}
 	first.give(g)
 	if len(rest) > 0 {
 		t.giveMore(g, a.Keys, rest)

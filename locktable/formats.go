@@ -15,4 +15,6 @@ const (
 func LatestFormat() uint8 { return FormatReservations }
 
 // writesSales reports whether entries of FormatReservations may be proposed.
-func (t *Table) writesSales() bool { return max(t.readable, t.rep.version) >= FormatReservations }
+func (e *engine) writesSales() bool {
+	return max(e.table.readable, e.table.rep.version) >= FormatReservations
+}

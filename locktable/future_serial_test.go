@@ -8,7 +8,7 @@ import (
 func TestPlacesSurviveFailoverAfterFutureSerial(t *testing.T) {
 	c := newCrowdTable(t, true)
 	serial := c.micros(24 * time.Hour)
-	c.sales.lastSerial, c.lastPlace = serial, serial // all that a new leader knows
+	c.engine.sales.lastSerial, c.lastPlace = serial, serial // all that a new leader knows
 	for i, tc := range []struct {
 		place uint64
 		kept  bool

@@ -15,6 +15,8 @@ type index struct {
 	spread bool          // all
 	calm   int           // keys removed in a row while so few were left that one shard would do
 	count  int
+
+	permits permitNames
 }
 
 const (
@@ -85,6 +87,7 @@ func (x *index) insert(k *key, hash uint64) {
 		x.scatter()
 	}
 	x.shardOf(hash).insert(k, hash)
+	x.permits.count(k.name, 1)
 }
 
 // remove takes k out, which must be there.
@@ -105,6 +108,7 @@ func (x *index) remove(k *key, hash uint64) {
 	s.cells[i] = cell{}
 	s.count--
 	x.count--
+	x.permits.count(k.name, -1)
 	if !x.spread {
 		return
 	}

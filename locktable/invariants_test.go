@@ -91,9 +91,11 @@ func (t *Table) checkGrant(k *key, g *grant) error {
 		return broken("token %d holds %q and not its first key %q", g.token, k.name, g.key.name)
 	case g.at > t.rep.clock:
 		return broken("token %d was granted at %v, the lease clock is %v", g.token, g.at, t.rep.clock)
-	case t.leading && !g.ending && g.extends == 0 && !g.tm.linked():
+	case !g.ending && g.extends == 0 && !g.tm.linked():
 		return broken("token %d has no deadline", g.token)
-	case t.leading && len(g.releases) > 0 && !g.ending:
+	case !t.leading && (g.ending || g.extends > 0):
+		return broken("token %d has entries in flight without a stint", g.token)
+	case len(g.releases) > 0 && !g.ending:
 		return broken("releases wait for the end of token %d, which is not ending", g.token)
 	case k.reserved != nil && !g.ending:
 		return broken("key %q is held by token %d and reserved", k.name, g.token)

@@ -10,22 +10,21 @@ import (
 // ends the own stint: a table that still believes that it leads is being handed its successor's records.
 func (t *Table) Commit(now time.Duration, r *Record) {
 	t.now = now
+	mine := r.By == t.me
+	if t.leading && !mine {
+		t.Lose(now)
+	}
 	t.apply(r)
 	t.learnPlaces(now, r)
-	switch mine := r.By == t.me; {
+	switch {
 	case mine && r.Seq == 0 && t.starting:
 		t.begin(now)
-	case !t.leading:
-	case mine:
+	case t.leading:
 		t.resolve(now, r.Seq)
-	default:
-		t.Lose(now)
 	}
 	t.forgetGrants()
 	t.finish()
-	if t.selling != nil {
-		t.serveSales(now)
-	}
+	t.engine.serve(now)
 }
 
 // Refuse says that a record of this node was refused and will never commit. Others in flight may yet. For the start
@@ -84,9 +83,7 @@ func (t *Table) resolve(now time.Duration, seq uint64) {
 			again = t.barrierPassed(it.commands, again)
 		}
 	}
-	if t.selling != nil {
-		t.settleSales(now, f, true)
-	}
+	t.engine.settle(now, f, true)
 	t.recycle(f)
 	switch {
 	case t.refused:
@@ -237,16 +234,14 @@ func (t *Table) resume(now time.Duration) {
 			t.unreserve(w)
 			t.requeue(w)
 		}
-		if t.selling != nil {
-			t.settleSales(now, f, false)
-		}
+		t.engine.settle(now, f, false)
 		t.recycle(f)
 	}
 	t.grantNext()
 	t.decideAgain(now, again)
 }
 
-// undo takes one entry of a refused record back. The kinds of FormatReservations are left to settleSales.
+// undo takes one entry of a refused record back. The kinds of FormatReservations are left to the engine.
 func (t *Table) undo(e *Entry, it *item, again []*command) []*command {
 	switch e.Kind {
 	case Reaffirm:
@@ -296,9 +291,7 @@ func (t *Table) Lose(now time.Duration) {
 		return
 	}
 	t.leading = false
-	if t.selling != nil {
-		t.loseSales(now)
-	}
+	t.engine.lose(now)
 	for _, x := range t.eachSession {
 		x.lines, x.lineByKey, x.held = nil, nil, 0
 	}
@@ -325,21 +318,17 @@ func (t *Table) Lose(now time.Duration) {
 		}
 	}
 	t.dropQueues()
-	keysGate := t.keysGate
-	t.stint = stint{me: t.me, keysGate: keysGate, waitersGate: NewGate(t.limits.MaxTotalWaiters)}
-	t.index.each(func(k *key) { // order does not matter: each key is forgotten by itself
-		if g := k.holder; g != nil {
-			g.hold = hold{}
-		}
-		k.reserved = nil
-		t.touch(k)
-	})
+	t.disarmAll()
+	t.stint = stint{me: t.me, order: t.order, keysGate: t.keysGate, waitersGate: NewGate(t.limits.MaxTotalWaiters)}
 	t.forgetIdle()
 }
 
 func (t *Table) loseWaiters(f *flight, kind Kind) {
 	for _, w := range f.waiters {
 		t.unreserve(w)
+		for l := range w.links {
+			t.touch(l.key)
+		}
 		t.reply(w, kind, 0)
 		t.forgetWaiter(w)
 	}

@@ -31,7 +31,8 @@ func (o *owners) locate(k *key, owner uint64) (s *ownerShard, hash uint32) {
 		o.seed, o.shards = maphash.MakeSeed(), make([]ownerShard, ownerShards)
 	}
 	sum := maphash.Comparable(o.seed, k.hash^owner)
-	if s = &o.shards[sum>>32%ownerShards]; s.cells == nil {
+	s = &o.shards[sum>>32%ownerShards]
+	if s.cells == nil {
 		s.resize(shardCellsMin)
 	}
 	return s, uint32(sum)
@@ -50,7 +51,8 @@ func (o *owners) find(k *key, who identity) *waiter {
 
 func (o *owners) add(w *waiter) {
 	s, hash := o.locate(w.first.key, w.id)
-	if s.count++; s.count*4 > len(s.cells)*3 {
+	s.count++
+	if s.count*4 > len(s.cells)*3 {
 		s.resize(2 * len(s.cells))
 	}
 	s.put(ownerCell{w, hash})
@@ -70,7 +72,8 @@ func (o *owners) remove(w *waiter) {
 		}
 	}
 	s.cells[i] = ownerCell{}
-	if s.count--; len(s.cells) > ownerCellsKept && s.count*8 < len(s.cells) {
+	s.count--
+	if len(s.cells) > ownerCellsKept && s.count*8 < len(s.cells) {
 		s.resize(len(s.cells) / 2)
 	}
 }

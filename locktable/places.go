@@ -45,7 +45,7 @@ func (t *Table) learnPlaces(now time.Duration, r *Record) {
 // every leader counts on from that serial, and its successor does not know how far.
 func (t *Table) highestPlace(now time.Duration) uint64 {
 	const margin = uint64(placeAhead / time.Microsecond)
-	if serial := t.sales.lastSerial; serial > t.micros(now)+margin {
+	if serial := t.engine.sales.lastSerial; serial > t.micros(now)+margin {
 		return max(t.lastPlace, serial+margin)
 	}
 	return t.lastPlace
@@ -73,7 +73,7 @@ func (t *Table) placeShown(now time.Duration, a *Acquire) uint64 {
 func (t *Table) tellPlace(w *waiter, s Session) {
 	ahead := 0
 	for l := range w.links {
-		ahead = max(ahead, l.key.ahead(w)+t.sales.waitingFor(l.key.name, w.place+1))
+		ahead = max(ahead, l.key.ahead(w)+t.engine.sales.waitingFor(l.key.name, w.place+1))
 	}
 	t.out.Place, t.out.Ahead = w.place, uint32(ahead)
 	t.answer(Queued, s, w.flags, w.id, 0, w.first.key.name[1:])

@@ -14,7 +14,7 @@ type stint struct {
 	stopped           bool // Stop was called: nothing queues any more
 
 	now   time.Duration // of the call in progress; every call that can grant sets it
-	order uint64        // of the command that came last
+	order uint64        // of the command that came last; it counts on across stints
 	seq   uint64        // of the record proposed last
 
 	// The lease clock as this leader drives it. An advance is counted from stamp, when the last record was proposed,
@@ -22,6 +22,10 @@ type stint struct {
 	born, stamp time.Duration
 	grace       bool // nothing is granted before graceOver
 	graceOver   time.Duration
+
+	// At its start; see inherit.
+	bornOrder uint64
+	bornClock time.Duration
 
 	returns returns
 
@@ -45,12 +49,12 @@ type stint struct {
 	owners    owners // queued acquires that may be sent again
 	affirming map[affirmKey][]*command
 
-	selling *salesEpoch // nil while reservations and semaphores are unused
-
 	batch   []*flight // decided and not yet proposed; the last one takes more
 	pending []*flight // proposed and not resolved, in order
 	spare   []*flight
 	asked   int // grants asked for in batch and pending
+
+	expiring int // expiries in all flights
 
 	// refused: a record was refused. Nothing is proposed until all in flight are resolved; then everything in undone, and the
 	// commands that came meanwhile, are decided again.
@@ -87,23 +91,16 @@ func (t *Table) begin(now time.Duration) {
 	t.leases.tick = t.waits.tick
 	t.graceOver = now + t.rep.graceEnds - t.rep.clock
 	t.grace = now < t.graceOver
-	t.index.each(func(k *key) { // order does not matter: each lease has its own deadline
-		if g := k.holder; g != nil && g.key == k {
-			g.hold = hold{granted: now, copies: forever}
-			t.arm(g, now)
-		}
-	})
-	if t.rep.version >= FormatReservations {
-		t.beginSales()
-	}
+	t.order++
+	t.bornOrder, t.bornClock = t.order, t.rep.clock
+	t.inheritSome()
+	t.engine.begin()
 }
 
 // endGrace lets those go on who have waited for the end of the grace: some now, the others as Tick wakes them.
 func (t *Table) endGrace() {
 	t.grace, t.asleep = false, t.queued
-	if t.selling != nil {
-		t.reviewAll()
-	}
+	t.engine.graceEnded()
 	t.wake()
 }
 
@@ -138,9 +135,7 @@ func (t *Table) Propose(now time.Duration) *Record {
 	}
 	t.now = now
 	t.revoke()
-	if t.selling != nil {
-		t.serveSales(now)
-	}
+	t.engine.serve(now)
 	var f *flight
 	switch {
 	case len(t.batch) > 0:
@@ -155,9 +150,7 @@ func (t *Table) Propose(now time.Duration) *Record {
 	f.proposed = now
 	f.record.By, f.record.Seq, f.record.Advance = t.me, t.seq, now-t.stamp
 	f.record.Version, f.record.Micros = t.Version(), t.micros(now)
-	if t.selling != nil {
-		t.salesProposed(now, f)
-	}
+	t.engine.proposed(now, f)
 	for i, w := range f.waiters {
 		if !w.fresh {
 			f.record.Asks[i].Waited = now - w.arrived
@@ -181,6 +174,7 @@ type flight struct {
 	items    []item        // one an entry
 	waiters  []*waiter     // one an ask
 	requests []saleRequest // decided again when it is resolved
+	expiries int
 }
 
 // item is whom an entry concerns.
@@ -224,6 +218,8 @@ func (t *Table) newFlight() *flight {
 // recycle takes back a flight that is resolved.
 func (t *Table) recycle(f *flight) {
 	t.asked -= len(f.waiters)
+	t.expiring -= f.expiries
+	f.expiries = 0
 	// What the slices hold is overwritten when they are used again; a few spare flights keep it alive till then.
 	f.record = Record{Entries: f.record.Entries[:0], Asks: f.record.Asks[:0]}
 	f.items, f.waiters = f.items[:0], f.waiters[:0]
@@ -259,6 +255,10 @@ func (t *Table) step(g *grant, why EndReason, rest *Rest, ready []*waiter) *item
 		f.record.Asks = append(f.record.Asks, t.ask(w))
 	}
 	t.asked += len(ready)
+	if why == ByExpiry {
+		f.expiries++
+		t.expiring++
+	}
 	return &f.items[len(f.items)-1]
 }
 
@@ -287,7 +287,7 @@ func (t *Table) ask(w *waiter) Ask {
 type hold struct {
 	tm       timer[*grant]
 	granted  time.Duration // local time
-	order    uint64        // of its acquire; 0: of an earlier stint
+	order    uint64        // of its acquire, or else stint.bornOrder; below that, the hold is stale
 	session  Session       // with ByKey: whom it was granted to
 	ending   bool          // its end is in batch or in flight
 	extends  uint16        // extensions in batch or in flight: it does not expire meanwhile

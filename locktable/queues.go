@@ -341,9 +341,7 @@ func (t *Table) Stop(now time.Duration) {
 	}
 	t.now, t.stopped = now, true
 	t.dismissAll(StopQueued)
-	if t.selling != nil {
-		t.dismissPolls(now)
-	}
+	t.engine.stop(now)
 	t.finish()
 }
 

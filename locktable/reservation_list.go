@@ -30,7 +30,10 @@ type ranked struct {
 const chunkMembers = 512
 
 func (m ranked) atLeast(rank, serial uint64) bool {
-	return m.rank > rank || m.rank == rank && m.r.serial >= serial
+	if m.rank != rank {
+		return m.rank > rank
+	}
+	return m.r.serial >= serial
 }
 
 // search returns the chunk and offset of the first member at or after (rank, serial); i is len(l.chunks) if there is none.

@@ -32,7 +32,8 @@ func TestReservationListMatchesASortedSlice(t *testing.T) {
 		}
 		rank := random.Uint64N(step)
 		below, _ := slices.BinarySearchFunc(want, ranked{rank, &reservation{}}, order)
-		if list.size != len(want) || list.below(rank) != below || below < len(want) && list.ceiling(rank) != want[below].r {
+		wrongCeiling := below < len(want) && list.ceiling(rank) != want[below].r
+		if list.size != len(want) || list.below(rank) != below || wrongCeiling {
 			t.Fatalf("step %d: %d of %d are below rank %d, want %d of %d", step, list.below(rank), list.size, rank, below, len(want))
 		}
 		if step%100 == 0 && !slices.Equal(list.members(), want) {

@@ -81,6 +81,10 @@ type ReservationRequest struct {
 	// It must not block or call the table.
 	Allow func(keys KeySet, semaphore string) bool
 
+	// Abandoned, if set, is asked just before a put creates a reservation. If it returns true, the put creates nothing and fails
+	// with ErrNoReservation. It must not block or call the table.
+	Abandoned func() bool
+
 	// Park makes a put or wait a long poll: while the reservation waits, the response is withheld until Table.Unpark.
 	Park bool
 	// Done is called exactly once, by a method of the table. It must not block or call the table, and may keep its arguments.

@@ -19,72 +19,74 @@ const (
 )
 
 // poll decides a request about a waiting reservation.
-func (t *Table) poll(now time.Duration, q *ReservationRequest, r *reservation) {
+func (e *engine) poll(now time.Duration, q *ReservationRequest, r *reservation) {
 	polls := q.Op == PutReservation || q.Op == WaitReservation
-	switch sem := t.sales.byNumber[r.semaphore]; {
+	switch sem := e.sales.byNumber[r.semaphore]; {
 	case sem != nil && sem.mode == SemaphoreClosed:
 		if polls {
-			t.keepAlive(now, r, 0)
+			e.keepAlive(now, r, 0)
 		}
-		t.respond(q, Reservation{Serial: r.serial, Reason: sem.reason}, ErrClosed)
+		e.respond(q, Reservation{Serial: r.serial, Reason: sem.reason}, ErrClosed)
 	case q.Op == RenewReservation:
-		t.respond(q, Reservation{}, ErrNotHeld)
+		e.respond(q, Reservation{}, ErrNotHeld)
 	case !polls:
 		// A read records no advice, so it repeats the advice on record.
-		v := t.viewWaiting(now, r)
-		v.PollAfter = min(v.PollAfter, max((t.advisedPoll(r)-now).Truncate(time.Second), minPollAfter))
+		v := e.viewWaiting(now, r)
+		v.PollAfter = min(v.PollAfter, max((e.advisedPoll(r)-now).Truncate(time.Second), minPollAfter))
 		q.Done(v, nil)
-	case q.Park && !t.stopped:
-		t.keepAlive(now, r, 0)
-		t.selling.park(q, r)
+	case q.Park && !e.table.stopped:
+		e.keepAlive(now, r, 0)
+		e.epoch.park(q, r)
 	default:
-		v := t.viewWaiting(now, r)
-		t.keepAlive(now, r, v.PollAfter)
+		v := e.viewWaiting(now, r)
+		e.keepAlive(now, r, v.PollAfter)
 		q.Done(v, nil)
 	}
 }
 
 // keepAlive records a poll and the advice given. Earlier advice stands if it reaches further: another process may be following it.
-func (t *Table) keepAlive(now time.Duration, r *reservation, pollAfter time.Duration) {
-	if r.polled > t.born {
-		pollAfter = max(pollAfter, t.advisedPoll(r)-now)
+func (e *engine) keepAlive(now time.Duration, r *reservation, pollAfter time.Duration) {
+	if r.polled > e.table.born {
+		pollAfter = max(pollAfter, e.advisedPoll(r)-now)
 	}
-	r.polled, r.advice = now, uint16(millisUp(min(pollAfter, maxPollAfter)))
+	r.polled = now
+	r.advice = uint16(millisUp(min(pollAfter, maxPollAfter)))
 }
 
 // longestAdvice is the highest PollAfter of r. Half the lease limit leaves time to claim an offer that the limit has capped.
-func (t *Table) longestAdvice(r *reservation) time.Duration {
-	return min(maxPollAfter, r.idle.duration()/2, t.limits.MaxReservationLease/2)
+func (e *engine) longestAdvice(r *reservation) time.Duration {
+	return min(maxPollAfter, r.idle.duration()/2, e.table.limits.MaxReservationLease/2)
 }
 
 // advisedPoll returns when r was advised to poll next. Advice is not replicated, so a new leader assumes the longest.
-func (t *Table) advisedPoll(r *reservation) time.Duration {
-	if r.polled <= t.born {
-		return t.born + t.longestAdvice(r)
+func (e *engine) advisedPoll(r *reservation) time.Duration {
+	if r.polled <= e.table.born {
+		return e.table.born + e.longestAdvice(r)
 	}
 	return r.polled + millis(r.advice).duration()
 }
 
 // abandoned reports whether r, which waits, has not polled for its idle time.
-func (t *Table) abandoned(now time.Duration, r *reservation) bool {
-	return now-max(r.polled, t.born) >= r.idle.duration() && t.selling.polls[r] == nil
+func (e *engine) abandoned(now time.Duration, r *reservation) bool {
+	return now-max(r.polled, e.table.born) >= r.idle.duration() && e.epoch.polls[r] == nil
 }
 
 // sweepAbandoned drops the abandoned waiters in the next batch of reservations.
-func (t *Table) sweepAbandoned(now time.Duration) {
-	s := t.selling
+func (e *engine) sweepAbandoned(now time.Duration) {
+	s := e.epoch
 	s.sweepAt = now + sweepInterval
-	if len(t.batch) > 1 { // the log is behind
+	if len(e.table.batch) > 1 { // the log is behind
 		return
 	}
 	n := 0
-	for serial, r := range t.sales.bySerial.from(s.sweepFrom) {
-		if n++; n > sweepBatch {
+	for serial, r := range e.sales.bySerial.from(s.sweepFrom) {
+		n++
+		if n > sweepBatch {
 			s.sweepFrom = serial
 			return
 		}
-		if r.state == ReservationWaiting && !r.changing && t.abandoned(now, r) {
-			t.proposeSale(dropEntry, &saleEntry{target: r}, nil)
+		if r.state == ReservationWaiting && !r.changing && e.abandoned(now, r) {
+			e.proposeSale(dropEntry, &saleEntry{target: r}, nil)
 		}
 	}
 	s.sweepAt, s.sweepFrom = now+sweepRest, 0
@@ -93,27 +95,30 @@ func (t *Table) sweepAbandoned(now time.Duration) {
 // Unpark ends a long poll: q is answered as if Park had not been set. It does nothing once q is answered.
 func (t *Table) Unpark(now time.Duration, q *ReservationRequest) {
 	q.Park = false
-	r, s := q.parkedOn, t.selling
+	r, s := q.parkedOn, t.engine.epoch
 	if r == nil {
 		return
 	}
 	i := slices.Index(s.polls[r], q)
-	if s.polls[r] = slices.Delete(s.polls[r], i, i+1); len(s.polls[r]) == 0 {
+	s.polls[r] = slices.Delete(s.polls[r], i, i+1)
+	if len(s.polls[r]) == 0 {
 		delete(s.polls, r)
 	}
-	t.keepAlive(now, r, 0)
+	t.engine.keepAlive(now, r, 0)
 	s.wakePoll(q)
-	t.serveSales(now)
+	t.engine.serveSales(now)
 }
 
 func (s *salesEpoch) park(q *ReservationRequest, r *reservation) {
 	q.pinned, q.parkedOn, q.parkedAt = r.serial, r, len(s.parked)
-	s.parked, s.polls[r] = append(s.parked, q), append(s.polls[r], q)
+	s.parked = append(s.parked, q)
+	s.polls[r] = append(s.polls[r], q)
 }
 
 func (s *salesEpoch) wakePoll(q *ReservationRequest) {
 	s.parked[len(s.parked)-1].parkedAt = q.parkedAt
-	s.parked, q.parkedOn = swapOut(s.parked, q.parkedAt), nil
+	s.parked = swapOut(s.parked, q.parkedAt)
+	q.parkedOn = nil
 	s.undecided = append(s.undecided, q)
 }
 
@@ -126,12 +131,12 @@ func (s *salesEpoch) wakePolls(r *reservation) {
 }
 
 // dismissPolls answers all long polls when this node stops serving, and advises a prompt retry.
-func (t *Table) dismissPolls(now time.Duration) {
-	s := t.selling
+func (e *engine) dismissPolls(now time.Duration) {
+	s := e.epoch
 	for _, q := range s.parked {
-		v := t.viewWaiting(now, q.parkedOn)
+		v := e.viewWaiting(now, q.parkedOn)
 		v.PollAfter = min(v.PollAfter, minPollAfter)
-		t.keepAlive(now, q.parkedOn, v.PollAfter)
+		e.keepAlive(now, q.parkedOn, v.PollAfter)
 		q.parkedOn = nil
 		q.Done(v, nil)
 	}

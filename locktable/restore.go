@@ -32,8 +32,12 @@ func (t *Table) Install(now time.Duration, s *Snapshot) error {
 	t.Lose(now)
 	t.capture.leave()
 	t.capture = nil
-	t.rep, t.index, t.held, t.clients, t.sales = from.rep, from.index, from.held, from.clients, from.sales
-	t.issued, t.lastPlace, t.exemptKeys = t.rep.next-1, max(t.lastPlace, t.sales.lastSerial), t.sales.heldKeys
+	t.rep, t.index, t.clients = from.rep, from.index, from.clients
+	t.held, t.unarmed = from.held, from.unarmed
+	t.engine.sales = from.engine.sales
+	t.issued = t.rep.next - 1
+	t.lastPlace = max(t.lastPlace, t.engine.sales.lastSerial)
+	t.exemptKeys = t.engine.sales.heldKeys
 	t.keysGate = NewGate(t.limits.MaxKeys)
 	t.keysGate.Use(t.lockKeys())
 	if t.witness != nil {
@@ -63,10 +67,10 @@ type snapshotReader struct {
 // windowBytes exceeds the longest header, grant, semaphore or reservation in a snapshot.
 const windowBytes = 8 << 10
 
-// fill makes the next item available, and reports whether everything so far was valid. It invalidates borrowed bytes.
-func (in *snapshotReader) fill() bool {
+// fill makes the next item available. It invalidates borrowed bytes.
+func (in *snapshotReader) fill() {
 	if in.source == nil || len(in.b) >= windowBytes {
-		return !in.bad
+		return
 	}
 	in.b = in.buffer[:copy(in.buffer, in.b)]
 	for in.source != nil && len(in.b) < len(in.buffer) {
@@ -78,7 +82,6 @@ func (in *snapshotReader) fill() bool {
 			in.source, in.err, in.bad = nil, err, true
 		}
 	}
-	return !in.bad
 }
 
 func (in *snapshotReader) snapshot() (*Snapshot, error) {
@@ -99,7 +102,8 @@ func (in *snapshotReader) snapshot() (*Snapshot, error) {
 	if in.format == FormatBase {
 		in.text() // see noAddresses
 	}
-	for n := in.uvarint(); n > 0 && in.fill(); n-- {
+	for n := in.uvarint(); n > 0 && !in.bad; n-- {
+		in.fill()
 		// applyGrant takes the token and the start of the lease from these two.
 		t.rep.next, t.rep.clock = Token(in.uvarint()), in.duration()
 		var micros uint64
@@ -107,13 +111,19 @@ func (in *snapshotReader) snapshot() (*Snapshot, error) {
 			micros = in.uvarint()
 		}
 		ask := in.ask()
-		in.require(!in.bad && t.rep.next > t.issued && t.rep.clock <= clock && t.applyGrant(&ask, micros) != 0)
+		in.require(t.rep.next > t.issued && t.rep.clock <= clock)
+		if in.bad {
+			break
+		}
+		token := t.applyGrant(&ask, micros)
+		in.require(token != 0)
 	}
 	t.rep.next, t.rep.clock = next, clock
-	if in.format >= FormatReservations && in.fill() {
-		t.restoreSales(in)
+	if in.format >= FormatReservations {
+		t.engine.restoreSales(in)
 	}
-	if !in.fill() || len(in.b) > 0 || next <= t.issued || clock < 0 || t.rep.graceEnds < 0 {
+	in.fill()
+	if in.bad || len(in.b) > 0 || next <= t.issued || clock < 0 || t.rep.graceEnds < 0 {
 		return nil, ErrRecord
 	}
 	return &Snapshot{t}, nil

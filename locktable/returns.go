@@ -17,8 +17,8 @@ type returns struct {
 	holdUntil time.Duration // 0: nothing is held back
 }
 
-// holdsBack reports whether a connected waiter at this position must wait for others to return.
-func (r *returns) holdsBack(at position) bool {
+// holdsBack reports whether a connected waiter at this rank must wait for others to return.
+func (r *returns) holdsBack(at rank) bool {
 	return r.holdUntil != 0 && at.order != 0 && at.place <= r.lastPlace
 }
 
@@ -40,7 +40,8 @@ func (t *Table) noteReturn(now time.Duration, a *Acquire, place uint64) {
 // endHold has Tick review every queue once the hold is over. During a grace period, its end does that.
 func (t *Table) endHold(now time.Duration) {
 	if r := &t.returns; r.holdUntil != 0 && now >= r.holdUntil {
-		if r.holdUntil = 0; !t.grace {
+		r.holdUntil = 0
+		if !t.grace {
 			t.asleep = t.queued
 		}
 	}

@@ -77,14 +77,16 @@ func TestTheHoldEndsWithItsWindow(t *testing.T) {
 	owners := 0
 	for now := time.Duration(0); now < testReturnWindow; now += returnQuiet {
 		owners++
-		if c.resume(now, owners, owners); len(c.serve(now)) > 0 {
+		c.resume(now, owners, owners)
+		if len(c.serve(now)) > 0 {
 			t.Fatalf("granted at %v, while sessions were returning", now)
 		}
 	}
 	if got := c.serve(testReturnWindow); len(got) != owners {
 		t.Fatalf("served %d at the end of the window, want %d", len(got), owners)
 	}
-	if c.resume(testReturnWindow, owners+1, owners+1); len(c.serve(testReturnWindow)) != 1 {
+	c.resume(testReturnWindow, owners+1, owners+1)
+	if len(c.serve(testReturnWindow)) != 1 {
 		t.Error("an acquire was held back after the window")
 	}
 }

@@ -74,7 +74,8 @@ func (out *writer) reservation(r *reservation, client string) {
 	out.uvarint(uint64(r.lease))
 	out.uvarint(uint64(r.idle))
 	out.uvarint(uint64(r.claim))
-	if out.uvarint(r.semaphore); r.semaphore == 0 {
+	out.uvarint(r.semaphore)
+	if r.semaphore == 0 {
 		out.text(r.keySet())
 	} else {
 		out.uvarint(r.lot)
@@ -85,9 +86,13 @@ func (in *reader) reservation(serial uint64) (r *reservation, client string) {
 	r = &reservation{serial: serial, state: ReservationState(in.between(uint64(ReservationWaiting), uint64(ReservationHeld)))}
 	client = in.client()
 	id := in.text()
-	r.queue, r.lease, r.idle, r.claim = in.flag(), in.millis(), in.millis(), in.millis()
+	r.queue = in.flag()
+	r.lease = in.millis()
+	r.idle = in.millis()
+	r.claim = in.millis()
 	var keys KeySet
-	if r.semaphore = in.uvarint(); r.semaphore == 0 {
+	r.semaphore = in.uvarint()
+	if r.semaphore == 0 {
 		keys = in.keys()
 	} else {
 		r.lot = in.between(0, unshuffled-1)

@@ -31,109 +31,116 @@ type saleEntry struct {
 }
 
 // applySale applies an entry that was proposed at micros, and reports whether it was done.
-func (t *Table) applySale(kind EntryKind, e *saleEntry, micros uint64) bool {
+func (e *engine) applySale(kind EntryKind, entry *saleEntry, micros uint64) bool {
 	if kind == createEntry {
-		return t.applyCreate(e, micros)
+		return e.applyCreate(entry, micros)
 	}
 	if kind == semaphoreEntry {
-		return t.applySemaphore(e, micros)
+		return e.applySemaphore(entry, micros)
 	}
-	r := t.sales.bySerial.get(e.serial)
+	r := e.sales.bySerial.get(entry.serial)
 	if r == nil || (r.grant != nil) != (kind == leaseEntry) {
 		return false
 	}
-	t.preserveReservation(r)
+	e.preserveReservation(r)
 	if kind == leaseEntry {
-		t.applyLease(r, e.lease.duration())
+		e.applyLease(r, entry.lease.duration())
 		return true
 	}
 	if kind == dropEntry {
-		t.sales.remove(r)
-	} else if !t.grantReservation(r, ReservationOffered, e.lease, micros) {
-		return false
+		e.sales.remove(r)
+		e.sales.dequeue(r)
+		return true
 	}
-	t.sales.dequeue(r)
-	return true
+	granted := e.grantReservation(r, ReservationOffered, entry.lease, micros)
+	if granted {
+		e.sales.dequeue(r)
+	}
+	return granted
 }
 
-func (t *Table) applyCreate(e *saleEntry, micros uint64) bool {
-	r := new(*e.created)
-	r.client = t.clients.number(e.client)
-	switch {
-	case !t.sales.accepts(r):
-		return false
-	case r.state == ReservationWaiting:
-		t.sales.enqueue(r)
-	case !t.grantReservation(r, ReservationHeld, r.lease, micros):
+func (e *engine) applyCreate(entry *saleEntry, micros uint64) bool {
+	r := new(*entry.created)
+	r.client = e.table.clients.number(entry.client)
+	if !e.sales.accepts(r) {
 		return false
 	}
-	t.sales.add(r)
-	t.lastPlace = max(t.lastPlace, r.serial)
+	if r.state == ReservationWaiting {
+		e.sales.enqueue(r)
+	} else {
+		granted := e.grantReservation(r, ReservationHeld, r.lease, micros)
+		if !granted {
+			return false
+		}
+	}
+	e.sales.add(r)
+	e.table.lastPlace = max(e.table.lastPlace, r.serial)
 	return true
 }
 
 // grantReservation issues a token to r, provided that it is next and its keys or a permit are free.
-func (t *Table) grantReservation(r *reservation, state ReservationState, lease millis, micros uint64) bool {
-	sem := t.sales.byNumber[r.semaphore]
-	if !t.sales.isNext(r) || sem != nil && !sem.hasRoom(0) {
+func (e *engine) grantReservation(r *reservation, state ReservationState, lease millis, micros uint64) bool {
+	sem := e.sales.byNumber[r.semaphore]
+	full := sem != nil && !sem.hasRoom(0)
+	if full || !e.sales.isNext(r) {
 		return false
 	}
 	if sem != nil {
 		r.permit = sem.freePermit()
 	}
-	ask := Ask{Keys: t.sales.grantKeys(r), Lease: lease.duration(), Client: t.clients.names[r.client]}
+	ask := Ask{Keys: e.sales.grantKeys(r), Lease: lease.duration(), Client: e.table.clients.names[r.client]}
 	if state == ReservationOffered && micros > r.serial {
 		ask.Waited = time.Duration(micros-r.serial) * time.Microsecond
 	}
 	for rest := ask.Keys; len(rest) > 0; _, rest = rest.first() {
-		t.exemptKeys++ // before the keys are made, or they could close the gate
+		e.table.exemptKeys++ // before the keys are made, or they could close the gate
 	}
-	token := t.applyGrant(&ask, micros)
+	token := e.table.applyGrant(&ask, micros)
 	if token == 0 {
-		t.exemptKeys = t.sales.heldKeys
+		e.table.exemptKeys = e.sales.heldKeys
 		return false
 	}
 	r.state = state
-	t.sales.attach(r, t.exactly(token, ask.Keys))
+	e.sales.attach(r, e.table.exactly(token, ask.Keys))
 	if sem != nil {
 		sem.granted++
 	}
-	if t.witness != nil {
-		t.tellGrant(token, &ask, micros, r.serial)
+	if e.table.witness != nil {
+		e.table.tellGrant(token, &ask, micros, r.serial)
 	}
 	return true
 }
 
-func (t *Table) applyLease(r *reservation, lease time.Duration) {
+func (e *engine) applyLease(r *reservation, lease time.Duration) {
 	g := r.grant
 	if r.state == ReservationHeld {
-		t.applyExtension(&Entry{End: g.token, grant: g, Rest: &Rest{Lease: lease}})
+		e.table.applyExtension(&Entry{End: g.token, grant: g, Rest: &Rest{Lease: lease}})
 		return
 	}
-	t.preserve(g)
-	g.at, g.lease = t.rep.clock, lease
-	t.sales.countHolder(r, -1)
+	e.table.preserve(g)
+	g.at, g.lease = e.table.rep.clock, lease
+	e.sales.countHolder(r, -1)
 	r.state = ReservationHeld
-	t.sales.countHolder(r, 1)
+	e.sales.countHolder(r, 1)
 }
 
 // endReservation ends the reservation that owns g, whose token has ended.
-func (t *Table) endReservation(g *grant, why EndReason, micros uint64) {
-	r := t.sales.byToken[g.token]
-	t.preserveReservation(r)
-	t.sales.countHolder(r, -1)
-	t.sales.remove(r)
-	delete(t.sales.byToken, g.token)
+func (e *engine) endReservation(g *grant, why EndReason, micros uint64) {
+	r := e.sales.byToken[g.token]
+	e.preserveReservation(r)
+	e.sales.countHolder(r, -1)
+	e.sales.remove(r)
+	delete(e.sales.byToken, g.token)
 	r.grant = nil
 
-	if why == ByExpiry && t.leading {
-		t.saleCounts.Expiries++
+	if why == ByExpiry && e.table.leading {
+		e.counts.Expiries++
 	}
 	missed := r.state == ReservationOffered && why == ByExpiry
-	if missed && t.leading {
-		t.saleCounts.MissedOffers++
+	if missed && e.table.leading {
+		e.counts.MissedOffers++
 	}
-	sem := t.sales.byNumber[r.semaphore]
+	sem := e.sales.byNumber[r.semaphore]
 	if sem == nil {
 		return
 	}
@@ -143,29 +150,29 @@ func (t *Table) endReservation(g *grant, why EndReason, micros uint64) {
 	if micros > g.micros {
 		sem.observeHold(time.Duration(micros-g.micros) * time.Microsecond)
 	}
-	if t.selling != nil {
-		t.selling.review(sem)
+	if e.epoch != nil {
+		e.epoch.review(sem)
 	}
 }
 
-func (t *Table) applySemaphore(e *saleEntry, micros uint64) bool {
-	s := t.sales
-	if s.allows(e.op, e.config) != nil {
+func (e *engine) applySemaphore(entry *saleEntry, micros uint64) bool {
+	s := e.sales
+	if s.allows(entry.op, entry.config) != nil {
 		return false
 	}
 	s.changes++
-	sem := s.semaphore(e.config.name)
+	sem := s.semaphore(entry.config.name)
 	switch {
 	case sem == nil:
-		sem = &semaphore{semaphoreConfig: *e.config, number: s.changes}
+		sem = &semaphore{semaphoreConfig: *entry.config, number: s.changes}
 		s.addSemaphore(sem)
-	case e.op == DeleteSemaphore:
+	case entry.op == DeleteSemaphore:
 		s.removeSemaphore(sem)
 	default:
-		sem.semaphoreConfig = *e.config
+		sem.semaphoreConfig = *entry.config
 	}
-	if w, ok := t.witness.(SemaphoreWitness); ok {
-		w.SemaphoreChanged(&SemaphoreEvent{Seq: s.changes, Op: e.op, Semaphore: sem.view(), Note: e.note, Next: t.rep.next, Micros: micros})
+	if w, ok := e.table.witness.(SemaphoreWitness); ok {
+		w.SemaphoreChanged(&SemaphoreEvent{Seq: s.changes, Op: entry.op, Semaphore: sem.view(), Note: entry.note, Next: e.table.rep.next, Micros: micros})
 	}
 	return true
 }

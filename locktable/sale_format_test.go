@@ -50,7 +50,8 @@ func TestGoldenSale(t *testing.T) {
 		}
 	}
 	snapshot := stored("snapshot", replica.Snapshot(nil))
-	if g.failover(); g.Restore(0, snapshot) != nil || !bytes.Equal(g.Snapshot(nil), snapshot) {
+	g.failover()
+	if g.Restore(0, snapshot) != nil || !bytes.Equal(g.Snapshot(nil), snapshot) {
 		t.Error("the snapshot does not restore to itself")
 	}
 	for n := range snapshot {
@@ -102,7 +103,8 @@ func TestStreamedSnapshotIgnoresLaterChanges(t *testing.T) {
 			s.play(buyerID(random.IntN(buyers))+" deletes", buyerID(random.IntN(buyers))+" puts sem=door queue")
 		}
 		s.play(fmt.Sprintf("op sets other%d capacity=1", steps))
-		if steps++; steps == 10 {
+		steps++
+		if steps == 10 {
 			must(s.Restore(s.now, s.Snapshot(nil)) == nil, "a snapshot cannot be restored")
 			s.lead()
 		}

@@ -16,13 +16,13 @@ type StoredReservation struct {
 
 // Reservations returns all reservations, by serial.
 func (t *Table) Reservations() (all []StoredReservation) {
-	for _, r := range t.sales.bySerial.from(0) {
+	for _, r := range t.engine.sales.bySerial.from(0) {
 		v := StoredReservation{ID: r.id(), Serial: r.serial, Rank: r.rank(), State: r.state}
 		for name := range r.keys {
 			v.Queues = append(v.Queues, name[1:])
 		}
 		if r.semaphore != 0 {
-			v.Queues = []string{t.sales.semaphoreName(r)}
+			v.Queues = []string{t.engine.sales.semaphoreName(r)}
 		}
 		if r.grant != nil {
 			v.Token = r.grant.token
@@ -35,7 +35,7 @@ func (t *Table) Reservations() (all []StoredReservation) {
 // checkSales recomputes every index and gauge of the sales state.
 func (t *Table) checkSales() error {
 	type totals struct{ all, granted, offered, keys, bytes, links, inside, permits int }
-	s, want := t.sales, totals{}
+	s, want := t.engine.sales, totals{}
 	quiet := len(t.batch)+len(t.pending)+len(t.undone) == 0
 	for _, r := range s.bySerial.from(0) {
 		switch g := r.grant; {
@@ -43,7 +43,7 @@ func (t *Table) checkSales() error {
 			return broken("reservation %q is not indexed", r.id())
 		case (g == nil) != (r.state == ReservationWaiting):
 			return broken("reservation %q in state %d has grant %v", r.id(), r.state, g)
-		case quiet && (r.changing || g != nil && g.extends != 0):
+		case quiet && (r.changing || (g != nil && g.extends != 0)):
 			return broken("reservation %q awaits an entry, but none is in flight", r.id())
 		case g == nil:
 			want.links += max(1, len(slices.Collect(r.keys)))
@@ -61,7 +61,8 @@ func (t *Table) checkSales() error {
 	want.permits = want.inside
 	got := totals{all: s.byID.size, granted: len(s.byToken), offered: s.offered, keys: s.heldKeys, bytes: s.bytes}
 	for i, q := range s.keyQueueList {
-		if got.links += q.size; q.at != i || q.size == 0 || len(s.keyQueues) != len(s.keyQueueList) {
+		got.links += q.size
+		if q.at != i || q.size == 0 || len(s.keyQueues) != len(s.keyQueueList) {
 			return broken("key queue %d is misplaced or empty", i)
 		}
 	}
@@ -72,10 +73,11 @@ func (t *Table) checkSales() error {
 			got.permits += bits.OnesCount64(word)
 		}
 	}
-	if got != want || !t.refused && t.exemptKeys != s.heldKeys {
+	miscounted := !t.refused && t.exemptKeys != s.heldKeys
+	if got != want || miscounted {
 		return broken("sales gauges are %+v with %d exempt keys, want %+v", got, t.exemptKeys, want)
 	}
-	if quiet && t.selling != nil {
+	if quiet && t.engine.epoch != nil {
 		return t.checkQuietSales()
 	}
 	return nil
@@ -83,27 +85,28 @@ func (t *Table) checkSales() error {
 
 // checkQuietSales checks a leader with nothing in flight: no plan is left over, and no eligible waiter is forgotten.
 func (t *Table) checkQuietSales() error {
-	s := t.selling
-	if len(s.creating)+s.creatingBytes+len(s.keyPlans)+len(s.changing) != 0 {
+	s := t.engine.epoch
+	if len(s.creating)+s.creatingBytes+len(s.keyPlans)+len(s.changing)+len(s.plannedPermits.counts)+s.ownEntries+t.expiring != 0 {
 		return broken("plans without entries: %+v", s)
 	}
 	for i, q := range s.parked {
 		r := q.parkedOn
-		if q.parkedAt != i || !slices.Contains(s.polls[r], q) || r.grant != nil || t.sales.bySerial.get(r.serial) != r {
+		if q.parkedAt != i || !slices.Contains(s.polls[r], q) || r.grant != nil || t.engine.sales.bySerial.get(r.serial) != r {
 			return broken("the poll of %q is parked on no waiter", q.ID)
 		}
 	}
-	for _, sem := range t.sales.semaphores {
+	for _, sem := range t.engine.sales.semaphores {
 		if sem.arriving != 0 || sem.granting != 0 || sem.unproposed != 0 {
 			return broken("semaphore %q has plans without entries: %+v", sem.name, sem.semaphoreEpoch)
 		}
-		if due := !sem.opened || sem.queue.size > 0 && sem.hasRoom(0) && !t.grace && !t.spent(0); due && !sem.listed && sem.timer == 0 {
+		grantable := sem.queue.size > 0 && sem.hasRoom(0) && !t.grace && !t.spent(0)
+		if due := !sem.opened || grantable; due && !sem.listed && sem.timer == 0 {
 			return broken("semaphore %q will never be reviewed", sem.name)
 		}
 	}
-	for _, q := range t.sales.keyQueueList {
+	for _, q := range t.engine.sales.keyQueueList {
 		r := q.first()
-		blocked := func(k named) bool { return !t.eligible(k.name, k.key, position{place: r.serial}) }
+		blocked := func(k named) bool { return !t.eligible(k.name, k.key, rankOfSerial(r.serial)) }
 		if len(s.keyQueues)+s.unreviewed == 0 && !t.spent(0) && !slices.ContainsFunc(t.lookUp(KeySet(r.keySet())), blocked) {
 			return broken("reservation %q is eligible and will never be reviewed", r.id())
 		}

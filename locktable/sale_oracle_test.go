@@ -55,7 +55,8 @@ func (o *saleOracle) promise(serial uint64) *salePromise {
 
 func (o *saleOracle) committed(p *proposal) {
 	if p != nil {
-		if o.replica.Commit(o.now, *p); p.seq == 0 {
+		o.replica.Commit(o.now, *p)
+		if p.seq == 0 {
 			o.leader = p.by
 		}
 	}
@@ -124,7 +125,8 @@ func (*saleOracle) Restored(locktable.Token) {}
 func (o *saleOracle) SemaphoreChanged(e *locktable.SemaphoreEvent) {
 	must(e.Seq == o.changes+1, "change %d follows %d", e.Seq, o.changes)
 	must(e.Op != locktable.OpenSemaphore || int64(e.Micros) >= e.Semaphore.OpenAt.UnixMicro(), "an early opening: %+v", e)
-	if o.changes, o.door = e.Seq, e.Semaphore; e.Op == locktable.DeleteSemaphore {
+	o.changes, o.door = e.Seq, e.Semaphore
+	if e.Op == locktable.DeleteSemaphore {
 		o.door, o.nextPermit = locktable.SemaphoreView{}, 0
 	}
 }

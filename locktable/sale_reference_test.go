@@ -47,7 +47,8 @@ func (m *saleReference) rivals(c *refCart) (holders, ahead int) {
 	passed := false
 	for _, o := range m.carts {
 		shared := slices.ContainsFunc(keysOf(o.Keys), func(k string) bool { return slices.Contains(keysOf(c.Keys), k) })
-		switch passed = passed || o == c; {
+		passed = passed || o == c
+		switch {
 		case !shared && (c.Semaphore == "" || o.Semaphore == ""):
 		case o.state != locktable.ReservationWaiting:
 			holders++
@@ -64,7 +65,9 @@ func (m *saleReference) take(c *refCart) bool {
 	if c.Semaphore == "" {
 		return holders+ahead == 0
 	}
-	if ahead > 0 || holders >= m.capacity || m.mode != locktable.SemaphoreOpen || m.now < m.openAt || m.limited && m.now < m.nextGrant {
+	open := m.mode == locktable.SemaphoreOpen && m.now >= m.openAt
+	tooSoon := m.limited && m.now < m.nextGrant
+	if ahead > 0 || holders >= m.capacity || !open || tooSoon {
 		return false
 	}
 	m.nextGrant = m.now + time.Second

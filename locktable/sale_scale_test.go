@@ -47,11 +47,13 @@ func (s *saleTable) flush() {
 	}
 }
 
+// advance moves the clock in one jump, and does all that is then due.
 func (s *saleTable) advance(d time.Duration) {
-	for s.now += d; s.Tick(s.now); {
+	s.now += d
+	for at, ok := s.now, true; ok && at <= s.now; at, ok = s.Deadline() {
+		s.Tick(s.now)
 		s.flush()
 	}
-	s.flush()
 }
 
 // run advances from deadline to deadline.

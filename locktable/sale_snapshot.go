@@ -11,9 +11,9 @@ type salesCapture struct {
 	done     bool
 }
 
-func (t *Table) captureSales() *salesCapture {
-	s := t.sales
-	c := &salesCapture{live: s, clients: t.clients.names, last: s.lastSerial}
+func (e *engine) captureSales() *salesCapture {
+	s := e.sales
+	c := &salesCapture{live: s, clients: e.table.clients.names, last: s.lastSerial}
 	c.out.uvarint(s.lastSerial)
 	c.out.uvarint(s.changes)
 	c.out.uvarint(uint64(len(s.semaphores)))
@@ -27,11 +27,13 @@ func (t *Table) captureSales() *salesCapture {
 }
 
 // preserveReservation is called before the replicated fields of r change, or it ends.
-func (t *Table) preserveReservation(r *reservation) {
-	if t.capture == nil {
+func (e *engine) preserveReservation(r *reservation) {
+	if e.table.capture == nil || e.table.capture.sales == nil {
 		return
 	}
-	if c := t.capture.sales; c != nil && c.at < r.serial && r.serial <= c.last && c.saved.get(r.serial) == nil {
+	c := e.table.capture.sales
+	pending := c.at < r.serial && r.serial <= c.last
+	if pending && c.saved.get(r.serial) == nil {
 		c.saved.insert(r.serial, new(*r))
 	}
 }
@@ -43,7 +45,8 @@ func (c *salesCapture) gather() {
 		if saved := c.saved.ceiling(c.at + 1); saved != nil && (r == nil || saved.serial <= r.serial) {
 			r = saved
 		}
-		if c.done = r == nil || r.serial > c.last; c.done {
+		c.done = r == nil || r.serial > c.last
+		if c.done {
 			c.out.uvarint(0)
 			return
 		}
@@ -57,43 +60,51 @@ func (c *salesCapture) gather() {
 }
 
 // restoreSales reads the sales section into t, which has the grants of the snapshot and nothing else.
-func (t *Table) restoreSales(in *snapshotReader) {
-	s := t.sales
+func (e *engine) restoreSales(in *snapshotReader) {
+	s := e.sales
+	in.fill()
 	lastSerial := in.between(0, maxSerial)
 	s.changes = in.between(0, maxSerial)
-	for n := in.between(0, MaxSemaphores); n > 0 && in.fill(); n-- {
-		sem := &semaphore{semaphoreConfig: in.semaphoreConfig(), number: in.between(1, s.changes), granted: in.uvarint(), missed: in.uvarint()}
+	for n := in.between(0, MaxSemaphores); n > 0 && !in.bad; n-- {
+		in.fill()
+		sem := &semaphore{semaphoreConfig: in.semaphoreConfig()}
+		sem.number = in.between(1, s.changes)
+		sem.granted = in.uvarint()
+		sem.missed = in.uvarint()
 		in.require(s.semaphore(sem.name) == nil && s.byNumber[sem.number] == nil)
 		s.addSemaphore(sem)
 	}
-	for in.fill() {
+	for !in.bad {
+		in.fill()
 		step := in.between(0, lastSerial-s.lastSerial)
 		if step == 0 {
 			break
 		}
-		in.require(t.restoreReservation(&in.reader, s.lastSerial+step))
+		restored := e.restoreReservation(&in.reader, s.lastSerial+step)
+		in.require(restored)
 	}
 	s.lastSerial = lastSerial
 }
 
-func (t *Table) restoreReservation(in *reader, serial uint64) bool {
+func (e *engine) restoreReservation(in *reader, serial uint64) bool {
 	r, client := in.reservation(serial)
-	if r.client = t.clients.number(client); in.bad || !t.sales.accepts(r) {
+	r.client = e.table.clients.number(client)
+	if in.bad || !e.sales.accepts(r) {
 		return false
 	}
-	t.sales.add(r)
+	e.sales.add(r)
 	if r.state == ReservationWaiting {
-		t.sales.enqueue(r)
+		e.sales.enqueue(r)
 		return true
 	}
 	if r.semaphore != 0 {
 		r.permit = uint16(in.between(0, MaxSemaphoreCapacity-1))
 	}
-	keys := t.sales.grantKeys(r)
-	k := t.active(keys.First())
-	if k == nil || k.holder.reserved || t.exactly(k.holder.token, keys) == nil {
+	keys := e.sales.grantKeys(r)
+	k := e.table.active(keys.First())
+	if k == nil || k.holder.reserved || e.table.exactly(k.holder.token, keys) == nil {
 		return false
 	}
-	t.sales.attach(r, k.holder)
+	e.sales.attach(r, k.holder)
 	return true
 }

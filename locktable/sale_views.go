@@ -32,12 +32,12 @@ func (s *sales) waitingFor(name []byte, limit uint64) int {
 
 // ReservationCounts returns the gauges and counters of reservations, in constant time.
 func (t *Table) ReservationCounts() ReservationCounts {
-	c, s := t.saleCounts, t.sales
+	c, s := t.engine.counts, t.engine.sales
 	c.Waiting, c.Offered, c.Held = s.waiting(), s.offered, len(s.byToken)-s.offered
 	c.Bytes, c.Keys, c.Semaphores = s.bytes, s.heldKeys, len(s.semaphores)
-	c.BudgetUsed = max(float64(s.bySerial.size)/float64(t.limits.MaxReservations), float64(s.bytes)/float64(t.budgetBytes()))
-	if t.selling != nil {
-		c.Parked = len(t.selling.parked)
+	c.BudgetUsed = max(float64(s.bySerial.size)/float64(t.limits.MaxReservations), float64(s.bytes)/float64(t.engine.budgetBytes()))
+	if t.engine.epoch != nil {
+		c.Parked = len(t.engine.epoch.parked)
 	}
 	return c
 }
@@ -47,10 +47,12 @@ func (t *Table) LookupKey(name string) KeyState {
 	if name == "" || len(name) > maxKeyBytes {
 		return Free
 	}
-	switch k := t.lookUp(append(append(t.nameBuf[:0], byte(len(name))), name...))[0]; {
+	set := append(t.nameBuf[:0], byte(len(name)))
+	set = append(set, name...)
+	switch k := t.lookUp(set)[0]; {
 	case k.key != nil && k.key.holder != nil:
 		return Held
-	case k.key != nil && (k.key.head != nil || k.key.reserved != nil), t.sales.keyQueues[string(k.name)] != nil:
+	case k.key != nil && (k.key.head != nil || k.key.reserved != nil), t.engine.sales.keyQueues[string(k.name)] != nil:
 		return WaitedFor
 	}
 	return Free
@@ -58,28 +60,31 @@ func (t *Table) LookupKey(name string) KeyState {
 
 // Semaphores returns all semaphores, sorted by name.
 func (t *Table) Semaphores(now time.Duration) []SemaphoreView {
-	views := make([]SemaphoreView, len(t.sales.semaphores))
-	for i, sem := range t.sales.semaphores {
-		views[i] = t.observe(now, sem)
+	views := make([]SemaphoreView, len(t.engine.sales.semaphores))
+	for i, sem := range t.engine.sales.semaphores {
+		views[i] = t.engine.observe(now, sem)
 	}
 	return views
 }
 
 // Semaphore returns the semaphore of that name, and whether it exists.
 func (t *Table) Semaphore(now time.Duration, name string) (SemaphoreView, bool) {
-	if sem := t.sales.semaphore(name); sem != nil {
-		return t.observe(now, sem), true
+	if sem := t.engine.sales.semaphore(name); sem != nil {
+		return t.engine.observe(now, sem), true
 	}
 	return SemaphoreView{}, false
 }
 
 // observe is view with stall detection. That uses the committed state alone, so it also catches errors in the leader's own
 // accounting of what is in flight.
-func (t *Table) observe(now time.Duration, sem *semaphore) SemaphoreView {
+func (e *engine) observe(now time.Duration, sem *semaphore) SemaphoreView {
 	v := sem.view()
-	open := sem.mode == SemaphoreOpen && (sem.opened || t.micros(now) >= sem.openAt)
+	serving := e.table.leading && now >= e.table.graceOver
+	openingPassed := sem.opened || e.table.micros(now) >= sem.openAt
+	open := sem.mode == SemaphoreOpen && openingPassed
+	due := sem.queue.size > 0 && sem.inside < sem.capacity && now >= sem.nextGrant()
 	switch {
-	case !t.leading || now < t.graceOver || !open || sem.queue.size == 0 || sem.inside >= sem.capacity || now < sem.nextGrant():
+	case !serving || !open || !due:
 		sem.stallSince = 0
 	case sem.stallSince == 0 || sem.stallGranted != sem.granted:
 		sem.stallSince, sem.stallGranted = now, sem.granted
@@ -121,30 +126,32 @@ func estimate(n int, each time.Duration) time.Duration {
 	return time.Duration(min(float64(max(n, 0))*float64(each), float64(longestEstimate)))
 }
 
-func (t *Table) viewWaiting(now time.Duration, r *reservation) Reservation {
+func (e *engine) viewWaiting(now time.Duration, r *reservation) Reservation {
 	v := Reservation{Serial: r.serial, State: ReservationWaiting}
-	switch sem := t.sales.byNumber[r.semaphore]; {
+	switch sem := e.sales.byNumber[r.semaphore]; {
 	case sem == nil:
-		v.Ahead = t.aheadOfKeys(r)
+		v.Ahead = e.aheadOfKeys(r)
 		v.PollAfter = estimate(v.Ahead, min(r.lease.duration(), assumedHold)) / pollsPerWait
 	case !sem.opened: // nothing here may depend on the position
 		v.Ahead, v.Blocked, v.OpenAt = -1, sem.state(), sem.openTime()
-		v.PollAfter = max(t.untilOpening(now, sem, 2*maxPollAfter)/2, estimate(sem.queue.size, pollSpacing))
+		v.PollAfter = max(e.untilOpening(now, sem, 2*maxPollAfter)/2, estimate(sem.queue.size, pollSpacing))
 	default:
 		v.Ahead, v.Blocked = sem.queue.below(r.rank()), sem.state()
 		v.PollAfter = sem.timeToGrant(v.Ahead, cmp.Or(sem.meanHold, min(r.lease.duration(), assumedHold))) / pollsPerWait
-		if v.Blocked == SemaphoreOpen && sem.capacity > 0 && (sem.meanHold > 0 || sem.inside+v.Ahead < sem.capacity) {
+		moving := v.Blocked == SemaphoreOpen && sem.capacity > 0
+		predictable := sem.meanHold > 0 || sem.inside+v.Ahead < sem.capacity
+		if moving && predictable {
 			v.ETA = sem.timeToGrant(v.Ahead+1, sem.meanHold)
 		}
 	}
-	v.PollAfter = min(max(v.PollAfter.Truncate(time.Second), minPollAfter), t.longestAdvice(r))
+	v.PollAfter = min(max(v.PollAfter.Truncate(time.Second), minPollAfter), e.longestAdvice(r))
 	return v
 }
 
 // aheadOfKeys counts those ahead of r in the longest of its queues.
-func (t *Table) aheadOfKeys(r *reservation) (ahead int) {
-	for _, k := range t.lookUp(KeySet(r.keySet())) {
-		n := t.sales.waitingFor(k.name, r.serial)
+func (e *engine) aheadOfKeys(r *reservation) (ahead int) {
+	for _, k := range e.table.lookUp(KeySet(r.keySet())) {
+		n := e.sales.waitingFor(k.name, r.serial)
 		if k.key != nil {
 			n += k.key.before(r.serial)
 		}
@@ -155,10 +162,10 @@ func (t *Table) aheadOfKeys(r *reservation) (ahead int) {
 
 // viewGranted describes r to a confirmed request, which arrived before the lease clock's reading was taken. The lease ends by
 // this leader's timer or, under a successor, by the lease clock; the earlier of the two is a lower bound.
-func (t *Table) viewGranted(now time.Duration, r *reservation) Reservation {
+func (e *engine) viewGranted(now time.Duration, r *reservation) Reservation {
 	g := r.grant
 	byTimer := time.Duration(g.tm.at())*time.Millisecond - now - (counted(g.lease) - g.lease)
-	v := Reservation{Serial: r.serial, State: r.state, ExpiresIn: max(min(g.at+g.lease-t.rep.clock, byTimer), 0)}
+	v := Reservation{Serial: r.serial, State: r.state, ExpiresIn: max(min(g.at+g.lease-e.table.rep.clock, byTimer), 0)}
 	if r.state == ReservationHeld {
 		v.Token = g.token
 		for rest := g.keys(); len(rest) > 0; _, rest = rest.first() {

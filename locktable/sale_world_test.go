@@ -130,7 +130,8 @@ func (w *saleWorld) request(n *saleNode) {
 	if q.Op != locktable.PutReservation {
 		q.Serial = []uint64{0, 0, w.latest().byID[q.ID].Serial, w.lastSerial}[w.random.IntN(4)]
 	}
-	if q.Park = w.random.IntN(8) == 0; q.Park {
+	q.Park = w.random.IntN(8) == 0
+	if q.Park {
 		n.polls = append(n.polls, q)
 	}
 	judge := w.sent(q)
@@ -162,7 +163,8 @@ func (w *saleWorld) replicate(n, other *saleNode) {
 func (w *saleWorld) apply(n *saleNode, most int) {
 	for ; most > 0 && n.applied < n.commit; n.applied++ {
 		if p := n.log[n.applied].p; p != nil {
-			if n.Commit(w.now, *p); p.by == n.by {
+			n.Commit(w.now, *p)
+			if p.by == n.by {
 				most--
 			}
 		}

@@ -15,8 +15,9 @@ type sales struct {
 	byToken    map[Token]*reservation
 	seed       maphash.Seed
 
-	keyQueues    map[string]*keyQueue
-	keyQueueList []*keyQueue
+	keyQueues     map[string]*keyQueue
+	keyQueueList  []*keyQueue
+	queuedPermits permitNames // of keyQueues
 
 	changes    uint64       // see SemaphoreEvent.Seq
 	semaphores []*semaphore // sorted by name
@@ -27,7 +28,10 @@ type sales struct {
 
 func newSales() *sales {
 	return &sales{
-		seed: maphash.MakeSeed(), byToken: map[Token]*reservation{}, keyQueues: map[string]*keyQueue{}, byNumber: map[uint64]*semaphore{},
+		seed:      maphash.MakeSeed(),
+		byToken:   map[Token]*reservation{},
+		keyQueues: map[string]*keyQueue{},
+		byNumber:  map[uint64]*semaphore{},
 	}
 }
 
@@ -74,8 +78,12 @@ func (r *reservation) keySet() string { return r.text[r.idBytes:] }
 
 // keys yields the keys that r names, each with its length byte.
 func (r *reservation) keys(yield func(string) bool) {
-	for rest := r.keySet(); rest != "" && yield(rest[:1+int(rest[0])]); {
-		rest = rest[1+int(rest[0]):]
+	for rest := r.keySet(); rest != ""; {
+		size := 1 + int(rest[0])
+		if !yield(rest[:size]) {
+			return
+		}
+		rest = rest[size:]
 	}
 }
 
@@ -122,7 +130,10 @@ func (s *sales) find(client uint32, id string) *reservation {
 
 // accepts reports whether r has a new serial, a free ID and, if it names one, an existing semaphore.
 func (s *sales) accepts(r *reservation) bool {
-	return r.serial > s.lastSerial && s.find(r.client, r.id()) == nil && (r.semaphore == 0 || s.byNumber[r.semaphore] != nil)
+	newSerial := r.serial > s.lastSerial
+	freeID := s.find(r.client, r.id()) == nil
+	lostSemaphore := r.semaphore != 0 && s.byNumber[r.semaphore] == nil
+	return newSerial && freeID && !lostSemaphore
 }
 
 func (s *sales) add(r *reservation) {
@@ -146,7 +157,9 @@ func (s *sales) enqueue(r *reservation) {
 		q := s.keyQueues[name]
 		if q == nil {
 			q = &keyQueue{at: len(s.keyQueueList)}
-			s.keyQueues[strings.Clone(name)], s.keyQueueList = q, append(s.keyQueueList, q)
+			s.keyQueues[strings.Clone(name)] = q
+			s.keyQueueList = append(s.keyQueueList, q)
+			s.queuedPermits.count([]byte(name), 1)
 		}
 		q.insert(r.rank(), r)
 	}
@@ -158,8 +171,10 @@ func (s *sales) dequeue(r *reservation) {
 	}
 	for name := range r.keys {
 		q := s.keyQueues[name]
-		if q.remove(r.rank(), r); q.size == 0 {
+		q.remove(r.rank(), r)
+		if q.size == 0 {
 			delete(s.keyQueues, name)
+			s.queuedPermits.count([]byte(name), -1)
 			s.keyQueueList[len(s.keyQueueList)-1].at = q.at
 			s.keyQueueList = swapOut(s.keyQueueList, q.at)
 		}
@@ -196,7 +211,9 @@ func (s *sales) grantKeys(r *reservation) KeySet {
 
 // attach makes r, which is offered or held, the owner of g.
 func (s *sales) attach(r *reservation, g *grant) {
-	r.grant, g.reserved, s.byToken[g.token] = g, true, r
+	r.grant = g
+	g.reserved = true
+	s.byToken[g.token] = r
 	s.countHolder(r, 1)
 }
 

@@ -1,11 +1,8 @@
 package locktable
 
 import (
-	"bytes"
 	"fmt"
-	"math/bits"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -60,12 +57,12 @@ func validText(s string, minBytes, maxBytes int) bool {
 }
 
 func (c *semaphoreConfig) validate() error {
-	switch r := c.rate; {
+	switch {
 	case !validText(c.name, 1, MaxSemaphoreNameBytes):
 		return invalidf("name must be 1 to %d bytes of UTF-8", MaxSemaphoreNameBytes)
 	case c.capacity < 0 || c.capacity > MaxSemaphoreCapacity:
 		return invalidf("capacity must be 0 to %d", MaxSemaphoreCapacity)
-	case r != Rate{} && (r.Grants < 1 || r.Grants > MaxSemaphoreRate || r.Per != time.Second && r.Per != time.Minute):
+	case !c.rate.valid():
 		return invalidf("rate must be 1 to %d per second or per minute", MaxSemaphoreRate)
 	case c.openAt > lastOpenAt:
 		return invalidf("open-at must be before the year 10000")
@@ -75,46 +72,20 @@ func (c *semaphoreConfig) validate() error {
 	return nil
 }
 
+func (r Rate) valid() bool {
+	if r == (Rate{}) {
+		return true
+	}
+	knownPeriod := r.Per == time.Second || r.Per == time.Minute
+	return knownPeriod && r.Grants >= 1 && r.Grants <= MaxSemaphoreRate
+}
+
 // hasRoom reports whether s is open and below its capacity, with that many grants in flight.
 func (s *semaphore) hasRoom(inFlight int) bool {
 	if planting && planted(capacityPlusOne, faultEvery-1) {
 		inFlight--
 	}
 	return s.state() == SemaphoreOpen && s.inside+inFlight < s.capacity
-}
-
-// freePermit returns the lowest free index. It is at most s.inside, and so below the capacity whenever there is room.
-func (s *semaphore) freePermit() uint16 {
-	for i, word := range s.permits {
-		if ^word != 0 {
-			return uint16(i*64 + bits.TrailingZeros64(^word))
-		}
-	}
-	return uint16(len(s.permits) * 64)
-}
-
-func (s *semaphore) togglePermit(permit uint16) {
-	for len(s.permits) <= int(permit/64) {
-		s.permits = append(s.permits, 0)
-	}
-	s.permits[permit/64] ^= 1 << (permit % 64)
-}
-
-func (s *semaphore) permitKey(permit uint16) KeySet {
-	name := s.name + "#" + strconv.Itoa(int(permit))
-	return append(KeySet{byte(len(name))}, name...)
-}
-
-// permitOwner returns NAME for a key NAME#digits, given with its length byte, and nil for any other key.
-func permitOwner(name []byte) []byte {
-	end := len(name)
-	for end > 1 && '0' <= name[end-1] && name[end-1] <= '9' {
-		end--
-	}
-	if owner, ok := bytes.CutSuffix(name[1:end], []byte("#")); ok && end < len(name) {
-		return owner
-	}
-	return nil
 }
 
 func (s *sales) searchSemaphore(name string) (int, bool) {
@@ -139,7 +110,8 @@ func (s *sales) semaphoreName(r *reservation) string {
 
 func (s *sales) addSemaphore(sem *semaphore) {
 	i, _ := s.searchSemaphore(sem.name)
-	s.semaphores, s.byNumber[sem.number] = slices.Insert(s.semaphores, i, sem), sem
+	s.semaphores = slices.Insert(s.semaphores, i, sem)
+	s.byNumber[sem.number] = sem
 }
 
 func (s *sales) removeSemaphore(sem *semaphore) {

@@ -266,10 +266,14 @@ func (t *Table) Undelivered(_ time.Duration, _ Session, first []byte, token Toke
 	}
 	name := append(append(t.nameBuf[:0], byte(len(first))), first...)
 	k := t.index.find(name, t.index.hash(name))
-	if k == nil || k.holder == nil || k.holder.token != token || k.holder.copies == forever {
+	if k == nil || k.holder == nil || k.holder.token != token {
 		return
 	}
 	g := k.holder
+	t.inherit(g)
+	if g.copies == forever {
+		return
+	}
 	if g.copies--; g.copies <= 0 {
 		t.revokes = append(t.revokes, revoke{g, token})
 	}

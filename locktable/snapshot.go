@@ -60,7 +60,7 @@ func (t *Table) Capture() *Capture {
 		out.b = append(out.b, noAddresses)
 	}
 	if version >= FormatReservations {
-		c.sales = t.captureSales()
+		c.sales = t.engine.captureSales()
 	}
 	t.capture = c
 	return c

@@ -44,14 +44,18 @@ func (t *Table) sweepOrphans(most int) (left int) {
 	for ; most > 0 && o.waiters.sender.next != nil; most-- {
 		w := o.waiters.sender.next
 		s := w.sender.session
-		if t.disown(w); !t.abandon(s, w) {
+		t.disown(w)
+		settled := t.abandon(s, w)
+		if !settled {
 			t.adopt(w, s)
 		}
 	}
 	for ; most > 0 && o.claims.next != nil; most-- {
 		c := o.claims.next
 		s := c.session
-		if t.drop(c); !t.abandon(s, c.waiter) {
+		t.drop(c)
+		settled := t.abandon(s, c.waiter)
+		if !settled {
 			t.keep(c, s)
 		}
 	}
@@ -77,13 +81,17 @@ func (t *Table) abandon(s Session, w *waiter) bool {
 }
 
 // sweeping reports whether Tick has stale waiters to remove.
-func (t *Table) sweeping() bool { return len(t.orphans) > 0 || len(t.stalled) > 0 && !t.refused }
+func (t *Table) sweeping() bool {
+	blocksFreeKey := len(t.stalled) > 0 && !t.refused
+	return len(t.orphans) > 0 || blocksFreeKey
+}
 
 // sweep removes some stale waiters, starting with those that block a free key.
 func (t *Table) sweep() {
 	for n := 0; n < sweepMost && len(t.stalled) > 0 && !t.refused; n += sweepInline {
 		k := t.stalled[0]
-		if t.stalled = t.stalled[1:]; k.stalled { // else the key was forgotten meanwhile
+		t.stalled = t.stalled[1:]
+		if k.stalled { // else the key was forgotten meanwhile
 			k.stalled = false
 			t.touch(k)
 			t.grantNext()
@@ -141,7 +149,10 @@ func (t *Table) orphaned(w *waiter) bool {
 // that ends together with the grace period is in time.
 func (t *Table) overdue(w *waiter) bool {
 	tick := int64(t.now / time.Millisecond)
-	return max(w.tm.at(), t.waits.tick+1) <= tick && tick > millisUp(t.graceOver) && (w.rare == nil || !w.rare.spared)
+	waitOver := max(w.tm.at(), t.waits.tick+1) <= tick
+	afterGrace := tick > millisUp(t.graceOver)
+	spared := w.rare != nil && w.rare.spared
+	return waitOver && afterGrace && !spared
 }
 
 // dismissAll answers every queued acquire, in the order of places. Beyond singlyMost resumable waiters it answers one per session
@@ -173,6 +184,7 @@ func (t *Table) dropQueues() {
 	for k := t.queued; k != nil; k = t.queued {
 		k.head, k.tail, k.ranks, k.waiting = nil, nil, nil, 0
 		t.unlistQueued(k)
+		t.touch(k)
 	}
 	for _, k := range t.stalled {
 		k.stalled = false

@@ -52,7 +52,8 @@ func (c *crowdTable) fill(wait time.Duration) {
 func (c *crowdTable) bounded(step func()) {
 	c.t.Helper()
 	before := c.waiting
-	if step(); before-c.waiting > 4*sweepMost {
+	step()
+	if before-c.waiting > 4*sweepMost {
 		c.t.Fatalf("one step removed %d waiters", before-c.waiting)
 	}
 }
@@ -169,7 +170,8 @@ func TestPositionsInADeepIndex(t *testing.T) {
 			queue = slices.Insert(queue, at, owner)
 		}
 		clear(c.replies)
-		if c.Acquire(0, a); int(c.replies[Queued][0].Ahead) != at {
+		c.Acquire(0, a)
+		if int(c.replies[Queued][0].Ahead) != at {
 			t.Fatalf("step %d: got %+v, want %d ahead", step, c.replies, at)
 		}
 	}
@@ -200,7 +202,8 @@ func TestTimedPlaceOutlivesTheHour(t *testing.T) {
 	for i, age := range []time.Duration{0, 3 * time.Hour} {
 		a := crowdAcquire(1, i+1, Forever)
 		a.Age, a.Place = age, c.micros(-3*time.Hour)
-		if c.Acquire(0, a); (c.replies[Queued][i].Place == a.Place) != (age > 0) {
+		c.Acquire(0, a)
+		if (c.replies[Queued][i].Place == a.Place) != (age > 0) {
 			t.Errorf("age %v: place %d became %d", age, a.Place, c.replies[Queued][i].Place)
 		}
 	}

@@ -17,9 +17,10 @@ type Table struct {
 
 	clients clients
 
-	sales      *sales // replicated
-	exemptKeys int    // active keys that reservations hold, or held until a record that is being applied
-	saleCounts ReservationCounts
+	engine     engine
+	exemptKeys int // active keys that reservations hold, or held until a record that is being applied
+
+	unarmed *grant // heads the list of grants that the stint has not inherited; see inherit.go
 
 	wall      time.Duration // what the wall clock is ahead of now
 	lastPlace uint64        // the last place in a queue that was given or shown
@@ -62,7 +63,9 @@ func New(limits Limits, first Token, sink Sink) *Table {
 	t.limits.ReturnTotalWaiters = max(limits.ReturnTotalWaiters, limits.MaxTotalWaiters)
 	t.limits.MaxReservations = cmp.Or(limits.MaxReservations, DefaultMaxReservations)
 	t.limits.MaxReservationLease = cmp.Or(limits.MaxReservationLease, DefaultMaxReservationLease)
-	t.sales, t.readable = newSales(), LatestFormat()
+	t.engine = engine{table: t, sales: newSales()}
+	t.unarmed = newUnarmedList()
+	t.readable = LatestFormat()
 	t.rep.next = max(first, 1)
 	t.keysGate = NewGate(limits.MaxKeys)
 	t.waitersGate = NewGate(limits.MaxTotalWaiters)
@@ -125,7 +128,7 @@ func (t *Table) Deadline() (at time.Duration, ok bool) {
 	if !t.leading {
 		return 0, false
 	}
-	if t.sweeping() {
+	if t.sweeping() || t.inheriting() {
 		return t.now, true
 	}
 	at = math.MaxInt64
@@ -138,15 +141,13 @@ func (t *Table) Deadline() (at time.Duration, ok bool) {
 	if until := t.returns.holdUntil; until != 0 {
 		at = min(at, until)
 	}
-	if next := t.leases.next(); next < never && !t.refused {
+	if next := t.leases.next(); next < never && t.mayExpire() {
 		at = min(at, time.Duration(next)*time.Millisecond)
 	}
 	if t.clockRuns() && !t.refused && len(t.pending) < t.limits.MaxRecords {
 		at = min(at, t.stamp+t.clockStep())
 	}
-	if t.selling != nil {
-		at = min(at, t.salesDeadline())
-	}
+	at = min(at, t.engine.deadline())
 	return at, at < math.MaxInt64
 }
 
@@ -165,6 +166,7 @@ func (t *Table) Tick(now time.Duration) (more bool) {
 	if t.now = now; t.sweeping() {
 		t.sweep()
 	}
+	t.inheritSome()
 	t.endHold(now)
 	if t.grace && now >= t.graceOver {
 		t.endGrace()
@@ -178,12 +180,12 @@ func (t *Table) Tick(now time.Duration) (more bool) {
 	more = true
 	for left, spread := tickMost, spreadMost; left > 0 && spread > 0; {
 		wait, lease := t.waits.next(), t.leases.next()
-		if t.refused {
+		if !t.mayExpire() {
 			lease = never
 		}
 		if min(wait, lease) > to {
 			t.waits.tick = max(t.waits.tick, to)
-			if !t.refused {
+			if t.mayExpire() {
 				t.leases.tick = max(t.leases.tick, to)
 			}
 			more = false
@@ -198,11 +200,15 @@ func (t *Table) Tick(now time.Duration) (more bool) {
 		}
 	}
 	t.finish()
-	if t.selling != nil {
-		t.serveSales(now)
-	}
-	return more || t.sweeping()
+	selling := t.engine.tick(now)
+	return more || selling || t.sweeping() || t.inheriting()
 }
+
+// expiriesInFlight bounds the expiries that are decided and not resolved, so that requests never wait behind a million of them.
+const expiriesInFlight = 16 << 10
+
+// mayExpire reports whether leases that are over may be ended now.
+func (t *Table) mayExpire() bool { return !t.refused && t.expiring < expiriesInFlight }
 
 // endWaits fires what is due of the waits, most of them at most, and returns how many more it might have.
 func (t *Table) endWaits(most int) (left int) {
@@ -256,9 +262,7 @@ func (t *Table) grantNext() {
 		if ready := t.ready(); len(ready) > 0 {
 			t.step(nil, ByRelease, nil, ready)
 		}
-		if t.selling != nil {
-			t.reviewTouched()
-		}
+		t.engine.freed(t.touched)
 	}
 	t.forgetIdle()
 }
@@ -321,7 +325,7 @@ func (t *Table) forgetIdle() {
 			t.keys.put(k)
 		}
 	}
-	t.exemptKeys = t.sales.heldKeys
+	t.exemptKeys = t.engine.sales.heldKeys
 	t.keysGate.Use(t.lockKeys())
 	t.touched = t.touched[:0]
 	if cap(t.touched) > listKept {

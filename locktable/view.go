@@ -65,11 +65,14 @@ func (t *Table) active(name []byte) *key {
 }
 
 func (t *Table) view(k *key, now time.Duration, v *KeyView) {
-	*v = KeyView{Key: k.name[1:], Waiters: int(k.waiting), Reservations: t.sales.waitingFor(k.name, maxSerial)}
+	*v = KeyView{Key: k.name[1:], Waiters: int(k.waiting), Reservations: t.engine.sales.waitingFor(k.name, maxSerial)}
 	if g := k.holder; g != nil {
-		v.Token, v.Held, v.Client = g.token, now-g.granted, t.clients.names[g.client]
-		v.Session, v.Reserved = g.session, g.reserved
-		v.LeaseLeft = max(0, time.Duration(g.tm.at())*time.Millisecond-now)
+		v.Token, v.Client, v.Reserved = g.token, t.clients.names[g.client], g.reserved
+		if t.leading {
+			t.inherit(g)
+			v.Held, v.Session = now-g.granted, g.session
+			v.LeaseLeft = max(0, time.Duration(g.tm.at())*time.Millisecond-now)
+		}
 	}
 	if k.head != nil {
 		v.OldestWait = now - k.head.arrived

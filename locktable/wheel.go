@@ -104,6 +104,32 @@ func (w *wheel[N]) cancel(n N) {
 	t.atWhere &^= whereMask
 }
 
+// pushBehind links n, which must not be linked, into a circular list outside the wheel. head must stay in that list; cancel then
+// takes n out again.
+func pushBehind[N timed[N]](head, n N) {
+	spliceBehind(head, n, n)
+	n.timer().atWhere |= 1
+}
+
+func spliceBehind[N timed[N]](head, first, last N) {
+	tail := head.timer().prev
+	tail.timer().next, first.timer().prev = first, tail
+	last.timer().next, head.timer().prev = head, last
+}
+
+// moveBehind empties the wheel into such a list, without visiting its nodes.
+func (w *wheel[N]) moveBehind(head N) {
+	var none N
+	for level := range w.buckets {
+		for _, first := range w.buckets[level] {
+			if first != none {
+				spliceBehind(head, first, first.timer().prev)
+			}
+		}
+	}
+	*w = wheel[N]{}
+}
+
 // next is the tick to which the wheel must be advanced next: a deadline, or an earlier moment at which a coarse bucket is
 // spread over finer ones. It is the present one if that was left with something to do. never if the wheel is empty.
 func (w *wheel[N]) next() int64 {

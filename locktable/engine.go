@@ -1,0 +1,98 @@
+package locktable
+
+import "time"
+
+// engine runs reservations and semaphores on the keys, tokens and records of its table. This file has the hooks through which the
+// table drives a leader's engine; each does nothing while there is no epoch. Every member also calls applySale and endReservation
+// while it applies a record.
+type engine struct {
+	table  *Table
+	sales  *sales            // replicated
+	epoch  *salesEpoch       // leader only; nil while reservations and semaphores are unused
+	counts ReservationCounts // the counters; the gauges are filled in on demand
+}
+
+// begin starts the epoch of a new leader. If the log has never had a reservation or semaphore, the first request starts it.
+func (e *engine) begin() {
+	if e.table.rep.version >= FormatReservations {
+		e.beginEpoch()
+	}
+}
+
+// ahead reports whether a reservation has a prior claim to a key, given with its length byte.
+func (e *engine) ahead(name []byte, at rank) bool {
+	return e.epoch != nil && e.reservationAhead(name, at)
+}
+
+// owns reports whether any of the keys belongs to a semaphore.
+func (e *engine) owns(keys []named) bool {
+	return e.epoch != nil && e.namesPermit(keys)
+}
+
+// freed notes keys that may have become free.
+func (e *engine) freed(keys []*key) {
+	if e.epoch != nil {
+		e.reviewKeys(keys)
+	}
+}
+
+// graceEnded notes that every queue may now be served.
+func (e *engine) graceEnded() {
+	if e.epoch != nil {
+		e.reviewAll()
+	}
+}
+
+// serve makes the offers that are possible, and decides requests.
+func (e *engine) serve(now time.Duration) {
+	if e.epoch != nil {
+		e.serveSales(now)
+	}
+}
+
+// tick is serve with a new allowance of entries. It reports whether another tick has work at once.
+func (e *engine) tick(now time.Duration) (more bool) {
+	if e.epoch == nil {
+		return false
+	}
+	e.epoch.allowance = ownEntriesPerTick
+	e.serveSales(now)
+	return e.hasQueuesToServe()
+}
+
+// deadline returns when tick next has work, or Forever.
+func (e *engine) deadline() time.Duration {
+	if e.epoch == nil {
+		return Forever
+	}
+	return e.salesDeadline()
+}
+
+// proposed completes a record that is being proposed.
+func (e *engine) proposed(now time.Duration, f *flight) {
+	if e.epoch != nil {
+		e.salesProposed(now, f)
+	}
+}
+
+// settle follows up on a record that has just been applied, or else never will be.
+func (e *engine) settle(now time.Duration, f *flight, committed bool) {
+	if e.epoch != nil {
+		e.settleSales(now, f, committed)
+	}
+}
+
+// stop answers all long polls.
+func (e *engine) stop(now time.Duration) {
+	if e.epoch != nil {
+		e.dismissPolls(now)
+	}
+}
+
+// lose answers every request, and ends the epoch.
+func (e *engine) lose(now time.Duration) {
+	if e.epoch != nil {
+		e.loseSales(now)
+		e.epoch = nil
+	}
+}

@@ -1,0 +1,200 @@
+package locktable
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+)
+
+// These tests count the work of a step. Each crowd is several times the bound that it tests, so a linear step fails.
+
+// stepTable is a leading table whose records commit only in drain.
+type stepTable struct {
+	*Table
+	t     *testing.T
+	now   time.Duration
+	epoch uint64
+}
+
+func newStepTable(t *testing.T) *stepTable {
+	s := &stepTable{t: t, now: time.Second}
+	s.Table = New(Limits{MaxKeys: 99, MaxWaiters: 9, MaxTotalWaiters: 9, MaxRecords: 8, MaxEntries: 256}, 1, s)
+	s.lead()
+	return s
+}
+
+func (*stepTable) Reply(*Reply) {}
+
+func (s *stepTable) lead() {
+	s.epoch++
+	s.Commit(s.now, s.Begin(s.now, Proposer{Stint: s.epoch}, StartTerms{}))
+}
+
+// drain commits until nothing is proposed, which is one step of a standalone node, and returns the number of entries.
+func (s *stepTable) drain() (entries int) {
+	for r := s.Propose(s.now); r != nil; r = s.Propose(s.now) {
+		entries += len(r.Entries)
+		s.Commit(s.now, r)
+	}
+	return entries
+}
+
+// finishWork ticks for as long as Deadline asks for it, and fails the test if a step commits more than 2,048 entries.
+func (s *stepTable) finishWork() {
+	s.t.Helper()
+	for at, ok := s.now, true; ok && at <= s.now; at, ok = s.Deadline() {
+		s.Tick(s.now)
+		if entries := s.drain(); entries > 2048 {
+			s.t.Fatalf("one step committed %d entries", entries)
+		}
+	}
+	if err := s.Check(); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// backlog ticks without committing, as a leader whose followers are slow, and returns how many records then wait.
+func (s *stepTable) backlog() int {
+	for range 1000 {
+		s.Tick(s.now)
+	}
+	if at, _ := s.Deadline(); at <= s.now && s.stamp == s.now {
+		s.t.Error("the leader spins while it waits for the log")
+	}
+	return len(s.batch)
+}
+
+func (s *stepTable) submit(q *SemaphoreRequest) (result *error) {
+	result = new(errors.New("no response"))
+	q.Done = func(_ SemaphoreView, err error) { *result = err }
+	s.SubmitSemaphore(s.now, q)
+	return result
+}
+
+func (s *stepTable) set(name string, capacity int, openAt time.Duration) error {
+	result := s.submit(&SemaphoreRequest{Op: SetSemaphore, Name: name, Capacity: &capacity, OpenAt: new(time.UnixMicro(openAt.Microseconds()))})
+	s.drain()
+	return *result
+}
+
+func (s *stepTable) request(op ReservationOp, id int, terms Terms) (v Reservation) {
+	terms.Queue, terms.Lease, terms.Idle, terms.Claim = true, time.Minute, 5*time.Minute, 30*time.Second
+	s.SubmitReservation(s.now, &ReservationRequest{Op: op, ID: fmt.Sprint(id), Terms: terms, Done: func(got Reservation, _ error) { v = got }})
+	s.drain()
+	return v
+}
+
+func (s *stepTable) crowd(waiters int, semaphore string) {
+	for id := range waiters {
+		s.request(PutReservation, id, Terms{Semaphore: semaphore})
+	}
+}
+
+func (s *stepTable) cart(id int, key string) {
+	s.request(PutReservation, id, Terms{Keys: append(KeySet{byte(len(key))}, key...)})
+}
+
+func TestLongQueueIsServedInSteps(t *testing.T) {
+	const waiters, capacity = 12_000, 6_000
+	s := newStepTable(t)
+	s.set("door", 0, 0)
+	s.crowd(waiters, "door")
+	s.set("door", capacity, 0)
+	if offered := s.ReservationCounts().Offered; offered > ownEntriesPerTick {
+		t.Errorf("raising the capacity made %d offers in one step", offered)
+	}
+	s.finishWork()
+	if offered := s.ReservationCounts().Offered; offered != capacity {
+		t.Errorf("%d offers were made, want %d", offered, capacity)
+	}
+	s.now += 5 * time.Minute
+	s.finishWork()
+	if c := s.ReservationCounts(); c.IdledOut < waiters-capacity {
+		t.Errorf("idle waiters are left at a free semaphore: %+v", c)
+	}
+}
+
+func TestSimultaneousOpeningsLeaveRoomInTheLog(t *testing.T) {
+	const semaphores, waiters = 200, 20_000
+	s := newStepTable(t)
+	for i := range semaphores {
+		s.set(fmt.Sprint("door-", i), waiters, time.Minute)
+	}
+	for id := range waiters {
+		s.request(PutReservation, id, Terms{Semaphore: fmt.Sprint("door-", id%semaphores)})
+	}
+	s.now = time.Minute
+	s.Tick(s.now)
+	s.drain()
+	if records := s.backlog(); records > 17 {
+		t.Errorf("a request would wait behind %d records", records)
+	}
+	s.drain()
+	s.finishWork()
+	if offered := s.ReservationCounts().Offered; offered != waiters {
+		t.Errorf("%d offers were made, want %d", offered, waiters)
+	}
+}
+
+func TestLeaderChangeVisitsFewGrants(t *testing.T) {
+	const carts = 2 * expiriesInFlight
+	s := newStepTable(t)
+	for id := range carts {
+		s.cart(id, fmt.Sprint("seat-", id))
+	}
+	armedAt := func(born time.Duration) (n int) {
+		for _, r := range s.engine.sales.bySerial.from(0) {
+			if r.grant.granted == born {
+				n++
+			}
+		}
+		return n
+	}
+	s.Lose(s.now)
+	if untouched := armedAt(s.now); untouched != carts {
+		t.Errorf("losing leadership visited %d grants", carts-untouched)
+	}
+	s.now += time.Hour
+	s.lead()
+	if armed := armedAt(s.now); armed > inheritMost {
+		t.Errorf("a new leader armed %d grants at once", armed)
+	}
+
+	s.now += 20 * time.Second
+	if v := s.request(GetReservation, carts-1, Terms{}); v.ExpiresIn != 40*time.Second {
+		t.Errorf("a cart that was not yet inherited expires in %v, want 40s", v.ExpiresIn)
+	}
+	s.now += 40 * time.Second
+	s.finishWork()
+	if held := s.ReservationCounts().Held; held != carts {
+		t.Errorf("%d carts expired early", carts-held)
+	}
+
+	s.now += time.Second
+	if records := s.backlog(); records > 66 {
+		t.Errorf("a request would wait behind %d records of expiries", records)
+	}
+	s.drain()
+	s.finishWork()
+	if held := s.ReservationCounts().Held; held != 0 {
+		t.Errorf("%d carts never expired", held)
+	}
+}
+
+func TestPermitNamesAreCountedUntilTheirKeysAreFree(t *testing.T) {
+	const owners = listKept + 1
+	s := newStepTable(t)
+	for id := range owners {
+		s.cart(id, fmt.Sprint("row-", id, "#7"))
+	}
+	if err := s.set("row-5", 1, 0); !errors.Is(err, ErrRejected) {
+		t.Errorf("a semaphore over a held key: got %v, want ErrRejected", err)
+	}
+	for id := range owners {
+		s.request(DeleteReservation, id, Terms{})
+	}
+	if err := s.set("row-5", 1, 0); err != nil || s.index.permits.counts != nil {
+		t.Errorf("after the releases: got %v, with %d names counted", err, len(s.index.permits.counts))
+	}
+}
