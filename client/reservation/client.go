@@ -46,6 +46,7 @@ type Client struct {
 	token     string
 	retryFor  time.Duration
 	http      *http.Client
+	releases  releases
 }
 
 // New returns a client for a comma-separated list of HTTP_BIND addresses, each HOST:PORT or a URL. It does not connect.
@@ -68,10 +69,7 @@ func New(addresses string, o Options) (*Client, error) {
 		c.retryFor = defaultRetryFor
 	}
 	if o.Transport == nil {
-		if o.TLS = o.TLS.Clone(); o.TLS != nil {
-			o.TLS.NextProtos = nil // HTTP/1.1: a timeout then discards the silent connection
-		}
-		o.Transport = &http.Transport{TLSClientConfig: o.TLS, MaxIdleConnsPerHost: maxIdleConnections, IdleConnTimeout: time.Minute}
+		o.Transport = newTransport(o.TLS)
 	}
 	// Following a redirect would turn a DELETE into a GET that succeeds.
 	c.http = &http.Client{Transport: o.Transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
@@ -86,7 +84,8 @@ func baseURL(address string, secure bool) (base, problem string) {
 	default:
 		address = "http://" + address
 	}
-	switch u, err := url.Parse(address); {
+	u, err := url.Parse(address)
+	switch {
 	case err != nil, u.Host == "", u.Scheme != "http" && u.Scheme != "https", strings.ContainsAny(address, "@?#"):
 		return "", "must be HOST:PORT, or an http or https URL without credentials or a query"
 	case secure && u.Scheme == "http":
@@ -95,8 +94,12 @@ func baseURL(address string, secure bool) (base, problem string) {
 	return strings.TrimRight(address, "/"), ""
 }
 
-// Close closes idle connections. It does not end any reservation.
-func (c *Client) Close() { c.http.CloseIdleConnections() }
+// Close waits up to 5 s for the releases that Hold has left to the background, stops them, and closes idle connections. It ends no
+// other reservation. Call it before the program exits.
+func (c *Client) Close() {
+	c.releases.drain()
+	c.http.CloseIdleConnections()
+}
 
 // Request describes a reservation. Set either Keys or Semaphore. Durations are rounded up to seconds; zero selects the default.
 type Request struct {
@@ -108,10 +111,17 @@ type Request struct {
 	Lease time.Duration
 	// Queue is new(true) to wait, or new(false) to fail with ErrUnavailable. By default only a semaphore request waits.
 	Queue *bool
-	// Idle is how long a waiter keeps its position without polling. The default is 5 minutes.
+	// Idle is how long a waiter keeps its position without polling. The default is 5 minutes, and 6 s in Client.Hold.
 	Idle time.Duration
-	// Claim is how long an offer is kept. The default is 30 s.
+	// Claim is how long an offer is kept. The default is 30 s, and 3 s in Client.Hold.
 	Claim time.Duration
+}
+
+func (r Request) queues() bool {
+	if r.Queue != nil {
+		return *r.Queue
+	}
+	return r.Semaphore != ""
 }
 
 // NewID returns a random reservation ID.
@@ -120,12 +130,8 @@ func NewID() string { return rand.Text() }
 // Create creates a reservation and returns without waiting for the grant. id is 1 to 64 characters of A-Za-z0-9_-. While that ID
 // exists, the same request returns the same reservation, and a different one fails with ErrConflict.
 func (c *Client) Create(ctx context.Context, id string, req Request) (*Reservation, error) {
-	if err := checkNames(append([]string{req.Semaphore}, req.Keys...)); err != nil {
-		return nil, err
-	}
 	r := c.Ref(id, "")
-	body := requestBody{req.Keys, req.Semaphore, req.Queue, seconds(req.Lease), seconds(req.Idle), seconds(req.Claim)}
-	if err := r.update(ctx, call{method: http.MethodPut, body: body}); err != nil {
+	if _, err := r.create(ctx, req); err != nil {
 		return nil, err
 	}
 	return r, nil
@@ -134,7 +140,7 @@ func (c *Client) Create(ctx context.Context, id string, req Request) (*Reservati
 // Get reads a reservation, or returns ErrNotFound. It neither keeps a waiter alive nor claims an offer.
 func (c *Client) Get(ctx context.Context, id string) (*Reservation, error) {
 	r := c.Ref(id, "")
-	if err := r.update(ctx, call{method: http.MethodGet}); err != nil {
+	if _, err := r.update(ctx, call{method: http.MethodGet}); err != nil {
 		return nil, err
 	}
 	return r, nil
@@ -163,11 +169,11 @@ func (c *Client) Lookup(ctx context.Context, keys []string) (map[string]KeyState
 	}
 	states := make(map[string]KeyState, len(keys))
 	for batch := range slices.Chunk(keys, maxLookupKeys) {
-		var result struct{ Keys map[string]KeyState }
-		if _, err := c.do(ctx, call{method: http.MethodPost, path: "/v1/keys/lookup", body: requestBody{Keys: batch}}, &result); err != nil {
+		var found lookupBody
+		if _, err := c.do(ctx, call{method: http.MethodPost, path: "/v1/keys/lookup", body: requestBody{Keys: batch}}, &found); err != nil {
 			return nil, err
 		}
-		maps.Copy(states, result.Keys)
+		maps.Copy(states, found.Keys)
 	}
 	return states, nil
 }

@@ -99,7 +99,8 @@ func testByID(t *testing.T, node *daemon.Process, c *Client) {
 	must(t, same.End(ctx))
 
 	successor := create(t, c, "cart", keys("좌석"))
-	if is(t, ErrNotFound, cart.Renew(ctx, 0)); cart.Remaining() != 0 {
+	is(t, ErrNotFound, cart.Renew(ctx, 0))
+	if cart.Remaining() != 0 {
 		t.Error("an ended reservation has a lease")
 	}
 	must(t, cart.End(ctx))
@@ -130,7 +131,8 @@ func testSemaphore(t *testing.T, node *daemon.Process, c *Client) {
 		req.Header = http.Header{"Authorization": {"Bearer " + adminToken}, "Content-Type": {"application/json"}}
 		resp, err := http.DefaultClient.Do(req)
 		must(t, err)
-		if resp.Body.Close(); resp.StatusCode != http.StatusOK {
+		resp.Body.Close()
+		if resp.StatusCode != http.StatusOK {
 			t.Fatal(resp.Status)
 		}
 	}

@@ -1,10 +1,10 @@
 package reservation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"sync"
 	"time"
 
@@ -12,71 +12,68 @@ import (
 )
 
 const (
+	// Client.Hold polls continuously, so it can afford short times. Dead waiters block a key for at most their sum.
+	holdClaim = 3 * time.Second
+	holdIdle  = 6 * time.Second
+	// createGrace is how long a PUT may outlive its caller's context. An abandoned one could arrive after its DELETE.
+	createGrace = 250 * time.Millisecond
 	// maxRenewInterval bounds how long a forced release goes unnoticed under a long lease.
 	maxRenewInterval = 10 * time.Second
 	// maxMargin is how long before its expiry a lease counts as lost. Short leases use a tenth of their length.
 	maxMargin = time.Second
 )
 
-// Wait blocks until the reservation is held. It polls as the server advises and retries through outages. progress, if not nil,
-// receives each waiting status. If ctx ends first, the reservation keeps its position.
-func (r *Reservation) Wait(ctx context.Context, progress func(Status)) error {
-	var err error
+// Hold creates a reservation with a random ID and runs work under it, as Reservation.Hold does. If the outcome of the creation is
+// unknown, it ends whatever may have been created.
+//
+// A waiter whose process dies must not block the queue, so Request.Claim defaults to 3 s and Request.Idle to 6 s. If an outage
+// outlasts those defaults, Hold queues again at the back.
+func (c *Client) Hold(ctx context.Context, req Request, work func(context.Context, *Reservation) error) error {
+	shortened := req
+	if req.queues() {
+		shortened.Claim = cmp.Or(req.Claim, holdClaim)
+		shortened.Idle = cmp.Or(req.Idle, holdIdle)
+	}
+	usesDefaults := shortened.Claim != req.Claim || shortened.Idle != req.Idle
 	for ctx.Err() == nil {
-		status := r.Status()
+		r := c.Ref(NewID(), "")
+		err := r.createAndHold(ctx, shortened, work)
+		rejected := r.Serial() == "" && errors.Is(err, ErrInvalid)
+		dropped := r.Token() == 0 && errors.Is(err, ErrNotFound)
 		switch {
-		case status.State == Held && r.Remaining() > 0:
-			return nil
-		case status.State == Ended:
-			return ErrNotFound
-		case err != nil:
-			status.PollAfter = 0 // the poll is overdue
-		case status.State == Waiting && progress != nil:
-			progress(status)
-		}
-		if err = r.pollFor(ctx, min(status.PollAfter, maxWait)); transient(err) {
-			sleep(ctx, backoff(err))
-		} else if err != nil {
+		case usesDefaults && rejected: // MAX_RESERVATION_LEASE may be below holdClaim
+			shortened, usesDefaults = req, false
+		case usesDefaults && dropped:
+			sleep(ctx, backoff(nil))
+		default:
 			return err
 		}
 	}
 	return ctx.Err()
 }
 
-// pollFor spends an interval in a long poll, so that an early grant is claimed immediately.
-func (r *Reservation) pollFor(ctx context.Context, interval time.Duration) error {
-	end := time.Now().Add(interval)
-	if err := r.update(ctx, call{method: http.MethodPost, path: "/wait", wait: interval}); err != nil {
-		return err
+func (r *Reservation) createAndHold(ctx context.Context, req Request, work func(context.Context, *Reservation) error) error {
+	creating, cancel := outlive(ctx, createGrace)
+	rc, err := r.create(creating, req)
+	cancel()
+	r.strayPut = rc.inDoubt
+	switch {
+	case err == nil:
+		return r.Hold(ctx, work)
+	case rc.inDoubt:
+		_ = r.release(ctx) // continues in the background; err already says that the server is unreachable
 	}
-	status := r.Status()
-	if status.State == Held { // the lease is counted from the start of the long poll: get a tighter bound
-		return r.Poll(ctx)
-	}
-	sleep(ctx, max(retryPause, min(time.Until(end), status.PollAfter))) // a loaded server may respond early
-	return nil
-}
-
-// Hold creates a reservation with a random ID and runs work under it, as Reservation.Hold does.
-func (c *Client) Hold(ctx context.Context, req Request, work func(context.Context, *Reservation) error) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	// An abandoned PUT could arrive after the DELETE that is meant to undo it.
-	r, err := c.Create(context.WithoutCancel(ctx), NewID(), req)
-	if err != nil {
-		return err
-	}
-	return r.Hold(ctx, work)
+	return err
 }
 
 // Hold waits for the grant, calls work, and renews the lease until work returns. It then ends the reservation, also after an
-// error, a panic or cancellation.
+// error, a panic or cancellation. Once ctx has ended and work has returned, Hold returns within a second. A release that is not
+// confirmed by then, or within Options.RetryFor, continues in the background; see Client.Close.
 //
 // If the lease is lost, the context of work is canceled with the cause ErrLost. The result joins the error of work, ErrLost and the
-// error of End, so an error does not imply that work failed.
+// error of the release, so an error does not imply that work failed.
 func (r *Reservation) Hold(ctx context.Context, work func(context.Context, *Reservation) error) (err error) {
-	defer func() { err = errors.Join(err, r.End(ctx)) }()
+	defer func() { err = errors.Join(err, r.release(ctx)) }()
 	if err := r.Wait(ctx, nil); err != nil {
 		return err
 	}
@@ -86,7 +83,8 @@ func (r *Reservation) Hold(ctx context.Context, work func(context.Context, *Rese
 	var renewer sync.WaitGroup
 	var lost error
 	renewer.Go(func() { // ends with stop
-		if lost = r.keepAlive(renewing); lost != nil {
+		lost = r.keepAlive(renewing)
+		if lost != nil {
 			cancel(lost)
 		}
 	})
@@ -110,7 +108,8 @@ func (r *Reservation) keepAlive(ctx context.Context) error {
 			pause = min(pause, backoff(err))
 		}
 		sleep(ctx, pause)
-		switch expiring := r.Remaining() <= margin; {
+		expiring := r.Remaining() <= margin
+		switch {
 		case r.released.Load():
 			return nil
 		case expiring && err != nil:
@@ -122,6 +121,27 @@ func (r *Reservation) keepAlive(ctx context.Context) error {
 		}
 		attempt, cancel := context.WithTimeout(ctx, r.Remaining()/2) // the other half is for another address
 		err = r.Renew(attempt, 0)
+		cancel()
+	}
+}
+
+// outlive returns a context that ends grace after ctx does, and for the same reason. If ctx has already ended, grace counts from now.
+func outlive(ctx context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
+	longer := context.WithoutCancel(ctx)
+	var cancel context.CancelFunc
+	if deadline, ok := ctx.Deadline(); ok {
+		longer, cancel = context.WithTimeout(longer, max(0, time.Until(deadline))+grace)
+	} else {
+		longer, cancel = context.WithCancel(longer)
+	}
+	stop := context.AfterFunc(ctx, func() {
+		if errors.Is(ctx.Err(), context.Canceled) {
+			sleep(longer, grace)
+			cancel()
+		}
+	})
+	return longer, func() {
+		stop()
 		cancel()
 	}
 }

@@ -8,14 +8,10 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 )
-
-// maxWait is the longest poll that a server accepts.
-const maxWait = 30 * time.Second
 
 var validID = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
 
@@ -45,6 +41,8 @@ type Status struct {
 type Reservation struct {
 	client   *Client
 	id       string
+	terms    requestBody // zero unless this handle created the reservation
+	strayPut bool        // the ID is random, and a PUT for it may still be on its way
 	released atomic.Bool // End was called
 
 	mu      sync.Mutex
@@ -90,22 +88,28 @@ func (r *Reservation) Status() Status {
 
 // Poll updates the status without waiting. It keeps a waiter alive and claims an offer.
 func (r *Reservation) Poll(ctx context.Context) error {
-	return r.update(ctx, call{method: http.MethodPost, path: "/wait"})
+	_, err := r.update(ctx, call{method: http.MethodPost, path: "/wait"})
+	return err
 }
 
 // Renew extends the lease to at least lease from now. Zero selects the lease of the original request.
 func (r *Reservation) Renew(ctx context.Context, lease time.Duration) error {
-	return r.update(ctx, call{method: http.MethodPost, path: "/renew", body: requestBody{Lease: seconds(lease)}})
+	_, err := r.update(ctx, call{method: http.MethodPost, path: "/renew", body: requestBody{Lease: seconds(lease)}})
+	return err
 }
 
 // End leaves the queue or releases the keys. It succeeds if the reservation is already gone. It ignores the cancellation of ctx,
 // so that a deferred End releases the keys of a canceled request.
 func (r *Reservation) End(ctx context.Context) error {
+	r.markReleased()
+	return r.delete(context.WithoutCancel(ctx))
+}
+
+func (r *Reservation) markReleased() {
 	r.released.Store(true)
 	r.mu.Lock()
+	defer r.mu.Unlock()
 	r.last.State = Ended
-	r.mu.Unlock()
-	return r.update(context.WithoutCancel(ctx), call{method: http.MethodDelete})
 }
 
 func (r *Reservation) snapshot() responseBody {
@@ -114,21 +118,36 @@ func (r *Reservation) snapshot() responseBody {
 	return r.last
 }
 
-// update sends a call whose path is relative to the reservation, and records the response.
-func (r *Reservation) update(ctx context.Context, call call) error {
+// create sends the PUT. It must return before r is shared.
+func (r *Reservation) create(ctx context.Context, req Request) (receipt, error) {
+	if err := checkNames(append([]string{req.Semaphore}, req.Keys...)); err != nil {
+		return receipt{}, err
+	}
+	r.terms = requestBody{req.Keys, req.Semaphore, req.Queue, seconds(req.Lease), seconds(req.Idle), seconds(req.Claim)}
+	return r.update(ctx, call{method: http.MethodPut, body: r.terms})
+}
+
+func (r *Reservation) delete(ctx context.Context) error {
+	_, err := r.do(ctx, call{method: http.MethodDelete, retryBusy: true}, &responseBody{})
+	return err
+}
+
+// do sends a call whose path is relative to the reservation.
+func (r *Reservation) do(ctx context.Context, call call, into result) (receipt, error) {
 	if !validID.MatchString(r.id) {
-		return fmt.Errorf("%w: an ID is 1 to 64 characters of A-Za-z0-9_-", ErrInvalid)
+		return receipt{}, fmt.Errorf("%w: an ID is 1 to 64 characters of A-Za-z0-9_-", ErrInvalid)
 	}
-	query := url.Values{}
 	if serial := r.Serial(); serial != "" {
-		query.Set("serial", serial)
+		call.query = url.Values{"serial": {serial}}
 	}
-	if call.wait > 0 {
-		query.Set("wait", strconv.FormatFloat(call.wait.Seconds(), 'f', -1, 64))
-	}
-	call.path = (&url.URL{Path: "/v1/reservations/" + r.id + call.path, RawQuery: query.Encode()}).String()
+	call.path = "/v1/reservations/" + r.id + call.path
+	return r.client.do(ctx, call, into)
+}
+
+// update sends a call like do, and records the response.
+func (r *Reservation) update(ctx context.Context, call call) (receipt, error) {
 	var response responseBody
-	sent, err := r.client.do(ctx, call, &response)
+	rc, err := r.do(ctx, call, &response)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -139,11 +158,11 @@ func (r *Reservation) update(ctx context.Context, call call) error {
 	case response.State == Held:
 		r.last = response
 		// Concurrent responses arrive in any order, and a lease never shrinks.
-		if expires := sent.Add(duration(response.ExpiresIn)); expires.After(r.expires) {
+		if expires := rc.sent.Add(duration(response.ExpiresIn)); expires.After(r.expires) {
 			r.expires = expires
 		}
 	case r.last.State != Held:
 		r.last = response
 	}
-	return err
+	return rc, err
 }

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,7 +38,8 @@ func TestWaitFollowsTheHint(t *testing.T) {
 			start := time.Now()
 			var polls []int
 			r := scripted(t, func(r *http.Request) (int, string) {
-				if polls = append(polls, int(time.Since(start).Seconds())); len(polls) == 4 {
+				polls = append(polls, int(time.Since(start).Seconds()))
+				if len(polls) == 4 {
 					return 429, `{"code":"busy"}`
 				}
 				if wait, _ := time.ParseDuration(r.FormValue("wait") + "s"); parks {
@@ -91,8 +94,68 @@ func TestCanceledWorkKeepsItsLeaseUntilItReturns(t *testing.T) {
 func TestLeaseCountsFromTheRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, err := scripted(t, func(*http.Request) (int, string) { time.Sleep(4 * time.Second); return 200, heldFor9s }).Get(t.Context(), "a")
-		if must(t, err); r.Remaining() != 5*time.Second || r.Token() != 1<<64-1 {
+		must(t, err)
+		if r.Remaining() != 5*time.Second || r.Token() != 1<<64-1 {
 			t.Errorf("%v remaining, token %d", r.Remaining(), r.Token())
+		}
+	})
+}
+
+func TestHoldReturnsSoonAfterItsContextEnds(t *testing.T) {
+	for _, silentFrom := range []string{"PUT", "POST", "DELETE"} {
+		for _, reason := range []error{context.Canceled, context.DeadlineExceeded} {
+			synctest.Test(t, func(t *testing.T) {
+				var silent, released atomic.Bool
+				start := time.Now()
+				c := scripted(t, func(r *http.Request) (int, string) {
+					silent.CompareAndSwap(false, r.Method == silentFrom)
+					switch {
+					case time.Since(start) > time.Minute:
+						released.Store(true)
+						return 204, ""
+					case silent.Load():
+						return 0, ""
+					case r.Method == "PUT":
+						return 202, `{"serial":"7","state":"waiting"}`
+					}
+					return 200, heldFor9s
+				})
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				if errors.Is(reason, context.Canceled) {
+					time.AfterFunc(time.Second/2, cancel)
+				}
+				is(t, reason, c.Hold(ctx, keys("a"), func(ctx context.Context, _ *Reservation) error {
+					<-ctx.Done()
+					return ctx.Err()
+				}))
+				if took := time.Since(start); took >= 2*time.Second {
+					t.Errorf("silent from %s, %v: returned after %v", silentFrom, reason, took)
+				}
+				time.Sleep(90 * time.Second)
+				if !released.Load() {
+					t.Errorf("silent from %s, %v: no release after the outage", silentFrom, reason)
+				}
+			})
+		}
+	}
+}
+
+func TestBackgroundReleasesAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := scripted(t, func(*http.Request) (int, string) { return 0, "" })
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		var holds sync.WaitGroup
+		for range maxReleases + 10 {
+			holds.Go(func() { c.Ref("a", "7").Hold(ctx, nil) }) // ends after releaseGrace
+		}
+		holds.Wait()
+		pending := len(c.releases.pending)
+		start := time.Now()
+		c.Close()
+		if pending != maxReleases || len(c.releases.pending) != 0 || time.Since(start) != drainTimeout {
+			t.Errorf("%d releases before Close, and %d after %v", pending, len(c.releases.pending), time.Since(start))
 		}
 	})
 }

@@ -2,17 +2,19 @@ package reservation
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"math"
+	"maps"
 	"math/rand/v2"
+	"net"
 	"net/http"
+	"net/url"
 	"strconv"
-	"strings"
 	"time"
 )
 
@@ -24,83 +26,89 @@ const (
 	maxResponseBytes = 1 << 20
 )
 
+// call is a request and its retry policy. Every call is idempotent.
 type call struct {
 	method, path string
+	query        url.Values
 	body         any
-	wait         time.Duration
+	wait         time.Duration // length of the long poll; only the first attempt makes one
+
+	timeout   time.Duration // of the first attempt, beyond wait; zero selects attemptTimeout
+	retryFor  time.Duration // zero selects Options.RetryFor
+	retryBusy bool          // also retry after 429
+	maxPause  time.Duration // overrides a longer Retry-After; zero means no limit
 }
 
-type requestBody struct {
-	Keys      []string `json:"keys,omitempty"`
-	Semaphore string   `json:"semaphore,omitempty"`
-	Queue     *bool    `json:"queue,omitempty"`
-	Lease     int64    `json:"lease_seconds,omitempty"`
-	Idle      int64    `json:"idle_seconds,omitempty"`
-	Claim     int64    `json:"claim_seconds,omitempty"`
+// receipt describes the attempts of a call.
+type receipt struct {
+	sent    time.Time // when the last attempt began
+	retried bool
+	inDoubt bool // an attempt may have taken effect without a response, or may still do so
 }
 
-type responseBody struct {
-	Serial    string    `json:"serial"`
-	State     State     `json:"state"`
-	Keys      []string  `json:"keys"`
-	Token     uint64    `json:"token,string"`
-	ExpiresIn float64   `json:"expires_in_seconds"`
-	Ahead     *int      `json:"ahead"`
-	ETA       *float64  `json:"eta_seconds"`
-	PollAfter float64   `json:"poll_after_seconds"`
-	Blocked   string    `json:"blocked"`
-	OpenAt    time.Time `json:"open_at"`
+func newTransport(config *tls.Config) *http.Transport {
+	// HTTP/2 would keep using a silent connection after a timeout.
+	var protocols http.Protocols
+	protocols.SetHTTP1(true)
+	config = config.Clone()
+	if config != nil {
+		config.NextProtos = nil
+	}
+	return &http.Transport{Protocols: &protocols, TLSClientConfig: config, MaxIdleConnsPerHost: maxIdleConnections, IdleConnTimeout: time.Minute}
 }
 
-// seconds rounds away from zero, so that no duration but zero selects the default.
-func seconds(d time.Duration) int64 {
-	return int64(math.Copysign(math.Ceil(d.Abs().Seconds()), float64(d)))
-}
-
-func duration(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }
-
-// do sends a call until a server decides it, and returns when the deciding attempt was sent. Every call is idempotent.
-func (c *Client) do(ctx context.Context, call call, result any) (time.Time, error) {
-	deadline, untrusted := time.Now().Add(call.wait+c.retryFor), 0
+// do sends a call until a server decides it.
+func (c *Client) do(ctx context.Context, call call, into result) (receipt, error) {
+	call.timeout = cmp.Or(call.timeout, attemptTimeout)
+	deadline := time.Now().Add(call.wait + cmp.Or(call.retryFor, c.retryFor))
+	var rc receipt
+	allUntrusted := true
 	for attempt := 1; ; attempt++ {
-		index, sent := c.current.Load(), time.Now()
-		err := c.send(ctx, c.addresses[index%uint64(len(c.addresses))], call, result)
-		if e, ok := errors.AsType[*Error](err); err == nil || ok && e.Status < http.StatusInternalServerError {
-			return sent, err
+		index := c.current.Load()
+		rc.sent, rc.retried = time.Now(), attempt > 1
+		err := c.send(ctx, c.addresses[index%uint64(len(c.addresses))], call, into)
+		rc.inDoubt = rc.inDoubt || leavesDoubt(err)
+		busy := call.retryBusy && errors.Is(err, ErrBusy)
+		if answered(err) && !busy {
+			return rc, err
 		}
 		if errors.Is(ctx.Err(), context.Canceled) {
-			return sent, ctx.Err()
+			return rc, ctx.Err()
 		}
+
 		// Also after the caller's deadline: callers with short deadlines would otherwise never leave a silent server.
 		c.current.CompareAndSwap(index, index+1)
-		if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok || errors.Is(err, http.ErrSchemeMismatch) {
-			if untrusted++; untrusted == attempt && attempt == len(c.addresses) {
-				return sent, fmt.Errorf("reservation: %w", err)
-			}
+		if timedOut(err) {
+			c.http.CloseIdleConnections() // what silenced one connection has probably silenced them all
+			call.timeout = min(2*call.timeout, attemptTimeout)
 		}
-		if attempt%len(c.addresses) == 0 {
-			sleep(ctx, min(backoff(err), time.Until(deadline)))
+		call.wait = 0
+
+		allUntrusted = allUntrusted && untrusted(err)
+		roundOver := attempt%len(c.addresses) == 0
+		if roundOver && allUntrusted {
+			return rc, fmt.Errorf("reservation: %w", err)
 		}
-		if ctx.Err() != nil || !time.Now().Before(deadline) {
-			return sent, errors.Join(fmt.Errorf("%w: %w", ErrIndeterminate, err), ctx.Err())
+		if roundOver || busy {
+			sleep(ctx, min(call.pauseAfter(err), time.Until(deadline)))
 		}
+		if ctx.Err() == nil && time.Now().Before(deadline) {
+			continue
+		}
+		if !busy {
+			err = fmt.Errorf("%w: %w", ErrIndeterminate, err)
+		}
+		return rc, errors.Join(err, ctx.Err())
 	}
 }
 
-func (c *Client) send(ctx context.Context, address string, call call, result any) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, call.wait+attemptTimeout)
+func (c *Client) send(ctx context.Context, address string, call call, into result) error {
+	ctx, cancel := context.WithTimeout(ctx, call.wait+call.timeout)
 	defer cancel()
-	var body []byte
-	if call.body != nil {
-		if body, err = json.Marshal(call.body); err != nil {
-			return err
-		}
-	}
-	req, err := http.NewRequestWithContext(ctx, call.method, address+call.path, bytes.NewReader(body))
+	req, err := call.request(ctx, address)
 	if err != nil {
 		return err
 	}
-	req.Header.Set("Content-Type", "application/json")
 	if c.token != "" {
 		req.Header.Set("Authorization", "Bearer "+c.token)
 	}
@@ -109,32 +117,73 @@ func (c *Client) send(ctx context.Context, address string, call call, result any
 		return err
 	}
 	defer resp.Body.Close()
-	if body, err = io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes)); err != nil {
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
+	if err != nil {
 		return err
 	}
-	if resp.StatusCode == http.StatusNoContent || resp.StatusCode/100 == 2 && json.Unmarshal(body, result) == nil {
+	if call.method == http.MethodDelete && resp.StatusCode == http.StatusNoContent {
 		return nil
 	}
-	return responseError(resp, body)
+	return decode(resp, body, into)
 }
 
-func responseError(resp *http.Response, body []byte) *Error {
-	var problem struct {
-		Code, Detail, Reason string
-		Keys                 []string
-		Errors               []struct{ Location, Message string }
-	}
-	_ = json.Unmarshal(body, &problem) // a proxy's error page leaves it empty
-	e := &Error{Status: resp.StatusCode, Code: problem.Code, Detail: problem.Detail, Keys: problem.Keys, Reason: problem.Reason}
-	for _, field := range problem.Errors {
-		if !strings.Contains(problem.Detail, field.Message) {
-			e.Detail += fmt.Sprintf("; %s: %s", field.Location, field.Message)
+func (c call) request(ctx context.Context, address string) (*http.Request, error) {
+	var body []byte
+	if c.body != nil {
+		var err error
+		body, err = json.Marshal(c.body)
+		if err != nil {
+			return nil, err
 		}
 	}
-	if after, err := strconv.Atoi(resp.Header.Get("Retry-After")); err == nil {
-		e.RetryAfter = time.Duration(after) * time.Second
+	req, err := http.NewRequestWithContext(ctx, c.method, address+c.path, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
 	}
-	return e
+	query := url.Values{}
+	maps.Copy(query, c.query)
+	if c.wait > 0 {
+		query.Set("wait", strconv.FormatFloat(c.wait.Seconds(), 'f', -1, 64))
+	}
+	req.URL.RawQuery = query.Encode()
+	req.Header.Set("Content-Type", "application/json")
+	return req, nil
+}
+
+func (c call) pauseAfter(err error) time.Duration {
+	if c.maxPause > 0 {
+		return min(backoff(err), c.maxPause)
+	}
+	return backoff(err)
+}
+
+// answered reports whether the result of an attempt is a response that repeating it would not change.
+func answered(err error) bool {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e.Status < http.StatusInternalServerError && e.Status != http.StatusRequestTimeout
+	}
+	return err == nil
+}
+
+// leavesDoubt reports whether an attempt failed in a way that does not rule out its effect.
+func leavesDoubt(err error) bool {
+	if e, ok := errors.AsType[*Error](err); ok && e.Status/100 == 2 {
+		return true
+	}
+	if e, ok := errors.AsType[*net.OpError](err); ok && e.Op == "dial" {
+		return false
+	}
+	return !answered(err) && !untrusted(err)
+}
+
+func untrusted(err error) bool {
+	_, ok := errors.AsType[*tls.CertificateVerificationError](err)
+	return ok || errors.Is(err, http.ErrSchemeMismatch)
+}
+
+func timedOut(err error) bool {
+	e, ok := errors.AsType[net.Error](err)
+	return ok && e.Timeout()
 }
 
 // backoff returns the pause before a retry, with jitter.

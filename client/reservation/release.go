@@ -1,0 +1,135 @@
+package reservation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// releaseGrace is how long Hold waits for a release after its context has ended. The program may be about to exit.
+	releaseGrace = 500 * time.Millisecond
+	// releaseFor is how long a release is retried beyond the known lease. It covers the sweep, and a default lease that began unnoticed.
+	releaseFor = 2 * time.Minute
+	// releasePause separates the calls of a background release.
+	releasePause = time.Second
+	// lastSweepPause ends the doubling pauses between the DELETEs that follow a stray PUT.
+	lastSweepPause = 32 * time.Second
+	// drainTimeout is how long Client.Close waits for background releases.
+	drainTimeout = 5 * time.Second
+	maxReleases  = 10_000 // in the background, per client
+)
+
+var errReleasePending = fmt.Errorf("%w: the release continues in the background", ErrIndeterminate)
+
+// release ends the reservation. It waits for one call, or until shortly after ctx ends, and leaves the rest to the background.
+func (r *Reservation) release(ctx context.Context) error {
+	leased := max(r.Remaining(), duration(float64(r.terms.Lease)))
+	r.markReleased()
+	waiting, cancel := outlive(ctx, releaseGrace)
+	defer cancel()
+
+	background, stop := context.WithTimeout(context.WithoutCancel(ctx), leased+releaseFor)
+	job := &pendingRelease{stop: stop, settled: make(chan struct{}), done: make(chan struct{})}
+	if !r.client.releases.add(job) {
+		stop()
+		return r.delete(waiting)
+	}
+	first := make(chan error, 1) // the caller may have left
+	go func() {                  // ends with background, which Client.Close stops
+		defer r.client.releases.remove(job)
+		err := r.delete(background)
+		first <- err
+		for !settles(err) && background.Err() == nil {
+			sleep(background, releasePause)
+			err = r.delete(background)
+		}
+		close(job.settled)
+		if r.strayPut {
+			r.sweep(background)
+		}
+	}()
+	select {
+	case err := <-first:
+		return err
+	case <-waiting.Done():
+		return errReleasePending
+	}
+}
+
+// settles reports whether the result of a DELETE is final: a success, or a rejection by Ticketing or this package.
+func settles(err error) bool {
+	if transient(err) {
+		return false
+	}
+	e, ok := errors.AsType[*Error](err)
+	fromProxy := ok && e.Code == ""
+	return !fromProxy
+}
+
+// sweep ends what a delayed PUT creates after the release. That reservation has a serial of its own.
+func (r *Reservation) sweep(ctx context.Context) {
+	for pause := releasePause; pause <= lastSweepPause; pause *= 2 {
+		sleep(ctx, pause)
+		if ctx.Err() != nil {
+			return
+		}
+		_ = r.client.Ref(r.id, "").delete(ctx) // the next round is the retry
+	}
+}
+
+// pendingRelease is the handle of a release's goroutine.
+type pendingRelease struct {
+	stop    context.CancelFunc
+	settled chan struct{} // closed when at most the sweep remains
+	done    chan struct{}
+}
+
+// releases is the set of a client's pending releases.
+type releases struct {
+	mu      sync.Mutex
+	pending map[*pendingRelease]struct{}
+}
+
+// add reports false if the set is full.
+func (s *releases) add(job *pendingRelease) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.pending) >= maxReleases {
+		return false
+	}
+	if s.pending == nil {
+		s.pending = map[*pendingRelease]struct{}{}
+	}
+	s.pending[job] = struct{}{}
+	return true
+}
+
+func (s *releases) remove(job *pendingRelease) {
+	job.stop()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.pending, job)
+	close(job.done)
+}
+
+// drain gives the pending releases drainTimeout to settle, and then stops them.
+func (s *releases) drain() {
+	s.mu.Lock()
+	jobs := slices.Collect(maps.Keys(s.pending))
+	s.mu.Unlock()
+	patience, cancel := context.WithTimeout(context.Background(), drainTimeout)
+	defer cancel()
+	for _, job := range jobs {
+		select {
+		case <-job.settled:
+		case <-patience.Done():
+		}
+		job.stop()
+		<-job.done
+	}
+}

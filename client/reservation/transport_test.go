@@ -1,0 +1,54 @@
+package reservation
+
+import (
+	"context"
+	"crypto/tls"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"testing"
+	"time"
+)
+
+func TestNoHTTP2(t *testing.T) {
+	for _, config := range []*tls.Config{nil, {NextProtos: []string{"h2"}}} {
+		transport := connect(t, "https://127.0.0.1:1", Options{TLS: config}).http.Transport.(*http.Transport)
+		transport.CloseIdleConnections() // makes the transport settle its protocols
+		if transport.TLSNextProto["h2"] != nil {
+			t.Errorf("HTTP/2 is enabled with the TLS configuration %v", config)
+		}
+	}
+}
+
+func TestTimeoutDiscardsIdleConnections(t *testing.T) {
+	const pooled = 5
+	var arrived sync.WaitGroup
+	arrived.Add(pooled)
+	var used sync.Map
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, again := used.LoadOrStore(r.RemoteAddr, true); again { // each connection goes silent after one request
+			<-r.Context().Done()
+			return
+		}
+		if r.URL.Path == "/v1/reservations/warm" {
+			arrived.Done()
+			arrived.Wait()
+		}
+		io.WriteString(w, heldFor9s)
+	}))
+	defer server.Close()
+	c := connect(t, server.URL, Options{})
+	var callers sync.WaitGroup
+	for range pooled {
+		callers.Go(func() { c.Get(t.Context(), "warm") }) // ends when all have arrived
+	}
+	callers.Wait()
+
+	short, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	is(t, context.DeadlineExceeded, failure(c.Get(short, "a")))
+	long, cancel := context.WithTimeout(t.Context(), attemptTimeout)
+	defer cancel()
+	must(t, failure(c.Get(long, "a")))
+}

@@ -1,0 +1,74 @@
+package reservation
+
+import (
+	"context"
+	"net/http"
+	"time"
+)
+
+// Bounds of a long poll. A server accepts no longer one.
+const (
+	minWait = time.Second
+	maxWait = 30 * time.Second
+)
+
+// Wait blocks until the reservation is held. It long-polls continuously and retries through outages. progress, if not nil,
+// receives each waiting status. If ctx ends first, the reservation keeps its position.
+func (r *Reservation) Wait(ctx context.Context, progress func(Status)) error {
+	var err error
+	for ctx.Err() == nil {
+		status := r.Status()
+		var wait time.Duration
+		switch {
+		case status.State == Held && r.Remaining() > 0:
+			return nil
+		case status.State == Ended:
+			return ErrNotFound
+		case status.State == Waiting && err == nil:
+			wait = min(max(status.PollAfter, minWait), maxWait)
+			if progress != nil {
+				progress(status)
+			}
+		}
+		err = r.pollFor(ctx, wait)
+		if err != nil && !transient(err) {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// pollFor makes one poll, and returns when the next is due.
+func (r *Reservation) pollFor(ctx context.Context, wait time.Duration) error {
+	rc, err := r.update(ctx, r.poll(wait))
+	if err != nil {
+		return err
+	}
+	last := r.snapshot()
+	took := time.Since(rc.sent)
+	longPolled := wait > 0 && !rc.retried
+	switch {
+	case last.State == Held && took > duration(last.ExpiresIn)/10: // the lease counts from the send: get a tighter bound
+		_, err = r.update(ctx, r.poll(0))
+	case last.State == Waiting && longPolled: // a loaded server may respond early
+		sleep(ctx, max(retryPause-took, min(wait-took, duration(last.PollAfter))))
+	case last.State != Waiting && r.Remaining() == 0: // the next poll would not block
+		sleep(ctx, retryPause-took)
+	}
+	return err
+}
+
+// poll returns a call that is retried before the waiter can miss an offer or idle out.
+func (r *Reservation) poll(wait time.Duration) call {
+	slack := attemptTimeout
+	if r.terms.Claim > 0 {
+		slack = min(slack, duration(float64(r.terms.Claim))/2)
+	}
+	if r.terms.Idle > 0 {
+		slack = min(slack, duration(float64(r.terms.Idle))/4)
+	}
+	return call{
+		method: http.MethodPost, path: "/wait", wait: wait,
+		timeout: slack, retryFor: defaultRetryFor, retryBusy: true, maxPause: r.Status().PollAfter + slack,
+	}
+}
