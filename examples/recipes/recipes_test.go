@@ -97,7 +97,8 @@ func testQueues(t *testing.T, node *daemon.Process, recipe *exec.Cmd) {
 	must(t, recipe.Start())
 	var last string
 	for lines := bufio.NewScanner(stdout); lines.Scan(); {
-		if last = lines.Text(); last == "waiting" {
+		last = lines.Text()
+		if last == "waiting" {
 			must(t, blocker.End(t.Context()))
 		}
 	}
