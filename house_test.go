@@ -68,6 +68,9 @@ var permitted = map[string][]string{
 	"internal/webdriver": {"bench/daemon"},
 	"client/reservation": {"client/internal/lease", "bench/daemon"}, // bench in tests alone
 	"examples/recipes":   {"client/reservation", "bench/daemon"},
+	"internal/clientsuite": {
+		"client/reservation", "bench/daemon",
+	},
 	"examples/shop": { // a module of its own
 		"client/fence", "client/reservation", "bench", "internal/testdb", "internal/webdriver", "github.com/jackc/pgx/v5", "modernc.org/sqlite",
 	},

@@ -1,0 +1,22 @@
+package clientsuite
+
+// client is a program under test. Its fields are shell commands that run in the repository's root.
+type client struct {
+	name   string
+	probe  string // fails if the language is not installed
+	build  string // runs once; $BUILD is a directory for its output
+	run    string
+	recipe bool
+}
+
+var clients = []client{
+	{name: "go", build: `go build -o "$BUILD" ./internal/clientsuite/drivers/godriver`, run: `"$BUILD/godriver"`},
+
+	{name: "recipe-curl", recipe: true, probe: "command -v curl && command -v jq", run: "bash examples/recipes/reserve.sh"},
+	{name: "recipe-node", recipe: true, probe: "command -v node", run: "node examples/recipes/reserve.mjs"},
+	{name: "recipe-php", recipe: true, probe: "php --ri curl", run: "php examples/recipes/reserve.php"},
+	{
+		name: "recipe-java", recipe: true, probe: "command -v javac",
+		build: `javac -d "$BUILD" examples/recipes/Reserve.java`, run: `java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$BUILD" Reserve`,
+	},
+}

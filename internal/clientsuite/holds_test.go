@@ -1,0 +1,123 @@
+package clientsuite
+
+import (
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/ticketing-go/ticketing/client/reservation"
+)
+
+func plain(s *stage) {
+	s.block()
+	d := s.run("hold keys=seat-12")
+	d.done("unavailable")
+	s.unblock()
+	d.send(holdSeat)
+	if got, want := d.expect("held")[0], fmt.Sprint(s.blocker.Token()+1); got != want {
+		s.t.Errorf("the token is %s, want %s", got, want)
+	}
+	s.expectSeat(reservation.KeyHeld)
+	d.send("return")
+	d.done("ok")
+	s.expectSeat(reservation.KeyFree)
+}
+
+func failingBlock(s *stage) {
+	d := s.run(holdSeat)
+	d.expect("held")
+	d.send("raise")
+	d.done("raised")
+	s.expectSeat(reservation.KeyFree)
+}
+
+func renewal(s *stage) {
+	s.next(renew, badGateway, silence, pass, rateLimit("1"))
+	d := s.run("hold keys=seat-12 lease=9")
+	d.expect("held")
+	s.await("renewals beyond the first lease", func() bool { return len(s.responses(renew, http.StatusOK)) >= 2 })
+	s.expectSeat(reservation.KeyHeld)
+	d.send("return")
+	d.done("ok")
+}
+
+func lostLease(s *stage) {
+	s.always(renew, badGateway)
+	d := s.run("hold keys=seat-12 lease=3")
+	d.expect("held")
+	s.awaitFreeSeat()
+	d.send("return")
+	d.done("lost")
+}
+
+func deadlineInQueue(s *stage) {
+	s.block()
+	s.run(holdSeat + " deadline=2").done("timeout")
+	s.awaitRequests(release, 1)
+	s.await("the waiter to leave", s.gone)
+}
+
+// Requests take effect, but no response arrives.
+func deadlineInSilence(s *stage) {
+	s.always(anyKind, afterEffect(silence))
+	d := s.run(holdSeat + " deadline=1")
+	began := time.Now()
+	d.done("timeout", "indeterminate")
+	if took := time.Since(began); took > 4*time.Second { // the rule allows 2 s; the rest is for a loaded machine
+		s.t.Errorf("a hold with a deadline of 1 s returned after %v", took)
+	}
+	s.await("the creation", func() bool { return len(s.responses(create, http.StatusOK)) > 0 })
+	s.awaitFreeSeat()
+}
+
+func lostCreation(s *stage) {
+	s.always(create, afterEffect(cut))
+	s.runImpatient(holdSeat).done("indeterminate")
+	s.expectSeat(reservation.KeyFree)
+}
+
+func lostThenBusy(s *stage) {
+	s.next(create, afterEffect(badGateway))
+	s.always(create, rateLimit("1"))
+	s.run(holdSeat).done("busy", "indeterminate")
+	s.expectSeat(reservation.KeyFree)
+}
+
+// The proxy gives up on the first PUT, but delivers it after the hold is over.
+func lateCreation(s *stage) {
+	delayed := make(chan *exchange, 1) // the fault does not wait for the scenario
+	s.next(create, func(x *exchange) {
+		delayed <- x
+		page(http.StatusGatewayTimeout, "")(x)
+	})
+	s.run(holdSeat).finish("ok")
+	if r := (<-delayed).forward(s.t.Context()); r.status != http.StatusOK {
+		s.t.Fatalf("the late PUT got %d", r.status)
+	}
+	s.awaitFreeSeat()
+}
+
+// failRelease returns a driver whose hold has returned although no release got through.
+func failRelease(s *stage) *driver {
+	s.always(release, badGateway)
+	d := s.runImpatient(holdSeat)
+	d.finish("ok", "indeterminate")
+	s.expectSeat(reservation.KeyHeld)
+	return d
+}
+
+func releaseOutage(s *stage) {
+	failRelease(s)
+	s.awaitRequests(release, len(s.seen(release))+2)
+	s.heal()
+	s.awaitFreeSeat()
+}
+
+func closeWaits(s *stage) {
+	d := failRelease(s)
+	d.input.Close()
+	linger(s.t.Context(), 500*time.Millisecond) // a client that does not wait has exited by now
+	s.heal()
+	d.expect("exit")
+	s.expectSeat(reservation.KeyFree)
+}

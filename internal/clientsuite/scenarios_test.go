@@ -1,0 +1,41 @@
+package clientsuite
+
+// scenario is one test of a client. client/RULES.md says which rules it checks.
+type scenario struct {
+	name     string
+	play     func(*stage)
+	recipes  bool     // it also applies to the recipes
+	settings []string // of the daemon
+}
+
+var scenarios = []scenario{
+	{name: "redirect", play: redirect, recipes: true},
+	{name: "redirected-release", play: redirectedRelease},
+	{name: "cut-replies", play: cutReplies, recipes: true},
+	{name: "bad-gateway", play: gatewayErrors, recipes: true},
+	{name: "dead-address", play: deadAddress},
+	{name: "silent-connections", play: silentConnections, recipes: true},
+	{name: "busy-creation", play: busyCreation},
+	{name: "rate-limit", play: rateLimited, recipes: true},
+	{name: "foreign-pages", play: foreignPages},
+
+	{name: "continuous-polls", play: continuousPolls},
+	{name: "long-retry-after", play: longRetryAfter, recipes: true},
+	{name: "slow-replies", play: slowReplies},
+	{name: "late-grant", play: lateGrant},
+	{name: "dead-waiters", play: deadWaiters, recipes: true},
+	{name: "low-lease-limit", play: lowLeaseLimit, settings: []string{"MAX_RESERVATION_LEASE=2"}},
+	{name: "long-outage", play: longOutage, recipes: true},
+
+	{name: "plain", play: plain},
+	{name: "failing-block", play: failingBlock},
+	{name: "renewal", play: renewal},
+	{name: "lost-lease", play: lostLease},
+	{name: "deadline-in-queue", play: deadlineInQueue},
+	{name: "deadline-in-silence", play: deadlineInSilence},
+	{name: "lost-creation", play: lostCreation, recipes: true},
+	{name: "lost-then-busy", play: lostThenBusy},
+	{name: "late-creation", play: lateCreation},
+	{name: "release-outage", play: releaseOutage},
+	{name: "close", play: closeWaits},
+}

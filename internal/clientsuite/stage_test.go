@@ -1,0 +1,153 @@
+package clientsuite
+
+import (
+	"errors"
+	"net/http"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/client/reservation"
+)
+
+const (
+	// patience bounds each step. It is far below the leases that a leak would have to wait out.
+	patience = 40 * time.Second
+	// seat is one of the keys that the recipes ask for.
+	seat = "seat-12"
+	// holdSeat is the command that corresponds to a recipe.
+	holdSeat = "hold keys=seat-12,seat-13 queue=true lease=900"
+)
+
+// stage is the daemon and the proxy of one scenario.
+type stage struct {
+	*proxy
+	client  client
+	build   string
+	node    *daemon.Process
+	direct  *reservation.Client // bypasses the proxy
+	blocker *reservation.Reservation
+	started func() // lets the next scenario start
+}
+
+func newStage(t *testing.T, program, build string, c client, settings []string) *stage {
+	starting <- struct{}{}
+	started := sync.OnceFunc(func() { <-starting })
+	t.Cleanup(started)
+	node, err := daemon.StartProduct(daemon.Options{Bin: program, HTTP: true, Token: reservation.NewID(), Env: settings})
+	must(t, err)
+	t.Cleanup(node.Kill)
+	direct, err := reservation.New(node.HTTP, reservation.Options{Token: node.Token})
+	must(t, err)
+	t.Cleanup(direct.Close)
+	return &stage{proxy: newProxy(t, node.HTTP), client: c, build: build, node: node, direct: direct, started: started}
+}
+
+// open starts the scenario's last driver.
+func (s *stage) open(arguments string) *driver {
+	s.t.Helper()
+	defer s.started()
+	return s.launch(arguments)
+}
+
+// launch starts a driver and creates its client. A recipe ignores the arguments, and starts its hold at once.
+func (s *stage) launch(arguments string) *driver {
+	s.t.Helper()
+	cmd := shell("exec "+s.client.run, s.build)
+	cmd.Env = append(cmd.Env, "TICKETING_URL="+s.url, "TICKETING_CLIENT_TOKEN="+s.node.Token)
+	before := len(s.seen(create))
+	d := startDriver(s.t, cmd, s.client.recipe)
+	if d.recipe {
+		s.await("the first request", func() bool { return len(s.seen(create)) > before })
+		return d
+	}
+	d.send("open " + arguments)
+	d.done("ok")
+	return d
+}
+
+// run sends a command to a new driver that has default options.
+func (s *stage) run(command string) *driver {
+	s.t.Helper()
+	d := s.open(s.url)
+	d.send(command)
+	return d
+}
+
+// runImpatient is like run, but the client retries each call for only a second.
+func (s *stage) runImpatient(command string) *driver {
+	s.t.Helper()
+	d := s.open(s.url + " retry=1")
+	d.send(command)
+	return d
+}
+
+func (s *stage) await(what string, condition func() bool) {
+	s.t.Helper()
+	ticker := time.NewTicker(50 * time.Millisecond)
+	defer ticker.Stop()
+	for deadline := time.Now().Add(patience); !condition(); <-ticker.C {
+		if time.Now().After(deadline) {
+			s.t.Fatalf("waited %v for %s", patience, what)
+		}
+	}
+}
+
+func (s *stage) awaitRequests(k kind, n int) {
+	s.t.Helper()
+	s.await("more requests of the kind "+string(k), func() bool { return len(s.seen(k)) >= n })
+}
+
+// block takes the seat, so that the client has to queue.
+func (s *stage) block() {
+	s.t.Helper()
+	var err error
+	s.blocker, err = s.direct.Create(s.t.Context(), "blocker", reservation.Request{Keys: []string{seat}, Lease: 15 * time.Minute})
+	must(s.t, err)
+}
+
+// unblock may be called from a fault.
+func (s *stage) unblock() {
+	if err := s.blocker.End(s.t.Context()); err != nil {
+		s.t.Error(err)
+	}
+}
+
+func (s *stage) state(key string) reservation.KeyState {
+	s.t.Helper()
+	states, err := s.direct.Lookup(s.t.Context(), []string{key})
+	must(s.t, err)
+	return states[key]
+}
+
+func (s *stage) expectSeat(want reservation.KeyState) {
+	s.t.Helper()
+	if got := s.state(seat); got != want {
+		s.t.Fatalf("the seat is %s, want %s", got, want)
+	}
+}
+
+func (s *stage) awaitFreeSeat() {
+	s.t.Helper()
+	s.await("a free seat", func() bool { return s.state(seat) == reservation.KeyFree })
+}
+
+// gone reports whether the first reservation of the client no longer exists.
+func (s *stage) gone() bool {
+	_, err := s.direct.Get(s.t.Context(), s.seen(create)[0].id)
+	return errors.Is(err, reservation.ErrNotFound)
+}
+
+// finishInPlace expects the hold to succeed with the first reservation that it created, and to free the seat.
+func (s *stage) finishInPlace(d *driver) {
+	s.t.Helper()
+	d.finish("ok")
+	s.expectSeat(reservation.KeyFree)
+	created := append(s.responses(create, http.StatusAccepted), s.responses(create, http.StatusOK)...)
+	for _, r := range created {
+		if r.Serial != created[0].Serial {
+			s.t.Fatal("the waiter lost its place")
+		}
+	}
+}

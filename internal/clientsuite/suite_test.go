@@ -1,0 +1,88 @@
+package clientsuite
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/ticketing-go/ticketing/bench/daemon"
+)
+
+const root = "../.."
+
+// starting limits how many programs start at once. Scenarios mostly wait, but a burst of starts would starve those that run.
+var starting = make(chan struct{}, runtime.GOMAXPROCS(0))
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestClients runs all scenarios at once. t.Parallel would allow only one per core.
+func TestClients(t *testing.T) {
+	program, err := daemon.Build(t.Context(), daemon.Product, t.TempDir())
+	must(t, err)
+	var running sync.WaitGroup
+	for _, c := range clients {
+		if testing.Short() && c.name != "go" {
+			continue
+		}
+		running.Go(func() { // ends with the client's scenarios
+			t.Run(c.name, func(t *testing.T) { testClient(t, program, c) })
+		})
+	}
+	running.Wait()
+}
+
+func testClient(t *testing.T, program string, c client) {
+	build := t.TempDir()
+	if out, err := shell(c.probe, build).CombinedOutput(); err != nil {
+		t.Skipf("not installed: %q fails\n%s", c.probe, out)
+	}
+	if out, err := shell(c.build, build).CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", c.build, err, out)
+	}
+	var running sync.WaitGroup
+	for _, s := range scenarios {
+		if c.recipe && !s.recipes {
+			continue
+		}
+		running.Go(func() { // ends with the scenario, whose every step has a timeout
+			t.Run(s.name, func(t *testing.T) { s.play(newStage(t, program, build, c, s.settings)) })
+		})
+	}
+	running.Wait()
+}
+
+func shell(command, build string) *exec.Cmd {
+	cmd := exec.Command("sh", "-c", command)
+	cmd.Dir = root
+	cmd.Env = append(os.Environ(), "BUILD="+build, "no_proxy=127.0.0.1")
+	return cmd
+}
+
+func TestRulesAndScenariosMatch(t *testing.T) {
+	rules, err := os.ReadFile(root + "/client/RULES.md")
+	must(t, err)
+	named := map[string]bool{}
+	for _, row := range regexp.MustCompile("(?m)^\\| H\\d+ .*\\| (`[^|]*`) \\|$").FindAllStringSubmatch(string(rules), -1) {
+		for name := range strings.SplitSeq(row[1], ", ") {
+			named[strings.Trim(name, "`")] = true
+		}
+	}
+	for _, s := range scenarios {
+		if !named[s.name] {
+			t.Errorf("no rule names the scenario %s", s.name)
+		}
+		delete(named, s.name)
+	}
+	for name := range named {
+		t.Errorf("there is no scenario %s", name)
+	}
+}
