@@ -85,7 +85,9 @@ func (b *Broker) callOff(r *request, why *Error) {
 	}
 	b.withdraw(r) // its rank changes
 	r.why = why
-	if s := r.session; s != nil && !s.ended && (s.leader == "" || s.leads()) {
+	s := r.session
+	connected := s != nil && !s.ended
+	if connected && (s.leader == "" || s.leads()) {
 		s.resend(r) // on another connection it could overtake the acquire
 	} else {
 		b.offer(r)
@@ -96,7 +98,8 @@ func (b *Broker) callOff(r *request, why *Error) {
 // client's own, so the wait continues past limit for as long as the server keeps responding.
 func (b *Broker) awaitCancellation(r *request, why *Error, limit time.Duration) {
 	began := b.now()
-	if b.canceling.Add(1) > acquireWindow {
+	canceling := b.canceling.Add(1)
+	if canceling > acquireWindow {
 		b.lastBurst.Store(int64(began))
 	}
 	defer b.canceling.Add(-1)
@@ -109,7 +112,9 @@ func (b *Broker) awaitCancellation(r *request, why *Error, limit time.Duration) 
 		}
 		b.mu.Lock()
 		limit = 0
-		if burst := instant(b.lastBurst.Load()); burst != 0 && burst >= began-silenceLimit && r.session != nil {
+		burst := instant(b.lastBurst.Load())
+		inBurst := burst != 0 && burst >= began-silenceLimit
+		if inBurst && r.session != nil {
 			limit = max(began, b.lastAnswer) + silenceLimit - b.now()
 		}
 		if limit <= 0 && !r.over {

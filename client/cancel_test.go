@@ -27,7 +27,8 @@ func TestTimeoutIsDefiniteOnASlowLink(t *testing.T) {
 						s.ready()
 					}
 					o := <-s.start(background, "k", Wait(time.Second))
-					if s.is(o.err, ErrTimeout); o.took != c.took*time.Millisecond {
+					s.is(o.err, ErrTimeout)
+					if o.took != c.took*time.Millisecond {
 						s.Errorf("returned after %v, want %d ms", o.took, c.took)
 					}
 				})

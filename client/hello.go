@@ -94,12 +94,14 @@ func (b *Broker) shakeHands(n *node, probe string) (*handshake, error) {
 		h.conn = b.secure(raw, n)
 	}
 	timeout := errNoGreeting
-	if h.buf, err = b.logIn(h.conn); err == nil && probe != "" {
+	h.buf, err = b.logIn(h.conn)
+	if err == nil && probe != "" {
 		sent := time.Now()
 		timeout, err = errUnanswered, h.exchange(probe)
 		h.roundTrip = time.Since(sent)
 	}
-	if !stop() {
+	inTime := stop()
+	if !inTime {
 		err = timeout
 	}
 	if err != nil {
@@ -127,7 +129,8 @@ func (h *handshake) exchange(probe string) error {
 			continue
 		}
 		n, err := h.conn.Read(chunk)
-		if h.buf = append(h.buf, chunk[:n]...); n == 0 && err != nil {
+		h.buf = append(h.buf, chunk[:n]...)
+		if n == 0 && err != nil {
 			return fmt.Errorf("%w: %w", errProbeDropped, err)
 		}
 	}

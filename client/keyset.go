@@ -44,7 +44,8 @@ func (r *request) setKeys(keys []string) error {
 	if len(sorted) == 0 || len(sorted) > codec.MaxSetKeys {
 		return &Error{Kind: ErrInvalidInput, Cause: fmt.Errorf("got %d keys; one acquire takes 1 to %d", len(keys), codec.MaxSetKeys)}
 	}
-	if r.key = sorted[0]; len(sorted) > 1 {
+	r.key = sorted[0]
+	if len(sorted) > 1 {
 		r.keys = sorted
 		for _, key := range sorted {
 			r.set = append(append(r.set, byte(len(key))), key...)

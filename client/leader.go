@@ -47,7 +47,8 @@ func (b *Broker) unrouted() bool {
 		return false
 	}
 	n := b.leaderNode()
-	return (n == nil || n.discovered && !n.reached) && !b.reachesLeader()
+	hasRoute := n != nil && (!n.discovered || n.reached)
+	return !hasRoute && !b.reachesLeader()
 }
 
 // choose picks a connection for r: the leader's, or round-robin if no leader is known. If none will do, it returns nil and
@@ -64,14 +65,16 @@ func (b *Broker) choose(r *request) *session {
 	for i := range b.usable {
 		at := (b.turn + i) % len(b.usable)
 		s := b.usable[at]
-		switch from := s.usableFrom(unrouted); {
+		from := s.usableFrom(unrouted)
+		switch {
 		case unrouted && !s.mayLead():
 			next = min(next, s.redialAt())
 		case !s.accepts(r):
 		case now < from:
 			next = min(next, from)
 		default:
-			if b.turn = at; len(s.queue) < acquireWindow { // a backlog stays on one connection, which keeps it in order
+			b.turn = at
+			if len(s.queue) < acquireWindow { // a backlog stays on one connection, which keeps it in order
 				b.turn++
 			}
 			return s
@@ -84,10 +87,12 @@ func (b *Broker) choose(r *request) *session {
 // usableFrom returns when s may be chosen. A follower's reply leaves base-protocol acquires indeterminate, so they wait for
 // more certainty than resumable ones.
 func (s *session) usableFrom(unrouted bool) instant {
+	reachesLiveLeader := s.leads() && s.leaderGone == 0
+	mayTryLastLeader := s.leads() && s.places
 	switch {
 	case unrouted && !s.places:
 		return max(s.node.refused, s.followEnds())
-	case unrouted, s.leader == "", s.leads() && (s.leaderGone == 0 || s.places):
+	case unrouted, s.leader == "", reachesLiveLeader, mayTryLastLeader:
 		return s.node.refused
 	}
 	return cmp.Or(s.leaderGone, s.now()) + electionTime
@@ -140,7 +145,10 @@ func (s *session) heardOfLeader(addr string) {
 
 // discover connects to the leader's advertised address, unless a known address leads there.
 func (b *Broker) discover() {
-	if b.listedOnly || b.strict || b.ctx.Err() != nil || b.leaderNode() != nil || len(b.nodes) >= b.listed+maxDiscovered {
+	mayFollow := !b.listedOnly && !b.strict
+	closed := b.ctx.Err() != nil
+	full := len(b.nodes) >= b.listed+maxDiscovered
+	if !mayFollow || closed || full || b.leaderNode() != nil {
 		return
 	}
 	n := &node{addr: b.leader, discovered: true, added: b.now()}
@@ -151,7 +159,8 @@ func (b *Broker) discover() {
 // retire forgets a discovered node that has lost its connection, and reports whether it did. It keeps the only route to the
 // leader, and any route while there is no connection at all.
 func (b *Broker) retire(n *node) bool {
-	if !n.discovered || len(b.usable) == 0 || n.addr == b.leader && !b.reachesLeader() {
+	onlyRouteToLeader := n.addr == b.leader && !b.reachesLeader()
+	if !n.discovered || len(b.usable) == 0 || onlyRouteToLeader {
 		return false
 	}
 	b.nodes = slices.DeleteFunc(b.nodes, func(other *node) bool { return other == n })

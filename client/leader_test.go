@@ -45,7 +45,8 @@ func TestUnreachableLeaderIsNamed(t *testing.T) {
 	for addrs, follow := range map[string]bool{"a:1": true, "a:1+b:1": false} {
 		play(t, addrs, followerOfB, func(s *stage) {
 			_, err := s.acquire("k", Wait(20*time.Second))
-			if s.is(err, ErrTimeout, ErrNotConnected); !strings.Contains(err.Error(), `"b:1"`) || s.logged() != "" {
+			s.is(err, ErrTimeout, ErrNotConnected)
+			if !strings.Contains(err.Error(), `"b:1"`) || s.logged() != "" {
 				t.Errorf("error %v, log %s", err, s.logged())
 			}
 		}, FollowLeader(follow))

@@ -34,8 +34,11 @@ func (s *session) checkLiveness() {
 		s.watch(now, silenceLimit-quiet)
 	case quiet < probeInterval:
 		s.watch(now, probeInterval-quiet)
-	case s.probe():
-		s.watch(now, probeInterval)
+	default:
+		probed := s.probe()
+		if probed {
+			s.watch(now, probeInterval)
+		}
 	}
 }
 

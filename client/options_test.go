@@ -12,7 +12,9 @@ func TestOptionsAsPeopleTypeThem(t *testing.T) {
 		}
 	}
 	for mode, want := range map[string]bool{"OFF": false, "false\r": false, `"System_Roots"`: true, "true": true} {
-		if cfg, err := Trust(mode); err != nil || (cfg != nil) != want || want && cfg.InsecureSkipVerify {
+		cfg, err := Trust(mode)
+		insecure := cfg != nil && cfg.InsecureSkipVerify
+		if err != nil || (cfg != nil) != want || insecure {
 			t.Errorf("%q: %v, %v", mode, cfg, err)
 		}
 	}

@@ -39,7 +39,10 @@ func (q *sendQueue) Len() int { return len(*q) }
 // Less implements heap.Interface.
 func (q *sendQueue) Less(i, j int) bool {
 	a, b := (*q)[i].rank, (*q)[j].rank
-	return a.class < b.class || a.class == b.class && a.order < b.order
+	if a.class != b.class {
+		return a.class < b.class
+	}
+	return a.order < b.order
 }
 
 // Swap implements heap.Interface.

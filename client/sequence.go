@@ -19,7 +19,9 @@ type sequence struct {
 // conflicts reports whether two sequences are known to differ. A server without the hello may belong to any cluster, as it
 // does during a rolling upgrade, but it cannot be the process that reported a volatile sequence.
 func (q sequence) conflicts(other sequence) bool {
-	return q.id != other.id && (q.id != 0 && other.id != 0 || q.volatile || other.volatile)
+	bothKnown := q.id != 0 && other.id != 0
+	eitherVolatile := q.volatile || other.volatile
+	return q.id != other.id && (bothKnown || eitherVolatile)
 }
 
 // grant is what a release or a renewal refers to.
@@ -90,8 +92,10 @@ func (s *session) adopt() {
 			other.end(ErrSequenceChanged) // half-open: its host went down without closing it
 		}
 	}
-	for t, next := s.held.oldest, (*Ticket)(nil); t != nil; t = next {
-		if next = t.newer; s.superseded(t.sequence) {
+	var next *Ticket
+	for t := s.held.oldest; t != nil; t = next {
+		next = t.newer
+		if s.superseded(t.sequence) {
 			t.superseded = true
 			t.lose()
 			s.held.remove(t)

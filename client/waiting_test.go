@@ -62,7 +62,8 @@ func TestCancellationBurst(t *testing.T) {
 			cancel()
 			for _, call := range calls {
 				o := <-call
-				if s.is(o.err, want); o.took > 5*time.Second {
+				s.is(o.err, want)
+				if o.took > 5*time.Second {
 					t.Fatalf("returned after %v", o.took)
 				}
 			}
@@ -103,7 +104,8 @@ func TestWaitBoundsTheCall(t *testing.T) {
 		placed(t, "a:1", script, func(s *stage) {
 			s.ready()
 			o := <-s.start(background, "k", Wait(time.Second))
-			if s.is(o.err, want); o.took > time.Second {
+			s.is(o.err, want)
+			if o.took > time.Second {
 				t.Errorf("%q: returned after %v", script, o.took)
 			}
 		})

@@ -112,7 +112,8 @@ func (s *Server) handle(now time.Duration, c *conn, r *codec.Request) {
 		a := &locktable.Acquire{
 			Session: c.id, ID: r.ID, Keys: keys, Flags: locktable.Flags(r.Flags), Wait: r.Wait, Lease: r.Lease, Age: r.Age, Place: r.Place,
 		}
-		if !s.inject(c, a) {
+		failed := s.inject(c, a)
+		if !failed {
 			s.table.Acquire(now, a)
 		}
 	}

@@ -96,7 +96,8 @@ func (s *Server) inject(c *conn, a *locktable.Acquire) bool {
 	case a.Flags&locktable.Placed == 0:
 		_ = c.Close()
 	case cancellations == 0: // the broker repeats a cancellation only after its caller has given up
-		if s.ignored[a.ID] = 0; a.Lease == 0 {
+		s.ignored[a.ID] = 0
+		if a.Lease == 0 {
 			s.ignored[a.ID]++
 		}
 		reply.Kind, reply.Place = codec.Queued, 1
