@@ -25,13 +25,14 @@ const module = "github.com/ticketing-go/ticketing/"
 // folder without a line of its own falls under the line of the folder above. It is policy: a new line needs a reason, not
 // a failing build.
 var permitted = map[string][]string{
-	"codec":              {},
-	"locktable":          {},
+	"codec":              {"internal/keylimit"},
+	"locktable":          {"internal/keylimit"},
+	"internal/keylimit":  {},
 	"ring":               {},
 	"penalty":            {},
 	"internal/input":     {},
 	"internal/connlimit": {},
-	"internal/httpapi":   {"bench", "internal/connlimit", "locktable", "penalty", "github.com/danielgtaylor/huma/v2", "golang.org/x/sys/unix"}, // bench in tests alone
+	"internal/httpapi":   {"bench", "internal/connlimit", "internal/keylimit", "locktable", "penalty", "github.com/danielgtaylor/huma/v2", "golang.org/x/sys/unix"}, // bench in tests alone
 	"eventloop": {
 		"codec", "penalty", "github.com/panjf2000/gnet/v2", "github.com/valyala/bytebufferpool", "golang.org/x/sys/unix",
 	},

@@ -1,13 +1,17 @@
 package codec
 
-import "time"
+import (
+	"time"
+
+	"github.com/ticketing-go/ticketing/internal/keylimit"
+)
 
 // Limits of the frames, PROTOCOL.md section 2 and WIRES.md section 3.2.
 const (
-	MaxKeyBytes      = 128 // longest key
-	MaxSetKeys       = 16  // most keys in one acquire
-	MaxTextFrame     = 192 // longest frame of a text wire without its LF
-	MaxHandshakeLine = 256 // longest line of the text handshake without its LF
+	MaxKeyBytes      = keylimit.Bytes  // longest key
+	MaxSetKeys       = keylimit.PerSet // most keys in one acquire
+	MaxTextFrame     = 192             // longest frame of a text wire without its LF
+	MaxHandshakeLine = 256             // longest line of the text handshake without its LF
 	MaxSetBytes      = MaxSetKeys * (1 + MaxKeyBytes)
 	MaxAddrBytes     = MaxTextFrame - 1 // longest address in M and L; a longer one is not told
 )

@@ -5,6 +5,8 @@ import (
 	"math"
 	"time"
 	"unicode/utf8"
+
+	"github.com/ticketing-go/ticketing/internal/keylimit"
 )
 
 // Forever is a wait without an end.
@@ -44,8 +46,8 @@ func (s KeySet) first() (name []byte, rest KeySet) {
 }
 
 const (
-	maxKeyBytes    = 128
-	maxSetKeys     = 16
+	maxKeyBytes    = keylimit.Bytes
+	maxSetKeys     = keylimit.PerSet
 	maxClientBytes = 32
 )
 

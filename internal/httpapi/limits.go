@@ -1,14 +1,18 @@
 package httpapi
 
-import "time"
+import (
+	"time"
+
+	"github.com/ticketing-go/ticketing/internal/keylimit"
+)
 
 // MaxConnections is the most that Listen should be asked for. A connection with a parked poll takes about 30 KiB.
 const MaxConnections = 20480
 
 const (
-	maxKeys        = 16
+	maxKeys        = keylimit.PerSet
 	maxLookupKeys  = 1000
-	maxKeyBytes    = 128
+	maxKeyBytes    = keylimit.Bytes
 	maxHeaderBytes = 8 << 10
 	maxBodyBytes   = 256 << 10
 	maxBodyValues  = maxLookupKeys + 24
