@@ -17,6 +17,9 @@ import (
 // answerLimit is how long a test waits for what must come at once.
 const answerLimit = 10 * time.Second
 
+// fewFrames is more than a dialogue leaves unread. Thousands of clients connect, so larger backlogs would cost gigabytes.
+const fewFrames = 256
+
 var clientWires = map[string]codec.ClientWire{
 	"v1": codec.ClientV1Places, "3": codec.ClientV3, "0.3": codec.ClientV03, "0.1": codec.ClientV01,
 }
@@ -65,10 +68,17 @@ func (in *instance) connect(t testing.TB, wire string) net.Conn {
 // dial opens a connection and authenticates with the instance's token.
 func (in *instance) dial(t testing.TB, wire string) *client {
 	t.Helper()
+	return in.dialWithBacklog(t, wire, 1<<14)
+}
+
+// dialWithBacklog is dial for a client that leaves at most so many frames unread.
+func (in *instance) dialWithBacklog(t testing.TB, wire string, frames int) *client {
+	t.Helper()
 	c, err := in.login(t, wire, in.token)
 	if err != nil {
 		t.Fatalf("handshake on wire %s: %v", wire, err)
 	}
+	c.events = make(chan event, frames)
 	c.listen()
 	return c
 }
@@ -84,7 +94,7 @@ func (in *instance) login(t testing.TB, wire, token string) (*client, error) {
 		tlsLogins <- struct{}{}
 		defer func() { <-tlsLogins }()
 	}
-	c := &client{t: t, conn: in.connect(t, wire), name: wire, wire: clientWires[wire], events: make(chan event, 1<<16)}
+	c := &client{t: t, conn: in.connect(t, wire), name: wire, wire: clientWires[wire], events: make(chan event, fewFrames)}
 	return c, c.handshake(token, in.fingerprint)
 }
 

@@ -81,7 +81,7 @@ func (d *dialogue) connect(lines []string) {
 		if f[1] == "=" {
 			wire = f[2]
 		}
-		d.clients[f[0]] = d.in.dial(d.t, wire)
+		d.clients[f[0]] = d.in.dialWithBacklog(d.t, wire, fewFrames)
 	}
 }
 
@@ -242,6 +242,7 @@ func (d *dialogue) hear(c *client, text string) error {
 	if to == 0 {
 		return nil
 	}
+	to += d.in.commitTime
 	took := e.at.Sub(d.clock)
 	if took < from || !inTime(d.clock, took, to) {
 		return fmt.Errorf("came after %v, want %v to %v (with slack %v)", took, from, to, to+late.Slack(d.clock))

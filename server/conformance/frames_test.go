@@ -33,42 +33,48 @@ func releaseHead(wire string) string {
 func TestChecksOfTextWires(t *testing.T) {
 	t.Parallel()
 	for _, w := range textWires {
-		long := strings.Repeat("k", 192)
-		rows := []struct{ name, bytes, reason string }{
-			{"an op that is none", "Y", "bad_op"},
-			{"op 0", "\x00", "bad_op"},
-			{"a space", " ", "bad_op"},
-			{"CR before LF", "\r\n", "bad_op"},
-			{"a server's op", "T", "bad_op"},
-			{"lower case", "a", "bad_op"},
-			{"a frame of 193 bytes without LF", head(w) + long[:193-len(head(w))], "line_too_long"},
-			{"a release of 193 bytes", releaseHead(w) + long[:193-len(releaseHead(w))], "line_too_long"},
-			{"a long frame with a bad lease", strings.Replace(head(w), "\x05", "\x00", 1) + long[:193-len(head(w))], "line_too_long"},
-			{"an empty key", head(w) + "\n", "bad_key"},
-			{"a key of 129 bytes", head(w) + long[:129] + "\n", "bad_key"},
-			{"a frame of 192 bytes", head(w) + long[:192-len(head(w))] + "\n", "bad_key"},
-			{"a key with a space", head(w) + "a b\n", "bad_key"},
-			{"a key of a space", head(w) + " \n", "bad_key"},
-			{"a key that is not UTF-8", head(w) + "\xff\n", "bad_key"},
-			{"a key with a torn rune", head(w) + "a\xe2\x82\n", "bad_key"},
-			{"a key with a surrogate", head(w) + "\xed\xa0\x80\n", "bad_key"},
-			{"an overlong key of one slash", head(w) + "\xc0\xaf\n", "bad_key"},
-			{"a release of an empty key", releaseHead(w) + "\n", "bad_key"},
-			{"a release of a key of 129 bytes", releaseHead(w) + long[:129] + "\n", "bad_key"},
-			{"a release with a space", releaseHead(w) + "a b\n", "bad_key"},
-			{"a release that is not UTF-8", releaseHead(w) + "\x80\n", "bad_key"},
-			{"lease 0", zeroLease(w) + "k\n", "bad_lease"},
-			{"lease 0 before a bad key", zeroLease(w) + "a b\n", "bad_lease"},
+		each(t, []string{w}, badTextFrames(w))
+	}
+}
+
+func badTextFrames(w string) []scene {
+	long := strings.Repeat("k", 192)
+	rows := []struct{ name, bytes, reason string }{
+		{"an op that is none", "Y", "bad_op"},
+		{"op 0", "\x00", "bad_op"},
+		{"a space", " ", "bad_op"},
+		{"CR before LF", "\r\n", "bad_op"},
+		{"a server's op", "T", "bad_op"},
+		{"lower case", "a", "bad_op"},
+		{"a frame of 193 bytes without LF", head(w) + long[:193-len(head(w))], "line_too_long"},
+		{"a release of 193 bytes", releaseHead(w) + long[:193-len(releaseHead(w))], "line_too_long"},
+		{"a long frame with a bad lease", strings.Replace(head(w), "\x05", "\x00", 1) + long[:193-len(head(w))], "line_too_long"},
+		{"an empty key", head(w) + "\n", "bad_key"},
+		{"a key of 129 bytes", head(w) + long[:129] + "\n", "bad_key"},
+		{"a key of 129 bytes in 43 characters", head(w) + strings.Repeat("€", 43) + "\n", "bad_key"},
+		{"a frame of 192 bytes", head(w) + long[:192-len(head(w))] + "\n", "bad_key"},
+		{"a key with a space", head(w) + "a b\n", "bad_key"},
+		{"a key of a space", head(w) + " \n", "bad_key"},
+		{"a key that is not UTF-8", head(w) + "\xff\n", "bad_key"},
+		{"a key with a torn rune", head(w) + "a\xe2\x82\n", "bad_key"},
+		{"a key with a surrogate", head(w) + "\xed\xa0\x80\n", "bad_key"},
+		{"an overlong key of one slash", head(w) + "\xc0\xaf\n", "bad_key"},
+		{"a release of an empty key", releaseHead(w) + "\n", "bad_key"},
+		{"a release of a key of 129 bytes", releaseHead(w) + long[:129] + "\n", "bad_key"},
+		{"a release with a space", releaseHead(w) + "a b\n", "bad_key"},
+		{"a release that is not UTF-8", releaseHead(w) + "\x80\n", "bad_key"},
+		{"lease 0", zeroLease(w) + "k\n", "bad_lease"},
+		{"lease 0 before a bad key", zeroLease(w) + "a b\n", "bad_lease"},
+	}
+	if w == "v1" {
+		for _, lease := range []byte{251, 252, 253, 254, 255} {
+			rows = append(rows, struct{ name, bytes, reason string }{
+				fmt.Sprintf("lease %d", lease), "A\x00" + string([]byte{lease}) + string(u64(9)) + "k\n", "bad_lease"})
 		}
-		if w == "v1" {
-			for _, lease := range []byte{251, 252, 253, 254, 255} {
-				rows = append(rows, struct{ name, bytes, reason string }{
-					fmt.Sprintf("lease %d", lease), "A\x00" + string([]byte{lease}) + string(u64(9)) + "k\n", "bad_lease"})
-			}
-		}
-		var scenes []scene
-		for _, r := range rows {
-			scenes = append(scenes, scene{r.name, fmt.Sprintf(`
+	}
+	var scenes []scene
+	for _, r := range rows {
+		scenes = append(scenes, scene{r.name, fmt.Sprintf(`
 				a > A 1 9 9 k
 				a < A 1 $a k
 				b > A 2 9 9 l
@@ -82,9 +88,8 @@ func TestChecksOfTextWires(t *testing.T) {
 				a > R 6 $a k
 				a < R 6 $a k
 				c < A 4 $c k           # the acquire that waited has left the queue`, r.bytes, r.reason)})
-		}
-		each(t, []string{w}, scenes)
 	}
+	return scenes
 }
 
 func zeroLease(wire string) string {
@@ -109,7 +114,7 @@ func TestFramesAtTheEdge(t *testing.T) {
 				mark := fmt.Sprintf("%s.%v", w, tls)
 				keys := []string{
 					"k" + mark, strings.Repeat("x", 128-len(mark)) + mark, "\x00" + mark, "\t\x7f" + mark, "é€😀" + mark, "/../" + mark,
-					"\u00a0" + mark, "\ufeff" + mark, "\ufffd" + mark,
+					"\u00a0" + mark, "\ufeff" + mark, "\ufffd" + mark, strings.Repeat("€", 39) + mark,
 				}
 				if w != "3" {
 					keys = append(keys, "\r"+mark, "a\r\rb\r"+mark)
@@ -138,11 +143,14 @@ func TestFramesAtTheEdge(t *testing.T) {
 
 // The same dialogue, one byte at a time and in one write: the frames of the reply are the same.
 func TestFramesInPieces(t *testing.T) {
-	t.Parallel()
+	plainAndTLS(t, framesInPieces)
+}
+
+func framesInPieces(t *testing.T, transport []string) {
 	for _, w := range wires {
 		t.Run(w, func(t *testing.T) {
 			t.Parallel()
-			in := start(t, "MAX_CONNECTIONS=8")
+			in := start(t, append(transport, "MAX_CONNECTIONS=8")...)
 			var all []byte
 			wire := clientWires[w]
 			token := uint64(0)

@@ -68,56 +68,60 @@ func TestTextHandshake(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	pair := writePair(t, dir, "handshake")
-	a43 := strings.Repeat("A", 43)
 	for _, given := range [][]string{nil, pair, {"CLIENT_TOKENS=" + goodToken + "," + otherToken}, append(pair, "CLIENT_TOKENS="+goodToken+","+otherToken)} {
-		in := start(t, given...)
-		in.spread = true
-		open := in.token == ""
-		rows := []struct {
-			name   string
-			answer func(nonce string) string
-			ok     bool
-		}{
-			{"right", func(n string) string { return digestOf(goodToken, n) }, true},
-			{"right for the second token", func(n string) string { return digestOf(otherToken, n) }, true},
-			{"wrong", func(n string) string { return digestOf("a-token", n) }, open},
-			{"of another nonce", func(string) string { return digestOf(goodToken, "AAAAAAAA") }, open},
-			{"another character at the end", func(n string) string { return digestOf(goodToken, n)[:42] + "_" }, open},
-			{"any 43 characters", func(string) string { return a43 }, open},
-			{"42 characters", func(string) string { return a43[1:] }, false},
-			{"44 characters", func(string) string { return a43 + "A" }, false},
-			{"with padding", func(n string) string { return digestOf(goodToken, n) + "=" }, false},
-			{"with CR", func(n string) string { return digestOf(goodToken, n) + "\r" }, false},
-			{"a space in it", func(string) string { return " " + a43[1:] }, false},
-			{"plain base64", func(string) string { return "+/" + a43[2:] }, false},
-			{"empty", func(string) string { return "" }, false},
-			{"257 bytes", func(string) string { return strings.Repeat("A", 257) }, false},
-			{"a frame and no digest (client 0.0.2)", func(string) string { return "A\x00\x05\x00\x00\x00\x00\x00\x00\x00\x01k" }, false},
-		}
-		for _, w := range textWires {
-			for _, r := range rows {
-				t.Run(fmt.Sprintf("%s/%s/tls=%v/open=%v", w, r.name, in.tls, open), func(t *testing.T) {
-					conn := in.connect(t, w)
-					b := bufio.NewReader(conn)
-					answer := r.answer(challenge(t, b)) + "\n"
-					// Requests may follow at once.
-					key := fmt.Sprintf("h%d", endings.Add(1))
-					if _, err := conn.Write(clientWires[w].AppendAcquire([]byte(answer), 7, 1, 9, []byte(key))); err != nil {
-						t.Fatal(err)
+		textHandshakes(t, *start(t, given...))
+	}
+}
+
+func textHandshakes(t *testing.T, in instance) {
+	a43 := strings.Repeat("A", 43)
+	in.spread = true
+	open := in.token == ""
+	rows := []struct {
+		name   string
+		answer func(nonce string) string
+		ok     bool
+	}{
+		{"right", func(n string) string { return digestOf(goodToken, n) }, true},
+		{"right for the second token", func(n string) string { return digestOf(otherToken, n) }, true},
+		{"wrong", func(n string) string { return digestOf("a-token", n) }, open},
+		{"of another nonce", func(string) string { return digestOf(goodToken, "AAAAAAAA") }, open},
+		{"another character at the end", func(n string) string { return digestOf(goodToken, n)[:42] + "_" }, open},
+		{"any 43 characters", func(string) string { return a43 }, open},
+		{"42 characters", func(string) string { return a43[1:] }, false},
+		{"44 characters", func(string) string { return a43 + "A" }, false},
+		{"with padding", func(n string) string { return digestOf(goodToken, n) + "=" }, false},
+		{"with CR", func(n string) string { return digestOf(goodToken, n) + "\r" }, false},
+		{"a space in it", func(string) string { return " " + a43[1:] }, false},
+		{"plain base64", func(string) string { return "+/" + a43[2:] }, false},
+		{"empty", func(string) string { return "" }, false},
+		{"257 bytes", func(string) string { return strings.Repeat("A", 257) }, false},
+		{"a frame and no digest (client 0.0.2)", func(string) string { return "A\x00\x05\x00\x00\x00\x00\x00\x00\x00\x01k" }, false},
+	}
+	for _, w := range textWires {
+		for _, r := range rows {
+			t.Run(fmt.Sprintf("%s/%s/tls=%v/open=%v", w, r.name, in.tls, open), func(t *testing.T) {
+				conn := in.connect(t, w)
+				b := bufio.NewReader(conn)
+				answer := r.answer(challenge(t, b)) + "\n"
+				// Requests may follow at once.
+				key := fmt.Sprintf("h%d", endings.Add(1))
+				if _, err := conn.Write(clientWires[w].AppendAcquire([]byte(answer), 7, 1, 9, []byte(key))); err != nil {
+					t.Fatal(err)
+				}
+				if !r.ok {
+					if got := rest(t, b); got != "Eauth_failed\n" {
+						t.Fatalf("got %q, want Eauth_failed and the end", got)
 					}
-					if !r.ok {
-						if got := rest(t, b); got != "Eauth_failed\n" {
-							t.Fatalf("got %q, want Eauth_failed and the end", got)
-						}
-						return
-					}
-					// Nothing but the reply comes.
-					reply := make([]byte, len(granted(w, 'A', 7, 1, key)))
-					if _, err := io.ReadFull(b, reply); err != nil || reply[0] != 'A' || !bytes.HasSuffix(reply, []byte(key+"\n")) {
-						t.Fatalf("got %q (%v), want a grant", reply, err)
-					}
-				})
-			}
+					in.dial(t, "v1").grant(1, 0, 9, key) // the request behind the answer had no effect
+					return
+				}
+				// Nothing but the reply comes.
+				reply := make([]byte, len(granted(w, 'A', 7, 1, key)))
+				if _, err := io.ReadFull(b, reply); err != nil || reply[0] != 'A' || !bytes.HasSuffix(reply, []byte(key+"\n")) {
+					t.Fatalf("got %q (%v), want a grant", reply, err)
+				}
+			})
 		}
 	}
 }
@@ -315,16 +319,27 @@ func TestTLSOnly(t *testing.T) {
 // 1.7: beyond MAX_CONNECTIONS, which counts all listeners, the end without a byte; the oldest connection that has been
 // unauthenticated for more than 1 s makes room.
 func TestMaxConnections(t *testing.T) {
-	t.Parallel()
-	in := start(t, "MAX_CONNECTIONS=4")
+	plainAndTLS(t, maxConnections)
+}
+
+func maxConnections(t *testing.T, transport []string) {
+	in := start(t, append(transport, "MAX_CONNECTIONS=4")...)
+	var last *client
 	for _, w := range wires {
-		in.dial(t, w)
+		last = in.dial(t, w)
 	}
+	beneathTLS := *in
+	beneathTLS.tls = false
 	for _, w := range wires {
-		if got := rest(t, in.connect(t, w)); got != "" {
+		if got := rest(t, beneathTLS.connect(t, w)); got != "" {
 			t.Errorf("wire %s beyond the limit: got %q, want the end without a byte", w, got)
 		}
 	}
+	last.conn.Close()
+	eventually(t, answerLimit, "a login in the place of the closed connection", func() bool {
+		_, err := in.login(t, "v1", "")
+		return err == nil
+	})
 }
 
 // fullWithYoung is a server whose three places are taken by a member and two that are not authenticated, the oldest since begin at

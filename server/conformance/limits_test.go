@@ -228,8 +228,11 @@ func TestTokensRunOut(t *testing.T) {
 // Acquires and releases far beyond what is in flight at once, by one connection that reads: nothing is lost or refused but
 // with B, and no release at all.
 func TestFloodOfOneReader(t *testing.T) {
-	t.Parallel()
-	in := start(t)
+	plainAndTLS(t, floodOfOneReader)
+}
+
+func floodOfOneReader(t *testing.T, transport []string) {
+	in := start(t, transport...)
 	for _, w := range wires {
 		t.Run(w, func(t *testing.T) {
 			t.Parallel()
@@ -266,8 +269,11 @@ func TestFloodOfOneReader(t *testing.T) {
 
 // A client that does not read is closed as slow 5 s after the kernel has taken nothing more, and others do not notice.
 func TestSlowReaderIsClosed(t *testing.T) {
-	t.Parallel()
-	in := start(t)
+	plainAndTLS(t, slowReaderIsClosed)
+}
+
+func slowReaderIsClosed(t *testing.T, transport []string) {
+	in := start(t, transport...)
 	slow, err := in.login(t, "v1", "")
 	if err != nil {
 		t.Fatal(err)

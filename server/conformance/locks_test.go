@@ -111,11 +111,14 @@ var keyStates = []scene{
 // The rows that need a wait of 0 as one attempt.
 func TestImmediateAttempts(t *testing.T) {
 	t.Parallel()
-	each(t, []string{"v1", "3"}, []scene{
-		{"a free key is granted at once", `
+	each(t, []string{"v1", "3"}, immediateAttempts)
+}
+
+var immediateAttempts = []scene{
+	{"a free key is granted at once", `
 			a > A 1 0 5 k
 			a < A 1 $x k`},
-		{"a held key is refused at once", `
+	{"a held key is refused at once", `
 			a > A 1 0 5 k
 			a < A 1 $x k
 			clock
@@ -123,7 +126,7 @@ func TestImmediateAttempts(t *testing.T) {
 			b < T 2 k in 0 0.05
 			a > A 3 0 5 k
 			a < T 3 k`},
-		{"an attempt does not stand before those who wait", `
+	{"an attempt does not stand before those who wait", `
 			a > A 1 0 9 k
 			a < A 1 $a k
 			b > A 2 9 9 k
@@ -135,19 +138,28 @@ func TestImmediateAttempts(t *testing.T) {
 			b < A 2 $b k
 			c > A 5 0 9 k
 			c < T 5 k`},
-		{"requests of one connection take effect in their order", `
+	{"requests of one connection take effect in their order", `
 			a > A 1 0 9 k
 			a > A 2 0 9 k
 			a > A 3 0 9 l
 			a < { A 1 $x k ; T 2 k ; A 3 $y l }`},
-	})
 }
 
 // The rows that need a token in the release.
 func TestReleaseByToken(t *testing.T) {
 	t.Parallel()
-	each(t, []string{"v1", "3", "0.3"}, []scene{
-		{"on any connection", `
+	each(t, []string{"v1", "3", "0.3"}, byToken)
+	each(t, []string{"v1", "0.3"}, []scene{
+		{"token 0 holds nothing", `
+			a > A 1 9 9 k
+			a < A 1 $a k
+			a > R 2 0 k
+			a < N 2 0 k`},
+	})
+}
+
+var byToken = []scene{
+	{"on any connection", `
 			a > A 1 9 9 k
 			a < A 1 $a k
 			b > A 2 9 9 k
@@ -156,7 +168,7 @@ func TestReleaseByToken(t *testing.T) {
 			c < R 3 $a k
 			b < A 2 $b k
 			a sync`},
-		{"a foreign token does nothing", `
+	{"a foreign token does nothing", `
 			a > A 1 9 9 k
 			a < A 1 $a k
 			a > A 2 9 9 l
@@ -171,7 +183,7 @@ func TestReleaseByToken(t *testing.T) {
 			b < R 6 $a k
 			b > R 7 $l l
 			b < R 7 $l l`},
-		{"a late release misses the next holder", `
+	{"a late release misses the next holder", `
 			a > A 1 9 1 k
 			a < A 1 $a k
 			b > A 2 9 9 k
@@ -180,21 +192,13 @@ func TestReleaseByToken(t *testing.T) {
 			a < N 3 $a k
 			b > R 4 $b k
 			b < R 4 $b k`},
-		{"acquire and release of one key keep their order behind a full pipe", `
+	{"acquire and release of one key keep their order behind a full pipe", `
 			a > A 1 9 9 k
 			a < A 1 $a k
 			a > R 2 $a k
 			a > A 3 9 9 k
 			a > R 4 $a k
 			a < { R 2 $a k ; A 3 $b k ; N 4 $a k }`},
-	})
-	each(t, []string{"v1", "0.3"}, []scene{
-		{"token 0 holds nothing", `
-			a > A 1 9 9 k
-			a < A 1 $a k
-			a > R 2 0 k
-			a < N 2 0 k`},
-	})
 }
 
 // One set of locks and one token counter for all wires, WIRES.md section 1.

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -61,6 +62,8 @@ type instance struct {
 	// fingerprint is a cluster's, which clients of wire 3 sign.
 	fingerprint [32]byte
 	log         *logBuffer
+	// commitTime widens the upper time bounds of dialogues at a leader, whose replies wait for a quorum.
+	commitTime time.Duration
 }
 
 // logBuffer is a log that may be read while it is written.
@@ -171,6 +174,19 @@ func start(t testing.TB, given ...string) *instance {
 	in := launch(t, given...)
 	t.Cleanup(in.srv.Stop)
 	return in
+}
+
+// plainAndTLS runs a test in parallel without and with TLS. transport holds the settings for its server.
+func plainAndTLS(t *testing.T, test func(t *testing.T, transport []string)) {
+	t.Parallel()
+	t.Run("plain", func(t *testing.T) {
+		t.Parallel()
+		test(t, nil)
+	})
+	t.Run("TLS", func(t *testing.T) {
+		t.Parallel()
+		test(t, slices.Clip(writePair(t, t.TempDir(), "transport")))
+	})
 }
 
 var shared struct {

@@ -184,8 +184,11 @@ var sameOwner = []scene{
 // WIRES.md section 5.2: the answers to one connection's acquires of one key come in the order of the acquires.
 func TestAnswersInOrder(t *testing.T) {
 	t.Parallel()
-	each(t, []string{"0.1"}, []scene{
-		{"a T that is due waits for the older acquire", `
+	each(t, []string{"0.1"}, answersInOrder)
+}
+
+var answersInOrder = []scene{
+	{"a T that is due waits for the older acquire", `
 			a > A 0 9 30 k
 			a < A 0 $a k
 			clock
@@ -194,7 +197,7 @@ func TestAnswersInOrder(t *testing.T) {
 			b < T 0 k in 3 3.06
 			b < T 0 k
 			b sync`},
-		{"a T that is due waits for the older grant, whose key it does not get", `
+	{"a T that is due waits for the older grant, whose key it does not get", `
 			a > A 0 9 30 k
 			a < A 0 $a k
 			b > A 0 0 9 k
@@ -211,7 +214,7 @@ func TestAnswersInOrder(t *testing.T) {
 			b > R 0 0 k
 			b < R 0 0 k
 			c < A 0 $c k`},
-		{"other keys and connections are not held back", `
+	{"other keys and connections are not held back", `
 			a > A 0 9 30 k
 			a > A 0 9 30 l
 			a < A 0 $a k
@@ -223,7 +226,7 @@ func TestAnswersInOrder(t *testing.T) {
 			c > A 0 1 9 k
 			b < T 0 l in 1 1.1
 			c < T 0 k in 1 1.1`},
-		{"the waiter leaves the queue on time all the same", `
+	{"the waiter leaves the queue on time all the same", `
 			a > A 0 9 30 k
 			a < A 0 $a k
 			b > A 0 0 9 k
@@ -238,7 +241,6 @@ func TestAnswersInOrder(t *testing.T) {
 			b > R 0 0 k
 			b < R 0 0 k
 			c < A 0 $c k`},
-	})
 }
 
 // WIRES.md section 5.3: release by key.

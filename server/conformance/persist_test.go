@@ -26,7 +26,8 @@ func TestHoldersSurviveACrashWithPersistAll(t *testing.T) {
 			c.want(refused("v1", 'T', 2, "seat"))
 			c.release(1, held, "seat")
 		}
-		if held = c.grant(1, 0, 250, "seat"); held != round+1 {
+		held = c.grant(1, 0, 250, "seat")
+		if held != round+1 {
 			t.Errorf("round %d: token %d", round, held)
 		}
 		d.crash(t)

@@ -67,15 +67,17 @@ func TestWaitsAndLeases(t *testing.T) {
 // A wait of 0 on 0.3 and 0.1 has no end: it outlasts any time-out that the other wires know as the shortest.
 func TestWaitForEver(t *testing.T) {
 	t.Parallel()
-	each(t, []string{"0.3", "0.1"}, []scene{{"wait 0", `
+	each(t, []string{"0.3", "0.1"}, waitForEver)
+}
+
+var waitForEver = []scene{{"wait 0", `
 		a > A 1 9 30 k
 		a < A 1 $a k
 		b > A 2 0 9 k
 		b < quiet 3
 		a > R 3 $a k
 		a < R 3 $a k
-		b < A 2 $b k`}})
-}
+		b < A 2 $b k`}}
 
 // Those whose waits end together all hear of it on time, and the wait of one does not disturb another's lease.
 func TestManyWaitsEndTogether(t *testing.T) {
