@@ -34,8 +34,11 @@ type buyer struct {
 func (b *buyer) shop(ctx context.Context) {
 	for !b.closing.Load() {
 		b.reusable = true
-		if b.previous = b.purchase(ctx); b.previous == 0 || !b.reusable {
-			b.ids, b.previous = b.ids+1, 0
+		b.previous = b.purchase(ctx)
+		leftBehind := b.previous == 0
+		if leftBehind || !b.reusable {
+			b.ids++
+			b.previous = 0
 		}
 	}
 	if ctx.Err() != nil {
@@ -49,10 +52,12 @@ func (b *buyer) purchase(ctx context.Context) uint64 {
 	b.fillCart(fickle)
 	last := b.insist(ctx, history.Put, 0)
 	for last.State == history.Waiting || last.State == history.Offered {
-		switch {
-		case fickle && b.rnd.IntN(3) == 0:
+		walksAway := fickle && b.rnd.IntN(3) == 0
+		if walksAway {
 			return 0
-		case b.rnd.IntN(50) == 0:
+		}
+		cancels := b.rnd.IntN(50) == 0
+		if cancels {
 			return b.insist(ctx, history.Delete, last.Serial).Target
 		}
 		time.Sleep(upTo(b.rnd, longestStay))
@@ -92,7 +97,8 @@ func (b *buyer) fillCart(fickle bool) {
 // insist repeats a request until the response reports a state, or ctx ends.
 func (b *buyer) insist(ctx context.Context, verb history.Verb, serial uint64) history.Request {
 	for pause := retryPause; ; pause = min(2*pause, longestStay) {
-		if q := b.ask(ctx, verb, serial); q.State != history.Unreported || ctx.Err() != nil {
+		q := b.ask(ctx, verb, serial)
+		if q.State != history.Unreported || ctx.Err() != nil {
 			return q
 		}
 		time.Sleep(pause)
@@ -106,8 +112,10 @@ var transientCodes = []string{"closed", "no_leader", "upgrading", "unknown_semap
 func (b *buyer) ask(ctx context.Context, verb history.Verb, serial uint64) history.Request {
 	method, suffix, body := b.route(verb, serial)
 	q := history.Request{Cart: b.cart, Verb: verb, Target: serial, State: history.Unreported, Call: b.rec.Now()}
-	status, text, err := b.send(ctx, method, b.nodes[b.rnd.IntN(len(b.nodes))].HTTP+"/v1/reservations/"+b.cart.ID+suffix, b.token, body)
-	if q.Return = b.rec.Now(); unsent(err) {
+	node := b.nodes[b.rnd.IntN(len(b.nodes))]
+	status, text, err := b.send(ctx, method, node.HTTP+"/v1/reservations/"+b.cart.ID+suffix, b.token, body)
+	q.Return = b.rec.Now()
+	if unsent(err) {
 		return q
 	}
 	var r struct {
@@ -119,14 +127,18 @@ func (b *buyer) ask(ctx context.Context, verb history.Verb, serial uint64) histo
 		PollAfter float64 `json:"poll_after_seconds"`
 		ExpiresIn float64 `json:"expires_in_seconds"`
 	}
-	switch malformed := json.Unmarshal(text, &r); {
+	malformed := json.Unmarshal(text, &r)
+	switch {
 	case err != nil || slices.Contains(transientCodes, r.Code):
-		b.reusable = b.reusable && verb != history.Put
+		if verb == history.Put {
+			b.reusable = false
+		}
 	case status == http.StatusNoContent || r.Code == "not_found":
 		q.State = history.Ended
 	case malformed == nil && (status == http.StatusOK || status == http.StatusAccepted):
 		q.State, q.Serial, q.Token, q.Keys = r.State, r.Serial, r.Token, r.Keys
-		q.PollAfter, q.ExpiresIn = time.Duration(r.PollAfter*float64(time.Second)), time.Duration(r.ExpiresIn*float64(time.Second))
+		q.PollAfter = time.Duration(r.PollAfter * float64(time.Second))
+		q.ExpiresIn = time.Duration(r.ExpiresIn * float64(time.Second))
 	default:
 		b.rec.Stray(fmt.Sprintf("%v: %d %s", &q, status, text))
 	}
@@ -136,7 +148,8 @@ func (b *buyer) ask(ctx context.Context, verb history.Verb, serial uint64) histo
 
 // route returns the parts of a request. suffix follows the reservation's ID in the URL.
 func (b *buyer) route(verb history.Verb, serial uint64) (method, suffix string, body object) {
-	switch c := b.cart; verb {
+	c := b.cart
+	switch verb {
 	case history.Put:
 		body = object{"queue": true, "lease_seconds": c.Lease.Seconds(), "idle_seconds": c.Idle.Seconds(), "claim_seconds": c.Claim.Seconds()}
 		if c.Semaphore != "" {

@@ -62,7 +62,8 @@ func (d *drill) startSale(prefix string, seed uint64) *sale {
 // stop lets the buyers finish their purchases, and fails if one is never served.
 func (s *sale) stop() error {
 	s.closing.Store(true)
-	defer time.AfterFunc(drainWithin, s.cancel).Stop()
+	giveUp := time.AfterFunc(drainWithin, s.cancel)
+	defer giveUp.Stop()
 	s.running.Wait()
 	s.cancel()
 	s.http.CloseIdleConnections()
@@ -75,10 +76,12 @@ func (s *sale) stop() error {
 // awaitAdmission waits until the semaphore admits another buyer.
 func (s *sale) awaitAdmission() error {
 	before := s.admitted.Load()
-	for deadline := time.Now().Add(readyWithin); s.admitted.Load() == before; time.Sleep(retryPause) {
+	deadline := time.Now().Add(readyWithin)
+	for s.admitted.Load() == before {
 		if time.Now().After(deadline) {
 			return fmt.Errorf("%w: no permit within %v", errStall, readyWithin)
 		}
+		time.Sleep(retryPause)
 	}
 	return nil
 }
@@ -89,7 +92,12 @@ type object map[string]any
 // operate creates the semaphore and uses each of its controls in random order. It leaves the semaphore open.
 func (s *sale) operate(ctx context.Context, rnd *rand.Rand) {
 	change := func(action string, body object, effects ...history.Control) {
-		for ctx.Err() == nil && !s.control(ctx, s.nodes[rnd.IntN(len(s.nodes))], action, body, effects) {
+		for ctx.Err() == nil {
+			node := s.nodes[rnd.IntN(len(s.nodes))]
+			acknowledged := s.control(ctx, node, action, body, effects)
+			if acknowledged {
+				return
+			}
 			time.Sleep(retryPause)
 		}
 	}
@@ -100,7 +108,8 @@ func (s *sale) operate(ctx context.Context, rnd *rand.Rand) {
 		capacity(minCapacity), running, opening, history.Control{Rule: history.OverRate, Interval: time.Second / doorRate})
 	for !s.closing.Load() {
 		time.Sleep(upTo(rnd, time.Second))
-		switch stop := upTo(rnd, time.Second/2); rnd.IntN(6) {
+		stop := upTo(rnd, time.Second/2)
+		switch rnd.IntN(6) {
 		case 0, 1:
 			change([]string{"/pause", "/close"}[rnd.IntN(2)], nil, history.Control{Rule: history.WhileStopped})
 			time.Sleep(stop)
@@ -128,7 +137,9 @@ func (s *sale) control(ctx context.Context, n *fleet.Node, action string, body o
 		return false
 	}
 	for _, c := range effects {
-		c.Semaphore, c.Call, c.Return, c.Acknowledged = s.door, call, s.rec.Now(), status == http.StatusOK
+		c.Semaphore = s.door
+		c.Call, c.Return = call, s.rec.Now()
+		c.Acknowledged = status == http.StatusOK
 		s.rec.AddControl(c)
 	}
 	return status == http.StatusOK
@@ -138,7 +149,8 @@ func (s *sale) control(ctx context.Context, n *fleet.Node, action string, body o
 func (s *sale) send(ctx context.Context, method, target, token string, body object) (status int, response []byte, err error) {
 	var text []byte
 	if body != nil {
-		if text, err = json.Marshal(body); err != nil {
+		text, err = json.Marshal(body)
+		if err != nil {
 			return 0, nil, err
 		}
 	}

@@ -24,9 +24,12 @@ func (c *command) commit(r *report, run int) error {
 	return withLeader(c.old, func(old load.Target) error {
 		return withLeader(c.server, func(current load.Target) error {
 			return r.middle(c.scale.rounds, func(r *report, round int) (err error) {
+				targets := [2]load.Target{current, old}
+				first := (run + round) % 2
 				var got [2]load.Result
-				for _, side := range [2]int{(run + round) % 2, 1 - (run+round)%2} {
-					if got[side], err = c.attempt([2]load.Target{current, old}[side], r.sides[side], hot, r); err != nil {
+				for _, side := range [2]int{first, 1 - first} {
+					got[side], err = c.attempt(targets[side], r.sides[side], hot, r)
+					if err != nil {
 						return err
 					}
 				}

@@ -66,10 +66,13 @@ func (c *command) withSale(measure func(*sale) error) error {
 
 // retry calls try until it succeeds, for at most formTimeout.
 func retry(try func() error) error {
-	for deadline := time.Now().Add(formTimeout); ; time.Sleep(5 * time.Millisecond) {
-		if err := try(); err == nil || time.Now().After(deadline) {
+	deadline := time.Now().Add(formTimeout)
+	for {
+		err := try()
+		if err == nil || time.Now().After(deadline) {
 			return err
 		}
+		time.Sleep(5 * time.Millisecond)
 	}
 }
 
@@ -77,7 +80,8 @@ func retry(try func() error) error {
 func (s *sale) elections() (float64, error) {
 	before := s.term
 	err := retry(func() (err error) {
-		if s.leader = s.Leader(); s.leader == nil {
+		s.leader = s.Leader()
+		if s.leader == nil {
 			return errNoLeader
 		}
 		s.follower = s.Nodes[(s.leader.Slot+1)%members]
@@ -135,7 +139,8 @@ func (c *command) polls(r *report, s *sale) error {
 	}
 	round := c.inRounds(c.scale.rounds).scale
 	return r.middle(c.scale.rounds, func(r *report, n int) error {
-		sides, rates := []string{baseline.Addr, s.leader.HTTP, s.follower.HTTP}, [3]float64{}
+		sides := []string{baseline.Addr, s.leader.HTTP, s.follower.HTTP}
+		var rates [3]float64
 		for i := range sides {
 			side := (i + n) % len(sides)
 			h := &load.HTTP{Status: http.StatusAccepted, Request: func(n int) (string, string, string) {
@@ -173,10 +178,11 @@ func (c *command) parkedPolls(r *report, s *sale) (err error) {
 		return err
 	}
 	defer func() { _ = talk.Close() }()
-	if err := h.Advance(patience, func(int) bool {
+	allParked := func(int) bool {
 		door, _ := s.leader.Semaphore(http.MethodGet, "door", "") // polled again after an error
 		return door.Waiting == count
-	}); err != nil {
+	}
+	if err := h.Advance(patience, allParked); err != nil {
 		return err
 	}
 	time.Sleep(c.scale.measure)
@@ -234,13 +240,14 @@ func startListener(options func(addr string) (daemon.Options, error)) (*daemon.P
 		return nil, err
 	}
 	p.Addr = addr
-	if err := retry(func() error {
+	err = retry(func() error {
 		conn, err := net.Dial("tcp", addr)
 		if err != nil {
 			return err
 		}
 		return conn.Close()
-	}); err != nil {
+	})
+	if err != nil {
 		p.Kill()
 		return nil, fmt.Errorf("%s: %w: %s", o.Bin, err, p.Log())
 	}

@@ -51,7 +51,8 @@ func (c *command) reservations(r *report, _ int) error {
 			return err
 		}
 		defer func() { _ = talk.Close() }()
-		if began, err = time.Now(), killed.Start(); err != nil {
+		began = time.Now()
+		if err := killed.Start(); err != nil {
 			return err
 		}
 		if err := h.Advance(patience, func(int) bool { return killed.Ready() == nil }); err != nil {

@@ -105,10 +105,13 @@ func (c *command) waitAndDisconnect(r *report) error {
 }
 
 func awaitNoWaiters(server *daemon.Process) error {
-	for end := time.Now().Add(waitersTimeout); time.Now().Before(end); <-time.After(20 * time.Millisecond) {
-		if m, err := server.Metrics(); err != nil || m[daemon.MetricWaiters] == 0 {
+	deadline := time.Now().Add(waitersTimeout)
+	for time.Now().Before(deadline) {
+		m, err := server.Metrics()
+		if err != nil || m[daemon.MetricWaiters] == 0 {
 			return err
 		}
+		time.Sleep(20 * time.Millisecond)
 	}
 	return daemon.ErrNotIdle
 }
@@ -121,9 +124,13 @@ func (c *command) longQueue(r *report, run int) error {
 				return err
 			}
 			return r.middle(c.scale.rounds, func(r *report, n int) (err error) {
+				queues := [2]*load.Queues{short, long}
+				measure := c.inRounds(2 * c.scale.rounds).scale.measure
+				first := (run + n) % 2
 				var rates [2]float64
-				for _, side := range [2]int{(run + n) % 2, 1 - (run+n)%2} {
-					if rates[side], err = [2]*load.Queues{short, long}[side].Cycle(c.inRounds(2 * c.scale.rounds).scale.measure); err != nil {
+				for _, side := range [2]int{first, 1 - first} {
+					rates[side], err = queues[side].Cycle(measure)
+					if err != nil {
 						return err
 					}
 				}
@@ -196,15 +203,17 @@ func bystander(server *daemon.Process, storm func() error) (p99 float64, last ui
 	ended := make(chan error, 1)     // its length says that the storm is over
 	go func() { ended <- storm() }() // ends with the storm, which is awaited below
 	times, key := load.NewHistogram(), []byte("bystander")
-	for over := false; !over && err == nil; <-time.After(bystanderPause) {
+	for over := false; !over && err == nil; {
 		over = len(ended) > 0
 		began := time.Now()
-		if last, err = c.AcquireKey(key, 60, waitersTimeout); err == nil {
+		last, err = c.AcquireKey(key, 60, waitersTimeout)
+		if err == nil {
 			granted := time.Now()
 			err = errors.Join(c.ReleaseKey(key, last, waitersTimeout),
 				times.RecordCorrectedValue(int64(time.Since(granted)), int64(bystanderPause)),
 				times.RecordCorrectedValue(int64(granted.Sub(began)), int64(bystanderPause)))
 		}
+		time.Sleep(bystanderPause)
 	}
 	return load.Microseconds(times, 99) / 1000, last, errors.Join(err, <-ended)
 }

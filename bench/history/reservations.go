@@ -22,7 +22,8 @@ func (v *reservation) holdsAt(t time.Duration) bool { return t < min(v.heldUntil
 func checkReservations(r *Report, h *History) {
 	var granted []*reservation
 	for _, v := range bySerial(r, h.Requests) {
-		if until := min(max(v.waitsUntil, v.heldUntil), v.deleted); v.ended != nil && v.ended.Return < until {
+		until := min(max(v.waitsUntil, v.heldUntil), v.deleted)
+		if v.ended != nil && v.ended.Return < until {
 			r.add(ReservationLost, "%v, but %v cannot end before %v", v.ended, v.first, until)
 		}
 		if v.held != nil {
@@ -30,7 +31,8 @@ func checkReservations(r *Report, h *History) {
 			r.LastToken = max(r.LastToken, v.held.Token)
 		}
 	}
-	if r.Reservations = len(granted); r.Reservations == 0 {
+	r.Reservations = len(granted)
+	if r.Reservations == 0 {
 		return
 	}
 	slices.SortStableFunc(granted, func(a, b *reservation) int { return cmp.Compare(a.held.Token, b.held.Token) })
@@ -85,7 +87,8 @@ func (v *reservation) reported(r *Report, q *Request) {
 		// A claim whose response is lost replaces the offer with the lease, which may be shorter.
 		v.waitsUntil = max(v.waitsUntil, q.Call+min(q.Cart.Idle, q.PollAfter+q.Cart.Claim, q.Cart.Lease))
 	case q.State == Held:
-		if v.held = cmp.Or(v.held, q); v.held.Token != q.Token {
+		v.held = cmp.Or(v.held, q)
+		if v.held.Token != q.Token {
 			r.add(GrantedTwice, "%v and %v", v.held, q)
 		}
 		if v.ended != nil && v.ended.Return < q.Call {
@@ -148,7 +151,8 @@ func checkReservationOrder(r *Report, granted []*reservation) {
 	newest := map[string]*reservation{} // by queue: the latest arrival granted so far
 	for _, v := range granted {
 		for _, queue := range v.first.Cart.queues() {
-			switch n := newest[queue]; {
+			n := newest[queue]
+			switch {
 			case n == nil || n.first.Cart.Since < v.first.Cart.Since:
 				newest[queue] = v
 			case v.first.Return < n.first.Cart.Since:

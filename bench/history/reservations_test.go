@@ -24,7 +24,8 @@ func (s *saleScript) ask(verb Verb, serial uint64, state State) *Request {
 		s.carts[serial] = &Cart{ID: fmt.Sprint(serial), Semaphore: "door", Lease: time.Minute, Idle: time.Minute, Claim: time.Second, Since: q.Call}
 		q.Target = 0
 	}
-	if q.Cart = s.carts[serial]; state != Ended && state != Unreported {
+	q.Cart = s.carts[serial]
+	if state != Ended && state != Unreported {
 		q.Serial = serial
 	}
 	s.Requests = append(s.Requests, q)
@@ -108,7 +109,9 @@ func TestReservationRules(t *testing.T) {
 			s := &saleScript{carts: map[uint64]*Cart{}}
 			c.play(s)
 			r := Check(&s.History, DefaultLimits())
-			if c.want == "" && !r.OK() || c.want != "" && !r.Has(c.want) {
+			falseAlarm := c.want == "" && !r.OK()
+			missed := c.want != "" && !r.Has(c.want)
+			if falseAlarm || missed {
 				t.Errorf("got %v, want %q", r.Violations, c.want)
 			}
 		})

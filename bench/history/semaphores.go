@@ -49,7 +49,9 @@ func mostPermits(changes []Control, w Window) (most int) {
 		if !c.Acknowledged {
 			latest += controlDelay
 		}
-		if latest > replaced && max(c.Call, c.NotBefore) <= w.To {
+		mayHaveLasted := latest > replaced
+		mayHaveBegun := max(c.Call, c.NotBefore) <= w.To
+		if mayHaveLasted && mayHaveBegun {
 			most = max(most, c.Permits)
 		}
 		if c.Acknowledged && c.Return < w.From {

@@ -154,7 +154,10 @@ func (q *Queues) Drain(next uint64) error {
 		for ; asked < min(len(q.waiters), q.grants+4*sendWindow); k = (k + 1) % len(q.keys) {
 			if left[k] > 0 {
 				c.conn.out = frames.AppendRelease(c.conn.out, tokens[k], q.keys[k])
-				tokens[k], left[k], next, asked = next, left[k]-1, next+1, asked+1
+				tokens[k] = next
+				next++
+				left[k]--
+				asked++
 			}
 		}
 		return q.grants == len(q.waiters), q.flush(c)
@@ -183,8 +186,10 @@ func (q *Queues) Overtaking() (worst int) {
 }
 
 func (q *Queues) until(step func() (done bool, err error)) error {
-	for q.poller.at = q.poller.now(); q.poller.now()-q.poller.at < queuesPatience; {
-		if done, err := step(); done || err != nil {
+	q.poller.at = q.poller.now()
+	for q.poller.now()-q.poller.at < queuesPatience {
+		done, err := step()
+		if done || err != nil {
 			return err
 		}
 		if err := q.poller.poll(time.Millisecond, q); err != nil {
@@ -224,7 +229,8 @@ func (q *Queues) releaseAfter(hold time.Duration) error {
 			continue
 		}
 		c.conn.out = frames.AppendRelease(c.conn.out, h.token, q.keys[k])
-		if h.token = 0; q.cycling {
+		h.token = 0
+		if q.cycling {
 			q.waiters[h.waiter] = queuedWaiter{}
 			q.unanswered++
 			q.acquire(h.waiter)
@@ -248,7 +254,8 @@ func (q *Queues) take(c *conn, buf []byte) (int, error) {
 	if err == nil && (q.cycling || q.hold > 0) { // clients send releases before acquires
 		err = q.releaseAfter(q.hold)
 	}
-	if client, _ := q.connsOf(c); err == nil && client.conn != nil {
+	client, _ := q.connsOf(c)
+	if err == nil && client.conn != nil {
 		err = q.fillWindow(client, sendWindow)
 	}
 	return n, err
@@ -256,6 +263,8 @@ func (q *Queues) take(c *conn, buf []byte) (int, error) {
 
 func (q *Queues) reply(c *conn, r *frames.Reply) error {
 	client, conns := q.connsOf(c)
+	answersAcquire := r.Op == frames.Queued || r.Op == frames.Timed
+	knownOwner := r.Owner >= 1 && r.Owner <= uint64(len(q.waiters))
 	switch {
 	case r.Op == frames.Leader:
 		for _, to := range conns[1:] {
@@ -266,7 +275,7 @@ func (q *Queues) reply(c *conn, r *frames.Reply) error {
 		return nil
 	case r.Op == frames.Released:
 		return nil
-	case r.Op != frames.Queued && r.Op != frames.Timed, r.Owner-1 >= uint64(len(q.waiters)):
+	case !answersAcquire || !knownOwner:
 		return fmt.Errorf("%w: %c %s", ErrRefused, r.Op, r.Text)
 	}
 	i := int(r.Owner - 1)
@@ -293,7 +302,9 @@ func (q *Queues) reply(c *conn, r *frames.Reply) error {
 }
 
 func (q *Queues) lost(c *conn, err error) error {
-	if client, conns := q.connsOf(c); c != conns[0] || c == client.conn {
+	client, conns := q.connsOf(c)
+	toKilledLeader := c == conns[0] && c != client.conn
+	if !toKilledLeader {
 		return err
 	}
 	q.poller.remove(c.fd)

@@ -37,21 +37,27 @@ func (c *Crowd) UseResumable() bool {
 // acceptsTimed cancels an acquire that does not exist, and reports whether the server understood the frame.
 func acceptsTimed(stream net.Conn, key string) bool {
 	_ = stream.SetDeadline(time.Now().Add(probeTimeout))
-	_, err := stream.Write(frames.AppendTimed(nil, 0, 0, 0, 0, 0, key))
+	if _, err := stream.Write(frames.AppendTimed(nil, 0, 0, 0, 0, 0, key)); err != nil {
+		return false
+	}
 	var frame []byte
-	for next := make([]byte, 1); err == nil; {
-		if _, err = stream.Read(next); err != nil {
-			break
+	next := make([]byte, 1)
+	for {
+		if _, err := stream.Read(next); err != nil {
+			return false
 		}
 		frame = append(frame, next[0])
 		var r frames.Reply
-		var n int
-		if n, err = frames.Decode(frame, &r); n > 0 && r.Op != frames.Leader {
-			return r.Op != frames.Error || string(r.Text) == "no_leader" || string(r.Text) == "not_active"
+		n, err := frames.Decode(frame, &r)
+		if err != nil {
+			return false
+		}
+		if n > 0 && r.Op != frames.Leader {
+			unavailable := string(r.Text) == "no_leader" || string(r.Text) == "not_active"
+			return r.Op != frames.Error || unavailable
 		}
 		frame = frame[n:]
 	}
-	return false
 }
 
 // Resumed returns how many acquires were re-sent on a new connection.
@@ -69,12 +75,16 @@ func (c *Crowd) enqueue(actor int) {
 
 // fillWindow sends as many of the connection's unsent acquires as the window allows. k may be nil.
 func (c *Crowd) fillWindow(k *conn) {
-	for c.resumable() && k != nil && !k.leaving && k.unacknowledged < resumeWindow && len(c.unsent[k.index]) > 0 {
+	if !c.resumable() || k == nil || k.leaving {
+		return
+	}
+	for k.unacknowledged < resumeWindow && len(c.unsent[k.index]) > 0 {
 		actor := c.unsent[k.index][0]
 		c.unsent[k.index] = c.unsent[k.index][1:]
 		a := &c.actors[actor]
 		first := a.sent
-		if c.begin(k, int(actor)); first != 0 {
+		c.begin(k, int(actor))
+		if first != 0 {
 			a.sent = first
 			c.resumed++
 		}

@@ -27,9 +27,14 @@ func (r *running) watchWaiters(addresses string) (peak func() *int, err error) {
 	result := make(chan *int)
 	go func() { // ends when peak is called
 		var most *int
-		for tick := time.Tick(scrapeEvery); ; {
+		tick := time.Tick(scrapeEvery)
+		for {
 			for _, addr := range admins {
-				if n, err := waitersAt(addr); err == nil && (most == nil || n > *most) {
+				n, err := waitersAt(addr)
+				if err != nil {
+					continue
+				}
+				if most == nil || n > *most {
 					most = &n
 				}
 			}
