@@ -74,6 +74,10 @@ type Process struct {
 // package and the build tags.
 func Build(ctx context.Context, pkg, dir string, tags ...string) (string, error) {
 	bin := dir + "/" + strings.Join(append([]string{path.Base(pkg)}, tags...), "-")
+	if prebuilt := os.Getenv("TICKETING_PREBUILT"); prebuilt != "" {
+		// go build keeps a program that is up to date, which saves the linking, and replaces any other.
+		_ = os.Link(prebuilt+"/"+path.Base(bin), bin)
+	}
 	if out, err := exec.CommandContext(ctx, "go", "build", "-tags", strings.Join(tags, ","), "-o", bin, pkg).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build %s: %w\n%s", pkg, err, out)
 	}

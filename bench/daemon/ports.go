@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"strconv"
+	"sync"
 	"sync/atomic"
 )
 
@@ -29,7 +30,26 @@ func init() { begun.Store(rand.Int64N(lastPort - firstPort)) }
 // ErrNoPorts is the error of FreePorts.
 var ErrNoPorts = errors.New("daemon: no free ports between 10000 and 31999")
 
-// FreePorts finds ports for n nodes that nobody on loopback listens on now.
+// claims holds the sockets of claim until the process ends.
+var claims struct {
+	sync.Mutex
+	sockets []net.PacketConn
+}
+
+// claim binds the UDP port of the same number, and reports whether it could. That keeps FreePorts in other processes away from a TCP
+// port while its node is down.
+func claim(port int) bool {
+	socket, err := net.ListenPacket("udp", Loopback(port))
+	if err != nil {
+		return false
+	}
+	claims.Lock()
+	defer claims.Unlock()
+	claims.sockets = append(claims.sockets, socket)
+	return true
+}
+
+// FreePorts finds ports for n nodes that nobody on loopback listens on now, and that no running process has got from it.
 func FreePorts(n int) (found []Ports, err error) {
 	var held []net.Listener
 	defer func() {
@@ -38,6 +58,9 @@ func FreePorts(n int) (found []Ports, err error) {
 		}
 	}()
 	free := func(port int) bool {
+		if !claim(port) {
+			return false
+		}
 		l, err := net.Listen("tcp", Loopback(port))
 		if err == nil {
 			held = append(held, l)
