@@ -79,13 +79,18 @@ func (c *appendConn) call(args *raft.AppendEntriesRequest, resp *raft.AppendEntr
 }
 
 // serve passes requests to Raft's main loop until the connection fails or stop is closed.
-func (c *appendConn) serve(rpcs chan<- raft.RPC, stop <-chan struct{}) {
+func (c *appendConn) serve(log followerLog, rpcs chan<- raft.RPC, stop <-chan struct{}) {
 	var args raft.AppendEntriesRequest
 	results := make(chan raft.RPCResponse, 1)
 	for {
-		if request, err := c.receive(); err != nil || decodeRequest(request, &args) != nil {
+		request, err := c.receive()
+		if err != nil {
 			return
 		}
+		if err := decodeRequest(request, &args); err != nil {
+			return
+		}
+		log.skipCompacted(&args)
 		select {
 		case rpcs <- raft.RPC{Command: &args, RespChan: results}:
 		case <-stop:
@@ -93,7 +98,7 @@ func (c *appendConn) serve(rpcs chan<- raft.RPC, stop <-chan struct{}) {
 		}
 		select {
 		case result := <-results:
-			if c.send(appendResponse(c.message(), result)) != nil {
+			if err := c.send(appendResponse(c.message(), result)); err != nil {
 				return
 			}
 		case <-stop:

@@ -25,6 +25,7 @@ type consensus struct {
 	trans  *transport
 	stream *raftStream
 	stores *store.State
+	log    followerLog
 	fsm    *fsm
 	heard  *heard
 	back   *comeback
@@ -84,10 +85,11 @@ func (n *Node) startConsensus(st *store.State, begin []peers.Member) error {
 		stores: st, notify: make(chan bool), changed: make(chan struct{}, 1),
 		futures: make(chan proposed, maxAppendEntries), // above maxUnresolved
 	}
+	c.log = followerLog{st.Log, c.applied}
 	cfg := n.raftConfig(c.notify)
 	c.stream = &raftStream{node: n, conns: make(chan net.Conn), closed: make(chan struct{}), dialed: map[net.Conn]raft.ServerAddress{}}
 	if !n.standalone {
-		st.Snapshots = &incomingSnapshots{st.Snapshots, c.applied, n.goneAfter(), n.port.HangUp}
+		st.Snapshots = &incomingSnapshots{st.Snapshots, c.log.covers, n.goneAfter(), n.port.HangUp}
 	}
 	c.heard = newHeard(func() ([]raft.ServerID, bool) { return c.voters(cfg.LocalID) })
 	cfg.Logger = lastMoment{cfg.Logger, func() bool { return c.heard.within(cfg.LeaderLeaseTimeout) }, n.cfg.Election / 10}
@@ -96,7 +98,7 @@ func (n *Node) startConsensus(st *store.State, begin []peers.Member) error {
 	if err != nil {
 		return fmt.Errorf("starting Raft: %w", err)
 	}
-	if err := n.loadReads(c); err != nil {
+	if err := errors.Join(n.loadReads(c), discardSupersededLog(st)); err != nil {
 		return fmt.Errorf("starting Raft: %w", err)
 	}
 	c.trans = newTransport(c, kept, n.peerTimeout(), cfg.Logger)
@@ -109,7 +111,7 @@ func (n *Node) startConsensus(st *store.State, begin []peers.Member) error {
 		machine: n.cfg.Machine, reads: n.cfg.Reads, configured: func(cfg *raft.Configuration) { n.configured(c, cfg) },
 		fail: n.fail,
 	}
-	r, err := newRaft(cfg, c.fsm, st, kept, c.trans)
+	r, err := newRaft(cfg, c.fsm, c.log, kept, st.Snapshots, c.trans)
 	if err != nil {
 		c.trans.Close()
 		c.trans.CloseStreams()
@@ -150,7 +152,8 @@ func (n *Node) configured(c *consensus, cfg *raft.Configuration) {
 }
 
 // newRaft is raft.NewRaft, which panics where the log begins after the newest snapshot that can be restored.
-func newRaft(cfg *raft.Config, machine *fsm, st *store.State, kept raft.StableStore, trans raft.Transport) (r *raft.Raft, err error) {
+func newRaft(cfg *raft.Config, machine *fsm, log raft.LogStore, kept raft.StableStore, snapshots raft.SnapshotStore,
+	trans raft.Transport) (r *raft.Raft, err error) {
 	defer func() {
 		switch p := recover().(type) {
 		case nil:
@@ -163,7 +166,7 @@ func newRaft(cfg *raft.Config, machine *fsm, st *store.State, kept raft.StableSt
 			panic(p)
 		}
 	}()
-	r, err = raft.NewRaft(cfg, machine, st.Log, kept, st.Snapshots, trans)
+	r, err = raft.NewRaft(cfg, machine, log, kept, snapshots, trans)
 	if unread := machine.unread.Load(); unread != nil { // Raft may have taken an older snapshot instead
 		if r != nil {
 			_ = r.Shutdown().Error() // it has ended, whatever it says

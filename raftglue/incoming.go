@@ -2,12 +2,13 @@ package raftglue
 
 import (
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
 
-// incomingSnapshots is a store that refuses a leader's snapshot of no more than this node has applied. A leader that waits in
+// incomingSnapshots is a store that refuses a leader's snapshot of no more than this node has already. A leader that waits in
 // vain for an answer sends its snapshot again, and the first may arrive after all, after entries that came later:
 // hashicorp/raft would go back to its state and, on disk, throw away the entries that this node has acknowledged since.
 //
@@ -15,13 +16,27 @@ import (
 // meanwhile; if the leader's machine is gone, the connection alone would not tell for a long time.
 type incomingSnapshots struct {
 	raft.SnapshotStore
-	applied  func() uint64
+	covered  func(index, term uint64) bool
 	patience time.Duration // how long the leader may send nothing
 	hangUp   func()
 }
 
-// errLate crosses the network as text, which leaders of every release match: it must not change.
-var errLate = errors.New("raftglue: the snapshot is already applied")
+// A follower's error crosses the network as text, and each release matches one of these. Neither may change.
+const (
+	lateText      = "raftglue: the snapshot is already applied"
+	lateTextFirst = "raftglue: a snapshot of what is applied already" // up to 5c904c3
+)
+
+// errLate contains both texts, so that a leader of any release understands it.
+var errLate = errors.New(lateText + " (" + lateTextFirst + ")")
+
+// isLate reports whether a follower of any release has refused a snapshot because it does not need it.
+func isLate(err error) bool {
+	if err == nil {
+		return false
+	}
+	return strings.Contains(err.Error(), lateText) || strings.Contains(err.Error(), lateTextFirst)
+}
 
 // Create is part of raft.SnapshotStore.
 func (s *incomingSnapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
@@ -30,7 +45,7 @@ func (s *incomingSnapshots) Create(version raft.SnapshotVersion, index, term uin
 	if err != nil {
 		return nil, err
 	}
-	return &incoming{sink, index <= s.applied(), s.patience, time.AfterFunc(s.patience, s.hangUp)}, nil
+	return &incoming{sink, s.covered(index, term), s.patience, time.AfterFunc(s.patience, s.hangUp)}, nil
 }
 
 // incoming is a snapshot that is being written, by one goroutine.

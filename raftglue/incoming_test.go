@@ -148,7 +148,7 @@ func TestWhatHangsUpOnASnapshot(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		const patience = time.Second
 		var hungUp atomic.Int32
-		store := &incomingSnapshots{store.Memory().Snapshots, func() uint64 { return 0 }, patience, func() { hungUp.Add(1) }}
+		store := &incomingSnapshots{store.Memory().Snapshots, func(_, _ uint64) bool { return false }, patience, func() { hungUp.Add(1) }}
 		for _, c := range []struct {
 			name string
 			then func(*incoming) error

@@ -47,7 +47,7 @@ func (n *Node) takeRaft(conn net.Conn) {
 // serveAppends serves an accepted connection of peers.KindAppend until it ends.
 func (n *Node) serveAppends(conn net.Conn) {
 	if c := n.consensus.Load(); c != nil {
-		newAppendConn(conn).serve(c.trans.rpcs, c.stream.closed)
+		newAppendConn(conn).serve(c.log, c.trans.rpcs, c.stream.closed)
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"io"
 	"net"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -28,6 +27,7 @@ type transport struct {
 	back   *comeback
 	terms  *terms
 	stores *store.State
+	log    followerLog
 
 	appends appendConns
 	rpcs    chan raft.RPC // to Raft's main loop, from both kinds of connection
@@ -37,7 +37,7 @@ type transport struct {
 }
 
 func newTransport(c *consensus, kept *terms, timeout time.Duration, log hclog.Logger) *transport {
-	t := &transport{heard: c.heard, back: c.back, terms: kept, stores: c.stores, rpcs: make(chan raft.RPC)}
+	t := &transport{heard: c.heard, back: c.back, terms: kept, stores: c.stores, log: c.log, rpcs: make(chan raft.RPC)}
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: c.stream, MaxPool: maxIdle, MaxRPCsInFlight: 1, Timeout: timeout, Logger: log,
 	})
@@ -55,6 +55,9 @@ func (t *transport) forward(closed <-chan struct{}) {
 	for {
 		select {
 		case rpc := <-t.NetworkTransport.Consumer():
+			if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
+				t.log.skipCompacted(req)
+			}
 			select {
 			case t.rpcs <- rpc:
 			case <-closed:
@@ -110,11 +113,23 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	}
 	// hashicorp/raft's follower commits its log up to the index that it is told, even entries after those that were sent now,
 	// which may be a dead leader's. So no index is named beyond the entries of this request.
-	if end := args.PrevLogEntry + uint64(len(args.Entries)); args.LeaderCommitIndex > end {
+	if end := lastIndexOf(args); args.LeaderCommitIndex > end {
 		compared := *args
 		compared.LeaderCommitIndex = end
 		args = &compared
 	}
+	if err := t.send(id, target, args, resp); err != nil {
+		return err
+	}
+	if rest := remainder(args, resp); rest != nil {
+		return t.send(id, target, rest, resp)
+	}
+	return nil
+}
+
+// send performs one AppendEntries, and notes whether the peer responded.
+func (t *transport) send(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest,
+	resp *raft.AppendEntriesResponse) error {
 	heartbeat := args.PrevLogEntry == 0 && args.LeaderCommitIndex == 0 && len(args.Entries) == 0
 	sent := time.Now()
 	var tried bool
@@ -137,7 +152,7 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	return err
 }
 
-// InstallSnapshot is part of raft.Transport. A follower that refuses a snapshot because it has applied as much
+// InstallSnapshot is part of raft.Transport. A follower that refuses a snapshot because it has as much
 // already needs nothing of it: that counts as success.
 func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest,
 	resp *raft.InstallSnapshotResponse, data io.Reader) error {
@@ -145,7 +160,7 @@ func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 	err := t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
 	t.installing.Add(-1)
 	t.installed.Store(new(time.Now()))
-	if err != nil && strings.Contains(err.Error(), errLate.Error()) { // a remote error is a text
+	if isLate(err) {
 		resp.Term, resp.Success = args.Term, true
 		err = nil
 	}
@@ -158,7 +173,8 @@ func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 // catchingUp reports whether a member is receiving a snapshot, or may still need the entries that follow one.
 func (t *transport) catchingUp() bool {
 	last := t.installed.Load()
-	return t.installing.Load() > 0 || last != nil && time.Since(*last) < replayAfterSnapshot
+	replaying := last != nil && time.Since(*last) < replayAfterSnapshot
+	return t.installing.Load() > 0 || replaying
 }
 
 // RequestVote is part of raft.Transport. The candidate is not named: hashicorp/raft refuses one that is no voter in its own
