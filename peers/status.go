@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// MaxLag is the replication lag at which a member stops being ready.
+const MaxLag = 3 * time.Second
+
 // NodeStatus is what a node knows of itself and its cluster; it may be stale, as everything that a node says without the
 // log. Liveness and lag of members are the leader's, and absent on others.
 type Status struct {
@@ -56,6 +59,8 @@ type MemberStatus struct {
 	Live        bool   `json:"live"`
 	Applied     uint64 `json:"applied_index"`
 	Lag         uint64 `json:"lag_entries"` // behind the leader's commit index, of a live member when it was asked last
+	// LagTime is how long ago the leader committed the oldest entry that a live member has not applied, to about a second.
+	LagTime time.Duration `json:"lag_ns"`
 	// Reads is the newest version of a record that the member reads.
 	Reads uint8 `json:"reads_record_version"`
 	// SinceAnswer is how long ago the member answered this leader last. Negative: never.
@@ -77,6 +82,11 @@ func (s *Status) String() string {
 		}
 		out += fmt.Sprintf("%-4d  %-24s  %-7s  %-6s  %-5s  %8s  %s\n", m.Slot, m.Client, m.State, yesNo(m.Leader), live, lag,
 			m.Incarnation)
+	}
+	for _, m := range s.Members {
+		if m.LagTime >= MaxLag {
+			out += fmt.Sprintf("slot %d is lagging: %v behind the leader\n", m.Slot, m.LagTime.Truncate(time.Second))
+		}
 	}
 	if old := s.readLess(); len(old) > 0 {
 		out += "upgrade incomplete: older versions run in slot " + strings.Join(old, ", ") + "\n"

@@ -16,6 +16,9 @@ type readiness struct {
 	why    atomic.Pointer[string] // nil: nothing found
 	agreed atomic.Uint64          // the configuration of which the leader says that all live voters know it
 	voted  atomic.Bool            // this incarnation has been a voter
+	// caughtUp is set while this node keeps up with the leader's log; lag is by how long it trails, in nanoseconds.
+	caughtUp atomic.Bool
+	lag      atomic.Int64
 	// leaderless is since when the members of a cluster that this node wants to join have known no leader. Only runJoin uses it.
 	leaderless time.Time
 }
@@ -35,6 +38,7 @@ func (n *Node) runJoin() {
 	defer tick.Stop()
 	var alone time.Time // since when no leader is known
 	var compared uint64 // the configuration that was compared with CLUSTER
+	var lag ownLag
 	met := introductions{to: map[peers.Incarnation]bool{}}
 	for {
 		n.introduce(&met) // before keepPlace can find this node ready
@@ -62,11 +66,16 @@ func (n *Node) runJoin() {
 		}
 		if leader := n.leaderPeer(); leader != "" {
 			alone = time.Time{}
+			n.checkLag(c, leader, &lag)
 			n.keepPlace(c, leader, voter)
 			continue
 		}
 		if alone.IsZero() {
 			alone = time.Now()
+		}
+		if time.Since(alone) >= peers.MaxLag { // the others may have gone on without this node
+			lag = ownLag{}
+			n.ready.caughtUp.Store(false)
 		}
 		switch {
 		case !voter && !n.ready.voted.Load():
@@ -274,8 +283,8 @@ func (n *Node) agreed(c *consensus, cfg raft.Configuration) bool {
 	return n.ready.agreed.Load() == p || c.leading.Load() && n.membership.agreed.Load() == p
 }
 
-// Ready says whether this node is a voter under its own incarnation, knows a leader, and knows of no pending change of
-// members; if not, why. A rolling restart that waits for it loses no majority.
+// Ready says whether this node is a voter under its own incarnation, knows a leader, keeps up with its log, and knows of no
+// pending change of members; if not, why. A rolling restart that waits for it loses no majority.
 func (n *Node) Ready() (bool, string) {
 	if err := n.failure.Load(); err != nil {
 		return false, (*err).Error()
@@ -316,6 +325,8 @@ func (n *Node) Ready() (bool, string) {
 		return false, or("no leader known")
 	case learners > 0 || !n.agreed(c, cfg):
 		return false, "a membership change is pending"
+	case !n.ready.caughtUp.Load():
+		return false, n.lagReason()
 	}
 	return true, ""
 }

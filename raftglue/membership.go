@@ -50,6 +50,7 @@ type sight struct {
 	applied  uint64
 	asked    uint64 // the leader's commit index when it asked
 	caughtUp bool
+	meter    lagMeter
 	reads    uint8 // the newest version of a record that it reads; 0: it has not said
 }
 
@@ -267,6 +268,7 @@ func (n *Node) see(id raft.ServerID, answer *peers.Reply, failure error, round t
 	if s.live {
 		s.answered, s.applied, s.asked, s.reads = now, answer.Applied, commit, max(answer.Reads, 1)
 		s.caughtUp = answer.Applied >= commit && now.Sub(round) < caughtUpWithin
+		s.meter.observe(round, commit, answer.Applied)
 	}
 	switch {
 	case !s.live && (was.live || !seen):

@@ -104,7 +104,7 @@ func (n *Node) members(c *consensus, cfg raft.Configuration, leading bool, commi
 				}
 				behind := commit
 				if si.live { // what was committed since it was asked, it may have too
-					behind = si.asked
+					behind, e.LagTime = si.asked, si.meter.lag
 				}
 				if behind > si.applied {
 					e.Lag = behind - si.applied
