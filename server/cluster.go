@@ -176,6 +176,7 @@ func (m *member) become(r raftglue.Role) {
 	d := m.decider
 	if r.Leading {
 		d.table.SetVersion(max(r.Reads, 1))
+		d.hello.noKeySets = r.Reads < keySetsFormat
 		if !was.Leading {
 			d.leadsSince = d.now()
 			d.table.SetWallClock(d.leadsSince, sinceEpoch())

@@ -320,7 +320,7 @@ func (d *decider) decide(now time.Duration, r *request) {
 		d.answer(r, codec.NotActive)
 	case !d.table.Leading():
 		d.answer(r, codec.Moved)
-	case (r.flags&codec.Placed != 0 || r.kind == anExtension) && d.table.Version() < joinsVersion:
+	case d.needsNewerMembers(r):
 		d.refuseJoin(now, r)
 	case r.kind == anAcquire, r.kind == aBusyAcquire:
 		r.acquire(&ask)

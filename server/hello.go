@@ -5,12 +5,18 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/locktable"
 )
+
+// keySetsFormat is the log format of the first release that serves key sets on protocol 1. An older member can apply their
+// records, but as the leader it could neither renew nor release them.
+const keySetsFormat = locktable.FormatReservations
 
 // leaderState is the part of the hello that depends on the lock table. It is zero unless this node leads.
 type leaderState struct {
 	leading   bool
-	format    uint8         // the log format that every member reads
+	resumable bool          // every member supports resumable acquires
+	keySets   bool          // every member supports key sets
 	since     time.Duration // when this node became the leader
 	graceEnds time.Duration
 }
@@ -19,6 +25,8 @@ type leaderState struct {
 type helloSource struct {
 	state   atomic.Pointer[leaderState]
 	changed func() // nil until the loops run
+	// noKeySets is set, with the turn, unless every member is known to read keySetsFormat.
+	noKeySets bool
 }
 
 func (h *helloSource) load() leaderState {
@@ -33,7 +41,10 @@ func (h *helloSource) load() leaderState {
 func (d *decider) publishHello() {
 	var state leaderState
 	if d.table.Leading() {
-		state = leaderState{leading: true, format: d.table.Version(), since: d.leadsSince, graceEnds: d.table.GraceLeft(0)}
+		state = leaderState{
+			leading: true, resumable: d.table.Version() >= joinsVersion, keySets: !d.hello.noKeySets,
+			since: d.leadsSince, graceEnds: d.table.GraceLeft(0),
+		}
 	}
 	if state == d.hello.load() {
 		return
@@ -45,17 +56,27 @@ func (d *decider) publishHello() {
 	}
 }
 
-// supports reports whether to advertise an extension that needs the given log format. Only an established leader knows
-// that a member lacks it.
-func (l leaderState) supports(format uint8, now time.Duration) bool {
-	return !l.leading || l.format >= format || now < l.since+joinsKnownAfter
+// capabilities returns the extensions to advertise. Only an established leader knows that a member lacks one.
+func (l leaderState) capabilities(now time.Duration) codec.Capabilities {
+	established := l.leading && now >= l.since+joinsKnownAfter
+	switch {
+	case established && !l.resumable:
+		return 0
+	case established && !l.keySets:
+		return codec.CanResume
+	}
+	return codec.CanResume | codec.CanKeySets
 }
 
-func (l leaderState) capabilities(now time.Duration) (c codec.Capabilities) {
-	if l.supports(joinsVersion, now) {
-		c |= codec.CanResume | codec.CanKeySets
+// needsNewerMembers reports whether r uses an extension that some member may lack. It runs with the turn.
+func (d *decider) needsNewerMembers(r *request) bool {
+	if r.flags&codec.Placed == 0 && r.kind != anExtension {
+		return false
 	}
-	return c
+	if r.set != nil && d.hello.noKeySets {
+		return true
+	}
+	return d.table.Version() < joinsVersion
 }
 
 // hello describes this node to a client. It runs on the event loops.

@@ -1,26 +1,85 @@
 package server
 
 import (
+	"fmt"
+	"log/slog"
 	"testing"
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/raftglue"
+	"github.com/ticketing-go/ticketing/settings"
 )
 
-// A leader must stop advertising resumable acquires when it starts to reject them, or its clients would reconnect in a loop.
+// A leader must stop advertising an extension when it starts to reject it, or its clients would reconnect in a loop.
 func TestCapabilitiesFollowTheClusterFormat(t *testing.T) {
+	const all = codec.CanResume | codec.CanKeySets
 	for name, c := range map[string]struct {
 		state leaderState
 		now   time.Duration
-		want  bool
+		want  codec.Capabilities
 	}{
-		"follower":                  {leaderState{}, time.Hour, true},
-		"leader":                    {leaderState{leading: true, format: joinsVersion}, time.Hour, true},
-		"new leader":                {leaderState{leading: true, format: 1}, joinsKnownAfter - 1, true},
-		"leader with an old member": {leaderState{leading: true, format: 1}, joinsKnownAfter, false},
+		"follower":             {leaderState{}, time.Hour, all},
+		"leader":               {leaderState{leading: true, resumable: true, keySets: true}, time.Hour, all},
+		"new leader":           {leaderState{leading: true}, joinsKnownAfter - 1, all},
+		"a member of format 1": {leaderState{leading: true}, joinsKnownAfter, 0},
+		"a member of format 2": {leaderState{leading: true, resumable: true}, joinsKnownAfter, codec.CanResume},
 	} {
-		if got := c.state.capabilities(c.now)&codec.CanResume != 0; got != c.want {
-			t.Errorf("%s: resumable acquires advertised: %v", name, got)
+		if got := c.state.capabilities(c.now); got != c.want {
+			t.Errorf("%s: capabilities %b, want %b", name, got, c.want)
 		}
+	}
+}
+
+func TestKeySetsWaitForEveryMember(t *testing.T) {
+	s := startForHello(t)
+	m := &member{decider: s.decider, role: raftglue.Role{Leading: true}}
+	for id, step := range []struct {
+		reads   uint8
+		keys    []byte
+		offered bool
+		want    codec.Kind
+	}{
+		{locktable.FormatResumable, keysOf(0), false, codec.Rejected},
+		{locktable.FormatResumable, nil, false, codec.Granted},
+		{locktable.FormatReservations, keysOf(0), true, codec.Granted},
+	} {
+		s.decider.call(func() {
+			s.decider.leadsSince = s.decider.now() - joinsKnownAfter
+			m.become(raftglue.Role{Leading: true, Reads: step.reads})
+		})
+		await(t, "the hello follows", func() bool { return (s.hello().Capabilities&codec.CanKeySets != 0) == step.offered })
+		request := codec.Request{Op: codec.Acquire, Flags: codec.Placed | codec.Timed, ID: uint64(id + 1), Lease: time.Minute, Set: step.keys}
+		if step.keys == nil {
+			request.Key = []byte("seat")
+		}
+		c := talkTo(t, s, codec.ClientV1Places, s.settings.Bind)
+		c.send(c.wire.AppendRequest(nil, &request))
+		if reply, err := c.reply(); err != nil || reply.Kind != step.want {
+			t.Errorf("step %d: reply of kind %d (%v), want %d", id, reply.Kind, err, step.want)
+		}
+	}
+}
+
+func startForHello(t *testing.T) *Server {
+	cfg, _, err := settings.Load(nil, []string{fmt.Sprint("BIND=127.0.0.1:", portPairs(t, 1)[0]), "ADMIN_BIND=", "GRACE=0"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := Start(cfg, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { s.Stop() })
+	return s
+}
+
+// Members of different releases exchange this text in the peer handshake.
+func TestReleasedLeaderAddresses(t *testing.T) {
+	const released = "a:1 b:2 c:3"
+	leader := codec.Leader{Addr: "a:1", Addr03: "b:2", Addr01: "c:3"}
+	if addresses(&leader) != released || *leaderOf(raftglue.LeaderInfo{Known: true, Addresses: released}) != leader {
+		t.Errorf("addresses are written as %q, released as %q", addresses(&leader), released)
 	}
 }
