@@ -25,8 +25,9 @@ func (w *World) initCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "init", GroupID: "cluster", Args: cobra.NoArgs,
 		Short: "Bootstrap a new cluster",
-		Long: "Bootstraps a cluster. Run it once, when all members are up. When replacing a cluster that lost its state, set --first-token\n" +
-			"above every token that the database has seen, or the database will reject all writes.\n" + peerHelp,
+		Long: "Bootstraps a cluster. Run it once; it waits " + startPatience.String() + " for members that are still starting.\n" +
+			"When replacing a cluster that lost its state, set --first-token above\n" +
+			"every token that the database has seen, or the database will reject all writes.\n" + peerHelp,
 	}
 	f := c.Flags()
 	f.StringVar(&peer, "peer", "", "peer address of a member, `host:port`")
@@ -41,14 +42,16 @@ func (w *World) initCommand() *cobra.Command {
 		if f.Changed("first-token") && (first == 0 || first > lastToken) {
 			return usage("--first-token %d: must be in 1..%d", first, uint64(lastToken))
 		}
-		return w.atPeer(peer, func(a peers.Admin) error {
-			if abandon {
+		if abandon {
+			return w.atPeer(peer, func(a peers.Admin) error {
 				if err := a.Abandon(); err != nil {
 					return err
 				}
 				fmt.Fprintln(w.Out, "bootstrap abandoned")
 				return nil
-			}
+			})
+		}
+		return w.atStartingPeer(c.Context(), peer, func(a peers.Admin) error {
 			var g *uint64
 			if f.Changed("grace") {
 				g = &grace

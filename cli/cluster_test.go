@@ -84,33 +84,70 @@ func TestUsage(t *testing.T) {
 	}
 }
 
-func TestClusterCommands(t *testing.T) {
-	var members []string
+// freeMembers returns three client addresses whose peer ports are free.
+func freeMembers() (members []string) {
 	for port := 29500; len(members) < 3 && port < 30000; port++ {
 		if l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port+1000)); err == nil {
 			l.Close()
 			members = append(members, fmt.Sprintf("127.0.0.1:%d", port))
 		}
 	}
-	for slot, self := range members {
-		peer, err := peers.PeerAddress(self, 1000)
-		if err != nil {
-			t.Fatal(err)
+	return members
+}
+
+func startMember(t *testing.T, members []string, slot int) {
+	self := members[slot]
+	peer, err := peers.PeerAddress(self, 1000)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n, err := raftglue.Start(raftglue.Config{
+		Self: self, Members: members, PeerBind: peer, PeerPortOffset: 1000, PeerToken: []byte(secret),
+		Election: 2 * time.Second, Form: "explicit", NodeName: fmt.Sprint(slot), Addresses: self, Machine: quiet{},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		defer cancel()
+		if err := n.Stop(ctx); err != nil {
+			t.Error(err)
 		}
-		n, err := raftglue.Start(raftglue.Config{
-			Self: self, Members: members, PeerBind: peer, PeerPortOffset: 1000, PeerToken: []byte(secret),
-			Election: 2 * time.Second, Form: "explicit", NodeName: fmt.Sprint(slot), Addresses: self, Machine: quiet{},
-		})
-		if err != nil {
-			t.Fatal(err)
+	})
+}
+
+// Each member starts only after an attempt has failed without it.
+func TestInitWaitsForStartingMembers(t *testing.T) {
+	members := freeMembers()
+	env := console{"PEER_TOKEN": secret, "CLUSTER": strings.Join(members, ",")}
+	w := &World{Environ: func(k string) (string, bool) { v, ok := env[k]; return v, ok }}
+	first, _ := peers.PeerAddress(members[0], 1000)
+	started := 0
+	err := w.atStartingPeer(t.Context(), first, func(a peers.Admin) error {
+		_, err := a.Init(0, nil)
+		if err != nil && started < len(members) {
+			startMember(t, members, started)
+			started++
 		}
-		defer func() {
-			ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-			defer cancel()
-			if err := n.Stop(ctx); err != nil {
-				t.Error(err)
-			}
-		}()
+		return err
+	})
+	if err != nil || started != len(members) {
+		t.Fatalf("with %d members started: %v", started, err)
+	}
+	_, err = peers.Admin{Peer: first, Token: []byte("another token")}.Init(0, nil)
+	_, again := peers.Admin{Peer: first, Token: []byte(secret)}.Init(0, nil)
+	for _, err := range []error{err, again} {
+		if err == nil || mayBeStarting(err) {
+			t.Errorf("want an error that is not retried, got %v", err)
+		}
+	}
+}
+
+func TestClusterCommands(t *testing.T) {
+	members := freeMembers()
+	for slot := range members {
+		startMember(t, members, slot)
 	}
 	file := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(file, []byte(secret+"\n"), 0o600); err != nil {

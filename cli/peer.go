@@ -1,11 +1,14 @@
 package cli
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"math"
+	"net"
 	"strings"
+	"time"
 
 	"github.com/ticketing-go/ticketing/internal/input"
 	"github.com/ticketing-go/ticketing/peers"
@@ -28,6 +31,39 @@ func (w *World) atPeer(peer string, do func(peers.Admin) error) error {
 		}
 		return err
 	})
+}
+
+const (
+	// startPatience is how long `ticketing init` waits for members to start, and startRetry how often it asks meanwhile.
+	startPatience = 5 * time.Second
+	startRetry    = 100 * time.Millisecond
+)
+
+// atStartingPeer is atPeer, repeated for up to startPatience while a member is not up.
+func (w *World) atStartingPeer(ctx context.Context, peer string, do func(peers.Admin) error) error {
+	ctx, cancel := context.WithTimeout(ctx, startPatience)
+	defer cancel()
+	for {
+		err := w.atPeer(peer, do)
+		if !mayBeStarting(err) {
+			return err
+		}
+		select {
+		case <-time.After(startRetry):
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+// mayBeStarting reports whether the peer could not be connected to, or says that another member is silent. In both cases the
+// request has changed nothing.
+func mayBeStarting(err error) bool {
+	if refused, ok := errors.AsType[*peers.Refused](err); ok {
+		return refused.Retry
+	}
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "dial"
 }
 
 // atPeers does something that needs the cluster, not one node of it, by way of the peer given, or of all in CLUSTER: one of

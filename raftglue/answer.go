@@ -172,7 +172,7 @@ func (n *Node) answerInit(q *peers.Question) *peers.Reply {
 	}
 	cluster, err := n.form(q.FirstToken, grace)
 	if err != nil {
-		return errorReply(err)
+		return &peers.Reply{Error: err.Error(), Retry: errors.Is(err, errSilent)}
 	}
 	n.waitReady(firstElection)
 	return &peers.Reply{Cluster: cluster, Terms: n.now.Load().terms}
