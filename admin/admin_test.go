@@ -71,7 +71,7 @@ func (s *pageSource) Numbers() Numbers {
 			Role: "leader", Term: 1060, Leader: "a:1", LeaderSlot: 2, CommitIndex: 1062, AppliedIndex: 1061, LastIndex: 1063, LogEntries: 1064,
 			LogBytes: 1065, SnapshotIndex: 1000, Elections: 1066, RecordsInFlight: 1067, SinceContact: time.Second, SnapshotAge: -1,
 			Members: []peers.MemberStatus{
-				{Slot: 2, Client: "a:1", Incarnation: "xyz", State: "voter", Seen: true, Live: true, Lag: 1068},
+				{Slot: 2, Client: "a:1", Incarnation: "xyz", State: "voter", Seen: true, Live: true, Lag: 1068, LagTime: 4 * time.Second},
 				{Slot: 1, Client: "b:1", Incarnation: "old", State: "voter", Seen: true}, // it came back without its memory
 				{Slot: 1, Client: "b:1", Incarnation: "new", State: "learner", Seen: true, Live: true, Lag: 1069},
 			},
@@ -157,7 +157,7 @@ func TestMetricsPage(t *testing.T) {
 		`write_replies_bucket{le="1"} 3`, `write_replies_bucket{le="64"} 7`, "write_replies_count 7", `event_loop_busy_seconds_total{loop="1"} 2`,
 		"tls_certificate_not_after_timestamp_seconds 1234", "grace_remaining_seconds 7", "ready 1", "raft_entries_since_snapshot 61",
 		`raft_role{role="leader"} 1`, `raft_role{role="follower"} 0`, "raft_snapshot_age_seconds -1", "raft_term 1060", `raft_member_lag_entries{slot="2"} 1068`,
-		`raft_member_lag_entries{slot="1"} 1069`, `raft_member_live{slot="1"} 1`,
+		`raft_member_lag_entries{slot="1"} 1069`, `raft_member_lag_seconds{slot="2"} 4`, `raft_member_live{slot="1"} 1`,
 	} {
 		if !strings.Contains(body, "\n"+metricPrefix+line+"\n") {
 			t.Errorf("the page lacks %q", metricPrefix+line)

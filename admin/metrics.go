@@ -218,4 +218,5 @@ var metrics = []metric{
 	{"raft_member_info", []string{"slot", "client", "incarnation", "state"}, "Always 1, with one series per member."},
 	{"raft_member_live", bySlot, "Leader only: 1 if the member is responding."},
 	{"raft_member_lag_entries", bySlot, "Leader only: the member's replication lag."},
+	{"raft_member_lag_seconds", bySlot, "Leader only: age of the oldest committed entry that a live member has not applied."},
 }

@@ -242,6 +242,7 @@ func (p page) cluster(s *Numbers) {
 		slot := strconv.Itoa(m.Slot)
 		p.flag("raft_member_live", m.Live, slot)
 		p.gauge("raft_member_lag_entries", float64(m.Lag), slot)
+		p.gauge("raft_member_lag_seconds", m.LagTime.Seconds(), slot)
 	}
 }
 

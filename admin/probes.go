@@ -21,7 +21,9 @@ func requireTLS(server *http.Server, ln net.Listener, config *tls.Config) net.Li
 	server.ConnContext = func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) }
 	next := server.Handler
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if c, ok := r.Context().Value(connKey{}).(*dualConn); ok && c.secure.Load() != nil || isProbe(r) {
+		c, ok := r.Context().Value(connKey{}).(*dualConn)
+		encrypted := ok && c.secure.Load() != nil
+		if encrypted || isProbe(r) {
 			next.ServeHTTP(w, r)
 			return
 		}
@@ -84,7 +86,8 @@ func (c *dualConn) Read(p []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if c.detected = true; first[0] == tlsHandshakeRecord {
+		c.detected = true
+		if first[0] == tlsHandshakeRecord {
 			c.secure.Store(tls.Server(c.bufferedConn, c.config))
 		}
 	}

@@ -67,6 +67,15 @@ groups:
           action: restart the member; it rejoins automatically
           runbook: docs/RUNBOOK.md#a-member-is-down
 
+      - alert: TicketingMemberLagging
+        expr: max by (job, slot) (ticketing_raft_member_lag_seconds) >= 3
+        for: 30s
+        labels: {severity: warn}
+        annotations:
+          summary: a member responds but does not keep up, and another failure may stop grants
+          action: restart no other member; check this one's disk, network and log
+          runbook: docs/RUNBOOK.md#a-member-is-lagging
+
       - alert: TicketingTurnedAway
         expr: sum by (job, reason) (rate(ticketing_busy_total[1m])) > 0.1
         for: 30s

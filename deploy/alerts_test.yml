@@ -60,6 +60,24 @@ tests:
       - {expr: 'count(ALERTS{alertname="TicketingKeyStuck", alertstate="firing"})', eval_time: 90s, exp_samples: [{labels: '{}', value: 1}]}
       - {expr: 'count(ALERTS{alertname="TicketingKeyStuck"}) or vector(0)', eval_time: 3m, exp_samples: [{labels: '{}', value: 0}]}
 
+  - name: a member that is stuck, and one that is briefly behind
+    interval: 15s
+    input_series:
+      - {series: 'ticketing_raft_member_lag_seconds{job="t", instance="a", slot="1"}', values: '0 0+15x8 0x10'}
+      - {series: 'ticketing_raft_member_lag_seconds{job="t", instance="a", slot="2"}', values: '0 1 8 0 6 9 1 2 2 2 2 0x10'}
+    alert_rule_test:
+      - {eval_time: 45s, alertname: TicketingMemberLagging}
+      - eval_time: 75s
+        alertname: TicketingMemberLagging
+        exp_alerts: &lagging
+          - exp_labels: {severity: warn, job: t, slot: "1"}
+            exp_annotations:
+              summary: a member responds but does not keep up, and another failure may stop grants
+              action: restart no other member; check this one's disk, network and log
+              runbook: docs/RUNBOOK.md#a-member-is-lagging
+      - {eval_time: 135s, alertname: TicketingMemberLagging, exp_alerts: *lagging}
+      - {eval_time: 3m, alertname: TicketingMemberLagging}
+
   - name: no leader, and a member that is down
     interval: 5s
     input_series:
