@@ -17,8 +17,11 @@ const turnedAwayWithin = 15 * time.Second
 // readsUpTo is what a node says that cannot read what the others write.
 const readsUpTo = "reads up to"
 
-// formatWithoutReservations is the newest log format that a cluster writes until its first reservation or semaphore.
-const formatWithoutReservations = 2
+// The newest log formats that a cluster writes under the drill's loads.
+const (
+	formatWithoutReservations = 2
+	formatWithReservations    = 3
+)
 
 // errUpgrade says that a cluster of two versions is not what OPERATIONS.md promises.
 var errUpgrade = errors.New("upgrade")
@@ -45,7 +48,7 @@ func upgrade(d *drill) error {
 			}
 		}
 		d.begin()
-		if err := d.upgradeAll(i%2 == 1); err != nil {
+		if err := d.upgradeAll(i == 0, i%2 == 1); err != nil {
 			return fmt.Errorf("upgrade %d: %w", i+1, err)
 		}
 		d.end()
@@ -57,14 +60,19 @@ func upgrade(d *drill) error {
 	return nil
 }
 
-// upgradeAll upgrades the members one by one, and then has one go back to the version before.
-func (d *drill) upgradeAll(amid bool) error {
+// upgradeAll upgrades the members one by one, and then has one go back to the version before. With behind, the first needs
+// a snapshot; with amid, accidents happen before the last.
+func (d *drill) upgradeAll(behind, amid bool) error {
 	was, err := d.format(0)
 	if err != nil {
 		return err
 	}
-	for range d.nodes - 1 {
-		if err := d.upgradeNext(); err != nil {
+	for i := range d.nodes - 1 {
+		step := d.upgradeNext
+		if behind && i == 0 {
+			step = d.upgradeBehind
+		}
+		if err := step(); err != nil {
 			return err
 		}
 	}
@@ -89,6 +97,7 @@ func (d *drill) upgradeAll(amid bool) error {
 		if err := d.sale.awaitAdmission(); err != nil {
 			return err
 		}
+		is = min(is, formatWithReservations)
 	} else {
 		is = min(is, formatWithoutReservations)
 	}
@@ -196,7 +205,9 @@ func (d *drill) staysOutside() error {
 	// With a data directory it is a member until it comes to the first record that it cannot read.
 	for end := time.Now().Add(turnedAwayWithin); ; time.Sleep(20 * time.Millisecond) {
 		why := errors.Join(n.Ended(), n.Ready())
-		if n.Ended() != nil && strings.Contains(n.Log(2000), readsUpTo) || why != nil && strings.Contains(why.Error(), readsUpTo) {
+		exited := n.Ended() != nil && strings.Contains(n.Log(2000), readsUpTo)
+		refused := why != nil && strings.Contains(why.Error(), readsUpTo)
+		if exited || refused {
 			break
 		}
 		if time.Now().After(end) {
