@@ -46,11 +46,7 @@ func TestClusterKeepsHoldersFromSnapshotAndLog(t *testing.T) {
 	f := startReleased(t, 3)
 	conn := connect(t, f)
 	held := map[string]uint64{"in-snapshot": acquire(t, conn, "in-snapshot", longLease)}
-	for deadline := time.Now().Add(timeout); membersWithSnapshot(t, f) < len(f.Members); growLog(t, conn) {
-		if time.Now().After(deadline) {
-			t.Fatal("the released daemons wrote no snapshot")
-		}
-	}
+	awaitSnapshots(t, f)
 	held["in-log"] = acquire(t, conn, "in-log", longLease)
 
 	f.Kill()
@@ -92,7 +88,13 @@ func TestAuditLogContinues(t *testing.T) {
 }
 
 func startReleased(t *testing.T, nodes int, env ...string) *fleet.Fleet {
-	f, err := fleet.New(fleet.Options{Nodes: nodes, Dir: t.TempDir(), Durable: true, Election: 2 * time.Second, Env: env})
+	return startFleet(t, fleet.Options{Nodes: nodes, Env: env})
+}
+
+// startFleet starts the released daemons with data directories.
+func startFleet(t *testing.T, o fleet.Options) *fleet.Fleet {
+	o.Dir, o.Durable, o.Election = t.TempDir(), true, 2*time.Second
+	f, err := fleet.New(o)
 	must(t, err)
 	t.Cleanup(f.Kill)
 	start(t, f, *released)
@@ -132,26 +134,15 @@ func acquire(t *testing.T, conn *frames.Conn, key string, lease uint8) uint64 {
 	return token
 }
 
-// growLog acquires and releases one batch of the longest keys.
-func growLog(t *testing.T, conn *frames.Conn) {
-	const batch = 250
-	exchange := func(requests []byte, want frames.Op) (releases []byte) {
-		_, err := conn.Write(requests)
-		must(t, err)
-		for range batch {
-			reply, err := conn.Next(timeout)
-			if err != nil || reply.Op != want {
-				t.Fatalf("got %c %q, %v; want %c", reply.Op, reply.Text, err, want)
-			}
-			releases = frames.AppendRelease(releases, reply.Token, reply.Text)
+// awaitSnapshots fills the log until every member has written a snapshot.
+func awaitSnapshots(t *testing.T, f *fleet.Fleet) {
+	conn := connect(t, f)
+	for deadline := time.Now().Add(timeout); membersWithSnapshot(t, f) < len(f.Members); {
+		if time.Now().After(deadline) {
+			t.Fatal("the released daemons wrote no snapshot")
 		}
-		return releases
+		must(t, conn.Cycle(250, timeout))
 	}
-	var acquires []byte
-	for i := range uint64(batch) {
-		acquires = frames.AppendAcquire(acquires, 0, longLease, i+1, fmt.Sprintf("%0128d", i))
-	}
-	exchange(exchange(acquires, frames.Granted), frames.Released)
 }
 
 func membersWithSnapshot(t *testing.T, f *fleet.Fleet) int {

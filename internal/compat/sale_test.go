@@ -1,0 +1,130 @@
+//go:build compat
+
+package compat
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ticketing-go/ticketing/bench/fleet"
+)
+
+const adminToken = "ADMIN_TOKEN=a-token-for-compatibility-tests"
+
+// reservation has the fields of a response that must survive a change of release.
+type reservation struct {
+	State  string
+	Serial json.RawMessage
+	Token  json.RawMessage
+}
+
+func (r reservation) String() string {
+	return fmt.Sprintf("%s, serial %s, token %s", r.State, r.Serial, r.Token)
+}
+
+// Both releases write to the same directories in turn, so this covers the upgrade and the rollback.
+func TestSaleSurvivesUpgradeAndRollback(t *testing.T) {
+	for name, o := range map[string]fleet.Options{
+		"cluster":     {Nodes: 3, HTTP: true, Env: []string{adminToken}},
+		"PERSIST=all": {Nodes: 1, HTTP: true, Env: []string{adminToken, "PERSIST=all"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := startFleet(t, o)
+			want := map[string]string{}
+			create := func(id, terms string) { want[id] = reserve(t, f, http.MethodPut, id, terms).String() }
+			const buyer = `{"semaphore": "door", "lease_seconds": 600, "idle_seconds": 600}`
+			control(t, f, http.MethodPatch, "door", `{"capacity": 1, "rate": "50/s"}`)
+			create("inside", buyer)
+			create("first", buyer)
+			create("cart-in-snapshot", `{"keys": ["a", "b"], "lease_seconds": 600}`)
+			awaitSnapshots(t, f)
+			create("second", buyer)
+
+			for i, programs := range []string{*current, *released, *current} {
+				create(fmt.Sprint("cart-", i), fmt.Sprintf(`{"keys": ["seat-%d"], "lease_seconds": 600}`, i))
+				f.Kill()
+				start(t, f, programs)
+				for id, state := range want {
+					if got := reserve(t, f, http.MethodGet, id, "").String(); got != state {
+						t.Errorf("with the daemon in %s, %s is %s; it was %s", programs, id, got, state)
+					}
+				}
+				door, err := f.Members[0].Semaphore(http.MethodGet, "door", "")
+				if err != nil || door.Capacity != 1 || door.Rate != "50/s" || door.Held != 1 || door.Waiting != 2 {
+					t.Fatalf("with the daemon in %s, the semaphore is %+v (%v)", programs, door, err)
+				}
+			}
+			reserve(t, f, http.MethodDelete, "inside", "")
+			if first := reserve(t, f, http.MethodGet, "first?wait=20", ""); first.State != "held" {
+				t.Errorf("the first in the queue is %s", first)
+			}
+			if second := reserve(t, f, http.MethodGet, "second", ""); second.State != "waiting" {
+				t.Errorf("the second in the queue is %s", second)
+			}
+		})
+	}
+}
+
+func TestSaleAuditLogContinues(t *testing.T) {
+	dir := t.TempDir()
+	f := startFleet(t, fleet.Options{Nodes: 1, HTTP: true, Env: []string{adminToken, "PERSIST=all", "AUDIT_DIR=" + dir}})
+	control(t, f, http.MethodPatch, "door", `{"capacity": 7}`)
+	reserve(t, f, http.MethodPut, "buyer", `{"semaphore": "door", "lease_seconds": 600}`)
+	must(t, f.Stop())
+	written := run(t, *released, "ticketing", "audit", "--json", dir)
+
+	start(t, f, *current)
+	control(t, f, http.MethodPatch, "door", `{"capacity": 8}`)
+	must(t, f.Stop())
+	events := run(t, *current, "ticketing", "audit", "--json", dir)
+	if !strings.Contains(written, `"capacity":7`) || !strings.HasPrefix(events, written) || !strings.Contains(events, `"capacity":8`) {
+		t.Errorf("the release read:\n%s\nthis version reads:\n%s", written, events)
+	}
+}
+
+// control changes a semaphore, and retries while the cluster elects a leader.
+func control(t *testing.T, f *fleet.Fleet, method, name, body string) {
+	t.Helper()
+	retry := time.Tick(50 * time.Millisecond)
+	for deadline := time.Now().Add(timeout); ; <-retry {
+		_, err := f.Members[0].Semaphore(method, name, body)
+		if err == nil {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatal(err)
+		}
+	}
+}
+
+// reserve calls /v1/reservations/path, and retries while the cluster is unavailable.
+func reserve(t *testing.T, f *fleet.Fleet, method, path, body string) (r reservation) {
+	t.Helper()
+	retry := time.Tick(50 * time.Millisecond)
+	for deadline := time.Now().Add(timeout); ; <-retry {
+		request, err := http.NewRequestWithContext(t.Context(), method, "http://"+f.Members[0].HTTP+"/v1/reservations/"+path, strings.NewReader(body))
+		must(t, err)
+		request.Close = true // a kept connection would not survive the next restart
+		request.Header.Set("Authorization", "Bearer "+f.Token)
+		request.Header.Set("Content-Type", "application/json")
+		response, err := http.DefaultClient.Do(request)
+		must(t, err)
+		text, err := io.ReadAll(response.Body)
+		must(t, errors.Join(err, response.Body.Close()))
+		switch {
+		case response.StatusCode == http.StatusServiceUnavailable && time.Now().Before(deadline):
+			continue
+		case response.StatusCode >= http.StatusMultipleChoices:
+			t.Fatalf("%s %s: %s: %s", method, path, response.Status, text)
+		case response.StatusCode != http.StatusNoContent:
+			must(t, json.Unmarshal(text, &r))
+		}
+		return r
+	}
+}
