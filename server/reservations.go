@@ -55,9 +55,9 @@ func (b *reservations) Execute(ctx context.Context, r *httpapi.Request) httpapi.
 	if r.Op == httpapi.Lookup {
 		return b.lookup(r.Keys)
 	}
-	q := tableRequest(r)
+	q := tableRequest(ctx, r)
 	done := make(chan httpapi.Result, 1)
-	if !d.call(func() { b.submit(ctx, r, q, done) }) {
+	if !d.call(func() { b.submit(r, q, done) }) {
 		return httpapi.Result{Outcome: httpapi.NotLeader}
 	}
 	if r.Wait > 0 {
@@ -85,7 +85,7 @@ func (b *reservations) Execute(ctx context.Context, r *httpapi.Request) httpapi.
 }
 
 // submit runs with the turn. It sends exactly one result to done, which must have room for it.
-func (b *reservations) submit(ctx context.Context, r *httpapi.Request, q *locktable.ReservationRequest, done chan<- httpapi.Result) {
+func (b *reservations) submit(r *httpapi.Request, q *locktable.ReservationRequest, done chan<- httpapi.Result) {
 	d := b.server.decider
 	weight := 1
 	if q.Park {
@@ -107,10 +107,10 @@ func (b *reservations) submit(ctx context.Context, r *httpapi.Request, q *lockta
 		done <- result
 	}
 	if r.Op == httpapi.Create || r.Op == httpapi.Delete {
-		b.startInOrder(ctx, r, q)
+		b.startInOrder(r, q)
 		return
 	}
-	b.start(ctx, q)
+	b.start(q)
 }
 
 // overtaken reports whether r is a creation whose caller may have deleted the ID since, here or on an earlier leader.
@@ -123,7 +123,7 @@ func (b *reservations) overtaken(r *httpapi.Request) bool {
 }
 
 // startInOrder starts a creation after the earlier deletions of its ID, and a deletion after the earlier creations.
-func (b *reservations) startInOrder(ctx context.Context, r *httpapi.Request, q *locktable.ReservationRequest) {
+func (b *reservations) startInOrder(r *httpapi.Request, q *locktable.ReservationRequest) {
 	d := b.server.decider
 	id := reservationID{r.Client, r.ID}
 	if r.Op == httpapi.Delete {
@@ -136,23 +136,20 @@ func (b *reservations) startInOrder(ctx context.Context, r *httpapi.Request, q *
 		}
 		respond(v, err)
 	}
-	start := func() { b.start(ctx, q) }
+	start := func() { b.start(q) }
 	if b.order.enter(id, r.Op, start) {
 		start()
 	}
 }
 
 // start hands q to the table. It runs with the turn.
-func (b *reservations) start(ctx context.Context, q *locktable.ReservationRequest) {
+func (b *reservations) start(q *locktable.ReservationRequest) {
 	d := b.server.decider
-	switch {
-	case d.stopping: // a change that is in flight during the leadership transfer would end with an unknown outcome
+	if d.stopping { // a change that is in flight during the leadership transfer would end with an unknown outcome
 		q.Done(locktable.Reservation{}, locktable.ErrNotLeader)
-	case q.Op == locktable.PutReservation && ctx.Err() != nil:
-		q.Done(locktable.Reservation{}, ctx.Err())
-	default:
-		d.table.SubmitReservation(d.now(), q)
+		return
 	}
+	d.table.SubmitReservation(d.now(), q)
 }
 
 func (b *reservations) lookup(keys []string) httpapi.Result {
@@ -182,7 +179,7 @@ func (d *decider) unlessProbing(err error) error {
 	return err
 }
 
-func tableRequest(r *httpapi.Request) *locktable.ReservationRequest {
+func tableRequest(ctx context.Context, r *httpapi.Request) *locktable.ReservationRequest {
 	q := &locktable.ReservationRequest{Op: reservationOps[r.Op], Client: r.Client, ID: r.ID, Serial: r.Serial, Park: r.Wait > 0}
 	if len(r.Prefixes) > 0 { // tokens may share a name without sharing prefixes
 		q.Allow = func(set locktable.KeySet, semaphore string) bool {
@@ -199,6 +196,7 @@ func tableRequest(r *httpapi.Request) *locktable.ReservationRequest {
 		q.Lease = r.Lease
 		return q
 	}
+	q.Abandoned = func() bool { return ctx.Err() != nil }
 	q.Lot = rand.Uint64()
 	q.Terms = locktable.Terms{Semaphore: r.Semaphore, Queue: r.Queue, Lease: r.Lease, Idle: r.Idle, Claim: r.Claim}
 	for _, k := range r.Keys {
