@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"crypto/tls"
 	"fmt"
 	"net"
 	"syscall"
@@ -34,4 +35,23 @@ func TestAPausedMemberDropsCreationsWhoseCallersHaveLeft(t *testing.T) {
 		forwarded.retrying(fmt.Sprint("GET ", i)).want(404)
 	}
 	forwarded.retrying(`PUT 0 {"keys":["seat-0"]}`).want(200)
+}
+
+func TestACallerHasLeftBeforeItsContextEnds(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer listener.Close()
+	caller, err := net.Dial("tcp", listener.Addr().String())
+	must(t, err)
+	accepted, err := listener.Accept()
+	must(t, err)
+	defer accepted.Close()
+	ctx := withSocket(t.Context(), tls.Server(accepted, &tls.Config{}))
+
+	fmt.Fprint(caller, "unread")
+	if callerLeft(ctx) {
+		t.Error("a connected caller counts as gone")
+	}
+	must(t, caller.Close())
+	eventually(t, "the caller counts as gone", func() bool { return callerLeft(ctx) })
 }
