@@ -13,8 +13,8 @@ import (
 // notInstalled is the script's exit code for a missing server.
 const notInstalled = 77
 
-// Start returns the URL of an empty database that lives until the test ends. kind is "postgresql", "mariadb" or "mysql".
-// It skips the test if that server is not installed.
+// Start returns the URL of an empty database that lives until the test ends. kind is "postgresql", "postgresql18", "mariadb" or
+// "mysql". It skips the test if that server is not installed.
 func Start(t testing.TB, kind string) *url.URL {
 	t.Helper()
 	must := func(err error) {
@@ -35,7 +35,8 @@ func Start(t testing.TB, kind string) *url.URL {
 	must(cmd.Start())
 	line, err := bufio.NewReader(stdout).ReadString('\n')
 	if err != nil {
-		if err = cmd.Wait(); cmd.ProcessState.ExitCode() == notInstalled {
+		err = cmd.Wait()
+		if cmd.ProcessState.ExitCode() == notInstalled {
 			t.Skip(stderr.String())
 		}
 		t.Fatalf("start %s: %v\n%s", kind, err, &stderr)
