@@ -39,7 +39,7 @@ type PgxTx[Tag, Row any] interface {
 //
 //	err := fence.GuardPgx(ctx, tx, ticket)
 func GuardPgx[Tag interface{ RowsAffected() int64 }, Row scanner](ctx context.Context, tx PgxTx[Tag, Row], h Holder) error {
-	return PostgreSQL.guard(ctx, transaction{
+	native := transaction{
 		exec: func(ctx context.Context, query string, args ...any) (int64, error) {
 			tag, err := tx.Exec(ctx, query, args...)
 			if err != nil {
@@ -48,7 +48,11 @@ func GuardPgx[Tag interface{ RowsAffected() int64 }, Row scanner](ctx context.Co
 			return tag.RowsAffected(), nil
 		},
 		integer: scanInteger(tx.QueryRow),
-	}, h)
+	}
+	if err := PostgreSQL.requireOpen(ctx, native); err != nil {
+		return err
+	}
+	return PostgreSQL.guard(ctx, native, h)
 }
 
 type scanner interface{ Scan(dest ...any) error }

@@ -14,16 +14,18 @@
 // transaction must be retried: with [ErrSnapshot] on MySQL and MariaDB, a serialization failure on PostgreSQL, and SQLITE_BUSY
 // on SQLite.
 //
+// Prefer Transact: it returns [ErrTransactionLost] unless the transaction that it fenced is the one that it commits. The other
+// calls leave the commit to you, and protect nothing after a statement that ends the transaction, such as DDL or a deadlock on MySQL.
+//
 // # Frozen holders
 //
 // A holder that freezes inside its transaction keeps its row locks, which blocks its successors. The fence therefore has the
-// database abort the transaction, using the lease that remains when the fence runs. Later renewals do not extend that limit, and
-// a stricter limit on the connection is kept.
+// database abort the transaction once it has been idle for the lease that remained at the fence. A busy transaction is not
+// aborted, and a stricter limit on the connection is kept.
 //
-//   - PostgreSQL: idle_in_transaction_session_timeout, statement_timeout and, from version 17, transaction_timeout are set for
-//     the transaction.
-//   - MySQL and MariaDB have no transaction-local settings. Transact sets wait_timeout and restores it. With Guard or Check, set
-//     idle_transaction_timeout (MariaDB) or wait_timeout (MySQL) to your longest lease in the data source name.
+//   - PostgreSQL: idle_in_transaction_session_timeout is set for the transaction.
+//   - MySQL and MariaDB have no transaction-local settings. Transact lowers the session's idle timeouts and restores them. With
+//     Guard or Check, set idle_transaction_timeout (MariaDB) or wait_timeout (MySQL) to your longest lease in the data source name.
 //   - SQLite has no server to abort a transaction. Successors fail after busy_timeout until the frozen process ends.
 //
 // Tokens must keep growing. A standalone node without DATA_DIR restarts at token 1, which the fence rejects as stale.
@@ -53,6 +55,10 @@ var (
 	// ErrSnapshot means that the transaction's snapshot hides a fenced commit on the same key. The token is still valid: roll back
 	// and retry. It is returned on MySQL and MariaDB, where reads would otherwise return outdated rows without an error.
 	ErrSnapshot = errors.New("fence: the transaction's snapshot predates the last commit on this key; roll back and retry")
+	// ErrTransactionLost means that the transaction ended or failed before the fence, or during the work of Transact: through a
+	// COMMIT or ROLLBACK statement, DDL with an implicit commit, an ignored error or a lost connection. Transact rolls back what
+	// is uncommitted. On PostgreSQL and SQLite, statements that ran after the end have committed without a fence.
+	ErrTransactionLost = errors.New("fence: the transaction ended or failed before its commit")
 )
 
 // Dialect is how a database says it.
@@ -66,8 +72,10 @@ type Dialect struct {
 	last string
 	// touch writes a new version of the key's row, so that older snapshots conflict with it. Empty if not needed.
 	touch string
-	// limit lowers a list of timeouts for the current transaction. Empty if the database cannot.
+	// limit lowers the idle timeout for the current transaction. Empty if the database cannot.
 	limit string
+	// savepointBegins is set if a savepoint outside a transaction begins one.
+	savepointBegins bool
 }
 
 // The databases that are known.
@@ -78,15 +86,16 @@ var (
 			ON CONFLICT (name) DO UPDATE SET token = excluded.token WHERE f.token < excluded.token`,
 		last:  `SELECT token FROM ticketing_fence WHERE name = $1`,
 		touch: `UPDATE ticketing_fence SET token = token WHERE name = $1`,
-		// current_setting is NULL for a setting that this version lacks, and 0 means no limit.
-		limit: `SELECT set_config(name, $2::text, true) FROM unnest(string_to_array($1::text, ',')) AS name
-			WHERE current_setting(name, true)::interval NOT BETWEEN '1ms' AND $2::text::interval`,
+		// A timeout of 0 means no limit.
+		limit: `SELECT set_config('idle_in_transaction_session_timeout', $1::text, true)
+			WHERE current_setting('idle_in_transaction_session_timeout')::interval NOT BETWEEN '1ms' AND $1::text::interval`,
 	}
 	SQLite = &Dialect{
 		schema: `CREATE TABLE IF NOT EXISTS ticketing_fence (name BLOB PRIMARY KEY, token INTEGER NOT NULL) WITHOUT ROWID`,
 		raise: `INSERT INTO ticketing_fence (name, token) VALUES (?, ?)
 			ON CONFLICT (name) DO UPDATE SET token = excluded.token WHERE token < excluded.token`,
-		last: `SELECT token FROM ticketing_fence WHERE name = ?`,
+		last:            `SELECT token FROM ticketing_fence WHERE name = ?`,
+		savepointBegins: true,
 	}
 	// MySQL is for MariaDB too. Drivers may count rows that were found or rows that were changed: here both are the same.
 	MySQL = &Dialect{
@@ -108,8 +117,11 @@ func (d *Dialect) Schema() string { return d.schema }
 // If ctx derives from the ticket's context, PostgreSQL aborts the transaction once it has been idle for the remaining lease.
 // For several keys, call Guard once instead of Check for each.
 func (d *Dialect) Check(ctx context.Context, tx *sql.Tx, key string, token uint64) error {
+	if err := d.requireOpen(ctx, standard(tx)); err != nil {
+		return err
+	}
 	if l, ok := lease.FromContext(ctx, token); ok {
-		if err := d.limitTransaction(ctx, standard(tx), idleTimeout, max(l.Remaining(), minIdle)); err != nil {
+		if err := d.limitTransaction(ctx, standard(tx), max(l.Remaining(), minIdle)); err != nil {
 			return err
 		}
 	}
@@ -125,6 +137,9 @@ func (d *Dialect) check(ctx context.Context, tx transaction, keys []string, toke
 	var outdated bool
 	if d.innoDB {
 		var err error
+		if tx, err = withoutSnapshotIsolation(ctx, tx); err != nil {
+			return err
+		}
 		if outdated, err = lockInnoDB(ctx, tx, keys); err != nil {
 			return err
 		}

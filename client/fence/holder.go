@@ -9,12 +9,6 @@ import (
 	"time"
 )
 
-// PostgreSQL settings that bound a transaction.
-const (
-	idleTimeout = "idle_in_transaction_session_timeout"
-	allTimeouts = idleTimeout + ",statement_timeout,transaction_timeout"
-)
-
 // minIdle is the shortest idle limit that Check sets. Check decides by the token alone, also after the lease.
 const minIdle = time.Second
 
@@ -37,11 +31,15 @@ type once struct{ Holder }
 // Guard fences tx for all keys of h. It returns ErrStale if a later holder has passed the fence on any of them, or if h has no lease
 // left. The same holder may pass any number of times. After an error, tx must be rolled back.
 func (d *Dialect) Guard(ctx context.Context, tx *sql.Tx, h Holder) error {
+	if err := d.requireOpen(ctx, standard(tx)); err != nil {
+		return err
+	}
 	return d.guard(ctx, standard(tx), h)
 }
 
 // Transact begins a transaction, fences it as Guard does, calls work, and commits if work returns nil. opts may be nil.
-// Unlike Guard, it also bounds the transaction on MySQL and MariaDB.
+// It returns ErrTransactionLost if the transaction did not last until work returned. Unlike Guard, it also limits the
+// transaction's idle time on MySQL and MariaDB.
 func (d *Dialect) Transact(ctx context.Context, db *sql.DB, opts *sql.TxOptions, h Holder, work func(*sql.Tx) error) error {
 	conn, err := db.Conn(ctx)
 	if err != nil {
@@ -60,10 +58,10 @@ func (d *Dialect) Transact(ctx context.Context, db *sql.DB, opts *sql.TxOptions,
 		return wrap(err)
 	}
 	defer func() { _ = tx.Rollback() }()
-	if err := d.Guard(ctx, tx, h); err != nil {
+	if err := d.guard(ctx, standard(tx), h); err != nil {
 		return err
 	}
-	if err := work(tx); err != nil {
+	if err := inOneTransaction(ctx, standard(tx), workSavepoint, func() error { return work(tx) }); err != nil {
 		return err
 	}
 	return wrap(tx.Commit())
@@ -78,17 +76,17 @@ func (d *Dialect) guard(ctx context.Context, tx transaction, h Holder) error {
 		return errors.New("fence: the holder has no keys")
 	}
 	// The limit comes first: the holder may freeze as soon as it has locked a row.
-	if err := d.limitTransaction(ctx, tx, allTimeouts, remaining); err != nil {
+	if err := d.limitTransaction(ctx, tx, remaining); err != nil {
 		return err
 	}
 	_, single := h.(once)
 	return d.check(ctx, tx, keys, h.Token(), !single)
 }
 
-func (d *Dialect) limitTransaction(ctx context.Context, tx transaction, settings string, limit time.Duration) error {
+func (d *Dialect) limitTransaction(ctx context.Context, tx transaction, limit time.Duration) error {
 	if d.limit == "" {
 		return nil
 	}
-	_, err := tx.exec(ctx, d.limit, settings, fmt.Sprintf("%dms", min(limit.Milliseconds()+1, math.MaxInt32)))
+	_, err := tx.exec(ctx, d.limit, fmt.Sprintf("%dms", min(limit.Milliseconds()+1, math.MaxInt32)))
 	return err
 }

@@ -3,10 +3,6 @@ package fence
 import (
 	"context"
 	"crypto/sha256"
-	"database/sql"
-	"database/sql/driver"
-	"fmt"
-	"time"
 )
 
 // Under REPEATABLE READ, InnoDB lets a transaction write the latest version of a row while its plain reads still return an older
@@ -20,8 +16,9 @@ const (
 	incrementRevision = `UPDATE ticketing_fence SET token = token + 1 WHERE name = ?`
 )
 
-// restoreTimeout bounds the statement that restores wait_timeout. After it, the connection is discarded.
-const restoreTimeout = 5 * time.Second
+// snapshotIsolation is 1 if MariaDB's innodb_snapshot_isolation is on. Older versions lack it, and MySQL skips the comment.
+const snapshotIsolation = `SELECT 0 /*M! + (SELECT COUNT(*) FROM information_schema.SESSION_VARIABLES
+	WHERE VARIABLE_NAME = 'INNODB_SNAPSHOT_ISOLATION' AND VARIABLE_VALUE = 'ON') */`
 
 // revisionName returns the name of a key's revision row. Keys are UTF-8, so none starts with 0xFF.
 func revisionName(key string) []byte {
@@ -55,25 +52,20 @@ func lockInnoDB(ctx context.Context, tx transaction, keys []string) (outdated bo
 	return false, nil
 }
 
-// limitSession has the server close conn once it has been idle for limit, until restore is called.
-func limitSession(ctx context.Context, conn *sql.Conn, limit time.Duration) (restore func(), err error) {
-	set := func(ctx context.Context, seconds int64) error {
-		_, err := conn.ExecContext(ctx, fmt.Sprintf("SET SESSION wait_timeout = %d", seconds))
-		if err != nil { // a connection with an unknown timeout must not return to the pool
-			_ = conn.Raw(func(any) error { return driver.ErrBadConn })
-		}
-		return wrap(err)
+// withoutSnapshotIsolation returns tx with innodb_snapshot_isolation off for each statement. With that setting, a statement opens
+// the snapshot before it waits for a lock, so a successor would fail merely for having waited at the fence.
+func withoutSnapshotIsolation(ctx context.Context, tx transaction) (transaction, error) {
+	on, err := tx.integer(ctx, snapshotIsolation)
+	if err != nil || on == 0 {
+		return tx, err
 	}
-	var previous int64
-	if err := conn.QueryRowContext(ctx, "SELECT @@SESSION.wait_timeout").Scan(&previous); err != nil {
-		return nil, wrap(err)
-	}
-	if err := set(ctx, min(previous, int64(max(limit, 0)/time.Second)+1)); err != nil {
-		return nil, err
-	}
-	return func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreTimeout)
-		defer cancel()
-		_ = set(ctx, previous)
+	const prefix = "SET STATEMENT innodb_snapshot_isolation = OFF FOR "
+	return transaction{
+		exec: func(ctx context.Context, query string, args ...any) (int64, error) {
+			return tx.exec(ctx, prefix+query, args...)
+		},
+		integer: func(ctx context.Context, query string, args ...any) (int64, error) {
+			return tx.integer(ctx, prefix+query, args...)
+		},
 	}, nil
 }

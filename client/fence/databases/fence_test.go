@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -31,9 +33,14 @@ func must(t *testing.T, err error) {
 
 // TestFence tries everything on every database that is installed.
 func TestFence(t *testing.T) {
-	server := startServer(t)
+	bin := filepath.Join(t.TempDir(), "ticketingd")
+	if output, err := exec.Command("go", "build", "-C", "../../..", "-o", bin, "./cmd/ticketingd").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, output)
+	}
 	for _, d := range all {
 		t.Run(d.name, func(t *testing.T) {
+			t.Parallel()
+			server := startServer(t, bin)
 			source := d.open(t)
 			db := open(t, d.driver, source)
 			t.Run("check", func(t *testing.T) { testCheck(t, db, d.dialect) })
@@ -50,12 +57,8 @@ func TestFence(t *testing.T) {
 	}
 }
 
-func startServer(t *testing.T) *client.Broker {
+func startServer(t *testing.T, bin string) *client.Broker {
 	t.Helper()
-	dir := t.TempDir()
-	t.Chdir("../../..") // the module of the server
-	bin, err := daemon.Build(background, daemon.Product, dir)
-	must(t, err)
 	server, err := daemon.StartProduct(daemon.Options{Bin: bin})
 	must(t, err)
 	t.Cleanup(func() { server.Stop() })

@@ -1,7 +1,6 @@
 package databases
 
 import (
-	"context"
 	"database/sql"
 	"errors"
 	"strings"
@@ -46,12 +45,19 @@ func testHolders(t *testing.T, d database, source string, broker *client.Broker)
 	run("guard", source, testTransact)
 	run("guard with other driver settings", source+d.otherwise, testTransact)
 	run("earlier snapshot", strings.Replace(source, "immediate", "deferred", 1), testEarlierSnapshot)
+	run("transaction that ends in the work", source, testLostTransaction)
+	run("transaction that ended before the fence", source, testEndedTransaction)
+	run("savepoints in the work", source, testSavepoints)
 	if d.dialect != fence.SQLite {
-		run("frozen holder", source, testFrozenHolder)
+		run("idle limit", source, func(t *testing.T, _ *sql.DB, _ *fence.Dialect) { testIdleLimit(t, d, source, broker) })
 		run("connection settings", source, testConnectionSettings)
+		run("canceled work", source, testCanceledWork)
+	}
+	if d.name == "MariaDB" {
+		run("snapshot isolation, earlier snapshot", source+"?innodb_snapshot_isolation=ON", testEarlierSnapshot)
+		run("snapshot isolation, waiting", source+"?innodb_snapshot_isolation=ON", testCheckWaits)
 	}
 	if d.dialect == fence.PostgreSQL {
-		run("frozen caller of Check", source, func(t *testing.T, db *sql.DB, _ *fence.Dialect) { testFrozenCheck(t, db, broker) })
 		run("native pgx", source, func(t *testing.T, _ *sql.DB, _ *fence.Dialect) {
 			conn, err := pgx.Connect(background, source)
 			must(t, err)
@@ -59,6 +65,14 @@ func testHolders(t *testing.T, d database, source string, broker *client.Broker)
 			testSequence(t, func(h fence.Holder) error {
 				return pgx.BeginFunc(background, conn, func(tx pgx.Tx) error { return fence.GuardPgx(background, tx, h) })
 			})
+			err = pgx.BeginFunc(background, conn, func(tx pgx.Tx) error {
+				_, err := tx.Exec(background, "COMMIT")
+				must(t, err)
+				return fence.GuardPgx(background, tx, holder(20, "a"))
+			})
+			if !errors.Is(err, fence.ErrTransactionLost) {
+				t.Errorf("after a COMMIT statement: %v", err)
+			}
 		})
 	}
 }
@@ -112,57 +126,14 @@ func testEarlierSnapshot(t *testing.T, db *sql.DB, d *fence.Dialect) {
 				must(t, d.Transact(background, db, nil, holder(2, "seat-12"), sell))
 			}
 			err = d.Check(background, tx, "seat-12", 3)
-			if (err != nil) != hidden || errors.Is(err, fence.ErrStale) || hidden && d == fence.MySQL && !errors.Is(err, fence.ErrSnapshot) {
+			retryable := err != nil && !errors.Is(err, fence.ErrStale)
+			if d == fence.MySQL {
+				retryable = errors.Is(err, fence.ErrSnapshot)
+			}
+			if (hidden && !retryable) || (!hidden && err != nil) {
 				t.Errorf("earlier token %d, sale hidden = %v: %v", before, hidden, err)
 			}
 			tx.Rollback()
-		}
-	}
-}
-
-// The successor runs inside the frozen holder's transaction, so it can only pass if the database aborts that one.
-func testFrozenHolder(t *testing.T, db *sql.DB, d *fence.Dialect) {
-	successor := errors.New("not run")
-	err := d.Transact(background, db, nil, grant{[]string{"seat-12"}, 1, 1900 * time.Millisecond}, func(tx *sql.Tx) error {
-		must(t, sell(tx))
-		successor = d.Transact(background, db, nil, holder(2, "seat-12"), noWork)
-		return nil
-	})
-	if taken, _ := sold(db); taken || err == nil || successor != nil {
-		t.Errorf("sold = %v, frozen holder: %v, successor: %v", taken, err, successor)
-	}
-}
-
-func testFrozenCheck(t *testing.T, db *sql.DB, broker *client.Broker) {
-	ticket, err := broker.Acquire(background, "frozen", client.Lease(3*time.Second), client.Work(0))
-	must(t, err)
-	defer ticket.Close()
-	ctx := context.WithoutCancel(ticket.Context()) // a frozen process cancels nothing
-	tx, err := db.BeginTx(ctx, nil)
-	must(t, err)
-	defer tx.Rollback()
-	must(t, fence.PostgreSQL.Check(ctx, tx, ticket.Key(), ticket.Token()))
-	must(t, fence.PostgreSQL.Transact(background, db, nil, holder(ticket.Token()+1, ticket.Key()), noWork))
-	if tx.Commit() == nil {
-		t.Error("the frozen holder committed")
-	}
-}
-
-// The fence lowers a timeout only for its transaction, and never raises one.
-func testConnectionSettings(t *testing.T, db *sql.DB, d *fence.Dialect) {
-	db.SetMaxOpenConns(1)
-	set, get := "SET SESSION wait_timeout = 100", "SELECT @@SESSION.wait_timeout"
-	if d == fence.PostgreSQL {
-		set, get = "SET statement_timeout = '100s'", "SELECT setting::int / 1000 FROM pg_settings WHERE name = 'statement_timeout'"
-	}
-	_, err := db.Exec(set)
-	must(t, err)
-	for lease, want := range map[time.Duration]int{time.Minute - 1: 60, time.Hour: 100} {
-		var during, after int
-		must(t, d.Transact(background, db, nil, grant{[]string{"k"}, 1, lease}, func(tx *sql.Tx) error { return tx.QueryRow(get).Scan(&during) }))
-		must(t, db.QueryRow(get).Scan(&after))
-		if during != want || after != 100 {
-			t.Errorf("lease %v: timeout %d s during and %d s after, want %d and 100", lease, during, after, want)
 		}
 	}
 }

@@ -26,7 +26,8 @@ type database struct {
 }
 
 var all = []database{
-	{"PostgreSQL", fence.PostgreSQL, postgres, "pgx", "?default_query_exec_mode=simple_protocol"},
+	{"PostgreSQL", fence.PostgreSQL, postgres("postgresql"), "pgx", "?default_query_exec_mode=simple_protocol"},
+	{"PostgreSQL 18", fence.PostgreSQL, postgres("postgresql18"), "pgx", "?default_query_exec_mode=simple_protocol"},
 	{"MariaDB", fence.MySQL, innoDB("mariadb"), "mysql", "?interpolateParams=true&clientFoundRows=true"},
 	{"MySQL", fence.MySQL, innoDB("mysql"), "mysql", "?interpolateParams=true&clientFoundRows=true"},
 	{"SQLite", fence.SQLite, sqlite, "sqlite", ""},
@@ -53,7 +54,9 @@ func open(t *testing.T, driver, source string) *sql.DB {
 	}
 }
 
-func postgres(t *testing.T) string { return testdb.Start(t, "postgresql").String() }
+func postgres(kind string) func(*testing.T) string {
+	return func(t *testing.T) string { return testdb.Start(t, kind).String() }
+}
 
 func innoDB(kind string) func(*testing.T) string {
 	return func(t *testing.T) string {
