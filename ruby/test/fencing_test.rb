@@ -26,7 +26,10 @@ module Fencing
     end
     server = IO.popen(["#{Programs::ROOT}/scripts/database", "start", kind], "r+")
     Minitest.after_run { server.close }
-    (server.gets or raise "#{kind} did not start").chomp.sub(/\Amysql:/, "mysql2:")
+    url = server.gets
+    raise "#{kind} did not start" unless url
+
+    {url: url.chomp.sub(/\Amysql:/, "mysql2:"), pool: 10, **(kind == "mariadb" ? {reconnect: true} : {})}
   end
 
   def setup
@@ -34,6 +37,7 @@ module Fencing
     @seat = @seats.create!
   end
 
+  def postgresql? = kind.start_with?("postgresql")
   def connection = @seats.connection
   def holder(token, keys = [name], remaining: 60) = Holder.new(keys, token, remaining)
   def guard(holder) = @seats.transaction { Fence.guard(holder, connection: connection) }
@@ -75,6 +79,10 @@ module Fencing
     assert_raises(Ticketing::InvalidInput) { Fence.guard(holder(1), @seat) }
     [nil, 0, 2**63].each { |token| assert_raises(Ticketing::InvalidInput) { guard(holder(token)) } }
     assert_raises(Fence::Expired) { guard(holder(1, remaining: 0)) }
+    assert_raises(Ticketing::InvalidInput) { @seats.transaction { Fence.guard(holder(1), connection: connection.raw_connection) } }
+    other = @seats.connection_pool.checkout
+    assert_raises(Ticketing::InvalidInput) { other.transaction { Fence.guard(holder(1), @seat, connection: other) } }
+    @seats.connection_pool.checkin(other)
     @seat.sold_to = "unsaved"
     assert_raises(Ticketing::InvalidInput) { @seats.transaction { Fence.guard(holder(1), @seat) } }
   end
@@ -89,8 +97,75 @@ module Fencing
     end
   end
 
+  # Statements that end or fail a transaction without ActiveRecord's knowledge.
+  def endings
+    return ["COMMIT", "ROLLBACK", "SELECT 1 / 0"] if postgresql?
+    return ["COMMIT", "ROLLBACK", "INSERT OR ROLLBACK INTO seats (id) VALUES (#{@seat.id})"] if kind == "sqlite"
+
+    ["COMMIT", "ROLLBACK", "DROP TABLE IF EXISTS nothing"]
+  end
+
+  def swallow
+    yield
+  rescue ActiveRecord::ActiveRecordError, Fence::TransactionLost
+    nil
+  end
+
+  def sell = @seats.where(id: @seat.id).update_all(sold_to: "unfenced")
+
+  def test_only_the_fenced_transaction_commits
+    endings.product([false, true]).each do |ending, nested|
+      assert_raises(Fence::TransactionLost, ending) do
+        @seats.transaction do
+          @seats.transaction(requires_new: nested) { guard(holder(1)) }
+          swallow { connection.execute(ending) }
+          swallow { connection.execute("BEGIN") } if postgresql? || kind == "sqlite" # MySQL's fence needs none to roll back
+          swallow { sell }
+        end
+      end
+      assert_nil @seat.reload.sold_to, ending
+    end
+  end
+
+  def test_a_transaction_that_has_ended_cannot_be_fenced
+    endings.each do |ending|
+      @seats.transaction do
+        swallow { connection.execute(ending) }
+        assert_raises(Fence::TransactionLost, ending) { guard(holder(1)) }
+        raise ActiveRecord::Rollback
+      end
+    end
+  end
+
+  def test_savepoints
+    @seats.transaction do
+      @seats.transaction(requires_new: true) do
+        guard(holder(9))
+        raise ActiveRecord::Rollback
+      end
+      guard(holder(1))
+      @seats.transaction(requires_new: true) { sell }
+    end
+    assert_equal "unfenced", @seat.reload.sold_to
+    assert_raises(Fence::TransactionLost) do
+      @seats.transaction do
+        connection.create_savepoint("earlier")
+        guard(holder(2))
+        connection.rollback_to_savepoint("earlier")
+      end
+    end
+  end
+
   # For databases with a server.
   module Concurrent
+    # Settings that must not defeat the fence's idle limit.
+    LAX_SETTINGS = {
+      "postgresql" => ["statement_timeout = '1h'"],
+      "postgresql18" => ["transaction_timeout = '1h'"],
+      "mariadb" => ["wait_timeout = 3600", "idle_transaction_timeout = 3600", "idle_write_transaction_timeout = 3600"],
+      "mysql" => ["wait_timeout = 3600"]
+    }.freeze
+
     def test_an_outer_transaction_with_an_older_snapshot_sees_the_sale
       @seats.transaction do
         @seats.count
@@ -109,12 +184,46 @@ module Fencing
       assert_equal [true, false], [sold, second.value]
     end
 
-    def test_a_frozen_holder_does_not_block_its_successor
-      assert_raises(ActiveRecord::ActiveRecordError) do
-        buy(holder(1, remaining: 1), "frozen") { elsewhere { buy(holder(2), "successor") }.join }
+    def test_no_reconnect_inside_a_fenced_transaction
+      [-> { sell }, -> { connection.verify! }].each do |recovery|
+        assert_raises(Fence::TransactionLost, ActiveRecord::ActiveRecordError) do
+          @seats.transaction do
+            guard(holder(1))
+            kill_connection
+            swallow(&recovery)
+            swallow { sell }
+          end
+        end
+        connection.verify!
+        assert_nil @seat.reload.sold_to
       end
-      connection.verify!
-      assert_equal "successor", @seat.reload.sold_to
+    end
+
+    def kill_connection
+      id = connection.select_value(postgresql? ? "SELECT pg_backend_pid()" : "SELECT CONNECTION_ID()")
+      elsewhere { _1.execute(postgresql? ? "SELECT pg_terminate_backend(#{id}, 60000)" : "KILL #{id}") }.join
+    end
+
+    # Each case waits for a lease, so they run concurrently.
+    def test_a_frozen_holder_is_aborted_and_a_busy_one_is_not
+      cases = LAX_SETTINGS.fetch(kind).map { |setting| elsewhere { freeze_with(setting) } }
+      cases << elsewhere { buy(holder(1, remaining: 1.9), "busy") { connection.execute("SELECT pg_sleep(2.1)") } } if postgresql?
+      cases.each { |thread| assert thread.value }
+    end
+
+    # The successor runs inside the frozen holder's transaction, so it passes only if the database aborts that one.
+    def freeze_with(setting)
+      connection.execute("SET #{setting}")
+      keys = [setting[/\w+/]]
+      guard(holder(1, keys)) # InnoDB may deadlock the waiters for adjacent new rows that roll back
+      passed = false
+      assert_raises(Fence::TransactionLost, ActiveRecord::ActiveRecordError) do
+        @seats.transaction do
+          guard(holder(1, keys, remaining: 1.9))
+          passed = elsewhere { guard(holder(2, keys)) }.join(30)
+        end
+      end
+      passed
     end
 
     def test_the_time_limit_is_never_loosened_and_ends_with_the_transaction
@@ -126,6 +235,7 @@ module Fencing
           raise ActiveRecord::Rollback if rollback
         end
         assert_equal before, idle_limit
+        assert_equal 1, connection.select_value("SELECT @@autocommit") unless postgresql?
       end
     end
 
@@ -142,7 +252,35 @@ module Fencing
     end
 
     def idle_limit
-      connection.select_value(kind == "postgresql" ? "SHOW idle_in_transaction_session_timeout" : "SELECT @@wait_timeout").to_i
+      connection.select_value(postgresql? ? "SHOW idle_in_transaction_session_timeout" : "SELECT @@wait_timeout").to_i
+    end
+  end
+
+  module MariaDB
+    def test_innodb_snapshot_isolation
+      connection.execute("SET GLOBAL innodb_snapshot_isolation = ON")
+      @seats.connection_pool.disconnect!
+      %i[test_an_outer_transaction_with_an_older_snapshot_sees_the_sale test_without_records_an_older_snapshot_is_an_error
+         test_a_late_commit_is_seen_at_the_first_sale_of_a_process].each do |test|
+        connection.execute("DELETE FROM ticketing_fence")
+        @seat = @seats.create!
+        send(test)
+      end
+      assert_equal 1, connection.select_value("SELECT @@innodb_snapshot_isolation")
+    ensure
+      connection.execute("SET GLOBAL innodb_snapshot_isolation = OFF")
+      @seats.connection_pool.disconnect!
+    end
+
+    # ActiveRecord assumes that the database has rolled back, although the deadlock may have been on another connection.
+    def test_a_deadlock_elsewhere_commits_nothing
+      assert_raises(ActiveRecord::Deadlocked) do
+        buy(holder(1), "first") do
+          sell
+          raise ActiveRecord::Deadlocked
+        end
+      end
+      assert_nil @seat.reload.sold_to
     end
   end
 
@@ -150,6 +288,7 @@ module Fencing
     const_set("#{kind.capitalize}Test", Class.new(Minitest::Test) do
       include Fencing
       include Concurrent unless kind == "sqlite"
+      include MariaDB if kind == "mariadb"
       define_method(:kind) { kind }
     end)
   end

@@ -14,6 +14,9 @@ module Ticketing
   # The fence waits for the previous holder's transaction, then locks and reloads the records that it is given. Pass every record
   # that the decision depends on: on MySQL and MariaDB, a plain read can come from a snapshot that predates that holder's commit.
   #
+  # The transaction then commits only if it is still the fenced one, and raises TransactionLost otherwise. A nested transaction that
+  # rolls back takes its fence with it.
+  #
   # PostgreSQL, MySQL and MariaDB abort the transaction once it has been idle for as long as the lease had left, so that a frozen
   # holder cannot block its successors. SQLite cannot: successors fail after their +timeout+ until the frozen process ends.
   module Fence
@@ -25,6 +28,8 @@ module Ticketing
     class Expired < Stale; end
     # No records were given, and the transaction's snapshot hides the last fenced commit. Retry the outermost transaction.
     class OutdatedSnapshot < Error; end
+    # The fenced transaction ended or failed before its commit, for example through DDL, a rescued error or a lost connection.
+    class TransactionLost < Error; end
 
     # The tokens that fit the table.
     TOKENS = (1...(2**63))
@@ -55,16 +60,16 @@ module Ticketing
 
       def check(holder, records, connection, once:)
         connection ||= (records.first&.class || ActiveRecord::Base).connection
-        validate(holder, records, connection)
         table = Table.for(connection)
-        connection.uncached do
-          stored = lock(table, holder)
-          stored.each { |key, token| compare(key, holder.token, token, once) }
-          require_snapshot(table, stored.keys) if records.empty?
-          stored.each { |key, token| token == holder.token ? table.repeat(key) : table.store(key, holder.token) }
+        validate(holder, records, connection)
+        scope = Scope.current(connection)
+        table.require_transaction
+        table.without_snapshot_isolation do
+          connection.uncached { record_token(table, holder, once: once, check_snapshot: records.empty?) }
+          scope.mark
+          connection.clear_query_cache
+          records.each { |record| record.reload(lock: true) }
         end
-        connection.clear_query_cache
-        records.each { |record| record.reload(lock: true) }
         nil
       end
 
@@ -72,6 +77,16 @@ module Ticketing
         raise InvalidInput, "the fence must run inside the transaction that does the work" unless connection.transaction_open?
         raise InvalidInput, "fencing token #{holder.token.inspect} must be within #{TOKENS}" unless TOKENS.cover?(holder.token)
         raise InvalidInput, "the fence reloads its records; change them after it, not before" if records.any?(&:changed?)
+        return if records.all? { |record| record.class.connection.equal?(connection) }
+
+        raise InvalidInput, "the records must use the fenced connection; call the fence once for each database"
+      end
+
+      def record_token(table, holder, once:, check_snapshot:)
+        stored = lock(table, holder)
+        stored.each { |key, token| compare(key, holder.token, token, once) }
+        require_snapshot(table, stored.keys) if check_snapshot
+        stored.each { |key, token| token == holder.token ? table.repeat(key) : table.store(key, holder.token) }
       end
 
       # Returns the stored token of each key. Locking in byte order keeps overlapping sets from deadlocking.
@@ -101,7 +116,9 @@ module Ticketing
       end
 
       def require_snapshot(table, keys)
-        key = keys.find { |candidate| table.outdated?(candidate) } or return
+        key = keys.find { |candidate| table.outdated?(candidate) }
+        return unless key
+
         raise OutdatedSnapshot.new("the transaction's snapshot predates the last commit on #{key.inspect}; retry the transaction, " \
                                    "or pass the records to the fence", key: key)
       end
@@ -109,4 +126,6 @@ module Ticketing
   end
 end
 
+require_relative "fence/no_reconnect"
+require_relative "fence/scope"
 require_relative "fence/table"

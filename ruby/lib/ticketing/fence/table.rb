@@ -6,6 +6,10 @@ module Ticketing
     # model's schema opens a snapshot on MySQL.
     class Table # :nodoc:
       def self.for(connection)
+        unless connection.respond_to?(:current_transaction)
+          raise InvalidInput, "the fence needs an ActiveRecord connection, such as Seat.connection, not #{connection.class}"
+        end
+
         case connection.adapter_name
         when /postg/i then PostgreSQL.new(connection)
         when /mysql|mariadb|trilogy/i then MySQL.new(connection)
@@ -37,7 +41,25 @@ module Ticketing
       # Makes the database abort the transaction after so many idle seconds, unless a stricter limit applies.
       def limit(_seconds); end
 
+      # Undoes what #limit did to the session, once the outermost transaction has ended. +abandoned+ means without a commit.
+      def restore(abandoned:); end
+
+      def without_snapshot_isolation = yield
+
+      # Raises TransactionLost if the database has ended the transaction without ActiveRecord's knowledge.
+      def require_transaction
+        raise TransactionLost, "the transaction ended or failed before the fence; retry it" unless in_transaction?
+      end
+
       private
+
+      def in_transaction?
+        execute("SAVEPOINT ticketing_fence")
+        execute("RELEASE SAVEPOINT ticketing_fence")
+        true
+      rescue ActiveRecord::StatementInvalid
+        false
+      end
 
       def execute(sql) = @connection.execute(sql, "Ticketing::Fence")
       def literal(name) = "x'#{name.unpack1("H*")}'"
@@ -50,18 +72,27 @@ module Ticketing
 
     class SQLite < Table # :nodoc:
       DEFINITION = "(name BLOB PRIMARY KEY, token INTEGER NOT NULL) WITHOUT ROWID"
+
+      private
+
+      # A savepoint would begin a transaction here. BEGIN succeeds only outside one, and ActiveRecord's rollback then ends it.
+      def in_transaction?
+        execute("BEGIN")
+        false
+      rescue ActiveRecord::StatementInvalid
+        true
+      end
     end
 
     class PostgreSQL < Table # :nodoc:
       DEFINITION = "(name bytea PRIMARY KEY, token bigint NOT NULL)"
 
-      # current_setting is NULL for a setting that this version lacks, and 0 means no limit.
+      # A timeout of 0 means no limit.
       def limit(seconds)
         timeout = "'#{(seconds * 1000).ceil}ms'"
         execute(<<~SQL)
-          SELECT set_config(name, #{timeout}, true)
-          FROM unnest(ARRAY['idle_in_transaction_session_timeout', 'statement_timeout', 'transaction_timeout']) AS name
-          WHERE current_setting(name, true)::interval NOT BETWEEN '1ms' AND #{timeout}
+          SELECT set_config('idle_in_transaction_session_timeout', #{timeout}, true)
+          WHERE current_setting('idle_in_transaction_session_timeout')::interval NOT BETWEEN '1ms' AND #{timeout}
         SQL
       end
 
@@ -73,6 +104,8 @@ module Ticketing
     # MySQL and MariaDB. Each key has a second row that counts the transactions which left its token unchanged.
     class MySQL < Table # :nodoc:
       DEFINITION = "(name varbinary(128) PRIMARY KEY, token bigint NOT NULL) ENGINE = InnoDB"
+      # Inside a transaction, these override wait_timeout.
+      MARIADB_TIMEOUTS = %w[idle_transaction_timeout idle_write_transaction_timeout idle_readonly_transaction_timeout].freeze
 
       def lock(key)
         [key, revision(key)].each { |name| insert(name, "ON DUPLICATE KEY UPDATE token = token") }
@@ -82,30 +115,49 @@ module Ticketing
       def repeat(key) = insert(revision(key), "ON DUPLICATE KEY UPDATE token = token + 1")
       def outdated?(key) = [key, revision(key)].any? { |name| read(name) != read(name, "FOR UPDATE") }
 
-      # The setting outlives the transaction, so this object enrols as one of its records in order to restore it.
+      # Also turns autocommit off, so that writes which follow a deadlock or an implicit commit can still be rolled back.
       def limit(seconds)
-        @connection.add_transaction_record(self)
-        execute("SET @ticketing_wait_timeout = COALESCE(@ticketing_wait_timeout, @@wait_timeout), " \
-                "SESSION wait_timeout = CAST(LEAST(@@wait_timeout, #{seconds.ceil}) AS UNSIGNED)")
+        assignments = timeouts.map { |name| lower(name, seconds.ceil) } << lower("autocommit", 0)
+        execute("SET #{assignments.join(", ")}")
       end
 
-      def trigger_transactional_callbacks? = true
-      def before_committed!; end
-      def committed!(**) = restore
-      def rolledback!(**) = restore
+      def restore(abandoned:)
+        execute("ROLLBACK") if abandoned # ActiveRecord skips it after a deadlock, and turning autocommit on commits
+        execute("SET #{[*timeouts, "autocommit"].map { |name| reset(name) }.join(", ")}")
+      rescue ActiveRecord::ActiveRecordError
+        nil # the settings ended with the connection
+      end
+
+      # With this MariaDB setting, a statement opens the snapshot before it waits for a lock, so a successor would fail merely for
+      # having waited at the fence.
+      def without_snapshot_isolation
+        return yield unless snapshot_isolation?
+
+        execute("SET SESSION innodb_snapshot_isolation = OFF")
+        begin
+          yield
+        ensure
+          execute("SET SESSION innodb_snapshot_isolation = ON")
+        end
+      end
 
       private
 
       # 0xFF occurs in no UTF-8 key.
       def revision(key) = "\xFF".b + OpenSSL::Digest::SHA256.digest(key)
 
-      def restore
-        return @connection.add_transaction_record(self) if @connection.transaction_open? # row locks outlive a savepoint
+      def timeouts = @connection.mariadb? ? ["wait_timeout", *MARIADB_TIMEOUTS] : ["wait_timeout"]
 
-        execute("SET SESSION wait_timeout = CAST(COALESCE(@ticketing_wait_timeout, @@wait_timeout) AS UNSIGNED), " \
-                "@ticketing_wait_timeout = NULL")
-      rescue ActiveRecord::ActiveRecordError
-        nil # the setting ended with the connection
+      # A user variable keeps the previous value. Without "+ 0", MariaDB would read autocommit as the text ON.
+      def previous(name) = "COALESCE(@ticketing_#{name}, @@#{name} + 0)"
+      def lower(name, value) = "@ticketing_#{name} = #{previous(name)}, SESSION #{name} = CAST(LEAST(@@#{name}, #{value}) AS UNSIGNED)"
+      def reset(name) = "SESSION #{name} = CAST(#{previous(name)} AS UNSIGNED), @ticketing_#{name} = NULL"
+
+      def snapshot_isolation?
+        return false unless @connection.mariadb?
+
+        setting = @connection.uncached { @connection.select_rows("SHOW VARIABLES LIKE 'innodb_snapshot_isolation'", "Ticketing::Fence") }
+        setting.dig(0, 1) == "ON"
       end
     end
   end

@@ -1,0 +1,50 @@
+# frozen_string_literal: true
+
+module Ticketing
+  module Fence
+    # Extends an ActiveRecord adapter. After a reconnect inside a fenced transaction, each write would commit by itself.
+    module NoReconnect # :nodoc:
+      # With <tt>reconnect: true</tt> in database.yml, mysql2 reconnects in a ping, and in the statement after a failed one. That
+      # cannot be turned off on an open connection.
+      module Mysql2Driver
+        attr_writer :ticketing_driver
+
+        def active?
+          return super unless ticketing_fenced?
+
+          execute("DO 1", "Ticketing::Fence")
+          true
+        rescue ActiveRecord::ActiveRecordError
+          false
+        end
+
+        private
+
+        def translate_exception(exception, **)
+          @ticketing_driver.close if ticketing_fenced? && exception.is_a?(Mysql2::Error::ConnectionError)
+          super
+        end
+      end
+
+      # Prevents reconnects until the transaction ends.
+      def self.apply(connection)
+        connection.extend(self).ticketing_fenced = true
+        return unless connection.adapter_name == "Mysql2" && connection.pool.db_config.configuration_hash[:reconnect]
+
+        driver = connection.raw_connection
+        connection.extend(Mysql2Driver).ticketing_driver = driver
+      end
+
+      attr_writer :ticketing_fenced
+
+      def ticketing_fenced? = @ticketing_fenced && transaction_open?
+
+      def reconnect!(...)
+        raise TransactionLost, "cannot reconnect inside a fenced transaction; retry it" if ticketing_fenced?
+
+        @ticketing_fenced = false
+        super
+      end
+    end
+  end
+end

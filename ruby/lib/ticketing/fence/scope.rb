@@ -1,0 +1,75 @@
+# frozen_string_literal: true
+
+require "securerandom"
+
+module Ticketing
+  module Fence
+    # What the fence has to do when one ActiveRecord transaction or savepoint ends.
+    #
+    # A savepoint ends with its transaction, however that ends. The scope sets one after each fence and releases it just before
+    # the commit, which proves that the transaction is still the fenced one.
+    class Scope # :nodoc:
+      # Extends ActiveRecord's transaction object. Its callbacks would not do: they skip the commit of a nested transaction.
+      module Ending
+        attr_accessor :ticketing_fence
+
+        def commit
+          ticketing_fence.verify
+          super
+          ticketing_fence.committed
+        end
+
+        def rollback_records
+          ticketing_fence.rolled_back
+          super
+        end
+      end
+
+      # Returns the scope of the connection's innermost transaction.
+      def self.current(connection)
+        transaction = connection.current_transaction.extend(Ending)
+        transaction.ticketing_fence ||= new(connection)
+      end
+
+      def initialize(connection)
+        @connection = connection
+        @savepoints = []
+        NoReconnect.apply(connection)
+      end
+
+      # Notes that the fence has passed.
+      def mark
+        savepoint = "ticketing_fence_#{SecureRandom.hex(8)}"
+        @connection.execute("SAVEPOINT #{savepoint}", "Ticketing::Fence")
+        @savepoints << savepoint
+      end
+
+      def verify
+        @savepoints.reverse_each { |savepoint| @connection.execute("RELEASE SAVEPOINT #{savepoint}", "Ticketing::Fence") }
+      rescue ActiveRecord::ActiveRecordError
+        raise TransactionLost, "the fenced transaction did not last until its commit: a COMMIT, a ROLLBACK, DDL, a rescued " \
+                               "error or a lost connection ended it"
+      end
+
+      def committed
+        return finish unless @connection.transaction_open?
+
+        parent = Scope.current(@connection)
+        parent.mark unless @savepoints.empty?
+      end
+
+      def rolled_back
+        return finish(abandoned: true) unless @connection.transaction_open?
+
+        Scope.current(@connection) # the parent restores the session, because MySQL's row locks outlive a savepoint
+      end
+
+      private
+
+      def finish(abandoned: false)
+        @connection.ticketing_fenced = false
+        Table.for(@connection).restore(abandoned: abandoned)
+      end
+    end
+  end
+end
