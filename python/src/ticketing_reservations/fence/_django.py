@@ -1,0 +1,58 @@
+"""The fence in Django's transactions. Imported only by programs that have loaded Django."""
+
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from typing import Any
+
+from django.conf import settings
+from django.db import connections, transaction
+
+from .._errors import InvalidError
+from ._target import Target, clean_up, run
+
+
+def owner_of(driver: object) -> object | None:
+    """Return the Django connection of this thread that wraps a driver's connection, if any."""
+    if not settings.configured:
+        return None
+    return next((wrapper for wrapper in connections.all() if wrapper.connection is driver), None)
+
+
+class DjangoTarget(Target):
+    def __init__(self, connection: Any) -> None:
+        self._connection = connection
+
+    @property
+    def driver(self) -> Any:
+        self._connection.ensure_connection()
+        return self._connection.connection
+
+    def run(self, statement: str) -> Any:
+        return run(self._connection, statement)
+
+    @contextmanager
+    def transaction(self, cleanup: str | None) -> Iterator[None]:
+        with ExitStack() as restore, ExitStack() as stack:
+            restore.callback(clean_up, self.driver, cleanup)
+            if not self._connection.in_atomic_block and not self._connection.get_autocommit():
+                stack.enter_context(self._manual_transaction())
+            try:
+                stack.enter_context(transaction.atomic(using=self._connection.alias, durable=True))
+            except RuntimeError as error:
+                raise InvalidError(
+                    "transaction() cannot commit inside atomic() or with ATOMIC_REQUESTS; call guard() there"
+                ) from error
+            # The application's on_commit hooks must not run under the fence's idle limit.
+            self._connection.on_commit(restore.close)
+            yield
+
+    @contextmanager
+    def _manual_transaction(self) -> Iterator[None]:
+        """With AUTOCOMMIT off, atomic() is only a savepoint."""
+        try:
+            yield
+            self._connection.commit()
+        except BaseException:
+            with suppress(Exception):  # the server may have closed the connection
+                self._connection.rollback()
+            raise

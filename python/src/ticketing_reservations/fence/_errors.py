@@ -1,0 +1,23 @@
+"""The fence's exceptions."""
+
+from .._errors import TicketingError
+
+
+class StaleError(TicketingError):
+    """A later holder has passed the fence."""
+
+
+class RepeatedError(StaleError):
+    """With `once`: this holder has already committed a transaction."""
+
+
+class ExpiredError(StaleError):
+    """The holder has no lease left."""
+
+
+class SnapshotError(TicketingError):
+    """On MySQL and MariaDB, the transaction's snapshot hides a fenced commit. Roll back and retry."""
+
+
+class TransactionLostError(TicketingError):
+    """The fenced transaction ended or failed inside the block. What the block did not commit itself is rolled back."""

@@ -1,0 +1,132 @@
+"""The fence in SQLAlchemy's transactions. Imported only by programs that have loaded SQLAlchemy."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from typing import Any
+
+from sqlalchemy import Connection, Pool, event
+from sqlalchemy.orm import Session, scoped_session
+from sqlalchemy.orm.session import _sessions
+
+from .._errors import InvalidError
+from ._errors import TransactionLostError
+from ._target import Target, clean_up
+
+_CLEANUP = "ticketing_fence_cleanup"  # a key in the info of a pooled connection
+_EARLY_COMMIT = "the block must not commit; the fence commits when the block ends"
+
+
+def target_for(source: object) -> Target | None:
+    """Return the target for a session or connection, and None for other objects."""
+    if isinstance(source, scoped_session):
+        return _SessionTarget(source())
+    if isinstance(source, Session):
+        return _SessionTarget(source)
+    if isinstance(source, Connection):
+        reject_if_in_session(source.connection.driver_connection)
+        return _ConnectionTarget(source)
+    return None
+
+
+def reject_if_in_session(driver: object) -> None:
+    """A session would flush after the fenced transaction, and answer queries from rows that it read before."""
+    for reference in _sessions.valuerefs():
+        session = reference()
+        if session is not None and any(_wraps(connection, driver) for connection in _connections_of(session)):
+            raise InvalidError("this connection belongs to a SQLAlchemy session; pass the session itself to the fence")
+
+
+def _connections_of(session: Session) -> set[Connection]:
+    transaction = session.get_transaction()
+    if transaction is None:
+        return set()
+    entries = list(transaction._connections.values())  # a copy, because the session may belong to another thread
+    return {entry[0] for entry in entries}
+
+
+def _wraps(connection: Connection, driver: object) -> bool:
+    pooled = connection._dbapi_connection  # the public property would reconnect
+    return getattr(pooled, "driver_connection", None) is driver
+
+
+@event.listens_for(Pool, "checkin")
+def _clean_up(dbapi_connection: Any, pooled: Any) -> None:
+    """A session returns its connection as it commits, so the pool's event is the last chance to restore settings."""
+    if dbapi_connection is not None:
+        clean_up(dbapi_connection, pooled.info.pop(_CLEANUP, None))
+
+
+class _ConnectionTarget(Target):
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+        self._owner: Connection | Session = connection
+
+    @property
+    def driver(self) -> Any:
+        return self._connection.connection.driver_connection
+
+    def run(self, statement: str) -> Any:
+        result = self._connection.exec_driver_sql(statement)
+        return result.scalar() if result.returns_rows else None
+
+    @contextmanager
+    def transaction(self, cleanup: str | None) -> Iterator[None]:
+        if self._owner.in_nested_transaction():
+            raise InvalidError("transaction() cannot commit inside begin_nested(); call guard() there")
+        pooled = self._connection.connection
+        pooled.info[_CLEANUP] = cleanup
+        try:
+            with self._commits_rejected():
+                yield
+            self._owner.commit()
+        except BaseException:
+            with suppress(Exception):  # the server may have closed the connection
+                self._owner.rollback()
+            raise
+        finally:
+            _clean_up(pooled.dbapi_connection, pooled)
+
+    @contextmanager
+    def _commits_rejected(self) -> Iterator[None]:
+        def reject(connection: Connection) -> None:
+            connection.connection.rollback()  # SQLAlchemy sends no ROLLBACK after a failed commit
+            raise TransactionLostError(_EARLY_COMMIT)
+
+        with _listening(self._connection, "commit", reject):
+            yield
+
+
+class _SessionTarget(_ConnectionTarget):
+    def __init__(self, session: Session) -> None:
+        modified = any(session.is_modified(instance) for instance in session.dirty)
+        if modified or session.new or session.deleted:
+            raise InvalidError("the session has pending changes; read and change objects after the fence, not before")
+        super().__init__(session.connection())
+        self._owner = session
+        self._session = session
+
+    def expire(self) -> None:
+        self._session.expire_all()
+
+    def flush(self) -> None:
+        self._session.flush()
+        if len(_connections_of(self._session)) > 1:
+            raise InvalidError("the session uses several binds, and the fence protects only the default one")
+
+    @contextmanager
+    def _commits_rejected(self) -> Iterator[None]:
+        def reject(session: Session) -> None:
+            if not session.in_nested_transaction():
+                raise TransactionLostError(_EARLY_COMMIT)
+
+        with _listening(self._session, "before_commit", reject):
+            yield
+
+
+@contextmanager
+def _listening(source: object, name: str, listener: Any) -> Iterator[None]:
+    event.listen(source, name, listener)
+    try:
+        yield
+    finally:
+        event.remove(source, name, listener)

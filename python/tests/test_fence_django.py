@@ -1,0 +1,106 @@
+"""The fence in Django's transactions."""
+
+from contextlib import suppress
+from urllib.parse import urlsplit
+
+import databases
+import django
+import pymysql
+import pytest
+from databases import DIALECTS, address, execute, holder, idle_limit_query, mysql_options, on, run
+from django.conf import settings
+from django.db import IntegrityError, connections, models, transaction
+
+from ticketing_reservations import InvalidError, fence
+
+pymysql.install_as_MySQLdb()
+settings.configure(
+    DATABASES={
+        "default": {},
+        "postgresql18": {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres", "USER": "postgres"},
+        "mariadb": {"ENGINE": "django.db.backends.mysql"},
+        "sqlite": {"ENGINE": "django.db.backends.sqlite3"},
+    }
+)
+django.setup()
+pytestmark = on("postgresql18", "mariadb", "sqlite")
+
+
+class Seat(models.Model):
+    buyer = models.TextField(null=True)
+
+    class Meta:
+        app_label = "shop"
+        db_table = "seats"
+
+
+@pytest.fixture
+def connection(kind):
+    databases.reset(kind)
+    connection = connections[kind]
+    if kind == "sqlite":
+        connection.settings_dict.update(NAME=address(kind))
+    elif kind == "mariadb":
+        connection.settings_dict.update(OPTIONS=mysql_options(kind))
+    else:
+        connection.settings_dict.update(HOST="127.0.0.1", PORT=urlsplit(address(kind)).port)
+    connection.ensure_connection()
+    yield connection
+    connection.close()
+
+
+def sold(kind):
+    return execute(kind, "SELECT count(buyer) FROM seats")
+
+
+@pytest.mark.parametrize("given", ["wrapper", "driver", "wrapper without autocommit"])
+def test_nested_atomic_does_not_commit(kind, connection, given):
+    connection.set_autocommit(given != "wrapper without autocommit")
+    source = connection.connection if given == "driver" else connection
+    with DIALECTS[kind].transaction(source, holder(2)):
+        Seat.objects.using(kind).get_or_create(id=2, buyer="ada")
+        assert sold(kind) == 0
+    assert sold(kind) == 1
+    with pytest.raises(fence.StaleError), DIALECTS[kind].transaction(source, holder(1)):
+        pytest.fail("the block ran")
+
+
+def test_swallowed_error(kind, connection):
+    seats = Seat.objects.using(kind)
+    with pytest.raises(fence.TransactionLostError), DIALECTS[kind].transaction(connection, holder(1)):
+        seats.update(buyer="ada")
+        with suppress(IntegrityError):
+            seats.create(id=1)
+    assert sold(kind) == 0
+    with DIALECTS[kind].transaction(connection, holder(1)):
+        seats.update(buyer="ada")
+        with suppress(IntegrityError), transaction.atomic(kind):
+            seats.create(id=1)
+    assert sold(kind) == 1
+
+
+def test_inside_atomic_only_guard_works(kind, connection):
+    dialect = DIALECTS[kind]
+    with pytest.raises(InvalidError, match="autocommit"):
+        dialect.guard(connection, holder(1))
+    with transaction.atomic(kind):
+        with pytest.raises(InvalidError, match=r"guard\(\)"), dialect.transaction(connection, holder(2)):
+            pytest.fail("the block ran")
+        dialect.guard(connection, holder(2))
+    with pytest.raises(fence.StaleError), transaction.atomic(kind):
+        dialect.guard(connection, holder(1))
+
+
+def test_on_commit_runs_after_the_commit_and_without_the_idle_limit(kind, connection):
+    def observe():
+        return sold(kind), kind == "sqlite" or run(connection, idle_limit_query(kind))
+
+    _, limit = observe()
+    seen = []
+    with DIALECTS[kind].transaction(connection, holder(1)):
+        transaction.on_commit(lambda: seen.append(observe()), using=kind)
+        Seat.objects.using(kind).update(buyer="ada")
+    assert seen == [(1, limit)]
+    with pytest.raises(KeyError), DIALECTS[kind].transaction(connection, holder(1)):
+        raise KeyError
+    assert observe() == (1, limit)
