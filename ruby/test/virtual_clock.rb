@@ -14,7 +14,7 @@ class VirtualClock < ThreadGroup
     @now = 1000.0
     @rate = 1
     @lock = Mutex.new
-    @ticker = Thread.new { loop { sleep(TICK_SECONDS) && @lock.synchronize { @now += @rate * TICK_SECONDS } } } # until #leave
+    @ticker = Thread.new { loop { tick } } # until #leave
     add(Thread.current)
   end
 
@@ -30,6 +30,11 @@ class VirtualClock < ThreadGroup
   def leave
     ThreadGroup::Default.add(Thread.current)
     @ticker.kill.join
+  end
+
+  def tick
+    sleep TICK_SECONDS
+    @lock.synchronize { @now += @rate * TICK_SECONDS }
   end
 
   module Override

@@ -18,12 +18,15 @@ module Ticketing
     # Returns nil unless the text is an address.
     def self.parse(text)
       text = Text.decode(text).downcase.delete_prefix("tcp://").chomp("/")
-      text = "[#{text}]" if text.match?(/\A[\h:]*::[\h:]*\z/) && !text.match?(/\h:\d{4,5}\z/) # that may be a port
+      bare_ipv6 = text.match?(/\A[\h:]*::[\h:]*\z/)
+      may_end_in_port = text.match?(/\h:\d{4,5}\z/)
+      text = "[#{text}]" if bare_ipv6 && !may_end_in_port
       match = HOST_PORT.match(text)
       return if match.nil? || text.match?(/\A\d*\z/)
 
+      host = match[:host].empty? ? "127.0.0.1" : match[:host]
       port = (match[:port] || DEFAULT_PORT).to_i
-      "#{match[:host].empty? ? "127.0.0.1" : match[:host]}:#{port}" if PORTS.cover?(port)
+      "#{host}:#{port}" if PORTS.cover?(port)
     end
 
     def self.problem(text)

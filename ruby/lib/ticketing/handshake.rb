@@ -55,7 +55,8 @@ module Ticketing
     def check_version
       authenticate
       begin
-        wrong_protocol("protocol 0.3 or 0.1") if ask(Frames::VERSION_CHECK).text == "bad_key"
+        reply = ask(Frames::VERSION_CHECK)
+        wrong_protocol("protocol 0.3 or 0.1") if reply.text == "bad_key"
       rescue EOFError, Errno::ECONNRESET
         raise unless @config.strict # which also serves implementations that close without an error frame
       end
@@ -79,16 +80,19 @@ module Ticketing
     def authenticate
       @channel = @dial.call
       @reader = Frames::Reader.new
+      nonce = read_nonce
       @channel.transmit(@config.digest(nonce) << "\n")
     end
 
-    def nonce
+    def read_nonce
       line = "".b
       until line.include?("\n") || line.bytesize > CHALLENGE_BYTES
         line << @channel.receive
         wrong_protocol("protocol 3") if line.start_with?("TCKCLI3")
       end
-      (line[/\Asha256 (.+)\n\z/, 1] if line.bytesize <= CHALLENGE_BYTES) || wrong_protocol("an unknown protocol")
+      nonce = line[/\Asha256 (.+)\n\z/, 1]
+      wrong_protocol("an unknown protocol") if nonce.nil? || line.bytesize > CHALLENGE_BYTES
+      nonce
     rescue Errno::ETIMEDOUT
       raise ConnectionEnded, NO_GREETING
     end

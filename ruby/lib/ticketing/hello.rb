@@ -41,14 +41,20 @@ module Ticketing
     # Whether one token may denote different grants on the two servers. An unknown sequence conflicts only with a volatile one,
     # so that tickets survive a rolling upgrade.
     def conflicts?(other)
-      sequence != other.sequence && (volatile? || other.volatile? || [sequence, other.sequence].none?(0))
+      return false if sequence == other.sequence
+
+      both_known = sequence != 0 && other.sequence != 0
+      both_known || volatile? || other.volatile?
     end
 
     # Whether both servers are known to issue the same sequence.
     def confirms?(other) = sequence != 0 && sequence == other.sequence
 
     # Whether this server may be sent a token that +issuer+ granted.
-    def accepts?(issuer) = !conflicts?(issuer) && !(reported? && sequence.zero?)
+    def accepts?(issuer)
+      awaits_sequence = reported? && sequence.zero?
+      !awaits_sequence && !conflicts?(issuer)
+    end
 
     BASE = new(0)
     # A server that has the extensions but predates the H frame.

@@ -27,7 +27,8 @@ module Ticketing
 
     def add(session)
       # Behind NAT or a port forward, an advertised address can lead to an unrelated server.
-      raise ConnectionEnded, "it is not a member of this cluster" if !listed?(session.address) && session.hello.conflicts?(@hinted_by)
+      unrelated = !listed?(session.address) && session.hello.conflicts?(@hinted_by)
+      raise ConnectionEnded, "it is not a member of this cluster" if unrelated
 
       @sessions << session
       @leader_gone_at = nil if leader?(session) && !session.server.died # a restarted leader may be a follower
@@ -36,15 +37,19 @@ module Ticketing
 
     # Returns whether the session was present.
     def remove(session)
-      return false unless @sessions.delete(session)
+      return false unless @sessions.include?(session)
 
+      @sessions.delete(session)
       @leader_gone_at ||= Clock.now if leader?(session) && !connected?(@leader)
       true
     end
 
     # Stops a disconnected link to a former leader, whose address may be reassigned.
     def prune(link)
-      link.stop if link.address != @hint && @learned.delete(link)
+      return if link.address == @hint
+
+      removed = @learned.delete(link)
+      link.stop if removed
     end
 
     def leader?(session) = session.named?(@leader)
@@ -53,10 +58,15 @@ module Ticketing
     def leader_named(speaker, address)
       changed = @leader != address
       elected = changed && @leader_gone_at
-      @leader = @hint = address
+      @leader = address
+      @hint = address
       @hinted_by = speaker.hello
       @leader_gone_at = nil if changed || listed?(address) || leader?(speaker)
-      listed?(address) ? await_listed(speaker) : learn(address)
+      if listed?(address)
+        await_listed(speaker)
+      else
+        learn(address)
+      end
       promote(elected) if changed || leader?(speaker)
       changed
     end
@@ -64,8 +74,10 @@ module Ticketing
     # The sessions that requests may use. A confirmed leader gets them all on one connection, which keeps them in order.
     def usable
       now = Clock.now
-      @leader = @leader_gone_at = nil if @leader_gone_at && now >= @leader_gone_at + ELECTION_SECONDS
-      leading, others = @sessions.reject { |session| follower?(session, now) }.partition { |session| leader?(session) }
+      election_over = @leader_gone_at && now >= @leader_gone_at + ELECTION_SECONDS
+      @leader = @leader_gone_at = nil if election_over
+      candidates = @sessions.reject { |session| follower?(session, now) }
+      leading, others = candidates.partition { |session| leader?(session) }
       confirmed = (leading.empty? ? others : leading).find { |session| session.hello.leading? }
       return [confirmed] if confirmed
       return leading if leading.any? || dialling_leader?(now)
@@ -79,13 +91,18 @@ module Ticketing
 
     # Whether only a new connection can find the leader, as behind a load balancer with the advertised address unreachable.
     def stranded?
-      !@hint.nil? && usable.empty? && !listed?(@hint) && !connected?(@hint) && @leader_gone_at.nil?
+      return false if @hint.nil?
+
+      sessions = usable # first, because it ends an election that has timed out
+      leader_out_of_reach = !listed?(@hint) && !connected?(@hint)
+      sessions.empty? && leader_out_of_reach && @leader_gone_at.nil?
     end
 
     # An error if every listed address rejects this client, else nil.
     def rejection
       errors = @listed.map(&:failure)
-      errors.first.class.new(errors.first.message) if errors.all? { |error| error.is_a?(AuthFailed) || error.is_a?(WrongProtocol) }
+      all_reject = errors.all? { |error| error.is_a?(AuthFailed) || error.is_a?(WrongProtocol) }
+      errors.first.class.new(errors.first.message) if all_reject
     end
 
     # Why there is no usable connection, for each address.
@@ -110,12 +127,14 @@ module Ticketing
     def follower?(session, now)
       return !session.hello.leading? if session.hello.reported?
 
-      session.server.follower?(now) || (!session.redirected_to.nil? && !listed?(session.redirected_to))
+      redirected_elsewhere = !session.redirected_to.nil? && !listed?(session.redirected_to)
+      session.server.follower?(now) || redirected_elsewhere
     end
 
     def dialling_leader?(now)
-      links.any? { |link| link.address == @leader && link.connecting? } &&
-        (listed?(@leader) || connected?(@leader) || now < @learned_at + DIAL_SECONDS)
+      return false if links.none? { |link| link.address == @leader && link.connecting? }
+
+      listed?(@leader) || connected?(@leader) || now < @learned_at + DIAL_SECONDS
     end
 
     def await_listed(speaker)
@@ -125,7 +144,11 @@ module Ticketing
 
     def promote(elected)
       links.select { |link| link.address == @leader }.each do |link|
-        elected ? link.server.starts : link.server.leads
+        if elected
+          link.server.starts
+        else
+          link.server.leads
+        end
         link.hurry
       end
     end

@@ -28,12 +28,18 @@ module Ticketing
       return if @queued.key?(request)
 
       @queued[request] = true
-      request.is_a?(Cancel) ? @cancels.unshift(request) : lane(request).push(request)
+      if request.is_a?(Cancel)
+        @cancels.unshift(request)
+      else
+        lane(request).push(request)
+      end
     end
 
     # Removes the next request that the window admits, or returns nil.
     def shift
-      next_lane&.shift.tap { |request| @queued.delete(request) }
+      request = next_lane&.shift
+      @queued.delete(request)
+      request
     end
 
     # Puts back a request of which the kernel took no byte.
@@ -45,14 +51,22 @@ module Ticketing
 
     # Counts a frame against the window until #vacate.
     def occupy(request, bytes)
-      return @tokens_in_flight[request.token] = true if request.token
-
-      vacate(request)
-      @bytes += @owners_in_flight[request.owner] = bytes
+      if request.token
+        @tokens_in_flight[request.token] = true
+      else
+        vacate(request)
+        @owners_in_flight[request.owner] = bytes
+        @bytes += bytes
+      end
     end
 
     def vacate(request)
-      request.token ? @tokens_in_flight.delete(request.token) : @bytes -= @owners_in_flight.delete(request.owner) || 0
+      if request.token
+        @tokens_in_flight.delete(request.token)
+      else
+        freed = @owners_in_flight.delete(request.owner)
+        @bytes -= freed if freed
+      end
     end
 
     def ready? = !next_lane.nil?
@@ -61,7 +75,9 @@ module Ticketing
 
     # Removes and returns all unsent requests.
     def drain
-      to_a.tap { [@tokens, @cancels, @acquires, @queued].each(&:clear) }
+      unsent = to_a
+      [@tokens, @cancels, @acquires, @queued].each(&:clear)
+      unsent
     end
 
     private

@@ -25,7 +25,9 @@ module Ticketing
     def self.list(value)
       Array(value).flat_map do |item|
         text = decode(item.to_s).gsub(/(^|\s)#.*/, "").strip
-        text = text[1..-2] if text.match?(/\A\[.*\]\z/m) && !text.match?(/\A\[\h*:\h*:/) # not an IPv6 address
+        bracketed = text.match?(/\A\[.*\]\z/m)
+        ipv6 = text.match?(/\A\[\h*:\h*:/)
+        text = text[1..-2] if bracketed && !ipv6
         text.scan(/[^\s,;"']+/)
       end
     end

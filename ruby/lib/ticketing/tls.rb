@@ -22,7 +22,7 @@ module Ticketing
           context.verify_mode = OpenSSL::SSL::VERIFY_NONE
         else
           context.verify_mode = OpenSSL::SSL::VERIFY_PEER
-          context.cert_store = mode == "system-roots" ? OpenSSL::X509::Store.new.tap(&:set_default_paths) : read(mode)
+          context.cert_store = mode == "system-roots" ? system_roots : read(mode)
         end
         context
       end
@@ -38,12 +38,19 @@ module Ticketing
         MODES.include?(word) ? word : SYNONYMS.fetch(word, text)
       end
 
+      def system_roots
+        store = OpenSSL::X509::Store.new
+        store.set_default_paths
+        store
+      end
+
       def read(path)
         path = File.expand_path(path) if path.start_with?("~/")
         text = Text.decode(File.binread(path))
         store = OpenSSL::X509::Store.new
         store.flags = OpenSSL::X509::V_FLAG_PARTIAL_CHAIN # an intermediate CA is a trust anchor too
-        certificates = text.scan(CERTIFICATE).each { |pem| store.add_cert(OpenSSL::X509::Certificate.new(pem)) }
+        certificates = text.scan(CERTIFICATE)
+        certificates.each { |pem| store.add_cert(OpenSSL::X509::Certificate.new(pem)) }
         store.add_file(path) if certificates.empty? || text.include?("BEGIN TRUSTED CERTIFICATE")
         store
       rescue OpenSSL::OpenSSLError, SystemCallError => error

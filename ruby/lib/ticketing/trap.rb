@@ -17,7 +17,11 @@ module Ticketing
         Thread.current.report_on_exception = false
         yield
       end
-      [*locks, *Thread.current[:ticketing_lock]].none?(&:owned?) && worker.join(WAIT_SECONDS) ? worker.value : :background
+      interrupted_owner = [*locks, *Thread.current[:ticketing_lock]].any?(&:owned?)
+      return :background if interrupted_owner
+
+      finished = worker.join(WAIT_SECONDS)
+      finished ? worker.value : :background
     end
 
     # Adds a lock that this thread is about to take to those that ::escape checks, in place of the previous one.
@@ -26,7 +30,9 @@ module Ticketing
     end
 
     def self.active?
-      Thread.current == Thread.main && Mutex.new.synchronize { false }
+      return false unless Thread.current == Thread.main
+
+      Mutex.new.synchronize { false } # raises in a signal handler
     rescue ThreadError
       true
     end
