@@ -2,7 +2,7 @@
 
 require_relative "scripted"
 
-# The reservation client with scripted HTTP responses, on virtual time.
+# What internal/clientsuite leaves out, with scripted HTTP responses on virtual time.
 class ReservationRetriesTest < Minitest::Test
   include Scripted
   parallelize_me!
@@ -31,47 +31,30 @@ class ReservationRetriesTest < Minitest::Test
     socket.close unless status == :hang
   end
 
-  def client(*addresses) = Ticketing::ReservationClient.new(addresses)
+  def client(*addresses) = Ticketing::ReservationClient.new(addresses, logger: Said.new)
 
   def test_fails_over_with_the_same_id_and_stays_there
     cart = client(serve(:drop), serve([503, {code: "no_leader"}]), serve(HELD, 204)).create(keys: "k")
     assert_equal [2**62 + 1, 1], [cart.token, Array.new(3) { @requests.pop }.uniq.size]
     cart.release
-    assert_equal "DELETE /a?serial=7", @requests.pop
+    assert_match(%r{\ADELETE /[\w-]+\?serial=7\z}, @requests.pop)
   end
 
-  def test_a_lost_response_is_indeterminate
-    call = in_thread { client(serve(*[:drop] * 1000)).create(keys: "k") }
-    @requests.pop
-    clock.advance(15)
-    assert_raises(Ticketing::Indeterminate) { call.value }
-  end
-
-  def test_follows_the_poll_hint_and_retry_after
-    {WAITING => 45, [429, {code: "busy"}] => 3}.each do |response, seconds|
+  def test_waits_out_the_hint_after_an_early_response_and_retry_after
+    {WAITING => 30, [429, {code: "busy"}] => 3}.each do |response, seconds|
       waiter = client(serve(WAITING, response, HELD)).create(id: "a", keys: "k")
       call = in_thread { waiter.wait(600) }
-      assert_equal ["PUT /a", "POST /a/wait?serial=7&wait=30.0"], [@requests.pop, @requests.pop]
+      assert_equal ["PUT /a", "POST /a/wait?serial=7&wait=30"], [@requests.pop, @requests.pop.delete_suffix(".0")]
       wait_until("pause") { call.backtrace_locations.first.base_label == "sleep" }
-      assert_predicate ends_after(seconds, call), :held?
+      assert_predicate ends_after(seconds, call, slack: 0.2), :held?
       @requests.clear
     end
-  end
-
-  def test_a_long_poll_does_not_use_up_the_lease
-    reply = Queue.new
-    waiter = client(serve(WAITING, [*HELD, reply], HELD)).create(id: "a", keys: "k")
-    call = in_thread { waiter.wait(600) }
-    2.times { @requests.pop }
-    clock.advance(29)
-    reply.close
-    assert_in_delta 30, call.value.remaining
   end
 
   def test_a_renewal_leaves_a_silent_server_before_the_lease_ends
     cart = client(serve(HELD, :hang), serve(HELD)).create(id: "a", keys: "k")
     clock.advance(29.8)
-    assert in_thread { cart.renew }.join(Ticketing.const_get(:Transport)::RESPONSE_SECONDS - 1), "still waiting for the silent server"
+    assert in_thread { cart.renew }.join(Ticketing::Call::RESPONSE_SECONDS - 1), "still waiting for the silent server"
     assert_in_delta 30, cart.remaining
   end
 
@@ -80,5 +63,30 @@ class ReservationRetriesTest < Minitest::Test
     @requests.pop
     call.kill.join
     assert_equal ["PUT /a", "DELETE /a?serial=7"], [@requests.pop, @requests.pop]
+  end
+
+  def test_a_response_that_is_cut_in_its_header_is_retried
+    listener = keep(TCPServer.new("127.0.0.1", 0))
+    in_thread do
+      ["HTTP/1.", "HTTP/1.1 200 OK\r\nDate: Mon"].each do |fragment|
+        socket = keep(listener.accept)
+        socket.gets("\r\n\r\n")
+        socket.write(fragment)
+        socket.close
+      end
+      respond(keep(listener.accept), *HELD)
+    end
+    assert_predicate client(listener.local_address.inspect_sockaddr).find("a"), :held?
+  end
+
+  def test_a_pending_release_spares_a_reservation_that_the_caller_takes_up_again
+    foreign_page = [404, {}]
+    made = client(serve(HELD, foreign_page, foreign_page, HELD, 204))
+    made.hold(id: "a", keys: "k") { nil }
+    assert_equal ["PUT /a", "DELETE /a?serial=7", "DELETE /a?serial=7"], Array.new(3) { @requests.pop }
+    made.create(id: "a", keys: "k")
+    clock.advance(4)
+    wait_until("end of the clean-up") { !Ticketing::Cleanup.busy.key?(made.instance_variable_get(:@cleanup)) }
+    assert_equal ["PUT /a"], Array.new(@requests.size) { @requests.pop }
   end
 end

@@ -72,8 +72,8 @@ class ReservationsTest < Minitest::Test
   def test_hold_renews_and_releases
     clock.stop
     result = client.hold(keys: "a", lease: 600) do |cart|
-      clock.advance(300)
-      wait_until("renewal") { cart.remaining > 500 }
+      clock.advance(11)
+      wait_until("renewal") { cart.remaining > 595 }
       cart.id
     end
     assert_raises(Rejected::NotFound) { client.find(result) }
@@ -84,20 +84,22 @@ class ReservationsTest < Minitest::Test
     losses = Queue.new
     assert_raises(Ticketing::Lost) do
       client.hold(keys: "a", lease: 600) do |cart|
-        client.find(cart.on_lost { losses << _1 }.id).release
+        cart.on_lost { losses << _1 }
+        client.find(cart.id).release
         clock.advance(300)
         assert_equal "a", losses.pop.key
       end
     end
   end
 
-  def test_hold_releases_on_an_error_and_on_cancellation
-    assert_raises(ZeroDivisionError) { client.hold(keys: "a") { 1 / 0 } }
+  def test_hold_releases_on_cancellation
     client.create(keys: "a", lease: 600)
     queued = Queue.new
-    call = in_thread { client.hold(id: "waiter", keys: "a", queue: true, on_position: ->(place) { queued << place }) { flunk } }
+    made = client
+    call = in_thread { made.hold(id: "waiter", keys: "a", queue: true, on_position: ->(place) { queued << place }) { flunk } }
     queued.pop
     call.kill.join
+    made.close
     assert_raises(Rejected::NotFound) { client.find("waiter") }
   end
 
@@ -112,6 +114,19 @@ class ReservationsTest < Minitest::Test
         p cart.renew.state
       end
     RUBY
+  end
+
+  def test_the_exit_waits_for_a_release_in_the_background
+    ruby(<<~RUBY, address)
+      client = Ticketing::ReservationClient.new(ARGV[0], logger: Class.new { def warn(_) = nil }.new)
+      client.hold(keys: "a", lease: 600) do
+        Ticketing::Endpoint.prepend(Module.new do
+          def call(*) = Thread.current == Thread.main ? raise(Ticketing::NotConnected) : sleep(0.2).then { super }
+        end)
+        break
+      end
+    RUBY
+    assert_equal({"a" => :free}, client.lookup("a"))
   end
 
   def test_tls_and_tokens

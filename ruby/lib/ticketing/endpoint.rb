@@ -23,17 +23,25 @@ module Ticketing
     # Returns the response. Raises NotConnected if nothing was sent, and Indeterminate if the request may have taken effect.
     def call(method, path, body, headers, seconds)
       http = idle.pop || connect(seconds)
+      http.open_timeout = [seconds, CONNECT_SECONDS].min # Net::HTTP reopens a connection that has been idle for long
       http.read_timeout = http.write_timeout = seconds
+      body ||= "" if method == "POST" # for its Content-Length, without which proxies respond with 411
       response = http.send_request(method, @uri.path.chomp("/") + path, body, headers)
-    rescue Net::HTTPBadResponse
-      raise ReservationError.new("#{url} does not speak HTTP; use the address of the HTTP_BIND listener", address: url)
+      raise EOFError, "truncated response" if response.body && response.body.bytesize < response.content_length.to_i
+
+      reusable = true
+      response
     rescue *FAILURES => error
       raise if error.instance_of?(::Timeout::Error) # the caller's own Timeout.timeout
 
-      close
-      raise (http ? Indeterminate : NotConnected).new("#{url}: #{error.message}", address: url)
+      close # whatever broke this connection has probably broken the idle ones too
+      raise failure(error, sent: !http.nil?)
     ensure
-      response && idle.size < IDLE_CONNECTIONS ? idle.push(http) : http&.finish
+      if reusable && idle.size < IDLE_CONNECTIONS
+        idle.push(http)
+      else
+        http&.finish
+      end
     end
 
     def close
@@ -41,6 +49,15 @@ module Ticketing
     end
 
     private
+
+    def failure(error, sent:)
+      if error.message.match?(/\Awrong status line: "[^H]/) # a status line that was merely cut begins with H
+        return ReservationError.new("#{url} does not speak HTTP; use the address of the HTTP_BIND listener", address: url)
+      end
+
+      kind = sent ? Indeterminate : NotConnected
+      kind.new("#{url}: #{error.message}", address: url)
+    end
 
     # A forked child must not use its parent's connections, nor shut their TLS sessions down.
     def idle

@@ -10,22 +10,31 @@ module Ticketing
   class Reservation
     # The longest long poll that the server accepts.
     LONGEST_POLL_SECONDS = 30
-    # The poll interval when the server gives no hint.
+    # The shortest long poll, and the poll interval when the server gives no hint.
     DEFAULT_POLL_SECONDS = 1
     # The end of #wait that is left for the last response to arrive.
     REPLY_SECONDS = 0.1
+    # The least time between the starts of two polls.
+    SPACING_SECONDS = 0.1
+    # Bounds how long a forced release goes unnoticed in ReservationClient#hold.
+    RENEW_INTERVAL_SECONDS = 10
+    # The server's defaults.
+    DEFAULT_TIMES = {lease_seconds: 30, idle_seconds: 300, claim_seconds: 30}.freeze # :nodoc:
 
     # The ID that ReservationClient#find takes.
     attr_reader :id
     # Distinguishes this reservation from earlier and later ones with the same ID.
     attr_reader :serial
+    attr_reader :lease_end # :nodoc:
 
-    def initialize(transport, fields, sent_at) # :nodoc:
+    def initialize(transport, call, fields) # :nodoc:
       @transport = transport
+      @path = call.path
+      @times = DEFAULT_TIMES.merge(call.body || {})
       @id, @serial = fields.values_at("id", "serial")
       @watch = Watch.new(self, nil)
       @lease_end = 0
-      update(fields, sent_at)
+      update(fields, call.sent_at)
     end
 
     # +:waiting+, +:offered+ (#poll claims the offer), +:held+, +:released+ or +:lost+.
@@ -63,11 +72,14 @@ module Ticketing
     alias spare remaining # :nodoc:
 
     # Whether the reservation ended, or its lease may have expired, without a #release through this object.
-    def lost? = state == :lost || (state == :held && !held?)
+    def lost?
+      may_have_expired = state == :held && !held?
+      state == :lost || may_have_expired
+    end
 
     # Keeps a waiter alive and claims an offer, waiting up to +wait+ seconds (at most 30) for one. Returns self.
     def poll(wait: 0)
-      call("wait", wait: Terms.duration(:wait, wait, 0..LONGEST_POLL_SECONDS))
+      perform(action("wait", wait: Terms.duration(:wait, wait, 0..LONGEST_POLL_SECONDS)))
     end
 
     # Polls at the advised interval until the reservation is held, also through outages, and returns self. Yields self before
@@ -87,15 +99,16 @@ module Ticketing
     # Renews the lease for +lease+ seconds, by default for its original duration. Never shortens it. Returns self.
     def renew(lease: nil)
       body = {lease_seconds: lease && Terms.duration(:lease, lease, 0..).ceil}.compact
-      call("renew", body: body, fail_over_after: (remaining / 2.0).nonzero?) # the other half is for another address
+      half_of_the_lease = ->(_timeouts) { (remaining / 2.0).nonzero? } # the other half is for another attempt
+      max_pause = (remaining / 3.0).nonzero? || Float::INFINITY
+      perform(action("renew", body: body, slack: half_of_the_lease, max_pause: max_pause, retries: :busy))
     end
 
     # Leaves the queue or releases the keys. Succeeds if the reservation has already ended.
     def release
       Trap.escape do
-        @watch.stop
-        @ended ||= lost? ? :lost : :released
-        @transport.request("DELETE", "/v1/reservations/#{id}", serial: serial)
+        stop
+        @transport.request(Call.new("DELETE", @path, serial: serial, retries: :busy))
       end
       nil
     end
@@ -109,32 +122,59 @@ module Ticketing
     end
 
     def keep_alive(lease) # :nodoc:
-      @watch.renew_below((lease || remaining) * 2 / 3.0)
+      lease ||= remaining
+      @watch.renew_below(lease - [lease / 3.0, RENEW_INTERVAL_SECONDS].min)
       self
+    end
+
+    # Stops renewing and gives the reservation up, without telling the server.
+    def stop # :nodoc:
+      @watch.stop
+      @ended ||= lost? ? :lost : :released
+      nil
     end
 
     def inspect = "#<#{self.class} #{id} #{state}>" # :nodoc:
 
     private
 
-    # Polls once, and returns when the next poll is due. Time spent in the long poll counts towards the advised interval.
+    # Polls once, and returns when the next poll is due.
     def poll_until(deadline)
-      started = Clock.now
-      call("wait", wait: (deadline - started - REPLY_SECONDS).clamp(0, [poll_after, LONGEST_POLL_SECONDS].min), deadline: deadline)
-      # The lease is counted from the start of the long poll, so a second poll gives a tighter bound.
-      call("wait", deadline: deadline) if state == :held && Clock.now > started + REPLY_SECONDS
+      parks = state == :waiting && @outage.nil?
+      interval = parks ? poll_after.clamp(DEFAULT_POLL_SECONDS, LONGEST_POLL_SECONDS) : 0
+      call = waiting_call(deadline, wait: (deadline - Clock.now - REPLY_SECONDS).clamp(0, interval))
+      perform(call)
       @outage = nil
-      [started + poll_after, deadline].min
+      tighten_lease(call.sent_at, deadline) if state == :held
+
+      # A loaded server may respond early. A retry always does, because it has no long poll.
+      rested_at = call.attempts == 1 ? [call.sent_at + interval, Clock.now + poll_after].min : 0
+      [rested_at, call.sent_at + SPACING_SECONDS].max.clamp(..deadline)
     rescue NotConnected, Indeterminate, ReservationError::Busy, ReservationError::Upgrading => error
       @outage = error.message
-      pause = (error.retry_after if error.is_a?(ReservationError)) || DEFAULT_POLL_SECONDS
+      pause = error.is_a?(ReservationError::Upgrading) ? DEFAULT_POLL_SECONDS : SPACING_SECONDS
       [Clock.now + pause, deadline].min
     end
 
-    def call(action, **options)
+    # Returns a poll that is retried soon enough to keep the position and to claim an offer.
+    def waiting_call(deadline, wait: 0, retries: :busy)
+      slack = [Call::RESPONSE_SECONDS, @times[:claim_seconds] / 2.0, @times[:idle_seconds] / 4.0].min
+      doubling = ->(timeouts) { slack * 2**timeouts }
+      action("wait", wait: wait, deadline: deadline, slack: doubling, max_pause: poll_after + slack, retries: retries)
+    end
+
+    # Polls again if a long poll, from whose start the lease is counted, took much of it.
+    def tighten_lease(sent_at, deadline)
+      perform(waiting_call(deadline, retries: :none)) if Clock.now - sent_at > (@lease_end - sent_at) / 10
+    end
+
+    def action(name, **options) = Call.new("POST", "#{@path}/#{name}", expects: Call::RESERVATION, serial: serial, **options)
+
+    def perform(call)
       raise ReservationError::NotFound.new("reservation #{id} has ended", problem: {"code" => "not_found"}) if @ended
 
-      update(*@transport.request("POST", "/v1/reservations/#{id}/#{action}", serial: serial, **options))
+      fields = @transport.request(call)
+      update(fields, call.sent_at)
     rescue ReservationError::NotFound
       @ended ||= :lost
       raise

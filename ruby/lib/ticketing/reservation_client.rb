@@ -1,6 +1,8 @@
 # frozen_string_literal: true
 
 require "securerandom"
+require_relative "cleanup"
+require_relative "scoped_hold"
 require_relative "transport"
 
 module Ticketing
@@ -29,6 +31,7 @@ module Ticketing
       @logger = logger || Kernel
       context = TLS.context(tls) { |warning| @logger.warn("ticketing: #{warning}") }
       @transport = Transport.new(addresses, Text.secret(token), context, Terms.duration(:timeout, timeout, 0.001..))
+      @cleanup = Cleanup.new(@logger)
     end
 
     # Creates a Reservation, held or waiting. Repeating the call with the same +id+ returns the same reservation until it ends.
@@ -41,16 +44,16 @@ module Ticketing
     # [idle]      seconds without a poll after which a waiter is dropped (300)
     # [claim]     seconds for which an offer is kept (30)
     def create(keys: nil, semaphore: nil, id: nil, lease: nil, queue: nil, idle: nil, claim: nil)
-      body = {keys: keys && Terms.keys(keys), semaphore: semaphore && Terms.key(semaphore), queue: queue}.compact
-      {lease: lease, idle: idle, claim: claim}.compact.each do |name, seconds|
-        body[:"#{name}_seconds"] = Terms.duration(name, seconds, 0..).ceil
-      end
-      Reservation.new(@transport, *@transport.request("PUT", path(id || SecureRandom.urlsafe_base64), body: body))
+      body = encode(keys: keys, semaphore: semaphore, lease: lease, queue: queue, idle: idle, claim: claim)
+      call = Call.new("PUT", path(id || SecureRandom.urlsafe_base64), body: body, expects: Call::RESERVATION)
+      reservation = fetch(call)
+      Trap.escape { @cleanup.cancel(call.path) } if id
+      reservation
     end
 
     # Reads a Reservation without side effects. Raises ReservationError::NotFound if it has ended, or has another +serial+.
     def find(id, serial: nil)
-      reservation = Reservation.new(@transport, *@transport.request("GET", path(id)))
+      reservation = fetch(Call.new("GET", path(id), expects: Call::RESERVATION))
       return reservation if serial.nil? || serial.to_s == reservation.serial
 
       raise ReservationError::NotFound.new("reservation #{id} with serial #{serial} has ended", problem: {"code" => "not_found"})
@@ -59,29 +62,28 @@ module Ticketing
     # Creates a reservation, waits up to +wait+ seconds for it, and yields it while renewing its lease. Releases it however the
     # call ends. Returns the value of the block, or raises Lost if the lease was lost before the block returned.
     #
-    # +on_position+ is called with the Reservation before each poll. The other options are those of #create.
-    def hold(wait: Terms::LONG_WAIT_SECONDS.end, on_position: nil, **options)
-      raise InvalidInput, "hold needs a block; use create for a reservation that outlives the call" unless block_given?
+    # +wait+ includes the creation. A release that fails, or that would delay an exception or overrun +wait+, continues in the
+    # background. +on_position+ is called with the Reservation before each poll. The other options are those of #create. Without an
+    # +id+, +idle+ defaults to 6 s and +claim+ to 3 s, and the hold queues again if an outage outlasts them.
+    def hold(wait: Terms::LONG_WAIT_SECONDS.end, on_position: nil, id: nil, **options, &block)
+      raise InvalidInput, "hold needs a block; use create for a reservation that outlives the call" unless block
 
-      scoped(options.merge(id: options[:id] || SecureRandom.urlsafe_base64)) do |reservation|
-        reservation.wait(wait) { on_position&.call(reservation) }.keep_alive(options[:lease]&.to_f)
-        result = yield reservation
-        raise Lost.new("reservation #{reservation.id} was lost while its block ran", key: reservation.key) if reservation.lost?
-
-        result
-      end
+      scope = ScopedHold.new(@transport, @cleanup, id && path(id), encode(**options))
+      scope.run(Terms.duration(:wait, wait, 0..), on_position, &block)
     end
 
     # Maps each key to +:free+, +:held+ or +:queued+. The result may be stale.
     def lookup(keys)
-      Array(keys).map { |key| Terms.key(key) }.uniq.each_slice(LOOKUP_KEYS).with_object({}) do |slice, states|
-        fields, = @transport.request("POST", "/v1/keys/lookup", body: {keys: slice})
+      names = Array(keys).map { |key| Terms.key(key) }
+      names.uniq.each_slice(LOOKUP_KEYS).with_object({}) do |slice, states|
+        fields = @transport.request(Call.new("POST", "/v1/keys/lookup", body: {keys: slice}, expects: ["keys"]))
         states.update(fields["keys"].transform_values(&:to_sym))
       end
     end
 
-    # Closes the idle connections. Reservations are unaffected.
+    # Waits up to 5 s for releases in the background, and closes the idle connections. No other reservation ends.
     def close
+      Trap.escape { @cleanup.drain }
       @transport.close
       nil
     end
@@ -96,21 +98,17 @@ module Ticketing
       "/v1/reservations/#{id}"
     end
 
-    def scoped(options)
-      pid = Process.pid
-      yield reservation = create(**options)
-    rescue Error, ArgumentError => error
-      rejected = reservation.nil? && !error.is_a?(Indeterminate)
-      raise
-    ensure
-      clean_up(reservation, options) if !rejected && pid == Process.pid
+    def encode(keys: nil, semaphore: nil, lease: nil, queue: nil, idle: nil, claim: nil)
+      body = {keys: keys && Terms.keys(keys), semaphore: semaphore && Terms.key(semaphore), queue: queue}.compact
+      {lease: lease, idle: idle, claim: claim}.compact.each do |name, seconds|
+        body[:"#{name}_seconds"] = Terms.duration(name, seconds, 0..).ceil
+      end
+      body
     end
 
-    # An interrupted creation is repeated to learn its serial: deleting by ID alone could end a different reservation.
-    def clean_up(reservation, options)
-      (reservation || create(**options)).release
-    rescue Error => error
-      @logger.warn("ticketing: reservation #{options[:id]} was not released and is left to expire: #{error.message}")
+    def fetch(call)
+      fields = @transport.request(call)
+      Reservation.new(@transport, call, fields)
     end
   end
 end

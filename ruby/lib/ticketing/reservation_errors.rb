@@ -13,11 +13,14 @@ module Ticketing
     attr_reader :keys
     # The operator's reason, such as "sold out", for Closed.
     attr_reader :reason
+    # Why the reservation is gone, for NotFound, or nil if that is unknown.
+    attr_reader :ended
 
     def initialize(message = nil, status: nil, problem: {}, retry_after: nil, address: nil)
       super(message, address: address)
       @status = status
       @code, @reason = problem.values_at("code", "reason")
+      @ended = problem["ended"]&.to_sym
       @keys = Array(problem["keys"])
       @retry_after = retry_after
     end
@@ -51,7 +54,8 @@ module Ticketing
       message = [detail, *fields].join("; ")
       return BY_STATUS[status].new(message, address: address) if BY_STATUS.key?(status)
 
-      BY_CODE.fetch(problem["code"], self).new(message, status: status, problem: problem, retry_after: retry_after, address: address)
+      kind = status == 429 ? Busy : BY_CODE.fetch(problem["code"], self) # a proxy's 429 has no code
+      kind.new(message, status: status, problem: problem, retry_after: retry_after, address: address)
     end
   end
 end

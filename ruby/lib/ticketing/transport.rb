@@ -1,40 +1,49 @@
 # frozen_string_literal: true
 
 require "json"
+require_relative "call"
 require_relative "endpoint"
 
 module Ticketing
-  # Sends JSON requests to the endpoint that responded last, and fails over to the others. Every request must be safe to repeat.
+  # Sends calls to the endpoint that responded last, and fails over to the others.
   class Transport # :nodoc:
-    # A member waits 5 s for a leader before it responds.
-    RESPONSE_SECONDS = 6
     # The pause after every endpoint has failed.
-    RETRY_SECONDS = (0.1..0.3)
-    # A proxy or member could not reach the leader.
-    GATEWAY_STATUSES = [502, 503, 504].freeze
+    RETRY_SECONDS = (0.1..0.2)
+
+    # An attempt that a proxy or member could not get decided.
+    class Undecided < Indeterminate
+      attr_accessor :retry_after
+    end
 
     def initialize(addresses, token, tls, timeout)
       @endpoints = Text.list(addresses).uniq.map { |address| Endpoint.new(address, tls) }
       raise InvalidInput, "no server address given; pass the address of the HTTP_BIND listener" if @endpoints.empty?
-      raise InvalidInput, "the client token must not contain control characters" if token.match?(/[\x00-\x1f]/n)
+      raise InvalidInput, "the token must not contain control characters" if token.match?(/[\x00-\x1f]/n)
 
-      @headers = {"Content-Type" => "application/json", "User-Agent" => "ticketing-ruby/#{VERSION}"}
+      # Without compression, Content-Length reveals a truncated body.
+      @headers = {"Content-Type" => "application/json", "Accept-Encoding" => "identity", "User-Agent" => "ticketing-ruby/#{VERSION}"}
       @headers["Authorization"] = "Bearer #{token}" unless token.empty?
       @timeout = timeout
-      @current = @endpoints.first
+      @current = 0
     end
 
-    # Returns the decoded response and the time at which its request was sent. +wait+ is the duration of a long poll.
-    # +fail_over_after+ shortens the first attempt, in seconds.
-    def request(method, path, body: nil, serial: nil, wait: 0, deadline: nil, fail_over_after: nil)
-      poll_end = Clock.now + wait
-      with_failover([deadline, poll_end + @timeout].compact.min, fail_over_after) do |endpoint, seconds|
-        sent_at = Clock.now
-        left = (poll_end - sent_at).round(3).clamp(0, wait)
-        query = URI.encode_www_form({serial: serial, wait: left.nonzero?}.compact)
-        response = endpoint.call(method, "#{path}?#{query}".chomp("?"), body && JSON.generate(body), @headers,
-                                 [seconds, left + RESPONSE_SECONDS].min)
-        [decode(response, endpoint.url), sent_at]
+    # Retries the call until a server decides it, and returns the fields of the response.
+    def request(call)
+      deadline = [call.deadline, Clock.now + call.wait + @timeout].min
+      failures = []
+      begin
+        attempt(call, deadline)
+      rescue NotConnected, Indeterminate, ReservationError::Busy => error
+        busy = error.is_a?(ReservationError::Busy)
+        raise if busy && call.retries != :busy
+
+        failures << error
+        raise summarize(failures) if call.retries == :none
+
+        round_is_over = busy || (failures.size % @endpoints.size).zero?
+        pause(call, error, deadline) if round_is_over
+        retry if Clock.now < deadline
+        raise summarize(failures)
       end
     end
 
@@ -42,49 +51,85 @@ module Ticketing
       @endpoints.each(&:close)
     end
 
-    # Omits the client token.
+    # Omits the token.
     def inspect
       @endpoints.map(&:url).join(",")
     end
 
     private
 
-    def with_failover(deadline, first_seconds)
-      failures = []
-      @endpoints.rotate(@endpoints.index(@current)).cycle do |endpoint|
-        @current = endpoint
-        left = deadline - Clock.now
-        break unless left.positive?
+    def attempt(call, deadline)
+      index = @current
+      endpoint = @endpoints[index]
+      query = URI.encode_www_form({serial: call.serial, wait: call.wait.round(3).nonzero?}.compact)
+      seconds = [call.seconds, deadline - Clock.now].min.clamp(RETRY_SECONDS.begin..)
+      body = call.body && JSON.generate(call.body)
+      call.start_attempt
+      response = endpoint.call(call.verb, "#{call.path}?#{query}".chomp("?"), body, @headers, seconds)
+      decode(call, response, endpoint.url)
+    rescue NotConnected, Indeterminate => error
+      call.settle_attempt if error.is_a?(NotConnected)
+      call.count_timeout if error.cause.is_a?(::Timeout::Error)
+      @current = (index + 1) % @endpoints.size
+      raise
+    end
 
-        return yield endpoint, [left, (first_seconds if failures.empty?)].compact.min
-      rescue NotConnected, Indeterminate => error
-        failures << error
-        sleep((deadline - Clock.now).clamp(0, rand(RETRY_SECONDS))) if (failures.size % @endpoints.size).zero?
-      end
-      raise summarize(failures)
+    def pause(call, error, deadline)
+      advised = error.respond_to?(:retry_after) ? error.retry_after.to_i : 0
+      seconds = [advised + rand(RETRY_SECONDS), call.max_pause].min
+      return sleep((deadline - Clock.now).clamp(0, seconds)) if advised.zero?
+
+      resume_at = [Clock.now + seconds, deadline].min
+      sleep Clock.nap(resume_at - Clock.now) while Clock.now < resume_at
     end
 
     def summarize(failures)
+      return failures.last if failures.last.is_a?(ReservationError::Busy)
+
       causes = failures.map(&:message).uniq.join("; ")
-      return NotConnected.new("no server was reachable: #{causes}") if failures.none?(Indeterminate)
+      return NotConnected.new("no server was reachable: #{causes}") if failures.all?(NotConnected)
 
       Indeterminate.new("no response before the deadline; outcome unknown, retry with the same ID: #{causes}")
     end
 
-    def decode(response, url)
-      status = response.code.to_i
-      fields = parse(response.body.to_s)
-      return fields if status == 204 || (response.is_a?(Net::HTTPSuccess) && (fields.key?("state") || fields.key?("keys")))
-      if GATEWAY_STATUSES.include?(status) && fields["code"] != "upgrading"
-        raise Indeterminate, "#{url}: #{fields["detail"] || "status #{status}"}"
+    def decode(call, response, url)
+      fields = parse(response, url)
+      retry_after = response["Retry-After"]&.to_i
+      if undecided?(response, fields)
+        error = Undecided.new("#{url}: #{fields["detail"] || "status #{response.code}"}")
+        error.retry_after = retry_after
+        raise error
       end
 
-      raise ReservationError.from(status, fields, response["Retry-After"]&.to_i, url)
+      succeeded = succeeded?(call, response, fields)
+      foreign_success = !succeeded && response.is_a?(Net::HTTPSuccess) # it says nothing about the request
+      call.settle_attempt unless foreign_success
+      raise ReservationError.from(response.code.to_i, fields, retry_after, url) unless succeeded
+
+      fields
     end
 
-    def parse(body)
-      Hash.try_convert(JSON.parse(body)) || {}
+    def undecided?(response, fields)
+      return false if fields["code"] == "upgrading"
+
+      response.is_a?(Net::HTTPServerError) || response.is_a?(Net::HTTPRequestTimeout)
+    end
+
+    def succeeded?(call, response, fields)
+      return response.is_a?(Net::HTTPNoContent) if call.expects.empty?
+
+      response.is_a?(Net::HTTPSuccess) && call.expects.all? { |name| fields.key?(name) }
+    end
+
+    def parse(response, url)
+      return {} if response.is_a?(Net::HTTPNoContent)
+
+      Hash.try_convert(JSON.parse(response.body.to_s)) || {}
     rescue JSON::ParserError
+      # A response that ends with its connection can be cut anywhere, even in its header.
+      cut_in_header = response.is_a?(Net::HTTPSuccess) && response.body.to_s.empty? && response.content_length.nil?
+      raise Indeterminate, "#{url}: truncated response" if cut_in_header || response.content_type.to_s.include?("json")
+
       {}
     end
   end

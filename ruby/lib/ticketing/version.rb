@@ -2,5 +2,5 @@
 
 module Ticketing
   # By the rules of semantic versioning.
-  VERSION = "1.1.0"
+  VERSION = "1.2.0"
 end

@@ -1,0 +1,130 @@
+# frozen_string_literal: true
+
+module Ticketing
+  # Finishes the releases of one ReservationClient that their callers could not wait for.
+  class Cleanup # :nodoc:
+    MAX_JOBS = 10_000
+    MAX_WORKERS = 8
+    # How long closing the client, or else exiting, waits for a release.
+    DRAIN_SECONDS = 5
+    NAP_SECONDS = 0.05
+
+    # The +step+ makes one attempt. It returns the pause before the next, or nil when the job is done.
+    Job = Struct.new(:path, :step, :due, :awaited_until)
+
+    @busy = {}.compare_by_identity
+
+    class << self
+      # The instances that have jobs, as keys.
+      attr_reader :busy
+
+      # Registered late, so that it follows a program that itself runs in an exit handler.
+      def drain_at_exit
+        return if @draining_in == Process.pid
+
+        @draining_in = Process.pid
+        at_exit do
+          deadline = Clock.now + DRAIN_SECONDS
+          busy.dup.each_key { |cleanup| cleanup.drain(deadline) }
+        end
+      end
+    end
+
+    def initialize(logger)
+      @logger = logger
+      @lock = Mutex.new
+      reset
+    end
+
+    # Calls the block after +pause+ seconds, and again for as long as it returns another pause. #drain waits for it if it is +awaited+.
+    def submit(path, pause: 0, awaited: true, &step)
+      job = Job.new(path, step, Clock.now + pause, awaited ? Float::INFINITY : 0)
+      exclusively do
+        return warn("#{path} is left to expire: #{MAX_JOBS} releases are already pending") if @jobs.size >= MAX_JOBS
+
+        @jobs[job] = true
+        Cleanup.busy[self] = true
+        schedule(job)
+        start_worker if @workers < MAX_WORKERS
+      end
+      Cleanup.drain_at_exit
+    end
+
+    # Drops the jobs for a reservation that the caller has taken up again.
+    def cancel(path)
+      exclusively { @jobs.delete_if { |job, _| job.path == path } }
+    end
+
+    # Waits for the releases. Those that outlast the deadline go on in the background.
+    def drain(deadline = Clock.now + DRAIN_SECONDS)
+      jobs = exclusively { @jobs.keys }
+      jobs.each { |job| job.awaited_until = [job.awaited_until, deadline].min }
+      sleep NAP_SECONDS while jobs.any? { |job| @jobs.key?(job) && Clock.now < job.awaited_until }
+    end
+
+    def warn(message)
+      @logger.warn("ticketing: #{message}")
+    end
+
+    private
+
+    def reset
+      @pid = Process.pid
+      @jobs = {}.compare_by_identity
+      @schedule = [] # the jobs that no worker is running, earliest first
+      @workers = 0
+    end
+
+    def exclusively
+      @lock.synchronize do
+        reset unless @pid == Process.pid # a forked child leaves its parent's jobs alone
+        yield
+      end
+    end
+
+    def schedule(job)
+      index = @schedule.bsearch_index { |other| other.due > job.due }
+      @schedule.insert(index || @schedule.size, job)
+    end
+
+    def start_worker
+      Thread.new { Thread.handle_interrupt(Object => :immediate) { work } } # ends when no job is scheduled
+      @workers += 1
+    end
+
+    def work
+      loop do
+        job = exclusively { next_job }
+        case job
+        when :none then break
+        when :later then sleep NAP_SECONDS
+        else advance(job)
+        end
+      end
+    end
+
+    def next_job
+      if @schedule.empty?
+        @workers -= 1
+        Cleanup.busy.delete(self) if @jobs.empty?
+        return :none
+      end
+      @schedule.first.due <= Clock.now ? @schedule.shift : :later
+    end
+
+    def advance(job)
+      pause = job.step.call if @jobs.key?(job)
+    rescue StandardError => error
+      warn("#{job.path} is left to expire: #{error.message}")
+    ensure
+      exclusively do
+        if pause
+          job.due = Clock.now + pause
+          schedule(job)
+        else
+          @jobs.delete(job)
+        end
+      end
+    end
+  end
+end

@@ -1,0 +1,142 @@
+# frozen_string_literal: true
+
+module Ticketing
+  # One call of ReservationClient#hold: creates a reservation, waits for it, and ends it however the call is left.
+  class ScopedHold # :nodoc:
+    # A scoped hold polls continuously, so it needs little of either. Their sum bounds how long dead waiters block a key.
+    SHORT_TIMES = {idle_seconds: 6, claim_seconds: 3}.freeze
+    # Lets a hold with a wait of 0 make one attempt.
+    MIN_CREATION_SECONDS = 1
+    # How long a release may delay a caller that cannot wait.
+    OVERTIME_SECONDS = 0.5
+    # The pause between releases in the background, which doubles.
+    RETRY_SECONDS = (0.1..1.0)
+    # The pauses between the deletions that catch a creation that is still on its way.
+    SWEEP_SECONDS = [1, 2, 4, 8, 16, 32].freeze
+
+    # Without a +path+, the hold uses random IDs.
+    def initialize(transport, cleanup, path, body)
+      @transport = transport
+      @cleanup = cleanup
+      @chosen_path = path
+      @may_requeue = path.nil? && body.fetch(:queue) { body.key?(:semaphore) }
+      @plain_body = body
+      @body = @may_requeue ? SHORT_TIMES.merge(body) : body
+    end
+
+    # Yields the held reservation, and returns the value of the block.
+    def run(wait, on_position)
+      pid = Process.pid
+      deadline = Clock.now + wait
+      acquire(deadline, on_position)
+      @reservation.keep_alive(@body[:lease_seconds]&.to_f)
+      result = yield @reservation
+      raise Lost.new("reservation #{@reservation.id} was lost while its block ran", key: @reservation.key) if @reservation.lost?
+
+      # A block that has outlived the deadline shows that it was meant for the wait alone.
+      release_by = Clock.now < deadline ? deadline + OVERTIME_SECONDS : Float::INFINITY
+      result
+    ensure
+      leave(release_by || (Clock.now + OVERTIME_SECONDS)) if pid == Process.pid
+    end
+
+    private
+
+    def acquire(deadline, on_position)
+      create(deadline)
+      @reservation.wait([deadline - Clock.now, 0].max.round(3)) { on_position&.call(@reservation) }
+    rescue ReservationError::NotFound => error
+      dropped_in_outage = @reservation&.state == :lost && !%i[removed released].include?(error.ended)
+      raise unless @may_requeue && dropped_in_outage
+
+      start_over
+      raise Timeout, "the reservation was not granted in time" if Clock.now >= deadline
+
+      sleep RETRY_SECONDS.begin
+      retry
+    end
+
+    def create(deadline)
+      path = @chosen_path || "/v1/reservations/#{SecureRandom.urlsafe_base64}"
+      @creation = creation(path, deadline: [deadline, Clock.now + MIN_CREATION_SECONDS].max)
+      fields = @transport.request(@creation)
+      @reservation = Reservation.new(@transport, @creation, fields)
+      @cleanup.cancel(path) if @chosen_path
+    rescue InvalidInput
+      raise if @body == @plain_body
+
+      @body = @plain_body # the server's lease limit may be below the short claim time
+      start_over
+      retry
+    rescue Indeterminate => error
+      raise if Clock.now < deadline
+
+      raise Timeout, "the reservation was not granted in time: #{error.message}"
+    end
+
+    # Forgets a random ID, after the server has said that no reservation has it.
+    def start_over
+      sweep(@creation.path) if @creation.in_doubt?
+      @creation = @reservation = nil
+    end
+
+    def creation(path, **options) = Call.new("PUT", path, body: @body, expects: Call::RESERVATION, **options)
+
+    def leave(deadline)
+      return unless @reservation || @creation&.in_doubt?
+
+      begin
+        @reservation&.stop
+        release(deadline: deadline, retries: :busy)
+        released = true
+      rescue Error => error
+        @cleanup.warn("the release of #{@creation.path} is not confirmed: #{error.message}")
+      ensure
+        release_later unless released
+        sweep(@creation.path) if may_be_created_late?
+      end
+    end
+
+    def may_be_created_late? = @chosen_path.nil? && @creation.in_doubt?
+
+    def release(**options)
+      unless may_be_created_late?
+        serial = @reservation&.serial || learn_serial(**options)
+        return unless serial
+      end
+      @transport.request(Call.new("DELETE", @creation.path, serial: serial, **options))
+    end
+
+    # Repeats the creation, because deleting by the caller's ID alone could end a different reservation. Returns nil if there is none.
+    def learn_serial(**options)
+      @learn_serial ||= @transport.request(creation(@creation.path, **options))["serial"]
+    rescue ReservationError::Conflict, ReservationError::Unavailable, ReservationError::UnknownSemaphore, InvalidInput
+      nil
+    end
+
+    def release_later
+      expired_at = Clock.now + Reservation::DEFAULT_TIMES.sum { |name, default| @body.fetch(name, default) }
+      expired_at = [expired_at, @reservation&.lease_end].compact.max
+      pause = RETRY_SECONDS.begin
+      @cleanup.submit(@creation.path) do
+        release(retries: :none)
+        nil
+      rescue Error => error
+        raise if Clock.now >= expired_at
+
+        pause = (2 * pause).clamp(RETRY_SECONDS)
+        error.is_a?(ReservationError) ? [pause, error.retry_after.to_i].max : pause
+      end
+    end
+
+    def sweep(path)
+      first, *pauses = SWEEP_SECONDS
+      @cleanup.submit(path, pause: first, awaited: false) do
+        @transport.request(Call.new("DELETE", path))
+        pauses.shift
+      rescue Error
+        pauses.shift
+      end
+    end
+  end
+end
