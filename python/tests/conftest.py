@@ -2,6 +2,7 @@ import contextlib
 import os
 import socket
 import subprocess
+import sys
 import time
 from pathlib import Path
 
@@ -20,6 +21,27 @@ def free_addresses(count):
     with contextlib.ExitStack() as stack:
         sockets = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
         return [f"127.0.0.1:{s.getsockname()[1]}" for s in sockets]
+
+
+def python(program, *arguments):
+    environment = os.environ | {"PYTHONPATH": str(ROOT / "python/src"), "TOKEN": TOKEN}
+    command = [sys.executable, "-B", "-c", program, *map(str, arguments)]
+    return subprocess.check_output(command, env=environment, text=True, timeout=2 * PATIENCE)
+
+
+def eventually(condition):
+    deadline = time.monotonic() + PATIENCE
+    while not condition():
+        assert time.monotonic() < deadline, "the condition did not come true"
+        time.sleep(0.02)
+
+
+def certificate(directory):
+    """Return the daemon's settings for a self-signed certificate."""
+    command = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=test"
+    command += " -addext subjectAltName=IP:127.0.0.1 -keyout key -out cert"
+    subprocess.run(command.split(), cwd=directory, check=True)
+    return {"TLS_CERT": directory / "cert", "TLS_KEY": directory / "key"}
 
 
 class Node:

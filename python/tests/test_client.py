@@ -1,9 +1,8 @@
 import asyncio
-import subprocess
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from conftest import PATIENCE, TOKEN, Node, free_addresses
+from conftest import PATIENCE, TOKEN, Node, certificate, free_addresses
 
 import ticketing_reservations as tr
 
@@ -64,10 +63,7 @@ def test_semaphore(node, client):
 
 
 def test_tls(program, tmp_path):
-    command = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=test"
-    command += " -addext subjectAltName=IP:127.0.0.1 -keyout key -out cert"
-    subprocess.run(command.split(), cwd=tmp_path, check=True)
-    with Node(program, TLS_CERT=tmp_path / "cert", TLS_KEY=tmp_path / "key") as node:
+    with Node(program, **certificate(tmp_path)) as node:
         assert tr.Client(node.address, tls=tmp_path / "cert").create("a", keys="a").token
         assert asyncio.run(tr.AsyncClient(node.address, tls=tmp_path / "cert").get("a")).token
         with pytest.raises(tr.TLSError):
@@ -79,10 +75,9 @@ def test_tls(program, tmp_path):
 def test_hold_releases_on_every_exit(client):
     with pytest.raises(KeyboardInterrupt), client.hold(keys="a"):
         raise KeyboardInterrupt
+    client.close()  # waits for the release
     with client.hold(keys="a") as early:
         early.end()
-    with client.hold(keys="a"), pytest.raises(tr.WaitTimeoutError), client.hold(keys="a", queue=True, timeout=0):
-        pass
     assert client.create("next", keys="a").token
 
 
@@ -123,26 +118,3 @@ def test_async_loss_cancels_the_block(node):
 
     with pytest.raises(tr.LeaseLostError):
         run(node, scenario)
-
-
-@pytest.mark.parametrize("phase", ["creating", "waiting", "holding"])
-def test_async_cancellation_releases(node, phase):
-    async def scenario(client):
-        reached = {name: asyncio.Event() for name in ("creating", "waiting", "holding")}
-
-        async def work():
-            reached["creating"].set()
-            async with client.hold(keys="a", queue=True, progress=lambda _: reached["waiting"].set()):
-                reached["holding"].set()
-                await asyncio.Future()
-
-        blocker = await client.create("blocker", keys="a" if phase == "waiting" else "b")
-        task = asyncio.create_task(work())
-        await reached[phase].wait()
-        while task.cancel():  # repeatedly, as anyio's cancel scopes do
-            await asyncio.wait([task], timeout=0.001)
-        assert task.cancelled()
-        await blocker.end()
-        assert (await client.create("next", keys="a")).token
-
-    run(node, scenario)

@@ -1,5 +1,7 @@
 """Polling and renewal in virtual time."""
 
+import math
+
 import httpx
 import pytest
 
@@ -46,7 +48,7 @@ def test_wait_follows_the_hint(clock, parks):
         return HELD if len(polls) > 3 else {"serial": "7", "state": "waiting", "poll_after_seconds": 50}
 
     reservation = Client("127.0.0.1:1").ref("a", "7")
-    clock.play(reservation._wait(None, None), respond)
+    clock.play(reservation._wait(math.inf, None), respond)
     assert polls[:4] == [0, 0, 30, 60]
     assert reservation.remaining == pytest.approx(9)
 

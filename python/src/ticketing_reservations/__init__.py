@@ -2,7 +2,7 @@
 
 from . import fence
 from ._async import AsyncClient, AsyncReservation
-from ._core import KeyState, Request, Status, new_id
+from ._core import KeyState, Status
 from ._errors import (
     BusyError,
     ClosedError,
@@ -20,6 +20,7 @@ from ._errors import (
     UnknownSemaphoreError,
     WaitTimeoutError,
 )
+from ._request import Request, new_id
 from ._sync import Client, Reservation
 
 __all__ = [

@@ -1,20 +1,32 @@
 """The asyncio client."""
 
 import asyncio
-import logging
-from collections.abc import AsyncIterator, Awaitable, Iterable, Sequence
+import os
+from collections.abc import AsyncIterator, Iterable, Sequence
 from contextlib import asynccontextmanager
-from typing import Self, Unpack, cast
+from typing import Self, Unpack
 
-import httpx
+import anyio
 
-from ._core import BaseReservation, Duration, KeyState, Progress, Request, Status, lookup, new_id
-from ._errors import TicketingError
-from ._transport import LIMITS, RETRY_FOR_SECONDS, Outcome, Servers, Steps, T, Trust
+from . import _cleanup
+from ._connections import AsyncPool, run_async
+from ._core import (
+    OVERTIME_SECONDS,
+    BaseReservation,
+    KeyState,
+    Progress,
+    Status,
+    deadline_after,
+    is_urgent,
+    lookup,
+    release_time,
+)
+from ._request import Duration, Request, new_id
+from ._transport import RETRY_FOR_SECONDS, Servers, Steps, T, Trust
 
 
 class AsyncClient:
-    """A client for one or more HTTP_BIND addresses, each HOST:PORT or a URL. Use it on one event loop.
+    """A client for one or more HTTP_BIND addresses, each HOST:PORT or a URL. Loops and forks may share it.
 
     `tls` is True for the system roots, the path of a CA file, or an SSLContext. A call keeps retrying for `retry_for`
     seconds while no server responds or there is no leader.
@@ -29,17 +41,25 @@ class AsyncClient:
         retry_for: float = RETRY_FOR_SECONDS,
     ) -> None:
         self._servers = Servers(addresses, token, tls, retry_for)
-        self._pool = httpx.AsyncClient(verify=self._servers.ssl_context, limits=LIMITS, trust_env=False)
+        self._pools: dict[tuple[int, asyncio.AbstractEventLoop], AsyncPool] = {}  # by process ID and loop
 
     async def __aenter__(self) -> Self:
         return self
 
-    async def __aexit__(self, *_: object) -> None:
-        await self.aclose()
+    async def __aexit__(
+        self, _type: object = None, error: BaseException | None = None, _traceback: object = None
+    ) -> None:
+        if is_urgent(error):
+            await self._close_pool()
+        else:
+            await self.aclose()
 
     async def aclose(self) -> None:
-        """Close the connections. This does not end any reservation."""
-        await self._pool.aclose()
+        """Wait up to 5 s for releases in the background, and close the connections. No other reservation ends."""
+        try:
+            await self._run(_cleanup.drain(self._servers), urgent=True)
+        finally:
+            await self._close_pool()
 
     async def create(self, id: str, **request: Unpack[Request]) -> "AsyncReservation":
         """Create a reservation without waiting for the grant. Repeating the call returns the same reservation."""
@@ -50,7 +70,7 @@ class AsyncClient:
     async def get(self, id: str) -> "AsyncReservation":
         """Read a reservation, or raise NotFoundError. This neither keeps a waiter alive nor claims an offer."""
         reservation = self.ref(id)
-        await self._run(reservation._update("GET"))
+        await self._run(reservation._read())
         return reservation
 
     def ref(self, id: str, serial: str | None = None) -> "AsyncReservation":
@@ -65,31 +85,32 @@ class AsyncClient:
     async def hold(
         self, *, timeout: Duration | None = None, progress: Progress | None = None, **request: Unpack[Request]
     ) -> AsyncIterator["AsyncReservation"]:
-        """Create a reservation with a random ID, and hold it as `AsyncReservation.hold` does."""
+        """Create a reservation with a random ID, and hold it as `AsyncReservation.hold` does.
+
+        `timeout` includes the creation. Whatever becomes of its response, no reservation is left behind.
+        """
+        deadline = deadline_after(timeout)
         reservation = self.ref(new_id())
-        try:
-            # An abandoned PUT could arrive after the DELETE that is meant to undo it.
-            await _uninterrupted(self._run(reservation._create(request)))
-        except asyncio.CancelledError:
-            await reservation._end_or_warn()
-            raise
-        async with reservation.hold(timeout=timeout, progress=progress):
+        async with reservation._scope(reservation._acquire(request, deadline, progress), deadline):
             yield reservation
 
-    async def _run(self, steps: Steps[T]) -> T:
-        outcome: Outcome = None
-        while True:
-            try:
-                step = steps.send(outcome)
-            except StopIteration as done:
-                return cast(T, done.value)
-            try:
-                if isinstance(step, httpx.Request):
-                    outcome = await self._pool.send(step)
-                else:
-                    await asyncio.sleep(step)
-            except httpx.RequestError as error:
-                outcome = error
+    def _pool(self) -> AsyncPool:
+        key = os.getpid(), asyncio.get_running_loop()
+        if key not in self._pools:
+            for pid, loop in list(self._pools):
+                if loop.is_closed():
+                    self._pools.pop((pid, loop), None)
+            self._pools[key] = AsyncPool(self._servers)
+        return self._pools[key]
+
+    async def _close_pool(self) -> None:
+        pool = self._pools.pop((os.getpid(), asyncio.get_running_loop()), None)
+        if pool:
+            with anyio.CancelScope(shield=True):
+                await pool.aclose()
+
+    async def _run(self, steps: Steps[T], *, urgent: bool = False) -> T:
+        return await run_async(steps, self._pool, urgent=urgent)
 
 
 class AsyncReservation(BaseReservation):
@@ -106,54 +127,68 @@ class AsyncReservation(BaseReservation):
 
     async def wait(self, timeout: Duration | None = None, *, progress: Progress | None = None) -> None:
         """Wait until held, polling as the server advises. After WaitTimeoutError the position is kept."""
-        await self._run(self._wait(timeout, progress))
+        await self._run(self._wait(deadline_after(timeout), progress))
 
     async def renew(self, lease: Duration | None = None) -> None:
         """Extend the lease to at least `lease` from now, by default that of the original request."""
-        await self._run(self._renew(lease))
+        await self._run(self._renew(lease), urgent=True)
 
     async def end(self) -> None:
-        """Leave the queue or release the keys. This succeeds if the reservation is already gone."""
-        await _uninterrupted(self._run(self._end()))
+        """Leave the queue or release the keys. This succeeds if the reservation is already gone.
+
+        If the task is canceled, the release continues in the background.
+        """
+        try:
+            await self._run(self._end())
+        except asyncio.CancelledError:
+            await self._leave_in_haste()
+            raise
 
     @asynccontextmanager
     async def hold(self, *, timeout: Duration | None = None, progress: Progress | None = None) -> AsyncIterator[Self]:
         """Wait for the grant, renew it in a task during the block, and end the reservation on any exit.
 
-        If the lease is lost, the block is canceled and raises LeaseLostError.
+        If the lease is lost, the block is canceled and raises LeaseLostError. A release that fails, or that would delay
+        an exception or a cancellation or overrun `timeout`, continues in the background.
         """
+        deadline = deadline_after(timeout)
+        async with self._scope(self._wait(deadline, progress), deadline):
+            yield self
+
+    @asynccontextmanager
+    async def _scope(self, grant: Steps[None], deadline: float) -> AsyncIterator[None]:
         try:
-            await self.wait(timeout, progress=progress)
-            async with asyncio.timeout(None) as scope:
-                renewal = asyncio.create_task(self._run(self._keep_alive(lambda: scope.reschedule(0))))
+            await self._run(grant)
+            async with self._renewing():
+                yield
+        except BaseException:
+            await self._leave_in_haste()
+            raise
+        await self._leave(release_time(deadline))
+
+    @asynccontextmanager
+    async def _renewing(self) -> AsyncIterator[None]:
+        try:
+            async with asyncio.timeout(None) as block:
+                steps = self._keep_alive(on_loss=lambda: block.reschedule(0))
+                renewal = asyncio.create_task(self._run(steps, urgent=True))
                 try:
-                    yield self
+                    yield
                 finally:
                     renewal.cancel()
-            self._raise_if_lost()
         except TimeoutError:
             if self._loss:
                 raise self._loss from None
             raise
+        self._raise_if_lost()
+
+    async def _leave(self, within: float) -> None:
+        try:
+            await self._run(self._try_to_end(within))
         finally:
-            await self._end_or_warn()
+            self._clean_up()
 
-    async def _end_or_warn(self) -> None:
-        try:
-            await self.end()
-        except TicketingError as error:  # must not hide the outcome of the block
-            logging.getLogger(__package__).warning("cannot end %r, so it will expire instead: %s", self, error)
-
-
-async def _uninterrupted(operation: Awaitable[None]) -> None:
-    """Run an operation to its end, and only then let a cancellation through."""
-    task = asyncio.ensure_future(operation)
-    cancellation = None
-    while not task.done():
-        try:
-            await asyncio.wait([task])
-        except asyncio.CancelledError as error:
-            cancellation = error
-    if cancellation:
-        raise cancellation from task.exception()
-    task.result()
+    async def _leave_in_haste(self) -> None:
+        # In a canceled scope, anyio would cancel every await of the release.
+        with anyio.CancelScope(shield=True):
+            await self._leave(OVERTIME_SECONDS)

@@ -1,15 +1,17 @@
 """The state and operations of a reservation, shared by the sync and asyncio clients."""
 
 import math
+import os
 import re
-import secrets
+import sys
 import threading
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from dataclasses import dataclass
-from datetime import datetime, timedelta
-from typing import Any, Literal, TypeAlias, TypedDict
-from urllib.parse import urlencode
+from datetime import datetime
+from typing import Any, Literal, TypeAlias
 
+from . import _cleanup, _release
 from ._errors import (
     BusyError,
     IndeterminateError,
@@ -19,31 +21,43 @@ from ._errors import (
     TicketingError,
     WaitTimeoutError,
 )
-from ._transport import RETRY_PAUSE_SECONDS, Servers, Steps, backoff, now
+from ._request import DEFAULT_SECONDS, SCOPED_SECONDS, Duration, Request, encode, key_list, may_queue, new_id, seconds
+from ._transport import ATTEMPT_SECONDS, RETRY_PAUSE_SECONDS, Call, Servers, Steps, backoff, now
 
-MAX_WAIT_SECONDS = 30.0  # the longest poll that a server accepts
-LAST_POLL_SECONDS = 1.0  # how long past a timeout its last poll may take
+MIN_POLL_SECONDS = 1.0
+MAX_POLL_SECONDS = 30.0  # the longest that a server accepts
+CROWD_POLLS_PER_SECOND = 100  # each costs a millisecond or two of CPU time
+MIN_CREATION_SECONDS = 1.0  # lets a hold with a timeout of 0 make one attempt
+OVERTIME_SECONDS = 0.4  # how long past a caller's deadline the last poll may take, and then the release
 MAX_RENEW_INTERVAL_SECONDS = 10.0  # bounds how long a forced release goes unnoticed
 MAX_MARGIN_SECONDS = 1.0  # a lease counts as lost this long, or a tenth of it, before it expires
 MAX_LOOKUP_KEYS = 1000  # per request
 
-Duration: TypeAlias = float | timedelta
 KeyState: TypeAlias = Literal["free", "held", "queued"]
 
+# One lock guards the state of all handles, so that a forked child can replace it: another thread may have held it.
+_lock = threading.Lock()
+_long_polls: set[object] = set()
 
-class Request(TypedDict, total=False):
-    """What to reserve: `keys` (1 to 16, all or none) or one permit of `semaphore`.
 
-    `lease` (30 s) is how long the grant lasts, `idle` (300 s) how long a waiter may go without polling, and `claim`
-    (30 s) how long an offer is kept. `queue` defaults to False for keys and True for a semaphore.
-    """
+def _reset_after_fork() -> None:
+    global _lock
+    _lock = threading.Lock()
+    _long_polls.clear()
 
-    keys: str | Iterable[str]
-    semaphore: str
-    queue: bool
-    lease: Duration
-    idle: Duration
-    claim: Duration
+
+if sys.platform != "win32":
+    import resource
+
+    os.register_at_fork(after_in_child=_reset_after_fork)
+
+
+def _may_long_poll() -> bool:
+    """Long polls may use half of the process's file descriptors. Renewals and the application need the rest."""
+    if sys.platform == "win32":
+        return True
+    limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+    return limit == resource.RLIM_INFINITY or len(_long_polls) < limit // 2
 
 
 @dataclass(frozen=True)
@@ -61,36 +75,34 @@ class Status:
 Progress: TypeAlias = Callable[[Status], None]
 
 
-def new_id() -> str:
-    """Return a random reservation ID."""
-    return secrets.token_urlsafe(18)
+def deadline_after(timeout: Duration | None) -> float:
+    """Return the time at which a timeout that starts now ends."""
+    return math.inf if timeout is None else now() + seconds(timeout)
 
 
-def _seconds(duration: Duration) -> float:
-    return duration.total_seconds() if isinstance(duration, timedelta) else duration
+def release_time(deadline: float) -> float:
+    """Return how long a block that ends normally may wait for its release.
+
+    A block that has outlived the deadline shows that the timeout was meant for the wait alone.
+    """
+    left = deadline - now()
+    return left + OVERTIME_SECONDS if left > 0 else math.inf
 
 
-def _key_list(keys: str | Iterable[str]) -> list[str]:
-    return [keys] if isinstance(keys, str) else list(keys)
-
-
-def _encode(request: Request) -> dict[str, Any]:
-    if unknown := request.keys() - Request.__optional_keys__:
-        raise TypeError(f"unexpected argument {min(unknown)!r}; expected {', '.join(Request.__annotations__)}")
-    body: dict[str, Any] = {name: value for name, value in request.items() if value is not None}
-    if "keys" in body:
-        body["keys"] = _key_list(body["keys"])
-    for name in body.keys() & {"lease", "idle", "claim"}:
-        body[f"{name}_seconds"] = math.ceil(_seconds(body.pop(name)))
-    return body
+def is_urgent(error: BaseException | None) -> bool:
+    """Return whether an exception is a timeout, a cancellation or an interrupt, whose caller cannot wait."""
+    if isinstance(error, Exception):
+        return isinstance(error, TimeoutError)
+    return error is not None
 
 
 def lookup(servers: Servers, keys: Iterable[str]) -> Steps[dict[str, KeyState]]:
     """Look up keys in batches."""
-    names = _key_list(keys)
+    names = key_list(keys)
     states: dict[str, KeyState] = {}
     for start in range(0, len(names), MAX_LOOKUP_KEYS):
-        body, _ = yield from servers.call("POST", "/v1/keys/lookup", {"keys": names[start : start + MAX_LOOKUP_KEYS]})
+        batch = names[start : start + MAX_LOOKUP_KEYS]
+        body = yield from servers.call(Call("POST", "/v1/keys/lookup", {"keys": batch}, expects=["keys"]))
         states.update(body["keys"])
     return states
 
@@ -107,10 +119,12 @@ class BaseReservation:
         self.keys: tuple[str, ...] = ()
         self.token: int | None = None
         self._servers = servers
+        self._terms = DEFAULT_SECONDS
         self._expires = 0.0
+        self._scoped_creation: Call | None = None  # set only under a random ID that nobody else uses
         self._released = False
+        self._release_confirmed = False
         self._loss: LeaseLostError | None = None
-        self._lock = threading.Lock()
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} serial={self.serial} state={self.status.state} keys={self.keys}>"
@@ -120,24 +134,29 @@ class BaseReservation:
         """A lower bound of the remaining lease in seconds, barring a release by another process. 0 unless held."""
         return max(0.0, self._expires - now()) if self.status.state == "held" else 0.0
 
-    def _update(
-        self, method: str, action: str = "", body: object = None, *, wait: float = 0, within: float = math.inf
-    ) -> Steps[None]:
-        query = urlencode({name: value for name, value in [("serial", self.serial), ("wait", round(wait, 3))] if value})
-        path = f"/v1/reservations/{self.id}{action}?{query}".rstrip("?")
+    @property
+    def _path(self) -> str:
+        return f"/v1/reservations/{self.id}"
+
+    def _call(self, method: str, action: str = "", body: object = None, **options: Any) -> Call:
+        return Call(method, self._path + action, body, expects=["serial", "state"], serial=self.serial, **options)
+
+    def _update(self, call: Call) -> Steps[None]:
         try:
-            response, sent = yield from self._servers.call(method, path, body, wait=wait, within=within)
+            response = yield from self._servers.call(call)
         except NotFoundError:
             self._mark_ended()
             raise
-        with self._lock:
+        with _lock:
             # Concurrent responses arrive in any order. A state never goes back, and a lease never shrinks.
-            if self.status.state == "ended" or (self.status.state == "held" and response["state"] != "held"):
+            predates_grant = self.status.state == "held" and response["state"] != "held"
+            if predates_grant or self.status.state == "ended":
                 return
-            self.serial, self.keys = response["serial"], tuple(response.get("keys", ()))
+            self.serial = response["serial"]
+            self.keys = tuple(response.get("keys", ()))
             if response["state"] == "held":
                 self.token = int(response["token"])
-                self._expires = max(self._expires, sent + response.get("expires_in_seconds", 0))
+                self._expires = max(self._expires, call.sent + response.get("expires_in_seconds", 0))
             self.status = Status(
                 state=response["state"],
                 ahead=response.get("ahead"),
@@ -148,25 +167,67 @@ class BaseReservation:
             )
 
     def _mark_ended(self) -> None:
-        with self._lock:
+        with _lock:
             self.status = Status("ended")
 
-    def _create(self, request: Request) -> Steps[None]:
-        return self._update("PUT", body=_encode(request))
+    def _creation(self, body: dict[str, Any], within: float = math.inf) -> Call:
+        self._terms = {name: body.get(name, default) for name, default in DEFAULT_SECONDS.items()}
+        return self._call("PUT", body=body, within=within)
 
-    def _poll(self, wait: float = 0, within: float = math.inf) -> Steps[None]:
-        return self._update("POST", "/wait", wait=wait, within=within)
+    def _create(self, request: Request) -> Steps[None]:
+        yield from self._update(self._creation(encode(request)))
+        _cleanup.cancel((self.id, self.serial))  # an earlier hold's release must not end what the caller takes up again
+
+    def _read(self) -> Steps[None]:
+        return self._update(self._call("GET"))
+
+    def _poll(self, call: Call | None = None) -> Steps[None]:
+        return self._update(call or self._call("POST", "/wait"))
 
     def _renew(self, lease: Duration | None, within: float = math.inf) -> Steps[None]:
-        return self._update("POST", "/renew", {} if lease is None else _encode({"lease": lease}), within=within)
+        body = {} if lease is None else encode({"lease": lease})
+        return self._update(self._call("POST", "/renew", body, within=within, retries_busy=True))
 
-    def _end(self) -> Steps[None]:
-        self._released = True
-        self._mark_ended()
-        return self._update("DELETE")
+    def _acquire(self, request: Request, deadline: float, progress: Progress | None) -> Steps[None]:
+        """Create a scoped hold's reservation and wait for it. Queue again if an outage outlasts its idle time."""
+        plain = encode(request)
+        body = SCOPED_SECONDS | plain if may_queue(plain) else plain
+        while True:
+            try:
+                yield from self._create_scoped(body, deadline)
+            except InvalidError:
+                if body == plain:
+                    raise
+                body = plain  # the server's lease limit may be below the short claim time
+                self._start_over()
+                continue
+            try:
+                yield from self._wait(deadline, progress)
+                return
+            except NotFoundError as error:
+                if not may_queue(body) or error.ended in ("removed", "released"):
+                    raise
+            self._start_over()
+            yield RETRY_PAUSE_SECONDS
+            if now() >= deadline:
+                raise WaitTimeoutError("not granted within the timeout")
 
-    def _wait(self, timeout: Duration | None, progress: Progress | None) -> Steps[None]:
-        deadline = math.inf if timeout is None else now() + _seconds(timeout)
+    def _create_scoped(self, body: dict[str, Any], deadline: float) -> Steps[None]:
+        self._scoped_creation = self._creation(body, within=max(deadline - now(), MIN_CREATION_SECONDS))
+        try:
+            yield from self._update(self._scoped_creation)
+        except IndeterminateError as error:
+            if now() >= deadline:
+                raise WaitTimeoutError(f"not granted within the timeout: {error}") from error
+            raise
+
+    def _start_over(self) -> None:
+        """Take a new ID, after the server has said that no reservation has this one."""
+        self._release_confirmed = True
+        self._clean_up()
+        BaseReservation.__init__(self, self._servers, new_id(), None)
+
+    def _wait(self, deadline: float, progress: Progress | None) -> Steps[None]:
         failure: TicketingError | None = None
         while not self.remaining:
             if self.status.state == "ended":
@@ -174,23 +235,60 @@ class BaseReservation:
             if progress and not failure and self.status.state == "waiting":
                 progress(self.status)
             try:
-                yield from self._poll_for(0 if failure else self.status.poll_after, deadline)
+                yield from self._poll_once(deadline, park=self.status.state == "waiting" and not failure)
                 failure = None
             except (IndeterminateError, BusyError) as error:
                 failure = error
-                yield min(backoff(error), deadline - now())
+                yield min(RETRY_PAUSE_SECONDS, deadline - now())
             if now() >= deadline and not self.remaining:
                 raise WaitTimeoutError("not granted within the timeout") from failure
 
-    def _poll_for(self, interval: float, deadline: float) -> Steps[None]:
-        """Spend an interval in a long poll, so that an early grant is claimed immediately."""
-        interval = max(0, min(interval, MAX_WAIT_SECONDS, deadline - now()))
-        end = now() + interval
-        yield from self._poll(interval, deadline - now() + LAST_POLL_SECONDS)
-        if self.status.state == "held":  # the lease is counted from the start of the long poll: get a tighter bound
-            yield from self._poll(0, deadline - now() + LAST_POLL_SECONDS)
-        elif now() < deadline:  # a loaded server may respond early
-            yield max(RETRY_PAUSE_SECONDS, min(end - now(), self.status.poll_after))
+    def _poll_once(self, deadline: float, *, park: bool) -> Steps[None]:
+        """Poll, and return when the next poll is due. A poll that is parked claims an early grant immediately."""
+        started = now()
+        interval = max(0, min(self._poll_interval(), deadline - started)) if park else 0
+        call = self._waiting_call(deadline, interval if _may_long_poll() else 0)
+        key = object()
+        try:
+            if call.wait:
+                _long_polls.add(key)
+            yield from self._poll(call)
+        finally:
+            _long_polls.discard(key)
+
+        if self.status.state == "held":
+            yield from self._tighten_lease(call.sent, deadline)
+            return
+        # A loaded server may respond early. A retry always does, because it has no long poll.
+        rest = min(started + interval - now(), self.status.poll_after) if call.attempts == 1 else 0
+        spacing = call.sent + RETRY_PAUSE_SECONDS - now()
+        yield min(max(rest, spacing), deadline - now())
+
+    def _poll_interval(self) -> float:
+        """Return the hint. A crowd in one process stretches it, but not so far that a lost poll would cost an offer."""
+        hint = max(self.status.poll_after, MIN_POLL_SECONDS)
+        longest_safe = min(hint + self._terms["claim_seconds"] / 3, self._terms["idle_seconds"] / 2)
+        stretched = min(len(_long_polls) / CROWD_POLLS_PER_SECOND, longest_safe)
+        return min(max(hint, stretched), MAX_POLL_SECONDS)
+
+    def _waiting_call(self, deadline: float, wait: float) -> Call:
+        """Return a poll that is retried soon enough to keep the position and to claim an offer."""
+        slack = min(ATTEMPT_SECONDS, self._terms["claim_seconds"] / 2, self._terms["idle_seconds"] / 4)
+        within = max(0, deadline - now()) + OVERTIME_SECONDS
+        max_pause = self.status.poll_after + slack
+        return self._call(
+            "POST", "/wait", wait=wait, within=within, slack=slack, max_pause=max_pause, retries_busy=True
+        )
+
+    def _tighten_lease(self, sent: float, deadline: float) -> Steps[None]:
+        """Poll again if a long poll, from whose start the lease is counted, took much of it."""
+        if now() - sent > (self._expires - sent) / 10:
+            call = self._waiting_call(deadline, 0)
+            call.retries = False
+            with suppress(IndeterminateError, BusyError):
+                yield from self._poll(call)
+        if not self.remaining:
+            yield RETRY_PAUSE_SECONDS
 
     def _keep_alive(self, on_loss: Callable[[], None]) -> Steps[None]:
         margin = min(self.remaining / 10, MAX_MARGIN_SECONDS)
@@ -213,3 +311,45 @@ class BaseReservation:
             raise self._loss
         if not self.remaining and not self._released:
             raise LeaseLostError("lease lost: it ended before the block did")
+
+    @property
+    def _may_be_created_late(self) -> bool:
+        return self._scoped_creation is not None and self._scoped_creation.unanswered > 0
+
+    @property
+    def _needs_release(self) -> bool:
+        rejected = self._scoped_creation is not None and self.serial is None and not self._may_be_created_late
+        return not rejected and not self._release_confirmed
+
+    @property
+    def _serial_to_delete(self) -> str | None:
+        return None if self._may_be_created_late else self.serial
+
+    def _end(self, within: float = math.inf) -> Steps[None]:
+        self._released = True
+        self._mark_ended()
+        call = Call("DELETE", self._path, serial=self._serial_to_delete, within=within, retries_busy=True)
+        yield from self._servers.call(call)
+        self._release_confirmed = True
+
+    def _try_to_end(self, within: float) -> Steps[None]:
+        """End the reservation on leaving a scope. A failure must not hide the outcome of the block."""
+        if not self._needs_release:
+            return
+        try:
+            yield from self._end(within)
+        except TicketingError as error:
+            _cleanup.log.warning("the release of %r is not confirmed: %s", self, error)
+
+    def _clean_up(self) -> None:
+        """Hand what is left of ending the reservation to the background."""
+        self._released = True
+        self._mark_ended()
+        # Without a serial, a late DELETE under the caller's own ID could end a later reservation.
+        identified = self.serial is not None or self._scoped_creation is not None
+        if self._needs_release and identified:
+            until = max(self._expires, now() + sum(self._terms.values()))
+            steps = _release.retry(self._servers, self._path, self._serial_to_delete, until)
+            _cleanup.submit(self._servers, steps, awaited=True, target=(self.id, self.serial))
+        if self._may_be_created_late:
+            _cleanup.submit(self._servers, _release.sweep(self._servers, self._path), awaited=False)

@@ -12,6 +12,7 @@ class TicketingError(Exception):
     code: str | None = None
     keys: Sequence[str] = ()
     reason: str = ""
+    ended: str | None = None
     retry_after: float = 0
 
 
@@ -99,8 +100,12 @@ def from_response(response: httpx.Response) -> TicketingError:
         message = f"unexpected response (HTTP {response.status_code}); check that the address leads to HTTP_BIND"
     kind = BusyError if response.status_code == httpx.codes.TOO_MANY_REQUESTS else _BY_CODE.get(code, TicketingError)
     error = kind(message)
-    error.status, error.code = response.status_code, code
-    error.keys, error.reason = problem.get("keys", ()), problem.get("reason", "")
-    if (after := response.headers.get("Retry-After", "")).isdecimal():
-        error.retry_after = int(after)
+    error.status = response.status_code
+    error.code = code
+    error.keys = problem.get("keys", ())
+    error.reason = problem.get("reason", "")
+    error.ended = problem.get("ended")
+    retry_after = response.headers.get("Retry-After", "")
+    if retry_after.isdecimal():
+        error.retry_after = int(retry_after)
     return error

@@ -1,22 +1,36 @@
 """The blocking client."""
 
-import logging
 import os
+import socket
 import threading
-import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from typing import Self, Unpack, cast
+from typing import Self, Unpack
 
-import httpx
-
-from ._core import BaseReservation, Duration, KeyState, Progress, Request, Status, lookup, new_id
-from ._errors import TicketingError
-from ._transport import LIMITS, RETRY_FOR_SECONDS, Outcome, Servers, Steps, T, Trust
+from . import _cleanup
+from ._connections import Pool, run
+from ._core import (
+    OVERTIME_SECONDS,
+    BaseReservation,
+    KeyState,
+    Progress,
+    Status,
+    deadline_after,
+    is_urgent,
+    lookup,
+    release_time,
+)
+from ._request import Duration, Request, new_id
+from ._transport import RETRY_FOR_SECONDS, Servers, Steps, T, Trust
 
 
 class _Stopped(BaseException):
     """Ends the renewal thread."""
+
+
+def _pool_key() -> object:
+    """A child must not use its parent's connections, nor a greenlet those from before gevent patched `socket`."""
+    return os.getpid(), socket.socket
 
 
 class Client:
@@ -35,18 +49,21 @@ class Client:
         retry_for: float = RETRY_FOR_SECONDS,
     ) -> None:
         self._servers = Servers(addresses, token, tls, retry_for)
-        self._pools: dict[int, httpx.Client] = {}  # by process ID: a child must not use its parent's connections
+        self._pools: dict[object, Pool] = {}
 
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.close()
+    def __exit__(self, _type: object = None, error: BaseException | None = None, _traceback: object = None) -> None:
+        if is_urgent(error):
+            self._close_pool()
+        else:
+            self.close()
 
     def close(self) -> None:
-        """Close the connections. This does not end any reservation."""
-        if pool := self._pools.pop(os.getpid(), None):
-            pool.close()
+        """Wait up to 5 s for releases in the background, and close the connections. No other reservation ends."""
+        self._run(_cleanup.drain(self._servers))
+        self._close_pool()
 
     def create(self, id: str, **request: Unpack[Request]) -> "Reservation":
         """Create a reservation without waiting for the grant. Repeating the call returns the same reservation."""
@@ -57,7 +74,7 @@ class Client:
     def get(self, id: str) -> "Reservation":
         """Read a reservation, or raise NotFoundError. This neither keeps a waiter alive nor claims an offer."""
         reservation = self.ref(id)
-        self._run(reservation._update("GET"))
+        self._run(reservation._read())
         return reservation
 
     def ref(self, id: str, serial: str | None = None) -> "Reservation":
@@ -72,35 +89,26 @@ class Client:
     def hold(
         self, *, timeout: Duration | None = None, progress: Progress | None = None, **request: Unpack[Request]
     ) -> Iterator["Reservation"]:
-        """Create a reservation with a random ID, and hold it as `Reservation.hold` does."""
+        """Create a reservation with a random ID, and hold it as `Reservation.hold` does.
+
+        `timeout` includes the creation. Whatever becomes of its response, no reservation is left behind.
+        """
+        deadline = deadline_after(timeout)
         reservation = self.ref(new_id())
-        try:
-            self._run(reservation._create(request))
-        except (KeyboardInterrupt, SystemExit):
-            reservation._end_or_warn()
-            raise
-        with reservation.hold(timeout=timeout, progress=progress):
+        with reservation._scope(reservation._acquire(request, deadline, progress), deadline):
             yield reservation
 
-    def _pool(self) -> httpx.Client:
-        return self._pools.get(os.getpid()) or self._pools.setdefault(
-            os.getpid(), httpx.Client(verify=self._servers.ssl_context, limits=LIMITS, trust_env=False)
-        )
+    def _pool(self) -> Pool:
+        key = _pool_key()
+        return self._pools.get(key) or self._pools.setdefault(key, Pool(self._servers))
 
-    def _run(self, steps: Steps[T], sleep: Callable[[float], None] = time.sleep) -> T:
-        outcome: Outcome = None
-        while True:
-            try:
-                step = steps.send(outcome)
-            except StopIteration as done:
-                return cast(T, done.value)
-            try:
-                if isinstance(step, httpx.Request):
-                    outcome = self._pool().send(step)
-                else:
-                    sleep(max(0, step))
-            except httpx.RequestError as error:
-                outcome = error
+    def _close_pool(self) -> None:
+        pool = self._pools.pop(_pool_key(), None)
+        if pool:
+            pool.close()
+
+    def _run(self, steps: Steps[T], sleep: Callable[[float], None] | None = None) -> T:
+        return run(steps, self._pool, sleep)
 
 
 class Reservation(BaseReservation):
@@ -118,7 +126,7 @@ class Reservation(BaseReservation):
 
     def wait(self, timeout: Duration | None = None, *, progress: Progress | None = None) -> None:
         """Wait until held, polling as the server advises. After WaitTimeoutError the position is kept."""
-        self._run(self._wait(timeout, progress))
+        self._run(self._wait(deadline_after(timeout), progress))
 
     def renew(self, lease: Duration | None = None) -> None:
         """Extend the lease to at least `lease` from now, by default that of the original request."""
@@ -132,18 +140,34 @@ class Reservation(BaseReservation):
     def hold(self, *, timeout: Duration | None = None, progress: Progress | None = None) -> Iterator[Self]:
         """Wait for the grant, renew it in a thread during the block, and end the reservation on any exit.
 
-        If the lease is lost, the event `lost` is set and leaving the block raises LeaseLostError.
+        If the lease is lost, the event `lost` is set and leaving the block raises LeaseLostError. A release that fails,
+        or that would delay an exception or overrun `timeout`, continues in the background.
         """
-        stop, pid = threading.Event(), os.getpid()
-        try:
-            self.wait(timeout, progress=progress)
-            threading.Thread(target=self._renew_until, args=[stop], name="ticketing-renewal", daemon=True).start()
+        deadline = deadline_after(timeout)
+        with self._scope(self._wait(deadline, progress), deadline):
             yield self
+
+    @contextmanager
+    def _scope(self, grant: Steps[None], deadline: float) -> Iterator[None]:
+        stop = threading.Event()
+        pid = os.getpid()
+        within = OVERTIME_SECONDS
+        try:
+            self._run(grant)
+            threading.Thread(target=self._renew_until, args=[stop], name="ticketing-renewal", daemon=True).start()
+            yield
             self._raise_if_lost()
+            within = release_time(deadline)
         finally:
             if os.getpid() == pid:  # a forked child that exits must not release its parent's keys
                 stop.set()
-                self._end_or_warn()
+                self._leave(within)
+
+    def _leave(self, within: float) -> None:
+        try:
+            self._run(self._try_to_end(within))
+        finally:
+            self._clean_up()
 
     def _renew_until(self, stop: threading.Event) -> None:
         def sleep(seconds: float) -> None:
@@ -152,9 +176,3 @@ class Reservation(BaseReservation):
 
         with suppress(_Stopped):
             self._run(self._keep_alive(self.lost.set), sleep)
-
-    def _end_or_warn(self) -> None:
-        try:
-            self.end()
-        except TicketingError as error:  # must not hide the outcome of the block
-            logging.getLogger(__package__).warning("cannot end %r, so it will expire instead: %s", self, error)

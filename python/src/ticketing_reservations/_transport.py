@@ -12,11 +12,13 @@ import ssl
 import sys
 import time
 from collections.abc import Generator, Sequence
+from dataclasses import dataclass
 from typing import Any, TypeAlias, TypeVar
+from urllib.parse import urlencode
 
 import httpx
 
-from ._errors import IndeterminateError, InvalidError, TLSError, from_response
+from ._errors import BusyError, IndeterminateError, InvalidError, TLSError, from_response
 
 T = TypeVar("T")
 Outcome: TypeAlias = httpx.Response | httpx.RequestError | None
@@ -26,7 +28,6 @@ Trust: TypeAlias = bool | str | os.PathLike[str] | ssl.SSLContext
 RETRY_FOR_SECONDS = 15.0
 RETRY_PAUSE_SECONDS = 0.1
 ATTEMPT_SECONDS = 7.0  # per request, beyond its long poll; a server waits 5 s for a leader
-LIMITS = httpx.Limits(max_connections=None, max_keepalive_connections=20)  # long polls must not block renewals
 
 
 def now() -> float:
@@ -39,6 +40,28 @@ def now() -> float:
 def backoff(error: Exception) -> float:
     """Return the pause before a retry, with jitter."""
     return max(RETRY_PAUSE_SECONDS, getattr(error, "retry_after", 0)) + random.uniform(0, RETRY_PAUSE_SECONDS)
+
+
+@dataclass
+class Call:
+    """A request that is safe to repeat, and how to retry it. Times are in seconds."""
+
+    method: str
+    path: str
+    body: object = None
+    expects: Sequence[str] = ()  # the fields that mark a success as Ticketing's; without any, only 204 does
+    serial: str | None = None
+    wait: float = 0  # the long poll of the first attempt; retries have none
+    within: float = math.inf  # bounds the whole call, including an attempt in flight
+    slack: float = ATTEMPT_SECONDS  # the timeout of an attempt beyond its long poll; it doubles after a timeout
+    max_pause: float = math.inf
+    retries: bool = True
+    retries_busy: bool = False
+
+    # The rest is set as the call proceeds.
+    attempts: int = 0
+    unanswered: int = 0  # the attempts that may yet take effect
+    sent: float = 0  # when the last attempt began
 
 
 class Servers:
@@ -56,45 +79,96 @@ class Servers:
         if not token.isprintable():
             raise InvalidError("the token contains a control character")
         self._headers = {b"Authorization": b"Bearer " + token.encode()} if token else {}
-        self.ssl_context = _ssl_context(tls)
+        self._tls = os.path.abspath(tls) if tls and isinstance(tls, str | os.PathLike) else tls
+        self._ssl_context = _ssl_context(self._tls)
+        self._ssl_class = ssl.SSLContext
 
-    def call(
-        self, method: str, path: str, body: object = None, *, wait: float = 0, within: float = math.inf
-    ) -> Steps[tuple[dict[str, Any], float]]:
-        """Retry an idempotent call until a server decides it. Return the body, and when that attempt was sent."""
-        cutoff = now() + within
-        deadline = min(now() + wait + self._retry_for, cutoff)
-        attempts = untrusted = 0
+    def ssl_context(self) -> ssl.SSLContext:
+        """Return the TLS settings. A context from before gevent patched `ssl` would block all greenlets."""
+        if self._ssl_class is not ssl.SSLContext:
+            self._ssl_context = _ssl_context(self._tls)
+            self._ssl_class = ssl.SSLContext
+        return self._ssl_context
+
+    def call(self, call: Call) -> Steps[dict[str, Any]]:
+        """Retry a call until a server decides it, and return the body of the response."""
+        cutoff = now() + call.within
+        deadline = min(now() + call.wait + self._retry_for, cutoff)
+        untrusted = 0
         while True:
-            index, sent = self._current, now()
+            index = self._current
             address = self._addresses[index]
-            seconds = max(min(wait + ATTEMPT_SECONDS, cutoff - sent), RETRY_PAUSE_SECONDS)
-            timeout = httpx.Timeout(seconds, connect=min(seconds, ATTEMPT_SECONDS)).as_dict()
-            outcome = yield httpx.Request(
-                method, address + path, json=body, headers=self._headers, extensions={"timeout": timeout}
-            )
-            assert outcome is not None
-            if isinstance(outcome, httpx.Response) and not outcome.is_server_error:
-                return _decode(outcome), sent
-            error = from_response(outcome) if isinstance(outcome, httpx.Response) else outcome
-            self._current = (index + 1) % len(self._addresses)
-            attempts += 1
-            untrusted += _is_untrusted(error)
-            if untrusted == attempts == len(self._addresses):
-                raise TLSError(f"{address}: {error}; pass the CA file as tls") from error
-            if attempts % len(self._addresses) == 0:
-                yield min(backoff(error), deadline - now())
-            if now() >= deadline:
-                raise IndeterminateError(f"no response from a leader; outcome unknown: {address}: {error!r}") from error
+            outcome = yield from self._attempt(call, address, cutoff)
+            if isinstance(outcome, dict):
+                return outcome
+            busy = isinstance(outcome, BusyError)
+            if not busy:
+                self._current = (index + 1) % len(self._addresses)
+            if _is_untrusted(outcome):
+                untrusted += 1
+            if untrusted == call.attempts == len(self._addresses):
+                raise TLSError(f"{address}: {outcome}; pass the CA file as tls") from outcome
+            round_is_over = busy or call.attempts % len(self._addresses) == 0
+            if call.retries and round_is_over:
+                yield min(backoff(outcome), call.max_pause, deadline - now())
+            if not call.retries or now() >= deadline:
+                if busy:
+                    raise outcome
+                message = f"no response from a leader; outcome unknown: {address}: {outcome!r}"
+                raise IndeterminateError(message) from outcome
+
+    def _attempt(self, call: Call, address: str, cutoff: float) -> Steps[dict[str, Any] | Exception]:
+        """Return the body, or an error that is worth a retry. Raise any other."""
+        wait = call.wait if call.attempts == 0 else 0
+        call.sent = now()
+        seconds = max(min(wait + call.slack, cutoff - call.sent), RETRY_PAUSE_SECONDS)
+        timeout = httpx.Timeout(seconds, connect=min(seconds, call.slack))
+        query = {"serial": call.serial, "wait": round(wait, 3)}
+        url = f"{address}{call.path}?{urlencode({name: value for name, value in query.items() if value})}"
+        request = httpx.Request(
+            call.method,
+            url.rstrip("?"),
+            json=call.body,
+            headers=self._headers,
+            extensions={"timeout": timeout.as_dict()},
+        )
+        call.attempts += 1
+        call.unanswered += 1
+        outcome = yield request
+        assert outcome is not None
+        if isinstance(outcome, httpx.TimeoutException):
+            call.slack = min(2 * call.slack, ATTEMPT_SECONDS)
+        if isinstance(outcome, httpx.ConnectError | httpx.ConnectTimeout):  # nothing was sent
+            call.unanswered -= 1
+        if isinstance(outcome, httpx.RequestError):
+            return outcome
+        if outcome.is_server_error or outcome.status_code == httpx.codes.REQUEST_TIMEOUT:
+            return from_response(outcome)
+        return _decode(call, outcome)
 
 
-def _decode(response: httpx.Response) -> dict[str, Any]:
-    if response.status_code == httpx.codes.NO_CONTENT:
-        return {}
-    with contextlib.suppress(ValueError):
-        if response.is_success and isinstance(body := response.json(), dict):
-            return body
-    raise from_response(response)
+def _decode(call: Call, response: httpx.Response) -> dict[str, Any] | Exception:
+    try:
+        body = response.json()
+    except ValueError:
+        body = None
+    # A response that ends with its connection can be cut without an error from httpx.
+    claims_json = "json" in response.headers.get("Content-Type", "")
+    if body is None and claims_json and response.status_code != httpx.codes.NO_CONTENT:
+        return httpx.DecodingError("truncated response")
+
+    if call.expects:
+        succeeded = response.is_success and isinstance(body, dict) and body.keys() >= set(call.expects)
+    else:
+        succeeded = response.status_code == httpx.codes.NO_CONTENT
+    if succeeded or not response.is_success:  # a success page of a proxy says nothing about the request
+        call.unanswered -= 1
+    if succeeded:
+        return body or {}
+    error = from_response(response)
+    if call.retries_busy and isinstance(error, BusyError):
+        return error
+    raise error
 
 
 def _base_url(address: str, *, secure: bool) -> str:
@@ -104,7 +178,8 @@ def _base_url(address: str, *, secure: bool) -> str:
         url = httpx.URL(address)
         if secure and url.scheme == "http":
             raise InvalidError("an address uses http although tls is set")
-        if url.host and url.scheme in ("http", "https") and not set(address) & set("@?#"):
+        has_extras = any(mark in address for mark in "@?#")
+        if url.host and url.scheme in ("http", "https") and not has_extras:
             return address.rstrip("/")
     # The address is not quoted, because it may contain a password.
     raise InvalidError("an address must be HOST:PORT, or an http or https URL without credentials or a query")

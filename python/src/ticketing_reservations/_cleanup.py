@@ -1,0 +1,155 @@
+"""Finishes releases that their callers could not wait for.
+
+They run on threads also for the asyncio client, so that they survive the cancellation of a task and the end of a loop.
+"""
+
+import atexit
+import contextlib
+import heapq
+import logging
+import math
+import os
+import threading
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+
+import httpx
+
+from ._connections import Pool
+from ._transport import Outcome, Servers, Steps, now
+
+MAX_JOBS = 10_000  # per process
+MAX_WORKERS = 8
+DRAIN_SECONDS = 5.0  # how long closing a client, or else exiting, waits for a release
+NAP_SECONDS = 0.05
+
+log = logging.getLogger(__package__)
+
+
+@dataclass(eq=False)
+class _Job:
+    servers: Servers
+    steps: Steps[None]
+    awaited_until: float
+    target: object
+    canceled: bool = False
+    due: float = field(default_factory=now)
+
+    def __lt__(self, other: "_Job") -> bool:
+        return self.due < other.due
+
+
+class _Workers:
+    """Runs the jobs of one process. Nothing blocks under the lock, so it is safe with and without gevent."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._jobs: set[_Job] = set()
+        self._schedule: list[_Job] = []  # a heap of the jobs that no worker is running
+        self._count = 0
+
+    def jobs(self) -> list[_Job]:
+        with self._lock:
+            return list(self._jobs)
+
+    def add(self, job: _Job) -> None:
+        """Schedule a job, or raise RuntimeError."""
+        with self._lock:
+            if len(self._jobs) >= MAX_JOBS:
+                raise RuntimeError(f"{MAX_JOBS} releases are already pending")
+            self._jobs.add(job)
+            heapq.heappush(self._schedule, job)
+            if self._count >= MAX_WORKERS:
+                return
+            self._count += 1
+        try:
+            threading.Thread(target=self._work, name="ticketing-cleanup", daemon=True).start()
+        except RuntimeError:
+            with self._lock:
+                self._count -= 1
+            raise
+
+    def _work(self) -> None:
+        """Run jobs until none is scheduled."""
+        while True:
+            with self._lock:
+                if not self._schedule:
+                    self._count -= 1
+                    return
+                is_due = self._schedule[0].due <= now()
+                job = heapq.heappop(self._schedule) if is_due else None
+            if job:
+                self._advance(job)
+            else:
+                time.sleep(NAP_SECONDS)
+
+    def _advance(self, job: _Job) -> None:
+        pause = None
+        try:
+            pause = None if job.canceled else _run_until_pause(job)
+        except Exception:
+            log.exception("cannot end a reservation, so it will expire instead")
+        with self._lock:
+            if pause is None:
+                self._jobs.remove(job)
+            else:
+                job.due = now() + pause
+                heapq.heappush(self._schedule, job)
+
+
+def _run_until_pause(job: _Job) -> float | None:
+    """Return the length of the job's next pause, or None if it has finished."""
+    outcome: Outcome = None
+    with contextlib.closing(Pool(job.servers)) as pool:
+        while True:
+            try:
+                step = job.steps.send(outcome)
+            except StopIteration:
+                return None
+            if not isinstance(step, httpx.Request):
+                return step
+            outcome = pool.send(step)
+
+
+_by_process: dict[int, _Workers] = {}  # a forked child leaves its parent's jobs alone
+
+
+def _workers() -> _Workers:
+    return _by_process.setdefault(os.getpid(), _Workers())
+
+
+def submit(servers: Servers, steps: Steps[None], *, awaited: bool, target: object = None) -> None:
+    """Run an operation in the background. `drain` waits for it if it is `awaited`."""
+    try:
+        _workers().add(_Job(servers, steps, math.inf if awaited else 0, target))
+    except RuntimeError as error:
+        log.warning("cannot end a reservation, so it will expire instead: %s", error)
+
+
+def cancel(target: object) -> None:
+    """Drop the operations that were submitted with this target."""
+    for job in _workers().jobs():
+        if job.target == target:
+            job.canceled = True
+
+
+def _pauses_until_drained(servers: Servers | None) -> Iterator[float]:
+    workers = _workers()
+    jobs = [job for job in workers.jobs() if servers in (None, job.servers)]
+    for job in jobs:
+        job.awaited_until = min(job.awaited_until, now() + DRAIN_SECONDS)
+    while any(now() < job.awaited_until for job in set(workers.jobs()).intersection(jobs)):
+        yield NAP_SECONDS
+
+
+def drain(servers: Servers) -> Steps[None]:
+    """Wait for the releases of one client. Those that take too long go on in the background."""
+    for pause in _pauses_until_drained(servers):  # noqa: UP028 (an iterator does not accept outcomes)
+        yield pause
+
+
+@atexit.register
+def _drain_at_exit() -> None:
+    for pause in _pauses_until_drained(None):
+        time.sleep(pause)

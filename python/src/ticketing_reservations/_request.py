@@ -1,0 +1,64 @@
+"""What a caller asks for, and its encoding."""
+
+import math
+import secrets
+from collections.abc import Iterable
+from datetime import timedelta
+from typing import Any, TypeAlias, TypedDict
+
+# The server's defaults.
+DEFAULT_SECONDS = {"lease_seconds": 30, "idle_seconds": 300, "claim_seconds": 30}
+# A scoped hold polls continuously, so it needs little of either. Their sum bounds how long dead waiters block a key.
+SCOPED_SECONDS = {"idle_seconds": 6, "claim_seconds": 3}
+
+Duration: TypeAlias = float | timedelta
+
+
+class Request(TypedDict, total=False):
+    """What to reserve: `keys` (1 to 16, all or none) or one permit of `semaphore`.
+
+    `lease` (30 s) is how long the grant lasts, `idle` (300 s) how long a waiter may go without polling, and `claim`
+    (30 s) how long an offer is kept. In a client's `hold`, `idle` defaults to 6 s and `claim` to 3 s. `queue` defaults
+    to False for keys and True for a semaphore.
+    """
+
+    keys: str | Iterable[str]
+    semaphore: str
+    queue: bool
+    lease: Duration
+    idle: Duration
+    claim: Duration
+
+
+def new_id() -> str:
+    """Return a random reservation ID."""
+    return secrets.token_urlsafe(18)
+
+
+def seconds(duration: Duration) -> float:
+    """Convert a duration to seconds."""
+    return duration.total_seconds() if isinstance(duration, timedelta) else duration
+
+
+def key_list(keys: str | Iterable[str]) -> list[str]:
+    """Convert one key or several to a list."""
+    return [keys] if isinstance(keys, str) else list(keys)
+
+
+def encode(request: Request) -> dict[str, Any]:
+    """Return the body of a request."""
+    unknown = request.keys() - Request.__optional_keys__
+    if unknown:
+        raise TypeError(f"unexpected argument {min(unknown)!r}; expected {', '.join(Request.__annotations__)}")
+    body: dict[str, Any] = {name: value for name, value in request.items() if value is not None}
+    if "keys" in body:
+        body["keys"] = key_list(body["keys"])
+    for name in body.keys() & {"lease", "idle", "claim"}:
+        duration = body.pop(name)
+        body[f"{name}_seconds"] = math.ceil(seconds(duration))
+    return body
+
+
+def may_queue(body: dict[str, Any]) -> bool:
+    """Return whether the server would let this creation wait."""
+    return bool(body.get("queue", "semaphore" in body))

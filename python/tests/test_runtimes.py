@@ -1,0 +1,186 @@
+"""The clients under asyncio, anyio and fork. The rules that all clients share are in internal/clientsuite."""
+
+import asyncio
+import itertools
+import selectors
+import signal
+import threading
+
+import anyio
+import httpx
+import pytest
+from conftest import PATIENCE, TOKEN, eventually, python
+
+import ticketing_reservations as tr
+
+
+def test_cancellation_at_any_turn_of_the_loop_releases(node, client):
+    async def cancel_after(turns):
+        """Return whether the block was reached."""
+        held = asyncio.Event()
+
+        async def work():
+            async with tr.AsyncClient(node.address, token=TOKEN) as own, own.hold(keys=f"k{turns}", lease=600):
+                held.set()
+                await asyncio.Future()
+
+        task = asyncio.create_task(work())
+        for _ in range(turns):
+            await asyncio.sleep(0)
+        task.cancel()
+        await asyncio.wait([task], timeout=PATIENCE)
+        assert task.cancelled()
+        return held.is_set()
+
+    async def main():
+        for turns in itertools.chain(range(40), (2**n for n in itertools.count(6))):
+            keys.append(f"k{turns}")
+            reached_block = await cancel_after(turns)
+            if reached_block:
+                return
+
+    keys = []
+    asyncio.run(main())
+    eventually(lambda: set(client.lookup(keys).values()) == {"free"})
+
+
+def test_anyio_cancellation_waits_idly_and_the_release_outlives_the_loop(node, client):
+    class Selector(selectors.DefaultSelector):
+        turns = 0
+
+        def select(self, timeout=None):
+            Selector.turns += 1
+            return super().select(timeout)
+
+    async def handler():
+        with anyio.CancelScope() as scope:
+            async with tr.AsyncClient(node.address, token=TOKEN) as own, own.hold(keys="a", lease=600):
+                node.process.send_signal(signal.SIGSTOP)
+                Selector.turns = 0
+                scope.cancel()
+                await asyncio.Future()
+        assert scope.cancelled_caught
+
+    with asyncio.Runner(loop_factory=lambda: asyncio.SelectorEventLoop(Selector())) as runner:
+        runner.run(handler())
+    node.process.send_signal(signal.SIGCONT)
+    assert Selector.turns < 200
+    eventually(lambda: client.lookup("a") == {"a": "free"})
+
+
+def test_end_in_a_canceled_scope_still_releases(node, client):
+    async def handler():
+        async with tr.AsyncClient(node.address, token=TOKEN) as own:
+            cart = await own.create("cart", keys="a", lease=600)
+            with anyio.CancelScope() as scope:
+                scope.cancel()
+                await cart.end()
+
+    asyncio.run(handler())
+    eventually(lambda: client.lookup("a") == {"a": "free"})
+
+
+def test_one_async_client_serves_successive_loops(node):
+    shared = tr.AsyncClient(node.address, token=TOKEN)
+    for _ in range(3):
+        assert asyncio.run(shared.lookup("a")) == {"a": "free"}
+
+
+CROWD = """
+import asyncio, os, resource, sys
+import ticketing_reservations as tr
+
+resource.setrlimit(resource.RLIMIT_NOFILE, (1000, 1000))
+
+async def main():
+    client = tr.AsyncClient(sys.argv[1], token=os.environ["TOKEN"])
+    polled = [asyncio.Semaphore(0) for _ in range(1000)]
+
+    async def wait(i):
+        waiter = await client.create(f"w{i}", semaphore="door")
+        await waiter.wait(progress=lambda _: polled[i].release())
+
+    async with client.hold(keys="seat", lease=6):
+        waiters = [asyncio.create_task(wait(i)) for i in range(1000)]
+        for each in polled:
+            await each.acquire()
+        await asyncio.sleep(7)  # longer than the lease
+        open(os.devnull).close()  # the application still has file descriptors
+    print(sum(waiter.done() for waiter in waiters))
+
+asyncio.run(main())
+"""
+
+
+def test_a_thousand_waiters_cost_no_holder_its_lease(node):
+    node.semaphore("PATCH", "door", capacity=0)
+    assert python(CROWD, node.address) == "0\n"
+
+
+FORKED = """
+import os, sys
+import ticketing_reservations as tr
+from ticketing_reservations import _core
+
+client = tr.Client(sys.argv[1], token=os.environ["TOKEN"])
+with client.hold(keys="a") as held:
+    lock = _core._lock
+    with lock:  # as if the renewal thread were recording a response
+        child = os.fork()
+        if not child:
+            held.poll()
+    key = "parent" if child else "child"
+    for _ in range(20):
+        assert key in client.lookup(key)
+    if not child:
+        sys.exit()
+    assert os.waitpid(child, 0)[1] == 0
+    print(held.poll().state)
+"""
+
+
+def test_a_forked_child_shares_neither_connections_nor_locks_nor_the_release(node):
+    assert python(FORKED, node.address) == "held\n"
+
+
+UNCLOSED = """
+import os, sys, threading, time
+import httpx
+import ticketing_reservations as tr
+from ticketing_reservations._connections import Pool
+
+def send(pool, request, send=Pool.send):
+    if threading.current_thread() is threading.main_thread():
+        return httpx.ReadError("cut")
+    time.sleep(0.2)  # a process that does not wait has exited by now
+    return send(pool, request)
+
+with tr.Client(sys.argv[1], token=os.environ["TOKEN"], retry_for=0).hold(keys="a", lease=600):
+    Pool.send = send
+"""
+
+
+def test_the_exit_waits_for_a_release_in_the_background(node, client):
+    python(UNCLOSED, node.address)
+    assert client.lookup("a") == {"a": "free"}
+
+
+def test_a_pending_release_spares_a_reservation_that_the_caller_takes_up_again(client, monkeypatch):
+    send = tr._connections.Pool.send
+    refused = threading.Semaphore(0)
+
+    def refuse_deletions(pool, request):
+        if request.method != "DELETE":
+            return send(pool, request)
+        refused.release()
+        return httpx.Response(429, headers={"Retry-After": "1"})
+
+    with monkeypatch.context() as patch:
+        patch.setattr(tr._connections.Pool, "send", refuse_deletions)
+        with pytest.raises(KeyError), client.create("cart", keys="a").hold():
+            raise KeyError
+        for _ in "foreground", "background":
+            assert refused.acquire(timeout=PATIENCE)
+        cart = client.create("cart", keys="a")
+    client.close()
+    assert cart.poll().state == "held"
