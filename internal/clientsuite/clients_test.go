@@ -9,8 +9,23 @@ type client struct {
 	recipe bool
 }
 
+// python returns the client whose driver takes the given argument. Each has a virtual environment of its own, because they are
+// probed at the same time.
+func python(mode string) client {
+	name := "python-" + mode
+	install := `. scripts/tools.sh && python_tools ` + name + ` httpx==0.28.1 && command -v python >"$BUILD/python"`
+	return client{
+		name:  name,
+		probe: "command -v python3 && bash -c '" + install + "'",
+		run:   `env PYTHONPATH=python/src "$(cat "$BUILD/python")" -B internal/clientsuite/drivers/python_driver.py ` + mode,
+	}
+}
+
 var clients = []client{
 	{name: "go", build: `go build -o "$BUILD" ./internal/clientsuite/drivers/godriver`, run: `"$BUILD/godriver"`},
+	{name: "ruby", probe: "command -v ruby", run: "ruby internal/clientsuite/drivers/ruby_driver.rb"},
+	python("sync"),
+	python("asyncio"),
 
 	{name: "recipe-curl", recipe: true, probe: "command -v curl && command -v jq", run: "bash examples/recipes/reserve.sh"},
 	{name: "recipe-node", recipe: true, probe: "command -v node", run: "node examples/recipes/reserve.mjs"},
