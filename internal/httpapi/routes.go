@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
@@ -19,12 +20,13 @@ const (
 	waitPath        = reservationPath + "/wait"
 )
 
-// huma takes these options only as package variables.
-func init() {
+// configureHuma sets the options that huma takes only as package variables. It is no init function, because importing package
+// clienttest must not affect a program that uses huma itself.
+var configureHuma = sync.OnceFunc(func() {
 	huma.NewError = validationProblem
 	huma.DefaultArrayNullable = false
 	huma.ValidateStrictCasing = true // otherwise "Keys" could override a validated "keys"
-}
+})
 
 // routeTable collects the operations of the API.
 type routeTable struct {
@@ -33,6 +35,7 @@ type routeTable struct {
 }
 
 func (a *API) routes() *http.ServeMux {
+	configureHuma()
 	mux := http.NewServeMux()
 	spec := newDescription(len(a.cfg.Clients) == 0)
 	t := &routeTable{
