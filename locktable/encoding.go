@@ -59,14 +59,15 @@ func AppendRecord(dst []byte, r *Record) []byte {
 			out.uvarint(uint64(e.End))
 			out.uvarint(uint64(e.Rest.Lease))
 			out.keys(e.Keys)
-		case createEntry, offerEntry, leaseEntry, dropEntry, semaphoreEntry:
-			out.sale(e.Kind, e.Rest.sale)
+		case Barrier:
 		case Start:
 			out.uvarint(uint64(r.Start.FirstToken))
 			out.uvarint(uint64(r.Start.Grace))
 			if out.format == FormatBase {
 				out.b = append(out.b, noAddresses)
 			}
+		default:
+			out.sale(e.Kind, e.Rest.sale)
 		}
 	}
 	return out.b
@@ -156,7 +157,7 @@ func DecodeRecord(b []byte, r *Record) error {
 			e.Rest = &Rest{Lease: in.duration()}
 			e.Keys = in.keys()
 			in.bad = in.bad || e.Rest.Lease <= 0
-		case e.Kind >= createEntry && e.Kind <= semaphoreEntry && in.format >= FormatReservations:
+		case e.Kind.isSaleOf(in.format):
 			e.Rest = &Rest{sale: in.sale(e.Kind)}
 		default:
 			in.bad = true

@@ -10,6 +10,8 @@ type engine struct {
 	sales  *sales            // replicated
 	epoch  *salesEpoch       // leader only; nil while reservations and semaphores are unused
 	counts ReservationCounts // the counters; the gauges are filled in on demand
+
+	discarded Funnel // see funnelOf
 }
 
 // begin starts the epoch of a new leader. If the log has never had a reservation or semaphore, the first request starts it.

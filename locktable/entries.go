@@ -77,7 +77,7 @@ type Rest struct {
 	Lease  time.Duration // Extension
 	Note   string        // Step that ends ByOperator
 
-	sale *saleEntry // the kinds of FormatReservations
+	sale *saleEntry // the kinds of sale_entries.go
 }
 
 // Ask asks for one grant: its keys must be free.
@@ -186,7 +186,8 @@ func (t *Table) apply(r *Record) {
 				affirmed = t.affirm(e)
 			case Extension:
 				ended = t.applyExtension(e)
-			case createEntry, offerEntry, leaseEntry, dropEntry, semaphoreEntry:
+			case Barrier, Start:
+			default:
 				ended = t.engine.applySale(e.Kind, e.Rest.sale, r.Micros)
 			}
 		}
@@ -222,6 +223,22 @@ func (t *Table) applyEnd(e *Entry, micros uint64) bool {
 	if g == nil {
 		return false
 	}
+	t.vacate(g)
+	var by eventOwner
+	if g.reserved {
+		by = t.engine.endReservation(g, e.Why, micros)
+	}
+	if t.changed != nil {
+		t.tellChanges(g)
+	}
+	if t.witness != nil {
+		t.tellEnd(e, micros, by)
+	}
+	return true
+}
+
+// vacate takes its keys from g, and lists it as dropped.
+func (t *Table) vacate(g *grant) {
 	t.preserve(g)
 	g.key.holder = nil
 	t.touch(g.key)
@@ -232,16 +249,6 @@ func (t *Table) applyEnd(e *Entry, micros uint64) bool {
 	t.rep.grants--
 	t.held -= 1 + len(g.more())
 	t.dropped = append(t.dropped, g)
-	if g.reserved {
-		t.engine.endReservation(g, e.Why, micros)
-	}
-	if t.changed != nil {
-		t.tellChanges(g)
-	}
-	if t.witness != nil {
-		t.tellEnd(e, micros)
-	}
-	return true
 }
 
 // applyExtension has the lease of a grant begin anew. It never ends sooner for it.
@@ -302,7 +309,7 @@ func (g *grant) isOf(owner uint64, flags Flags, client uint32) bool {
 func (t *Table) applyAsk(a *Ask, micros uint64) Token {
 	token := t.applyGrant(a, micros)
 	if token != 0 && t.witness != nil {
-		t.tellGrant(token, a, micros, 0)
+		t.tellGrant(token, a, micros, eventOwner{})
 	}
 	return token
 }

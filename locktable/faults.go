@@ -23,6 +23,9 @@ const (
 	reservationForgotten // a waiting reservation is dropped when it is next
 	staleNotFound        // a poll is answered from a state that predates the reservation
 	serialIgnored        // a request acts on a reservation with another serial
+	passedOverEarly      // a waiter that is not overdue is set away
+	rankLost             // an away waiter comes back at the end of the queue
+	cartKeyFreed         // a cart change frees a key that it keeps, and takes it again
 )
 
 var faultNames = [...]string{
@@ -31,7 +34,7 @@ var faultNames = [...]string{
 	QueueJumped: "queue-jumped", GrantAfterNo: "grant-after-no", AnswerBeforeCommit: "answer-before-commit",
 	ClockToldTwice: "clock-told-twice", PlaceForgotten: "place-forgotten", ExtensionLost: "extension-lost",
 	capacityPlusOne: "capacity-plus-one", reservationForgotten: "reservation-forgotten", staleNotFound: "stale-not-found",
-	serialIgnored: "serial-ignored",
+	serialIgnored: "serial-ignored", passedOverEarly: "passed-over-early", rankLost: "rank-lost", cartKeyFreed: "cart-key-freed",
 }
 
 // faultEvery is how many opportunities there are to one fault.

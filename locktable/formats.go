@@ -1,5 +1,7 @@
 package locktable
 
+import "strings"
+
 // The formats of log records and snapshots. A table reads all of them, and never writes one older than its log contains.
 const (
 	// FormatBase has grants, releases and leases.
@@ -9,12 +11,35 @@ const (
 	// FormatReservations adds reservations and semaphores. It is written from their first use, which is rejected until every
 	// member reads it. A cluster that uses neither can therefore roll back.
 	FormatReservations = 3
+	// FormatBuyers adds away waiters, the causes of endings, cart changes, direct grants, long IDs, promotions and purges. It is
+	// written from the first use of a reservation after every member reads it. Until then the rules of FormatReservations apply.
+	FormatBuyers = 4
 )
 
 // LatestFormat returns the newest format that this build reads.
-func LatestFormat() uint8 { return FormatReservations }
+func LatestFormat() uint8 { return FormatBuyers }
 
-// writesSales reports whether entries of FormatReservations may be proposed.
-func (e *engine) writesSales() bool {
-	return max(e.table.readable, e.table.rep.version) >= FormatReservations
+// writableFormat returns the newest format whose entries may be proposed.
+func (e *engine) writableFormat() uint8 {
+	return min(max(e.table.readable, e.table.rep.version), LatestFormat())
+}
+
+// appliesBuyers reports whether the log has reached FormatBuyers, whose rules then apply to every entry.
+func (e *engine) appliesBuyers() bool { return e.table.rep.version >= FormatBuyers }
+
+// errNeedsBuyers is the ErrUpgrading of a request that needs FormatBuyers.
+var errNeedsBuyers error = needsBuyersError{}
+
+type needsBuyersError struct{}
+
+func (needsBuyersError) Error() string {
+	return "not every member is known to support this request; finish the upgrade and retry"
+}
+
+func (needsBuyersError) Unwrap() error { return ErrUpgrading }
+
+// isBasicID reports whether the HTTP API of members that predate FormatBuyers accepts an ID.
+func isBasicID(id string) bool {
+	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-"
+	return len(id) <= MaxReservationIDBytes && strings.Trim(id, alphabet) == ""
 }

@@ -249,7 +249,7 @@ func (t *Table) checkFlights() error {
 					releases++
 				}
 			}
-			if f.record.Entries[i].Kind == Step && it.grant != nil {
+			if f.record.Entries[i].Kind != Extension && it.grant != nil {
 				releases += len(it.grant.releases)
 				if !it.grant.ending {
 					return broken("the end of token %d is in flight, and it is not ending", it.grant.token)

@@ -8,16 +8,18 @@ import (
 
 // semaphoreEpoch is the leader-only state of a semaphore.
 type semaphoreEpoch struct {
-	arriving   int           // creations in flight that will wait
-	granting   int           // grants in flight
-	unproposed int           // of those, the ones still in the batch
-	lastGrant  time.Duration // when the latest was proposed
-	late       time.Duration // how long after it was due
-	listed     bool          // in salesEpoch.semaphores
-	timer      time.Duration // its earliest entry in salesEpoch.timers; 0 if none is known
+	arriving   int             // creations in flight that will wait
+	returning  reservationList // away waiters whose return is in flight
+	purgeAt    cursor          // where the purge goes on
+	granting   int             // grants in flight
+	unproposed int             // of those, the ones still in the batch
+	lastGrant  time.Duration   // when the latest was proposed
+	late       time.Duration   // how long after it was due
+	listed     bool            // in salesEpoch.semaphores
+	timer      time.Duration   // its earliest entry in salesEpoch.timers; 0 if none is known
 
-	stallSince   time.Duration // when a view first found it able to grant; 0 if the latest view did not
-	stallGranted uint64        // semaphore.granted at that time
+	stallSince  time.Duration // when a view first found it able to grant; 0 if the latest view did not
+	stallServed uint64        // how many it had granted or passed over at that time
 }
 
 type semaphoreTimer struct {
@@ -26,7 +28,7 @@ type semaphoreTimer struct {
 }
 
 const (
-	// offersInFlight bounds the offers and drops in flight at the head of one semaphore's queue; more follow as these commit.
+	// offersInFlight bounds the entries in flight at the head of one semaphore's queue; more follow as these commit.
 	offersInFlight = 512
 	// ownEntriesPerTick bounds the entries that the leader proposes by itself between two ticks. Where records commit at once, each
 	// commit would otherwise lead to the next, and nothing else would be decided until a whole queue is served.
@@ -77,7 +79,11 @@ func (e *engine) reviewQueuesOf(r *reservation) {
 	if sem := e.sales.byNumber[r.semaphore]; sem != nil {
 		e.epoch.review(sem)
 	}
-	for _, k := range e.table.lookUp(KeySet(r.keySet())) {
+	e.reviewKeySet(KeySet(r.keySet()))
+}
+
+func (e *engine) reviewKeySet(keys KeySet) {
+	for _, k := range e.table.lookUp(keys) {
 		if k.key != nil {
 			e.table.touch(k.key)
 		} else if q := e.sales.keyQueues[string(k.name)]; q != nil {
@@ -175,12 +181,17 @@ func (e *engine) serveSemaphore(now time.Duration, sem *semaphore) (visited int)
 		return 0
 	}
 	e.openIfDue(now, sem)
-	for _, r := range sem.queue.from(0) {
+	if sem.purge.left() > 0 {
+		return e.servePurge(now, sem)
+	}
+	returning := sem.returning.first()
+	for rank, r := range sem.queue.from(0) {
 		if !e.epoch.mayPropose() {
 			e.epoch.review(sem)
 			break
 		}
-		if visited == offersInFlight || !e.mayGrantPermit(now, sem) {
+		behindReturn := returning != nil && ranked{rank, r}.atLeast(returning.rank(), returning.serial)
+		if behindReturn || visited == offersInFlight || !e.mayGrantPermit(now, sem) {
 			break
 		}
 		visited++
@@ -194,16 +205,24 @@ func (e *engine) serveSemaphore(now time.Duration, sem *semaphore) (visited int)
 	return visited
 }
 
-// offer proposes the grant of r, which is eligible. An abandoned reservation that the sweep has not reached is dropped instead.
+// offer decides about r, which is next and eligible. An abandoned reservation that the sweep has not reached is dropped.
 func (e *engine) offer(now time.Duration, r *reservation) {
 	forgotten := planting && planted(reservationForgotten, r.serial)
-	if e.abandoned(now, r) || forgotten {
-		e.proposeSale(dropEntry, &saleEntry{target: r}, nil)
-		return
+	passedEarly := planting && e.tracksPresence(r) && planted(passedOverEarly, r.serial+e.table.seq)
+	maxLease := e.table.limits.MaxReservationLease
+	switch {
+	case e.abandoned(now, r) || forgotten:
+		e.proposeOwn(dropEntry, &saleEntry{target: r, ending: EndedIdle})
+	case e.epoch.isParked(r) && e.epoch.format >= FormatBuyers:
+		lease := min(r.lease.duration(), maxLease)
+		e.proposeOwn(handoverEntry, &saleEntry{target: r, lease: toMillis(lease)})
+	case e.overdue(now, r) || passedEarly:
+		e.proposeOwn(awayEntry, &saleEntry{target: r})
+	default:
+		untilRequest := max(e.expected(r)-now, 0)
+		lease := min(untilRequest+r.claim.duration(), maxLease)
+		e.proposeOwn(offerEntry, &saleEntry{target: r, lease: toMillis(lease)})
 	}
-	untilPoll := max(e.advisedPoll(r)-now, 0)
-	lease := min(untilPoll+r.claim.duration(), e.table.limits.MaxReservationLease)
-	e.proposeSale(offerEntry, &saleEntry{target: r, lease: toMillis(lease)}, nil)
 }
 
 // openIfDue proposes the opening of sem if its time has come, and otherwise sets a timer for it.
@@ -217,7 +236,7 @@ func (e *engine) openIfDue(now time.Duration, sem *semaphore) {
 	}
 	config := sem.semaphoreConfig
 	config.opened = true
-	e.proposeSale(semaphoreEntry, &saleEntry{op: OpenSemaphore, config: &config}, nil)
+	e.proposeOwn(semaphoreEntry, &saleEntry{op: OpenSemaphore, config: &config})
 }
 
 // untilOpening returns the time left until the opening of sem, between 0 and limit.

@@ -75,6 +75,8 @@ func (t *Table) resolve(now time.Duration, seq uint64) {
 				t.grantResolved(now, f.proposed, waiters[j], tokens[j], e.End != 0)
 			}
 			waiters, tokens = waiters[e.Asks:], tokens[e.Asks:]
+		case cartEntry:
+			again = t.endResolved(now, it, ByRelease, t.results.ended[i], again)
 		case Extension:
 			t.extensionResolved(now, e, it, t.results.ended[i])
 		case Reaffirm:
@@ -241,7 +243,7 @@ func (t *Table) resume(now time.Duration) {
 	t.decideAgain(now, again)
 }
 
-// undo takes one entry of a refused record back. The kinds of FormatReservations are left to the engine.
+// undo takes one entry of a refused record back. What concerns reservations is left to the engine.
 func (t *Table) undo(e *Entry, it *item, again []*command) []*command {
 	switch e.Kind {
 	case Reaffirm:
@@ -348,7 +350,7 @@ func (t *Table) loseCommands(f *flight, kind Kind) {
 		if r := &it.release; r.session != 0 {
 			t.answer(LostProposed, r.session, r.flags, r.id, e.End, e.Keys.First())
 		}
-		if e.Kind == Step && it.grant != nil {
+		if e.Kind != Extension && it.grant != nil {
 			for _, c := range it.grant.releases {
 				t.loseCommand(c, LostProposed)
 			}

@@ -10,7 +10,7 @@ import (
 
 // The permits of a semaphore are the keys NAME#0, NAME#1 and so on.
 
-// freePermit returns the lowest free index. It is at most s.inside, and so below the capacity whenever there is room.
+// freePermit returns the lowest free index. It is at most s.holders.size, and so below the capacity whenever there is room.
 func (s *semaphore) freePermit() uint16 {
 	for i, word := range s.permits {
 		if ^word != 0 {

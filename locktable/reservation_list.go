@@ -114,8 +114,13 @@ func countMembers(chunks []chunk) (n int) {
 
 // from yields the members of at least that rank, in order. The list must not change meanwhile.
 func (l *reservationList) from(rank uint64) iter.Seq2[uint64, *reservation] {
+	return l.fromMember(rank, 0)
+}
+
+// fromMember is from, without the members of exactly that rank that have a lower serial.
+func (l *reservationList) fromMember(rank, serial uint64) iter.Seq2[uint64, *reservation] {
 	return func(yield func(uint64, *reservation) bool) {
-		for i, offset := l.search(rank, 0); i < len(l.chunks); i, offset = i+1, 0 {
+		for i, offset := l.search(rank, serial); i < len(l.chunks); i, offset = i+1, 0 {
 			for _, m := range l.chunks[i].members[offset:] {
 				if !yield(m.rank, m.r) {
 					return

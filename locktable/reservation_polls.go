@@ -18,39 +18,47 @@ const (
 	sweepRest     = 250 * time.Millisecond // between cycles
 )
 
-// poll decides a request about a waiting reservation.
+// poll decides a put, wait, get or renewal of a waiting reservation.
 func (e *engine) poll(now time.Duration, q *ReservationRequest, r *reservation) {
-	polls := q.Op == PutReservation || q.Op == WaitReservation
+	if q.polls() {
+		e.keepAlive(now, r, 0)
+	}
 	switch sem := e.sales.byNumber[r.semaphore]; {
+	case r.away && !r.erratic:
+		e.propose(backEntry, &saleEntry{target: r})
+		e.await(q)
 	case sem != nil && sem.mode == SemaphoreClosed:
-		if polls {
-			e.keepAlive(now, r, 0)
-		}
-		e.respond(q, Reservation{Serial: r.serial, Reason: sem.reason}, ErrClosed)
+		e.respond(q, Reservation{Serial: r.serial, Semaphore: sem.name, Reason: sem.reason}, ErrClosed)
 	case q.Op == RenewReservation:
 		e.respond(q, Reservation{}, ErrNotHeld)
-	case !polls:
-		// A read records no advice, so it repeats the advice on record.
-		v := e.viewWaiting(now, r)
-		v.PollAfter = min(v.PollAfter, max((e.advisedPoll(r)-now).Truncate(time.Second), minPollAfter))
-		q.Done(v, nil)
-	case q.Park && !e.table.stopped:
-		e.keepAlive(now, r, 0)
+	case q.isLongPoll() && !e.table.stopped:
 		e.epoch.park(q, r)
 	default:
-		v := e.viewWaiting(now, r)
-		e.keepAlive(now, r, v.PollAfter)
-		q.Done(v, nil)
+		q.Done(e.advise(now, q, r), nil)
 	}
 }
 
-// keepAlive records a poll and the advice given. Earlier advice stands if it reaches further: another process may be following it.
-func (e *engine) keepAlive(now time.Duration, r *reservation, pollAfter time.Duration) {
-	if r.polled > e.table.born {
-		pollAfter = max(pollAfter, e.advisedPoll(r)-now)
+// polls reports whether q keeps a waiter from idling out.
+func (q *ReservationRequest) polls() bool { return q.Op == PutReservation || q.Op == WaitReservation }
+
+func (q *ReservationRequest) isLongPoll() bool { return q.Park && q.polls() }
+
+// advise describes r to q, and records the advice. If q does not show that r is present, it repeats the advice on record instead.
+func (e *engine) advise(now time.Duration, q *ReservationRequest, r *reservation) Reservation {
+	v := e.viewWaiting(now, r)
+	if q.polls() || e.tracksPresence(r) {
+		e.expect(now, r, max(v.PollAfter, q.gap))
+		return v
 	}
+	onRecord := (e.expected(r) - now).Truncate(time.Second)
+	v.PollAfter = min(v.PollAfter, max(onRecord, minPollAfter))
+	return v
+}
+
+// keepAlive records a poll, and that the next is due within that time.
+func (e *engine) keepAlive(now time.Duration, r *reservation, within time.Duration) {
 	r.polled = now
-	r.advice = uint16(millisUp(min(pollAfter, maxPollAfter)))
+	e.expect(now, r, within)
 }
 
 // longestAdvice is the highest PollAfter of r. Half the lease limit leaves time to claim an offer that the limit has capped.
@@ -58,17 +66,9 @@ func (e *engine) longestAdvice(r *reservation) time.Duration {
 	return min(maxPollAfter, r.idle.duration()/2, e.table.limits.MaxReservationLease/2)
 }
 
-// advisedPoll returns when r was advised to poll next. Advice is not replicated, so a new leader assumes the longest.
-func (e *engine) advisedPoll(r *reservation) time.Duration {
-	if r.polled <= e.table.born {
-		return e.table.born + e.longestAdvice(r)
-	}
-	return r.polled + millis(r.advice).duration()
-}
-
 // abandoned reports whether r, which waits, has not polled for its idle time.
 func (e *engine) abandoned(now time.Duration, r *reservation) bool {
-	return now-max(r.polled, e.table.born) >= r.idle.duration() && e.epoch.polls[r] == nil
+	return now-max(r.polled, e.table.born) >= r.idle.duration() && !e.epoch.isParked(r)
 }
 
 // sweepAbandoned drops the abandoned waiters in the next batch of reservations.
@@ -86,7 +86,7 @@ func (e *engine) sweepAbandoned(now time.Duration) {
 			return
 		}
 		if r.state == ReservationWaiting && !r.changing && e.abandoned(now, r) {
-			e.proposeSale(dropEntry, &saleEntry{target: r}, nil)
+			e.proposeOwn(dropEntry, &saleEntry{target: r, ending: EndedIdle})
 		}
 	}
 	s.sweepAt, s.sweepFrom = now+sweepRest, 0
@@ -108,6 +108,8 @@ func (t *Table) Unpark(now time.Duration, q *ReservationRequest) {
 	s.wakePoll(q)
 	t.engine.serveSales(now)
 }
+
+func (s *salesEpoch) isParked(r *reservation) bool { return s.polls[r] != nil }
 
 func (s *salesEpoch) park(q *ReservationRequest, r *reservation) {
 	q.pinned, q.parkedOn, q.parkedAt = r.serial, r, len(s.parked)

@@ -2,7 +2,6 @@ package locktable
 
 import (
 	"cmp"
-	"fmt"
 	"time"
 )
 
@@ -20,14 +19,18 @@ func (q *ReservationRequest) fail(err error) { q.Done(Reservation{}, err) }
 
 func (q *ReservationRequest) validate(maxLease time.Duration) error {
 	switch {
-	case q.Op < PutReservation || q.Op > DeleteReservation:
+	case q.Op < PutReservation || q.Op > RemoveReservation:
 		return invalidf("unknown operation %d", q.Op)
-	case !validText(q.ID, 1, MaxReservationIDBytes):
-		return invalidf("id must be 1 to %d bytes of UTF-8", MaxReservationIDBytes)
+	case !validText(q.ID, 1, MaxLongReservationIDBytes):
+		return invalidf("id must be 1 to %d bytes of UTF-8", MaxLongReservationIDBytes)
 	case len(q.Client) > maxClientBytes:
 		return invalidf("client name must be at most %d bytes", maxClientBytes)
 	case q.Lease < 0 || q.Lease > maxLease:
 		return invalidLease(maxLease)
+	case len(q.Note) > MaxSemaphoreTextBytes:
+		return errLongNote
+	case q.Op == ChangeReservation && !q.Keys.valid():
+		return errInvalidKeys
 	case q.Op == PutReservation:
 		return q.Terms.validate(maxLease)
 	}
@@ -47,6 +50,8 @@ func (t *Terms) validate(maxLease time.Duration) error {
 	}
 	return nil
 }
+
+var errLongNote = invalidf("note must be at most %d bytes", MaxSemaphoreTextBytes)
 
 var errInvalidKeys = invalidf("keys must be at most %d, sorted and distinct, each 1 to %d bytes of UTF-8", maxSetKeys, maxKeyBytes)
 
@@ -79,14 +84,50 @@ func (q *ReservationRequest) decide(e *engine, now time.Duration) {
 	switch {
 	case planting && reads && planted(staleNotFound, q.order):
 		q.fail(ErrNoReservation)
+	case e.epoch.format < FormatBuyers && q.needsBuyers(r):
+		q.fail(errNeedsBuyers)
 	case r == nil:
 		e.decideMissing(now, q)
-	case q.Allow != nil && !q.Allow(KeySet(r.keySet()), e.sales.semaphoreName(r)):
+	case !e.permits(q, r):
 		e.respond(q, Reservation{}, ErrForbidden)
+	default:
+		e.decideExisting(now, q, r)
+	}
+}
+
+// needsBuyers reports whether q, which refers to r or to nothing, needs FormatBuyers.
+func (q *ReservationRequest) needsBuyers(r *reservation) bool {
+	newID := r == nil && !isBasicID(q.ID)
+	return q.Op >= ChangeReservation || newID
+}
+
+// permits reports whether q.Allow lets q act on r.
+func (e *engine) permits(q *ReservationRequest, r *reservation) bool {
+	if q.Allow == nil {
+		return true
+	}
+	if q.Op == ChangeReservation && !q.Allow(q.Keys, "") {
+		return false
+	}
+	return q.Allow(KeySet(r.keySet()), e.sales.semaphoreName(r))
+}
+
+func (e *engine) decideExisting(now time.Duration, q *ReservationRequest, r *reservation) {
+	if q.Op <= RenewReservation {
+		e.noteRequest(now, q, r)
+	}
+	switch {
 	case r.unsettled():
 		e.await(q)
-	case q.Op == DeleteReservation:
+	case e.sales.isPurged(r):
+		e.endPurged(r)
+		e.await(q)
+	case q.Op == DeleteReservation, q.Op == RemoveReservation:
 		e.deleteReservation(q, r)
+	case q.Op == ChangeReservation:
+		e.changeCart(now, q, r)
+	case q.Op == PromoteReservation:
+		e.promote(now, q, r)
 	case q.Op == PutReservation && !e.sales.hasTerms(r, &q.Terms):
 		e.respond(q, Reservation{}, ErrConflict)
 	case r.state == ReservationWaiting:
@@ -106,28 +147,37 @@ func (r *reservation) unsettled() bool {
 func (e *engine) decideMissing(now time.Duration, q *ReservationRequest) {
 	creates := q.Op == PutReservation && q.pinned == 0
 	abandoned := creates && q.Abandoned != nil && q.Abandoned()
-	switch {
-	case creates && !abandoned:
+	if creates && !abandoned {
 		e.create(now, q)
-	case q.Op == DeleteReservation:
-		e.respond(q, Reservation{}, nil)
-	default:
-		e.respond(q, Reservation{}, ErrNoReservation)
+		return
+	}
+	idHash := e.sales.idHash(e.table.clients.number(q.Client), q.ID)
+	v := Reservation{Ended: e.sales.endings.find(idHash, q.wantedSerial()).cause}
+	removed := q.Op == RemoveReservation && q.pinned != 0
+	if q.Op == DeleteReservation || removed {
+		e.respond(q, v, nil)
+	} else {
+		e.respond(q, v, ErrNoReservation)
 	}
 }
 
 // decideGranted decides a request about a reservation that is offered or held.
 func (e *engine) decideGranted(now time.Duration, q *ReservationRequest, r *reservation) {
-	e.table.inherit(r.grant)
 	claims := r.state == ReservationOffered && q.Op != GetReservation
 	renews := q.Op == RenewReservation && !q.done
 	if !claims && !renews {
-		e.afterBarrier(q, func() { q.Done(e.viewGranted(now, r), nil) })
+		e.respondGranted(now, q, r)
 		return
 	}
 	// The reservation may come from a leader with a higher limit.
 	lease := min(cmp.Or(q.Lease, r.lease.duration()), e.table.limits.MaxReservationLease)
-	e.proposeSale(leaseEntry, &saleEntry{target: r, lease: toMillis(lease), claims: claims}, q)
+	g := r.grant
+	e.table.inherit(g)
+	e.proposeFor(q, leaseEntry, &saleEntry{target: r, grant: g, token: g.token, lease: toMillis(lease), claims: claims})
+}
+
+func (e *engine) respondGranted(now time.Duration, q *ReservationRequest, r *reservation) {
+	e.afterBarrier(q, func() { q.Done(e.viewGranted(now, r), nil) })
 }
 
 // respond answers q, unless it first has to wait for a barrier.
@@ -136,106 +186,26 @@ func (e *engine) respond(q *ReservationRequest, v Reservation, err error) {
 }
 
 func (s *sales) hasTerms(r *reservation, terms *Terms) bool {
-	return s.semaphoreName(r) == terms.Semaphore && r.keySet() == string(terms.Keys) && r.queue == terms.Queue &&
+	return s.semaphoreName(r) == terms.Semaphore && r.termKeys() == string(terms.Keys) && r.queue == terms.Queue &&
 		r.lease == toMillis(terms.Lease) && r.idle == toMillis(terms.Idle) && r.claim == toMillis(terms.Claim)
 }
 
+// deleteReservation proposes the end of r, for its owner or an operator.
 func (e *engine) deleteReservation(q *ReservationRequest, r *reservation) {
 	q.pinned = r.serial
-	if r.grant == nil {
-		e.proposeSale(dropEntry, &saleEntry{target: r}, q)
+	removes := q.Op == RemoveReservation
+	switch {
+	case r.grant == nil && removes:
+		e.proposeFor(q, dropEntry, &saleEntry{target: r, ending: EndedRemoved, note: q.Note})
 		return
+	case r.grant == nil:
+		e.proposeFor(q, dropEntry, &saleEntry{target: r, ending: EndedReleased})
+		return
+	case removes:
+		e.endToken(r, ByOperator, &Rest{Note: q.Note})
+	default:
+		e.endToken(r, ByRelease, nil)
 	}
 	q.writes++
-	e.table.inherit(r.grant)
-	e.table.end(r.grant, ByRelease, nil)
 	e.await(q)
-	e.table.grantNext()
-}
-
-var (
-	errBudget = fmt.Errorf("%w: the reservation limit is reached", ErrBusy)
-	errGrace  = fmt.Errorf("%w: nothing is granted during the grace period", ErrBusy)
-)
-
-// create decides a put whose ID is free.
-func (e *engine) create(now time.Duration, q *ReservationRequest) {
-	terms := &q.Terms
-	r := &reservation{
-		client:  e.table.clients.number(q.Client),
-		text:    q.ID + string(terms.Keys),
-		idBytes: uint8(len(q.ID)),
-		state:   ReservationWaiting,
-		queue:   terms.Queue,
-		lease:   toMillis(terms.Lease),
-		idle:    toMillis(terms.Idle),
-		claim:   toMillis(terms.Claim),
-	}
-	sem := e.sales.semaphore(terms.Semaphore)
-	if sem != nil {
-		e.openIfDue(now, sem)
-	}
-	switch {
-	case !e.writesSales():
-		q.fail(ErrUpgrading)
-	case e.epoch.creating[reservationID{r.client, q.ID}] || e.epoch.changing[terms.Semaphore]:
-		e.await(q)
-	case terms.Semaphore != "" && sem == nil:
-		e.respond(q, Reservation{}, ErrNoSemaphore)
-	case sem != nil && sem.mode == SemaphoreClosed:
-		e.respond(q, Reservation{Reason: sem.reason}, ErrClosed)
-	case !e.fitsBudget(r):
-		e.rejectBusy(q, errBudget)
-	case e.table.grace && !r.queue:
-		e.rejectBusy(q, errGrace)
-	default:
-		e.admitReservation(now, q, r, sem)
-	}
-}
-
-func (e *engine) fitsBudget(r *reservation) bool {
-	return e.sales.bySerial.size+len(e.epoch.creating) < e.table.limits.MaxReservations &&
-		e.sales.bytes+e.epoch.creatingBytes+r.cost() <= e.budgetBytes()
-}
-
-func (e *engine) budgetBytes() int {
-	return max(e.table.limits.MaxReservations*budgetBytesEach, budgetBytesMin)
-}
-
-func (e *engine) rejectBusy(q *ReservationRequest, err error) {
-	e.afterBarrier(q, func() {
-		e.counts.Busy++
-		q.fail(err)
-	})
-}
-
-// admitReservation proposes r as held or waiting, or rejects it as unavailable.
-func (e *engine) admitReservation(now time.Duration, q *ReservationRequest, r *reservation, sem *semaphore) {
-	var taken []string
-	mayWait := r.queue
-	for _, k := range e.table.lookUp(q.Terms.Keys) {
-		permit := e.isPermit(k.name)
-		if permit {
-			mayWait = false
-		}
-		if permit || !e.table.eligible(k.name, k.key, newcomer) {
-			taken = append(taken, string(k.name[1:]))
-		}
-	}
-	available := len(taken) == 0 && !e.table.spent(0)
-	if sem != nil {
-		available = sem.queue.size+sem.arriving == 0 && e.mayGrantPermit(now, sem)
-		r.semaphore = sem.number
-		if sem.drawsLots() {
-			r.lot = max(q.Lot%unshuffled, 1)
-		}
-	}
-	if available {
-		r.state = ReservationHeld
-	} else if !mayWait {
-		e.respond(q, Reservation{Taken: taken}, ErrUnavailable)
-		return
-	}
-	r.serial = e.table.nextPlace(now)
-	e.proposeSale(createEntry, &saleEntry{created: r, client: q.Client}, q)
 }

@@ -12,41 +12,52 @@ import (
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
-// TestSaleDialogues plays testdata/sales/*.txt. The scripts extend those of TestDialogues; the speaker's name is the reservation ID.
+// TestSaleDialogues plays testdata/sales/*.txt under the rules of both formats, and the scripts in 3/ and 4/ under those of one.
+// They extend the scripts of TestDialogues; the speaker's name is the reservation ID.
 //
 //	table reservations=2 max-lease=40s
 //	alice puts a1 a2 queue           or sem=door; lease=30s idle=5m claim=30s lot=7 as=web; park for a long poll
 //	alice waits, gets, renews, deletes    with serial=3, lease=1m, park; forbidden makes Allow return false
+//	alice changes a1 a3, is-promoted, is-removed, is-shown
 //	alice unparks                    ends her long poll
 //	alice looks-up a1 a2
-//	op sets door capacity=2 rate=5 open-at=10s shuffle=on     the rate is per second
+//	op sets door capacity=2 rate=5 open-at=10s shuffle=on     the rate is per second; open-at may be now
 //	op pauses, resumes, closes, removes, shows door           closes takes reason=sold-out
+//	op purges door, counts-funnel door, lists door            purges takes holders=on, and lists limit=2 from=away
 //	n1 reads 2, n1 writes, n1 skews 1s                        SetVersion, Version, SetWallClock
+//	n1 audits                                                 its events are part of the answers from now on
 func TestSaleDialogues(t *testing.T) {
-	files, err := filepath.Glob("testdata/sales/*.txt")
-	if err != nil || len(files) == 0 {
-		t.Fatalf("found no scripts: %v", err)
-	}
-	for _, file := range files {
-		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
-			for _, atOnce := range []bool{false, true} {
-				d := newDialogue(true)
-				d.atOnce = atOnce
-				d.reset(nil)
-				playFile(t, file, d)
-			}
-		})
+	for _, format := range saleFormats {
+		shared, _ := filepath.Glob("testdata/sales/*.txt")
+		own, _ := filepath.Glob(fmt.Sprintf("testdata/sales/%d/*.txt", format))
+		if len(shared) == 0 || len(own) == 0 {
+			t.Fatalf("found no scripts for format %d", format)
+		}
+		for _, file := range append(shared, own...) {
+			t.Run(fmt.Sprint(format, "/", strings.TrimSuffix(filepath.Base(file), ".txt")), func(t *testing.T) {
+				for _, atOnce := range []bool{false, true} {
+					d := newDialogue(true)
+					d.atOnce, d.format = atOnce, format
+					d.endings = !slices.Contains(shared, file)
+					d.reset(nil)
+					playFile(t, file, d)
+				}
+			})
+		}
 	}
 }
+
+var saleFormats = []uint8{locktable.FormatReservations, locktable.FormatBuyers}
 
 var (
 	reservationVerbs = map[string]locktable.ReservationOp{
 		"puts": locktable.PutReservation, "waits": locktable.WaitReservation, "gets": locktable.GetReservation,
-		"renews": locktable.RenewReservation, "deletes": locktable.DeleteReservation,
+		"renews": locktable.RenewReservation, "deletes": locktable.DeleteReservation, "changes": locktable.ChangeReservation,
+		"is-promoted": locktable.PromoteReservation, "is-removed": locktable.RemoveReservation,
 	}
 	semaphoreVerbs = map[string]locktable.SemaphoreOp{
 		"sets": locktable.SetSemaphore, "pauses": locktable.PauseSemaphore, "resumes": locktable.ResumeSemaphore,
-		"closes": locktable.CloseSemaphore, "removes": locktable.DeleteSemaphore,
+		"closes": locktable.CloseSemaphore, "removes": locktable.DeleteSemaphore, "purges": locktable.PurgeSemaphore,
 	}
 )
 
@@ -61,7 +72,13 @@ func (d *dialogue) saySale(words []string) bool {
 	switch verb := words[1]; {
 	case reservationVerbs[verb] != 0:
 		q := parseReservation(words)
-		q.Done = func(v locktable.Reservation, err error) { say(describeReservation(v, err)) }
+		q.Done = func(v locktable.Reservation, err error) {
+			if v.Ended == 0 || !d.endings {
+				say(describeReservation(v, err))
+				return
+			}
+			say(describeReservation(v, err) + " ended=" + v.Ended.String())
+		}
 		if q.Park {
 			d.person(words[0]).poll = q
 		}
@@ -86,7 +103,7 @@ func (d *dialogue) saySale(words []string) bool {
 	case verb == "skews":
 		table.SetWallClock(d.now, d.now+span(words[2]))
 	default:
-		return false
+		return d.sayAsOperator(table, words, say)
 	}
 	return true
 }
@@ -108,6 +125,7 @@ func parseReservation(words []string) *locktable.ReservationRequest {
 		},
 	}
 	q.Terms.Keys = keySet(keys...)
+	q.Keys, q.Note = q.Terms.Keys, "op"
 	if q.Op == locktable.RenewReservation {
 		q.Lease = span(cmp.Or(opts["lease"], "0"))
 	}
@@ -117,6 +135,7 @@ func parseReservation(words []string) *locktable.ReservationRequest {
 func parseSemaphore(words []string) *locktable.SemaphoreRequest {
 	opts, _ := options(words[3:])
 	q := &locktable.SemaphoreRequest{Op: semaphoreVerbs[words[1]], Name: words[2], Reason: opts["reason"], Note: words[0]}
+	q.Holders = opts["holders"] == "on"
 	if v, ok := opts["capacity"]; ok {
 		q.Capacity = new(int(number(v)))
 	}
@@ -125,7 +144,9 @@ func parseSemaphore(words []string) *locktable.SemaphoreRequest {
 	} else if ok {
 		q.Rate = &locktable.Rate{Grants: int(number(v)), Per: time.Second}
 	}
-	if v, ok := opts["open-at"]; ok {
+	if v, ok := opts["open-at"]; v == "now" {
+		q.OpenAt = &time.Time{}
+	} else if ok {
 		q.OpenAt = new(time.Unix(0, 0).Add(span(v)))
 	}
 	if v, ok := opts["shuffle"]; ok {

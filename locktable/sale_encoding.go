@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// The bytes that FormatReservations adds to records and snapshots. Numbers are uvarints, and texts follow their length.
+// The bytes that FormatReservations and FormatBuyers add to records and snapshots. Numbers are uvarints, and texts follow their length.
 
 func (out *writer) flag(set bool) {
 	if set {
@@ -28,42 +28,74 @@ func (in *reader) require(ok bool) { in.bad = in.bad || !ok }
 
 func (in *reader) millis() millis { return millis(in.between(1, math.MaxUint32)) }
 
-// maxSerial leaves a leader room to count on without reaching unshuffled.
-const maxSerial = unshuffled / 2
+// maxSerial leaves a leader room to count on before ranks overflow.
+const maxSerial = 1 << 62
 
-func (out *writer) sale(kind EntryKind, e *saleEntry) {
+func (out *writer) sale(kind EntryKind, entry *saleEntry) {
 	switch kind {
 	case createEntry:
-		out.uvarint(e.created.serial)
-		out.reservation(e.created, e.client)
+		out.uvarint(entry.created.serial)
+		out.reservation(entry.created, entry.client)
 	case semaphoreEntry:
-		out.uvarint(uint64(e.op))
-		out.semaphoreConfig(e.config)
-		out.text(e.note)
+		out.uvarint(uint64(entry.op))
+		out.semaphoreConfig(entry.config)
+		out.text(entry.note)
+		if entry.op == PurgeSemaphore {
+			out.flag(entry.holders)
+		}
+	case offerEntry, handoverEntry, leaseEntry:
+		out.uvarint(entry.serial)
+		out.uvarint(uint64(entry.lease))
 	case dropEntry:
-		out.uvarint(e.serial)
+		out.uvarint(entry.serial)
+		if out.format >= FormatBuyers {
+			out.uvarint(uint64(entry.ending))
+			out.text(entry.note)
+		}
+	case promoteEntry:
+		out.uvarint(entry.serial)
+		out.text(entry.note)
+	case cartEntry:
+		out.uvarint(entry.serial)
+		out.keys(entry.keys)
 	default:
-		out.uvarint(e.serial)
-		out.uvarint(uint64(e.lease))
+		out.uvarint(entry.serial)
 	}
 }
 
 func (in *reader) sale(kind EntryKind) *saleEntry {
-	e := &saleEntry{}
+	entry := &saleEntry{}
 	switch kind {
 	case createEntry:
-		e.created, e.client = in.reservation(in.uvarint())
-		in.require(e.created.state != ReservationOffered)
+		entry.created, entry.client = in.reservation(in.uvarint())
+		in.require(entry.created.state != ReservationOffered)
 	case semaphoreEntry:
-		e.op = SemaphoreOp(in.between(uint64(SetSemaphore), uint64(OpenSemaphore)))
-		e.config = new(in.semaphoreConfig())
-		e.note = string(in.text())
+		entry.op = SemaphoreOp(in.between(uint64(SetSemaphore), uint64(PurgeSemaphore)))
+		entry.config = new(in.semaphoreConfig())
+		entry.note = string(in.text())
+		if entry.op == PurgeSemaphore {
+			in.require(in.format >= FormatBuyers)
+			entry.holders = in.flag()
+		}
+	case offerEntry, handoverEntry, leaseEntry:
+		entry.serial = in.uvarint()
+		entry.lease = in.millis()
 	case dropEntry:
-		e.serial = in.uvarint()
+		entry.serial = in.uvarint()
+		if in.format >= FormatBuyers {
+			entry.ending = Ending(in.between(uint64(EndedReleased), uint64(EndedRemoved)))
+			entry.note = string(in.text())
+		}
+	case promoteEntry:
+		entry.serial = in.uvarint()
+		entry.note = string(in.text())
+	case cartEntry:
+		entry.serial = in.uvarint()
+		entry.keys = in.keys()
 	default:
-		e.serial, e.lease = in.uvarint(), in.millis()
+		entry.serial = in.uvarint()
 	}
-	return e
+	return entry
 }
 
 func (out *writer) reservation(r *reservation, client string) {
@@ -78,7 +110,7 @@ func (out *writer) reservation(r *reservation, client string) {
 	if r.semaphore == 0 {
 		out.text(r.keySet())
 	} else {
-		out.uvarint(r.lot)
+		out.uvarint(r.drawnLot())
 	}
 }
 
@@ -95,11 +127,64 @@ func (in *reader) reservation(serial uint64) (r *reservation, client string) {
 	if r.semaphore == 0 {
 		keys = in.keys()
 	} else {
-		r.lot = in.between(0, unshuffled-1)
+		r.lot = in.between(0, lotLimit-1)
 	}
 	r.text, r.idBytes = string(id)+string(keys), uint8(len(id))
-	in.require(serial <= maxSerial && len(id) > 0 && len(id) <= MaxReservationIDBytes)
+	maxID := MaxReservationIDBytes
+	if in.format >= FormatBuyers {
+		maxID = MaxLongReservationIDBytes
+	}
+	in.require(serial <= maxSerial && len(id) > 0 && len(id) <= maxID)
 	return r, client
+}
+
+func (r *reservation) drawnLot() uint64 {
+	if r.promoted {
+		return 0
+	}
+	return r.lot
+}
+
+// history appends what has happened to r since its creation, for a snapshot of FormatBuyers.
+func (out *writer) history(r *reservation) {
+	if r.semaphore == 0 {
+		out.text(r.formerKeys())
+		return
+	}
+	out.uvarint(uint64(r.missed))
+	out.flag(r.away)
+	out.flag(r.promoted)
+	if r.promoted {
+		out.uvarint(r.lot)
+	}
+}
+
+func (in *reader) history(r *reservation) {
+	if r.semaphore == 0 {
+		if former := KeySet(in.text()); len(former) > 0 {
+			in.require(former.valid() && r.state == ReservationHeld)
+			r.setKeys(r.keySet(), string(former))
+		}
+		return
+	}
+	r.missed = uint8(in.between(0, MaxMissedOffers-1))
+	r.away = in.flag()
+	r.promoted = in.flag()
+	if r.promoted {
+		r.lot = in.uvarint()
+	}
+	if r.away {
+		in.require(r.state == ReservationWaiting && r.mayBeAway())
+	}
+}
+
+// buyerCounters lists what a snapshot of FormatBuyers adds to a semaphore, in the order of its bytes.
+func (s *semaphore) buyerCounters() []*uint64 {
+	f := &s.funnel
+	return []*uint64{
+		&s.promotions, &s.purge.waitersUpTo, &s.purge.holdersUpTo,
+		&f.Arrived, &f.Admitted, &f.Left, &f.IdledOut, &f.MissedOut, &f.Removed, &f.PassedOver,
+	}
 }
 
 func (out *writer) semaphoreConfig(c *semaphoreConfig) {

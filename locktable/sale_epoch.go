@@ -24,12 +24,18 @@ type progress struct {
 	writes    int    // its entries that were or may yet be done
 	done      bool   // one of them was done
 	pinned    uint64 // the serial that it has acted on; any other counts as gone
+
+	noted bool          // see noteRequest
+	gap   time.Duration // since the reservation's previous request
 }
 
 func (p *progress) tracked() *progress { return p }
 
 // salesEpoch is the leader-only state of reservations and semaphores. A leader that uses neither has none.
 type salesEpoch struct {
+	format       uint8         // whose rules apply to decisions
+	trackedSince time.Duration // when this leader began to track the presence of waiters
+
 	undecided []saleRequest
 	parked    []*ReservationRequest
 	polls     map[*reservation][]*ReservationRequest // the same, by reservation
@@ -68,11 +74,13 @@ type keyPlan struct {
 // beginEpoch makes the leader-only state. It visits the semaphores, but no reservation.
 func (e *engine) beginEpoch() {
 	e.epoch = &salesEpoch{
-		polls:     map[*reservation][]*ReservationRequest{},
-		creating:  map[reservationID]bool{},
-		keyPlans:  map[string]keyPlan{},
-		changing:  map[string]bool{},
-		allowance: ownEntriesPerTick,
+		format:       e.writableFormat(),
+		trackedSince: e.table.born,
+		polls:        map[*reservation][]*ReservationRequest{},
+		creating:     map[reservationID]bool{},
+		keyPlans:     map[string]keyPlan{},
+		changing:     map[string]bool{},
+		allowance:    ownEntriesPerTick,
 	}
 	for _, sem := range e.sales.semaphores {
 		sem.semaphoreEpoch = semaphoreEpoch{lastGrant: e.table.born} // the predecessor's last grant was no later
@@ -103,6 +111,7 @@ func (e *engine) serveSales(now time.Duration) {
 	if e.table.grace && now >= e.table.graceOver {
 		e.table.endGrace()
 	}
+	e.followFormat(now)
 	e.serveQueues(now)
 	requests := e.epoch.undecided
 	slices.SortFunc(requests, func(a, b saleRequest) int { return cmp.Compare(a.tracked().order, b.tracked().order) })
@@ -111,6 +120,16 @@ func (e *engine) serveSales(now time.Duration) {
 	}
 	clear(requests)
 	e.epoch.undecided = requests[:0]
+}
+
+// followFormat adopts the rules of the newest writable format. The requests before FormatBuyers say too little about presence, so
+// its start counts like a new leader.
+func (e *engine) followFormat(now time.Duration) {
+	format := e.writableFormat()
+	if format >= FormatBuyers && e.epoch.format < FormatBuyers {
+		e.epoch.trackedSince = now
+	}
+	e.epoch.format = format
 }
 
 // await decides q again when the next record is resolved. A record without entries is a barrier.

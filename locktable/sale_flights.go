@@ -8,25 +8,44 @@ import (
 
 // The leader plans with an entry from its decision until its record is resolved, and then settles what follows from the outcome.
 
-// proposeSale adds an entry to the batch, for q or, if that is nil, for the leader itself.
-func (e *engine) proposeSale(kind EntryKind, entry *saleEntry, q saleRequest) {
+// propose adds an entry to the batch.
+func (e *engine) propose(kind EntryKind, entry *saleEntry) {
 	if entry.target != nil {
 		entry.serial = entry.target.serial
+	}
+	entry.format = max(e.epoch.format, FormatReservations)
+	if kind == semaphoreEntry && entry.op != PurgeSemaphore { // no reason yet to end rollback
+		entry.format = FormatReservations
 	}
 	f := e.table.nextFlight()
 	f.record.Entries = append(f.record.Entries, Entry{Kind: kind, Rest: &Rest{sale: entry}})
 	f.items = append(f.items, item{})
-	if q == nil {
-		e.epoch.allowance--
-	} else {
-		entry.request = q.tracked()
-		entry.request.writes++
-		e.await(q)
-	}
 	e.plan(kind, entry, 1)
 }
 
-// saleEntries yields the entries of FormatReservations in f, with their indices.
+// proposeOwn proposes an entry that no request asked for.
+func (e *engine) proposeOwn(kind EntryKind, entry *saleEntry) {
+	entry.own = true
+	e.epoch.allowance--
+	e.propose(kind, entry)
+}
+
+// proposeFor proposes the entry that carries out q, and decides q again when it is resolved.
+func (e *engine) proposeFor(q saleRequest, kind EntryKind, entry *saleEntry) {
+	entry.request = q.tracked()
+	entry.request.writes++
+	e.propose(kind, entry)
+	e.await(q)
+}
+
+// endToken proposes the end of the token of r.
+func (e *engine) endToken(r *reservation, why EndReason, rest *Rest) {
+	e.table.inherit(r.grant)
+	e.table.end(r.grant, why, rest)
+	e.table.grantNext()
+}
+
+// saleEntries yields the entries of reservations and semaphores in f, with their indices.
 func (f *flight) saleEntries(yield func(int, *saleEntry) bool) {
 	for i := range f.record.Entries {
 		entry := &f.record.Entries[i]
@@ -41,8 +60,13 @@ func (f *flight) saleEntries(yield func(int, *saleEntry) bool) {
 
 // salesProposed sets the format of a record that is being proposed, and starts the rate interval of each permit in it.
 func (e *engine) salesProposed(now time.Duration, f *flight) {
+	for i := range f.items {
+		if g := f.items[i].grant; g != nil && g.reserved {
+			f.record.Version = max(f.record.Version, e.epoch.format)
+		}
+	}
 	for _, entry := range f.saleEntries {
-		f.record.Version = FormatReservations
+		f.record.Version = max(f.record.Version, entry.format)
 		if sem := entry.paced; sem != nil {
 			sem.startInterval(now)
 			sem.unproposed--
@@ -54,27 +78,51 @@ func (e *engine) salesProposed(now time.Duration, f *flight) {
 // plan notes that an entry is in flight, or with n = -1 that it no longer is.
 func (e *engine) plan(kind EntryKind, entry *saleEntry, n int) {
 	s, r := e.epoch, entry.target
-	if entry.request == nil {
+	inFlight := n > 0
+	if entry.own {
 		s.ownEntries += n
 	}
 	switch kind {
 	case semaphoreEntry:
-		setMember(s.changing, entry.config.name, n > 0)
+		setMember(s.changing, entry.config.name, inFlight)
 	case createEntry:
 		r = entry.created
-		setMember(s.creating, reservationID{r.client, r.id()}, n > 0)
+		setMember(s.creating, reservationID{r.client, r.id()}, inFlight)
 		s.creatingBytes += n * r.cost()
 		e.planQueues(entry, r, r.state == ReservationHeld, n)
-	case offerEntry:
-		r.changing = n > 0
+	case offerEntry, handoverEntry:
+		r.changing = inFlight
 		e.planQueues(entry, r, true, n)
-	case dropEntry:
-		r.changing = n > 0
-	default:
-		r.changing = n > 0 && entry.claims
-		if r.grant != nil {
-			r.grant.extends += uint16(n)
+	case leaseEntry:
+		if entry.claims {
+			r.changing = inFlight
 		}
+		if entry.grant.token == entry.token {
+			entry.grant.extends += uint16(n)
+		}
+	case cartEntry:
+		s.creatingBytes += n * entry.growth
+		e.planQueues(entry, &reservation{text: string(entry.keys)}, true, n)
+	case backEntry:
+		r.changing = inFlight
+		e.planReturn(entry, inFlight)
+	case promoteEntry:
+		r.changing = inFlight
+		setMember(s.changing, e.sales.semaphoreName(r), inFlight)
+	default:
+		r.changing = inFlight
+	}
+}
+
+// planReturn is plan for an away waiter that comes back.
+func (e *engine) planReturn(entry *saleEntry, inFlight bool) {
+	r := entry.target
+	sem := e.sales.byNumber[r.semaphore]
+	if inFlight {
+		entry.rank = r.rank()
+		sem.returning.insert(entry.rank, r)
+	} else {
+		sem.returning.remove(entry.rank, r)
 	}
 }
 
@@ -133,6 +181,8 @@ func (e *engine) settleSales(now time.Duration, f *flight, committed bool) {
 			e.settleSemaphore(now, entry.config.name)
 		case leaseEntry:
 			e.settleLease(now, entry, done)
+		case cartEntry:
+			e.settleCart(now, entry, done)
 		default:
 			e.reviewQueuesOf(cmp.Or(entry.target, entry.created))
 			if done {
@@ -147,23 +197,40 @@ func (e *engine) settleSales(now time.Duration, f *flight, committed bool) {
 	f.requests = nil
 }
 
-// settleReservation follows up on a creation, offer or drop that was done.
+// settleReservation follows up on an entry that was done to a new or waiting reservation.
 func (e *engine) settleReservation(now time.Duration, kind EntryKind, entry *saleEntry) {
 	r := entry.target
-	if kind == createEntry {
+	switch kind {
+	case createEntry:
 		r = e.sales.bySerial.get(entry.created.serial)
-		r.polled = now
-		entry.request.pinned = r.serial
+		r.polled, r.seen = now, now
+		entry.request.pinned, entry.request.noted = r.serial, true
 		e.counts.Created++
-	} else if kind == dropEntry && entry.request == nil {
-		e.counts.IdledOut++
+	case dropEntry:
+		if entry.ending == EndedIdle {
+			e.counts.IdledOut++
+		}
+	case handoverEntry:
+		for _, q := range e.epoch.polls[r] { // each was parked before the entry was decided
+			q.confirmed = true
+		}
+	case backEntry: // however long the commit took, it is not overdue yet
+		e.expect(now, r, 0)
+	case promoteEntry: // its buyer gets the time to learn of it
+		r.erratic = false
+		e.expect(now, r, r.longestGap())
 	}
-	if g := r.grant; g != nil {
-		g.hold = hold{granted: now, order: e.table.bornOrder, copies: forever}
-		e.table.arm(g, now)
-		e.table.counts.Grants++
+	if r.grant != nil {
+		e.beginHold(now, r.grant)
+		e.table.arm(r.grant, now)
 	}
 	e.epoch.wakePolls(r)
+}
+
+// beginHold starts this leader's account of a reservation's new grant.
+func (e *engine) beginHold(now time.Duration, g *grant) {
+	g.hold = hold{granted: now, order: e.table.bornOrder, copies: forever}
+	e.table.counts.Grants++
 }
 
 // settleLease arms the lease again, whose timer may have fired while the entry was in flight. Only a claim can shorten it.
@@ -171,8 +238,8 @@ func (e *engine) settleLease(now time.Duration, entry *saleEntry, done bool) {
 	if done {
 		entry.request.pinned = entry.serial
 	}
-	g := entry.target.grant
-	if g == nil {
+	g := entry.grant
+	if g.token != entry.token {
 		return
 	}
 	at := g.tm.at()

@@ -21,6 +21,7 @@ type goldenSale struct {
 
 func newGoldenSale() *goldenSale {
 	g := &goldenSale{saleTable: newSaleTable(roomy)}
+	g.SetVersion(locktable.FormatReservations)
 	g.recorded = func(r *locktable.Record) { g.log = append(g.log, locktable.AppendRecord(nil, r)) }
 	g.play("op sets door capacity=2 rate=50 open-at=1s shuffle=on", "a puts sem=door queue lot=900 as=web idle=1m claim=5s",
 		"b puts sem=door queue lot=300", "c puts sem=door queue lot=600", "d puts s1 s2 lease=15m", "e puts s2 queue",

@@ -67,8 +67,8 @@ func (t *Table) checkSales() error {
 		}
 	}
 	for _, sem := range s.semaphores {
-		got.links += sem.queue.size
-		got.inside += sem.inside
+		got.links += sem.waiting()
+		got.inside += sem.holders.size
 		for _, word := range sem.permits {
 			got.permits += bits.OnesCount64(word)
 		}

@@ -200,6 +200,7 @@ func TestSalesMatchTheReference(t *testing.T) {
 	limits.MaxEntries = 256 // a backlog of records would delay the sweep
 	for seed := first; seed < first+uint64(*histories+2)/3; seed++ {
 		random, table, m := rand.New(rand.NewPCG(seed, 0)), newSaleTable(limits), &saleReference{}
+		table.SetVersion(locktable.FormatReservations)
 		var script []string
 		for step := range 300 {
 			var got, want error

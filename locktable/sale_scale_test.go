@@ -2,6 +2,7 @@ package locktable_test
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -20,6 +21,7 @@ type saleTable struct {
 	*locktable.Table
 	now      time.Duration
 	epoch    uint64
+	idle     string // of a crowd
 	recorded func(*locktable.Record)
 	grants   []locktable.GrantEvent
 }
@@ -98,7 +100,7 @@ func buyerID(i int) string { return fmt.Sprintf("%036d", i) }
 
 // crowd queues the buyers from first up to last, exclusive, at the semaphore door.
 func (s *saleTable) crowd(first, last int) {
-	random, q := rand.New(rand.NewPCG(uint64(first), 2)), parseReservation(strings.Fields("x puts sem=door queue"))
+	random, q := rand.New(rand.NewPCG(uint64(first), 2)), parseReservation(strings.Fields("x puts sem=door queue idle="+cmp.Or(s.idle, "5m")))
 	for i := first; i < last; i++ {
 		q.ID, q.Lot = buyerID(i), random.Uint64()
 		_, err := s.request(new(*q))
@@ -131,6 +133,7 @@ func TestShuffleIsUniformAndSurvivesFailover(t *testing.T) {
 	}
 	served := func(interrupt func(*saleTable)) (arrivals []int) {
 		s := newSaleTable(roomy)
+		s.idle = "2h" // a waiting list, so nobody is passed over
 		s.play(fmt.Sprintf("op sets door capacity=%d open-at=10s shuffle=on", early*2/5))
 		s.crowd(0, early/2)
 		interrupt(s)
@@ -197,6 +200,7 @@ func TestRateIsReachedAndNeverExceeded(t *testing.T) {
 func TestWaitingReservationsAreSmallAndSweptInBatches(t *testing.T) {
 	const buyers = manyKeys / 10
 	s := newSaleTable(roomy)
+	s.SetVersion(locktable.FormatReservations) // remembers no endings
 	s.play("op sets door capacity=1 open-at=1h shuffle=on")
 	before := int(heap())
 	s.crowd(0, buyers)

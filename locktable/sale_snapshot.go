@@ -14,14 +14,23 @@ type salesCapture struct {
 func (e *engine) captureSales() *salesCapture {
 	s := e.sales
 	c := &salesCapture{live: s, clients: e.table.clients.names, last: s.lastSerial}
+	c.out.format = e.table.rep.version
 	c.out.uvarint(s.lastSerial)
 	c.out.uvarint(s.changes)
+	if c.out.format >= FormatBuyers {
+		c.out.uvarint(s.waiterEvents)
+	}
 	c.out.uvarint(uint64(len(s.semaphores)))
 	for _, sem := range s.semaphores {
 		c.out.semaphoreConfig(&sem.semaphoreConfig)
 		c.out.uvarint(sem.number)
 		c.out.uvarint(sem.granted)
 		c.out.uvarint(sem.missed)
+		if c.out.format >= FormatBuyers {
+			for _, counter := range sem.buyerCounters() {
+				c.out.uvarint(*counter)
+			}
+		}
 	}
 	return c
 }
@@ -52,6 +61,9 @@ func (c *salesCapture) gather() {
 		}
 		c.out.uvarint(r.serial - c.at)
 		c.out.reservation(r, c.clients[r.client])
+		if c.out.format >= FormatBuyers {
+			c.out.history(r)
+		}
 		if r.semaphore != 0 && r.state != ReservationWaiting {
 			c.out.uvarint(uint64(r.permit))
 		}
@@ -65,12 +77,21 @@ func (e *engine) restoreSales(in *snapshotReader) {
 	in.fill()
 	lastSerial := in.between(0, maxSerial)
 	s.changes = in.between(0, maxSerial)
+	if in.format >= FormatBuyers {
+		s.waiterEvents = in.between(0, maxSerial)
+	}
 	for n := in.between(0, MaxSemaphores); n > 0 && !in.bad; n-- {
 		in.fill()
 		sem := &semaphore{semaphoreConfig: in.semaphoreConfig()}
 		sem.number = in.between(1, s.changes)
 		sem.granted = in.uvarint()
 		sem.missed = in.uvarint()
+		if in.format >= FormatBuyers {
+			for _, counter := range sem.buyerCounters() {
+				*counter = in.between(0, maxSerial)
+			}
+			in.require(sem.purge.holdersUpTo <= sem.purge.waitersUpTo && sem.purge.waitersUpTo <= lastSerial)
+		}
 		in.require(s.semaphore(sem.name) == nil && s.byNumber[sem.number] == nil)
 		s.addSemaphore(sem)
 	}
@@ -88,6 +109,9 @@ func (e *engine) restoreSales(in *snapshotReader) {
 
 func (e *engine) restoreReservation(in *reader, serial uint64) bool {
 	r, client := in.reservation(serial)
+	if in.format >= FormatBuyers && !in.bad {
+		in.history(r)
+	}
 	r.client = e.table.clients.number(client)
 	if in.bad || !e.sales.accepts(r) {
 		return false

@@ -12,12 +12,8 @@ const (
 	pollsPerWait = 10
 	// pollSpacing is the advised time per waiter before an opening, so that a crowd polls about 10,000 times a second.
 	pollSpacing = 100 * time.Microsecond
-	// longestEstimate caps an expected wait, which could otherwise overflow.
-	longestEstimate = 365 * 24 * time.Hour
 	// assumedHold stands in for an unknown holding time. It is low, because advice that is too long leaves offers unclaimed.
 	assumedHold = 10 * time.Second
-	// holdSamples is the weight of the past in semaphore.meanHold.
-	holdSamples = 16
 )
 
 func (s *sales) waiting() int { return s.bySerial.size - len(s.byToken) }
@@ -25,7 +21,7 @@ func (s *sales) waiting() int { return s.bySerial.size - len(s.byToken) }
 // waitingFor counts the reservations that wait for a key, given with its length byte, with a serial below the limit.
 func (s *sales) waitingFor(name []byte, limit uint64) int {
 	if q := s.keyQueues[string(name)]; q != nil {
-		return q.below(unshuffled | limit)
+		return q.below(firstSerialRank + limit)
 	}
 	return 0
 }
@@ -34,8 +30,9 @@ func (s *sales) waitingFor(name []byte, limit uint64) int {
 func (t *Table) ReservationCounts() ReservationCounts {
 	c, s := t.engine.counts, t.engine.sales
 	c.Waiting, c.Offered, c.Held = s.waiting(), s.offered, len(s.byToken)-s.offered
+	c.Away = s.away
 	c.Bytes, c.Keys, c.Semaphores = s.bytes, s.heldKeys, len(s.semaphores)
-	c.BudgetUsed = max(float64(s.bySerial.size)/float64(t.limits.MaxReservations), float64(s.bytes)/float64(t.engine.budgetBytes()))
+	c.BudgetUsed = max(float64(s.bySerial.size)/float64(t.limits.MaxReservations), float64(s.bytes)/float64(budgetBytes(t.limits.MaxReservations)))
 	if t.engine.epoch != nil {
 		c.Parked = len(t.engine.epoch.parked)
 	}
@@ -75,19 +72,24 @@ func (t *Table) Semaphore(now time.Duration, name string) (SemaphoreView, bool) 
 	return SemaphoreView{}, false
 }
 
-// observe is view with stall detection. That uses the committed state alone, so it also catches errors in the leader's own
+// observe is view with estimates and stall detection. The latter uses the committed state alone, so it also catches errors in the leader's own
 // accounting of what is in flight.
 func (e *engine) observe(now time.Duration, sem *semaphore) SemaphoreView {
 	v := sem.view()
+	v.Visit = sem.pace.visit
+	if sem.queue.size > 0 {
+		v.DrainIn = sem.eta(sem.queue.size - 1)
+	}
+	served := sem.granted + sem.funnel.PassedOver
 	serving := e.table.leading && now >= e.table.graceOver
 	openingPassed := sem.opened || e.table.micros(now) >= sem.openAt
-	open := sem.mode == SemaphoreOpen && openingPassed
-	due := sem.queue.size > 0 && sem.inside < sem.capacity && now >= sem.nextGrant()
+	open := sem.mode == SemaphoreOpen && openingPassed && sem.purge.left() == 0
+	due := sem.queue.size > 0 && sem.holders.size < sem.capacity && now >= sem.nextGrant()
 	switch {
 	case !serving || !open || !due:
 		sem.stallSince = 0
-	case sem.stallSince == 0 || sem.stallGranted != sem.granted:
-		sem.stallSince, sem.stallGranted = now, sem.granted
+	case sem.stallSince == 0 || sem.stallServed != served:
+		sem.stallSince, sem.stallServed = now, served
 	default:
 		v.Stalled = now-sem.stallSince >= stallTime
 	}
@@ -96,8 +98,21 @@ func (e *engine) observe(now time.Duration, sem *semaphore) SemaphoreView {
 
 func (s *semaphore) view() SemaphoreView {
 	return SemaphoreView{
-		Name: s.name, State: s.state(), Capacity: s.capacity, Rate: s.rate, OpenAt: s.openTime(), Shuffle: s.shuffle, Reason: s.reason,
-		Held: s.inside - s.offered, Offered: s.offered, Waiting: s.queue.size, Granted: s.granted, MissedOffers: s.missed,
+		Name:         s.name,
+		State:        s.state(),
+		Capacity:     s.capacity,
+		Rate:         s.rate,
+		OpenAt:       s.openTime(),
+		Shuffle:      s.shuffle,
+		Reason:       s.reason,
+		Held:         s.holders.size - s.offered,
+		Offered:      s.offered,
+		Waiting:      s.waiting(),
+		Away:         s.away.size,
+		Purging:      s.purge.left(),
+		Granted:      s.granted,
+		MissedOffers: s.missed,
+		Funnel:       s.funnel,
 	}
 }
 
@@ -105,29 +120,11 @@ func (s *semaphore) openTime() time.Time {
 	if s.openAt == 0 {
 		return time.Time{}
 	}
-	return time.UnixMicro(int64(s.openAt)).UTC()
-}
-
-func (s *semaphore) observeHold(held time.Duration) {
-	s.meanHold = cmp.Or(s.meanHold, held)
-	s.meanHold += (held - s.meanHold) / holdSamples
-}
-
-// timeToGrant estimates how long the next n grants take if each permit is held that long.
-func (s *semaphore) timeToGrant(n int, held time.Duration) time.Duration {
-	wait := estimate(n-max(s.capacity-s.inside, 0), held/time.Duration(max(s.capacity, 1)))
-	if s.rate.Grants > 0 {
-		wait = max(wait, estimate(n, s.rate.Per/time.Duration(s.rate.Grants)))
-	}
-	return wait
-}
-
-func estimate(n int, each time.Duration) time.Duration {
-	return time.Duration(min(float64(max(n, 0))*float64(each), float64(longestEstimate)))
+	return wallTime(s.openAt)
 }
 
 func (e *engine) viewWaiting(now time.Duration, r *reservation) Reservation {
-	v := Reservation{Serial: r.serial, State: ReservationWaiting}
+	v := Reservation{Serial: r.serial, State: ReservationWaiting, Semaphore: e.sales.semaphoreName(r)}
 	switch sem := e.sales.byNumber[r.semaphore]; {
 	case sem == nil:
 		v.Ahead = e.aheadOfKeys(r)
@@ -137,12 +134,10 @@ func (e *engine) viewWaiting(now time.Duration, r *reservation) Reservation {
 		v.PollAfter = max(e.untilOpening(now, sem, 2*maxPollAfter)/2, estimate(sem.queue.size, pollSpacing))
 	default:
 		v.Ahead, v.Blocked = sem.queue.below(r.rank()), sem.state()
-		v.PollAfter = sem.timeToGrant(v.Ahead, cmp.Or(sem.meanHold, min(r.lease.duration(), assumedHold))) / pollsPerWait
-		moving := v.Blocked == SemaphoreOpen && sem.capacity > 0
-		predictable := sem.meanHold > 0 || sem.inside+v.Ahead < sem.capacity
-		if moving && predictable {
-			v.ETA = sem.timeToGrant(v.Ahead+1, sem.meanHold)
-		}
+		v.ETA = sem.eta(v.Ahead)
+		// The advice ignores absent waiters. Otherwise a run of them at the head would make the whole crowd poll faster.
+		held := cmp.Or(sem.pace.hold, min(r.lease.duration(), assumedHold))
+		v.PollAfter = sem.timeToGrant(v.Ahead, held) / pollsPerWait
 	}
 	v.PollAfter = min(max(v.PollAfter.Truncate(time.Second), minPollAfter), e.longestAdvice(r))
 	return v
@@ -160,17 +155,29 @@ func (e *engine) aheadOfKeys(r *reservation) (ahead int) {
 	return ahead
 }
 
-// viewGranted describes r to a confirmed request, which arrived before the lease clock's reading was taken. The lease ends by
-// this leader's timer or, under a successor, by the lease clock; the earlier of the two is a lower bound.
+// viewGranted describes r to a confirmed request.
 func (e *engine) viewGranted(now time.Duration, r *reservation) Reservation {
-	g := r.grant
-	byTimer := time.Duration(g.tm.at())*time.Millisecond - now - (counted(g.lease) - g.lease)
-	v := Reservation{Serial: r.serial, State: r.state, ExpiresIn: max(min(g.at+g.lease-e.table.rep.clock, byTimer), 0)}
+	v := Reservation{Serial: r.serial, State: r.state, Semaphore: e.sales.semaphoreName(r), ExpiresIn: e.expiresIn(now, r.grant)}
 	if r.state == ReservationHeld {
-		v.Token = g.token
-		for rest := g.keys(); len(rest) > 0; _, rest = rest.first() {
-			v.Keys = append(v.Keys, string(rest.First()))
-		}
+		v.Token, v.Keys = r.grant.token, r.grant.keys().names()
 	}
 	return v
+}
+
+// expiresIn is a lower bound for a confirmed request, which arrived before the lease clock's reading was taken. The lease ends by
+// this leader's timer or, under a successor, by the lease clock.
+func (e *engine) expiresIn(now time.Duration, g *grant) time.Duration {
+	e.table.inherit(g)
+	drift := counted(g.lease) - g.lease
+	byTimer := time.Duration(g.tm.at())*time.Millisecond - now - drift
+	byClock := g.at + g.lease - e.table.rep.clock
+	return max(min(byTimer, byClock), 0)
+}
+
+// names returns the keys without their length bytes.
+func (s KeySet) names() (names []string) {
+	for rest := s; len(rest) > 0; _, rest = rest.first() {
+		names = append(names, string(rest.First()))
+	}
+	return names
 }

@@ -55,6 +55,7 @@ func playSaleTrace(seed uint64, seen map[string]int) (err error) {
 		n := &saleNode{raft: raft{id: id}, by: locktable.Proposer{Incarnation: [16]byte{byte(id)}}}
 		n.Table = locktable.New(saleLimits, 1, sinkFunc(func(r *locktable.Reply) { w.lockReplied(n.Table, r) }))
 		n.SetWallClock(0, time.Duration(id)*time.Second)
+		n.SetVersion(locktable.FormatReservations)
 		n.restart()
 		w.nodes = append(w.nodes, n)
 	}

@@ -1,6 +1,7 @@
 package locktable
 
 import (
+	"cmp"
 	"hash/maphash"
 	"strings"
 	"time"
@@ -23,7 +24,10 @@ type sales struct {
 	semaphores []*semaphore // sorted by name
 	byNumber   map[uint64]*semaphore
 
-	offered, heldKeys, bytes int
+	waiterEvents uint64  // see WaiterEvent.Seq
+	endings      endings // not in snapshots
+
+	offered, away, heldKeys, bytes int
 }
 
 func newSales() *sales {
@@ -35,25 +39,30 @@ func newSales() *sales {
 	}
 }
 
-// reservation is an acquire that belongs to no session. It takes 80 bytes, an allocation size class.
+// reservation is an acquire that belongs to no session. It takes 96 bytes, an allocation size class.
 type reservation struct {
 	serial    uint64 // also its place among connected waiters
-	lot       uint64 // its rank in a shuffle, below unshuffled; 0 outside one
+	lot       uint64 // its number in a shuffle, below lotLimit, or among the promoted; otherwise 0
 	semaphore uint64 // its number; 0 for keys
-	text      string // the ID, then the KeySet
+	text      string // the ID, the KeySet, and after a cart change the KeySet of its Terms
 	grant     *grant // nil while it waits
 
 	lease, idle, claim millis
 	client             uint32 // its number in Table.clients
 	permit             uint16 // once a semaphore has granted it
+	formerBytes        uint16 // of the third part of text
 	idBytes            uint8
 	state              ReservationState
 	queue              bool
+	away, promoted     bool
+	missed             uint8 // offers
 
-	// Leader only. A poll from before stint.born belongs to an earlier epoch and is ignored, so nothing has to reset it.
+	// Leader only. Times from before stint.born belong to an earlier epoch and are ignored, so nothing has to reset them.
 	changing bool          // an entry that changes its state is in flight
-	advice   uint16        // milliseconds from polled to the latest advised poll
-	polled   time.Duration // local time
+	erratic  bool          // its latest request followed a gap that leaves it overdue
+	advice   uint16        // milliseconds from seen to its expected request
+	polled   time.Duration // local time of the latest request that prevents idleness
+	seen     time.Duration // local time of the latest request that shows its presence
 }
 
 // millis is a duration in milliseconds.
@@ -62,19 +71,53 @@ type millis uint32
 func toMillis(d time.Duration) millis    { return millis(millisUp(d)) }
 func (m millis) duration() time.Duration { return time.Duration(m) * time.Millisecond }
 
-// unshuffled is added to a serial to rank it behind all lots.
-const unshuffled = 1 << 63
+// A queue has the promoted first, then those who drew lots, then all others by serial.
+const (
+	lotLimit        = 1 << 63
+	firstLotRank    = 1 << 61
+	firstSerialRank = firstLotRank + lotLimit
+)
 
 // rank is the position of r in every queue that it waits in.
 func (r *reservation) rank() uint64 {
-	if r.lot != 0 {
+	switch {
+	case r.promoted:
 		return r.lot
+	case r.lot != 0:
+		return firstLotRank + r.lot
 	}
-	return unshuffled | r.serial
+	return firstSerialRank + r.serial
 }
 
 func (r *reservation) id() string     { return r.text[:r.idBytes] }
-func (r *reservation) keySet() string { return r.text[r.idBytes:] }
+func (r *reservation) keySet() string { return r.text[r.idBytes : len(r.text)-int(r.formerBytes)] }
+
+// formerKeys returns the keys of the Terms of r if a cart change has replaced them, and otherwise "".
+func (r *reservation) formerKeys() string { return r.text[len(r.text)-int(r.formerBytes):] }
+
+// termKeys returns the keys that r was created with.
+func (r *reservation) termKeys() string { return cmp.Or(r.formerKeys(), r.keySet()) }
+
+// setKeys makes keys the KeySet of r, whose Terms had termKeys.
+func (r *reservation) setKeys(keys, termKeys string) {
+	former := termKeys
+	if former == keys {
+		former = ""
+	}
+	r.text = r.id() + keys + former
+	r.formerBytes = uint16(len(former))
+}
+
+// age returns how long r has existed when the leader's wall clock shows micros.
+func (r *reservation) age(micros uint64) time.Duration { return elapsed(r.serial, micros) }
+
+// elapsed returns the time between two readings of wall clocks, or 0 if they are out of order.
+func elapsed(from, to uint64) time.Duration {
+	if to <= from {
+		return 0
+	}
+	return time.Duration(min(to-from, uint64(longestEstimate.Microseconds()))) * time.Microsecond
+}
 
 // keys yields the keys that r names, each with its length byte.
 func (r *reservation) keys(yield func(string) bool) {
@@ -141,17 +184,22 @@ func (s *sales) add(r *reservation) {
 	s.bySerial.insert(r.serial, r)
 	s.byID.insert(s.idHash(r.client, r.id()), r)
 	s.bytes += r.cost()
+	s.countPurged(r, 1)
 }
 
 func (s *sales) remove(r *reservation) {
 	s.bySerial.remove(r.serial, r)
 	s.byID.remove(s.idHash(r.client, r.id()), r)
 	s.bytes -= r.cost()
+	s.countPurged(r, -1)
 }
 
 func (s *sales) enqueue(r *reservation) {
+	if r.away {
+		s.away++
+	}
 	if sem := s.byNumber[r.semaphore]; sem != nil {
-		sem.queue.insert(r.rank(), r)
+		sem.listOf(r).insert(r.rank(), r)
 	}
 	for name := range r.keys {
 		q := s.keyQueues[name]
@@ -166,8 +214,11 @@ func (s *sales) enqueue(r *reservation) {
 }
 
 func (s *sales) dequeue(r *reservation) {
+	if r.away {
+		s.away--
+	}
 	if sem := s.byNumber[r.semaphore]; sem != nil {
-		sem.queue.remove(r.rank(), r)
+		sem.listOf(r).remove(r.rank(), r)
 	}
 	for name := range r.keys {
 		q := s.keyQueues[name]
@@ -188,7 +239,7 @@ func swapOut[T any](list []*T, i int) []*T {
 	return list[:last]
 }
 
-// isNext reports whether no other reservation waits ahead of r.
+// isNext reports whether no other reservation waits ahead of r. Away waiters do not count.
 func (s *sales) isNext(r *reservation) bool {
 	if sem := s.byNumber[r.semaphore]; sem != nil {
 		return sem.queue.size == 0 || sem.queue.first() == r
@@ -215,6 +266,19 @@ func (s *sales) attach(r *reservation, g *grant) {
 	g.reserved = true
 	s.byToken[g.token] = r
 	s.countHolder(r, 1)
+	if sem := s.byNumber[r.semaphore]; sem != nil {
+		sem.holders.insert(r.serial, r)
+	}
+}
+
+// detach undoes attach.
+func (s *sales) detach(r *reservation) {
+	if sem := s.byNumber[r.semaphore]; sem != nil {
+		sem.holders.remove(r.serial, r)
+	}
+	s.countHolder(r, -1)
+	delete(s.byToken, r.grant.token)
+	r.grant = nil
 }
 
 // countHolder adds r, which is offered or held, to the gauges, or with n = -1 subtracts it.
@@ -226,7 +290,6 @@ func (s *sales) countHolder(r *reservation, n int) {
 	s.offered += offered
 	s.heldKeys += n * (1 + len(r.grant.more()))
 	if sem := s.byNumber[r.semaphore]; sem != nil {
-		sem.inside += n
 		sem.offered += offered
 		sem.togglePermit(r.permit)
 	}

@@ -12,12 +12,17 @@ const (
 	MaxSemaphoreCapacity  = 50_000    // permits
 	MaxSemaphoreRate      = 1_000_000 // largest Rate.Grants
 	MaxSemaphoreTextBytes = 256       // of a reason or a note
+
+	// MaxOpenAtAge is how far in the past SemaphoreRequest.OpenAt may be if it would open a semaphore at which someone waits.
+	// The zero time is always accepted.
+	MaxOpenAtAge = time.Minute
 )
 
 // SemaphoreOp selects what a SemaphoreRequest does. The values are stored in the log.
 type SemaphoreOp uint8
 
-// The operations on a semaphore. Each is idempotent, except that deleting a missing one fails with ErrNoSemaphore.
+// The operations on a semaphore. Each is idempotent, except that deleting a missing one fails with ErrNoSemaphore, and that a
+// repeated purge also ends those who have arrived since.
 const (
 	SetSemaphore    SemaphoreOp = iota + 1 // creates it, which needs Capacity, or changes the fields that are not nil
 	PauseSemaphore                         // stops grants; replaces a close
@@ -25,14 +30,15 @@ const (
 	CloseSemaphore                         // stops grants and fails requests with ErrClosed
 	DeleteSemaphore                        // is rejected while there are holders or waiters
 	OpenSemaphore                          // only in a SemaphoreEvent: the opening time has come
+	PurgeSemaphore                         // ends the waiters and unclaimed offers that exist at its commit; needs FormatBuyers
 )
 
-// String returns the verb: set, pause, resume, close, delete or open.
+// String returns the verb: set, pause, resume, close, delete, open or purge.
 func (op SemaphoreOp) String() string {
-	if op < SetSemaphore || op > OpenSemaphore {
+	if op < SetSemaphore || op > PurgeSemaphore {
 		return "unknown"
 	}
-	return [...]string{"set", "pause", "resume", "close", "delete", "open"}[op-SetSemaphore]
+	return [...]string{"set", "pause", "resume", "close", "delete", "open", "purge"}[op-SetSemaphore]
 }
 
 // Rate is an upper bound on grants, which are evenly spaced. The zero value is no limit.
@@ -59,9 +65,10 @@ type SemaphoreRequest struct {
 
 	Capacity *int       // SetSemaphore
 	Rate     *Rate      // SetSemaphore
-	OpenAt   *time.Time // SetSemaphore; a past or zero time opens it immediately
+	OpenAt   *time.Time // SetSemaphore; a past or zero time opens it immediately, but see MaxOpenAtAge
 	Shuffle  *bool      // SetSemaphore
 	Reason   string     // CloseSemaphore: shown to buyers
+	Holders  bool       // PurgeSemaphore: end the holders too
 	Note     string     // who made the change, for the audit log
 
 	// Done is called exactly once, by a method of the table; with a nil error, the change is committed. It must not block or call the table.
@@ -100,10 +107,31 @@ type SemaphoreView struct {
 	Reason   string // while closed
 
 	Held, Offered, Waiting int
+	Away                   int    // part of Waiting
+	Purging                int    // reservations that a purge has yet to end; nothing is granted until it is 0
 	Granted, MissedOffers  uint64 // since its creation
+	Funnel                 Funnel
+
+	// Estimates from what this member has applied since its start; 0 if unknown, and in a SemaphoreEvent.
+	Visit   time.Duration // how long a permit has recently been held
+	DrainIn time.Duration // until the last waiter that is not away is admitted
 
 	// Stalled reports that views of the leader at least 5 s apart found it able to grant to a waiter, with no grant in between.
 	Stalled bool
+}
+
+// Funnel counts what became of a semaphore's reservations, since its creation or the start of FormatBuyers, whichever is later.
+type Funnel struct {
+	Arrived  uint64
+	Admitted uint64 // became held
+
+	// Ended without being admitted:
+	Left      uint64 // EndedReleased
+	IdledOut  uint64 // EndedIdle
+	MissedOut uint64 // EndedMissed
+	Removed   uint64 // EndedRemoved
+
+	PassedOver uint64 // times that a waiter was set away without an offer
 }
 
 // SemaphoreEvent is a committed change to a semaphore.
@@ -114,6 +142,8 @@ type SemaphoreEvent struct {
 	Note      string
 	Next      Token  // as in EndEvent
 	Micros    uint64 // as in GrantEvent
+
+	PurgedWaiters, PurgedHolders int // PurgeSemaphore: how many it ends; unclaimed offers count as waiters
 }
 
 // SemaphoreWitness is implemented by a Witness that also records changes to semaphores, under the same contract.

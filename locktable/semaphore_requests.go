@@ -9,10 +9,10 @@ import (
 // SubmitSemaphore starts q. Changes to one semaphore commit one at a time, and nothing is granted while one is in flight.
 func (t *Table) SubmitSemaphore(now time.Duration, q *SemaphoreRequest) {
 	switch {
-	case q.Op < SetSemaphore || q.Op > DeleteSemaphore:
+	case q.Op < SetSemaphore || q.Op > PurgeSemaphore || q.Op == OpenSemaphore:
 		q.fail(invalidf("unknown operation %d", q.Op))
 	case len(q.Note) > MaxSemaphoreTextBytes:
-		q.fail(invalidf("note must be at most %d bytes", MaxSemaphoreTextBytes))
+		q.fail(errLongNote)
 	default:
 		t.engine.submit(now, q)
 	}
@@ -25,8 +25,10 @@ func (q *SemaphoreRequest) decide(e *engine, now time.Duration) {
 	case q.done:
 		v, _ := e.table.Semaphore(now, q.Name)
 		q.Done(v, nil)
-	case !e.writesSales():
+	case e.epoch.format < FormatReservations:
 		q.fail(ErrUpgrading)
+	case e.epoch.format < FormatBuyers && q.Op == PurgeSemaphore:
+		q.fail(errNeedsBuyers)
 	case e.epoch.changing[q.Name]:
 		e.await(q)
 	default:
@@ -35,7 +37,7 @@ func (q *SemaphoreRequest) decide(e *engine, now time.Duration) {
 			e.afterBarrier(q, func() { q.fail(err) })
 			return
 		}
-		e.proposeSale(semaphoreEntry, &saleEntry{op: q.Op, config: config, note: q.Note}, q)
+		e.proposeFor(q, semaphoreEntry, &saleEntry{op: q.Op, config: config, holders: q.Holders, note: q.Note})
 	}
 }
 
@@ -56,10 +58,22 @@ func (e *engine) configure(now time.Duration, q *SemaphoreRequest) (*semaphoreCo
 		return nil, invalidf("capacity is required to create a semaphore")
 	case c.shuffle && !before.shuffle && c.opened:
 		return nil, invalidf("shuffle needs an open-at in the future")
+	case sem != nil && q.opensByMistake(sem, &c, e.table.micros(now)):
+		return nil, fmt.Errorf(`%w: open-at %s is in the past and would admit the %d waiting at once; check its time zone, or use "now"`,
+			ErrRejected, q.OpenAt.Format(time.RFC3339), sem.waiting())
 	case sem == nil && e.permitsActive(q.Name):
 		return nil, fmt.Errorf("%w: keys named %q followed by digits are in use; release them or choose another name", ErrRejected, q.Name+"#")
 	}
 	return &c, nil
+}
+
+// opensByMistake reports whether q, which leads to c, opens sem for its waiters with a time that is well past. That cannot be undone.
+func (q *SemaphoreRequest) opensByMistake(sem *semaphore, c *semaphoreConfig, micros uint64) bool {
+	opens := c.opened && !sem.opened
+	if !opens || q.OpenAt.IsZero() {
+		return false
+	}
+	return sem.waiting() > 0 && elapsed(c.openAt, micros) > MaxOpenAtAge
 }
 
 // change returns c as q changes it when the wall clock shows micros.
@@ -80,7 +94,7 @@ func (q *SemaphoreRequest) change(c semaphoreConfig, micros uint64) semaphoreCon
 			c.openAt = uint64(max(q.OpenAt.UnixMicro(), 0))
 			c.opened = c.openAt <= micros
 		}
-	case DeleteSemaphore, OpenSemaphore:
+	case DeleteSemaphore, OpenSemaphore, PurgeSemaphore:
 	}
 	return c
 }

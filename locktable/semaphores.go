@@ -13,15 +13,29 @@ type semaphore struct {
 	semaphoreConfig
 	number          uint64 // sales.changes at its creation
 	granted, missed uint64
+	promotions      uint64
+	funnel          Funnel
+	purge           purge
 
-	queue           reservationList
-	inside, offered int      // inside counts held and offered permits
-	permits         []uint64 // bit set of those
+	queue, away reservationList // the waiters, by rank
+	holders     reservationList // those that are held or offered, by serial
+	offered     int
+	permits     []uint64 // bit set of the holders' permits
 
-	meanHold time.Duration // moving average, for estimates only; not in snapshots
+	pace pace // for estimates only; not in snapshots
 
 	semaphoreEpoch
 }
+
+// listOf returns the list of r, which waits.
+func (s *semaphore) listOf(r *reservation) *reservationList {
+	if r.away {
+		return &s.away
+	}
+	return &s.queue
+}
+
+func (s *semaphore) waiting() int { return s.queue.size + s.away.size }
 
 // semaphoreConfig is what a semaphore entry replaces.
 type semaphoreConfig struct {
@@ -80,12 +94,12 @@ func (r Rate) valid() bool {
 	return knownPeriod && r.Grants >= 1 && r.Grants <= MaxSemaphoreRate
 }
 
-// hasRoom reports whether s is open and below its capacity, with that many grants in flight.
+// hasRoom reports whether s is open, not being purged, and below its capacity, with that many grants in flight.
 func (s *semaphore) hasRoom(inFlight int) bool {
 	if planting && planted(capacityPlusOne, faultEvery-1) {
 		inFlight--
 	}
-	return s.state() == SemaphoreOpen && s.inside+inFlight < s.capacity
+	return s.state() == SemaphoreOpen && s.purge.left() == 0 && s.holders.size+inFlight < s.capacity
 }
 
 func (s *sales) searchSemaphore(name string) (int, bool) {
@@ -128,11 +142,12 @@ func (s *sales) allows(op SemaphoreOp, c *semaphoreConfig) error {
 	case sem == nil && len(s.semaphores) >= MaxSemaphores:
 		return fmt.Errorf("%w: there are already %d semaphores; delete one first", ErrRejected, MaxSemaphores)
 	case sem == nil:
-	case op == DeleteSemaphore && sem.inside+sem.queue.size > 0:
-		return fmt.Errorf("%w: the semaphore is in use (%d inside, %d waiting); close it and let it drain", ErrRejected, sem.inside, sem.queue.size)
-	case sem.queue.size > 0 && c.shuffle != sem.shuffle:
+	case op == DeleteSemaphore && sem.holders.size+sem.waiting() > 0:
+		return fmt.Errorf("%w: the semaphore is in use (%d inside, %d waiting); close it, then purge it with its holders",
+			ErrRejected, sem.holders.size, sem.waiting())
+	case sem.waiting() > 0 && c.shuffle != sem.shuffle:
 		return fmt.Errorf("%w: shuffle cannot be switched while reservations wait", ErrRejected)
-	case sem.queue.size > 0 && c.drawsLots() && sem.opened:
+	case sem.waiting() > 0 && c.drawsLots() && sem.opened:
 		return fmt.Errorf("%w: a second shuffled opening would overtake waiting reservations; pause instead", ErrRejected)
 	}
 	return nil

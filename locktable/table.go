@@ -77,7 +77,7 @@ func (t *Table) Leading() bool { return t.leading }
 
 // SetVersion says which format of records all can read who read the log, from 1 to LatestFormat; it is LatestFormat until
 // then. With format 1 no joins and no extensions may come, and the names of clients are not recorded. A leader does not fall back to
-// format 1: a join that waits needs format 2 when it is granted. FormatReservations can be withdrawn until its first use.
+// format 1: a join that waits needs format 2 when it is granted. The later formats can be withdrawn until their first use.
 func (t *Table) SetVersion(version uint8) {
 	t.readable, version = version, min(version, RecordVersion)
 	if t.leading {

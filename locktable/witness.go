@@ -20,6 +20,10 @@ type GrantEvent struct {
 	Waited time.Duration // in whole milliseconds
 	Micros uint64        // when it was proposed, in microseconds since 1970 by the leader's clock; 0: not known
 	Serial uint64        // of the reservation that it was issued to; 0 for a connected client
+
+	// From FormatBuyers on:
+	ID       string // of that reservation
+	Replaces Token  // in a cart change: the token whose EndEvent came just before
 }
 
 // EndEvent is a token that holds no more.
@@ -32,21 +36,35 @@ type EndEvent struct {
 	Note   string        // ByOperator
 	Held   time.Duration // by the clocks of the leaders; 0: not known
 	Micros uint64
+
+	// Of the reservation that owned it, from FormatBuyers on:
+	Serial uint64
+	ID     string
+	Ended  Ending // 0 if the reservation goes on: ByExpiry is then a missed offer, and ByRelease a cart change
+}
+
+// eventOwner is what events say about the reservation that owns a token. It is zero for a connected client.
+type eventOwner struct {
+	serial   uint64
+	id       string
+	replaces Token
+	ended    Ending
 }
 
 // SetWitness has w told of everything that is committed from now on; nil: nobody.
 func (t *Table) SetWitness(w Witness) { t.witness = w }
 
-func (t *Table) tellGrant(token Token, a *Ask, micros, serial uint64) {
-	t.told.grant = GrantEvent{token, a.Keys, a.Client, a.Waited.Truncate(time.Millisecond), micros, serial}
+func (t *Table) tellGrant(token Token, a *Ask, micros uint64, by eventOwner) {
+	t.told.grant = GrantEvent{token, a.Keys, a.Client, a.Waited.Truncate(time.Millisecond), micros, by.serial, by.id, by.replaces}
 	t.witness.Granted(&t.told.grant)
 }
 
 // tellEnd tells of the grant that was dropped last.
-func (t *Table) tellEnd(e *Entry, micros uint64) {
+func (t *Table) tellEnd(e *Entry, micros uint64, by eventOwner) {
 	g := t.dropped[len(t.dropped)-1]
 	end := &t.told.end
 	*end = EndEvent{Token: g.token, Next: t.rep.next, Keys: g.keys(), Client: t.clients.names[g.client], Why: e.Why, Micros: micros}
+	end.Serial, end.ID, end.Ended = by.serial, by.id, by.ended
 	if e.Rest != nil {
 		end.Note = e.Rest.Note
 	}

@@ -22,6 +22,12 @@ func (t *lockTable) Unpark(time.Duration, *locktable.ReservationRequest) {}
 func (t *lockTable) LookupKey(string) locktable.KeyState                 { return locktable.Free }
 func (t *lockTable) Semaphores(time.Duration) []locktable.SemaphoreView  { return nil }
 
+func (t *lockTable) FindReservations(time.Duration, string) []locktable.ReservationView { return nil }
+
+func (t *lockTable) ListReservations(time.Duration, string, string, int) (locktable.ReservationPage, error) {
+	return locktable.ReservationPage{}, locktable.ErrNoSemaphore
+}
+
 func (t *lockTable) ReservationCounts() locktable.ReservationCounts {
 	return locktable.ReservationCounts{}
 }

@@ -1,0 +1,98 @@
+package locktable
+
+import "time"
+
+// An absent waiter of a semaphore is passed over, costs nothing, and keeps its rank. The leader alone knows when a waiter is expected.
+// Being away is replicated, or a new leader would offer every permit to those who have gathered at the head.
+
+// mayBeAway reports whether r is passed over when it is absent. Queues of keys and waiting lists keep strict order.
+func (r *reservation) mayBeAway() bool { return r.semaphore != 0 && r.idle.duration() <= MaxAwayIdle }
+
+// tracksPresence reports whether the rules of absence apply to r.
+func (e *engine) tracksPresence(r *reservation) bool {
+	return e.epoch != nil && e.epoch.format >= FormatBuyers && r.mayBeAway()
+}
+
+// longestGap is the longest time between two requests of r that the leader expects to see again.
+func (r *reservation) longestGap() time.Duration { return min(maxPollAfter, r.idle.duration()) }
+
+// expected returns when the next request of r is due. That is not replicated, so a new leader assumes the longest.
+func (e *engine) expected(r *reservation) time.Duration {
+	tracked := e.tracksPresence(r)
+	switch {
+	case tracked && r.seen <= e.epoch.trackedSince:
+		return e.epoch.trackedSince + r.longestGap()
+	case r.seen <= e.table.born:
+		return e.table.born + e.longestAdvice(r)
+	}
+	return r.seen + millis(r.advice).duration()
+}
+
+// expect records that r is present now, and due again within that time. An earlier expectation stands if it reaches further:
+// another process may be following it. Only the assumption of a new leader about a waiter in strict order is replaced.
+func (e *engine) expect(now time.Duration, r *reservation, within time.Duration) {
+	if r.seen > e.table.born || e.tracksPresence(r) {
+		within = max(within, e.expected(r)-now)
+	}
+	r.seen = now
+	r.advice = uint16(millisUp(min(within, maxPollAfter)))
+}
+
+// noteRequest measures the gap before q, once however often q is decided. A hidden tab polls far less often than it is advised to,
+// so its own gap predicts its next request. A waiter whose gap no offer could cover stays overdue, or it would miss offer after offer.
+func (e *engine) noteRequest(now time.Duration, q *ReservationRequest, r *reservation) {
+	if r.state == ReservationHeld {
+		r.seen = now
+		return
+	}
+	if q.noted || !e.tracksPresence(r) {
+		return
+	}
+	gap := now - max(r.seen, e.epoch.trackedSince)
+	if e.epoch.isParked(r) {
+		gap = 0
+	}
+	r.erratic = gap > maxPollAfter+r.claim.duration() && !q.isLongPoll()
+	if r.seen <= e.epoch.trackedSince {
+		gap = r.longestGap()
+	}
+	q.noted = true
+	q.gap = min(gap, r.longestGap())
+	e.expect(now, r, q.gap)
+}
+
+// overdue reports whether r, which waits, is passed over when it is next.
+func (e *engine) overdue(now time.Duration, r *reservation) bool {
+	if !e.tracksPresence(r) || e.epoch.isParked(r) {
+		return false
+	}
+	erratic := r.erratic && r.seen > e.epoch.trackedSince
+	late := now > e.expected(r)+r.claim.duration()
+	return erratic || late
+}
+
+func (e *engine) applyAway(r *reservation) bool {
+	if r.away || !r.mayBeAway() {
+		return false
+	}
+	e.sales.dequeue(r)
+	r.away = true
+	e.sales.enqueue(r)
+	e.funnelOf(r).PassedOver++
+	e.sales.byNumber[r.semaphore].pace.passed++
+	return true
+}
+
+func (e *engine) applyBack(r *reservation) bool {
+	if !r.away {
+		return false
+	}
+	e.sales.dequeue(r)
+	r.away = false
+	if planting && planted(rankLost, faultEvery-1) {
+		r.promoted, r.lot = true, firstSerialRank+e.sales.lastSerial+1
+	}
+	e.sales.enqueue(r)
+	e.sales.byNumber[r.semaphore].pace.passed--
+	return true
+}

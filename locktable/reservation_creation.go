@@ -1,0 +1,105 @@
+package locktable
+
+import (
+	"fmt"
+	"time"
+)
+
+var (
+	errBudget = fmt.Errorf("%w: the reservation limit is reached", ErrBusy)
+	errGrace  = fmt.Errorf("%w: nothing is granted during the grace period", ErrBusy)
+)
+
+// create decides a put whose ID is free.
+func (e *engine) create(now time.Duration, q *ReservationRequest) {
+	terms := &q.Terms
+	r := &reservation{
+		client:  e.table.clients.number(q.Client),
+		text:    q.ID + string(terms.Keys),
+		idBytes: uint8(len(q.ID)),
+		state:   ReservationWaiting,
+		queue:   terms.Queue,
+		lease:   toMillis(terms.Lease),
+		idle:    toMillis(terms.Idle),
+		claim:   toMillis(terms.Claim),
+	}
+	sem := e.sales.semaphore(terms.Semaphore)
+	if sem != nil {
+		e.openIfDue(now, sem)
+	}
+	switch {
+	case e.epoch.format < FormatReservations:
+		q.fail(ErrUpgrading)
+	case e.epoch.creating[reservationID{r.client, q.ID}] || e.epoch.changing[terms.Semaphore]:
+		e.await(q)
+	case terms.Semaphore != "" && sem == nil:
+		e.respond(q, Reservation{}, ErrNoSemaphore)
+	case sem != nil && sem.mode == SemaphoreClosed:
+		e.respond(q, Reservation{Reason: sem.reason}, ErrClosed)
+	case !e.fitsBudget(1, r.cost(), true):
+		e.rejectBusy(q, errBudget)
+	case e.table.grace && !r.queue:
+		e.rejectBusy(q, errGrace)
+	default:
+		e.admitReservation(now, q, r, sem)
+	}
+}
+
+// fitsBudget reports whether there is room for that many more reservations and bytes. Waiters never get the headroom, so admitted
+// buyers get their carts when the waiting room is full.
+func (e *engine) fitsBudget(count, bytes int, withHeadroom bool) bool {
+	maxCount := e.table.limits.MaxReservations
+	maxBytes := budgetBytes(maxCount)
+	if withHeadroom && e.epoch.format >= FormatBuyers {
+		headroom := min(maxCount, MaxReservationHeadroom)
+		maxCount += headroom
+		maxBytes += budgetBytes(headroom)
+	}
+	count += e.sales.bySerial.size + len(e.epoch.creating)
+	bytes += e.sales.bytes + e.epoch.creatingBytes
+	return count <= maxCount && bytes <= maxBytes
+}
+
+func budgetBytes(reservations int) int { return max(reservations*budgetBytesEach, budgetBytesMin) }
+
+func (e *engine) rejectBusy(q *ReservationRequest, err error) {
+	e.afterBarrier(q, func() {
+		e.counts.Busy++
+		q.fail(err)
+	})
+}
+
+// admitReservation proposes r as held or waiting, or rejects it as unavailable.
+func (e *engine) admitReservation(now time.Duration, q *ReservationRequest, r *reservation, sem *semaphore) {
+	var taken []string
+	mayWait := r.queue
+	for _, k := range e.table.lookUp(q.Terms.Keys) {
+		permit := e.isPermit(k.name)
+		if permit {
+			mayWait = false
+		}
+		if permit || !e.table.eligible(k.name, k.key, newcomer) {
+			taken = append(taken, string(k.name[1:]))
+		}
+	}
+	available := len(taken) == 0 && !e.table.spent(0)
+	if sem != nil {
+		available = sem.queue.size+sem.arriving+sem.returning.size == 0 && e.mayGrantPermit(now, sem)
+		r.semaphore = sem.number
+		if sem.drawsLots() {
+			r.lot = max(q.Lot%lotLimit, 1)
+		}
+	}
+	switch {
+	case available:
+		r.state = ReservationHeld
+	case !mayWait:
+		e.respond(q, Reservation{Taken: taken}, ErrUnavailable)
+		return
+	case !e.fitsBudget(1, r.cost(), false):
+		e.rejectBusy(q, errBudget)
+		return
+	}
+	r.serial = e.table.nextPlace(now)
+	e.proposeFor(q, createEntry, &saleEntry{created: r, client: q.Client})
+}
