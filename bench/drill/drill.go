@@ -30,7 +30,7 @@ type settings struct {
 	seed         uint64
 	durable      bool
 	election     time.Duration
-	expectCaught bool
+	expected     history.Rule // must catch the injected bug; empty without one
 	strict       bool
 	lossy        bool
 	places       bool // the load has places
@@ -224,7 +224,7 @@ func (d *drill) hotKey() string { return session.Load{Prefix: fmt.Sprintf("c%d",
 
 // end ends a chapter and checks it. Tokens of the next one must be above.
 func (d *drill) end() {
-	if d.sale != nil && d.expectCaught { // an injected bug may block the queue, so do not wait for it
+	if d.sale != nil && d.injected() { // an injected bug may block the queue, so do not wait for it
 		d.sale.cancel()
 		_ = d.sale.stop()
 	} else if d.sale != nil {
@@ -300,7 +300,10 @@ func (d *drill) limits() history.Limits {
 // afterFault is called after every fault: it begins a new chapter when this one is long.
 func (d *drill) afterFault() {
 	d.result.done++
-	if d.faults++; d.faults >= chapterLong || d.rec.Len() >= chapterOps {
+	d.faults++
+	long := d.faults >= chapterLong || d.rec.Len() >= chapterOps
+	mayBeCaught := d.injected() && d.rec.Now() >= injectedChapter
+	if long || mayBeCaught {
 		d.end()
 		d.begin()
 	}
@@ -316,7 +319,7 @@ func (d *drill) over() error {
 	if time.Since(d.began) > d.limit {
 		return errStop
 	}
-	if d.result.violations > 0 {
+	if d.caught() || (!d.injected() && d.result.violations > 0) {
 		return errBroken
 	}
 	return nil

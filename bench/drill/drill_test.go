@@ -67,13 +67,16 @@ func TestDrillsPass(t *testing.T) {
 // Faults of the service are caught, with and without that being expected. Two drills at a time: what they do is mostly to
 // wait.
 func TestDrillsCatch(t *testing.T) {
-	for _, fault := range []string{"double-grant", "lost-release", "stale-release", "fifo", "silent"} {
+	for fault, rule := range map[string]history.Rule{ // order does not matter: each is a test of its own
+		"double-grant": history.DoubleHolder, "lost-release": history.Idle, "stale-release": history.StaleReleased,
+		"fifo": history.OutOfOrder, "silent": history.Silent,
+	} {
 		t.Run(fault, func(t *testing.T) {
 			if testing.Short() && fault != "double-grant" {
 				t.Skip("not in the short form")
 			}
 			t.Parallel()
-			ok, out := tryOut(t, "calm", 8, fault, func(s *settings) { s.expectCaught = true })
+			ok, out := tryOut(t, "calm", 100, fault, func(s *settings) { s.expected = rule })
 			if !ok {
 				t.Errorf("not caught:\n%s", out)
 			}
@@ -86,7 +89,7 @@ func TestDrillsCatch(t *testing.T) {
 	// Answers that come before what they say is kept are lost with the leader.
 	t.Run("hasty", func(t *testing.T) {
 		t.Parallel()
-		ok, out := tryOut(t, "kill-leader", 5, "hasty", func(s *settings) { s.expectCaught = true })
+		ok, out := tryOut(t, "kill-leader", 30, "hasty", func(s *settings) { s.expected = history.TokenReused })
 		if !ok {
 			t.Errorf("not caught:\n%s", out)
 		}
@@ -102,7 +105,7 @@ func TestDrillsCatch(t *testing.T) {
 	})
 	t.Run("none", func(t *testing.T) {
 		t.Parallel()
-		if ok, out := tryOut(t, "calm", 1, "", func(s *settings) { s.expectCaught = true }); ok {
+		if ok, out := tryOut(t, "calm", 1, "", func(s *settings) { s.expected = history.DoubleHolder }); ok {
 			t.Errorf("a fault was caught where there is none:\n%s", out)
 		}
 	})

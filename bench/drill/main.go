@@ -59,7 +59,7 @@ func parse() (*settings, error) {
 	flag.Uint64Var(&s.seed, "seed", uint64(time.Now().UnixNano()), "decides what happens when")
 	flag.BoolVar(&s.durable, "durable", false, "nodes have a data directory")
 	flag.DurationVar(&s.election, "election", 0, "election timeout (default 200ms, 1s with -lossy)")
-	flag.BoolVar(&s.expectCaught, "expect-caught", false, "the service has a planted fault: succeed if it is caught")
+	expectCaught := flag.Bool("expect-caught", false, "-env sets TICKETING_PLANTED: stop and succeed when the rule expected for that bug is violated")
 	flag.BoolVar(&s.strict, "strict", false, "fail too when an outage misses its goal")
 	flag.BoolVar(&s.lossy, "lossy", false, "partition: 5 % loss and 25±20 ms delay on every link")
 	flag.BoolVar(&s.places, "places", false, "replace, single, pause, isolate, partition: the load is a thousand waiters with places on one key, and 64 extended leases")
@@ -80,6 +80,12 @@ func parse() (*settings, error) {
 	count, err := strconv.Atoi(flag.Arg(1))
 	if err != nil || count < 1 || count > 100_000 {
 		return nil, fmt.Errorf("drill: count %q: want 1 to 100000", flag.Arg(1))
+	}
+	if *expectCaught {
+		s.expected, err = expectedRule(s.env)
+		if err != nil {
+			return nil, err
+		}
 	}
 	s.name, s.count = flag.Arg(0), count
 	s.places = s.places || s.name == "places"

@@ -143,11 +143,11 @@ func (c *memberChange) moved() error {
 	for _, s := range t.Members {
 		voter = voter || s.Client == c.in.Addr && s.State == "voter"
 		if s.Client == c.old.Addr {
-			return c.broken(fmt.Errorf("slot %d is said to have moved, and %s is there: %+v", s.Slot, c.old.Addr, t))
+			return c.notMoved(fmt.Errorf("slot %d is said to have moved, and %s is there: %+v", s.Slot, c.old.Addr, t))
 		}
 	}
 	if !voter && c.victim == "" { // else it may have been killed since
-		return c.broken(fmt.Errorf("slot %d is said to have moved, and %s is no voter: %+v", c.old.Slot, c.in.Addr, t))
+		return c.notMoved(fmt.Errorf("slot %d is said to have moved, and %s is no voter: %+v", c.old.Slot, c.in.Addr, t))
 	}
 	return nil
 }
@@ -471,6 +471,12 @@ func longestHandOver(h *history.History, since time.Duration) (longest time.Dura
 // broken counts as a violation: what this drill is for.
 func (c *memberChange) broken(err error) error {
 	c.result.violations++
+	return fmt.Errorf("%w: %w", errNotWhole, err)
+}
+
+// notMoved is broken for a move that was reported too early.
+func (c *memberChange) notMoved(err error) error {
+	c.result.violated(slotNotMoved)
 	return fmt.Errorf("%w: %w", errNotWhole, err)
 }
 

@@ -52,12 +52,8 @@ func (r *result) add(d *drill, h *history.History, report *history.Report, stopp
 	for i, n := range report.Outcomes {
 		r.outcomes[i] += n
 	}
-	if r.rules == nil {
-		r.rules = map[history.Rule]int{}
-	}
-	r.violations += len(report.Violations)
 	for _, v := range report.Violations {
-		r.rules[v.Rule]++
+		r.violated(v.Rule)
 	}
 	for _, k := range d.kills {
 		at := firstOn(h, d.hotKey(), k)
@@ -82,6 +78,15 @@ func (r *result) add(d *drill, h *history.History, report *history.Report, stopp
 			r.unlessBusy(what)
 		}
 	}
+}
+
+// violated counts one violation of a rule.
+func (r *result) violated(rule history.Rule) {
+	if r.rules == nil {
+		r.rules = map[history.Rule]int{}
+	}
+	r.rules[rule]++
+	r.violations++
 }
 
 // outside are the windows that share no instant with any of others.
@@ -298,10 +303,10 @@ func (d *drill) verdict() bool {
 	ok := r.violations == 0 && len(r.failures) == 0 && !(missed && d.strict)
 	what := "passed"
 	switch {
-	case d.expectCaught && r.violations > 0:
-		ok, what = true, "passed: the planted fault was caught"
-	case d.expectCaught:
-		ok, what = false, "FAILED: the planted fault was not caught"
+	case d.caught():
+		ok, what = true, fmt.Sprintf("passed: the planted fault was caught as %q", d.expected)
+	case d.injected():
+		ok, what = false, fmt.Sprintf("FAILED: the planted fault was not caught as %q", d.expected)
 	case !ok:
 		what = "FAILED"
 	}
