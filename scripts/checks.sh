@@ -1,4 +1,4 @@
-# Counts checks, for scripts/test and .ci/run, which read this file (it is no command).
+# Counts checks, for scripts/test and others, which read this file (it is no command).
 #
 #   check NAME COMMAND...   runs one check, says how it went, and adds it up; of one that fails, also what it said
 #   watch NAME COMMAND...   the same for a long one: what it says is shown as it comes
