@@ -19,6 +19,9 @@ const (
 // LatestFormat returns the newest format that this build reads.
 func LatestFormat() uint8 { return FormatBuyers }
 
+// WritableFormat returns the newest format that every member reads, whether or not it has been written yet.
+func (t *Table) WritableFormat() uint8 { return t.engine.writableFormat() }
+
 // writableFormat returns the newest format whose entries may be proposed.
 func (e *engine) writableFormat() uint8 {
 	return min(max(e.table.readable, e.table.rep.version), LatestFormat())

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"time"
 
@@ -24,26 +23,8 @@ type reservations struct {
 
 	// With the turn:
 	order     idOrder
-	deletions deletions
+	revisions revisions
 }
-
-var (
-	reservationOps = map[httpapi.Op]locktable.ReservationOp{
-		httpapi.Create: locktable.PutReservation, httpapi.Poll: locktable.WaitReservation, httpapi.Read: locktable.GetReservation,
-		httpapi.Renew: locktable.RenewReservation, httpapi.Delete: locktable.DeleteReservation,
-	}
-	reservationStates = [...]httpapi.Outcome{
-		0:                            httpapi.Done,
-		locktable.ReservationWaiting: httpapi.Waiting, locktable.ReservationOffered: httpapi.Offered, locktable.ReservationHeld: httpapi.Held,
-	}
-	reservationErrors = map[error]httpapi.Outcome{
-		locktable.ErrInvalid: httpapi.Invalid, locktable.ErrNotLeader: httpapi.NotLeader, locktable.ErrUpgrading: httpapi.Upgrading,
-		locktable.ErrNoReservation: httpapi.NotFound, locktable.ErrNoSemaphore: httpapi.UnknownSemaphore,
-		locktable.ErrConflict: httpapi.Conflict, locktable.ErrUnavailable: httpapi.Unavailable, locktable.ErrNotHeld: httpapi.NotHeld,
-		locktable.ErrClosed: httpapi.Closed, locktable.ErrBusy: httpapi.Busy, locktable.ErrForbidden: httpapi.Forbidden,
-	}
-	keyStates = [...]httpapi.KeyState{locktable.Free: httpapi.KeyFree, locktable.Held: httpapi.KeyHeld, locktable.WaitedFor: httpapi.KeyQueued}
-)
 
 func (b *reservations) DialLeader(ctx context.Context) (net.Conn, error) { return b.server.Leader(ctx) }
 
@@ -52,10 +33,12 @@ func (b *reservations) Execute(ctx context.Context, r *httpapi.Request) httpapi.
 	if !d.inTouch() {
 		return httpapi.Result{Outcome: httpapi.NotLeader}
 	}
-	if r.Op == httpapi.Lookup {
-		return b.lookup(r.Keys)
+	if r.Op == httpapi.Lookup || r.Op == httpapi.ReadSemaphore {
+		result := httpapi.Result{Outcome: httpapi.NotLeader}
+		d.call(func() { result = b.inspect(r) })
+		return result
 	}
-	q := tableRequest(ctx, r)
+	q := r.ForTable(ctx)
 	done := make(chan httpapi.Result, 1)
 	if !d.call(func() { b.submit(r, q, done) }) {
 		return httpapi.Result{Outcome: httpapi.NotLeader}
@@ -93,7 +76,7 @@ func (b *reservations) submit(r *httpapi.Request, q *locktable.ReservationReques
 	}
 	switch {
 	case d.reservationRequests+weight > maxReservationRequests:
-		done <- resultOf(&locktable.Reservation{}, errOverloaded)
+		done <- httpapi.ResultOf(&locktable.Reservation{}, errOverloaded)
 		return
 	case b.overtaken(r):
 		done <- httpapi.Result{Outcome: httpapi.Overtaken, Clock: d.now()}
@@ -102,32 +85,32 @@ func (b *reservations) submit(r *httpapi.Request, q *locktable.ReservationReques
 	d.reservationRequests += weight
 	q.Done = func(v locktable.Reservation, err error) {
 		d.reservationRequests -= weight
-		result := resultOf(&v, d.unlessProbing(err))
+		result := httpapi.ResultOf(&v, d.unlessProbing(err))
 		result.Clock = d.now()
 		done <- result
 	}
-	if r.Op == httpapi.Create || r.Op == httpapi.Delete {
+	if r.Op.Writes() {
 		b.startInOrder(r, q)
 		return
 	}
 	b.start(q)
 }
 
-// overtaken reports whether r is a creation whose caller may have deleted the ID since, here or on an earlier leader.
+// overtaken reports whether r is a creation or change whose caller may have deleted or changed the ID since, here or on an earlier leader.
 func (b *reservations) overtaken(r *httpapi.Request) bool {
 	if r.CallerSeen == nil {
 		return false
 	}
-	deleted := b.deletions.latest(reservationID{r.Client, r.ID})
-	return r.CallerSeen.At < max(deleted, b.server.decider.leadsSince)
+	revised := b.revisions.latest(reservationID{r.Client, r.ID})
+	return r.CallerSeen.At < max(revised, b.server.decider.leadsSince)
 }
 
-// startInOrder starts a creation after the earlier deletions of its ID, and a deletion after the earlier creations.
+// startInOrder starts a creation, change or deletion after the earlier ones of its ID.
 func (b *reservations) startInOrder(r *httpapi.Request, q *locktable.ReservationRequest) {
 	d := b.server.decider
 	id := reservationID{r.Client, r.ID}
-	if r.Op == httpapi.Delete {
-		b.deletions.record(id, d.now())
+	if r.Op != httpapi.Create {
+		b.revisions.record(id, d.now())
 	}
 	respond := q.Done
 	q.Done = func(v locktable.Reservation, err error) {
@@ -152,19 +135,18 @@ func (b *reservations) start(q *locktable.ReservationRequest) {
 	d.table.SubmitReservation(d.now(), q)
 }
 
-func (b *reservations) lookup(keys []string) httpapi.Result {
+// inspect answers a request that needs no commit. It runs with the turn.
+func (b *reservations) inspect(r *httpapi.Request) httpapi.Result {
 	d := b.server.decider
-	result := httpapi.Result{Outcome: httpapi.NotLeader, States: make([]httpapi.KeyState, len(keys))}
-	d.call(func() {
-		if !d.table.Leading() {
-			return
-		}
-		result.Outcome = httpapi.Done
-		for i, k := range keys {
-			result.States[i] = keyStates[d.table.LookupKey(k)]
-		}
-	})
-	return result
+	switch {
+	case !d.table.Leading():
+		return httpapi.Result{Outcome: httpapi.NotLeader}
+	case r.Op == httpapi.Lookup:
+		return httpapi.LookUp(r.Keys, d.table.LookupKey)
+	case d.table.WritableFormat() < locktable.FormatBuyers:
+		return httpapi.ResultOf(&locktable.Reservation{}, d.unlessProbing(locktable.ErrUpgrading))
+	}
+	return httpapi.SemaphoreResult(d.table.Semaphore(d.now(), r.Semaphore))
 }
 
 // inTouch is false on a member that has not recently heard from a quorum as its leader.
@@ -177,54 +159,4 @@ func (d *decider) unlessProbing(err error) error {
 		return locktable.ErrNotLeader
 	}
 	return err
-}
-
-func tableRequest(ctx context.Context, r *httpapi.Request) *locktable.ReservationRequest {
-	q := &locktable.ReservationRequest{Op: reservationOps[r.Op], Client: r.Client, ID: r.ID, Serial: r.Serial, Park: r.Wait > 0}
-	if len(r.Prefixes) > 0 { // tokens may share a name without sharing prefixes
-		q.Allow = func(set locktable.KeySet, semaphore string) bool {
-			var keys []string
-			for len(set) > 0 {
-				key := set.First()
-				keys = append(keys, string(key))
-				set = set[1+len(key):]
-			}
-			return r.MayUse(keys, semaphore)
-		}
-	}
-	if r.Op != httpapi.Create {
-		q.Lease = r.Lease
-		return q
-	}
-	q.Abandoned = func() bool { return ctx.Err() != nil }
-	q.Lot = rand.Uint64()
-	q.Terms = locktable.Terms{Semaphore: r.Semaphore, Queue: r.Queue, Lease: r.Lease, Idle: r.Idle, Claim: r.Claim}
-	for _, k := range r.Keys {
-		q.Terms.Keys = append(q.Terms.Keys, byte(len(k)))
-		q.Terms.Keys = append(q.Terms.Keys, k...)
-	}
-	return q
-}
-
-func resultOf(r *locktable.Reservation, err error) httpapi.Result {
-	if err != nil {
-		failed := httpapi.Result{Outcome: httpapi.Unknown, Keys: r.Taken, Reason: r.Reason}
-		for known, outcome := range reservationErrors {
-			if errors.Is(err, known) {
-				failed.Outcome = outcome
-			}
-		}
-		if failed.Outcome == httpapi.Busy || failed.Outcome == httpapi.Invalid {
-			failed.Reason = err.Error()
-		}
-		return failed
-	}
-	result := httpapi.Result{
-		Outcome: reservationStates[r.State], Serial: r.Serial, Keys: r.Keys, Token: uint64(r.Token), ExpiresIn: r.ExpiresIn,
-		Ahead: r.Ahead, ETA: r.ETA, PollAfter: r.PollAfter, OpenAt: r.OpenAt,
-	}
-	if r.Blocked != locktable.SemaphoreOpen {
-		result.Blocked = r.Blocked.String()
-	}
-	return result
 }

@@ -35,3 +35,5 @@ func (t *lockTable) ReservationCounts() locktable.ReservationCounts {
 func (t *lockTable) Semaphore(time.Duration, string) (locktable.SemaphoreView, bool) {
 	return locktable.SemaphoreView{}, false
 }
+
+func (t *lockTable) WritableFormat() uint8 { return locktable.LatestFormat() }

@@ -9,13 +9,13 @@ import (
 
 // A caller that gives up on a PUT deletes the reservation, and must then be able to rely on its being gone. The PUT can be in
 // one of two places at that moment. If it has reached the leader, idOrder runs the DELETE after it. If it is still on its way,
-// deletions recognizes it when it arrives. Both are used with the turn.
+// revisions recognizes it when it arrives. Likewise, an abandoned PATCH must not undo the next. Both types are used with the turn.
 
 // reservationID is unique among the reservations that exist at one time.
 type reservationID struct{ client, id string }
 
-// idOrder keeps the creations and deletions of each ID in their order of arrival. Consecutive requests of the same kind run
-// together. The zero value is ready for use.
+// idOrder keeps the creations, changes and deletions of each ID in their order of arrival. Consecutive creations run together,
+// and so do deletions. The zero value is ready for use.
 type idOrder struct {
 	batches map[reservationID][]idBatch // the first is running
 }
@@ -32,7 +32,7 @@ func (o *idOrder) enter(id reservationID, op httpapi.Op, start func()) bool {
 		o.batches = map[reservationID][]idBatch{}
 	}
 	batches := o.batches[id]
-	if len(batches) == 0 || batches[len(batches)-1].op != op {
+	if len(batches) == 0 || batches[len(batches)-1].op != op || op == httpapi.Change {
 		batches = append(batches, idBatch{op: op})
 		o.batches[id] = batches
 	}
@@ -60,19 +60,19 @@ func (o *idOrder) leave(id reservationID) []func() {
 	return batches[1].starts
 }
 
-// deletionSlots is the size of deletions. A collision costs a creation one more round trip to the leader.
-const deletionSlots = 1 << 14
+// revisionSlots is the size of revisions. A collision costs a request one more round trip to the leader.
+const revisionSlots = 1 << 14
 
-var deletionSeed = maphash.MakeSeed()
+var revisionSeed = maphash.MakeSeed()
 
-// deletions holds when a DELETE last arrived for each hash of an ID.
-type deletions [deletionSlots]time.Duration
+// revisions holds when a DELETE or PATCH last arrived for each hash of an ID.
+type revisions [revisionSlots]time.Duration
 
-func (d *deletions) slot(id reservationID) *time.Duration {
-	return &d[maphash.Comparable(deletionSeed, id)%deletionSlots]
+func (r *revisions) slot(id reservationID) *time.Duration {
+	return &r[maphash.Comparable(revisionSeed, id)%revisionSlots]
 }
 
-func (d *deletions) record(id reservationID, now time.Duration) { *d.slot(id) = now }
+func (r *revisions) record(id reservationID, now time.Duration) { *r.slot(id) = now }
 
-// latest returns a time after which no DELETE for id has arrived.
-func (d *deletions) latest(id reservationID) time.Duration { return *d.slot(id) }
+// latest returns a time after which no DELETE or PATCH for id has arrived.
+func (r *revisions) latest(id reservationID) time.Duration { return *r.slot(id) }

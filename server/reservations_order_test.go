@@ -29,7 +29,7 @@ func cartRequest(id string) *httpapi.Request {
 
 func (l stalledLeader) send(ctx context.Context, r *httpapi.Request) <-chan httpapi.Result {
 	done := make(chan httpapi.Result, 1)
-	l.submit(r, tableRequest(ctx, r), done)
+	l.submit(r, r.ForTable(ctx), done)
 	return done
 }
 
@@ -96,5 +96,34 @@ func TestADelayedCreationNeedsItsCallerConfirmed(t *testing.T) {
 			delayed.CallerSeen.At = rejected.Clock
 			l.do(delayed, httpapi.Held)
 		})
+	}
+}
+
+func TestAnEarlierChangeNeverUndoesALaterOne(t *testing.T) {
+	l := newStalledLeader(t)
+	change := func(key string) *httpapi.Request {
+		return &httpapi.Request{Op: httpapi.Change, ID: "cart", Keys: []string{key}}
+	}
+	delayed := change("delayed")
+	delayed.CallerSeen = &httpapi.Clock{At: l.do(cartRequest("cart"), httpapi.Held).Clock}
+
+	l.send(t.Context(), change("abandoned"))
+	last := l.do(change("cart"), httpapi.Held)
+	l.do(delayed, httpapi.Overtaken)
+	if got := l.do(&httpapi.Request{Op: httpapi.Read, ID: "cart"}, httpapi.Held); got.Token != last.Token || got.Keys[0] != "cart" {
+		t.Errorf("the cart is %+v after the change to %+v", got, last)
+	}
+}
+
+func TestReadingASemaphoreWaitsForTheUpgrade(t *testing.T) {
+	l := newStalledLeader(t)
+	l.server.decider.leadsSince = -joinsKnownAfter
+	for format, want := range map[uint8]httpapi.Outcome{
+		locktable.FormatReservations: httpapi.Upgrading, locktable.FormatBuyers: httpapi.UnknownSemaphore,
+	} {
+		l.server.decider.table.SetVersion(format)
+		if got := l.inspect(&httpapi.Request{Op: httpapi.ReadSemaphore, Semaphore: "door"}).Outcome; got != want {
+			t.Errorf("format %d: outcome %d, want %d", format, got, want)
+		}
 	}
 }

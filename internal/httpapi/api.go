@@ -5,10 +5,13 @@ package httpapi
 import (
 	"context"
 	"crypto/tls"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
+	"net/url"
 	"path"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -22,8 +25,9 @@ type Config struct {
 	Connections int
 	TLS         *tls.Config // nil: plain HTTP
 	Clients     []Client
-	Hosts       []string      // names of this node that an API without clients accepts in Host
-	MaxLease    time.Duration // also bounds claim_seconds
+	Hosts       []string                        // names of this node that an API without clients accepts in Host
+	MaxLease    time.Duration                   // also bounds claim_seconds
+	Ready       func() (ok bool, reason string) // for /readyz; nil: always ready
 	Log         *slog.Logger
 }
 
@@ -117,12 +121,17 @@ func (a *API) Stats() Stats { return Stats{len(a.parked), a.wrongTokens.Load()} 
 func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodGet || r.Method == http.MethodHead { // the only cacheable methods
 		w.Header().Set("Cache-Control", "no-store")
+		if r.URL.Path == readinessPath { // a load balancer has no token, and may send any Host
+			a.serveReadiness(w, r)
+			return
+		}
 	}
 	who, rejected := a.authenticate(r)
 	if rejected == nil {
 		rejected = screenQuery(r.URL)
 	}
-	if rejected == nil && path.Clean(r.URL.Path) != r.URL.Path { // the mux would redirect an empty ID to another route
+	escapeSemaphoreName(r.URL)
+	if escaped := r.URL.EscapedPath(); rejected == nil && path.Clean(escaped) != escaped { // the mux would redirect an empty ID to another route
 		rejected = errUnknownRoute
 	}
 	r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
@@ -141,4 +150,24 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	a.mux.ServeHTTP(w, r)
+}
+
+// escapeSemaphoreName makes one path segment of a name such as shop/door, whether or not the caller has escaped it.
+func escapeSemaphoreName(u *url.URL) {
+	if name, ok := strings.CutPrefix(u.Path, semaphoresPath); ok {
+		u.RawPath = semaphoresPath + strings.ReplaceAll(url.PathEscape(name), ".", "%2E")
+	}
+}
+
+func (a *API) serveReadiness(w http.ResponseWriter, r *http.Request) {
+	if r.ContentLength != 0 {
+		w.Header().Set("Connection", "close") // as in serve
+	}
+	if a.cfg.Ready != nil {
+		if ok, reason := a.cfg.Ready(); !ok {
+			http.Error(w, reason, http.StatusServiceUnavailable)
+			return
+		}
+	}
+	_, _ = io.WriteString(w, "ready\n") // fails only if the client has gone
 }

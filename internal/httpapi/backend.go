@@ -2,10 +2,14 @@ package httpapi
 
 import (
 	"context"
+	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ticketing-go/ticketing/locktable"
 )
 
 // Backend is the node behind the API. Its methods are called concurrently.
@@ -28,11 +32,13 @@ const (
 	Renew
 	Delete
 	Lookup
+	Change
+	ReadSemaphore
 )
 
-// repeatable reports whether op may be sent again when its outcome is unknown. A second Create could follow the end of the
-// first reservation, and a second Delete the creation of the next.
-func (op Op) repeatable() bool { return op != Create && op != Delete }
+// Writes reports whether op creates, changes or deletes a reservation. Such a request is not sent again when its outcome is
+// unknown: a second Create could follow the end of the first reservation, and a second Delete or Change could undo a later request.
+func (op Op) Writes() bool { return op == Create || op == Change || op == Delete }
 
 // Request is an authenticated and validated call.
 type Request struct {
@@ -44,14 +50,14 @@ type Request struct {
 	Wait     time.Duration // Poll: how long to block while the reservation waits
 	Timeout  time.Duration // for a commit, beyond Wait
 
-	Keys        []string // Create: sorted and distinct; Lookup
+	Keys        []string // Create and Change: sorted and distinct; Lookup
 	Semaphore   string
 	Queue       bool
 	Lease       time.Duration // Renew: 0 is the reservation's own
 	Idle, Claim time.Duration
 
-	// Create: a Result.Clock of this leader, after which the caller was still waiting for the response. A DELETE since then may
-	// be the caller's own, so the outcome is Overtaken. Older members leave it nil.
+	// Create and Change: a Result.Clock of this leader, after which the caller was still waiting for the response. A DELETE or
+	// PATCH since then may be the caller's own, so the outcome is Overtaken. Older members leave it nil.
 	CallerSeen *Clock
 }
 
@@ -72,6 +78,12 @@ func (r *Request) MayUse(keys []string, semaphore string) bool {
 	return !slices.ContainsFunc(keys, foreign)
 }
 
+// firstIDs matches the IDs that a leader of forwarding version 1 may be given. It does not check them itself.
+var firstIDs = regexp.MustCompile(fmt.Sprintf(`^[A-Za-z0-9_-]{0,%d}$`, locktable.MaxReservationIDBytes))
+
+// fitsFirstVersion reports whether a leader of forwarding version 1 understands r.
+func (r *Request) fitsFirstVersion() bool { return r.Op <= Lookup && firstIDs.MatchString(r.ID) }
+
 // Outcome classifies a Result.
 type Outcome uint8
 
@@ -79,7 +91,7 @@ type Outcome uint8
 const (
 	Unknown   Outcome = iota // it may have taken effect, or may yet
 	NotLeader                // it had no effect
-	Done                     // Delete and Lookup
+	Done                     // Delete, Lookup and ReadSemaphore
 	Waiting
 	Offered
 	Held
@@ -93,7 +105,8 @@ const (
 	Upgrading
 	Forbidden // by the client's prefixes
 	Invalid   // by the leader's limits
-	Overtaken // Create had no effect; see Request.CallerSeen
+	Overtaken // it had no effect; see Request.CallerSeen
+	NotCart   // Change of a semaphore's reservation
 )
 
 // Result is the response to a Request.
@@ -111,6 +124,10 @@ type Result struct {
 	PollAfter time.Duration
 	Blocked   string
 	OpenAt    time.Time
+
+	Semaphore string           // that the reservation is for
+	Ended     string           // NotFound and Delete: why it is gone; empty if unknown
+	Status    *SemaphoreStatus // ReadSemaphore
 
 	Clock time.Duration // when the leader responded; 0: unknown
 }

@@ -92,7 +92,8 @@ func TestSeats(t *testing.T) {
 	c.do(`PUT b?wait=0.05 {"keys":["s2","s3"],"queue":true}`).want(202, `"waiting"`, "poll_after_seconds")
 	c.do(`POST /v1/keys/lookup {"keys":["s2","s3","s4"]}`).want(200, `{"s2":"held","s3":"queued","s4":"free"}`)
 	c.do(`POST /v1/keys/lookup ` + keysBody(maxLookupKeys)).want(200)
-	c.do(`PUT c {"keys":["s9"]}`).want(429, `"busy"`)
+	c.do(`PUT c {"keys":["s1"],"queue":true}`).want(429, `"busy"`)
+	c.do(`PUT c {"keys":["s9"]}`).want(200) // it does not wait, so it may exceed the limit
 	c.do(`POST b/renew`).want(409, `"not_held"`)
 	c.do(`POST a/renew {"lease_seconds":1800}`).want(200)
 	if left := *c.do(`POST a/renew {"lease_seconds":1}`).want(200).ExpiresIn; left <= 600 {

@@ -23,7 +23,9 @@ const ForwardPath = "/reservations/v1"
 
 const (
 	upgradeHeaders = "Connection: Upgrade\r\nUpgrade: ticketing-reservations\r\n\r\n"
-	sendQueue      = 1024 // messages that wait for a connection's writer; further senders block
+	versionHeader  = "Ticketing-Forwarding" // in the leader's response to the upgrade; absent in version 1
+	version        = "2"                    // adds Change, ReadSemaphore and long IDs
+	sendQueue      = 1024                   // messages that wait for a connection's writer; further senders block
 	sendBuffer     = 32 << 10
 )
 
@@ -49,6 +51,8 @@ type link struct {
 	replies atomic.Uint64 // received so far
 	pending pending[chan Result]
 	clock   leaderClock
+
+	firstVersion atomic.Bool // of the leader; set before ready is closed
 }
 
 func openLink(ctx context.Context, backend Backend) *link {
@@ -68,7 +72,7 @@ func (l *link) run(backend Backend) error {
 	}
 	context.AfterFunc(l.ctx, func() { _ = conn.Close() })
 	in := bufio.NewReader(conn)
-	if err := upgrade(conn, in); err != nil {
+	if err := l.upgrade(conn, in); err != nil {
 		return err
 	}
 	late.Stop()
@@ -87,7 +91,7 @@ func (l *link) run(backend Backend) error {
 	}
 }
 
-func upgrade(out io.Writer, in *bufio.Reader) error {
+func (l *link) upgrade(out io.Writer, in *bufio.Reader) error {
 	if _, err := io.WriteString(out, "GET "+ForwardPath+" HTTP/1.1\r\nHost: leader\r\n"+upgradeHeaders); err != nil {
 		return err
 	}
@@ -98,6 +102,7 @@ func upgrade(out io.Writer, in *bufio.Reader) error {
 	defer response.Body.Close()
 	switch response.StatusCode {
 	case http.StatusSwitchingProtocols:
+		l.firstVersion.Store(response.Header.Get(versionHeader) == "")
 		return nil
 	case http.StatusNotFound:
 		return errOldLeader
@@ -112,7 +117,8 @@ func (l *link) execute(ctx context.Context, r *Request) Result {
 	case <-l.ctx.Done():
 	case <-ctx.Done():
 	}
-	if errors.Is(context.Cause(l.ctx), errOldLeader) {
+	tooNew := l.firstVersion.Load() && !r.fitsFirstVersion()
+	if tooNew || errors.Is(context.Cause(l.ctx), errOldLeader) {
 		return Result{Outcome: Upgrading}
 	}
 	id := l.lastID.Add(1)
@@ -170,7 +176,7 @@ func (a *API) ServeMember(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer conn.Close()
-	if _, err := io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\n"+upgradeHeaders); err != nil {
+	if _, err := io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\n"+versionHeader+": "+version+"\r\n"+upgradeHeaders); err != nil {
 		return
 	}
 	connected, disconnect := context.WithCancel(r.Context())

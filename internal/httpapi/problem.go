@@ -21,6 +21,7 @@ type problem struct {
 	Detail string       `json:"detail" doc:"Explanation for people; it may change."`
 	Reason *string      `json:"reason,omitempty" doc:"With closed: the operator's reason, possibly empty."`
 	Keys   []string     `json:"keys,omitempty" doc:"With unavailable: the keys that are taken."`
+	Ended  ending       `json:"ended,omitempty" doc:"With not_found: why the reservation is gone; absent if unknown."`
 	Errors []fieldError `json:"errors,omitempty" doc:"With invalid: the offending fields."`
 }
 
@@ -59,10 +60,11 @@ var (
 		UnknownSemaphore: define(http.StatusNotFound, "unknown_semaphore", "no such semaphore: create it with ticketing semaphore set"),
 		Conflict:         define(http.StatusConflict, "conflict", "a reservation with this ID exists with other terms: continue it with POST /v1/reservations/{id}/wait, which keeps its place, or use another ID"),
 		Unavailable:      define(http.StatusConflict, "unavailable", "not available: others hold or wait for it, or a semaphore withholds it"),
-		NotHeld:          define(http.StatusConflict, "not_held", "the reservation is still waiting and has no lease to renew"),
+		NotHeld:          define(http.StatusConflict, "not_held", "the reservation is not held yet: wait for it first"),
+		NotCart:          define(http.StatusConflict, "conflict", "the reservation is for a semaphore, and has no keys to change"),
 		Closed:           define(http.StatusGone, "closed", "the semaphore is closed"),
 		Busy:             define(http.StatusTooManyRequests, "busy", ""),
-		Upgrading:        define(http.StatusServiceUnavailable, "upgrading", "a member's release does not support reservations: finish the upgrade"),
+		Upgrading:        define(http.StatusServiceUnavailable, "upgrading", "a member's release does not support this request: finish the upgrade"),
 		Unknown:          define(http.StatusServiceUnavailable, "no_leader", "no response from a leader; outcome unknown: retry the request"),
 	}
 )
@@ -78,6 +80,8 @@ func problemOf(r *Result) *problem {
 	switch r.Outcome {
 	case Closed:
 		p.Reason = new(r.Reason)
+	case NotFound:
+		p.Ended = ending(r.Ended)
 	case Busy:
 		p.Detail = r.Reason
 	case Invalid:

@@ -13,9 +13,9 @@ import (
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
-func newRequest(ctx context.Context, op Op, id, serial string) *Request {
+func newRequest(ctx context.Context, op Op, id reservationID, serial string) *Request {
 	who := callerOf(ctx)
-	r := &Request{Op: op, Client: who.name, Prefixes: who.prefixes, ID: id}
+	r := &Request{Op: op, Client: who.name, Prefixes: who.prefixes, ID: string(id)}
 	if serial != "" {
 		r.Serial, _ = strconv.ParseUint(serial, 10, 64) // the schema admits at most 19 digits
 	}
@@ -47,16 +47,7 @@ func (a *API) create(ctx context.Context, in *createInput) (*reservationOutput, 
 	if (len(body.Keys) == 0) == (body.Semaphore == "") {
 		return nil, invalid("body", "expected exactly one of keys and semaphore")
 	}
-	if p := r.setTarget(body.Keys, body.Semaphore); p != nil {
-		return nil, p
-	}
-	slices.Sort(r.Keys)
-	for i := 1; i < len(r.Keys); i++ {
-		if r.Keys[i] == r.Keys[i-1] {
-			return nil, invalid("body.keys", fmt.Sprintf("duplicate key %q", r.Keys[i]))
-		}
-	}
-	if p := a.rejectLineBreaks(ctx, r.Keys); p != nil {
+	if p := a.setWanted(ctx, r, body.Keys, body.Semaphore); p != nil {
 		return nil, p
 	}
 	r.Queue = r.Semaphore != ""
@@ -67,6 +58,28 @@ func (a *API) create(ctx context.Context, in *createInput) (*reservationOutput, 
 	r.Claim = body.Claim.or(min(defaultClaim, a.cfg.MaxLease))
 	r.Idle = body.Idle.or(defaultIdle)
 	return a.executeAndWait(ctx, r, in.Wait)
+}
+
+func (a *API) change(ctx context.Context, in *changeInput) (*reservationOutput, error) {
+	r := newRequest(ctx, Change, in.ID, in.Serial)
+	if p := a.setWanted(ctx, r, in.Body.Keys, ""); p != nil {
+		return nil, p
+	}
+	return a.executeAndWait(ctx, r, 0)
+}
+
+// setWanted is setTarget for a request that acquires its keys.
+func (a *API) setWanted(ctx context.Context, r *Request, keys []key, semaphore key) *problem {
+	if p := r.setTarget(keys, semaphore); p != nil {
+		return p
+	}
+	slices.Sort(r.Keys)
+	for i := 1; i < len(r.Keys); i++ {
+		if r.Keys[i] == r.Keys[i-1] {
+			return invalid("body.keys", fmt.Sprintf("duplicate key %q", r.Keys[i]))
+		}
+	}
+	return a.rejectLineBreaks(ctx, r.Keys)
 }
 
 // rejectLineBreaks rejects a key with a carriage return, unless it is in use: earlier releases accepted such keys.
@@ -106,11 +119,28 @@ func (a *API) renew(ctx context.Context, in *renewInput) (*reservationOutput, er
 	return a.executeAndWait(ctx, r, 0)
 }
 
-func (a *API) delete(ctx context.Context, in *targetInput) (*struct{}, error) {
-	if result := a.router.execute(ctx, newRequest(ctx, Delete, in.ID, in.Serial)); result.Outcome != Done {
+func (a *API) delete(ctx context.Context, in *targetInput) (*deleteOutput, error) {
+	result := a.router.execute(ctx, newRequest(ctx, Delete, in.ID, in.Serial))
+	if result.Outcome != Done {
 		return nil, problemOf(&result)
 	}
-	return &struct{}{}, nil
+	return &deleteOutput{ending(result.Ended)}, nil
+}
+
+func (a *API) readSemaphore(ctx context.Context, in *semaphoreInput) (*semaphoreOutput, error) {
+	r := newRequest(ctx, ReadSemaphore, "", "")
+	r.Semaphore = string(in.Name)
+	if p := in.Name.checkBytes("path.name", locktable.MaxSemaphoreNameBytes); p != nil {
+		return nil, p
+	}
+	if !r.MayUse(nil, r.Semaphore) {
+		return nil, errOutcome[Forbidden]
+	}
+	result := a.router.execute(ctx, r)
+	if result.Outcome != Done {
+		return nil, problemOf(&result)
+	}
+	return &semaphoreOutput{result.Status}, nil
 }
 
 func (a *API) lookup(ctx context.Context, in *lookupInput) (*lookupOutput, error) {
@@ -152,7 +182,7 @@ func (a *API) longPoll(ctx context.Context, id string, last *Result, until time.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(callerOf(ctx).current, cancel)()
-	poll := newRequest(ctx, Poll, id, "")
+	poll := newRequest(ctx, Poll, reservationID(id), "")
 	poll.Serial, poll.Wait = last.Serial, max(0, time.Until(until))
 	result := a.router.execute(ctx, poll)
 	if result.Outcome == Unknown && ctx.Err() != nil {
@@ -163,7 +193,7 @@ func (a *API) longPoll(ctx context.Context, id string, last *Result, until time.
 }
 
 func present(id string, r *Result) (*reservationOutput, error) {
-	body := &reservation{ID: id, Serial: strconv.FormatUint(r.Serial, 10)}
+	body := &reservation{ID: id, Serial: strconv.FormatUint(r.Serial, 10), Semaphore: r.Semaphore}
 	switch r.Outcome {
 	case Held:
 		body.State, body.Keys, body.ExpiresIn = "held", r.Keys, floorSeconds(r.ExpiresIn)

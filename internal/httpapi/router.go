@@ -90,7 +90,7 @@ func (r *router) execute(ctx context.Context, req *Request) Result {
 
 func retryable(op Op, outcome Outcome) bool {
 	if outcome == Unknown {
-		return op.repeatable()
+		return !op.Writes()
 	}
 	return outcome == NotLeader || outcome == Overtaken
 }
@@ -133,9 +133,9 @@ func (e *epoch) connect(backend Backend) *link {
 // leaderClock is a recent Result.Clock of one leader process.
 type leaderClock struct{ reading atomic.Int64 }
 
-// send executes req. It sends a creation only for a caller that still waits, and sets Request.CallerSeen.
+// send executes req. It sends a creation or change only for a caller that still waits, and sets Request.CallerSeen.
 func (c *leaderClock) send(ctx context.Context, req *Request, execute func(context.Context, *Request) Result) Result {
-	if req.Op == Create {
+	if req.Op == Create || req.Op == Change {
 		req.CallerSeen = &Clock{time.Duration(c.reading.Load())} // before the check, so that the caller was there afterwards
 		if callerLeft(ctx) {
 			return Result{Outcome: Unknown}

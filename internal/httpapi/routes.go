@@ -16,6 +16,8 @@ import (
 
 const (
 	descriptionPath = "/v1/openapi.json"
+	readinessPath   = "/readyz"
+	semaphoresPath  = "/v1/semaphores/"
 	reservationPath = "/v1/reservations/{id}"
 	waitPath        = reservationPath + "/wait"
 )
@@ -40,7 +42,7 @@ func (a *API) routes() *http.ServeMux {
 	spec := newDescription(len(a.cfg.Clients) == 0)
 	t := &routeTable{
 		api:     humago.New(mux, huma.Config{OpenAPI: spec, Formats: huma.DefaultFormats, DefaultFormat: "application/json"}),
-		methods: map[string][]string{descriptionPath: {http.MethodGet}},
+		methods: map[string][]string{descriptionPath: {http.MethodGet}, readinessPath: {http.MethodGet}},
 	}
 	route(t, a.create, huma.Operation{
 		Method: http.MethodPut, Path: reservationPath, OperationID: "createReservation", Summary: "Create a reservation",
@@ -54,11 +56,16 @@ func (a *API) routes() *http.ServeMux {
 	})
 	route(t, a.read, huma.Operation{
 		Method: http.MethodGet, Path: reservationPath, OperationID: "getReservation", Summary: "Read a reservation",
-		Description: "Has no side effect: it neither keeps a waiter alive nor claims an offer.", Errors: []int{http.StatusGone},
+		Description: "Shows that a waiter is present, but neither prevents idleness nor claims an offer.", Errors: []int{http.StatusGone},
 	})
 	route(t, a.renew, huma.Operation{
 		Method: http.MethodPost, Path: reservationPath + "/renew", OperationID: "renewReservation", Summary: "Renew the lease",
 		Description: "Never shortens the lease. Claims an offer.", Errors: []int{http.StatusConflict, http.StatusGone},
+	})
+	route(t, a.change, huma.Operation{
+		Method: http.MethodPatch, Path: reservationPath, OperationID: "changeReservation", Summary: "Change the keys of a held cart",
+		Description: "Changes the cart to exactly these keys under a new token, or changes nothing. Never waits. The serial and the deadline stay. Safe to repeat.",
+		Errors:      []int{http.StatusConflict},
 	})
 	route(t, a.delete, huma.Operation{
 		Method: http.MethodDelete, Path: reservationPath, OperationID: "deleteReservation", Summary: "Leave the queue or release",
@@ -66,6 +73,10 @@ func (a *API) routes() *http.ServeMux {
 	})
 	route(t, a.lookup, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/keys/lookup", OperationID: "lookupKeys", Summary: "Look up keys for a seat map",
+		Description: "The result may be stale.",
+	})
+	route(t, a.readSemaphore, huma.Operation{
+		Method: http.MethodGet, Path: semaphoresPath + "{name}", OperationID: "getSemaphore", Summary: "Read a semaphore",
 		Description: "The result may be stale.",
 	})
 	setLimits(spec.Components.Schemas, a.cfg.MaxLease)
@@ -117,9 +128,22 @@ func describe(spec *huma.OpenAPI) []byte {
 	withSemaphore := with("semaphore", huma.TypeString)
 	create.Extensions = map[string]any{"if": with("keys", huma.TypeArray), "then": &huma.Schema{Not: withSemaphore}, "else": withSemaphore}
 	describeNewKeys(create.Properties["keys"])
+	describeNewKeys(spec.Components.Schemas.Schema(reflect.TypeFor[cartChange](), false, "").Properties["keys"])
+	spec.Paths[readinessPath] = describeReadiness()
 
 	description, _ := json.Marshal(spec) // holds only plain values
 	return description
+}
+
+func describeReadiness() *huma.PathItem {
+	text := map[string]*huma.MediaType{"text/plain": {Schema: &huma.Schema{Type: huma.TypeString}}}
+	return &huma.PathItem{Get: &huma.Operation{
+		OperationID: "getReadiness", Summary: "Check this member for a load balancer", Security: []map[string][]string{},
+		Responses: map[string]*huma.Response{
+			"200": {Description: "Ready", Content: text},
+			"503": {Description: "Not ready, with the reason", Content: text},
+		},
+	}}
 }
 
 // describeNewKeys adds the rules for keys that a request acquires.

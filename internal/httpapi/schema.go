@@ -13,7 +13,7 @@ import (
 
 // PathID is exported, like the other embedded parameters, because huma skips unexported fields.
 type PathID struct {
-	ID string `path:"id" pattern:"^[A-Za-z0-9_-]+$" maxLength:"64" example:"cart-1" doc:"Chosen by the caller; unique per client name."`
+	ID reservationID `path:"id" example:"cart-1" doc:"Chosen by the caller; unique per client name."`
 }
 
 // QuerySerial restricts a request to one creation of an ID.
@@ -49,6 +49,16 @@ type renewInput struct {
 	Body *renewal
 }
 
+type changeInput struct {
+	PathID
+	QuerySerial
+	Body cartChange
+}
+
+type semaphoreInput struct {
+	Name key `path:"name" example:"door"`
+}
+
 type lookupInput struct{ Body keyList }
 
 type newReservation struct {
@@ -58,6 +68,10 @@ type newReservation struct {
 	Lease     seconds `json:"lease_seconds,omitempty" doc:"Duration of the lease."`
 	Idle      seconds `json:"idle_seconds,omitempty" doc:"A waiter that has not polled for this long is dropped."`
 	Claim     seconds `json:"claim_seconds,omitempty" doc:"How long an offer is kept."`
+}
+
+type cartChange struct {
+	Keys []key `json:"keys" minItems:"1" doc:"All the keys that the cart is to hold, distinct."`
 }
 
 type renewal struct {
@@ -72,10 +86,11 @@ type reservation struct {
 	ID        string     `json:"id"`
 	Serial    string     `json:"serial" doc:"Identifies this creation of the ID; never reused."`
 	State     string     `json:"state" enum:"waiting,offered,held"`
+	Semaphore string     `json:"semaphore,omitempty" doc:"The semaphore that the reservation is for."`
 	Keys      []string   `json:"keys,omitempty" doc:"The granted keys, or the permit."`
 	Token     string     `json:"token,omitempty" doc:"Fencing token of a held reservation: an unsigned 64-bit decimal."`
 	ExpiresIn *float64   `json:"expires_in_seconds,omitempty" doc:"Lower bound, counted from the sending of the request."`
-	Ahead     *int       `json:"ahead,omitempty" doc:"Estimated number of waiters ahead; absent if unknown."`
+	Ahead     *int       `json:"ahead,omitempty" doc:"Estimated number of waiters ahead, without those who are away; absent if unknown."`
 	ETA       *int       `json:"eta_seconds,omitempty" doc:"Estimated wait; absent if unknown."`
 	Blocked   string     `json:"blocked,omitempty" doc:"Why nothing is being granted, such as not_open or paused."`
 	OpenAt    *time.Time `json:"open_at,omitempty"`
@@ -92,6 +107,46 @@ type reservationOutput struct {
 }
 
 type lookupOutput struct{ Body keyStates }
+
+type deleteOutput struct {
+	Ended ending `header:"Ticketing-Ended" doc:"Why the reservation is gone: released if this or an earlier DELETE ended it. Absent if unknown."`
+}
+
+type semaphoreOutput struct{ Body *SemaphoreStatus }
+
+// SemaphoreStatus is what clients see of a semaphore. It is also part of Result, so its fields may only be appended.
+type SemaphoreStatus struct {
+	Name     string    `json:"name"`
+	State    string    `json:"state" enum:"open,not_open,paused,closed"`
+	OpenAt   time.Time `json:"open_at,omitzero" required:"false" doc:"The opening time, if one was set."`
+	Reason   string    `json:"reason,omitempty" doc:"While closed: the operator's reason."`
+	Capacity int       `json:"capacity"`
+	Inside   int       `json:"inside" doc:"Held and offered permits."`
+	Waiting  int       `json:"waiting" doc:"Includes waiters who are away."`
+}
+
+// ending is the String of a locktable.Ending.
+type ending string
+
+func (ending) Schema(huma.Registry) *huma.Schema {
+	s := &huma.Schema{Type: huma.TypeString}
+	for e := locktable.EndedReleased; e.String() != ""; e++ {
+		s.Enum = append(s.Enum, e.String())
+	}
+	return s
+}
+
+type reservationID string
+
+// Schema excludes . and .., which URL libraries remove from a path. The pattern has no lookahead, which Go lacks.
+func (reservationID) Schema(huma.Registry) *huma.Schema {
+	const char, notDot = `[!-.0-~]`, `[!-,0-~-]`
+	return &huma.Schema{
+		Type: huma.TypeString, MaxLength: new(locktable.MaxLongReservationIDBytes),
+		Pattern:            `^(\.?` + notDot + `|\.\.` + char + `)` + char + `*$`,
+		PatternDescription: "printable ASCII without a space or /, and not . or ..",
+	}
+}
 
 // Schema lists the states in the OpenAPI description.
 func (KeyState) Schema(huma.Registry) *huma.Schema {
@@ -160,11 +215,12 @@ func setLimits(schemas huma.Registry, maxLease time.Duration) {
 	bound(create["claim_seconds"], defaultClaim, maxLease)
 	bound(create["idle_seconds"], defaultIdle, locktable.MaxReservationIdle)
 	fieldsOf(renewal{})["lease_seconds"].Maximum = new(maxLease.Seconds())
+	fieldsOf(cartChange{})["keys"].MaxItems = create["keys"].MaxItems
 	fieldsOf(keyList{})["keys"].MaxItems = new(maxLookupKeys)
 	for _, s := range schemas.Map() {
 		s.PrecomputeMessages()
 	}
-	for _, response := range []any{reservation{}, keyStates{}, problem{}, fieldError{}} {
+	for _, response := range []any{reservation{}, keyStates{}, SemaphoreStatus{}, problem{}, fieldError{}} {
 		schemas.Schema(reflect.TypeOf(response), false, "").AdditionalProperties = nil // later releases may add fields
 	}
 }
