@@ -146,7 +146,11 @@ func awaitSnapshots(t *testing.T, f *fleet.Fleet) {
 }
 
 func membersWithSnapshot(t *testing.T, f *fleet.Fleet) int {
-	found, err := fs.Glob(os.DirFS(f.Dir), "data-*/snapshots/*[0-9]/state.bin")
+	pattern := "data-*/snapshots/*[0-9]/state.bin"
+	if len(f.Members) == 1 {
+		pattern = "data-*/raft/snapshots/*[0-9]/state.bin"
+	}
+	found, err := fs.Glob(os.DirFS(f.Dir), pattern)
 	must(t, err)
 	members := map[string]bool{}
 	for _, file := range found {

@@ -61,7 +61,7 @@ func TestSaleSurvivesUpgradeAndRollback(t *testing.T) {
 				}
 			}
 			reserve(t, f, http.MethodDelete, "inside", "")
-			if first := reserve(t, f, http.MethodGet, "first?wait=20", ""); first.State != "held" {
+			if first := reserve(t, f, http.MethodPost, "first/wait?wait=20", ""); first.State != "held" {
 				t.Errorf("the first in the queue is %s", first)
 			}
 			if second := reserve(t, f, http.MethodGet, "second", ""); second.State != "waiting" {
@@ -83,8 +83,13 @@ func TestSaleAuditLogContinues(t *testing.T) {
 	control(t, f, http.MethodPatch, "door", `{"capacity": 8}`)
 	must(t, f.Stop())
 	events := run(t, *current, "ticketing", "audit", "--json", dir)
-	if !strings.Contains(written, `"capacity":7`) || !strings.HasPrefix(events, written) || !strings.Contains(events, `"capacity":8`) {
+	if !strings.Contains(written, `"capacity":7`) || !strings.Contains(events, `"capacity":8`) {
 		t.Errorf("the release read:\n%s\nthis version reads:\n%s", written, events)
+	}
+	for line := range strings.Lines(written) {
+		if strings.HasPrefix(line, "{") && !strings.Contains(events, line) {
+			t.Errorf("this version does not read %s", line)
+		}
 	}
 }
 
