@@ -74,7 +74,8 @@ func (t *transfer) read(fd uintptr) bool {
 }
 
 func (t *transfer) write(fd uintptr) bool {
-	for t.errno = 0; t.errno == 0 && t.n < len(t.buf); {
+	t.errno = 0
+	for t.errno == 0 && t.n < len(t.buf) {
 		t.call(syscall.SYS_WRITE, fd, t.buf[t.n:min(len(t.buf), t.n+rawWriteBytes)])
 	}
 	return t.errno != syscall.EAGAIN
@@ -82,7 +83,8 @@ func (t *transfer) write(fd uintptr) bool {
 
 func (t *transfer) call(trap, fd uintptr, b []byte) {
 	var n uintptr
-	for t.errno = syscall.EINTR; t.errno == syscall.EINTR; {
+	t.errno = syscall.EINTR
+	for t.errno == syscall.EINTR {
 		n, _, t.errno = syscall.RawSyscall(trap, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)))
 	}
 	if t.errno == 0 {

@@ -58,7 +58,8 @@ func decodeRequest(b []byte, r *raft.AppendEntriesRequest) error {
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersion(in.number()), ID: in.bytes(), Addr: in.bytes()},
 		Term:      in.number(), PrevLogEntry: in.number(), PrevLogTerm: in.number(), LeaderCommitIndex: in.number(),
 	}
-	for n := in.number(); n > 0 && !in.bad; n-- {
+	count := in.number()
+	for i := uint64(0); i < count && !in.bad; i++ {
 		r.Entries = append(r.Entries, &raft.Log{
 			Index: in.number(), Term: in.number(), Type: raft.LogType(in.number()),
 			Data: bytes.Clone(in.bytes()), Extensions: bytes.Clone(in.bytes()),
@@ -71,7 +72,8 @@ func decodeRequest(b []byte, r *raft.AppendEntriesRequest) error {
 func decodeResponse(b []byte, r *raft.AppendEntriesResponse) error {
 	in := fields{rest: b}
 	*r = raft.AppendEntriesResponse{Term: in.number(), LastLog: in.number(), Success: in.number() == 1, NoRetryBackoff: in.number() == 1}
-	if failure := in.bytes(); failure != nil {
+	failure := in.bytes()
+	if failure != nil {
 		return errors.New(string(failure))
 	}
 	return in.end()
@@ -95,7 +97,8 @@ func (f *fields) number() uint64 {
 
 // bytes returns nil for an empty string.
 func (f *fields) bytes() (s []byte) {
-	if n := f.number(); n > uint64(len(f.rest)) {
+	n := f.number()
+	if n > uint64(len(f.rest)) {
 		f.bad = true
 	} else if n > 0 {
 		s, f.rest = f.rest[:n], f.rest[n:]

@@ -153,7 +153,8 @@ func (a *appendConns) call(to raft.ServerAddress, args *raft.AppendEntriesReques
 		a.forget(to)
 		return true, err
 	}
-	if surplus, _ := a.swap(to, c); surplus != nil {
+	surplus, _ := a.swap(to, c)
+	if surplus != nil {
 		surplus.Close()
 	}
 	return true, nil

@@ -77,7 +77,8 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
-	if err = f.readable(format); err == nil {
+	err = f.readable(format)
+	if err == nil {
 		err = f.streamer().RestoreSnapshot(in)
 	}
 	if err != nil {

@@ -205,7 +205,8 @@ func (r *lossyRelay) relay(peer net.Conn) {
 				fate.Store(cutAtReply)
 			}
 		case !carriesSnapshot && len(request) > entriesBytes && r.snapshots.Load() > 1:
-			if r.delayed.CompareAndSwap(false, true) {
+			first := r.delayed.CompareAndSwap(false, true)
+			if first {
 				fate.Store(withholdReplies)
 			}
 		}
