@@ -29,7 +29,7 @@ const (
 
 // Options configure a Client. The zero value suits a local node without tokens.
 type Options struct {
-	// Token is the client token.
+	// Token is the client token, or the admin token for NewAdmin.
 	Token string
 	// TLS configures https addresses, and makes https the default scheme. If nil, https addresses use the system roots.
 	TLS *tls.Config
@@ -127,8 +127,8 @@ func (r Request) queues() bool {
 // NewID returns a random reservation ID.
 func NewID() string { return rand.Text() }
 
-// Create creates a reservation and returns without waiting for the grant. id is 1 to 64 characters of A-Za-z0-9_-. While that ID
-// exists, the same request returns the same reservation, and a different one fails with ErrConflict.
+// Create creates a reservation and returns without waiting for the grant. id is 1 to 128 printable ASCII characters without space
+// or /, and not "." or "..". While that ID exists, the same request returns the same reservation, and a different one fails with ErrConflict.
 func (c *Client) Create(ctx context.Context, id string, req Request) (*Reservation, error) {
 	r := c.Ref(id, "")
 	if _, err := r.create(ctx, req); err != nil {
@@ -150,6 +150,12 @@ func (c *Client) Get(ctx context.Context, id string) (*Reservation, error) {
 // reservation has the ID at its first request.
 func (c *Client) Ref(id, serial string) *Reservation {
 	return &Reservation{client: c, id: id, last: responseBody{Serial: serial}}
+}
+
+// Ready returns nil once a server reports that it can serve requests. Like any call, it retries for Options.RetryFor.
+func (c *Client) Ready(ctx context.Context) error {
+	_, err := c.do(ctx, call{method: http.MethodGet, path: "/readyz"}, nil)
+	return err
 }
 
 // KeyState is the result of a key lookup.

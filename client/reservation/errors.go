@@ -7,9 +7,10 @@ import (
 	"time"
 )
 
-// Kinds of failure, for errors.Is. Those reported by a server come as an *Error.
+// Kinds of failure, for errors.Is. Those reported by a server come as an *Error. A call that the server is too old for fails with
+// errors.ErrUnsupported.
 var (
-	// ErrNotFound means that the reservation has ended, or never existed.
+	// ErrNotFound means that the reservation has ended, or never existed. Error.Ended may say why.
 	ErrNotFound = errors.New("reservation: not found")
 	// ErrUnknownSemaphore means that the semaphore has not been created.
 	ErrUnknownSemaphore = errors.New("reservation: unknown semaphore")
@@ -17,7 +18,7 @@ var (
 	ErrConflict = errors.New("reservation: ID in use")
 	// ErrUnavailable means that a request that does not queue cannot be granted. Error.Keys names the taken keys.
 	ErrUnavailable = errors.New("reservation: unavailable")
-	// ErrNotHeld means that a waiting reservation cannot be renewed.
+	// ErrNotHeld means that a waiting reservation cannot be renewed or changed.
 	ErrNotHeld = errors.New("reservation: not held")
 	// ErrClosed means that the semaphore is closed. Error.Reason says why. A waiter keeps its position until it idles out.
 	ErrClosed = errors.New("reservation: semaphore closed")
@@ -29,6 +30,8 @@ var (
 	ErrForbidden = errors.New("reservation: forbidden")
 	// ErrInvalid means that an argument was rejected.
 	ErrInvalid = errors.New("reservation: invalid argument")
+	// ErrRejected means that the state of a semaphore does not allow a change by Admin.
+	ErrRejected = errors.New("reservation: change rejected")
 	// ErrIndeterminate means that no leader responded within Options.RetryFor. The call may have taken effect, and is safe to repeat.
 	ErrIndeterminate = errors.New("reservation: no response from a leader; outcome unknown")
 	// ErrLost means that the lease ended, or could not be renewed in time, during Hold.
@@ -36,16 +39,19 @@ var (
 )
 
 var kinds = map[string]error{
-	"not_found":         ErrNotFound,
-	"unknown_semaphore": ErrUnknownSemaphore,
-	"conflict":          ErrConflict,
-	"unavailable":       ErrUnavailable,
-	"not_held":          ErrNotHeld,
-	"closed":            ErrClosed,
-	"unauthorized":      ErrUnauthorized,
-	"forbidden":         ErrForbidden,
-	"invalid":           ErrInvalid,
-	"too_large":         ErrInvalid,
+	"not_found":          ErrNotFound,
+	"unknown_semaphore":  ErrUnknownSemaphore,
+	"conflict":           ErrConflict,
+	"unavailable":        ErrUnavailable,
+	"not_held":           ErrNotHeld,
+	"closed":             ErrClosed,
+	"unauthorized":       ErrUnauthorized,
+	"forbidden":          ErrForbidden,
+	"invalid":            ErrInvalid,
+	"too_large":          ErrInvalid,
+	"rejected":           ErrRejected,
+	"unknown_route":      errors.ErrUnsupported,
+	"method_not_allowed": errors.ErrUnsupported,
 }
 
 // Error is an error response.
@@ -56,11 +62,12 @@ type Error struct {
 	Keys       []string      // with ErrUnavailable
 	Reason     string        // with ErrClosed
 	RetryAfter time.Duration // zero if the server gave no advice
+	Ended      Cause         // with ErrNotFound
 }
 
 func (e *Error) Error() string {
 	if e.Code == "" {
-		return fmt.Sprintf("reservation: unexpected response (HTTP %d); check that the address leads to HTTP_BIND", e.Status)
+		return fmt.Sprintf("reservation: unexpected response (HTTP %d); check that the address leads to HTTP_BIND, or to ADMIN_BIND for Admin", e.Status)
 	}
 	return fmt.Sprintf("reservation: %s: %s", e.Code, e.Detail)
 }

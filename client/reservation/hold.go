@@ -39,7 +39,7 @@ func (c *Client) Hold(ctx context.Context, req Request, work func(context.Contex
 		r := c.Ref(NewID(), "")
 		err := r.createAndHold(ctx, shortened, work)
 		rejected := r.Serial() == "" && errors.Is(err, ErrInvalid)
-		dropped := r.Token() == 0 && errors.Is(err, ErrNotFound)
+		dropped := r.Token() == 0 && lapsed(err)
 		switch {
 		case usesDefaults && rejected: // MAX_RESERVATION_LEASE may be below holdClaim
 			shortened, usesDefaults = req, false
@@ -50,6 +50,12 @@ func (c *Client) Hold(ctx context.Context, req Request, work func(context.Contex
 		}
 	}
 	return ctx.Err()
+}
+
+// lapsed reports whether err says that a reservation is gone, and that nobody is known to have ended it on purpose.
+func lapsed(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && errors.Is(e, ErrNotFound) && e.Ended != CauseRemoved && e.Ended != CauseReleased
 }
 
 func (r *Reservation) createAndHold(ctx context.Context, req Request, work func(context.Context, *Reservation) error) error {
@@ -70,20 +76,28 @@ func (r *Reservation) createAndHold(ctx context.Context, req Request, work func(
 // error, a panic or cancellation. Once ctx has ended and work has returned, Hold returns within a second. A release that is not
 // confirmed by then, or within Options.RetryFor, continues in the background; see Client.Close.
 //
-// If the lease is lost, the context of work is canceled with the cause ErrLost. The result joins the error of work, ErrLost and the
-// error of the release, so an error does not imply that work failed.
+// If the lease is lost, the context of work is canceled with the cause ErrLost. A loss that only the release reveals is
+// reported too. The result joins the error of work, ErrLost and the error of the release, so an error does not imply that work failed.
 func (r *Reservation) Hold(ctx context.Context, work func(context.Context, *Reservation) error) (err error) {
-	defer func() { err = errors.Join(err, r.release(ctx)) }()
+	worked := false
+	defer func() {
+		err = errors.Join(err, r.release(ctx))
+		if worked && !errors.Is(err, ErrLost) {
+			err = errors.Join(err, r.lossAtRelease())
+		}
+	}()
+	disturbed := lease.Disturbed(r.client.http.Transport)
 	if err := r.Wait(ctx, nil); err != nil {
 		return err
 	}
+	worked = true
 	working, cancel := context.WithCancelCause(lease.NewContext(ctx, r))
 	defer cancel(nil)
 	renewing, stop := context.WithCancel(context.WithoutCancel(ctx)) // canceled work needs its keys until it returns
 	var renewer sync.WaitGroup
 	var lost error
 	renewer.Go(func() { // ends with stop
-		lost = r.keepAlive(renewing)
+		lost = r.keepAlive(renewing, disturbed)
 		if lost != nil {
 			cancel(lost)
 		}
@@ -98,8 +112,8 @@ func (r *Reservation) Hold(ctx context.Context, work func(context.Context, *Rese
 	return work(working, r)
 }
 
-// keepAlive renews the lease until ctx ends, or returns ErrLost.
-func (r *Reservation) keepAlive(ctx context.Context) error {
+// keepAlive renews the lease until ctx ends, or returns ErrLost. It renews early when disturbed is closed.
+func (r *Reservation) keepAlive(ctx context.Context, disturbed <-chan struct{}) error {
 	margin := min(r.Remaining()/10, maxMargin)
 	var err error
 	for {
@@ -107,7 +121,12 @@ func (r *Reservation) keepAlive(ctx context.Context) error {
 		if err != nil {
 			pause = min(pause, backoff(err))
 		}
-		sleep(ctx, pause)
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+		case <-disturbed:
+			disturbed = lease.Disturbed(r.client.http.Transport)
+		}
 		expiring := r.Remaining() <= margin
 		switch {
 		case r.released.Load():

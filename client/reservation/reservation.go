@@ -1,6 +1,7 @@
 package reservation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +14,9 @@ import (
 	"time"
 )
 
-var validID = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
+var idPattern = regexp.MustCompile(`^[!-.0-~]{1,128}$`)
+
+var errInvalidID = fmt.Errorf(`%w: an ID is 1 to 128 printable ASCII characters without space or /, and not "." or ".."`, ErrInvalid)
 
 // State is the state of a reservation. It is empty before the first response.
 type State string
@@ -26,6 +29,18 @@ const (
 	Ended   State = "ended" // End was called, or the server no longer has it
 )
 
+// Cause is why a reservation ended. It is empty if the server does not know. Later releases may add values.
+type Cause string
+
+// Causes of an ending.
+const (
+	CauseReleased Cause = "released" // by End, in any process
+	CauseExpired  Cause = "expired"  // the lease ran out
+	CauseIdle     Cause = "idle"     // the waiter stopped polling
+	CauseMissed   Cause = "missed"   // the waiter did not claim its offer
+	CauseRemoved  Cause = "removed"  // by an operator
+)
+
 // Status is a reservation's state as of the last response.
 type Status struct {
 	State     State
@@ -34,6 +49,7 @@ type Status struct {
 	PollAfter time.Duration // a waiter that polls within this time never misses its offer
 	Blocked   string        // "not_open" or "paused" while the semaphore grants nothing
 	OpenAt    time.Time     // set while Blocked is "not_open"
+	Ended     Cause         // may be set once State is Ended
 }
 
 // Reservation is a handle for one reservation. It sends its serial with every request, so it never affects a later reservation
@@ -45,9 +61,10 @@ type Reservation struct {
 	strayPut bool        // the ID is random, and a PUT for it may still be on its way
 	released atomic.Bool // End was called
 
-	mu      sync.Mutex
-	last    responseBody
-	expires time.Time
+	mu       sync.Mutex
+	last     responseBody
+	expires  time.Time
+	cutShort bool // the release found that the lease had ended early
 }
 
 // ID returns the ID that the creator chose.
@@ -59,7 +76,10 @@ func (r *Reservation) Serial() string { return r.snapshot().Serial }
 // Keys returns the granted keys. A permit is one key, NAME#N.
 func (r *Reservation) Keys() []string { return slices.Clone(r.snapshot().Keys) }
 
-// Token returns the fencing token, or 0 before the reservation is held.
+// Semaphore returns the name of the semaphore that the reservation is for. It is empty for keys, and if the server is too old to say.
+func (r *Reservation) Semaphore() string { return r.snapshot().Semaphore }
+
+// Token returns the fencing token, or 0 before the reservation is held. It rises with each Change, and never falls.
 func (r *Reservation) Token() uint64 { return r.snapshot().Token }
 
 // Remaining returns a lower bound of the remaining lease, barring a release by another process. It is 0 unless the state is Held.
@@ -76,7 +96,10 @@ func (r *Reservation) Remaining() time.Duration {
 // Status returns the state as of the last response.
 func (r *Reservation) Status() Status {
 	last := r.snapshot()
-	s := Status{State: last.State, Ahead: -1, ETA: -time.Second, PollAfter: duration(last.PollAfter), Blocked: last.Blocked, OpenAt: last.OpenAt}
+	s := Status{
+		State: last.State, Ahead: -1, ETA: -time.Second, PollAfter: duration(last.PollAfter),
+		Blocked: last.Blocked, OpenAt: last.OpenAt, Ended: last.ended,
+	}
 	if last.Ahead != nil {
 		s.Ahead = *last.Ahead
 	}
@@ -98,8 +121,26 @@ func (r *Reservation) Renew(ctx context.Context, lease time.Duration) error {
 	return err
 }
 
-// End leaves the queue or releases the keys. It succeeds if the reservation is already gone. It ignores the cancellation of ctx,
-// so that a deferred End releases the keys of a canceled request.
+// Change replaces the keys of a held cart without waiting. Keys that stay are never free in between. The lease is unaffected, and
+// the cart gets a new token. After ErrUnavailable the cart is as before. After ErrIndeterminate, repeat the call before relying on Keys.
+func (r *Reservation) Change(ctx context.Context, keys []string) error {
+	if len(keys) == 0 {
+		return fmt.Errorf("%w: a cart needs at least one key; End releases them all", ErrInvalid)
+	}
+	if err := checkNames(keys); err != nil {
+		return err
+	}
+	if r.Serial() == "" { // a retry must not change a later cart with this ID
+		if _, err := r.update(ctx, call{method: http.MethodGet}); err != nil {
+			return err
+		}
+	}
+	_, err := r.update(ctx, call{method: http.MethodPatch, body: requestBody{Keys: keys}})
+	return err
+}
+
+// End leaves the queue or releases the keys. It succeeds if the reservation is already gone; Status.Ended then tells how it ended.
+// It ignores the cancellation of ctx, so that a deferred End releases the keys of a canceled request.
 func (r *Reservation) End(ctx context.Context) error {
 	r.markReleased()
 	return r.delete(context.WithoutCancel(ctx))
@@ -128,19 +169,40 @@ func (r *Reservation) create(ctx context.Context, req Request) (receipt, error) 
 }
 
 func (r *Reservation) delete(ctx context.Context) error {
-	_, err := r.do(ctx, call{method: http.MethodDelete, retryBusy: true}, &responseBody{})
-	return err
+	rc, err := r.do(ctx, call{method: http.MethodDelete, retryBusy: true}, &responseBody{})
+	if err != nil || rc.ended == "" {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.last.ended = cmp.Or(r.last.ended, rc.ended)
+	// A release that was delayed past the lease finds it expired, although it covered all the work.
+	ranItsCourse := rc.ended == CauseExpired && time.Now().After(r.expires)
+	if rc.ended != CauseReleased && !ranItsCourse {
+		r.cutShort = true
+	}
+	return nil
+}
+
+// lossAtRelease returns ErrLost if the release found that the lease had ended early.
+func (r *Reservation) lossAtRelease() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.cutShort {
+		return fmt.Errorf("%w: %s", ErrLost, r.last.ended)
+	}
+	return nil
 }
 
 // do sends a call whose path is relative to the reservation.
 func (r *Reservation) do(ctx context.Context, call call, into result) (receipt, error) {
-	if !validID.MatchString(r.id) {
-		return receipt{}, fmt.Errorf("%w: an ID is 1 to 64 characters of A-Za-z0-9_-", ErrInvalid)
+	if !idPattern.MatchString(r.id) || r.id == "." || r.id == ".." {
+		return receipt{}, errInvalidID
 	}
 	if serial := r.Serial(); serial != "" {
 		call.query = url.Values{"serial": {serial}}
 	}
-	call.path = "/v1/reservations/" + r.id + call.path
+	call.path = "/v1/reservations/" + url.PathEscape(r.id) + call.path
 	return r.client.do(ctx, call, into)
 }
 
@@ -154,10 +216,15 @@ func (r *Reservation) update(ctx context.Context, call call) (receipt, error) {
 	switch {
 	case errors.Is(err, ErrNotFound):
 		r.last.State = Ended
+		if e, ok := errors.AsType[*Error](err); ok {
+			r.last.ended = cmp.Or(e.Ended, r.last.ended)
+		}
 	case err != nil, r.last.State == Ended:
 	case response.State == Held:
-		r.last = response
-		// Concurrent responses arrive in any order, and a lease never shrinks.
+		// Concurrent responses arrive in any order. A token never falls, and a lease never shrinks.
+		if response.Token >= r.last.Token {
+			r.last = response
+		}
 		if expires := rc.sent.Add(duration(response.ExpiresIn)); expires.After(r.expires) {
 			r.expires = expires
 		}

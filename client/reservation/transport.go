@@ -33,17 +33,19 @@ type call struct {
 	body         any
 	wait         time.Duration // length of the long poll; only the first attempt makes one
 
-	timeout   time.Duration // of the first attempt, beyond wait; zero selects attemptTimeout
-	retryFor  time.Duration // zero selects Options.RetryFor
-	retryBusy bool          // also retry after 429
-	maxPause  time.Duration // overrides a longer Retry-After; zero means no limit
+	timeout     time.Duration // of the first attempt, beyond wait; zero selects attemptTimeout
+	retryFor    time.Duration // zero selects Options.RetryFor
+	retryBusy   bool          // also retry after 429
+	plainErrors bool          // errors are text, as in the admin API
+	maxPause    time.Duration // overrides a longer Retry-After; zero means no limit
 }
 
 // receipt describes the attempts of a call.
 type receipt struct {
 	sent    time.Time // when the last attempt began
 	retried bool
-	inDoubt bool // an attempt may have taken effect without a response, or may still do so
+	inDoubt bool  // an attempt may have taken effect without a response, or may still do so
+	ended   Cause // of a DELETE
 }
 
 func newTransport(config *tls.Config) *http.Transport {
@@ -66,7 +68,8 @@ func (c *Client) do(ctx context.Context, call call, into result) (receipt, error
 	for attempt := 1; ; attempt++ {
 		index := c.current.Load()
 		rc.sent, rc.retried = time.Now(), attempt > 1
-		err := c.send(ctx, c.addresses[index%uint64(len(c.addresses))], call, into)
+		header, err := c.send(ctx, c.addresses[index%uint64(len(c.addresses))], call, into)
+		rc.ended = Cause(header.Get("Ticketing-Ended"))
 		rc.inDoubt = rc.inDoubt || leavesDoubt(err)
 		busy := call.retryBusy && errors.Is(err, ErrBusy)
 		if answered(err) && !busy {
@@ -102,29 +105,33 @@ func (c *Client) do(ctx context.Context, call call, into result) (receipt, error
 	}
 }
 
-func (c *Client) send(ctx context.Context, address string, call call, into result) error {
+func (c *Client) send(ctx context.Context, address string, call call, into result) (http.Header, error) {
 	ctx, cancel := context.WithTimeout(ctx, call.wait+call.timeout)
 	defer cancel()
 	req, err := call.request(ctx, address)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if c.token != "" {
 		req.Header.Set("Authorization", "Bearer "+c.token)
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if call.method == http.MethodDelete && resp.StatusCode == http.StatusNoContent {
-		return nil
+		return resp.Header, nil
 	}
-	return decode(resp, body, into)
+	err = decode(resp, body, into)
+	if e, ok := errors.AsType[*Error](err); ok && call.plainErrors {
+		e.readPlain(resp.Header, string(body))
+	}
+	return resp.Header, err
 }
 
 func (c call) request(ctx context.Context, address string) (*http.Request, error) {

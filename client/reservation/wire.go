@@ -24,6 +24,7 @@ type responseBody struct {
 	Serial    string    `json:"serial"`
 	State     State     `json:"state"`
 	Keys      []string  `json:"keys"`
+	Semaphore string    `json:"semaphore"`
 	Token     uint64    `json:"token,string"`
 	ExpiresIn float64   `json:"expires_in_seconds"`
 	Ahead     *int      `json:"ahead"`
@@ -31,6 +32,8 @@ type responseBody struct {
 	PollAfter float64   `json:"poll_after_seconds"`
 	Blocked   string    `json:"blocked"`
 	OpenAt    time.Time `json:"open_at"`
+
+	ended Cause // from a later response
 }
 
 // seconds rounds away from zero, so that no duration but zero selects the default.
@@ -55,10 +58,13 @@ type result interface{ complete() bool }
 // errTruncated reports a body that ended early. HTTP cannot detect that if a proxy delimits it by closing the connection.
 var errTruncated = errors.New("truncated response")
 
-// decode stores a successful response in into, or returns its error.
+// decode stores a successful response in into, or returns its error. If into is nil, any body will do.
 func decode(resp *http.Response, body []byte, into result) error {
 	if resp.StatusCode/100 != 2 {
 		return responseError(resp, body)
+	}
+	if into == nil {
+		return nil
 	}
 	if strings.Contains(resp.Header.Get("Content-Type"), "json") && !json.Valid(body) {
 		return errTruncated
@@ -74,10 +80,11 @@ func responseError(resp *http.Response, body []byte) *Error {
 	var problem struct {
 		Code, Detail, Reason string
 		Keys                 []string
+		Ended                Cause
 		Errors               []struct{ Location, Message string }
 	}
 	_ = json.Unmarshal(body, &problem) // a proxy's error page leaves it empty
-	e := &Error{Status: resp.StatusCode, Code: problem.Code, Detail: problem.Detail, Keys: problem.Keys, Reason: problem.Reason}
+	e := &Error{Status: resp.StatusCode, Code: problem.Code, Detail: problem.Detail, Keys: problem.Keys, Reason: problem.Reason, Ended: problem.Ended}
 	for _, field := range problem.Errors {
 		if !strings.Contains(problem.Detail, field.Message) {
 			e.Detail += fmt.Sprintf("; %s: %s", field.Location, field.Message)

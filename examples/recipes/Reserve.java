@@ -53,7 +53,7 @@ public class Reserve {
         for (String wait = polls ? "&wait=1" : ""; ; wait = "") {
             Reply reply = attempt(method, URL + path + wait, polls ? 2500 : 7000, body);
             int status = reply.status();
-            boolean dropped = polls && reply.field("code").equals("not_found");
+            boolean dropped = polls && reply.field("code").equals("not_found") && !reply.field("ended").equals("removed");
             if (status == 204 || !reply.field("state").isEmpty() || dropped) {
                 return reply;
             }

@@ -8,7 +8,7 @@ const headers = { Authorization: `Bearer ${env.TICKETING_CLIENT_TOKEN ?? ""}`, "
 // The short claim and idle times keep a killed waiter from blocking the queue.
 const request = { keys: ["seat-12", "seat-13"], queue: true, lease_seconds: 60, claim_seconds: 3, idle_seconds: 6 };
 
-/** @typedef {{serial?: string, state?: string, token?: string, code?: string}} Reply */
+/** @typedef {{serial?: string, state?: string, token?: string, code?: string, ended?: string}} Reply */
 
 /**
  * Sends a request once. The status is 0 if no complete response arrived.
@@ -38,7 +38,7 @@ async function call(method, path, body) {
   // A silent poll must be repeated before its offer lapses. Only the first attempt is a long poll.
   for (let wait = polls ? "&wait=1" : ""; ; wait = "") {
     const { status, text, reply } = await attempt(method, url + path + wait, polls ? 2500 : 7000, body);
-    const dropped = polls && reply.code === "not_found";
+    const dropped = polls && reply.code === "not_found" && reply.ended !== "removed";
     if (status === 204 || reply.state || dropped) return reply;
     const transient = [0, 408, 429].includes(status) || status >= 500;
     if (!transient || Date.now() > deadline) throw new Error(`HTTP ${status}: ${text}`);

@@ -43,7 +43,7 @@ function call(string $method, string $url, array $body = []): array
     // A silent poll must be repeated before its offer lapses. Only the first attempt is a long poll.
     for ($wait = $polls ? '&wait=1' : '';; $wait = '') {
         [$status, $text, $reply] = attempt($method, $url . $wait, $polls ? 2500 : 7000, $body);
-        $dropped = $polls && ($reply['code'] ?? '') === 'not_found';
+        $dropped = $polls && ($reply['code'] ?? '') === 'not_found' && ($reply['ended'] ?? '') !== 'removed';
         if ($status === 204 || isset($reply['state']) || $dropped) {
             return $reply;
         }

@@ -14,9 +14,9 @@ attempt() {
   text=${output%$'\n'*}
   read -r status type <<<"${output##*$'\n'}"
   if [[ $type == *json* ]]; then
-    fields=$(jq -er '[.state, .serial, .token, .code] | join(",")' <<<"$text") || status=0
+    fields=$(jq -er '[.state, .serial, .token, .code, .ended] | join(",")' <<<"$text") || status=0
   fi
-  IFS=, read -r state serial token code <<<"$fields"
+  IFS=, read -r state serial token code ended <<<"$fields"
 }
 
 # call METHOD PATH [BODY]. Every request is safe to retry.
@@ -27,7 +27,7 @@ call() {
   while ((SECONDS <= deadline)); do
     attempt "$1" "$url$2$wait" "$timeout" "${3-}"
     if [[ $status == 204 || -n $state ]]; then return 0; fi
-    if [[ $2 == /wait* && $code == not_found ]]; then return 0; fi
+    if [[ $2 == /wait* && $code == not_found && $ended != removed ]]; then return 0; fi
     case $status in
     429) sleep 1 ;;
     0 | 408 | 5??) sleep 0.2 ;;

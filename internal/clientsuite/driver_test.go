@@ -112,3 +112,14 @@ func (d *driver) finish(outcomes ...string) {
 	d.send("return")
 	d.done(outcomes...)
 }
+
+// do sends a command, and expects an outcome and some of its fields, as in "ok token=7".
+func (d *driver) do(command, want string) {
+	d.t.Helper()
+	d.send(command)
+	got, wanted := d.expect("done"), strings.Fields(want)
+	missing := func(field string) bool { return !slices.Contains(got, field) }
+	if got[0] != wanted[0] || slices.ContainsFunc(wanted, missing) {
+		d.t.Fatalf("%s: got %q, want %q", command, strings.Join(got, " "), want)
+	}
+}

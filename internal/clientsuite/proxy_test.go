@@ -26,6 +26,7 @@ const (
 	create  kind = "PUT"
 	release kind = "DELETE"
 	read    kind = "GET"
+	patch   kind = "PATCH"
 	poll    kind = "wait"
 	renew   kind = "renew"
 )
@@ -168,7 +169,7 @@ func (p *proxy) checkForm(r *http.Request, k kind) {
 	if hasBody && r.Header.Get("Content-Length") == "" {
 		p.t.Errorf("H1: %s has no Content-Length", k)
 	}
-	if (k == poll || k == renew) && !r.URL.Query().Has("serial") {
+	if (k == poll || k == renew || k == patch) && !r.URL.Query().Has("serial") {
 		p.t.Errorf("H7: %s has no serial", k)
 	}
 }

@@ -38,4 +38,14 @@ var scenarios = []scenario{
 	{name: "late-creation", play: lateCreation},
 	{name: "release-outage", play: releaseOutage},
 	{name: "close", play: closeWaits},
+
+	{name: "ended", play: ended},
+	{name: "removed-waiter", play: removedWaiter, recipes: true},
+	{name: "lost-at-release", play: lostAtRelease},
+	{name: "expired-after-block", play: expiredAfterBlock},
+	{name: "change", play: change},
+	{name: "stale-token", play: staleToken},
+	{name: "long-ids", play: longIDs},
+	{name: "semaphores", play: semaphores},
+	{name: "old-server", play: oldServer},
 }

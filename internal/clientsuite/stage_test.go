@@ -18,6 +18,8 @@ const (
 	seat = "seat-12"
 	// holdSeat is the command that corresponds to a recipe.
 	holdSeat = "hold keys=seat-12,seat-13 queue=true lease=900"
+
+	adminToken = "admin-token-of-the-suite"
 )
 
 // stage is the daemon and the proxy of one scenario.
@@ -35,6 +37,7 @@ func newStage(t *testing.T, program, build string, c client, settings []string) 
 	starting <- struct{}{}
 	started := sync.OnceFunc(func() { <-starting })
 	t.Cleanup(started)
+	settings = append([]string{"ADMIN_TOKEN=" + adminToken}, settings...)
 	node, err := daemon.StartProduct(daemon.Options{Bin: program, HTTP: true, Token: reservation.NewID(), Env: settings})
 	must(t, err)
 	t.Cleanup(node.Kill)
@@ -55,7 +58,7 @@ func (s *stage) open(arguments string) *driver {
 func (s *stage) launch(arguments string) *driver {
 	s.t.Helper()
 	cmd := shell("exec "+s.client.run, s.build)
-	cmd.Env = append(cmd.Env, "TICKETING_URL="+s.url, "TICKETING_CLIENT_TOKEN="+s.node.Token)
+	cmd.Env = append(cmd.Env, "TICKETING_URL="+s.url, "TICKETING_CLIENT_TOKEN="+s.node.Token, "TICKETING_ADMIN_TOKEN="+adminToken)
 	before := len(s.seen(create))
 	d := startDriver(s.t, cmd, s.client.recipe)
 	if d.recipe {

@@ -26,3 +26,12 @@ func FromContext(ctx context.Context, token uint64) (Lease, bool) {
 	l, ok := ctx.Value(contextKey(token)).(Lease)
 	return l, ok
 }
+
+// Disturbed returns a channel that is closed the next time that a test ends leases ahead of their holders' clocks. It returns nil
+// unless transport is that of package clienttest.
+func Disturbed(transport any) <-chan struct{} {
+	if t, ok := transport.(interface{ LeasesDisturbed() <-chan struct{} }); ok {
+		return t.LeasesDisturbed()
+	}
+	return nil
+}

@@ -25,6 +25,10 @@ var outcomes = []struct {
 	{"timeout", context.DeadlineExceeded},
 	{"unavailable", reservation.ErrUnavailable},
 	{"busy", reservation.ErrBusy},
+	{"not_found", reservation.ErrNotFound},
+	{"unknown_semaphore", reservation.ErrUnknownSemaphore},
+	{"invalid", reservation.ErrInvalid},
+	{"unsupported", errors.ErrUnsupported},
 	{"indeterminate", reservation.ErrIndeterminate},
 }
 
@@ -50,8 +54,10 @@ func (c command) request() reservation.Request {
 }
 
 type driver struct {
-	input  *bufio.Scanner
-	client *reservation.Client
+	input   *bufio.Scanner
+	client  *reservation.Client
+	admin   *reservation.Admin
+	current *reservation.Reservation
 }
 
 func main() {
@@ -73,9 +79,9 @@ func parse(line string) command {
 	return c
 }
 
-func report(err error) {
+func report(fields string, err error) {
 	if err == nil {
-		fmt.Println("done ok")
+		fmt.Println("done ok", fields)
 		return
 	}
 	name := "error"
@@ -85,10 +91,10 @@ func report(err error) {
 			break
 		}
 	}
-	fmt.Printf("done %s %q\n", name, err)
+	fmt.Printf("done %s %s %q\n", name, fields, err)
 }
 
-func (d *driver) execute(c command) (err error) {
+func (d *driver) execute(c command) (fields string, err error) {
 	ctx := context.Background()
 	if deadline := c.seconds("deadline"); deadline > 0 {
 		var cancel context.CancelFunc
@@ -98,9 +104,54 @@ func (d *driver) execute(c command) (err error) {
 	switch c.words[0] {
 	case "open":
 		d.client, err = reservation.New(c.words[1], reservation.Options{Token: os.Getenv("TICKETING_CLIENT_TOKEN"), RetryFor: c.seconds("retry")})
-		return err
+	case "admin":
+		d.admin, err = reservation.NewAdmin(c.words[1], reservation.Options{Token: os.Getenv("TICKETING_ADMIN_TOKEN")})
 	case "hold":
-		return d.client.Hold(ctx, c.request(), d.block)
+		err = d.client.Hold(ctx, c.request(), d.block)
+	case "create", "renew", "change", "end":
+		err = d.reserve(ctx, c)
+		if r := d.current; r != nil {
+			fields = fmt.Sprintf("token=%d keys=%s semaphore=%s ended=%s", r.Token(), strings.Join(r.Keys(), ","), r.Semaphore(), r.Status().Ended)
+		}
+	case "semaphore":
+		var s reservation.Semaphore
+		s, err = d.client.Semaphore(ctx, c.words[1])
+		fields = fmt.Sprintf("state=%s capacity=%d inside=%d waiting=%d reason=%s", s.State, s.Capacity, s.Inside, s.Waiting, s.Reason)
+	default:
+		err = d.control(ctx, c)
+	}
+	return fields, err
+}
+
+func (d *driver) reserve(ctx context.Context, c command) (err error) {
+	switch c.words[0] {
+	case "create":
+		d.current, err = d.client.Create(ctx, c.words[1], c.request())
+		return err
+	case "renew":
+		return d.current.Renew(ctx, 0)
+	case "change":
+		return d.current.Change(ctx, strings.Split(c.words[1], ","))
+	}
+	return d.current.End(ctx)
+}
+
+func (d *driver) control(ctx context.Context, c command) error {
+	switch c.words[0] {
+	case "set":
+		controls := reservation.Controls{Rate: c.options["rate"]}
+		if capacity, err := strconv.Atoi(c.options["capacity"]); err == nil {
+			controls.Capacity = &capacity
+		}
+		return d.admin.SetSemaphore(ctx, c.words[1], controls)
+	case "pause":
+		return d.admin.PauseSemaphore(ctx, c.words[1])
+	case "resume":
+		return d.admin.ResumeSemaphore(ctx, c.words[1])
+	case "close":
+		return d.admin.CloseSemaphore(ctx, c.words[1], c.options["reason"])
+	case "delete":
+		return d.admin.DeleteSemaphore(ctx, c.words[1])
 	}
 	return fmt.Errorf("unknown command %q", c.words[0])
 }

@@ -1,0 +1,46 @@
+package reservation
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// SemaphoreState tells whether a semaphore grants permits.
+type SemaphoreState string
+
+// States of a semaphore.
+const (
+	SemaphoreOpen    SemaphoreState = "open"
+	SemaphoreNotOpen SemaphoreState = "not_open" // until Semaphore.OpenAt
+	SemaphorePaused  SemaphoreState = "paused"
+	SemaphoreClosed  SemaphoreState = "closed"
+)
+
+// Semaphore is what buyers may know about a semaphore.
+type Semaphore struct {
+	State    SemaphoreState `json:"state"`
+	OpenAt   time.Time      `json:"open_at"` // zero if there is none
+	Reason   string         `json:"reason"`  // why it is closed
+	Capacity int            `json:"capacity"`
+	Inside   int            `json:"inside"` // held and offered permits
+	Waiting  int            `json:"waiting"`
+}
+
+func (s *Semaphore) complete() bool { return s.State != "" }
+
+// Semaphore reads a semaphore, or returns ErrUnknownSemaphore. The result may be stale.
+func (c *Client) Semaphore(ctx context.Context, name string) (Semaphore, error) {
+	if name == "" {
+		return Semaphore{}, errNoName
+	}
+	var s Semaphore
+	if _, err := c.do(ctx, call{method: http.MethodGet, path: "/v1/semaphores/" + url.PathEscape(name)}, &s); err != nil {
+		return Semaphore{}, err
+	}
+	return s, nil
+}
+
+var errNoName = fmt.Errorf("%w: the semaphore's name is empty", ErrInvalid)
