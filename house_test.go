@@ -61,7 +61,7 @@ var permitted = map[string][]string{
 	},
 	"server/conformance": {"server", "settings", "codec"},
 	"client":             {"client", "codec", "internal/input"},
-	"client/clienttest":  {"client", "codec", "locktable"},
+	"client/clienttest":  {"client", "codec", "locktable", "internal/httpapi"},
 	"internal/testdb":    {},
 	"internal/markdown":  {"github.com/yuin/goldmark"},
 	"docs":               {},

@@ -12,7 +12,7 @@ import (
 
 // Expire ends the lease on key, and on all keys acquired with it, and grants the next waiter. The holder's ticket context
 // ends with client.ErrLost: before Expire returns for a ticket from Server.Broker, and soon after over Server.Addr. A
-// client.Strict holder is not notified. The test fails if key is not held.
+// client.Strict holder is not notified. A reservation that holds key ends as with ExpireReservation. The test fails if key is not held.
 func (s *Server) Expire(key string) {
 	s.tb.Helper()
 	s.endLease(key, true)
@@ -27,11 +27,15 @@ func (s *Server) Revoke(key string) {
 
 func (s *Server) endLease(key string, notify bool) {
 	s.tb.Helper()
+	if id, ok := s.reservationHolding(key); ok {
+		s.expireReservation(id, notify)
+		return
+	}
 	var keys locktable.KeySet
 	var notified []*conn
 	s.update(func(now time.Duration) {
 		v, _ := s.table.ViewKey(now, []byte(key))
-		if v.Token == 0 {
+		if v.Token == 0 || v.Reserved { // an offer is not held yet
 			return
 		}
 		keys = slices.Clone(s.table.HeldWith([]byte(key), v.Token))
@@ -53,7 +57,7 @@ func (s *Server) endLease(key string, notify bool) {
 
 // FailNext makes the next new acquire that names key fail with err. Repeated calls fail further acquires, in order.
 // client.ErrBusy and client.ErrTimeout are returned immediately, and client.ErrIndeterminate when the wait or the context of
-// the acquire ends. Any other err fails the test.
+// the acquire ends. Any other err fails the test. Reservations are not affected.
 func (s *Server) FailNext(key string, err error) {
 	s.tb.Helper()
 	if !slices.Contains([]error{client.ErrBusy, client.ErrTimeout, client.ErrIndeterminate}, err) {

@@ -1,6 +1,6 @@
-// Package clienttest provides an in-process Ticketing server for testing code that uses package client. It runs the daemon's
-// lock table, so queues, leases, key sets and fencing tokens behave as on a standalone node, but it links neither Raft nor
-// the event loop.
+// Package clienttest provides an in-process Ticketing server for testing code that uses package client or reservation. It runs
+// the daemon's lock table and HTTP API, so queues, leases, semaphores and fencing tokens behave as on a standalone node, but it
+// links neither Raft nor the event loop.
 //
 //	func TestSoldOut(t *testing.T) {
 //		server := clienttest.NewServer(t)
@@ -9,8 +9,8 @@
 //		...
 //	}
 //
-// Brokers connect in memory, so a test that does not call Server.Addr can run in a testing/synctest bubble, where leases and
-// waits take no real time.
+// A test needs no sleep: Server.Advance moves the clock, and Server.Expire ends a lease. Clients connect in memory, so a test
+// that calls neither Server.Addr nor Server.URL can also run in a testing/synctest bubble.
 package clienttest
 
 import (
@@ -46,6 +46,8 @@ type Server struct {
 	failures map[string][]error // by key, in order
 	ignored  map[uint64]int     // acquires that are to end indeterminate, by owner: the cancellations seen
 	closed   bool
+	clock    clock
+	sales    sales
 }
 
 // NewServer starts a server that stops when the test ends. Its first fencing token is 1.
@@ -58,9 +60,11 @@ func NewServer(tb testing.TB) *Server {
 	limits := locktable.Limits{MaxKeys: capacity, MaxWaiters: capacity, MaxTotalWaiters: capacity, MaxRecords: 1, MaxEntries: 256}
 	s.table = locktable.New(limits, 1, s.conns)
 	s.table.CommitsAtOnce(true)
+	s.table.SetVersion(locktable.LatestFormat())
 	s.table.SetWallClock(0, time.Duration(s.started.UnixNano()))
 	s.table.Commit(0, s.table.Begin(0, locktable.Proposer{Stint: 1}, locktable.StartTerms{FirstToken: 1}))
 	s.timer = time.AfterFunc(time.Hour, func() { s.update(func(time.Duration) {}) })
+	s.sales = newSales()
 	tb.Cleanup(s.close)
 	return s
 }
@@ -105,8 +109,11 @@ func (s *Server) Addr() string {
 // Held reports whether key is held.
 func (s *Server) Held(key string) bool { return s.view(key).Token != 0 }
 
-// Waiters returns the number of acquires that wait for key.
-func (s *Server) Waiters(key string) int { return s.view(key).Waiters }
+// Waiters returns the number of acquires and reservations that wait for key.
+func (s *Server) Waiters(key string) int {
+	v := s.view(key)
+	return v.Waiters + v.Reservations
+}
 
 func (s *Server) view(key string) (v locktable.KeyView) {
 	s.update(func(now time.Duration) { v, _ = s.table.ViewKey(now, []byte(key)) })
@@ -117,11 +124,12 @@ func (s *Server) view(key string) (v locktable.KeyView) {
 func (s *Server) update(f func(now time.Duration)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now := time.Since(s.started)
+	now := s.elapsed()
 	s.advance(now)
 	f(now)
+	now = s.elapsed() // f may have moved the clock
 	s.advance(now)
-	if at, ok := s.table.Deadline(); ok && !s.closed {
+	if at, ok := s.table.Deadline(); ok && !s.closed && !s.clock.frozen {
 		s.timer.Reset(at - now)
 	}
 }

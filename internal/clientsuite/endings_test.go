@@ -5,24 +5,18 @@ import (
 	"strings"
 )
 
-// operate sends a request to the admin API.
-func (s *stage) operate(method, path, body string) {
+// forceRelease frees the seat as an operator.
+func (s *stage) forceRelease(token string) {
 	s.t.Helper()
-	req, err := http.NewRequest(method, "http://"+s.node.Admin+path, strings.NewReader(body))
+	req, err := http.NewRequest(http.MethodPost, "http://"+s.node.Admin+"/keys/"+seat+"/release", strings.NewReader(`{"why":"test","token":`+token+`}`))
 	must(s.t, err)
 	req.Header = http.Header{"Authorization": {"Bearer " + adminToken}, "Content-Type": {"application/json"}}
 	resp, err := s.transport.RoundTrip(req)
 	must(s.t, err)
 	resp.Body.Close()
-	if resp.StatusCode/100 != 2 {
-		s.t.Fatalf("%s %s: %s", method, path, resp.Status)
+	if resp.StatusCode != http.StatusOK {
+		s.t.Fatalf("forced release: %s", resp.Status)
 	}
-}
-
-// remove ends the client's first reservation as an operator.
-func (s *stage) remove() {
-	s.t.Helper()
-	s.operate(http.MethodDelete, "/reservations/"+s.seen(create)[0].id, "")
 }
 
 func ended(s *stage) {
@@ -45,10 +39,8 @@ func ended(s *stage) {
 
 func removedWaiter(s *stage) {
 	s.block()
-	d := s.run(holdSeat)
-	s.awaitRequests(poll, 1)
-	s.remove()
-	d.done("not_found")
+	s.always(poll, page(http.StatusNotFound, `{"code":"not_found","detail":"gone","ended":"removed"}`, "Content-Type", "application/problem+json"))
+	s.run(holdSeat).done("not_found")
 	if n := len(s.seen(create)); n != 1 {
 		s.t.Errorf("%d creations, want 1", n)
 	}
@@ -57,8 +49,7 @@ func removedWaiter(s *stage) {
 // The block ends long before the first renewal is due.
 func lostAtRelease(s *stage) {
 	d := s.run(holdSeat)
-	d.expect("held")
-	s.remove()
+	s.forceRelease(d.expect("held")[0])
 	d.send("return")
 	d.done("lost")
 }

@@ -1,0 +1,45 @@
+package clienttest
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"github.com/ticketing-go/ticketing/internal/httpapi"
+	"github.com/ticketing-go/ticketing/locktable"
+)
+
+// backend executes requests of the HTTP API on the server's table, which commits at once.
+type backend struct{ server *Server }
+
+// DialLeader implements httpapi.Backend. A standalone node never calls it.
+func (backend) DialLeader(context.Context) (net.Conn, error) { return nil, errors.ErrUnsupported }
+
+// Execute implements httpapi.Backend.
+func (b backend) Execute(ctx context.Context, r *httpapi.Request) (result httpapi.Result) {
+	s := b.server
+	switch r.Op {
+	case httpapi.Lookup:
+		s.update(func(time.Duration) { result = httpapi.LookUp(r.Keys, s.table.LookupKey) })
+		return result
+	case httpapi.ReadSemaphore:
+		s.update(func(now time.Duration) { result = httpapi.SemaphoreResult(s.table.Semaphore(now, r.Semaphore)) })
+		return result
+	}
+	done := make(chan httpapi.Result, 1) // Done must not block
+	q := r.ForTable(ctx)
+	q.Done = func(v locktable.Reservation, err error) {
+		s.sales.observe(r, &v)
+		done <- httpapi.ResultOf(&v, err)
+	}
+	s.update(func(now time.Duration) { s.table.SubmitReservation(now, q) })
+	select {
+	case result = <-done:
+		return result
+	case <-time.After(r.Wait):
+	case <-ctx.Done():
+	}
+	s.update(func(now time.Duration) { s.table.Unpark(now, q) })
+	return <-done
+}

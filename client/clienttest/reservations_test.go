@@ -1,0 +1,158 @@
+package clienttest_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ticketing-go/ticketing/client/clienttest"
+	"github.com/ticketing-go/ticketing/client/reservation"
+)
+
+func is(t *testing.T, want, err error) {
+	t.Helper()
+	if !errors.Is(err, want) {
+		t.Fatalf("got %v, want %v", err, want)
+	}
+}
+
+func create(t *testing.T, c *reservation.Client, id string, req reservation.Request) *reservation.Reservation {
+	t.Helper()
+	r, err := c.Create(t.Context(), id, req)
+	is(t, nil, err)
+	return r
+}
+
+func wantState(t *testing.T, r *reservation.Reservation, want reservation.State) {
+	t.Helper()
+	err := r.Poll(t.Context())
+	if got := r.Status().State; got != want {
+		t.Fatalf("%s is %s, want %s (%v)", r.ID(), got, want, err)
+	}
+}
+
+func wantEnded(t *testing.T, r *reservation.Reservation, want reservation.Cause) {
+	t.Helper()
+	wantState(t, r, reservation.Ended)
+	if got := r.Status().Ended; got != want {
+		t.Fatalf("%s ended as %q, want %q", r.ID(), got, want)
+	}
+}
+
+func cart(keys ...string) reservation.Request {
+	return reservation.Request{Keys: keys, Lease: 15 * time.Minute, Queue: new(true)}
+}
+
+func TestAdvanceExpiresCartsAndWaiters(t *testing.T) {
+	server := clienttest.NewServer(t)
+	server.Freeze()
+	c := server.Reservations()
+	first := create(t, c, "first", cart("a"))
+	second := create(t, c, "second", cart("a"))
+	if n := server.Waiters("a"); n != 1 {
+		t.Errorf("%d waiters", n)
+	}
+	server.Advance(14 * time.Minute)
+	wantState(t, first, reservation.Held)
+	wantEnded(t, second, reservation.CauseIdle)
+	server.Advance(2 * time.Minute)
+	wantEnded(t, first, reservation.CauseExpired)
+}
+
+func TestSemaphoreOpensAndAdmitsAtItsRate(t *testing.T) {
+	server := clienttest.NewServer(t)
+	server.Freeze()
+	c, admin, ctx := server.Reservations(), server.Admin(), t.Context()
+	is(t, nil, admin.SetSemaphore(ctx, "door", reservation.Controls{Capacity: new(2), Rate: "6/m", OpenAt: server.Now().Add(20 * time.Second)}))
+	visit := reservation.Request{Semaphore: "door", Lease: 10 * time.Minute}
+	first, second := create(t, c, "first", visit), create(t, c, "second", visit)
+	wantState(t, first, reservation.Waiting)
+	server.Advance(21 * time.Second)
+	wantState(t, first, reservation.Held)
+	wantState(t, second, reservation.Waiting)
+	server.Advance(10 * time.Second)
+	wantState(t, second, reservation.Held)
+
+	is(t, reservation.ErrRejected, admin.DeleteSemaphore(ctx, "door"))
+	is(t, reservation.ErrUnknownSemaphore, admin.PauseSemaphore(ctx, "other"))
+	is(t, reservation.ErrInvalid, admin.SetSemaphore(ctx, "door", reservation.Controls{Rate: "fast"}))
+	is(t, nil, admin.CloseSemaphore(ctx, "door", "sold out"))
+	door, err := c.Semaphore(ctx, "door")
+	if err != nil || door.Inside != 2 || door.Reason != "sold out" {
+		t.Errorf("%+v, %v", door, err)
+	}
+}
+
+func TestExpiryOnDemand(t *testing.T) {
+	server := clienttest.NewServer(t)
+	server.SetSemaphore("door", 1)
+	c := server.Reservations()
+	var buyers []*reservation.Reservation
+	for _, id := range []string{"a", "b", "c", "d"} {
+		buyers = append(buyers, create(t, c, id, reservation.Request{Semaphore: "door"}))
+	}
+	server.ExpireReservation("c")
+	wantEnded(t, buyers[2], reservation.CauseIdle)
+	server.Expire("door#0")
+	wantEnded(t, buyers[0], reservation.CauseExpired)
+	server.ExpireReservation("b")
+	wantEnded(t, buyers[1], reservation.CauseMissed)
+	wantState(t, buyers[3], reservation.Held)
+}
+
+// No time passes in the bubble, so no regular renewal reveals the loss.
+func TestHoldLearnsOfAnExpiryAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := clienttest.NewServer(t)
+		c, start := server.Reservations(), time.Now()
+		for _, expire := range []func(){func() { server.Expire("a") }, func() { server.Advance(time.Hour) }} {
+			is(t, reservation.ErrLost, c.Hold(t.Context(), cart("a"), func(ctx context.Context, _ *reservation.Reservation) error {
+				expire()
+				<-ctx.Done()
+				return nil
+			}))
+		}
+		is(t, reservation.ErrLost, c.Hold(t.Context(), cart("a"), func(ctx context.Context, _ *reservation.Reservation) error {
+			server.Revoke("a")
+			synctest.Wait()
+			is(t, nil, ctx.Err())
+			return nil
+		}))
+		if took := time.Since(start); took > 0 {
+			t.Errorf("it took %v", took)
+		}
+	})
+}
+
+func TestReservationsQueueBehindLocks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := clienttest.NewServer(t)
+		ticket := hold(t, server.Broker(), "a")
+		waiter := create(t, server.Reservations(), "waiter", cart("a"))
+		time.AfterFunc(10*time.Second, func() { ticket.Close() })
+		is(t, nil, waiter.Wait(t.Context(), nil))
+		if waiter.Token() <= ticket.Token() {
+			t.Errorf("token %d after %d", waiter.Token(), ticket.Token())
+		}
+	})
+}
+
+func TestCartChangeOverTheURL(t *testing.T) {
+	server := clienttest.NewServer(t)
+	c, err := reservation.New(server.URL(), reservation.Options{Token: "any"})
+	is(t, nil, err)
+	defer c.Close()
+	is(t, nil, c.Ready(t.Context()))
+	create(t, c, "user:42", cart("a", "b"))
+	same := c.Ref("user:42", "")
+	is(t, nil, same.Change(t.Context(), []string{"c", "b"}))
+	states, err := c.Lookup(t.Context(), []string{"a"})
+	if err != nil || states["a"] != reservation.KeyFree || !slices.Equal(same.Keys(), []string{"b", "c"}) {
+		t.Errorf("states %v, keys %q, error %v", states, same.Keys(), err)
+	}
+	server.Expire("c")
+	wantEnded(t, same, reservation.CauseExpired)
+}

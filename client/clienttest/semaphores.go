@@ -1,0 +1,94 @@
+package clienttest
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ticketing-go/ticketing/client/reservation"
+	"github.com/ticketing-go/ticketing/locktable"
+)
+
+// semaphoreOps are the requests that reservation.Admin sends. The daemon's admin API cannot serve them here, because it links Raft.
+var semaphoreOps = map[string]locktable.SemaphoreOp{
+	"PATCH /semaphores/-":       locktable.SetSemaphore,
+	"DELETE /semaphores/-":      locktable.DeleteSemaphore,
+	"POST /semaphores/-/pause":  locktable.PauseSemaphore,
+	"POST /semaphores/-/resume": locktable.ResumeSemaphore,
+	"POST /semaphores/-/close":  locktable.CloseSemaphore,
+}
+
+// Admin returns a client that controls the server's semaphores. It takes a rate only as N/s, N/m or off.
+func (s *Server) Admin() *reservation.Admin {
+	s.tb.Helper()
+	a, err := reservation.NewAdmin("localhost", reservation.Options{Transport: transport{s, http.HandlerFunc(s.serveAdmin)}})
+	if err != nil {
+		s.tb.Fatalf("clienttest: %v", err)
+	}
+	return a
+}
+
+// SetSemaphore creates an open semaphore, or changes its capacity. Admin has the other controls.
+func (s *Server) SetSemaphore(name string, capacity int) {
+	s.tb.Helper()
+	if err := s.Admin().SetSemaphore(s.tb.Context(), name, reservation.Controls{Capacity: &capacity}); err != nil {
+		s.tb.Fatalf("clienttest: %v", err)
+	}
+}
+
+func (s *Server) serveAdmin(w http.ResponseWriter, r *http.Request) {
+	q := &locktable.SemaphoreRequest{Op: semaphoreOps[r.Method+" "+r.URL.Path], Name: r.URL.Query().Get("name")}
+	var state locktable.SemaphoreState
+	err := readControls(r.Body, q)
+	if err == nil {
+		q.Done = func(v locktable.SemaphoreView, failure error) { state, err = v.State, failure }
+		s.update(func(now time.Duration) { s.table.SubmitSemaphore(now, q) })
+	}
+	status := http.StatusBadRequest
+	switch {
+	case err == nil:
+		fmt.Fprintf(w, `{"state":%q}`, state)
+		return
+	case errors.Is(err, locktable.ErrNoSemaphore):
+		status = http.StatusNotFound
+	case errors.Is(err, locktable.ErrRejected):
+		status = http.StatusConflict
+	}
+	http.Error(w, fmt.Sprintf("semaphore %q: %v", q.Name, err), status)
+}
+
+func readControls(body io.Reader, q *locktable.SemaphoreRequest) error {
+	var given struct {
+		Capacity     *int
+		Shuffle      *bool
+		Rate, Reason string
+		OpenAt       string `json:"open_at"`
+	}
+	if err := json.NewDecoder(body).Decode(&given); err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	q.Capacity, q.Shuffle, q.Reason = given.Capacity, given.Shuffle, given.Reason
+	if given.OpenAt != "" {
+		at, _ := time.Parse(time.RFC3339Nano, given.OpenAt) // "now" gives the zero time, which opens at once
+		q.OpenAt = &at
+	}
+	switch given.Rate {
+	case "":
+	case "off":
+		q.Rate = &locktable.Rate{}
+	default:
+		count, unit, _ := strings.Cut(given.Rate, "/")
+		grants, err := strconv.Atoi(count)
+		per := map[string]time.Duration{"s": time.Second, "m": time.Minute}[unit]
+		if err != nil || grants < 1 || per == 0 {
+			return fmt.Errorf("rate %q must be N/s, N/m or off", given.Rate)
+		}
+		q.Rate = &locktable.Rate{Grants: grants, Per: per}
+	}
+	return nil
+}
