@@ -1,0 +1,54 @@
+package deploy
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"testing"
+
+	"github.com/ticketing-go/ticketing/settings"
+)
+
+const changelogHeading = `^## (\S+)`
+
+// versionsIn returns what the group of a pattern matches in the lines of a file.
+func versionsIn(t *testing.T, path, pattern string) (versions []string) {
+	t.Helper()
+	for _, m := range regexp.MustCompile("(?m)"+pattern).FindAllSubmatch(read(t, "../"+path), -1) {
+		versions = append(versions, string(m[1]))
+	}
+	if len(versions) == 0 {
+		t.Fatalf("%s has no line that matches %s", path, pattern)
+	}
+	return versions
+}
+
+func TestEverythingSharesOneVersion(t *testing.T) {
+	want, _ := settings.Version()
+	for path, pattern := range map[string]string{
+		"CHANGELOG.md":                  changelogHeading,
+		"python/pyproject.toml":         `^version = "(.*)"`,
+		"ruby/CHANGELOG.md":             changelogHeading,
+		"ruby/lib/ticketing/version.rb": `^ *VERSION = "(.*)"`,
+	} {
+		if got := versionsIn(t, path, pattern)[0]; got != want {
+			t.Errorf("%s has version %s, and the programs have %s", path, got, want)
+		}
+	}
+}
+
+func TestVersionsOnlyIncrease(t *testing.T) {
+	for _, path := range []string{"CHANGELOG.md", "ruby/CHANGELOG.md"} {
+		var newer []int
+		for _, heading := range versionsIn(t, path, changelogHeading) {
+			version := make([]int, 3)
+			if _, err := fmt.Sscanf(heading, "%d.%d.%d", &version[0], &version[1], &version[2]); err != nil {
+				t.Fatalf("%s: the heading %s is not a version: %v", path, heading, err)
+			}
+			if newer != nil && slices.Compare(newer, version) <= 0 {
+				t.Errorf("%s: version %v was released after %v", path, newer, version)
+			}
+			newer = version
+		}
+	}
+}
