@@ -117,7 +117,7 @@ var table = []row{
 		set:  number(1, maxResumableWaitersCap, func(s *Settings, n int) { s.MaxResumableWaiters = n })},
 	{name: "MAX_KEYS", start: "1048576", allowed: span(1, maxKeysCap), help: "maximum active keys; standalone node only",
 		set: number(1, maxKeysCap, func(s *Settings, n int) { s.MaxKeys = n })},
-	{name: "MAX_RESERVATIONS", start: "1048576", allowed: span(1, maxReservationsCap), help: "reservations, waiting and held; separate from the key and waiter limits",
+	{name: "MAX_RESERVATIONS", start: "1048576", allowed: span(1, maxReservationsCap), help: "reservations, waiting and held; those that do not wait have an allowance beyond it; separate from the key and waiter limits",
 		set: number(1, maxReservationsCap, func(s *Settings, n int) { s.MaxReservations = n })},
 	{name: "MAX_RESERVATION_LEASE", start: "1800", allowed: span(1, maxReservationSeconds) + " seconds",
 		help: "longest lease or offer of a reservation; with `HTTP_BIND` the default grace period covers it; the same on all members",
