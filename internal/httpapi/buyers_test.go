@@ -111,6 +111,29 @@ func checkEndings(c client) {
 	c.do("DELETE brief?serial=" + brief.Serial).wantEnded("expired")
 }
 
+func TestAnAbsentWaiterKeepsItsRankThroughAFailover(t *testing.T) {
+	f := startFleet(t, 3)
+	var leader *fleet.Node
+	eventually(t, "a leader is elected", func() bool { leader = f.Leader(); return leader != nil })
+	follower := f.Nodes[(leader.Slot+1)%3]
+	c := newClient(t, follower.HTTP)
+	control(t, follower, "PATCH", "door", `{"capacity":1}`)
+	c.retrying("PUT inside" + enter).want(200)
+	absent := c.do(`PUT absent {"semaphore":"door","claim_seconds":1}`).want(202)
+	present := c.park("present")
+	c.do("PUT last" + enter).want(202)
+
+	c.do("DELETE inside").want(204)
+	(<-present).want(200)
+	c.do("GET last").want(202, `"ahead":0`)
+	must(t, leader.Signal(syscall.SIGKILL))
+	c.retrying("GET /v1/semaphores/door").want(200, `"inside":1`, `"waiting":2`)
+	c.retrying("GET absent").want(202, `"waiting"`, `"ahead":0`, `"serial":"`+absent.Serial)
+	c.retrying("GET last").want(202, `"ahead":1`)
+	c.retrying("DELETE present").want(204)
+	c.retrying("POST absent/wait?wait=30").want(200)
+}
+
 func TestPrefixesCoverTheAdditionsAndReadinessNeedsNoToken(t *testing.T) {
 	tokens := filepath.Join(t.TempDir(), "tokens")
 	must(t, os.WriteFile(tokens, []byte("one shop shop/\ntwo shop outlet/\n"), 0o600))

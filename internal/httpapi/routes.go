@@ -12,12 +12,15 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
+
+	"github.com/ticketing-go/ticketing/locktable"
 )
 
 const (
 	descriptionPath = "/v1/openapi.json"
 	readinessPath   = "/readyz"
 	semaphoresPath  = "/v1/semaphores/"
+	semaphorePath   = semaphoresPath + "{name}"
 	reservationPath = "/v1/reservations/{id}"
 	waitPath        = reservationPath + "/wait"
 )
@@ -76,7 +79,7 @@ func (a *API) routes() *http.ServeMux {
 		Description: "The result may be stale.",
 	})
 	route(t, a.readSemaphore, huma.Operation{
-		Method: http.MethodGet, Path: semaphoresPath + "{name}", OperationID: "getSemaphore", Summary: "Read a semaphore",
+		Method: http.MethodGet, Path: semaphorePath, OperationID: "getSemaphore", Summary: "Read a semaphore",
 		Description: "The result may be stale.",
 	})
 	setLimits(spec.Components.Schemas, a.cfg.MaxLease)
@@ -129,6 +132,7 @@ func describe(spec *huma.OpenAPI) []byte {
 	create.Extensions = map[string]any{"if": with("keys", huma.TypeArray), "then": &huma.Schema{Not: withSemaphore}, "else": withSemaphore}
 	describeNewKeys(create.Properties["keys"])
 	describeNewKeys(spec.Components.Schemas.Schema(reflect.TypeFor[cartChange](), false, "").Properties["keys"])
+	spec.Paths[semaphorePath].Get.Parameters[0].Schema.Extensions = map[string]any{"maxLength": locktable.MaxSemaphoreNameBytes}
 	spec.Paths[readinessPath] = describeReadiness()
 
 	description, _ := json.Marshal(spec) // holds only plain values

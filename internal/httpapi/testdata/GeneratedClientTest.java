@@ -1,6 +1,7 @@
 import java.math.BigDecimal;
 import org.openapitools.client.ApiClient;
 import org.openapitools.client.api.DefaultApi;
+import org.openapitools.client.model.CartChange;
 import org.openapitools.client.model.KeyList;
 import org.openapitools.client.model.NewReservation;
 import org.openapitools.client.model.Renewal;
@@ -19,6 +20,8 @@ class GeneratedClientTest {
     expect("held", api.lookupKeys(new KeyList().addKeysItem("seat")).getKeys().get("seat"));
     expect(cart.getToken(), api.renewReservation("cart", null, null).getToken());
     expect(cart.getToken(), api.renewReservation("cart", cart.getSerial(), new Renewal().leaseSeconds(900)).getToken());
+    expect("[other]", api.changeReservation("cart", new CartChange().addKeysItem("other"), null).getKeys());
+    expect("1", api.getSemaphore("door").getInside());
     api.deleteReservation("cart", cart.getSerial());
     expect("held", api.waitForReservation("next", waiter.getSerial(), BigDecimal.TEN).getState());
     api.deleteReservation("next", null);

@@ -4,14 +4,17 @@ import os
 
 from generated import AuthenticatedClient
 from generated.api.default import (
+    change_reservation,
     create_reservation,
     delete_reservation,
+    get_readiness,
     get_reservation,
+    get_semaphore,
     lookup_keys,
     renew_reservation,
     wait_for_reservation,
 )
-from generated.models import KeyList, NewReservation, Renewal
+from generated.models import CartChange, KeyList, NewReservation, Renewal
 
 client = AuthenticatedClient(os.environ["TICKETING_URL"], os.environ["TICKETING_CLIENT_TOKEN"], raise_on_unexpected_status=True)
 
@@ -26,8 +29,11 @@ assert waiter.state == "waiting", waiter
 assert lookup_keys.sync(client=client, body=KeyList(["seat"])).keys["seat"] == "held"
 assert renew_reservation.sync("cart", client=client).token == cart.token
 assert renew_reservation.sync("cart", client=client, body=Renewal(lease_seconds=1800)).expires_in_seconds > 600
-assert delete_reservation.sync_detailed("cart", client=client, serial=cart.serial).status_code == 204
-assert get_reservation.sync("cart", client=client).code == "not_found"
+assert change_reservation.sync("cart", client=client, body=CartChange(["seat", "other"])).keys == ["other", "seat"]
+assert delete_reservation.sync_detailed("cart", client=client, serial=cart.serial).headers["Ticketing-Ended"] == "released"
+assert get_reservation.sync("cart", client=client).ended == "released"
+assert get_semaphore.sync("door", client=client).inside == 1
+assert get_readiness.sync(client=client) == "ready\n"
 assert int(wait_for_reservation.sync("next", client=client, serial=waiter.serial, wait=30).token) > int(cart.token)
 for name in ("next", "visit"):
     delete_reservation.sync(name, client=client)

@@ -1,6 +1,7 @@
 """Steers generated requests towards existing state without changing whether they are valid."""
 
 import re
+from urllib.parse import unquote
 
 import schemathesis
 
@@ -15,8 +16,10 @@ def fit(text, limit):
 @schemathesis.hook
 def before_call(_context, case, _kwargs):
     path, query, body = case.path_parameters or {}, case.query or {}, case.body
-    if re.fullmatch(r"[A-Za-z0-9_-]{2,32}", str(path.get("id", ""))):
-        path["id"] = f"cart-{len(str(path['id'])) % 4}"
+    if re.fullmatch(r"(?!\.\.?$)[!-.0-~]{1,32}", unquote(str(path.get("id", "")))):
+        path["id"] = f"cart-{len(str(path['id'])) % 2}"
+    if isinstance(name := path.get("name"), str):
+        path["name"] = "door" if re.fullmatch(r"[A-Za-z0-9]{1,8}", name) else fit(name, 120)
     if re.fullmatch(r"[0-9]+(\.[0-9]+)?", str(query.get("wait"))) and float(query["wait"]) <= 30:
         query["wait"] = 0.01
     if not isinstance(body, dict):
