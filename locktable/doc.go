@@ -51,11 +51,24 @@
 // replicated, unlike those of connected waiters. Both are ordered by the same places and are merged at the head. A semaphore is
 // one queue of reservations in front of ordinary keys.
 //
-//	reservation_messages.go, semaphore_messages.go   requests and responses; sale_views.go: estimates and gauges
-//	engine.go                                        the type that runs them, and the hooks that the table calls
-//	sales.go, semaphores.go                          the replicated state; sale_entries.go: how entries change it
+// A waiting reservation is offered its grant when it is next, and holds it once it claims the offer. A semaphore's waiter that is
+// overdue, or that misses an offer, is set away instead: it keeps its rank, holds nobody back, and returns with its next request.
+//
+//	waiting ──▶ offered ──▶ held ──▶ ended
+//	 ▲   │         │
+//	 │   ▼         │
+//	 away ◀────────┘
+//
+// The type engine runs all this, and the table drives it through the hooks in engine.go. What the leader does by itself (offers,
+// passing over, a purge) is limited per Tick and in flight, so no step grows with the number of reservations.
+//
+//	reservation_messages.go, semaphore_messages.go   requests, responses and events; sale_views.go, pace.go: gauges and estimates
+//	sales.go, semaphores.go, permits.go              the replicated state; sale_entries.go: how entries change it
+//	sale_encoding.go, sale_snapshot.go               its bytes
 //	sale_epoch.go                                    the leader's request loop; sale_flights.go: what is in flight
-//	reservation_requests.go, semaphore_requests.go   how each request is decided
-//	reservation_polls.go                             long polls, advice and idleness
-//	offers.go                                        who is served when; rate.go, permits.go: how often, and with which key
+//	reservation_requests.go, semaphore_requests.go   how each request is decided; reservation_creation.go: the budget
+//	reservation_polls.go                             long polls, advice and idleness; absence.go: who is overdue or away
+//	offers.go, rate.go                               who is served when: capacity, rate and opening
+//	carts.go, endings.go                             how a held cart changes, and why a reservation ended
+//	operator.go, purge.go                            finding, listing, promoting and purging
 package locktable

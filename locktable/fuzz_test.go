@@ -219,7 +219,9 @@ func FuzzDecodeRecord(f *testing.F) {
 func FuzzRestore(f *testing.F) {
 	table := locktable.New(roomy, 1, sinkFunc(quiet))
 	f.Add(table.Snapshot(nil))
-	f.Add(newGoldenSale().Snapshot(nil))
+	for _, format := range saleFormats {
+		f.Add(newGoldenSale(format).Snapshot(nil))
+	}
 	for _, name := range []string{"start", "grant", "hand_over"} {
 		table.Commit(0, golden(locktable.RecordVersion)[name])
 		f.Add(table.Snapshot(nil))

@@ -38,7 +38,9 @@ func TestPlantedFaultsAreCaught(t *testing.T) {
 
 func TestPlantedSaleFaultsAreCaught(t *testing.T) {
 	seed := seedOf(t)
-	for _, name := range []string{"capacity-plus-one", "reservation-forgotten", "stale-not-found", "serial-ignored"} {
+	for _, name := range []string{
+		"capacity-plus-one", "reservation-forgotten", "stale-not-found", "serial-ignored", "passed-over-early", "rank-lost", "cart-key-freed",
+	} {
 		t.Run(name, func(t *testing.T) {
 			if err := locktable.Plant(name); err != nil {
 				t.Fatal(err)

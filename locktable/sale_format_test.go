@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"reflect"
+	"strings"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -13,13 +15,13 @@ import (
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
-// goldenSale is a table whose log has every entry kind and field of format 3.
+// goldenSale is a table whose log has every entry kind and field of a format. That of format 4 begins with the log of format 3.
 type goldenSale struct {
 	*saleTable
 	log [][]byte
 }
 
-func newGoldenSale() *goldenSale {
+func newGoldenSale(format uint8) *goldenSale {
 	g := &goldenSale{saleTable: newSaleTable(roomy)}
 	g.SetVersion(locktable.FormatReservations)
 	g.recorded = func(r *locktable.Record) { g.log = append(g.log, locktable.AppendRecord(nil, r)) }
@@ -28,14 +30,39 @@ func newGoldenSale() *goldenSale {
 		"f puts s1 queue", "f deletes")
 	g.run(1100 * time.Millisecond)
 	g.play("b waits", "op closes door reason=sold-out")
+	if format == locktable.FormatBuyers {
+		g.playBuyers()
+	}
 	return g
 }
 
+func (g *goldenSale) playBuyers() {
+	g.SetVersion(locktable.FormatBuyers)
+	g.play("d changes s2 s3", "e is-removed", "op resumes door", "user:"+strings.Repeat("x", 123)+" puts sem=door queue claim=1s",
+		"g puts sem=door queue claim=1s", "h puts sem=door queue claim=1s", "i puts sem=door queue", "i deletes")
+	g.run(3 * time.Minute)
+	g.play("op pauses door", "g waits", "g waits", "h is-promoted", "j puts s4", "k puts s4 queue")
+	_, _ = g.request(parseReservation(strings.Fields("k waits park")))
+	g.play("j deletes", "op sets other capacity=1", "l puts sem=other", "m puts sem=other queue")
+	purge := parseSemaphore(strings.Fields("op purges other holders=on"))
+	purge.Done = func(locktable.SemaphoreView, error) {}
+	g.SubmitSemaphore(g.now, purge)
+	r := g.Propose(g.now) // the log ends with a purge that has yet to be carried out
+	g.recorded(r)
+	g.Commit(g.now, r)
+}
+
 func TestGoldenSale(t *testing.T) {
-	g, replica := newGoldenSale(), newSaleTable(roomy)
+	for _, format := range saleFormats {
+		t.Run(fmt.Sprint("format ", format), func(t *testing.T) { checkGoldenSale(t, format) })
+	}
+}
+
+func checkGoldenSale(t *testing.T, format uint8) {
+	g, replica := newGoldenSale(format), newSaleTable(roomy)
 	replica.Lose(0)
 	stored := func(name string, got []byte) []byte {
-		want := goldenBytes(t, goldenFile(locktable.FormatReservations, name), got)
+		want := goldenBytes(t, goldenFile(format, name), got)
 		if !bytes.Equal(got, want) {
 			t.Fatalf("%s: got\n%x\nwant\n%x", name, got, want)
 		}
@@ -68,7 +95,7 @@ func TestGoldenSale(t *testing.T) {
 
 // FuzzSaleRecord replaces one record of a valid log. Whatever decodes must leave a consistent state that restores.
 func FuzzSaleRecord(f *testing.F) {
-	log := newGoldenSale().log
+	log := newGoldenSale(locktable.FormatBuyers).log
 	for i, b := range log {
 		f.Add(uint8(i), b)
 	}
@@ -91,6 +118,26 @@ func FuzzSaleRecord(f *testing.F) {
 	})
 }
 
+func TestFormat3SaleGoesOnInFormat4(t *testing.T) {
+	s := newSaleTable(roomy)
+	snapshot := goldenBytes(t, goldenFile(locktable.FormatReservations, "snapshot"), newGoldenSale(locktable.FormatReservations).Snapshot(nil))
+	if err := s.Restore(0, snapshot); err != nil {
+		t.Fatal(err)
+	}
+	before := s.Reservations()
+	s.epoch++
+	s.lead()
+	s.play("op resumes door")
+	if format := s.Snapshot(nil)[0]; format != locktable.FormatReservations {
+		t.Errorf("format %d began before the first use of a reservation", format)
+	}
+	s.play("d renews")
+	s.failover()
+	if format := s.Snapshot(nil)[0]; format != locktable.FormatBuyers || !reflect.DeepEqual(s.Reservations(), before) {
+		t.Errorf("format %d has\n%+v, want\n%+v", format, s.Reservations(), before)
+	}
+}
+
 func TestStreamedSnapshotIgnoresLaterChanges(t *testing.T) {
 	const buyers = 10_000
 	s, random := newSaleTable(roomy), rand.New(rand.NewPCG(1, 3))
@@ -103,6 +150,10 @@ func TestStreamedSnapshotIgnoresLaterChanges(t *testing.T) {
 		for range 200 {
 			s.play(buyerID(random.IntN(buyers))+" deletes", buyerID(random.IntN(buyers))+" puts sem=door queue")
 		}
+		for range 20 {
+			_, _ = s.request(parseReservation([]string{buyerID(random.IntN(buyers)), "is-promoted"})) // it may be gone
+		}
+		s.advance(20 * time.Second) // offers are missed, and waiters are set away
 		s.play(fmt.Sprintf("op sets other%d capacity=1", steps))
 		steps++
 		if steps == 10 {
@@ -120,7 +171,7 @@ func TestStreamedSnapshotIgnoresLaterChanges(t *testing.T) {
 }
 
 func TestSnapshotStreamsReportFailures(t *testing.T) {
-	g := newGoldenSale()
+	g := newGoldenSale(locktable.FormatBuyers)
 	r, w := io.Pipe()
 	if err := errors.Join(r.Close(), g.Capture().Stream(w, unlocked)); !errors.Is(err, io.ErrClosedPipe) {
 		t.Errorf("a failing writer: got %v", err)

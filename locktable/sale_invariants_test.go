@@ -12,12 +12,13 @@ type StoredReservation struct {
 	State        ReservationState
 	Queues       []string // its keys, or its semaphore
 	Token        Token
+	Away         bool
 }
 
 // Reservations returns all reservations, by serial.
 func (t *Table) Reservations() (all []StoredReservation) {
 	for _, r := range t.engine.sales.bySerial.from(0) {
-		v := StoredReservation{ID: r.id(), Serial: r.serial, Rank: r.rank(), State: r.state}
+		v := StoredReservation{ID: r.id(), Serial: r.serial, Rank: r.rank(), State: r.state, Away: r.away}
 		for name := range r.keys {
 			v.Queues = append(v.Queues, name[1:])
 		}
@@ -34,7 +35,7 @@ func (t *Table) Reservations() (all []StoredReservation) {
 
 // checkSales recomputes every index and gauge of the sales state.
 func (t *Table) checkSales() error {
-	type totals struct{ all, granted, offered, keys, bytes, links, inside, permits int }
+	type totals struct{ all, granted, offered, keys, bytes, links, inside, permits, away, listedAway, purged int }
 	s, want := t.engine.sales, totals{}
 	quiet := len(t.batch)+len(t.pending)+len(t.undone) == 0
 	for _, r := range s.bySerial.from(0) {
@@ -55,11 +56,17 @@ func (t *Table) checkSales() error {
 			want.inside += int(min(r.semaphore, 1))
 			want.offered += int(ReservationHeld - r.state)
 		}
+		if r.away {
+			want.away++
+		}
+		if s.isPurged(r) {
+			want.purged++
+		}
 		want.all++
 		want.bytes += r.cost()
 	}
-	want.permits = want.inside
-	got := totals{all: s.byID.size, granted: len(s.byToken), offered: s.offered, keys: s.heldKeys, bytes: s.bytes}
+	want.permits, want.listedAway = want.inside, want.away
+	got := totals{all: s.byID.size, granted: len(s.byToken), offered: s.offered, keys: s.heldKeys, bytes: s.bytes, away: s.away}
 	for i, q := range s.keyQueueList {
 		got.links += q.size
 		if q.at != i || q.size == 0 || len(s.keyQueues) != len(s.keyQueueList) {
@@ -68,6 +75,8 @@ func (t *Table) checkSales() error {
 	}
 	for _, sem := range s.semaphores {
 		got.links += sem.waiting()
+		got.listedAway += sem.away.size
+		got.purged += sem.purge.left()
 		got.inside += sem.holders.size
 		for _, word := range sem.permits {
 			got.permits += bits.OnesCount64(word)
@@ -96,11 +105,11 @@ func (t *Table) checkQuietSales() error {
 		}
 	}
 	for _, sem := range t.engine.sales.semaphores {
-		if sem.arriving != 0 || sem.granting != 0 || sem.unproposed != 0 {
+		if sem.arriving != 0 || sem.granting != 0 || sem.unproposed != 0 || sem.returning.size != 0 {
 			return broken("semaphore %q has plans without entries: %+v", sem.name, sem.semaphoreEpoch)
 		}
 		grantable := sem.queue.size > 0 && sem.hasRoom(0) && !t.grace && !t.spent(0)
-		if due := !sem.opened || grantable; due && !sem.listed && sem.timer == 0 {
+		if due := !sem.opened || grantable || sem.purge.left() > 0; due && !sem.listed && sem.timer == 0 {
 			return broken("semaphore %q will never be reviewed", sem.name)
 		}
 	}

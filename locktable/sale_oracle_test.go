@@ -16,14 +16,15 @@ type saleOracle struct {
 	replica real
 	states  []saleState // by log index
 
-	leader     locktable.Proposer
-	lastSerial uint64
-	door       locktable.SemaphoreView
-	nextPermit time.Duration
-	changes    uint64
-	permits    map[locktable.Token]bool
-	promises   map[uint64]*salePromise         // by serial
-	deletes    []*locktable.ReservationRequest // that may still take effect
+	leader       locktable.Proposer
+	lastSerial   uint64
+	door         locktable.SemaphoreView
+	nextPermit   time.Duration
+	changes      uint64
+	permits      map[locktable.Token]bool
+	promises     map[uint64]*salePromise         // by serial
+	writes       []*locktable.ReservationRequest // deletions, cart changes and operators' requests that may still take effect
+	waiterEvents uint64
 }
 
 type saleState struct {
@@ -34,6 +35,9 @@ type saleState struct {
 // salePromise holds the times before which a reservation must not end by itself.
 type salePromise struct {
 	granted              bool
+	purged               bool
+	missed               int
+	ended                locktable.Ending
 	waiting, offer, held time.Duration
 }
 
@@ -62,13 +66,16 @@ func (o *saleOracle) committed(p *proposal) {
 	}
 	before, all := o.latest(), o.replica.Reservations()
 	after := saleState{byID: map[string]locktable.StoredReservation{}, closed: o.door.State == locktable.SemaphoreClosed}
-	must(len(all) <= saleLimits.MaxReservations, "%d reservations exceed the budget", len(all))
+	must(len(all) <= 2*saleLimits.MaxReservations, "%d reservations exceed the budget", len(all))
+	must(o.replica.ReservationCounts().Waiting <= saleLimits.MaxReservations, "waiters use the headroom")
 	for _, r := range all {
 		after.byID[r.ID] = r
 		if before.byID[r.ID].Serial != r.Serial {
 			must(r.Serial > o.lastSerial, "serial %d follows %d", r.Serial, o.lastSerial)
 			o.lastSerial = r.Serial
 			o.promise(r.Serial)
+		} else {
+			o.changed(before.byID[r.ID], r)
 		}
 		if r.Token == 0 || r.Token == before.byID[r.ID].Token {
 			continue
@@ -76,7 +83,9 @@ func (o *saleOracle) committed(p *proposal) {
 		o.seen["offer"] += int(locktable.ReservationHeld - r.State)
 		for _, rival := range all {
 			shared := slices.ContainsFunc(r.Queues, func(q string) bool { return slices.Contains(rival.Queues, q) })
-			must(!shared || rival.Token != 0 || rival.Rank >= r.Rank, "%+v overtook %+v", r, rival)
+			was := before.byID[rival.ID] // it may have come back or been promoted later in the record
+			inLine := rival.Token == 0 && !rival.Away && !was.Away
+			must(!shared || !inLine || max(rival.Rank, was.Rank) >= r.Rank, "%+v overtook %+v", r, rival)
 		}
 	}
 	for id, r := range before.byID {
@@ -91,13 +100,48 @@ func refersTo(q *locktable.ReservationRequest, r locktable.StoredReservation) bo
 	return q.ID == r.ID && (q.Serial == 0 || q.Serial == r.Serial)
 }
 
+// asked reports whether a request about r that may still take effect satisfies match.
+func (o *saleOracle) asked(r locktable.StoredReservation, match func(*locktable.ReservationRequest) bool) bool {
+	return slices.ContainsFunc(o.writes, func(q *locktable.ReservationRequest) bool { return refersTo(q, r) && match(q) })
+}
+
+func ends(q *locktable.ReservationRequest) bool {
+	return q.Op == locktable.DeleteReservation || q.Op == locktable.RemoveReservation
+}
+
+// changed judges what one record did to a reservation that still exists.
+func (o *saleOracle) changed(was, r locktable.StoredReservation) {
+	p := o.promise(r.Serial)
+	must(was.State != locktable.ReservationHeld || r.State == was.State, "%+v was held before", r)
+	if r.Away && !was.Away {
+		o.seen["away"]++
+		must(o.now >= p.offer, "%+v was set away, but is not overdue before %v", r, p.offer)
+	}
+	if was.Away && !r.Away {
+		o.seen["back"]++
+	}
+	if r.Rank != was.Rank {
+		o.seen["promotion"]++
+		promoted := o.asked(r, func(q *locktable.ReservationRequest) bool { return q.Op == locktable.PromoteReservation })
+		must(promoted && r.Rank < was.Rank, "%+v lost rank %d", r, was.Rank)
+	}
+	if !slices.Equal(r.Queues, was.Queues) {
+		o.seen["cart change"]++
+		must(o.asked(r, func(q *locktable.ReservationRequest) bool {
+			return q.Op == locktable.ChangeReservation && slices.Equal(keysOf(q.Keys), r.Queues)
+		}), "nobody asked for the keys of %+v", r)
+	}
+}
+
 func (o *saleOracle) gone(r locktable.StoredReservation) {
-	if slices.ContainsFunc(o.deletes, func(q *locktable.ReservationRequest) bool { return refersTo(q, r) }) {
+	p := o.promise(r.Serial)
+	if p.purged || o.asked(r, ends) {
 		return
 	}
-	p := o.promise(r.Serial)
 	until := []time.Duration{p.waiting, p.offer, p.held}[r.State-1]
 	must(o.now >= until, "%+v ended, but was promised until %v", r, until)
+	want := []locktable.Ending{locktable.EndedIdle, locktable.EndedMissed, locktable.EndedExpired}[r.State-1]
+	must(p.ended == want || o.replica.Version() < locktable.FormatBuyers, "%+v ended as %q, want %q", r, p.ended, want)
 	o.seen[[]string{"idle", "missed offer", "expiry"}[r.State-1]]++
 }
 
@@ -110,6 +154,7 @@ func (o *saleOracle) Granted(g *locktable.GrantEvent) {
 	proposed := time.Duration(g.Micros)*time.Microsecond - time.Duration(o.leader.Incarnation[0])*time.Second
 	p := o.promise(g.Serial)
 	must(!p.granted, "serial %d was granted twice", g.Serial)
+	must(!p.purged, "serial %d was granted after its purge", g.Serial)
 	p.granted, p.offer = true, max(p.offer, proposed+randomClaim)
 	if permit {
 		must(o.door.State == locktable.SemaphoreOpen && len(o.permits) < o.door.Capacity, "a grant with %d inside %+v", len(o.permits), o.door)
@@ -118,7 +163,39 @@ func (o *saleOracle) Granted(g *locktable.GrantEvent) {
 	}
 }
 
-func (o *saleOracle) Ended(e *locktable.EndEvent) { delete(o.permits, e.Token) }
+func (o *saleOracle) Ended(e *locktable.EndEvent) {
+	delete(o.permits, e.Token)
+	if e.Serial == 0 {
+		return
+	}
+	p := o.promise(e.Serial)
+	p.ended, p.granted = e.Ended, e.Ended != 0
+	if e.Ended == 0 && e.Why == locktable.ByExpiry {
+		p.missed++
+		must(p.missed < 3, "serial %d outlived its third missed offer", e.Serial)
+	}
+}
+
+func (o *saleOracle) WaiterChanged(e *locktable.WaiterEvent) {
+	must(e.Seq == o.waiterEvents+1, "waiter event %d follows %d", e.Seq, o.waiterEvents)
+	o.waiterEvents = e.Seq
+	o.promise(e.Serial).ended = e.Ended
+}
+
+// purged marks the reservations that a purge ends, and checks its counts.
+func (o *saleOracle) purged(e *locktable.SemaphoreEvent) {
+	marked := 0
+	for _, r := range o.replica.Reservations() {
+		p := o.promise(r.Serial)
+		spared := r.State == locktable.ReservationHeld && e.PurgedHolders == 0
+		if r.Queues[0] == "door" && !spared && !p.purged {
+			p.purged, p.ended = true, locktable.EndedRemoved
+			marked++
+		}
+	}
+	o.seen["purge"] += marked
+	must(marked == e.PurgedWaiters+e.PurgedHolders, "a purge of %d reservations logs %+v", marked, e)
+}
 
 func (*saleOracle) Restored(locktable.Token) {}
 
@@ -126,6 +203,9 @@ func (o *saleOracle) SemaphoreChanged(e *locktable.SemaphoreEvent) {
 	must(e.Seq == o.changes+1, "change %d follows %d", e.Seq, o.changes)
 	must(e.Op != locktable.OpenSemaphore || int64(e.Micros) >= e.Semaphore.OpenAt.UnixMicro(), "an early opening: %+v", e)
 	o.changes, o.door = e.Seq, e.Semaphore
+	if e.Op == locktable.PurgeSemaphore {
+		o.purged(e)
+	}
 	if e.Op == locktable.DeleteSemaphore {
 		o.door, o.nextPermit = locktable.SemaphoreView{}, 0
 	}
@@ -145,18 +225,21 @@ func (o *saleOracle) lockReplied(table *locktable.Table, reply *locktable.Reply)
 // sent notes a request, and returns the function that judges its response.
 func (o *saleOracle) sent(q *locktable.ReservationRequest) func(locktable.Proposer, locktable.Reservation, error) {
 	from, sentAt := len(o.states), o.now
-	if q.Op == locktable.DeleteReservation {
-		o.deletes = append(o.deletes, q)
+	if q.Op >= locktable.DeleteReservation {
+		o.writes = append(o.writes, q)
 	}
 	return func(by locktable.Proposer, v locktable.Reservation, err error) {
 		wasTrue := func(fact func(saleState) bool) {
 			must(slices.ContainsFunc(o.states[from:], fact), "op %d on %s: no commit since supports %+v, %v", q.Op, q.ID, v, err)
 		}
 		if !errors.Is(err, locktable.ErrOutcomeUnknown) {
-			o.deletes = slices.DeleteFunc(o.deletes, func(d *locktable.ReservationRequest) bool { return d == q })
+			o.writes = slices.DeleteFunc(o.writes, func(d *locktable.ReservationRequest) bool { return d == q })
 		}
 		switch {
-		case errors.Is(err, locktable.ErrNoReservation), err == nil && q.Op == locktable.DeleteReservation:
+		case errors.Is(err, locktable.ErrNoReservation), err == nil && ends(q):
+			if v.Ended != 0 && q.Serial != 0 {
+				must(v.Ended == o.promise(q.Serial).ended, "serial %d is reported as %q", q.Serial, v.Ended)
+			}
 			wasTrue(func(s saleState) bool { return !refersTo(q, s.byID[q.ID]) })
 		case errors.Is(err, locktable.ErrClosed):
 			o.seen["closed"]++
@@ -168,7 +251,7 @@ func (o *saleOracle) sent(q *locktable.ReservationRequest) func(locktable.Propos
 				return refersTo(q, r) && r.Token == v.Token && r.State == v.State
 			})
 			o.promise(v.Serial).held = max(o.promise(v.Serial).held, sentAt+v.ExpiresIn)
-		case v.State == locktable.ReservationWaiting && q.Op != locktable.GetReservation && by == o.leader:
+		case v.State == locktable.ReservationWaiting && q.Op <= locktable.WaitReservation && by == o.leader:
 			must(v.PollAfter > 0 && v.PollAfter <= randomIdle/2, "advice of %v", v.PollAfter)
 			p := o.promise(v.Serial)
 			p.waiting, p.offer = sentAt+randomIdle, sentAt+v.PollAfter+randomClaim

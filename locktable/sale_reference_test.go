@@ -21,6 +21,10 @@ type saleReference struct {
 	now   time.Duration
 	carts []*refCart // in queue order
 
+	buyers     bool // the rules of format 4 apply
+	promotions uint64
+	ended      map[string]locktable.Ending // the latest of each ID
+
 	exists, shuffle, limited bool // limited: to one grant per second
 	capacity                 int
 	mode                     locktable.SemaphoreState
@@ -33,6 +37,29 @@ type refCart struct {
 	lot                      uint64
 	state                    locktable.ReservationState
 	polled, advised, expires time.Duration
+
+	keys          []string // those of Terms, until the cart changes
+	seen          time.Duration
+	away, erratic bool
+	missed        int
+}
+
+// refFirstLot ranks lots behind promotions.
+const refFirstLot = 1 << 32
+
+func (m *saleReference) end(c *refCart, why locktable.Ending) {
+	m.carts = slices.DeleteFunc(m.carts, func(o *refCart) bool { return o == c })
+	if m.buyers {
+		m.ended[c.id] = why
+	}
+}
+
+func (m *saleReference) sort() {
+	slices.SortStableFunc(m.carts, func(a, b *refCart) int { return cmp.Compare(a.lot, b.lot) })
+}
+
+func (m *saleReference) mayBeAway(c *refCart) bool {
+	return m.buyers && c.Semaphore != "" && c.Idle <= time.Hour
 }
 
 func (m *saleReference) find(id string) *refCart {
@@ -42,97 +69,154 @@ func (m *saleReference) find(id string) *refCart {
 	return nil
 }
 
-// rivals counts the holders of what c wants, and the waiters for it that are ahead of c.
+// rivals counts the holders of what c wants, and the waiters for it that are ahead of c and not away.
 func (m *saleReference) rivals(c *refCart) (holders, ahead int) {
 	passed := false
 	for _, o := range m.carts {
-		shared := slices.ContainsFunc(keysOf(o.Keys), func(k string) bool { return slices.Contains(keysOf(c.Keys), k) })
+		shared := slices.ContainsFunc(o.keys, func(k string) bool { return slices.Contains(c.keys, k) })
 		passed = passed || o == c
 		switch {
 		case !shared && (c.Semaphore == "" || o.Semaphore == ""):
 		case o.state != locktable.ReservationWaiting:
 			holders++
-		case !passed:
+		case !passed && !o.away:
 			ahead++
 		}
 	}
 	return holders, ahead
 }
 
-// take reports whether c can be granted, and if so charges the rate.
-func (m *saleReference) take(c *refCart) bool {
+func (m *saleReference) isNext(c *refCart) bool {
 	holders, ahead := m.rivals(c)
 	if c.Semaphore == "" {
 		return holders+ahead == 0
 	}
 	open := m.mode == locktable.SemaphoreOpen && m.now >= m.openAt
 	tooSoon := m.limited && m.now < m.nextGrant
-	if ahead > 0 || holders >= m.capacity || !open || tooSoon {
-		return false
+	return ahead == 0 && holders < m.capacity && open && !tooSoon
+}
+
+func (m *saleReference) grant(c *refCart, state locktable.ReservationState, expires time.Duration) {
+	c.state, c.expires = state, expires
+	if c.Semaphore != "" {
+		m.nextGrant = m.now + time.Second
 	}
-	m.nextGrant = m.now + time.Second
-	return true
+}
+
+func (m *saleReference) advance(d time.Duration) {
+	m.now += d
+	for _, c := range slices.Clone(m.carts) {
+		switch {
+		case c.state == locktable.ReservationWaiting:
+			if m.now >= c.polled+c.Idle {
+				m.end(c, locktable.EndedIdle)
+			}
+		case m.now <= c.expires:
+		case c.state == locktable.ReservationHeld:
+			m.end(c, locktable.EndedExpired)
+		case m.mayBeAway(c) && c.missed < 2:
+			c.missed++
+			c.state, c.away = locktable.ReservationWaiting, true
+		default:
+			m.end(c, locktable.EndedMissed)
+		}
+	}
 }
 
 func (m *saleReference) settle() {
-	m.carts = slices.DeleteFunc(m.carts, func(c *refCart) bool {
-		if c.state == locktable.ReservationWaiting {
-			return m.now >= c.polled+c.Idle
-		}
-		return m.now > c.expires
-	})
-	for _, c := range m.carts {
-		if c.state == locktable.ReservationWaiting && m.take(c) {
-			c.state, c.expires = locktable.ReservationOffered, max(m.now, c.advised)+c.Claim
+	for _, c := range slices.Clone(m.carts) {
+		overdue := c.erratic || m.now > c.advised+c.Claim
+		switch {
+		case c.state != locktable.ReservationWaiting || c.away || !m.isNext(c):
+		case m.now >= c.polled+c.Idle:
+			m.end(c, locktable.EndedIdle)
+		case m.mayBeAway(c) && overdue:
+			c.away = true
+		default:
+			m.grant(c, locktable.ReservationOffered, max(m.now, c.advised)+c.Claim)
 		}
 	}
 }
 
 func (m *saleReference) create(q *locktable.ReservationRequest) error {
-	c := &refCart{id: q.ID, Terms: q.Terms, lot: math.MaxUint64, state: locktable.ReservationWaiting}
+	c := &refCart{id: q.ID, Terms: q.Terms, keys: keysOf(q.Terms.Keys), lot: math.MaxUint64, state: locktable.ReservationWaiting, seen: m.now}
+	limit := saleLimits.MaxReservations
+	if m.buyers {
+		limit *= 2
+	}
 	switch {
 	case c.Semaphore != "" && !m.exists:
 		return locktable.ErrNoSemaphore
 	case c.Semaphore != "" && m.mode == locktable.SemaphoreClosed:
 		return locktable.ErrClosed
-	case len(m.carts) >= saleLimits.MaxReservations:
+	case len(m.carts) >= limit:
 		return locktable.ErrBusy
-	case m.take(c):
-		c.state, c.expires = locktable.ReservationHeld, m.now+c.Lease
+	case m.isNext(c):
+		m.grant(c, locktable.ReservationHeld, m.now+c.Lease)
 	case !c.Queue:
 		return locktable.ErrUnavailable
+	case len(m.carts) >= saleLimits.MaxReservations:
+		return locktable.ErrBusy
 	case c.Semaphore != "" && m.shuffle && m.now < m.openAt:
-		c.lot = q.Lot
+		c.lot = refFirstLot + q.Lot
 	}
 	m.carts = append(m.carts, c)
-	slices.SortStableFunc(m.carts, func(a, b *refCart) int { return cmp.Compare(a.lot, b.lot) })
+	m.sort()
 	return nil
 }
 
 // request applies q. The table is free to choose its advice, so that is an input.
 func (m *saleReference) request(q *locktable.ReservationRequest, advice time.Duration) error {
+	if q.Op >= locktable.ChangeReservation && !m.buyers {
+		return locktable.ErrUpgrading
+	}
 	if q.Op == locktable.PutReservation && m.find(q.ID) == nil {
 		if err := m.create(q); err != nil {
 			return err
 		}
 	}
 	switch c := m.find(q.ID); {
-	case q.Op == locktable.DeleteReservation:
-		m.carts = slices.DeleteFunc(m.carts, func(o *refCart) bool { return o == c })
+	case c == nil && q.Op == locktable.DeleteReservation:
 	case c == nil:
 		return locktable.ErrNoReservation
-	case q.Op == locktable.PutReservation && !reflect.DeepEqual(c.Terms, q.Terms):
+	case q.Op == locktable.DeleteReservation:
+		m.end(c, locktable.EndedReleased)
+	case q.Op == locktable.RemoveReservation:
+		m.end(c, locktable.EndedRemoved)
+	case q.Op == locktable.ChangeReservation:
+		return m.change(c, keysOf(q.Keys))
+	case q.Op == locktable.PromoteReservation:
+		return m.promote(c)
+	default:
+		return m.poll(c, q, advice)
+	}
+	return nil
+}
+
+func (m *saleReference) poll(c *refCart, q *locktable.ReservationRequest, advice time.Duration) error {
+	if m.mayBeAway(c) {
+		gap := m.now - c.seen
+		c.seen, c.erratic = m.now, gap > time.Minute+c.Claim
+		c.advised = max(c.advised, m.now+advice, m.now+min(gap, time.Minute, c.Idle))
+	}
+	if q.Op == locktable.PutReservation && !reflect.DeepEqual(c.Terms, q.Terms) {
 		return locktable.ErrConflict
-	case c.state == locktable.ReservationWaiting:
-		if q.Op <= locktable.WaitReservation {
-			c.polled, c.advised = m.now, max(c.advised, m.now+advice)
-		}
-		if c.Semaphore != "" && m.mode == locktable.SemaphoreClosed {
-			return locktable.ErrClosed
-		}
-		if q.Op == locktable.RenewReservation {
-			return locktable.ErrNotHeld
-		}
+	}
+	if q.Op <= locktable.WaitReservation {
+		c.polled, c.advised = m.now, max(c.advised, m.now+advice)
+	}
+	if c.away && !c.erratic {
+		c.away = false
+		m.settle()
+	}
+	waits := c.state == locktable.ReservationWaiting
+	switch {
+	case m.find(c.id) == nil:
+		return locktable.ErrNoReservation
+	case waits && c.Semaphore != "" && m.mode == locktable.SemaphoreClosed:
+		return locktable.ErrClosed
+	case waits && q.Op == locktable.RenewReservation:
+		return locktable.ErrNotHeld
 	case c.state == locktable.ReservationOffered && q.Op != locktable.GetReservation:
 		c.state, c.expires = locktable.ReservationHeld, m.now+cmp.Or(q.Lease, c.Lease)
 	case q.Op == locktable.RenewReservation:
@@ -141,7 +225,63 @@ func (m *saleReference) request(q *locktable.ReservationRequest, advice time.Dur
 	return nil
 }
 
+func (m *saleReference) change(c *refCart, keys []string) error {
+	if c.Semaphore != "" {
+		return locktable.ErrNotCart
+	}
+	if c.state != locktable.ReservationHeld {
+		return locktable.ErrNotHeld
+	}
+	for _, k := range keys {
+		wanted := slices.ContainsFunc(m.carts, func(o *refCart) bool { return slices.Contains(o.keys, k) })
+		if wanted && !slices.Contains(c.keys, k) {
+			return locktable.ErrUnavailable
+		}
+	}
+	c.keys = keys
+	return nil
+}
+
+func (m *saleReference) promote(c *refCart) error {
+	waits := c.state == locktable.ReservationWaiting
+	switch {
+	case c.Semaphore == "", waits && m.now < m.openAt:
+		return locktable.ErrRejected
+	case !waits:
+		return nil
+	case c.lot >= refFirstLot:
+		m.promotions++
+		c.lot = m.promotions
+		m.sort()
+	}
+	c.away, c.erratic, c.seen = false, false, m.now
+	c.advised = max(c.advised, m.now+min(time.Minute, c.Idle))
+	m.settle()
+	if m.find(c.id) == nil {
+		return locktable.ErrNoReservation
+	}
+	return nil
+}
+
+func (m *saleReference) purge(withHolders bool) error {
+	if !m.buyers {
+		return locktable.ErrUpgrading
+	}
+	if !m.exists {
+		return locktable.ErrNoSemaphore
+	}
+	for _, c := range slices.Clone(m.carts) {
+		if c.Semaphore != "" && (withHolders || c.state != locktable.ReservationHeld) {
+			m.end(c, locktable.EndedRemoved)
+		}
+	}
+	return nil
+}
+
 func (m *saleReference) control(q *locktable.SemaphoreRequest) error {
+	if q.Op == locktable.PurgeSemaphore {
+		return m.purge(q.Holders)
+	}
 	next := *m
 	next.exists = true
 	if q.Capacity != nil {
@@ -154,6 +294,9 @@ func (m *saleReference) control(q *locktable.SemaphoreRequest) error {
 		next.openAt, next.shuffle = time.Duration(q.OpenAt.UnixNano()), *q.Shuffle
 	}
 	inside, waiting := m.rivals(&refCart{Terms: locktable.Terms{Semaphore: q.Name}})
+	if slices.ContainsFunc(m.carts, func(c *refCart) bool { return c.away }) {
+		waiting++
+	}
 	reshuffles := next.shuffle && m.openAt <= m.now && next.openAt > m.now
 	switch {
 	case !m.exists && q.Op != locktable.SetSemaphore:
@@ -163,7 +306,7 @@ func (m *saleReference) control(q *locktable.SemaphoreRequest) error {
 	case !m.exists && q.Capacity == nil, next.shuffle && !m.shuffle && next.openAt <= m.now:
 		return locktable.ErrInvalid
 	case q.Op == locktable.DeleteSemaphore:
-		next = saleReference{now: m.now, carts: m.carts}
+		next = saleReference{now: m.now, carts: m.carts, buyers: m.buyers, ended: m.ended}
 	case q.Op == locktable.PauseSemaphore:
 		next.mode = locktable.SemaphorePaused
 	case q.Op == locktable.CloseSemaphore:
@@ -190,6 +333,13 @@ func randomSaleLine(random *rand.Rand, wall time.Duration) string {
 			"sets door capacity="+pick("0", "1", "2"), "sets door capacity=3", "sets door capacity=2 rate="+pick("0", "0", "1"),
 			fmt.Sprintf("sets door open-at=%v shuffle=%s", wall+time.Duration(random.IntN(4))*time.Second, pick("on", "off")))
 	}
+	if random.IntN(150) == 0 {
+		return "op purges door holders=" + pick("on", "off")
+	}
+	if random.IntN(8) == 0 {
+		change := "changes " + pick("a", "c", "a b", "b c", "a d", "c d")
+		return fmt.Sprintf("r%d %s", random.IntN(14), pick(change, change, change, change, "is-promoted", "is-promoted", "is-removed"))
+	}
 	put := fmt.Sprintf("puts %s %s lease=%s idle=%v claim=%v lot=%d", pick("sem=door", pick("a", "b", "a b", "b c")),
 		pick("queue", "queue", "queue", ""), pick("1s", "4s"), randomIdle, randomClaim, 1+random.IntN(5))
 	return fmt.Sprintf("r%d %s", random.IntN(14), pick(put, put, put, "waits", "waits", "gets", "deletes", "renews "+pick("", "lease=2s")))
@@ -198,36 +348,56 @@ func randomSaleLine(random *rand.Rand, wall time.Duration) string {
 func TestSalesMatchTheReference(t *testing.T) {
 	first, limits := seedOf(t), saleLimits
 	limits.MaxEntries = 256 // a backlog of records would delay the sweep
-	for seed := first; seed < first+uint64(*histories+2)/3; seed++ {
-		random, table, m := rand.New(rand.NewPCG(seed, 0)), newSaleTable(limits), &saleReference{}
-		table.SetVersion(locktable.FormatReservations)
+	for seed := first; seed < first+uint64(*histories+1)/2; seed++ {
+		random, table := rand.New(rand.NewPCG(seed, 0)), newSaleTable(limits)
+		m := &saleReference{buyers: seed%4 != 0, ended: map[string]locktable.Ending{}}
+		if !m.buyers {
+			table.SetVersion(locktable.FormatReservations)
+		}
+		idle := []string{"8s", "5m", "5m", "2h"}[random.IntN(4)]
 		var script []string
 		for step := range 300 {
-			var got, want error
-			line := randomSaleLine(random, m.now)
-			switch words := strings.Fields(line); {
-			case step == 0 || random.IntN(8) == 0:
-				line, m.now = "clock jumps +1s", m.now+time.Second
-				table.advance(time.Second)
-			case words[0] == "op":
-				got, want = table.control(line), m.control(parseSemaphore(words))
-			default:
-				v, err := table.request(parseReservation(words))
-				got, want = err, m.request(parseReservation(words), v.PollAfter)
+			line := strings.Replace(randomSaleLine(random, m.now), "idle=8s", "idle="+idle, 1)
+			if step == 0 || random.IntN(6) == 0 {
+				line = "clock jumps " + []string{"1s", "1s", "1s", "1s", "1s", "1s", "3s", "62s"}[random.IntN(8)]
 			}
-			m.settle()
 			script = append(script, line)
-			if err := errors.Join(table.Check(), m.compare(table)); err != nil || !errors.Is(got, want) {
-				t.Fatalf("seed %d:\n%s\ngot %v, want %v; state: %v", seed, strings.Join(script, "\n"), got, want, err)
+			if err := m.playOnBoth(table, line); err != nil {
+				t.Fatalf("seed %d:\n%s\n%v", seed, strings.Join(script, "\n"), err)
 			}
 		}
 	}
 }
 
+// playOnBoth plays a line on m and on the table, and returns how they differ.
+func (m *saleReference) playOnBoth(table *saleTable, line string) error {
+	var got, want error
+	switch words := strings.Fields(line); words[0] {
+	case "clock":
+		table.advance(span(words[2]))
+		m.advance(span(words[2]))
+	case "op":
+		got, want = table.control(line), m.control(parseSemaphore(words))
+	default:
+		q := parseReservation(words)
+		v, err := table.request(q)
+		got, want = err, m.request(parseReservation(words), v.PollAfter)
+		reportsEnding := errors.Is(want, locktable.ErrNoReservation) || q.Op == locktable.DeleteReservation
+		if reportsEnding && v.Ended != m.ended[q.ID] {
+			return fmt.Errorf("it ended as %q, want %q", v.Ended, m.ended[q.ID])
+		}
+	}
+	m.settle()
+	if !errors.Is(got, want) {
+		return fmt.Errorf("got %w, want %w", got, want)
+	}
+	return errors.Join(table.Check(), m.compare(table))
+}
+
 func (m *saleReference) compare(table *saleTable) error {
 	stored := table.Reservations()
 	for _, r := range stored {
-		if c := m.find(r.ID); c == nil || c.state != r.State {
+		if c := m.find(r.ID); c == nil || c.state != r.State || c.away != r.Away || !c.holds(r.Queues) {
 			return fmt.Errorf("got %+v, want %+v", r, c)
 		}
 	}
@@ -236,3 +406,5 @@ func (m *saleReference) compare(table *saleTable) error {
 	}
 	return nil
 }
+
+func (c *refCart) holds(keys []string) bool { return c.Semaphore != "" || slices.Equal(c.keys, keys) }

@@ -2,6 +2,7 @@ package locktable_test
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -13,7 +14,7 @@ import (
 )
 
 // TestSaleGuaranteesUnderRaft runs three tables on the Raft model, with refused records, deposed leaders that keep serving, skewed
-// wall clocks and snapshots. A saleOracle judges every committed record and every response.
+// wall clocks, snapshots, and an upgrade to format 4. A saleOracle judges every committed record and every response.
 func TestSaleGuaranteesUnderRaft(t *testing.T) {
 	first, seen := seedOf(t), map[string]int{}
 	for seed := first; seed < first+uint64(*traces+3)/4; seed++ {
@@ -22,7 +23,10 @@ func TestSaleGuaranteesUnderRaft(t *testing.T) {
 		}
 	}
 	t.Log(seen)
-	for _, event := range []string{"refusal", "snapshot", "stale leader", "offer", "missed offer", "idle", "held", "closed", "lock"} {
+	for _, event := range []string{
+		"refusal", "snapshot", "stale leader", "offer", "missed offer", "idle", "held", "closed", "lock",
+		"away", "back", "promotion", "cart change", "purge",
+	} {
 		if seen[event] == 0 {
 			t.Errorf("no trace reached %q", event)
 		}
@@ -59,7 +63,12 @@ func playSaleTrace(seed uint64, seen map[string]int) (err error) {
 		n.restart()
 		w.nodes = append(w.nodes, n)
 	}
-	for step := range 10 * *length {
+	steps := 10 * *length
+	upgradeAt := []int{steps, steps / 2, 0, 0}[seed%4]
+	for step := range steps {
+		if id := (step - upgradeAt) / 20; step >= upgradeAt && id < 3 {
+			w.nodes[id].SetVersion(locktable.FormatBuyers)
+		}
 		n := w.nodes[w.random.IntN(3)]
 		for i := 0; i < 3 && !n.Leading() && !n.leader; i++ {
 			n = w.nodes[w.random.IntN(3)]
@@ -82,6 +91,8 @@ func (w *saleWorld) step(n, other *saleNode) {
 	case dice < 74 && n.Leading():
 		keys := keySet([]string{"a", "b", "door#0"}[w.random.IntN(3)])
 		n.Acquire(w.now, &locktable.Acquire{Session: session(0, 0, 1), ID: w.lastSerial, Keys: keys, Wait: 5 * time.Second, Lease: time.Second})
+	case dice < 76 && n.Leading():
+		w.useToken(n)
 	case dice < 84 && len(n.polls) > 0:
 		n.Unpark(w.now, n.polls[0])
 		n.polls = n.polls[1:]
@@ -109,6 +120,30 @@ func (w *saleWorld) step(n, other *saleNode) {
 	}
 }
 
+// someReservation returns one that exists in the committed state, if any does.
+func (w *saleWorld) someReservation() (r locktable.StoredReservation) {
+	if all := w.replica.Reservations(); len(all) > 0 {
+		r = all[w.random.IntN(len(all))]
+	}
+	return r
+}
+
+// useToken extends or force-releases the token of a cart over a connection.
+func (w *saleWorld) useToken(n *saleNode) {
+	r := w.someReservation()
+	if r.Token == 0 || r.Queues[0] == "door" {
+		return
+	}
+	release := &locktable.Release{Session: session(0, 0, 1), Token: r.Token, Keys: keySet(r.Queues...)}
+	if w.random.IntN(2) == 0 {
+		n.Extend(w.now, release, 2*time.Second)
+		return
+	}
+	release.Note = "op"
+	w.writes = append(w.writes, &locktable.ReservationRequest{Op: locktable.RemoveReservation, ID: r.ID, Serial: r.Serial})
+	n.Release(w.now, release)
+}
+
 func (w *saleWorld) request(n *saleNode) {
 	w.unanswered++
 	answered := false
@@ -129,6 +164,9 @@ func (w *saleWorld) request(n *saleNode) {
 	}
 	q := parseReservation(words)
 	if q.Op != locktable.PutReservation {
+		if w.random.IntN(2) == 0 || q.Op == locktable.ChangeReservation {
+			q.ID = cmp.Or(w.someReservation().ID, q.ID)
+		}
 		q.Serial = []uint64{0, 0, w.latest().byID[q.ID].Serial, w.lastSerial}[w.random.IntN(4)]
 	}
 	q.Park = w.random.IntN(8) == 0

@@ -198,3 +198,84 @@ func TestPermitNamesAreCountedUntilTheirKeysAreFree(t *testing.T) {
 		t.Errorf("after the releases: got %v, with %d names counted", err, len(s.index.permits.counts))
 	}
 }
+
+func TestAbsentWaitersArePassedOverInSteps(t *testing.T) {
+	const absent = 20_000
+	s := newStepTable(t)
+	s.now += time.Second
+	s.set("door", 0, 0)
+	s.crowd(absent, "door")
+	s.now += 2 * time.Minute
+	s.request(PutReservation, absent, Terms{Semaphore: "door"})
+	s.set("door", 1, 0)
+	if away := s.ReservationCounts().Away; away > ownEntriesPerTick {
+		t.Errorf("one step set %d waiters away", away)
+	}
+	s.finishWork()
+	if v := s.request(WaitReservation, absent, Terms{}); v.State != ReservationHeld || s.ReservationCounts().Away != absent {
+		t.Errorf("the waiter behind them got %+v, with %+v", v, s.ReservationCounts())
+	}
+}
+
+func TestPurgeTakesStepsAndSurvivesFailover(t *testing.T) {
+	const old, inside = 20_000, 3_000
+	s := newStepTable(t)
+	s.set("door", inside, 0)
+	s.crowd(old, "door")
+	result := s.submit(&SemaphoreRequest{Op: PurgeSemaphore, Name: "door", Holders: true})
+	if entries := s.drain(); *result != nil || entries > 2*ownEntriesPerTick {
+		t.Fatalf("the purge returned %v after %d entries in one step", *result, entries)
+	}
+	s.request(PutReservation, old, Terms{Semaphore: "door"})
+	if v := s.request(WaitReservation, old-1, Terms{}); v.Ended != EndedRemoved {
+		t.Errorf("a waiter that the purge has not reached got %+v", v)
+	}
+
+	if err := s.Restore(s.now, s.Snapshot(nil)); err != nil {
+		t.Fatal(err)
+	}
+	s.lead()
+	s.finishWork()
+	v, _ := s.Semaphore(s.now, "door")
+	if v.Purging != 0 || v.Held+v.Waiting != 0 || v.Offered != 1 || v.Granted != inside+1 || v.Funnel.Removed != old-inside {
+		t.Errorf("got %+v, want only the newcomer, with an offer", v)
+	}
+}
+
+func TestEndingsAreBoundedAndKeepTheLatest(t *testing.T) {
+	const ids, total = 300_000, 2 * endingsKept
+	var m endings
+	for serial := uint64(1); serial <= total; serial++ {
+		m.add(ending{idHash: serial % ids, serial: serial, cause: EndedIdle})
+	}
+	m.add(ending{idHash: total % ids, serial: total + 1, cause: EndedExpired})
+	if len(m.ring) != endingsKept || len(m.bySerial) != endingsKept || len(m.byID) > endingsKept {
+		t.Errorf("%d endings have %d serials and %d IDs", len(m.ring), len(m.bySerial), len(m.byID))
+	}
+	for _, tc := range []struct {
+		id, serial uint64
+		want       Ending
+	}{
+		{total % ids, 0, EndedExpired}, {total % ids, total, EndedIdle}, {total%ids + 1, total, 0},
+		{(total - 250_000) % ids, total - 250_000, EndedIdle}, {1, 1, 0}, {endingsKept, 0, 0},
+	} {
+		if got := m.find(tc.id, tc.serial).cause; got != tc.want {
+			t.Errorf("ID %d with serial %d ended as %q, want %q", tc.id, tc.serial, got, tc.want)
+		}
+	}
+}
+
+func FuzzCursor(f *testing.F) {
+	for _, text := range []string{"", "away", "waiting.7.9", "inside.", "waiting.1.2.3", "nowhere"} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		c, ok := parseCursor(text)
+		if !ok {
+			return
+		}
+		if again, _ := parseCursor(c.String()); again != c {
+			t.Errorf("%q is %v, which reads as %v", text, c, again)
+		}
+	})
+}
