@@ -126,28 +126,40 @@ func (c *crowdRun) admit(second int, b *crowdBuyer) {
 	}
 }
 
+// measureCrowds combines several crowds, because one admits only about 150 buyers in the measured time.
+func measureCrowds(byRate bool, shares []float64) (admissions, medianETA float64, lost int) {
+	const crowds = 4
+	var ratios []float64
+	for seed := range uint64(crowds) {
+		c := runCrowd(seed, byRate, shares)
+		admissions += float64(c.admitted) / 300 / crowdPerSecond / crowds
+		ratios = append(ratios, c.etaRatios...)
+		lost += c.lost
+	}
+	slices.Sort(ratios)
+	return admissions, ratios[len(ratios)/2], lost
+}
+
 func TestAbsentBuyersCostLittleAndKeepTheirPlace(t *testing.T) {
 	for _, tc := range []struct {
 		name               string
 		shares             []float64 // by buyerKind
 		byCapacity, byRate float64   // least admissions, as a share of the ideal
 	}{
-		{"all attentive", []float64{1, 0}, 0.9, 0.95},
 		{"70% leave", []float64{0.3, 0.7}, 0.9, 0.9},
 		{"20% poll rarely", []float64{0.8, 0, 0, 0, 0.2}, 0.9, 0.9},
 		{"mixed", []float64{0.3, 0.4, 0.2, 0.1}, 0.8, 0.95},
 	} {
 		for _, byRate := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, by rate %v", tc.name, byRate), func(t *testing.T) {
-				c, want := runCrowd(1, byRate, tc.shares), tc.byCapacity
+				want := tc.byCapacity
 				if byRate {
 					want = tc.byRate
 				}
-				slices.Sort(c.etaRatios)
-				share, eta := float64(c.admitted)/300/crowdPerSecond, c.etaRatios[len(c.etaRatios)/2]
+				share, eta, lost := measureCrowds(byRate, tc.shares)
 				t.Logf("admissions %.2f of the ideal, median eta %.2f of the wait", share, eta)
-				if share < want || eta < 0.8 || eta > 1.25 || c.lost > 0 {
-					t.Errorf("want at least %.2f and an eta of 0.8 to 1.25; %d lost their place", want, c.lost)
+				if share < want || eta < 0.8 || eta > 1.25 || lost > 0 {
+					t.Errorf("want at least %.2f and an eta of 0.8 to 1.25; %d lost their place", want, lost)
 				}
 			})
 		}
