@@ -16,9 +16,11 @@
 #
 # Start at TicketBroker#acquire. What can go wrong is a class below Ticketing::Error each.
 module Ticketing
+  autoload :AdminClient, File.expand_path("ticketing/admin_client", __dir__)
   autoload :Fence, File.expand_path("ticketing/fence", __dir__)
   autoload :Reservation, File.expand_path("ticketing/reservation", __dir__)
   autoload :ReservationClient, File.expand_path("ticketing/reservation_client", __dir__)
+  autoload :Semaphore, File.expand_path("ticketing/semaphore", __dir__)
 end
 
 require_relative "ticketing/version"

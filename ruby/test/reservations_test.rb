@@ -17,15 +17,12 @@ class ReservationsTest < Minitest::Test
   def address = daemon.listener("http")
   def client(addresses = address, **options) = keep(Ticketing::ReservationClient.new(addresses, **options))
 
-  def admin(method, path, **body)
-    headers = {"Authorization" => "Bearer #{ADMIN_TOKEN}", "Content-Type" => "application/json"}
-    response = Net::HTTP.new(*daemon.listener("admin").split(":"), nil).send_request(method, path, body.to_json, headers)
-    assert_kind_of Net::HTTPSuccess, response, response.body
-  end
+  def admin(token: ADMIN_TOKEN) = keep(Ticketing::AdminClient.new(daemon.listener("admin"), token: token))
 
   def test_a_cart_is_found_renewed_and_released_by_another_process
     cart = client.create(keys: %w[좌석 a], lease: 600)
     assert_equal [:held, %w[a 좌석], 1], [cart.state, cart.keys, cart.token]
+    assert_equal [%w[a c], 2], cart.change(%w[c a]).then { [_1.keys, _1.token] }
     assert_equal %w[a], assert_raises(Rejected::Unavailable) { client.create(keys: %w[a b]) }.keys
     assert_equal({held: 1, free: 1500}, client.lookup([*"1".."1500", "a"]).values.tally)
     assert_equal "true\n", ruby(<<~RUBY, address, cart.id)
@@ -34,7 +31,7 @@ class ReservationsTest < Minitest::Test
       2.times { cart.release }
     RUBY
     assert_raises(Rejected::NotFound) { cart.renew }
-    assert_predicate cart, :lost?
+    assert_equal %i[lost released], [cart.state, cart.ended]
   end
 
   def test_the_serial_protects_the_next_reservation_with_the_same_id
@@ -51,19 +48,29 @@ class ReservationsTest < Minitest::Test
 
   def test_a_semaphore_queues_and_closes
     assert_raises(Rejected::UnknownSemaphore) { client.create(semaphore: "door") }
-    admin("PATCH", "/semaphores/door", capacity: 1)
+    admin.set_semaphore("door", capacity: 1)
     first = client.create(semaphore: "door").wait(30)
     second, third = Array.new(2) { client.create(semaphore: "door") }
     assert_equal [:waiting, 1, nil], [third.state, third.ahead, third.token]
     assert_raises(Rejected::NotHeld) { third.renew }
     assert_raises(Ticketing::Timeout) { second.wait(0.2) }
     assert_equal "door#0", second.wait(60) { first.release }.key
-    admin("POST", "/semaphores/door/close", reason: "sold out")
+    assert_equal [1, "sold out"], admin.close_semaphore("door", reason: "sold out").then { [_1.inside, _1.reason] }
     assert_equal "sold out", assert_raises(Rejected::Closed) { third.wait(60) }.reason
   end
 
+  def test_the_admin_client_works_on_its_own_and_names_its_errors
+    ruby('Ticketing::AdminClient.new(ARGV[0], token: ARGV[1]).set_semaphore("door", capacity: 1, open_at: Time.now)',
+         daemon.listener("admin"), ADMIN_TOKEN)
+    client.create(semaphore: "door")
+    assert_raises(Rejected::Conflict) { admin.delete_semaphore("door") }
+    assert_raises(Ticketing::AuthFailed) { admin(token: "wrong").resume_semaphore("door") }
+  end
+
   def test_a_semaphore_that_opens_later
-    admin("PATCH", "/semaphores/door", capacity: 1, open_at: "+10m")
+    opening = Time.at(Time.now.to_i + 600, in: "+09:00")
+    admin.set_semaphore("door", capacity: 1, open_at: opening, shuffle: true)
+    assert_equal [:not_open, opening], client.semaphore("door").then { [_1.state, _1.open_at] }
     waiter = client.create(semaphore: "door").poll
     assert_equal :not_open, waiter.blocked
     assert_operator waiter.open_at, :>, Time.now

@@ -8,22 +8,24 @@ module Ticketing
     # The fields that mark a response as a reservation.
     RESERVATION = %w[serial state].freeze
 
-    attr_reader :verb, :path, :body, :expects, :serial, :deadline, :max_pause, :retries, :attempts
+    attr_reader :verb, :path, :body, :expects, :query, :deadline, :max_pause, :retries, :attempts
     # When the last attempt began.
     attr_reader :sent_at
+    # The header Ticketing-Ended of the response, or nil.
+    attr_accessor :ended
 
     # [expects]  the fields that mark a success as Ticketing's; without any, only 204 does
     # [wait]     the long poll of the first attempt; retries have none
     # [deadline] bounds the whole call, including an attempt in flight
     # [slack]    returns the timeout of the next attempt beyond its long poll, given the number of timeouts so far
     # [retries]  +:unanswered+ attempts, those and +:busy+ ones, or +:none+
-    def initialize(verb, path, body: nil, expects: [], serial: nil, wait: 0, deadline: Float::INFINITY, slack: nil,
+    def initialize(verb, path, body: nil, expects: [], query: {}, serial: nil, wait: 0, deadline: Float::INFINITY, slack: nil,
                    max_pause: Float::INFINITY, retries: :unanswered)
       @verb = verb
       @path = path
       @body = body
       @expects = expects
-      @serial = serial
+      @query = query.merge(serial: serial).compact
       @wait = wait
       @deadline = deadline
       @slack = slack

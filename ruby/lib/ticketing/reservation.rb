@@ -25,6 +25,9 @@ module Ticketing
     attr_reader :id
     # Distinguishes this reservation from earlier and later ones with the same ID.
     attr_reader :serial
+    # Why it is gone: +:released+, +:expired+, +:idle+, +:missed+ or +:removed+. Nil until a request finds it gone, or if the server
+    # does not know.
+    attr_reader :ended
     attr_reader :lease_end # :nodoc:
 
     def initialize(transport, call, fields) # :nodoc:
@@ -38,13 +41,16 @@ module Ticketing
     end
 
     # +:waiting+, +:offered+ (#poll claims the offer), +:held+, +:released+ or +:lost+.
-    def state = @ended || @fields["state"].to_sym
+    def state = @final_state || @fields["state"].to_sym
 
     # Whether the reservation is granted and its lease is certainly running.
     def held? = remaining.positive?
 
     # The granted keys. A semaphore permit is one key, such as <tt>door#17</tt>.
     def keys = @fields["keys"] || []
+
+    # The name of the semaphore that it is for, or nil.
+    def semaphore = @fields["semaphore"]
 
     # The first of #keys.
     def key = keys.first
@@ -68,7 +74,7 @@ module Ticketing
     def open_at = @fields["open_at"]&.then { |text| Time.iso8601(text) }
 
     # A lower bound on the rest of the lease, in seconds.
-    def remaining = @ended ? 0 : [@lease_end - Clock.now, 0].max
+    def remaining = @final_state ? 0 : [@lease_end - Clock.now, 0].max
     alias spare remaining # :nodoc:
 
     # Whether the reservation ended, or its lease may have expired, without a #release through this object.
@@ -104,11 +110,19 @@ module Ticketing
       perform(action("renew", body: body, slack: half_of_the_lease, max_pause: max_pause, retries: :busy))
     end
 
-    # Leaves the queue or releases the keys. Succeeds if the reservation has already ended.
+    # Changes a held cart to exactly these keys, with a new #token, and returns self. After ReservationError::Unavailable the cart is
+    # as before.
+    def change(keys)
+      perform(Call.new("PATCH", @path, body: {keys: Terms.keys(keys)}, expects: Call::RESERVATION, serial: serial))
+    end
+
+    # Leaves the queue or releases the keys. If the reservation is already gone, this succeeds and #ended says why.
     def release
       Trap.escape do
         stop
-        @transport.request(Call.new("DELETE", @path, serial: serial, retries: :busy))
+        deletion = Call.new("DELETE", @path, serial: serial, retries: :busy)
+        @transport.request(deletion)
+        record_ending(deletion.ended)
       end
       nil
     end
@@ -130,8 +144,17 @@ module Ticketing
     # Stops renewing and gives the reservation up, without telling the server.
     def stop # :nodoc:
       @watch.stop
-      @ended ||= lost? ? :lost : :released
+      @final_state ||= lost? ? :lost : :released
       nil
+    end
+
+    # Takes the server's word on how the reservation ended. A lease that ran out only after #stop is no loss.
+    def record_ending(cause) # :nodoc:
+      return if cause.nil?
+
+      @ended = cause
+      expired_afterwards = cause == :expired && Clock.now >= @lease_end
+      @final_state = :lost unless cause == :released || expired_afterwards
     end
 
     def inspect = "#<#{self.class} #{id} #{state}>" # :nodoc:
@@ -171,19 +194,23 @@ module Ticketing
     def action(name, **options) = Call.new("POST", "#{@path}/#{name}", expects: Call::RESERVATION, serial: serial, **options)
 
     def perform(call)
-      raise ReservationError::NotFound.new("reservation #{id} has ended", problem: {"code" => "not_found"}) if @ended
+      problem = {"code" => "not_found", "ended" => ended}
+      raise ReservationError::NotFound.new("reservation #{id} has ended", problem: problem) if @final_state
 
       fields = @transport.request(call)
       update(fields, call.sent_at)
-    rescue ReservationError::NotFound
-      @ended ||= :lost
+    rescue ReservationError::NotFound => error
+      @ended ||= error.ended
+      @final_state ||= :lost
       raise
     end
 
     def update(fields, sent_at)
       held = fields["state"] == "held"
       @lease_end = [@lease_end, sent_at + fields["expires_in_seconds"].to_f].max if held
-      @fields = fields if held || @lease_end.zero? # a concurrent poll may return an older state
+      # Concurrent responses arrive in any order. One from before the grant has no token, and one from before a change a lower one.
+      outdated = @fields && fields["token"].to_i < token.to_i
+      @fields = fields unless outdated
       self
     end
   end

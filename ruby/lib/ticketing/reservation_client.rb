@@ -15,8 +15,8 @@ module Ticketing
   # Calls raise a ReservationError, InvalidInput, AuthFailed or Forbidden when rejected, NotConnected when no server was
   # reachable, and Indeterminate when the outcome is unknown.
   class ReservationClient
-    # A valid reservation ID.
-    ID = /\A[A-Za-z0-9_-]{1,64}\z/
+    # A valid reservation ID: up to 128 printable ASCII characters without space or slash, and not one or two dots.
+    ID = %r{\A(?!\.\.?\z)[!-~&&[^/]]{1,128}\z}
     # The number of keys in one lookup request.
     LOOKUP_KEYS = 1000
 
@@ -81,6 +81,12 @@ module Ticketing
       end
     end
 
+    # Reads a Semaphore, or raises ReservationError::UnknownSemaphore. The result may be stale.
+    def semaphore(name)
+      fields = @transport.request(Call.new("GET", "/v1/semaphores/#{segment(Terms.key(name))}", expects: Semaphore::FIELDS))
+      Semaphore.new(fields)
+    end
+
     # Waits up to 5 s for releases in the background, and closes the idle connections. No other reservation ends.
     def close
       Trap.escape { @cleanup.drain }
@@ -93,10 +99,13 @@ module Ticketing
     private
 
     def path(id)
-      raise InvalidInput, "reservation ID #{id.inspect} must be 1 to 64 characters of A-Za-z0-9_-" unless ID.match?(id.to_s.b)
+      return "/v1/reservations/#{segment(id.to_s)}" if ID.match?(id.to_s.b)
 
-      "/v1/reservations/#{id}"
+      raise InvalidInput, "reservation ID #{id.inspect} must be 1 to 128 printable ASCII characters without space or /, and not . or .."
     end
+
+    # Dots are escaped too, or the names . and .. would leave the path.
+    def segment(text) = text.b.gsub(/[^A-Za-z0-9_-]/n) { |byte| format("%%%02X", byte.ord) }
 
     def encode(keys: nil, semaphore: nil, lease: nil, queue: nil, idle: nil, claim: nil)
       body = {keys: keys && Terms.keys(keys), semaphore: semaphore && Terms.key(semaphore), queue: queue}.compact

@@ -13,7 +13,7 @@ module Ticketing
     attr_reader :keys
     # The operator's reason, such as "sold out", for Closed.
     attr_reader :reason
-    # Why the reservation is gone, for NotFound, or nil if that is unknown.
+    # Why the reservation is gone, for NotFound; see Reservation#ended.
     attr_reader :ended
 
     def initialize(message = nil, status: nil, problem: {}, retry_after: nil, address: nil)
@@ -29,11 +29,11 @@ module Ticketing
     class NotFound < ReservationError; end
     # No semaphore has this name.
     class UnknownSemaphore < ReservationError; end
-    # The ID belongs to a reservation with different parameters.
+    # The ID belongs to a reservation with different parameters, a permit cannot change, or a semaphore is in use.
     class Conflict < ReservationError; end
     # Some of the #keys are taken, and the reservation does not queue.
     class Unavailable < ReservationError; end
-    # The reservation is still waiting, so it has no lease to renew.
+    # The reservation is still waiting, so it has no lease to renew and no keys to change.
     class NotHeld < ReservationError; end
     # The semaphore is closed; see #reason.
     class Closed < ReservationError; end
@@ -41,10 +41,13 @@ module Ticketing
     class Busy < ReservationError; end
     # Some cluster members do not support reservations yet; see #retry_after.
     class Upgrading < ReservationError; end
+    # The server is too old for this call.
+    class Unsupported < ReservationError; end
 
     BY_CODE = { # :nodoc:
       "not_found" => NotFound, "unknown_semaphore" => UnknownSemaphore, "conflict" => Conflict, "unavailable" => Unavailable,
-      "not_held" => NotHeld, "closed" => Closed, "busy" => Busy, "upgrading" => Upgrading
+      "not_held" => NotHeld, "closed" => Closed, "busy" => Busy, "upgrading" => Upgrading,
+      "method_not_allowed" => Unsupported, "unknown_route" => Unsupported
     }.freeze
     BY_STATUS = {400 => InvalidInput, 401 => AuthFailed, 403 => Forbidden, 413 => InvalidInput, 422 => InvalidInput}.freeze # :nodoc:
 

@@ -25,13 +25,20 @@ module Ticketing
     end
 
     # Yields the held reservation, and returns the value of the block.
-    def run(wait, on_position)
+    def run(wait, on_position, &)
+      result = scope(Clock.now + wait, on_position, &)
+      raise_if_lost # the release has had the last word
+      result
+    end
+
+    private
+
+    def scope(deadline, on_position)
       pid = Process.pid
-      deadline = Clock.now + wait
       acquire(deadline, on_position)
       @reservation.keep_alive(@body[:lease_seconds]&.to_f)
       result = yield @reservation
-      raise Lost.new("reservation #{@reservation.id} was lost while its block ran", key: @reservation.key) if @reservation.lost?
+      raise_if_lost
 
       # A block that has outlived the deadline shows that it was meant for the wait alone.
       release_by = Clock.now < deadline ? deadline + OVERTIME_SECONDS : Float::INFINITY
@@ -40,7 +47,12 @@ module Ticketing
       leave(release_by || (Clock.now + OVERTIME_SECONDS)) if pid == Process.pid
     end
 
-    private
+    def raise_if_lost
+      return unless @reservation.lost?
+
+      message = ["reservation #{@reservation.id} was lost while its block ran", *@reservation.ended].join(": ")
+      raise Lost.new(message, key: @reservation.key)
+    end
 
     def acquire(deadline, on_position)
       create(deadline)
@@ -104,7 +116,9 @@ module Ticketing
         serial = @reservation&.serial || learn_serial(**options)
         return unless serial
       end
-      @transport.request(Call.new("DELETE", @creation.path, serial: serial, **options))
+      deletion = Call.new("DELETE", @creation.path, serial: serial, **options)
+      @transport.request(deletion)
+      @reservation&.record_ending(deletion.ended)
     end
 
     # Repeats the creation, because deleting by the caller's ID alone could end a different reservation. Returns nil if there is none.

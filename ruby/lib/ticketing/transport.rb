@@ -9,15 +9,18 @@ module Ticketing
   class Transport # :nodoc:
     # The pause after every endpoint has failed.
     RETRY_SECONDS = (0.1..0.2)
+    # The admin API's errors are plain text, told apart by status.
+    ADMIN_CODES = {404 => "unknown_semaphore", 409 => "conflict"}.freeze
 
     # An attempt that a proxy or member could not get decided.
     class Undecided < Indeterminate
       attr_accessor :retry_after
     end
 
-    def initialize(addresses, token, tls, timeout)
+    def initialize(addresses, token, tls, timeout, admin: false)
+      @admin = admin
       @endpoints = Text.list(addresses).uniq.map { |address| Endpoint.new(address, tls) }
-      raise InvalidInput, "no server address given; pass the address of the HTTP_BIND listener" if @endpoints.empty?
+      raise InvalidInput, "no server address given; pass the address of the #{admin ? "ADMIN" : "HTTP"}_BIND listener" if @endpoints.empty?
       raise InvalidInput, "the token must not contain control characters" if token.match?(/[\x00-\x1f]/n)
 
       # Without compression, Content-Length reveals a truncated body.
@@ -61,7 +64,7 @@ module Ticketing
     def attempt(call, deadline)
       index = @current
       endpoint = @endpoints[index]
-      query = URI.encode_www_form({serial: call.serial, wait: call.wait.round(3).nonzero?}.compact)
+      query = URI.encode_www_form(call.query.merge(wait: call.wait.round(3).nonzero?).compact)
       seconds = [call.seconds, deadline - Clock.now].min.clamp(RETRY_SECONDS.begin..)
       body = call.body && JSON.generate(call.body)
       call.start_attempt
@@ -93,7 +96,7 @@ module Ticketing
     end
 
     def decode(call, response, url)
-      fields = parse(response, url)
+      fields = @admin && response.content_type == "text/plain" ? admin_problem(response) : parse(response, url)
       retry_after = response["Retry-After"]&.to_i
       if undecided?(response, fields)
         error = Undecided.new("#{url}: #{fields["detail"] || "status #{response.code}"}")
@@ -106,7 +109,12 @@ module Ticketing
       call.settle_attempt unless foreign_success
       raise ReservationError.from(response.code.to_i, fields, retry_after, url) unless succeeded
 
+      call.ended = response["Ticketing-Ended"]&.to_sym
       fields
+    end
+
+    def admin_problem(response)
+      {"code" => ADMIN_CODES[response.code.to_i], "detail" => Text.decode(response.body.to_s).strip}
     end
 
     def undecided?(response, fields)
