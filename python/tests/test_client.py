@@ -2,7 +2,7 @@ import asyncio
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from conftest import PATIENCE, TOKEN, Node, certificate, free_addresses
+from conftest import ADMIN_TOKEN, PATIENCE, TOKEN, Node, certificate, free_addresses
 
 import ticketing_reservations as tr
 
@@ -118,3 +118,15 @@ def test_async_loss_cancels_the_block(node):
 
     with pytest.raises(tr.LeaseLostError):
         run(node, scenario)
+
+
+def test_admin_errors(node):
+    with tr.Admin(node.admin, token=ADMIN_TOKEN) as admin:
+        with pytest.raises(tr.InvalidError, match="time zone"):
+            admin.set_semaphore("door", capacity=1, open_at=datetime(2040, 1, 1))
+        with pytest.raises(TypeError, match="'size'"):
+            admin.set_semaphore("door", size=1)
+    with pytest.raises(tr.UnauthorizedError):
+        tr.Admin(node.admin, token="wrong").pause_semaphore("door")
+    with pytest.raises(tr.TicketingError, match="ADMIN_BIND"):
+        tr.Admin(node.address, token=ADMIN_TOKEN).pause_semaphore("door")

@@ -20,21 +20,64 @@ OUTCOMES: dict[type[Exception], str] = {
     TimeoutError: "timeout",
     tr.UnavailableError: "unavailable",
     tr.BusyError: "busy",
+    tr.NotFoundError: "not_found",
+    tr.UnknownSemaphoreError: "unknown_semaphore",
+    tr.InvalidError: "invalid",
+    tr.UnsupportedError: "unsupported",
     tr.IndeterminateError: "indeterminate",
     tr.TicketingError: "error",
 }
 
 
-@contextmanager
-def reported() -> Iterator[None]:
-    """Print the outcome of a command."""
-    try:
-        yield
-    except tuple(OUTCOMES) as error:
-        outcome = next(name for kind, name in OUTCOMES.items() if isinstance(error, kind))
-        print("done", outcome, repr(error), flush=True)
-    else:
-        print("done ok", flush=True)
+class Session:
+    """The state between commands. With the asyncio classes, `call` returns a coroutine."""
+
+    def __init__(self, client: tr.Client | tr.AsyncClient, admin_class: type[tr.Admin | tr.AsyncAdmin]) -> None:
+        self.client = client
+        self.admin_class = admin_class
+        self.admin: Any = None
+        self.current: Any = None
+        self.result: object = None
+
+    def call(self, words: list[str]) -> object:
+        """Start any command but `hold`."""
+        match words:
+            case "create", id, *options:
+                return self.client.create(id, **parse(options))
+            case ["renew" | "end" as command]:
+                return getattr(self.current, command)()
+            case "change", keys:
+                return self.current.change(keys.split(","))
+            case "semaphore", name:
+                return self.client.semaphore(name)
+            case "admin", address:
+                self.admin = self.admin_class(address, token=os.environ["TICKETING_ADMIN_TOKEN"])
+                return None
+            case command, name, *options:
+                return getattr(self.admin, f"{command}_semaphore")(name, **parse(options))
+        raise ValueError(f"unknown command {words}")
+
+    @contextmanager
+    def reported(self, command: str) -> Iterator[None]:
+        """Print the outcome of a command."""
+        self.result = None
+        try:
+            yield
+        except tuple(OUTCOMES) as error:
+            outcome = next(name for kind, name in OUTCOMES.items() if isinstance(error, kind))
+            print("done", outcome, *self._fields(command), repr(error), flush=True)
+        else:
+            if command == "create":
+                self.current = self.result
+            print("done ok", *self._fields(command), flush=True)
+
+    def _fields(self, command: str) -> list[str]:
+        if isinstance(self.result, tr.Semaphore):
+            return [f"{name}={value}" for name, value in vars(self.result).items()]
+        if self.current is None or command not in ("create", "renew", "change", "end"):
+            return []
+        scalars = [f"{name}={getattr(self.current, name) or ''}" for name in ("token", "semaphore", "ended")]
+        return [*scalars, "keys=" + ",".join(self.current.keys)]
 
 
 def client_options(line: str) -> dict[str, Any]:
@@ -46,19 +89,19 @@ def client_options(line: str) -> dict[str, Any]:
     return options
 
 
-def hold_options(line: str) -> dict[str, Any]:
-    """Parse a `hold` command."""
+def parse(words: list[str]) -> dict[str, Any]:
+    """Parse the options of a command."""
     options: dict[str, Any] = {}
-    for word in line.split()[1:]:
+    for word in words:
         match word.split("=", 1):
             case "keys", keys:
                 options["keys"] = keys.split(",")
-            case "semaphore", name:
-                options["semaphore"] = name
+            case "semaphore" | "rate" | "reason" as name, value:
+                options[name] = value
             case "queue", value:
                 options["queue"] = value == "true"
-            case "lease", seconds:
-                options["lease"] = int(seconds)
+            case "lease" | "capacity" as name, value:
+                options[name] = int(value)
             case "deadline", seconds:
                 options["timeout"] = int(seconds)
             case _:
@@ -76,10 +119,25 @@ def drive() -> None:
     """Execute the commands with the blocking client."""
     with tr.Client(**client_options(sys.stdin.readline())) as client:
         print("done ok", flush=True)
+        session = Session(client, tr.Admin)
         for line in sys.stdin:
-            with reported(), client.hold(**hold_options(line)) as held:
-                print("held", held.token, flush=True)
-                leave_block(sys.stdin.readline())
+            words = line.split()
+            with session.reported(words[0]):
+                if words[0] == "hold":
+                    with client.hold(**parse(words[1:])) as held:
+                        print("held", held.token, flush=True)
+                        leave_block(sys.stdin.readline())
+                else:
+                    session.result = session.call(words)
+
+
+async def hold_asyncio(client: tr.AsyncClient, options: dict[str, Any], commands: asyncio.StreamReader) -> None:
+    """Execute `hold` with the asyncio client."""
+    timeout = options.pop("timeout", None)
+    async with asyncio.timeout(timeout), client.hold(**options) as held:
+        print("held", held.token, flush=True)
+        command = await commands.readline()
+        leave_block(command.decode())
 
 
 async def drive_asyncio() -> None:
@@ -89,16 +147,17 @@ async def drive_asyncio() -> None:
     first = await commands.readline()
     async with tr.AsyncClient(**client_options(first.decode())) as client:
         print("done ok", flush=True)
+        session = Session(client, tr.AsyncAdmin)
         async for line in commands:
-            if not line.startswith(b"hold"):  # meant for a block that was canceled
+            words = line.decode().split()
+            if words == ["return"]:  # meant for a block that was canceled
                 continue
-            options = hold_options(line.decode())
-            timeout = options.pop("timeout", None)
-            with reported():
-                async with asyncio.timeout(timeout), client.hold(**options) as held:
-                    print("held", held.token, flush=True)
-                    command = await commands.readline()
-                    leave_block(command.decode())
+            with session.reported(words[0]):
+                if words[0] == "hold":
+                    await hold_asyncio(client, parse(words[1:]), commands)
+                else:
+                    started = session.call(words)
+                    session.result = await started if asyncio.iscoroutine(started) else started
 
 
 if sys.argv[1:] == ["asyncio"]:

@@ -16,37 +16,89 @@ OUTCOMES = {
   Timeout::Error => "timeout",
   Ticketing::ReservationError::Unavailable => "unavailable",
   Ticketing::ReservationError::Busy => "busy",
+  Ticketing::ReservationError::NotFound => "not_found",
+  Ticketing::ReservationError::UnknownSemaphore => "unknown_semaphore",
+  Ticketing::InvalidInput => "invalid",
+  Ticketing::ReservationError::Unsupported => "unsupported",
   Ticketing::Indeterminate => "indeterminate",
   Ticketing::Error => "error"
 }.freeze
 
-# @rbs (Array[String]) -> Hash[String, String]
-def parse(words) = words.to_h { |word| word.split("=", 2) }
+# Executes the suite's commands.
+class Driver
+  RESERVATION_COMMANDS = %w[create renew change end].freeze
 
-# @rbs (Ticketing::ReservationClient, Hash[String, String]) -> String
-def hold(client, options)
-  request = {keys: options["keys"]&.split(","), semaphore: options["semaphore"], lease: options["lease"]&.to_i}
-  request[:queue] = options["queue"] == "true" if options.key?("queue")
-  Timeout.timeout(options["deadline"]&.to_i) do
-    client.hold(**request) do |held|
-      puts "held #{held.token}"
-      command = $stdin.gets(chomp: true)
-      raise BlockError if command == "raise"
+  # @rbs (Array[String]) -> void
+  def initialize(words)
+    _, addresses, *options = words
+    retries = {timeout: parse(options)["retry"]&.to_i}.compact
+    @client = Ticketing::ReservationClient.new(addresses, token: ENV.fetch("TICKETING_CLIENT_TOKEN", nil), **retries)
+  end
+
+  # @rbs () -> void
+  def close = @client.close
+
+  # @rbs (Array[String]) -> String
+  def execute(words)
+    command, *arguments = words
+    result = dispatch(command, arguments)
+    "ok #{fields(command, result)}"
+  rescue *OUTCOMES.keys => error
+    _, outcome = OUTCOMES.find { |kind, _| error.is_a?(kind) }
+    "#{outcome} #{fields(command, nil)} #{error.message.inspect}"
+  end
+
+  private
+
+  def parse(words) = words.to_h { |word| word.split("=", 2) }
+
+  def dispatch(command, arguments)
+    name, *options = arguments
+    case command
+    when "hold" then hold(parse(arguments))
+    when "create" then @current = @client.create(id: name, **request(parse(options)))
+    when "renew" then @current.renew
+    when "change" then @current.change(name.split(","))
+    when "end" then @current.release
+    when "semaphore" then @client.semaphore(name)
+    when "admin" then @admin = Ticketing::AdminClient.new(name, token: ENV.fetch("TICKETING_ADMIN_TOKEN"))
+    else control(command, name, parse(options))
     end
   end
-  "ok"
-rescue *OUTCOMES.keys => error
-  _, outcome = OUTCOMES.find { |kind, _| error.is_a?(kind) }
-  "#{outcome} #{error.message.inspect}"
+
+  def control(command, name, options)
+    controls = {capacity: options["capacity"]&.to_i, rate: options["rate"], reason: options["reason"]}.compact
+    @admin.public_send("#{command}_semaphore", name, **controls)
+  end
+
+  def request(options)
+    queue = options["queue"] == "true" if options.key?("queue")
+    {keys: options["keys"]&.split(","), semaphore: options["semaphore"], lease: options["lease"]&.to_i, queue: queue}
+  end
+
+  def hold(options)
+    Timeout.timeout(options["deadline"]&.to_i) do
+      @client.hold(**request(options)) do |held|
+        puts "held #{held.token}"
+        command = $stdin.gets(chomp: true)
+        raise BlockError if command == "raise"
+      end
+    end
+  end
+
+  def fields(command, result)
+    return describe(result, %w[state capacity inside waiting reason]) if result.is_a?(Ticketing::Semaphore)
+
+    describe(@current, %w[token keys semaphore ended]) if @current && RESERVATION_COMMANDS.include?(command)
+  end
+
+  def describe(object, names) = names.map { |name| "#{name}=#{Array(object.public_send(name)).join(",")}" }.join(" ")
 end
 
 $stdout.sync = true
-_, addresses, *words = $stdin.gets.split
-retries = {timeout: parse(words)["retry"]&.to_i}.compact
-client = Ticketing::ReservationClient.new(addresses, token: ENV.fetch("TICKETING_CLIENT_TOKEN", nil), **retries)
+driver = Driver.new($stdin.gets.split)
 puts "done ok"
 $stdin.each_line do |line|
-  command, *words = line.split
-  puts "done #{hold(client, parse(words))}" if command == "hold" # else it was meant for a block that was interrupted
+  puts "done #{driver.execute(line.split)}" unless line.chomp == "return" # meant for a block that was interrupted
 end
-client.close
+driver.close

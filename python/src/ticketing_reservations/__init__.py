@@ -1,6 +1,7 @@
 """Reservations and database fencing for the Ticketing lock server."""
 
 from . import fence
+from ._admin import Admin, AsyncAdmin, Controls
 from ._async import AsyncClient, AsyncReservation
 from ._core import KeyState, Status
 from ._errors import (
@@ -18,18 +19,23 @@ from ._errors import (
     UnauthorizedError,
     UnavailableError,
     UnknownSemaphoreError,
+    UnsupportedError,
     WaitTimeoutError,
 )
 from ._request import Request, new_id
+from ._semaphore import Semaphore
 from ._sync import Client, Reservation
 
 __all__ = [
+    "Admin",
+    "AsyncAdmin",
     "AsyncClient",
     "AsyncReservation",
     "BusyError",
     "Client",
     "ClosedError",
     "ConflictError",
+    "Controls",
     "ForbiddenError",
     "IndeterminateError",
     "InvalidError",
@@ -39,12 +45,14 @@ __all__ = [
     "NotHeldError",
     "Request",
     "Reservation",
+    "Semaphore",
     "Status",
     "TLSError",
     "TicketingError",
     "UnauthorizedError",
     "UnavailableError",
     "UnknownSemaphoreError",
+    "UnsupportedError",
     "WaitTimeoutError",
     "fence",
     "new_id",

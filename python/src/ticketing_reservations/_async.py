@@ -8,7 +8,7 @@ from typing import Self, Unpack
 
 import anyio
 
-from . import _cleanup
+from . import _cleanup, _semaphore
 from ._connections import AsyncPool, run_async
 from ._core import (
     OVERTIME_SECONDS,
@@ -22,6 +22,7 @@ from ._core import (
     release_time,
 )
 from ._request import Duration, Request, new_id
+from ._semaphore import Semaphore
 from ._transport import RETRY_FOR_SECONDS, Servers, Steps, T, Trust
 
 
@@ -81,6 +82,10 @@ class AsyncClient:
         """Return the state of any number of keys, for a seat map. The result may be stale."""
         return await self._run(lookup(self._servers, keys))
 
+    async def semaphore(self, name: str) -> Semaphore:
+        """Read a semaphore, or raise UnknownSemaphoreError. The result may be stale."""
+        return await self._run(_semaphore.read(self._servers, name))
+
     @asynccontextmanager
     async def hold(
         self, *, timeout: Duration | None = None, progress: Progress | None = None, **request: Unpack[Request]
@@ -133,8 +138,12 @@ class AsyncReservation(BaseReservation):
         """Extend the lease to at least `lease` from now, by default that of the original request."""
         await self._run(self._renew(lease), urgent=True)
 
+    async def change(self, keys: str | Iterable[str]) -> None:
+        """Change a held cart to exactly these keys, with a new token. After UnavailableError the cart is as before."""
+        await self._run(self._change(keys))
+
     async def end(self) -> None:
-        """Leave the queue or release the keys. This succeeds if the reservation is already gone.
+        """Leave the queue or release the keys. If it is already gone, this succeeds and `ended` says why.
 
         If the task is canceled, the release continues in the background.
         """
@@ -165,6 +174,7 @@ class AsyncReservation(BaseReservation):
             await self._leave_in_haste()
             raise
         await self._leave(release_time(deadline))
+        self._raise_if_lost_at_release()
 
     @asynccontextmanager
     async def _renewing(self) -> AsyncIterator[None]:

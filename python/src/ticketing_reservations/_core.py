@@ -10,6 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Literal, TypeAlias
+from urllib.parse import quote
 
 from . import _cleanup, _release
 from ._errors import (
@@ -111,13 +112,15 @@ class BaseReservation:
     """A handle that sends its serial with every request, so it never affects a later reservation with its ID."""
 
     def __init__(self, servers: Servers, id: str, serial: str | None) -> None:
-        if not re.fullmatch(r"[A-Za-z0-9_-]{1,64}", id):
-            raise InvalidError("an ID is 1 to 64 characters of A-Za-z0-9_-")
+        if not re.fullmatch(r"[!-~]{1,128}", id) or "/" in id or id in (".", ".."):
+            raise InvalidError("an ID is 1 to 128 printable ASCII characters without space or /, and not . or ..")
         self.id = id
         self.serial = serial
         self.status = Status()
         self.keys: tuple[str, ...] = ()
         self.token: int | None = None
+        self.semaphore: str | None = None
+        self.ended: str | None = None
         self._servers = servers
         self._terms = DEFAULT_SECONDS
         self._expires = 0.0
@@ -136,7 +139,7 @@ class BaseReservation:
 
     @property
     def _path(self) -> str:
-        return f"/v1/reservations/{self.id}"
+        return f"/v1/reservations/{quote(self.id, safe='')}"
 
     def _call(self, method: str, action: str = "", body: object = None, **options: Any) -> Call:
         return Call(method, self._path + action, body, expects=["serial", "state"], serial=self.serial, **options)
@@ -144,7 +147,8 @@ class BaseReservation:
     def _update(self, call: Call) -> Steps[None]:
         try:
             response = yield from self._servers.call(call)
-        except NotFoundError:
+        except NotFoundError as error:
+            self.ended = error.ended or self.ended
             self._mark_ended()
             raise
         with _lock:
@@ -153,9 +157,13 @@ class BaseReservation:
             if predates_grant or self.status.state == "ended":
                 return
             self.serial = response["serial"]
-            self.keys = tuple(response.get("keys", ()))
+            self.semaphore = response.get("semaphore")
             if response["state"] == "held":
-                self.token = int(response["token"])
+                token = int(response["token"])
+                predates_change = self.token is not None and token < self.token
+                if not predates_change:
+                    self.keys = tuple(response.get("keys", ()))
+                    self.token = token
                 self._expires = max(self._expires, call.sent + response.get("expires_in_seconds", 0))
             self.status = Status(
                 state=response["state"],
@@ -187,6 +195,9 @@ class BaseReservation:
     def _renew(self, lease: Duration | None, within: float = math.inf) -> Steps[None]:
         body = {} if lease is None else encode({"lease": lease})
         return self._update(self._call("POST", "/renew", body, within=within, retries_busy=True))
+
+    def _change(self, keys: str | Iterable[str]) -> Steps[None]:
+        return self._update(self._call("PATCH", body={"keys": key_list(keys)}))
 
     def _acquire(self, request: Request, deadline: float, progress: Progress | None) -> Steps[None]:
         """Create a scoped hold's reservation and wait for it. Queue again if an outage outlasts its idle time."""
@@ -231,7 +242,9 @@ class BaseReservation:
         failure: TicketingError | None = None
         while not self.remaining:
             if self.status.state == "ended":
-                raise NotFoundError("the reservation has ended")
+                gone = NotFoundError("the reservation has ended")
+                gone.ended = self.ended
+                raise gone
             if progress and not failure and self.status.state == "waiting":
                 progress(self.status)
             try:
@@ -303,14 +316,25 @@ class BaseReservation:
             except TicketingError as error:
                 failure = error
         if not self._released:
-            self._loss = LeaseLostError(f"lease lost: {failure or 'not renewed in time'}")
+            self._loss = self._lease_lost(failure or "not renewed in time")
             on_loss()
 
     def _raise_if_lost(self) -> None:
         if self._loss:
             raise self._loss
         if not self.remaining and not self._released:
-            raise LeaseLostError("lease lost: it ended before the block did")
+            raise self._lease_lost("it ended before the block did")
+
+    def _raise_if_lost_at_release(self) -> None:
+        """Check the server's word on a block that the lease covered by this client's count."""
+        expired_after_block = self.ended == "expired" and now() >= self._expires
+        if self.ended not in (None, "released") and not expired_after_block:
+            raise self._lease_lost(f"the release found it {self.ended}")
+
+    def _lease_lost(self, cause: object) -> LeaseLostError:
+        error = LeaseLostError(f"lease lost: {cause}")
+        error.ended = self.ended
+        return error
 
     @property
     def _may_be_created_late(self) -> bool:
@@ -330,6 +354,7 @@ class BaseReservation:
         self._mark_ended()
         call = Call("DELETE", self._path, serial=self._serial_to_delete, within=within, retries_busy=True)
         yield from self._servers.call(call)
+        self.ended = call.ended or self.ended
         self._release_confirmed = True
 
     def _try_to_end(self, within: float) -> Steps[None]:

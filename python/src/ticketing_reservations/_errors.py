@@ -17,7 +17,7 @@ class TicketingError(Exception):
 
 
 class NotFoundError(TicketingError):
-    """The reservation has ended, or never existed."""
+    """The reservation has ended, or never existed. `ended` says why, if the server knows."""
 
 
 class UnknownSemaphoreError(TicketingError):
@@ -25,7 +25,7 @@ class UnknownSemaphoreError(TicketingError):
 
 
 class ConflictError(TicketingError):
-    """The ID is in use for a different request."""
+    """The ID is in use for a different request, a permit cannot change, or a semaphore is in use."""
 
 
 class UnavailableError(TicketingError):
@@ -33,7 +33,7 @@ class UnavailableError(TicketingError):
 
 
 class NotHeldError(TicketingError):
-    """A waiting reservation cannot be renewed."""
+    """A waiting reservation cannot be renewed or changed."""
 
 
 class ClosedError(TicketingError):
@@ -54,6 +54,10 @@ class ForbiddenError(TicketingError):
 
 class InvalidError(TicketingError, ValueError):
     """An argument was rejected."""
+
+
+class UnsupportedError(TicketingError):
+    """The server is too old for this call."""
 
 
 class TLSError(TicketingError):
@@ -83,7 +87,36 @@ _BY_CODE: dict[str | None, type[TicketingError]] = {
     "forbidden": ForbiddenError,
     "invalid": InvalidError,
     "too_large": InvalidError,
+    "method_not_allowed": UnsupportedError,
+    "unknown_route": UnsupportedError,
 }
+
+_BY_ADMIN_STATUS: dict[int, type[TicketingError]] = {
+    400: InvalidError,
+    401: UnauthorizedError,
+    403: ForbiddenError,
+    404: UnknownSemaphoreError,
+    409: ConflictError,
+    413: InvalidError,
+    429: BusyError,
+}
+
+
+def from_admin_response(response: httpx.Response) -> TicketingError:
+    """Return the exception for an error response of the admin API, which is plain text."""
+    if response.headers.get("Content-Type", "").startswith("text/plain"):
+        error = _BY_ADMIN_STATUS.get(response.status_code, TicketingError)(response.text.strip())
+    else:
+        kind = BusyError if response.status_code == httpx.codes.TOO_MANY_REQUESTS else TicketingError
+        error = kind(f"unexpected response (HTTP {response.status_code}); check that the address leads to ADMIN_BIND")
+    error.status = response.status_code
+    error.retry_after = _retry_after(response)
+    return error
+
+
+def _retry_after(response: httpx.Response) -> int:
+    seconds = response.headers.get("Retry-After", "")
+    return int(seconds) if seconds.isdecimal() else 0
 
 
 def from_response(response: httpx.Response) -> TicketingError:
@@ -105,7 +138,5 @@ def from_response(response: httpx.Response) -> TicketingError:
     error.keys = problem.get("keys", ())
     error.reason = problem.get("reason", "")
     error.ended = problem.get("ended")
-    retry_after = response.headers.get("Retry-After", "")
-    if retry_after.isdecimal():
-        error.retry_after = int(retry_after)
+    error.retry_after = _retry_after(response)
     return error

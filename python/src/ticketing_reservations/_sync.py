@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import Self, Unpack
 
-from . import _cleanup
+from . import _cleanup, _semaphore
 from ._connections import Pool, run
 from ._core import (
     OVERTIME_SECONDS,
@@ -20,7 +20,9 @@ from ._core import (
     lookup,
     release_time,
 )
+from ._errors import LeaseLostError
 from ._request import Duration, Request, new_id
+from ._semaphore import Semaphore
 from ._transport import RETRY_FOR_SECONDS, Servers, Steps, T, Trust
 
 
@@ -85,6 +87,10 @@ class Client:
         """Return the state of any number of keys, for a seat map. The result may be stale."""
         return self._run(lookup(self._servers, keys))
 
+    def semaphore(self, name: str) -> Semaphore:
+        """Read a semaphore, or raise UnknownSemaphoreError. The result may be stale."""
+        return self._run(_semaphore.read(self._servers, name))
+
     @contextmanager
     def hold(
         self, *, timeout: Duration | None = None, progress: Progress | None = None, **request: Unpack[Request]
@@ -132,8 +138,12 @@ class Reservation(BaseReservation):
         """Extend the lease to at least `lease` from now, by default that of the original request."""
         self._run(self._renew(lease))
 
+    def change(self, keys: str | Iterable[str]) -> None:
+        """Change a held cart to exactly these keys, with a new token. After UnavailableError the cart is as before."""
+        self._run(self._change(keys))
+
     def end(self) -> None:
-        """Leave the queue or release the keys. This succeeds if the reservation is already gone."""
+        """Leave the queue or release the keys. If it is already gone, this succeeds and `ended` says why."""
         self._run(self._end())
 
     @contextmanager
@@ -162,6 +172,11 @@ class Reservation(BaseReservation):
             if os.getpid() == pid:  # a forked child that exits must not release its parent's keys
                 stop.set()
                 self._leave(within)
+        try:
+            self._raise_if_lost_at_release()
+        except LeaseLostError:
+            self.lost.set()
+            raise
 
     def _leave(self, within: float) -> None:
         try:

@@ -11,14 +11,14 @@ import random
 import ssl
 import sys
 import time
-from collections.abc import Generator, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Generator, Sequence
+from dataclasses import dataclass, field
 from typing import Any, TypeAlias, TypeVar
 from urllib.parse import urlencode
 
 import httpx
 
-from ._errors import BusyError, IndeterminateError, InvalidError, TLSError, from_response
+from ._errors import BusyError, IndeterminateError, InvalidError, TicketingError, TLSError, from_response
 
 T = TypeVar("T")
 Outcome: TypeAlias = httpx.Response | httpx.RequestError | None
@@ -50,6 +50,8 @@ class Call:
     path: str
     body: object = None
     expects: Sequence[str] = ()  # the fields that mark a success as Ticketing's; without any, only 204 does
+    to_error: Callable[[httpx.Response], TicketingError] = from_response
+    query: dict[str, str] = field(default_factory=dict)
     serial: str | None = None
     wait: float = 0  # the long poll of the first attempt; retries have none
     within: float = math.inf  # bounds the whole call, including an attempt in flight
@@ -62,6 +64,7 @@ class Call:
     attempts: int = 0
     unanswered: int = 0  # the attempts that may yet take effect
     sent: float = 0  # when the last attempt began
+    ended: str | None = None  # the header Ticketing-Ended of the response
 
 
 class Servers:
@@ -123,7 +126,7 @@ class Servers:
         call.sent = now()
         seconds = max(min(wait + call.slack, cutoff - call.sent), RETRY_PAUSE_SECONDS)
         timeout = httpx.Timeout(seconds, connect=min(seconds, call.slack))
-        query = {"serial": call.serial, "wait": round(wait, 3)}
+        query = {"serial": call.serial, "wait": round(wait, 3), **call.query}
         url = f"{address}{call.path}?{urlencode({name: value for name, value in query.items() if value})}"
         request = httpx.Request(
             call.method,
@@ -143,7 +146,7 @@ class Servers:
         if isinstance(outcome, httpx.RequestError):
             return outcome
         if outcome.is_server_error or outcome.status_code == httpx.codes.REQUEST_TIMEOUT:
-            return from_response(outcome)
+            return call.to_error(outcome)
         return _decode(call, outcome)
 
 
@@ -164,8 +167,9 @@ def _decode(call: Call, response: httpx.Response) -> dict[str, Any] | Exception:
     if succeeded or not response.is_success:  # a success page of a proxy says nothing about the request
         call.unanswered -= 1
     if succeeded:
+        call.ended = response.headers.get("Ticketing-Ended")
         return body or {}
-    error = from_response(response)
+    error = call.to_error(response)
     if call.retries_busy and isinstance(error, BusyError):
         return error
     raise error
