@@ -32,3 +32,7 @@ def test_readme_example_runs_outside_the_checkout(source, program, tmp_path):
     with Node(program) as node:
         output = run(sys.executable, "-c", example.replace("127.0.0.1:5290", node.address), cwd=site)
     assert output == "holding ('seat-12', 'seat-13') with token 1\n"
+
+    unit_test = re.search(r"```python\n(import pytest\n.*?)```", (ROOT / "python/README.md").read_text(), re.DOTALL)[1]
+    (site / "test_shop.py").write_text(unit_test)
+    assert "1 passed" in run(sys.executable, "-m", "pytest", "test_shop.py", cwd=site)

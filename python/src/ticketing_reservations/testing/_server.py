@@ -1,0 +1,139 @@
+"""Serves the fake over loopback HTTP."""
+
+import json
+import math
+import socket
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from http.server import BaseHTTPRequestHandler
+from socketserver import ThreadingTCPServer
+from typing import Self
+from urllib.parse import parse_qsl, unquote, urlsplit
+
+from .._admin import Admin
+from .._request import Duration, seconds
+from .._sync import Client
+from ._routes import Json, Routes
+from ._table import Entry, RefusalError, Table
+
+
+class _Listener(ThreadingTCPServer):
+    request_queue_size = socket.SOMAXCONN
+    daemon_threads = True  # each ends with its one request
+
+    def __init__(self) -> None:
+        super().__init__(("127.0.0.1", 0), _Exchange)
+        self.routes = Routes()
+
+    @contextmanager
+    def turn(self) -> Iterator[Table]:
+        """Lock the table. Afterwards, serve its waiters and wake their long polls."""
+        with self.routes.changed:
+            try:
+                yield self.routes.table
+            finally:
+                self.routes.table.serve()
+                self.routes.changed.notify_all()
+
+
+class _Exchange(BaseHTTPRequestHandler):
+    server: _Listener
+
+    def _serve(self) -> None:
+        url = urlsplit(self.path)
+        path = [unquote(segment) for segment in url.path.split("/")[1:]]
+        content = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        try:
+            with self.server.turn():
+                body = json.loads(content or "{}")
+                status, fields = self.server.routes.execute(self.command, path, dict(parse_qsl(url.query)), body)
+        except RefusalError as refusal:
+            status, fields = refusal.status, refusal.problem
+        except (ValueError, TypeError, KeyError, AttributeError) as error:
+            status, fields = 400, {"code": "invalid", "detail": f"malformed request: {error!r}"}
+        with suppress(ConnectionError):  # the caller has abandoned a long poll
+            self._respond(status, fields, admin=path[:1] == ["semaphores"])
+
+    do_GET = do_PUT = do_POST = do_PATCH = do_DELETE = _serve  # noqa: N815
+
+    def _respond(self, status: int, fields: Json, *, admin: bool) -> None:
+        self.send_response(status)
+        if status == 204:
+            if "ended" in fields:
+                self.send_header("Ticketing-Ended", fields["ended"])
+            self.end_headers()
+            return
+        plain = admin and "detail" in fields
+        content = (fields["detail"] if plain else json.dumps(fields)).encode()
+        self.send_header("Content-Type", "text/plain; charset=utf-8" if plain else "application/json")
+        self.send_header("Content-Length", str(len(content)))
+        self.end_headers()
+        self.wfile.write(content)
+
+    def log_message(self, *_: object, **__: object) -> None:
+        """Keep the test's output clean."""
+
+
+class FakeServer:
+    """Serves reservations and semaphores at `address`, with any token. `client` and `admin` are connected to it.
+
+    Its clock stands still until `advance`. A client's own clock is unaffected, so like a process that was frozen, it
+    learns of an expiry at its next request.
+    """
+
+    def __init__(self) -> None:
+        self._listener = _Listener()
+        self.address = f"127.0.0.1:{self._listener.server_address[1]}"
+        self.client = Client(self.address)
+        self.admin = Admin(self.address, token="")
+        self._thread = threading.Thread(target=self._accept, name="ticketing-fake", daemon=True)  # until close
+        self._thread.start()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """End the long polls, and stop serving."""
+        if self._listener.routes.closed:
+            return
+        self.client.close()
+        self.admin.close()
+        with self._listener.turn():
+            self._listener.routes.closed = True
+        with suppress(OSError):  # the thread may have stopped already
+            socket.create_connection(self._listener.socket.getsockname()).close()
+        self._thread.join()
+        self._listener.server_close()
+
+    def advance(self, duration: Duration) -> None:
+        """Move the clock. Leases, offers and idle times run out, and semaphores open, as they fall due."""
+        if not 0 <= seconds(duration) < math.inf:
+            raise ValueError("the duration must be finite and not negative")
+        with self._listener.turn() as table:
+            table.advance(seconds(duration))
+
+    def expire(self, id_or_key: str) -> None:
+        """Let the lease, offer or idle time of one reservation run out now. Name its ID, or a key that it holds."""
+        with self._listener.turn() as table:
+            table.time_out(_named(table, id_or_key))
+
+    def remove(self, id_or_key: str) -> None:
+        """End one reservation as an operator would."""
+        with self._listener.turn() as table:
+            table.end(_named(table, id_or_key), "removed")
+
+    def _accept(self) -> None:
+        while not self._listener.routes.closed:
+            self._listener.handle_request()
+
+
+def _named(table: Table, id_or_key: str) -> Entry:
+    holders = (entry for entry in table.live.values() if id_or_key in entry.keys)
+    entry = table.live.get(id_or_key) or next(holders, None)
+    if entry is None:
+        raise LookupError(f"no reservation has the ID or holds the key {id_or_key!r}")
+    return entry
