@@ -61,6 +61,15 @@ def test_tokens(kind, connect, autocommit):
     assert execute(kind, SALES) == (5 if autocommit else 4)
 
 
+@on("sqlite")
+def test_keys_are_locked_in_byte_order(kind, connect):
+    connection, statements = connect(), []
+    connection.set_trace_callback(statements.append)
+    fence.SQLITE.guard(connection, holder(1, "c", "a", "b", "B"))
+    locked = [statement.split("'")[1] for statement in statements if statement.startswith("INSERT")]
+    assert bytes.fromhex("".join(locked)) == b"Babc"
+
+
 @on_all
 def test_guard_rejects_autocommit(kind, connect):
     with pytest.raises(InvalidError, match="autocommit"):

@@ -239,6 +239,30 @@ module Fencing
       end
     end
 
+    def test_the_time_limit_ends_after_a_nested_rollback
+      before = idle_limit
+      @seats.transaction do
+        @seats.transaction(requires_new: true) do
+          guard(holder(1))
+          raise ActiveRecord::Rollback
+        end
+      end
+      assert_equal before, idle_limit
+    end
+
+    def test_the_wait_at_the_fence_counts_against_the_lease
+      assert_raises(Fence::Expired) { guard(waiting_holder(before: 50, after: 0)) }
+      @seats.transaction do
+        guard(waiting_holder(before: 50, after: 40))
+        assert_equal 40, idle_limit
+      end
+    end
+
+    def waiting_holder(before:, after:)
+      readings = [before, after]
+      holder(1).tap { |waiting| waiting.define_singleton_method(:remaining) { readings.shift } }
+    end
+
     def test_without_records_an_older_snapshot_is_an_error
       2.times do # the second commit repeats the token
         assert_raises(Fence::OutdatedSnapshot, ActiveRecord::SerializationFailure) do

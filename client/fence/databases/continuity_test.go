@@ -1,10 +1,12 @@
 package databases
 
 import (
-	"context"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"testing"
+
+	"github.com/go-sql-driver/mysql"
 
 	"github.com/ticketing-go/ticketing/client/fence"
 )
@@ -69,16 +71,45 @@ func testSavepoints(t *testing.T, db *sql.DB, d *fence.Dialect) {
 	}
 }
 
-// After a cancel, database/sql rolls back in the background, which races with the fence's restoring of the session.
-func testCanceledWork(t *testing.T, db *sql.DB, d *fence.Dialect) {
-	for range 20 {
-		ctx, cancel := context.WithCancel(background)
-		err := d.Transact(ctx, db, nil, holder(1, "seat-12"), func(tx *sql.Tx) error {
-			defer cancel()
-			return sell(tx)
-		})
-		if taken, _ := sold(db); taken || err == nil {
-			t.Fatalf("sold = %v, error = %v", taken, err)
-		}
+// lateRollback is a MySQL driver whose rollback has not reached the server yet. That happens after a cancel, when database/sql
+// rolls back in the background.
+type lateRollback struct{}
+
+type mysqlConn interface {
+	driver.Conn
+	driver.ExecerContext
+}
+
+type (
+	lateConn struct{ mysqlConn }
+	lateTx   struct{ driver.Tx }
+)
+
+func init() { sql.Register("late rollback", lateRollback{}) }
+
+func (lateRollback) Open(source string) (driver.Conn, error) {
+	conn, err := mysql.MySQLDriver{}.Open(source)
+	if err != nil {
+		return nil, err
+	}
+	return lateConn{conn.(mysqlConn)}, nil
+}
+
+func (c lateConn) Begin() (driver.Tx, error) {
+	tx, err := c.mysqlConn.(driver.ConnBeginTx).BeginTx(background, driver.TxOptions{})
+	return lateTx{tx}, err
+}
+
+func (lateTx) Rollback() error { return nil }
+
+// Restoring the session turns autocommit on, which must not commit work that has failed.
+func testLateRollback(t *testing.T, db *sql.DB, source string) {
+	declined := errors.New("card declined")
+	err := fence.MySQL.Transact(background, open(t, "late rollback", source), nil, holder(1, "seat-12"), func(tx *sql.Tx) error {
+		must(t, sell(tx))
+		return declined
+	})
+	if taken, _ := sold(db); taken || !errors.Is(err, declined) {
+		t.Errorf("sold = %v, error = %v", taken, err)
 	}
 }

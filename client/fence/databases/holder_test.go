@@ -51,7 +51,9 @@ func testHolders(t *testing.T, d database, source string, broker *client.Broker)
 	if d.dialect != fence.SQLite {
 		run("idle limit", source, func(t *testing.T, _ *sql.DB, _ *fence.Dialect) { testIdleLimit(t, d, source, broker) })
 		run("connection settings", source, testConnectionSettings)
-		run("canceled work", source, testCanceledWork)
+	}
+	if d.dialect == fence.MySQL {
+		run("late rollback", source, func(t *testing.T, db *sql.DB, _ *fence.Dialect) { testLateRollback(t, db, source) })
 	}
 	if d.name == "MariaDB" {
 		run("snapshot isolation, earlier snapshot", source+"?innodb_snapshot_isolation=ON", testEarlierSnapshot)
