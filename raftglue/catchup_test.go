@@ -114,8 +114,7 @@ func TestCatchUpSurvivesLateAndLostReplies(t *testing.T) {
 					slot, other := (leader+1)%3, (leader+2)%3
 					w.isolate(slot)
 					w.commitMany(10)
-					w.net.Lose(hostOf(leader))
-					w.truncate(w.led())
+					w.leaveBehind()
 					w.commitMany(3)
 
 					var struck atomic.Bool
@@ -133,6 +132,9 @@ func TestCatchUpSurvivesLateAndLostReplies(t *testing.T) {
 					}))
 					w.net.HealAll()
 					w.within(5*time.Second, "the fault", struck.Load)
+					if index, _ := w.procs[slot].consensus.Load().stores.NewestSnapshot(); index == 0 {
+						t.Fatal("no snapshot was sent")
+					}
 					w.commitMany(3)
 					if fault == "late during compaction" {
 						w.truncate(w.led())
@@ -188,6 +190,13 @@ func (w *world) truncate(p *process) {
 	}
 }
 
+// leaveBehind ensures that an isolated member needs a snapshot: the requests that were on their way to it are lost.
+func (w *world) leaveBehind() {
+	w.truncate(w.led())
+	wait(2 * w.led().peerTimeout())
+	w.net.Lose(hostOf(w.led().slotNow()))
+}
+
 // appendRequestOf builds the leader's request for the entries after prev, up to last.
 func appendRequestOf(t *testing.T, leader *process, prev, last uint64) *raft.AppendEntriesRequest {
 	c, self := leader.consensus.Load(), leader.self()
@@ -218,8 +227,7 @@ func (w *world) depose() int {
 	}
 	w.within(3*time.Second, "a successor", func() bool { return !old.reg.now().Leading && w.leader() != nil })
 	w.commitMany(5)
-	w.net.Lose(hostOf(w.led().slotNow()))
-	w.truncate(w.led())
+	w.leaveBehind()
 	return old.slotNow()
 }
 
