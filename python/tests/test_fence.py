@@ -114,6 +114,20 @@ def test_savepoints(kind, connect):
     assert execute(kind, SALES) == 1
 
 
+@on("sqlite")
+def test_nested_transaction_is_rejected_before_it_commits(kind, connect):
+    connection = connect()
+    with (
+        pytest.raises(InvalidError, match=r"guard\(\)"),
+        fence.SQLITE.transaction(connection, holder(1)),
+        fence.SQLITE.transaction(connection, holder(2, "another seat")),
+    ):
+        run(connection, SELL)
+    with fence.SQLITE.transaction(connection, holder(1)):
+        run(connection, SELL)
+    assert execute(kind, SALES) == 1
+
+
 @in_both_modes
 @pytest.mark.parametrize(
     ("kind", "statement"),

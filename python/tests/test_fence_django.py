@@ -104,3 +104,16 @@ def test_on_commit_runs_after_the_commit_and_without_the_idle_limit(kind, connec
     with pytest.raises(KeyError), DIALECTS[kind].transaction(connection, holder(1)):
         raise KeyError
     assert observe() == (1, limit)
+
+
+def test_idle_limit_is_restored_on_the_connection_that_a_health_check_opens(kind, connection, monkeypatch):
+    query = "SELECT 1" if kind == "sqlite" else idle_limit_query(kind)
+    monkeypatch.setitem(connection.settings_dict, "CONN_HEALTH_CHECKS", True)
+    monkeypatch.setitem(connection.settings_dict, "CONN_MAX_AGE", None)
+    connection.close()
+    limit = run(connection, query)
+    connection.close_if_unusable_or_obsolete()  # as between two requests
+    monkeypatch.setattr(connection, "is_usable", lambda: False)
+    with DIALECTS[kind].transaction(connection, holder(1)):
+        pass
+    assert run(connection, query) == limit

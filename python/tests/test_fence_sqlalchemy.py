@@ -111,6 +111,21 @@ def test_idle_limit_is_restored(kind, source, error):
     assert source.scalar(limit) == before
 
 
+@on("mariadb")
+def test_canceled_cleanup_leaves_neither_a_limit_nor_a_lost_connection(kind, engine, source, monkeypatch):
+    def cancel(connection, statement):
+        if statement:
+            raise asyncio.CancelledError
+
+    monkeypatch.setattr("ticketing_reservations.fence._sqlalchemy.clean_up", cancel)
+    with pytest.raises(asyncio.CancelledError), fence.MYSQL.transaction(source, holder(1)):
+        pass
+    source.close()
+    assert engine.pool.checkedout() == 0
+    with engine.connect() as connection:
+        assert connection.scalar(sa.text("SELECT @@wait_timeout = @@GLOBAL.wait_timeout"))
+
+
 @on_all
 def test_session_rereads_after_the_fence_and_flushes_before_the_commit(kind, session):
     seat = session.get(Seat, 1)

@@ -8,6 +8,8 @@ from typing import Any, Protocol
 from .._errors import InvalidError
 from ._target import ASYNC_DRIVER, Target, clean_up, run
 
+_in_block: set[int] = set()  # the id() of each driver's connection that is inside transaction()
+
 
 class Connection(Protocol):
     """The part of a DB-API connection that the fence uses."""
@@ -48,7 +50,11 @@ class DBAPITarget(Target):
 
     @contextmanager
     def transaction(self, cleanup: str | None) -> Iterator[None]:
+        if id(self._driver) in _in_block:
+            raise InvalidError("transaction() cannot commit inside another transaction(); call guard() there")
         with ExitStack() as stack:
+            _in_block.add(id(self._driver))
+            stack.callback(_in_block.discard, id(self._driver))
             self._suspend_reconnects(stack)
             self._suspend_autocommit(stack)
             stack.callback(clean_up, self._driver, cleanup)

@@ -33,7 +33,6 @@ class DjangoTarget(Target):
     @contextmanager
     def transaction(self, cleanup: str | None) -> Iterator[None]:
         with ExitStack() as restore, ExitStack() as stack:
-            restore.callback(clean_up, self.driver, cleanup)
             if not self._connection.in_atomic_block and not self._connection.get_autocommit():
                 stack.enter_context(self._manual_transaction())
             try:
@@ -42,6 +41,8 @@ class DjangoTarget(Target):
                 raise InvalidError(
                     "transaction() cannot commit inside atomic() or with ATOMIC_REQUESTS; call guard() there"
                 ) from error
+            # Only now is the driver known: Django's health check may have replaced it on the way into atomic().
+            restore.callback(clean_up, self.driver, cleanup)
             # The application's on_commit hooks must not run under the fence's idle limit.
             self._connection.on_commit(restore.close)
             yield

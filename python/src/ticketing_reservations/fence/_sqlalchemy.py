@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
 
-from sqlalchemy import Connection, Pool, event
+from sqlalchemy import Connection, Pool, PoolProxiedConnection, PoolResetState, event
 from sqlalchemy.orm import Session, scoped_session
 from sqlalchemy.orm.session import _sessions
 
@@ -49,10 +49,13 @@ def _wraps(connection: Connection, driver: object) -> bool:
     return getattr(pooled, "driver_connection", None) is driver
 
 
-@event.listens_for(Pool, "checkin")
-def _clean_up(dbapi_connection: Any, pooled: Any) -> None:
-    """A session returns its connection as it commits, so the pool's event is the last chance to restore settings."""
-    if dbapi_connection is not None:
+@event.listens_for(Pool, "reset")
+def _clean_up(dbapi_connection: Any, pooled: Any, state: PoolResetState) -> None:
+    """A session returns its connection as it commits, so the pool's event is the last chance to restore settings.
+
+    The pool discards a connection whose reset is canceled. After a canceled "checkin" it would lose the slot for good.
+    """
+    if not state.terminate_only:
         clean_up(dbapi_connection, pooled.info.pop(_CLEANUP, None))
 
 
@@ -84,7 +87,16 @@ class _ConnectionTarget(Target):
                 self._owner.rollback()
             raise
         finally:
-            _clean_up(pooled.dbapi_connection, pooled)
+            self._clean_up_unless_returned(pooled)
+
+    def _clean_up_unless_returned(self, pooled: PoolProxiedConnection) -> None:
+        if not pooled.is_valid:
+            return
+        try:
+            clean_up(pooled.dbapi_connection, pooled.info.pop(_CLEANUP, None))
+        except BaseException:  # canceled, so the settings are unknown
+            self._connection.invalidate()
+            raise
 
     @contextmanager
     def _commits_rejected(self) -> Iterator[None]:
