@@ -128,8 +128,12 @@ func (r Request) queues() bool {
 func NewID() string { return rand.Text() }
 
 // Create creates a reservation and returns without waiting for the grant. id is 1 to 64 characters of A-Za-z0-9_-. While that ID
-// exists, the same request returns the same reservation, and a different one fails with ErrConflict.
+// exists, the same request returns the same reservation, and a different one fails with ErrConflict. If Hold has left a
+// release of that ID to the background, Create completes it first.
 func (c *Client) Create(ctx context.Context, id string, req Request) (*Reservation, error) {
+	if err := c.releases.finish(ctx, id); err != nil {
+		return nil, err
+	}
 	r := c.Ref(id, "")
 	if _, err := r.create(ctx, req); err != nil {
 		return nil, err

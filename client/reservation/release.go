@@ -32,9 +32,12 @@ func (r *Reservation) release(ctx context.Context) error {
 	r.markReleased()
 	waiting, cancel := outlive(ctx, releaseGrace)
 	defer cancel()
+	if r.Serial() == "" && !r.strayPut { // a later DELETE could end another reservation with the caller's ID
+		return r.delete(waiting)
+	}
 
 	background, stop := context.WithTimeout(context.WithoutCancel(ctx), leased+releaseFor)
-	job := &pendingRelease{stop: stop, settled: make(chan struct{}), done: make(chan struct{})}
+	job := &pendingRelease{reservation: r, stop: stop, settled: make(chan struct{}), done: make(chan struct{})}
 	if !r.client.releases.add(job) {
 		stop()
 		return r.delete(waiting)
@@ -84,9 +87,10 @@ func (r *Reservation) sweep(ctx context.Context) {
 
 // pendingRelease is the handle of a release's goroutine.
 type pendingRelease struct {
-	stop    context.CancelFunc
-	settled chan struct{} // closed when at most the sweep remains
-	done    chan struct{}
+	reservation *Reservation
+	stop        context.CancelFunc
+	settled     chan struct{} // closed when at most the sweep remains
+	done        chan struct{}
 }
 
 // releases is the set of a client's pending releases.
@@ -115,6 +119,28 @@ func (s *releases) remove(job *pendingRelease) {
 	defer s.mu.Unlock()
 	delete(s.pending, job)
 	close(job.done)
+}
+
+// finish completes the pending releases of an ID. Otherwise a PUT could return a reservation that one of them is about to end.
+func (s *releases) finish(ctx context.Context, id string) error {
+	for _, r := range s.withID(id) {
+		if err := r.delete(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *releases) withID(id string) []*Reservation {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var found []*Reservation
+	for job := range s.pending {
+		if job.reservation.id == id {
+			found = append(found, job.reservation)
+		}
+	}
+	return found
 }
 
 // drain gives the pending releases drainTimeout to settle, and then stops them.

@@ -3,6 +3,7 @@ package reservation
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -138,6 +139,41 @@ func TestHoldReturnsSoonAfterItsContextEnds(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestBackgroundReleaseSparesALaterHold(t *testing.T) {
+	for _, serial := range []string{"", "7"} {
+		synctest.Test(t, func(t *testing.T) {
+			var reachable atomic.Bool
+			var live atomic.Int64 // the serial of the server's reservation, or 0
+			live.Store(7)
+			c := scripted(t, func(r *http.Request) (int, string) {
+				switch {
+				case !reachable.Load():
+					return 502, ""
+				case r.Method == "PUT":
+					live.CompareAndSwap(0, 8)
+					return 200, strings.Replace(heldFor9s, `"7"`, fmt.Sprintf(`"%d"`, live.Load()), 1)
+				case r.FormValue("serial") == "":
+					live.Store(0)
+				default:
+					live.CompareAndSwap(7, 0)
+				}
+				return 204, ""
+			})
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			is(t, context.DeadlineExceeded, c.Ref("job", serial).Hold(ctx, nil))
+			synctest.Wait()
+			reachable.Store(true)
+			r, err := c.Create(t.Context(), "job", keys("a"))
+			must(t, err)
+			time.Sleep(5 * time.Second)
+			if fmt.Sprint(live.Load()) != r.Serial() {
+				t.Errorf("serial %q: the reservation was released with %v remaining", serial, r.Remaining())
+			}
+		})
 	}
 }
 

@@ -165,22 +165,23 @@ def test_the_exit_waits_for_a_release_in_the_background(node, client):
     assert client.lookup("a") == {"a": "free"}
 
 
-def test_a_pending_release_spares_a_reservation_that_the_caller_takes_up_again(client, monkeypatch):
+def test_a_release_in_flight_spares_the_next_reservation_with_its_id(client, monkeypatch):
     send = tr._connections.Pool.send
-    refused = threading.Semaphore(0)
+    in_flight, created = threading.Event(), threading.Event()
 
-    def refuse_deletions(pool, request):
-        if request.method != "DELETE":
-            return send(pool, request)
-        refused.release()
-        return httpx.Response(429, headers={"Retry-After": "1"})
+    def delay_the_release(pool, request):
+        if threading.current_thread() is not threading.main_thread():
+            in_flight.set()
+            created.wait(PATIENCE)
+        elif request.method == "DELETE" and not in_flight.is_set():
+            return httpx.ReadError("cut")
+        return send(pool, request)
 
-    with monkeypatch.context() as patch:
-        patch.setattr(tr._connections.Pool, "send", refuse_deletions)
-        with pytest.raises(KeyError), client.create("cart", keys="a").hold():
-            raise KeyError
-        for _ in "foreground", "background":
-            assert refused.acquire(timeout=PATIENCE)
-        cart = client.create("cart", keys="a")
+    monkeypatch.setattr(tr._connections.Pool, "send", delay_the_release)
+    with pytest.raises(KeyError), client.create("cart", keys="a", lease=600).hold():
+        raise KeyError
+    assert in_flight.wait(PATIENCE)
+    cart = client.create("cart", keys="a", lease=600)
+    created.set()
     client.close()
     assert cart.poll().state == "held"

@@ -79,14 +79,15 @@ class ReservationRetriesTest < Minitest::Test
     assert_predicate client(listener.local_address.inspect_sockaddr).find("a"), :held?
   end
 
-  def test_a_pending_release_spares_a_reservation_that_the_caller_takes_up_again
+  def test_a_creation_waits_for_a_release_in_flight_with_its_id
+    gate = Queue.new
     foreign_page = [404, {}]
-    made = client(serve(HELD, foreign_page, foreign_page, HELD, 204))
+    made = client(serve(HELD, foreign_page, [204, nil, gate], HELD))
     made.hold(id: "a", keys: "k") { nil }
     assert_equal ["PUT /a", "DELETE /a?serial=7", "DELETE /a?serial=7"], Array.new(3) { @requests.pop }
-    made.create(id: "a", keys: "k")
-    clock.advance(4)
-    wait_until("end of the clean-up") { !Ticketing::Cleanup.busy.key?(made.instance_variable_get(:@cleanup)) }
-    assert_equal ["PUT /a"], Array.new(@requests.size) { @requests.pop }
+    creation = in_thread { made.create(id: "a", keys: "k") }
+    wait_until("pause") { creation.backtrace_locations.first&.base_label == "sleep" }
+    gate.close
+    assert_predicate creation.value, :held?
   end
 end

@@ -32,8 +32,8 @@ class _Job:
     servers: Servers
     steps: Steps[None]
     awaited_until: float
-    target: object
-    canceled: bool = False
+    id: str | None
+    serial: str | None
     due: float = field(default_factory=now)
 
     def __lt__(self, other: "_Job") -> bool:
@@ -87,7 +87,7 @@ class _Workers:
     def _advance(self, job: _Job) -> None:
         pause = None
         try:
-            pause = None if job.canceled else _run_until_pause(job)
+            pause = _run_until_pause(job)
         except Exception:
             log.exception("cannot end a reservation, so it will expire instead")
         with self._lock:
@@ -119,19 +119,19 @@ def _workers() -> _Workers:
     return _by_process.setdefault(os.getpid(), _Workers())
 
 
-def submit(servers: Servers, steps: Steps[None], *, awaited: bool, target: object = None) -> None:
+def submit(
+    servers: Servers, steps: Steps[None], *, awaited: bool, id: str | None = None, serial: str | None = None
+) -> None:
     """Run an operation in the background. `drain` waits for it if it is `awaited`."""
     try:
-        _workers().add(_Job(servers, steps, math.inf if awaited else 0, target))
+        _workers().add(_Job(servers, steps, math.inf if awaited else 0, id, serial))
     except RuntimeError as error:
         log.warning("cannot end a reservation, so it will expire instead: %s", error)
 
 
-def cancel(target: object) -> None:
-    """Drop the operations that were submitted with this target."""
-    for job in _workers().jobs():
-        if job.target == target:
-            job.canceled = True
+def pending_serials(id: str) -> set[str]:
+    """Return the serials under this ID whose release is not confirmed yet."""
+    return {job.serial for job in _workers().jobs() if job.id == id and job.serial}
 
 
 def _pauses_until_drained(servers: Servers | None) -> Iterator[float]:

@@ -175,8 +175,11 @@ class BaseReservation:
         return self._call("PUT", body=body, within=within)
 
     def _create(self, request: Request) -> Steps[None]:
-        yield from self._update(self._creation(encode(request)))
-        _cleanup.cancel((self.id, self.serial))  # an earlier hold's release must not end what the caller takes up again
+        body = encode(request)
+        # Otherwise the PUT could return a reservation that an earlier hold's release is about to end.
+        for serial in _cleanup.pending_serials(self.id):
+            yield from self._servers.call(Call("DELETE", self._path, serial=serial, retries_busy=True))
+        yield from self._update(self._creation(body))
 
     def _read(self) -> Steps[None]:
         return self._update(self._call("GET"))
@@ -350,6 +353,6 @@ class BaseReservation:
         if self._needs_release and identified:
             until = max(self._expires, now() + sum(self._terms.values()))
             steps = _release.retry(self._servers, self._path, self._serial_to_delete, until)
-            _cleanup.submit(self._servers, steps, awaited=True, target=(self.id, self.serial))
+            _cleanup.submit(self._servers, steps, awaited=True, id=self.id, serial=self.serial)
         if self._may_be_created_late:
             _cleanup.submit(self._servers, _release.sweep(self._servers, self._path), awaited=False)

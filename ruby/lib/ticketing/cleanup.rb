@@ -50,9 +50,14 @@ module Ticketing
       Cleanup.drain_at_exit
     end
 
-    # Drops the jobs for a reservation that the caller has taken up again.
-    def cancel(path)
-      exclusively { @jobs.delete_if { |job, _| job.path == path } }
+    # Waits for the releases of one ID. Otherwise a creation could return a reservation that one of them is about to end.
+    def finish(path, deadline)
+      jobs = exclusively { @jobs.keys.select { |job| job.path == path } }
+      while jobs.any? { |job| @jobs.key?(job) }
+        raise Indeterminate, "an earlier release of #{path} is still not confirmed; retry with the same ID" if Clock.now >= deadline
+
+        sleep NAP_SECONDS
+      end
     end
 
     # Waits for the releases. Those that outlast the deadline go on in the background.
@@ -113,7 +118,7 @@ module Ticketing
     end
 
     def advance(job)
-      pause = job.step.call if @jobs.key?(job)
+      pause = job.step.call
     rescue StandardError => error
       warn("#{job.path} is left to expire: #{error.message}")
     ensure

@@ -46,9 +46,8 @@ module Ticketing
     def create(keys: nil, semaphore: nil, id: nil, lease: nil, queue: nil, idle: nil, claim: nil)
       body = encode(keys: keys, semaphore: semaphore, lease: lease, queue: queue, idle: idle, claim: claim)
       call = Call.new("PUT", path(id || SecureRandom.urlsafe_base64), body: body, expects: Call::RESERVATION)
-      reservation = fetch(call)
-      Trap.escape { @cleanup.cancel(call.path) } if id
-      reservation
+      Trap.escape { @cleanup.finish(call.path, @transport.deadline(call)) } if id
+      fetch(call)
     end
 
     # Reads a Reservation without side effects. Raises ReservationError::NotFound if it has ended, or has another +serial+.

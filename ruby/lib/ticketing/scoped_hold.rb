@@ -59,9 +59,9 @@ module Ticketing
     def create(deadline)
       path = @chosen_path || "/v1/reservations/#{SecureRandom.urlsafe_base64}"
       @creation = creation(path, deadline: [deadline, Clock.now + MIN_CREATION_SECONDS].max)
+      Trap.escape { @cleanup.finish(path, @transport.deadline(@creation)) } if @chosen_path
       fields = @transport.request(@creation)
       @reservation = Reservation.new(@transport, @creation, fields)
-      @cleanup.cancel(path) if @chosen_path
     rescue InvalidInput
       raise if @body == @plain_body
 

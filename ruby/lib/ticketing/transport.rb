@@ -29,7 +29,7 @@ module Ticketing
 
     # Retries the call until a server decides it, and returns the fields of the response.
     def request(call)
-      deadline = [call.deadline, Clock.now + call.wait + @timeout].min
+      deadline = deadline(call)
       failures = []
       begin
         attempt(call, deadline)
@@ -46,6 +46,9 @@ module Ticketing
         raise summarize(failures)
       end
     end
+
+    # When the retries of a call that starts now must end.
+    def deadline(call) = [call.deadline, Clock.now + call.wait + @timeout].min
 
     def close
       @endpoints.each(&:close)
