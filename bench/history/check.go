@@ -63,7 +63,7 @@ type Violation struct {
 
 func (v Violation) String() string { return string(v.Rule) + ": " + v.Detail }
 
-// maxViolations bounds a report: after a fault of the service the rest only repeats it.
+// maxViolations bounds a report's violations of each rule, so that one frequent rule cannot hide the others.
 const maxViolations = 100
 
 // Report is what a check has found.
@@ -79,6 +79,8 @@ type Report struct {
 	Took       time.Duration
 
 	Reservations int // that were seen held
+
+	reported map[Rule]int
 }
 
 // OK says that nothing was found.
@@ -95,9 +97,14 @@ func (r *Report) Has(rule Rule) bool {
 }
 
 func (r *Report) add(rule Rule, format string, args ...any) {
-	if len(r.Violations) < maxViolations {
-		r.Violations = append(r.Violations, Violation{rule, fmt.Sprintf(format, args...)})
+	if r.reported[rule] == maxViolations {
+		return
 	}
+	if r.reported == nil {
+		r.reported = map[Rule]int{}
+	}
+	r.reported[rule]++
+	r.Violations = append(r.Violations, Violation{rule, fmt.Sprintf(format, args...)})
 }
 
 // Check runs every check on a history. h is not changed and may be checked again.
