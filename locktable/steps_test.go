@@ -182,6 +182,26 @@ func TestLeaderChangeVisitsFewGrants(t *testing.T) {
 	}
 }
 
+// Inheriting a grant resets its hold, so it must precede the decision to end it.
+func TestEndInFlightSurvivesInheritance(t *testing.T) {
+	const last = inheritMost
+	s := newStepTable(t)
+	for id := range last + 1 {
+		s.cart(id, fmt.Sprint("seat-", id))
+	}
+	s.lead()
+	g := s.active(fmt.Append(nil, "seat-", last)).holder
+	if s.unarmed.tm.next != g {
+		t.Fatal("the last cart is already inherited")
+	}
+	s.SubmitReservation(s.now, &ReservationRequest{Op: DeleteReservation, ID: fmt.Sprint(last), Done: func(Reservation, error) {}})
+	s.Tick(s.now)
+	if !g.ending {
+		t.Error("the leader forgot that the cart's end is in flight")
+	}
+	s.finishWork()
+}
+
 func TestPermitNamesAreCountedUntilTheirKeysAreFree(t *testing.T) {
 	const owners = listKept + 1
 	s := newStepTable(t)
