@@ -28,6 +28,9 @@ var errReleasePending = fmt.Errorf("%w: the release continues in the background"
 
 // release ends the reservation. It waits for one call, or until shortly after ctx ends, and leaves the rest to the background.
 func (r *Reservation) release(ctx context.Context) error {
+	if r.Serial() == "" && r.Status().State == Ended && !r.strayPut {
+		return nil // the handle found no reservation, so any that has the ID now is another's
+	}
 	leased := max(r.Remaining(), duration(float64(r.terms.Lease)))
 	r.markReleased()
 	waiting, cancel := outlive(ctx, releaseGrace)

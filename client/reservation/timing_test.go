@@ -177,6 +177,16 @@ func TestBackgroundReleaseSparesALaterHold(t *testing.T) {
 	}
 }
 
+func TestHoldThatFindsNothingDeletesNothing(t *testing.T) {
+	c := scripted(t, func(r *http.Request) (int, string) {
+		if r.Method == "DELETE" {
+			t.Error("a DELETE without a serial could end the next reservation with the ID")
+		}
+		return 404, `{"code":"not_found"}`
+	})
+	is(t, ErrNotFound, c.Ref("job", "").Hold(t.Context(), nil))
+}
+
 func TestBackgroundReleasesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := scripted(t, func(*http.Request) (int, string) { return 0, "" })

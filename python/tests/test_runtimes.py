@@ -185,3 +185,18 @@ def test_a_release_in_flight_spares_the_next_reservation_with_its_id(client, mon
     created.set()
     client.close()
     assert cart.poll().state == "held"
+
+
+def test_a_hold_that_finds_nothing_spares_the_next_reservation_with_its_id(client, monkeypatch):
+    send = tr._connections.Pool.send
+
+    def create_after_the_poll(pool, request):
+        response = send(pool, request)
+        if request.url.path.endswith("/wait"):
+            client.create("cart", keys="a", lease=600)
+        return response
+
+    monkeypatch.setattr(tr._connections.Pool, "send", create_after_the_poll)
+    with pytest.raises(tr.NotFoundError), client.ref("cart").hold():
+        pass
+    assert client.lookup("a") == {"a": "held"}

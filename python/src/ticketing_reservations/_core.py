@@ -145,6 +145,8 @@ class BaseReservation:
         try:
             response = yield from self._servers.call(call)
         except NotFoundError:
+            if self.serial is None:  # any reservation that takes the ID from now on is another's
+                self._release_confirmed = True
             self._mark_ended()
             raise
         with _lock:
