@@ -61,6 +61,15 @@ def test_tokens(kind, connect, autocommit):
     assert execute(kind, SALES) == (5 if autocommit else 4)
 
 
+@on("sqlite")
+def test_keys_are_locked_in_byte_order(kind, connect):
+    connection, statements = connect(), []
+    connection.set_trace_callback(statements.append)
+    fence.SQLITE.guard(connection, holder(1, "c", "a", "b", "B"))
+    locked = [statement.split("'")[1] for statement in statements if statement.startswith("INSERT")]
+    assert bytes.fromhex("".join(locked)) == b"Babc"
+
+
 @on_all
 def test_guard_rejects_autocommit(kind, connect):
     with pytest.raises(InvalidError, match="autocommit"):
@@ -102,6 +111,20 @@ def test_savepoints(kind, connect):
         dialect.guard(connection, holder(2, "another seat"))
         for statement in "SAVEPOINT inside", SELL, "ROLLBACK TO inside", SELL:
             run(connection, statement)
+    assert execute(kind, SALES) == 1
+
+
+@on("sqlite")
+def test_nested_transaction_is_rejected_before_it_commits(kind, connect):
+    connection = connect()
+    with (
+        pytest.raises(InvalidError, match=r"guard\(\)"),
+        fence.SQLITE.transaction(connection, holder(1)),
+        fence.SQLITE.transaction(connection, holder(2, "another seat")),
+    ):
+        run(connection, SELL)
+    with fence.SQLITE.transaction(connection, holder(1)):
+        run(connection, SELL)
     assert execute(kind, SALES) == 1
 
 
