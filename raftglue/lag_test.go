@@ -94,6 +94,7 @@ func TestBusyFollowerStaysReady(t *testing.T) {
 		w := newWorld(t, 3)
 		var filters [3]atomic.Pointer[func() bool]
 		w.edit = func(slot int, c *Config) { c.net = replyFilter{c.net, &filters[slot]} }
+		defer wait(time.Second) // a delayed reply outlives its node
 		defer w.stopAll()
 		w.serve()
 		leader := w.led()
