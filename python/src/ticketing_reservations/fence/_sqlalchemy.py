@@ -53,7 +53,7 @@ def _wraps(connection: Connection, driver: object) -> bool:
 def _clean_up(dbapi_connection: Any, pooled: Any, state: PoolResetState) -> None:
     """A session returns its connection as it commits, so the pool's event is the last chance to restore settings.
 
-    The pool discards a connection whose reset is canceled. After a canceled "checkin" it would lose the slot for good.
+    The pool discards a connection whose reset is canceled. After a canceled "checkin" it would never free the slot.
     """
     if not state.terminate_only:
         clean_up(dbapi_connection, pooled.info.pop(_CLEANUP, None))
