@@ -36,7 +36,7 @@ func TestAcceptSurvivesEMFILE(t *testing.T) {
 	var failed acceptFailures
 	r := start(t, func(c *Config, _ *fakeHost) { c.Log = slog.New(slog.NewTextHandler(&failed, nil)) })
 	before := r.dial()
-	socket, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM, 0)
+	socket, err := rawSocket()
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -325,7 +325,7 @@ func burst(t *testing.T, addr string, n int) []int {
 	}
 	var fds []int
 	for range n {
-		fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM, 0)
+		fd, err := rawSocket()
 		if err == nil {
 			err = unix.SetNonblock(fd, true)
 		}

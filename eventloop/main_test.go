@@ -5,6 +5,7 @@ import (
 	"os"
 	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -30,6 +31,17 @@ func TestMain(m *testing.M) {
 const childVariable = "EVENTLOOP_TEST_CHILD"
 
 var children = map[string]func(){}
+
+// rawSocket opens a TCP socket that the children of parallel tests do not inherit: some of them count their descriptors.
+func rawSocket() (int, error) {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	if err == nil {
+		syscall.CloseOnExec(fd)
+	}
+	return fd, err
+}
 
 func leaked() string {
 	tick := time.NewTicker(10 * time.Millisecond)

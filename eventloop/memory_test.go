@@ -31,7 +31,7 @@ func TestIdleMemory(t *testing.T) {
 		}
 		before := heap()
 		for range n { // bare descriptors: the clients cost no memory of the process
-			fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM, 0)
+			fd, err := rawSocket()
 			if err != nil {
 				t.Fatal(err)
 			}
