@@ -9,8 +9,9 @@ import (
 
 // A client that is gone before its grant is written leaves the key to the next, though the server has not read yet that it is gone
 // (PROTOCOL.md sections 2 and 3). The daemon stands still meanwhile, so that there is no race.
+//
+// It is not parallel: a process that another test forks holds every socket open until it executes, which delays a close.
 func TestGrantsThatNobodyCanRead(t *testing.T) {
-	t.Parallel()
 	d := spawn(t)
 	ends := map[string]func(net.Conn) error{
 		"fin": func(c net.Conn) error { return c.(*net.TCPConn).CloseWrite() },
