@@ -48,6 +48,9 @@ type Config struct {
 	MaxConnections int
 	// ReadBufferBytes is the most that is read from one connection at a time; 0: 64 KiB.
 	ReadBufferBytes int
+	// BusyPoll lets a loop poll briefly for the next request of a lone, fast client instead of sleeping. It has no effect on one
+	// core, or outside Linux.
+	BusyPoll bool
 	// Clients are those who may connect; none: an open server. See SetClients.
 	Clients []Client
 	// TLS is nil for plain TCP. Certificates are swapped through its GetCertificate or GetConfigForClient. Set
@@ -105,6 +108,7 @@ func Start(cfg Config) (*Engine, error) {
 		return nil, ErrConfig
 	}
 	cfg.Loops = PlannedLoops(cfg.Loops)
+	cfg.BusyPoll = cfg.BusyPoll && cores > 1
 	if cfg.ReadBufferBytes == 0 {
 		cfg.ReadBufferBytes = readBufferBytes
 	}

@@ -17,10 +17,15 @@ func setUserTimeout(fd int) {
 
 // endedByPeer says whether the peer has ended its stream, whatever came before that and is not read yet. It costs a system call, one that
 // never sleeps, so that the scheduler need not know of it.
-func endedByPeer(fd int) bool {
-	end := unix.PollFd{Fd: int32(fd), Events: unix.POLLRDHUP}
+func endedByPeer(fd int) bool { return pollNow(fd, unix.POLLRDHUP) }
+
+// readable reports whether a read would return at once.
+func readable(fd int) bool { return pollNow(fd, unix.POLLIN) }
+
+func pollNow(fd int, events int16) bool {
+	poll := unix.PollFd{Fd: int32(fd), Events: events}
 	var now unix.Timespec
-	n, _, _ := unix.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&end)), 1, uintptr(unsafe.Pointer(&now)), 0, 0, 0)
+	n, _, _ := unix.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&poll)), 1, uintptr(unsafe.Pointer(&now)), 0, 0, 0)
 	return n == 1
 }
 

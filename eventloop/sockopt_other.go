@@ -13,6 +13,9 @@ func setUserTimeout(int) {}
 // endedByPeer is not known here before the end is read.
 func endedByPeer(int) bool { return false }
 
+// readable always reports true, which turns busy polling off: it is measured on Linux only.
+func readable(int) bool { return true }
+
 // openFiles counts the descriptors of this process.
 func openFiles() int {
 	e, err := os.ReadDir("/dev/fd")

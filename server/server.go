@@ -249,7 +249,7 @@ func (s *Server) limits() locktable.Limits {
 func (s *Server) listen(loops int) error {
 	cfg := eventloop.Config{
 		Loops: loops, MaxConnections: s.settings.MaxConnections, Clients: clientsOf(s.settings.Clients),
-		Identity: s.identity, Hello: s.hello, Mistaken: s.mistaken, Log: s.log, Host: s.host,
+		Identity: s.identity, Hello: s.hello, Mistaken: s.mistaken, Log: s.log, Host: s.host, BusyPoll: s.settings.BusyPoll,
 	}
 	for _, l := range s.settings.Listeners() {
 		wire := wires[l.Wire]

@@ -91,6 +91,7 @@ type Settings struct {
 	StuckAfter     time.Duration // how long a key that is waited for may be held before the dashboard calls it stuck
 	Extensions     bool          // on wire 1, beyond PROTOCOL.md
 	EventLoops     int           // 0: chosen from the number of cores, two at most
+	BusyPoll       bool          // see eventloop.Config
 	LogLevel       slog.Level
 	LogJSON        bool
 

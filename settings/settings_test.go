@@ -47,7 +47,7 @@ func TestDefaults(t *testing.T) {
 		{"FirstToken", s.FirstToken, uint64(1)}, {"GraceSet", s.GraceSet, false}, {"Election", s.Election, 200 * time.Millisecond},
 		{"NodeName", s.NodeName, host}, {"Clustered", s.Clustered(), false}, {"Slot", s.Slot, -1},
 		{"PeerBind", s.PeerBind, ""}, {"FormAuto", s.FormAuto, false}, {"LogLevel", s.LogLevel, slog.LevelInfo},
-		{"LogJSON", s.LogJSON, false}, {"TLSMinVersion", s.TLSMinVersion, uint16(0x0304)}, {"EventLoops", s.EventLoops, 0},
+		{"LogJSON", s.LogJSON, false}, {"TLSMinVersion", s.TLSMinVersion, uint16(0x0304)}, {"EventLoops", s.EventLoops, 0}, {"BusyPoll", s.BusyPoll, true},
 		{"AllowOpen", s.AllowOpen, false}, {"Clients", len(s.Clients), 0},
 	} {
 		if c.got != c.want {

@@ -188,6 +188,11 @@ var table = []row{
 		}},
 	{name: "EVENT_LOOPS", start: "0", allowed: span(0, maxEventLoops), help: "number of event loops; 0 selects one on up to two cores, otherwise two; a single loop processes all requests in arrival order",
 		set: number(0, maxEventLoops, func(s *Settings, n int) { s.EventLoops = n })},
+	{name: "BUSY_POLL", start: "on", allowed: "on or off", help: "poll briefly instead of sleeping while a lone client sends requests back to back, which lowers its latency and can occupy a core",
+		set: func(s *Settings, v string) (err error) {
+			s.BusyPoll, err = input.Bool(v)
+			return err
+		}},
 	{name: "LOG_LEVEL", start: "info", allowed: "debug, info, warn or error", help: "minimum log level", set: setLogLevel},
 	{name: "LOG_FORMAT", start: "text", allowed: "text or json", help: "log output format",
 		set: func(s *Settings, v string) (err error) {
