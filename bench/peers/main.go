@@ -84,6 +84,7 @@ func main() {
 	figures := flag.String("figures", "", "only figures whose name contains this `WORD`: pairs, handoffs")
 	libraries := flag.Bool("clients", false, "compare clients for Go, with many callers on each")
 	overHTTP := flag.Bool("http", false, "compare creating reservations with etcd's HTTP put")
+	old := flag.String("old", "", "compare with the ticketingd `BIN` of an earlier release")
 	write := flag.String("write", "", "put the table into its place in `FILE`, instead of printing it")
 	picture := flag.String("picture", "", "draw the main figures to `FILE`, as SVG")
 	flag.Parse()
@@ -100,6 +101,9 @@ func main() {
 	}
 	if *overHTTP {
 		peers, columns, place = creators(*server, *programs), creations(), placeOfHTTP
+	}
+	if *old != "" {
+		peers, columns, place = releases(*server, *old), append(columns, fewClients()), placeOfEarlier
 	}
 	t, err := compare(ctx, peers, columns, *only, *runs, *length)
 	if err == nil && *picture != "" {

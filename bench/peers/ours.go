@@ -91,14 +91,14 @@ func (o *ours) target() load.Target {
 
 func (o *ours) pairs(conns, depth int, d time.Duration) (load.Result, error) {
 	if o.library {
-		return o.share(conns*depth, d)
+		return o.share(conns*depth, ownKey, d)
 	}
 	return run(load.OwnKeys(conns, depth, keyBytes, d/5, d), o.target())
 }
 
 func (o *ours) handOvers(waiters int, d time.Duration) (load.Result, error) {
 	if o.library {
-		return load.Result{}, errNot
+		return o.share(waiters, func(int) string { return ownKey(0) }, d)
 	}
 	return run(hotKey(waiters, d), o.target())
 }
@@ -109,9 +109,9 @@ func hotKey(waiters int, d time.Duration) load.HotKeys {
 }
 
 // share has so many callers use one broker.
-func (o *ours) share(callers int, d time.Duration) (load.Result, error) {
+func (o *ours) share(callers int, key func(caller int) string, d time.Duration) (load.Result, error) {
 	return loop(callers, o.cpu(), d, func(ctx context.Context, caller int) (int, error) {
-		ticket, err := o.broker.Acquire(context.Background(), ownKey(caller), client.Lease(10*time.Second), client.Work(time.Second))
+		ticket, err := o.broker.Acquire(context.Background(), key(caller), client.Lease(10*time.Second), client.Work(time.Second))
 		if err != nil {
 			return 0, err
 		}
