@@ -12,26 +12,20 @@ type step struct {
 	replies int
 }
 
-// polled plays 10,000 reads, and returns the share that was followed by a poll and the share of the time that missed polls took.
-func polled(next func(i int) step) (polls, wasted float64) {
+// polled plays 10,000 reads, and returns the share that was followed by a poll.
+func polled(next func(i int) step) float64 {
 	const reads = 10_000
 	var k lockstep
 	var now time.Duration
+	polls := 0
 	for i := range reads {
 		s := next(i)
 		now += s.gap
-		if !k.observe(s.session, s.replies, now, now) {
-			continue
+		if k.observe(s.session, s.replies, now, now) {
+			polls++
 		}
-		polls++
-		if next(i+1).gap <= busyPollWindow {
-			k.hit()
-			continue
-		}
-		k.missed(now + busyPollWindow)
-		wasted += float64(busyPollWindow)
 	}
-	return polls / reads, wasted / float64(now)
+	return float64(polls) / reads
 }
 
 func TestOnlyALoneClientInLockstepIsPolled(t *testing.T) {
@@ -44,20 +38,41 @@ func TestOnlyALoneClientInLockstepIsPolled(t *testing.T) {
 		"replies that await a commit": func(int) step { return step{1, quick, 0} },
 		"acquires that await one":     func(i int) step { return step{1, quick, i % 2} },
 	} {
-		if polls, _ := polled(next); polls != 0 {
+		if polls := polled(next); polls != 0 {
 			t.Errorf("%s: polled after %.3f of the reads, want never", name, polls)
 		}
 	}
 	withGathering := func(i int) step { return step{1, quick, min(i%gatherPause, 1)} }
-	if polls, _ := polled(withGathering); polls < 0.97 {
+	if polls := polled(withGathering); polls < 0.97 {
 		t.Errorf("a lone client was polled after %.3f of its reads, want nearly all", polls)
 	}
 }
 
+// On a busy machine, a poll that yields loses the core for a whole time slice.
 func TestMissedPollsCostLittle(t *testing.T) {
-	justTooSlow := func(int) step { return step{1, busyPollWindow + 10*time.Microsecond, 1} }
-	if polls, wasted := polled(justTooSlow); polls == 0 || wasted > 0.002 {
-		t.Errorf("polled after %.4f of the reads for %.4f of the time, want some polls and at most 0.002", polls, wasted)
+	const timeSlice = 3 * time.Millisecond
+	for name, c := range map[string]struct {
+		missEvery int
+		most      float64
+	}{"every poll misses": {1, 0.005}, "every other poll misses": {2, 0.05}} {
+		var k lockstep
+		var now, lost time.Duration
+		for polls := 0; now < time.Minute; now += busyPollWindow / 2 {
+			if !k.observe(1, 1, now, now) {
+				continue
+			}
+			polls++
+			if polls%c.missEvery != 0 {
+				k.hit()
+				continue
+			}
+			now += timeSlice
+			lost += timeSlice
+			k.missed(now)
+		}
+		if share := float64(lost) / float64(now); share == 0 || share > c.most {
+			t.Errorf("%s: %.4f of the time was lost, want some and at most %v", name, share, c.most)
+		}
 	}
 }
 

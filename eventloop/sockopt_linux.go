@@ -22,6 +22,9 @@ func endedByPeer(fd int) bool { return pollNow(fd, unix.POLLRDHUP) }
 // readable reports whether a read would return at once.
 func readable(fd int) bool { return pollNow(fd, unix.POLLIN) }
 
+// yieldCore lets any other runnable thread have this core first.
+func yieldCore() { _, _, _ = unix.RawSyscall(unix.SYS_SCHED_YIELD, 0, 0, 0) }
+
 func pollNow(fd int, events int16) bool {
 	poll := unix.PollFd{Fd: int32(fd), Events: events}
 	var now unix.Timespec

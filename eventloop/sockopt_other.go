@@ -16,6 +16,8 @@ func endedByPeer(int) bool { return false }
 // readable always reports true, which turns busy polling off: it is measured on Linux only.
 func readable(int) bool { return true }
 
+func yieldCore() {}
+
 // openFiles counts the descriptors of this process.
 func openFiles() int {
 	e, err := os.ReadDir("/dev/fd")
