@@ -13,9 +13,11 @@ func rankOfSerial(serial uint64) rank { return rank{place: serial} }
 func (t *Table) eligible(name []byte, k *key, at rank) bool {
 	taken := k != nil && !k.free()
 	waiterAhead := k != nil && k.head != nil && k.head.rank().less(at)
-	reservationAhead := t.engine.ahead(name, at)
 	aboutToReturn := t.returns.holdsBack(at)
-	return !t.grace && !taken && !waiterAhead && !reservationAhead && !aboutToReturn
+	if t.grace || taken || waiterAhead || aboutToReturn {
+		return false
+	}
+	return !t.engine.ahead(name, at) // last, because it alone hashes the name
 }
 
 // grantable reports whether w is eligible for all its keys.

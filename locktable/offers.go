@@ -13,6 +13,7 @@ type semaphoreEpoch struct {
 	purgeAt    cursor          // where the purge goes on
 	granting   int             // grants in flight
 	unproposed int             // of those, the ones still in the batch
+	releasing  int             // releases in flight; a grant behind them may take their permits
 	lastGrant  time.Duration   // when the latest was proposed
 	late       time.Duration   // how long after it was due
 	listed     bool            // in salesEpoch.semaphores
@@ -213,7 +214,7 @@ func (e *engine) offer(now time.Duration, r *reservation) {
 	switch {
 	case e.abandoned(now, r) || forgotten:
 		e.proposeOwn(dropEntry, &saleEntry{target: r, ending: EndedIdle})
-	case e.epoch.isParked(r) && e.epoch.format >= FormatBuyers:
+	case e.epoch.claimsAtOnce(r):
 		lease := min(r.lease.duration(), maxLease)
 		e.proposeOwn(handoverEntry, &saleEntry{target: r, lease: toMillis(lease)})
 	case e.overdue(now, r) || passedEarly:
@@ -223,6 +224,12 @@ func (e *engine) offer(now time.Duration, r *reservation) {
 		lease := min(untilRequest+r.claim.duration(), maxLease)
 		e.proposeOwn(offerEntry, &saleEntry{target: r, lease: toMillis(lease)})
 	}
+}
+
+// claimsAtOnce reports whether a request is at hand that would claim an offer to r, so that r can be granted in one entry.
+func (s *salesEpoch) claimsAtOnce(r *reservation) bool {
+	justCreated := r.serial > s.answeredUpTo
+	return s.format >= FormatBuyers && (justCreated || s.isParked(r))
 }
 
 // openIfDue proposes the opening of sem if its time has come, and otherwise sets a timer for it.
@@ -249,5 +256,5 @@ func (e *engine) untilOpening(now time.Duration, sem *semaphore, limit time.Dura
 func (e *engine) mayGrantPermit(now time.Duration, sem *semaphore) bool {
 	tableGrants := !e.table.grace && !e.table.spent(0)
 	changing := e.epoch.changing[sem.name]
-	return tableGrants && !changing && sem.hasRoom(sem.granting) && sem.rateAllows(now)
+	return tableGrants && !changing && sem.hasRoom(sem.granting-sem.releasing) && sem.rateAllows(now)
 }

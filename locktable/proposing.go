@@ -174,6 +174,7 @@ type flight struct {
 	items    []item        // one an entry
 	waiters  []*waiter     // one an ask
 	requests []saleRequest // decided again when it is resolved
+	permits  []permitRelease
 	expiries int
 }
 

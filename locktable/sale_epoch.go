@@ -34,7 +34,9 @@ func (p *progress) tracked() *progress { return p }
 // salesEpoch is the leader-only state of reservations and semaphores. A leader that uses neither has none.
 type salesEpoch struct {
 	format       uint8         // whose rules apply to decisions
+	formatUsed   uint8         // the newest that an entry has needed; format never falls below it
 	trackedSince time.Duration // when this leader began to track the presence of waiters
+	answeredUpTo uint64        // the put that created a higher serial is still in undecided
 
 	undecided []saleRequest
 	parked    []*ReservationRequest
@@ -76,6 +78,7 @@ func (e *engine) beginEpoch() {
 	e.epoch = &salesEpoch{
 		format:       e.writableFormat(),
 		trackedSince: e.table.born,
+		answeredUpTo: e.sales.lastSerial,
 		polls:        map[*reservation][]*ReservationRequest{},
 		creating:     map[reservationID]bool{},
 		keyPlans:     map[string]keyPlan{},
@@ -120,12 +123,13 @@ func (e *engine) serveSales(now time.Duration) {
 	}
 	clear(requests)
 	e.epoch.undecided = requests[:0]
+	e.epoch.answeredUpTo = e.sales.lastSerial
 }
 
 // followFormat adopts the rules of the newest writable format. The requests before FormatBuyers say too little about presence, so
 // its start counts like a new leader.
 func (e *engine) followFormat(now time.Duration) {
-	format := e.writableFormat()
+	format := max(e.writableFormat(), e.epoch.formatUsed)
 	if format >= FormatBuyers && e.epoch.format < FormatBuyers {
 		e.epoch.trackedSince = now
 	}

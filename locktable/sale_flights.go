@@ -17,6 +17,7 @@ func (e *engine) propose(kind EntryKind, entry *saleEntry) {
 	if kind == semaphoreEntry && entry.op != PurgeSemaphore { // no reason yet to end rollback
 		entry.format = FormatReservations
 	}
+	e.epoch.formatUsed = max(e.epoch.formatUsed, entry.format)
 	f := e.table.nextFlight()
 	f.record.Entries = append(f.record.Entries, Entry{Kind: kind, Rest: &Rest{sale: entry}})
 	f.items = append(f.items, item{})
@@ -38,11 +39,32 @@ func (e *engine) proposeFor(q saleRequest, kind EntryKind, entry *saleEntry) {
 	e.await(q)
 }
 
-// endToken proposes the end of the token of r.
+// permitRelease is the end of a permit's token, in flight.
+type permitRelease struct {
+	sem *semaphore
+	own bool // no request asked for it
+}
+
+// endToken proposes the end of the token of r. The next waiter can be granted in the same record.
 func (e *engine) endToken(r *reservation, why EndReason, rest *Rest) {
 	e.table.inherit(r.grant)
 	e.table.end(r.grant, why, rest)
+	if sem := e.sales.byNumber[r.semaphore]; sem != nil && e.epoch.format >= FormatBuyers {
+		release := permitRelease{sem: sem, own: sem.purge.covers(r)}
+		f := e.table.batch[len(e.table.batch)-1]
+		f.permits = append(f.permits, release)
+		e.planRelease(release, 1)
+	}
 	e.table.grantNext()
+}
+
+// planRelease is plan for the end of a permit's token.
+func (e *engine) planRelease(release permitRelease, n int) {
+	release.sem.releasing += n
+	if release.own {
+		e.epoch.ownEntries += n
+	}
+	e.epoch.review(release.sem)
 }
 
 // saleEntries yields the entries of reservations and semaphores in f, with their indices.
@@ -63,6 +85,7 @@ func (e *engine) salesProposed(now time.Duration, f *flight) {
 	for i := range f.items {
 		if g := f.items[i].grant; g != nil && g.reserved {
 			f.record.Version = max(f.record.Version, e.epoch.format)
+			e.epoch.formatUsed = max(e.epoch.formatUsed, e.epoch.format)
 		}
 	}
 	for _, entry := range f.saleEntries {
@@ -190,11 +213,14 @@ func (e *engine) settleSales(now time.Duration, f *flight, committed bool) {
 			}
 		}
 	}
+	for _, release := range f.permits {
+		e.planRelease(release, -1)
+	}
 	for _, q := range f.requests {
 		q.tracked().confirmed = q.tracked().confirmed || committed
 	}
 	e.epoch.undecided = append(e.epoch.undecided, f.requests...)
-	f.requests = nil
+	f.permits, f.requests = nil, nil
 }
 
 // settleReservation follows up on an entry that was done to a new or waiting reservation.

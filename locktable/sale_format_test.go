@@ -183,3 +183,21 @@ func TestSnapshotStreamsReportFailures(t *testing.T) {
 		t.Errorf("a reader that fails after the last byte: got %v", err)
 	}
 }
+
+// A record of format 3 behind the first of format 4 would end reservations without a cause.
+func TestFormat4IsNotWithdrawnOnceProposed(t *testing.T) {
+	s := newSaleTable(roomy)
+	s.SetVersion(locktable.FormatReservations)
+	s.play("alice puts seat", "bob puts seat queue")
+	s.SetVersion(locktable.FormatBuyers)
+	s.send("alice renews")
+	first := locktable.AppendRecord(nil, s.Propose(s.now))
+	s.SetVersion(locktable.FormatReservations)
+	deletion := s.send("bob deletes")
+	second := locktable.AppendRecord(nil, s.Propose(s.now))
+	commit(t, s.Table, first)
+	commit(t, s.Table, second)
+	if deletion.Ended != locktable.EndedReleased {
+		t.Errorf("in a record of format %d, bob ended as %q", second[0], deletion.Ended)
+	}
+}

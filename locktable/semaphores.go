@@ -94,7 +94,7 @@ func (r Rate) valid() bool {
 	return knownPeriod && r.Grants >= 1 && r.Grants <= MaxSemaphoreRate
 }
 
-// hasRoom reports whether s is open, not being purged, and below its capacity, with that many grants in flight.
+// hasRoom reports whether s is open, not being purged, and below its capacity, once that many more permits are taken.
 func (s *semaphore) hasRoom(inFlight int) bool {
 	if planting && planted(capacityPlusOne, faultEvery-1) {
 		inFlight--

@@ -262,6 +262,23 @@ func TestPurgeTakesStepsAndSurvivesFailover(t *testing.T) {
 	}
 }
 
+func TestPurgeOfHoldersLeavesRoomInTheLog(t *testing.T) {
+	const inside = 3 * ownEntriesInFlight
+	s := newStepTable(t)
+	s.set("door", inside, 0)
+	s.crowd(inside, "door")
+	s.submit(&SemaphoreRequest{Op: PurgeSemaphore, Name: "door", Holders: true})
+	s.Commit(s.now, s.Propose(s.now))
+	if records := s.backlog(); records > 17 {
+		t.Errorf("a request would wait behind %d records", records)
+	}
+	s.drain()
+	s.finishWork()
+	if held := s.ReservationCounts().Held; held != 0 {
+		t.Errorf("%d holders are left", held)
+	}
+}
+
 func TestEndingsAreBoundedAndKeepTheLatest(t *testing.T) {
 	const ids, total = 300_000, 2 * endingsKept
 	var m endings
