@@ -32,6 +32,7 @@ var permitted = map[string][]string{
 	"penalty":            {},
 	"internal/input":     {},
 	"internal/connlimit": {},
+	"internal/crowd":     {},
 	"internal/httpapi":   {"bench", "internal/connlimit", "internal/keylimit", "locktable", "penalty", "github.com/danielgtaylor/huma/v2", "golang.org/x/sys/unix"}, // bench in tests alone
 	"eventloop": {
 		"codec", "penalty", "github.com/panjf2000/gnet/v2", "github.com/valyala/bytebufferpool", "golang.org/x/sys/unix",
