@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"log"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"syscall"
@@ -47,6 +48,7 @@ type Config struct {
 	StuckAfter time.Duration // how long a key that is waited for may be held before the dashboard calls it stuck; 0: it never does
 
 	Semaphores   Semaphores                  // nil: no semaphore routes
+	Reservations Reservations                // nil: no reservation routes
 	MemberRoutes map[string]http.HandlerFunc // further routes that the leader serves to other members, by pattern
 }
 
@@ -162,6 +164,7 @@ type pages struct {
 	ended    context.Context // done when the server stops
 
 	semaphores   Semaphores
+	reservations Reservations
 	memberRoutes map[string]http.HandlerFunc
 
 	streams, requests chan struct{} // a place for each that is under way
@@ -171,7 +174,7 @@ func newPages(ended context.Context, source Source, cfg Config) *pages {
 	p := &pages{
 		source: source, log: cfg.Log, auditDir: cfg.AuditDir, surveys: surveys{source: source}, watch: newWatch(source), ended: ended,
 		streams: make(chan struct{}, maxStreams), requests: make(chan struct{}, maxRequests),
-		semaphores: cfg.Semaphores, memberRoutes: cfg.MemberRoutes,
+		semaphores: cfg.Semaphores, reservations: cfg.Reservations, memberRoutes: cfg.MemberRoutes,
 	}
 	p.leader = newLeaderProxy(source, debugLog(cfg.Log))
 	p.feed = dashboard.NewFeed(source.Numbers().Node, cfg.StuckAfter, liveSource{source, p.leader})
@@ -193,7 +196,7 @@ func (p *pages) forOperators(access *access) http.Handler {
 	mux.Handle("GET /holds", p.short(http.HandlerFunc(p.holds)))
 	mux.Handle("GET /audit", p.stream(http.HandlerFunc(p.audit)))
 	mux.Handle("GET /watch", p.stream(p.atLeader(p.watchKeys)))
-	for pattern, h := range p.semaphoreRoutes() {
+	for pattern, h := range p.saleRoutes() {
 		mux.Handle(pattern, p.short(p.atLeader(h)))
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -220,20 +223,28 @@ func (p *pages) forMembers() http.Handler {
 	mux.HandleFunc("GET /status", p.status)
 	mux.Handle("GET /watch", p.stream(http.HandlerFunc(p.watchKeys)))
 	mux.HandleFunc("GET "+newsPath, p.news)
-	for pattern, h := range p.semaphoreRoutes() {
+	for pattern, h := range p.saleRoutes() {
 		mux.Handle(pattern, h)
 	}
 	for pattern, h := range p.memberRoutes {
 		mux.Handle(pattern, h)
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set(semaphoresHeader, "1")
+		w.Header().Set(semaphoresHeader, saleRoutesVersion)
 		if !p.source.Leads() {
 			http.Error(w, "this member is not the leader; retry", http.StatusServiceUnavailable)
 			return
 		}
 		mux.ServeHTTP(w, r)
 	})
+}
+
+// saleRoutes returns the handlers for semaphores and reservations, which run on the leader, by pattern.
+func (p *pages) saleRoutes() map[string]http.HandlerFunc {
+	routes := map[string]http.HandlerFunc{}
+	maps.Copy(routes, p.semaphoreRoutes())
+	maps.Copy(routes, p.reservationRoutes())
+	return routes
 }
 
 // short bounds how many requests are answered at a time, and for how long: a leader that stands still answers none.

@@ -58,6 +58,10 @@ func newLeaderProxy(source Source, failures *log.Logger) *leaderProxy {
 					http.Error(w, fmt.Sprintf("the body exceeds %d bytes", maxBodyBytes), http.StatusRequestEntityTooLarge)
 					return
 				}
+				if errors.Is(err, errOldLeader) {
+					http.Error(w, err.Error(), http.StatusServiceUnavailable)
+					return
+				}
 				if !errors.As(err, new(errNotAsked)) && r.Method != http.MethodGet && r.Method != http.MethodHead {
 					http.Error(w, "no response from the leader; outcome unknown: check the key or semaphore before retrying: "+err.Error(), statusUnsure)
 					return
@@ -68,15 +72,30 @@ func newLeaderProxy(source Source, failures *log.Logger) *leaderProxy {
 	}
 }
 
-// semaphoresHeader marks the responses of a leader that has the semaphore routes.
-const semaphoresHeader = "Ticketing-Semaphores"
+// A leader names the version of its sale routes in semaphoresHeader. Version 1 has semaphores; 2 adds purge and reservations.
+const (
+	semaphoresHeader  = "Ticketing-Semaphores"
+	saleRoutesVersion = "2"
+)
 
-// rejectOldLeader keeps the 404 of a release without semaphores from being mistaken for a missing semaphore.
+var errOldLeader = errors.New("the leader runs an older release without this route; finish the upgrade and retry")
+
+// rejectOldLeader keeps the 404 of a release that lacks a route from being mistaken for a missing semaphore or reservation.
 func rejectOldLeader(r *http.Response) error {
-	supported := r.Header.Get(semaphoresHeader) != ""
+	version := r.Header.Get(semaphoresHeader)
 	r.Header.Del(semaphoresHeader)
-	if !supported && r.StatusCode == http.StatusNotFound && strings.HasPrefix(r.Request.URL.Path, "/semaphores") {
+	if r.StatusCode != http.StatusNotFound {
+		return nil
+	}
+	path := r.Request.URL.EscapedPath()
+	aboutSemaphores := strings.HasPrefix(path, "/semaphores")
+	purges := aboutSemaphores && r.Request.Method == http.MethodPost && strings.HasSuffix(path, "/purge")
+	needsVersion2 := purges || strings.HasPrefix(path, "/reservations")
+	switch {
+	case version == "" && aboutSemaphores:
 		return errNotAsked{locktable.ErrUpgrading}
+	case needsVersion2 && (version == "" || version == "1"):
+		return errOldLeader
 	}
 	return nil
 }

@@ -34,9 +34,22 @@ func readSemaphoreRequest(body io.Reader, q *locktable.SemaphoreRequest) error {
 			return errors.New("reason must not contain control characters")
 		}
 		return err
+	case locktable.PurgeSemaphore:
+		return readSemaphorePurge(body, q)
 	default:
 		return decodeOptional(body, &struct{}{})
 	}
+}
+
+// readSemaphorePurge appends the operator's reason to q.Note.
+func readSemaphorePurge(body io.Reader, q *locktable.SemaphoreRequest) error {
+	var given answer.SemaphorePurge
+	if err := decodeOptional(body, &given); err != nil {
+		return err
+	}
+	why, err := cleanWhy(given.Why)
+	q.Holders, q.Note = given.Holders, withReason(q.Note, why)
+	return err
 }
 
 // typedValue is a JSON string, or the text of another JSON value, so that 1000 and "1,000" are parsed alike.

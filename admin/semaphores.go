@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -39,6 +38,7 @@ func (p *pages) semaphoreRoutes() map[string]http.HandlerFunc {
 		"POST /semaphores/{name}/pause":  p.changeSemaphore(locktable.PauseSemaphore),
 		"POST /semaphores/{name}/resume": p.changeSemaphore(locktable.ResumeSemaphore),
 		"POST /semaphores/{name}/close":  p.changeSemaphore(locktable.CloseSemaphore),
+		"POST /semaphores/{name}/purge":  p.changeSemaphore(locktable.PurgeSemaphore),
 	}
 }
 
@@ -70,12 +70,13 @@ func (p *pages) showSemaphore(w http.ResponseWriter, r *http.Request) {
 
 func (p *pages) changeSemaphore(op locktable.SemaphoreOp) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		by, _, _ := net.SplitHostPort(operatorOf(r))
+		by := operatorHost(r)
 		q := locktable.SemaphoreRequest{Op: op, Name: semaphoreName(r), Note: by}
 		if err := cmp.Or(readSemaphoreRequest(r.Body, &q), p.checkNewName(&q)); err != nil {
 			semaphoreError(w, q.Name, fmt.Errorf("%w: %w", locktable.ErrInvalid, err))
 			return
 		}
+		before, _ := p.semaphores.Get(q.Name)
 		v, err := p.semaphores.Change(r.Context(), q)
 		if err != nil {
 			semaphoreError(w, q.Name, err)
@@ -87,8 +88,18 @@ func (p *pages) changeSemaphore(op locktable.SemaphoreOp) http.HandlerFunc {
 			w.WriteHeader(http.StatusNoContent)
 			return
 		}
-		writeJSON(w, semaphoreOf(&v))
+		changed := semaphoreOf(&v)
+		if stopsRunningSale(&before, &v, time.Now()) {
+			changed.Warning = `this sale was running, and now admits nobody until the new opening; to undo that, open it "now"`
+		}
+		writeJSON(w, changed)
 	}
+}
+
+// stopsRunningSale reports whether a change has moved the opening of a semaphore that was open, and has been used, into the future.
+func stopsRunningSale(before, after *locktable.SemaphoreView, now time.Time) bool {
+	used := before.Granted > 0 || before.Waiting > 0
+	return used && !before.OpenAt.After(now) && after.OpenAt.After(now)
 }
 
 // checkNewName rejects a carriage return in the name of a new semaphore. Earlier releases accepted it.
@@ -114,7 +125,7 @@ func semaphoreName(r *http.Request) string {
 func semaphoreMark(q *locktable.SemaphoreRequest, v *locktable.SemaphoreView) dashboard.Mark {
 	verbs := map[locktable.SemaphoreOp]string{
 		locktable.SetSemaphore: "Set", locktable.PauseSemaphore: "Paused", locktable.ResumeSemaphore: "Resumed",
-		locktable.CloseSemaphore: "Closed", locktable.DeleteSemaphore: "Deleted",
+		locktable.CloseSemaphore: "Closed", locktable.DeleteSemaphore: "Deleted", locktable.PurgeSemaphore: "Purged",
 	}
 	m := dashboard.Mark{Text: verbs[q.Op] + " " + q.Name, More: q.Reason, Chart: "operator"}
 	if q.Op == locktable.SetSemaphore {
@@ -124,26 +135,31 @@ func semaphoreMark(q *locktable.SemaphoreRequest, v *locktable.SemaphoreView) da
 }
 
 func semaphoreError(w http.ResponseWriter, name string, err error) {
-	status := statusUnsure
+	http.Error(w, fmt.Sprintf("semaphore %.*q: %v", locktable.MaxSemaphoreNameBytes, name, err), statusOf(err))
+}
+
+// statusOf returns the HTTP status for the error of a request about a semaphore or a reservation.
+func statusOf(err error) int {
 	switch {
 	case errors.As(err, new(*http.MaxBytesError)):
-		status = http.StatusRequestEntityTooLarge
+		return http.StatusRequestEntityTooLarge
 	case errors.Is(err, locktable.ErrInvalid):
-		status = http.StatusBadRequest
-	case errors.Is(err, locktable.ErrNoSemaphore):
-		status = http.StatusNotFound
-	case errors.Is(err, locktable.ErrRejected):
-		status = http.StatusConflict
+		return http.StatusBadRequest
+	case errors.Is(err, locktable.ErrNoSemaphore), errors.Is(err, locktable.ErrNoReservation):
+		return http.StatusNotFound
+	case errors.Is(err, locktable.ErrRejected), errors.Is(err, errAmbiguous), errors.Is(err, errEnded):
+		return http.StatusConflict
 	case errors.Is(err, locktable.ErrNotLeader), errors.Is(err, locktable.ErrUpgrading), errors.Is(err, locktable.ErrBusy):
-		status = http.StatusServiceUnavailable
+		return http.StatusServiceUnavailable
 	}
-	http.Error(w, fmt.Sprintf("semaphore %.*q: %v", locktable.MaxSemaphoreNameBytes, name, err), status)
+	return statusUnsure
 }
 
 func semaphoreOf(v *locktable.SemaphoreView) answer.Semaphore {
 	return answer.Semaphore{
 		Name: v.Name, State: v.State.String(), Capacity: v.Capacity, Rate: v.Rate.String(), OpenAt: v.OpenAt.UTC(), Shuffle: v.Shuffle,
 		Reason: v.Reason, Held: v.Held, Offered: v.Offered, Waiting: v.Waiting, Granted: v.Granted, MissedOffers: v.MissedOffers,
-		Stalled: v.Stalled,
+		Stalled: v.Stalled, Away: v.Away, Purging: v.Purging,
+		Funnel: answer.Funnel(v.Funnel), Visit: roundedSeconds(v.Visit), Drain: roundedSeconds(v.DrainIn),
 	}
 }

@@ -324,7 +324,8 @@ func (s *Server) adminConfig() admin.Config {
 	cfg := admin.Config{
 		Token: s.settings.AdminToken.Bytes(), Names: []string{s.settings.NodeName}, Log: s.log,
 		AuditDir: s.settings.AuditDir, StuckAfter: s.settings.StuckAfter,
-		Semaphores: semaphores{s}, MemberRoutes: map[string]http.HandlerFunc{"GET " + httpapi.ForwardPath: s.api.ServeMember},
+		Semaphores: semaphores{s}, Reservations: operatorReservations{s},
+		MemberRoutes: map[string]http.HandlerFunc{"GET " + httpapi.ForwardPath: s.api.ServeMember},
 	}
 	for _, at := range []string{s.settings.AdminBind, s.settings.Advertise} {
 		if host, _, err := net.SplitHostPort(at); err == nil {

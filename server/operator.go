@@ -1,0 +1,69 @@
+package server
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/ticketing-go/ticketing/locktable"
+)
+
+// operatorReservations implements admin.Reservations.
+type operatorReservations struct{ server *Server }
+
+func (o operatorReservations) Find(id string) (found []locktable.ReservationView, err error) {
+	d := o.server.decider
+	err = d.callAsLeader(func() { found = d.table.FindReservations(d.now(), id) })
+	return found, err
+}
+
+func (o operatorReservations) List(semaphore, from string, limit int) (page locktable.ReservationPage, err error) {
+	d := o.server.decider
+	list := func() { page, err = d.table.ListReservations(d.now(), semaphore, from, limit) }
+	if err := d.callAsLeader(list); err != nil {
+		return page, err
+	}
+	return page, err
+}
+
+func (o operatorReservations) Change(ctx context.Context, q locktable.ReservationRequest) (locktable.Reservation, error) {
+	var result locktable.Reservation
+	d := o.server.decider
+	done := make(chan error, 1)
+	q.Done = func(v locktable.Reservation, err error) {
+		d.semaphoreChanges--
+		result = v
+		done <- d.unlessProbing(err)
+	}
+	submit := func() {
+		if d.stopping {
+			done <- errShuttingDown
+			return
+		}
+		d.semaphoreChanges++
+		d.table.SubmitReservation(d.now(), &q)
+	}
+	if err := d.callAsLeader(submit); err != nil {
+		return result, err
+	}
+	select {
+	case err := <-done:
+		return result, err
+	case <-ctx.Done():
+		return locktable.Reservation{}, fmt.Errorf("the change was not committed in time; outcome unknown: %w", ctx.Err())
+	}
+}
+
+// callAsLeader runs do with the turn, or returns ErrNotLeader unless this node leads and has recently heard from a quorum.
+func (d *decider) callAsLeader(do func()) error {
+	err := locktable.ErrNotLeader
+	if !d.inTouch() {
+		return err
+	}
+	d.call(func() {
+		if d.table.Leading() {
+			err = nil
+			do()
+		}
+	})
+	return err
+}
