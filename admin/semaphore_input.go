@@ -153,7 +153,7 @@ const maxOpenYears = 100
 
 // parseOpenAt returns the zero time for "now", which opens the semaphore whatever the clock shows.
 func parseOpenAt(text string, now time.Time) (time.Time, error) {
-	text, _, _ = strings.Cut(input.Value(text), " (in ") // the countdown that the CLI prints
+	text, _, _ = strings.Cut(input.Value(text), " (") // the distance from now, as the CLI prints it
 	if strings.EqualFold(text, "now") {
 		return time.Time{}, nil
 	}

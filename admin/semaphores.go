@@ -90,7 +90,7 @@ func (p *pages) changeSemaphore(op locktable.SemaphoreOp) http.HandlerFunc {
 		}
 		changed := semaphoreOf(&v)
 		if stopsRunningSale(&before, &v, time.Now()) {
-			changed.Warning = `this sale was running, and now admits nobody until the new opening; to undo that, open it "now"`
+			changed.Warning = `this sale was running, and now admits nobody until the new opening; to undo that, set the opening to now`
 		}
 		writeJSON(w, changed)
 	}

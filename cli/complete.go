@@ -34,7 +34,7 @@ func (w *World) completeOperator(takes string) cobra.CompletionFunc {
 				continue // it has its value, or takes none
 			}
 			if i++; i == len(args) {
-				return completeValue(flag.Name)
+				return w.completeValue(c, flag.Name, toComplete)
 			}
 		}
 		switch {
@@ -42,6 +42,8 @@ func (w *World) completeOperator(takes string) cobra.CompletionFunc {
 			return nil, cobra.ShellCompDirectiveDefault
 		case takes == "KEY" || takes == "PREFIX":
 			return w.completeKey(c, words, toComplete)
+		case takes == "NAME" && len(words) == 0:
+			return operator.SemaphoreNames(c.Context(), w.operators(), toComplete), cobra.ShellCompDirectiveNoFileComp
 		}
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
@@ -56,8 +58,13 @@ func plainFlags(c *cobra.Command) {
 }
 
 // completeValue offers values of an operator's flag.
-func completeValue(flag string) ([]string, cobra.ShellCompDirective) {
-	if flag == "sort" {
+func (w *World) completeValue(c *cobra.Command, flag, toComplete string) ([]string, cobra.ShellCompDirective) {
+	switch flag {
+	case "semaphore":
+		return operator.SemaphoreNames(c.Context(), w.operators(), toComplete), cobra.ShellCompDirectiveNoFileComp
+	case "from":
+		return []string{"inside", "waiting", "away"}, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveKeepOrder
+	case "sort":
 		return []string{"waiters", "oldest", "held", "stuck"}, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveKeepOrder
 	}
 	return nil, cobra.ShellCompDirectiveNoFileComp

@@ -55,7 +55,7 @@ func (w *World) saleCommands() (all []*cobra.Command) {
 		command.Flags().AddGoFlagSet(c.Flags()) // for shells and manual pages
 		all = append(all, command)
 	}
-	return append(all, w.semaphoreCommand())
+	return append(all, w.semaphoreCommand(), w.reservationCommand())
 }
 
 // byForce says whether an operator takes a key from its holder, which is another matter than to give back one's own.

@@ -8,28 +8,48 @@ import (
 	"github.com/ticketing-go/ticketing/cli/operator"
 )
 
-// semaphoreSynonyms are words that people try in place of a subcommand.
-var semaphoreSynonyms = map[string][]string{
-	"set": {"create", "add", "new", "update"}, "resume": {"open", "unpause"}, "show": {"get", "status"}, "delete": {"remove", "rm"},
+// subcommandSynonyms are words that people try in place of a subcommand.
+var subcommandSynonyms = map[string][]string{
+	"semaphore set":       {"create", "add", "new", "update"},
+	"semaphore resume":    {"open", "unpause"},
+	"semaphore show":      {"get", "status"},
+	"semaphore delete":    {"remove", "rm"},
+	"semaphore purge":     {"clear", "empty", "flush", "reset", "drain"},
+	"reservation show":    {"get", "status", "find", "trace"},
+	"reservation promote": {"admit"},
+	"reservation remove":  {"delete", "rm", "cancel", "kick"},
 }
 
-// semaphoreCommand groups the semaphore commands of package operator, which parse their own flags.
 func (w *World) semaphoreCommand() *cobra.Command {
-	group := &cobra.Command{
-		Use: "semaphore", Short: "Control admission to a sale: capacity, rate, opening time, pause and close", GroupID: "sale",
+	return w.operatorGroup(&cobra.Command{
+		Use: "semaphore", Short: "Control admission to a sale: capacity, rate, opening time, pause, close and purge",
 		Long: "A semaphore is a FIFO queue of reservations in front of a number of permits. Shops join it through the HTTP API.",
-		Args: unknown, SuggestionsMinimumDistance: 2,
-		RunE: func(c *cobra.Command, _ []string) error { return exit{c.Help(), exitUsage} },
-	}
-	for _, c := range operator.SemaphoreCommands(w.operators()) {
+	}, operator.SemaphoreCommands(w.operators()))
+}
+
+func (w *World) reservationCommand() *cobra.Command {
+	return w.operatorGroup(&cobra.Command{
+		Use: "reservation", Short: "Trace, list, promote and remove the buyers of a sale",
+		Long: "A reservation is a buyer's place in a queue, permit or cart. The shop chooses its ID when it creates it through the HTTP API.",
+	}, operator.ReservationCommands(w.operators()))
+}
+
+// operatorGroup completes group with subcommands of package operator, which parse their own flags.
+func (w *World) operatorGroup(group *cobra.Command, commands []*operator.Command) *cobra.Command {
+	group.GroupID = "sale"
+	group.Args = unknown
+	group.SuggestionsMinimumDistance = 2
+	group.RunE = func(c *cobra.Command, _ []string) error { return exit{c.Help(), exitUsage} }
+	for _, c := range commands {
+		use := strings.TrimPrefix(c.Use, group.Name()+" ")
+		name, takes, _ := strings.Cut(use, " ")
 		sub := &cobra.Command{
-			Use: strings.TrimPrefix(c.Use, "semaphore "), Short: strings.ToUpper(c.Short[:1]) + c.Short[1:], Long: c.Long(),
-			DisableFlagParsing: true, DisableFlagsInUseLine: true, ValidArgsFunction: cobra.NoFileCompletions,
+			Use: use, Short: strings.ToUpper(c.Short[:1]) + c.Short[1:], Long: c.Long(), SuggestFor: subcommandSynonyms[group.Name()+" "+name],
+			DisableFlagParsing: true, DisableFlagsInUseLine: true, ValidArgsFunction: w.completeOperator(takes),
 			RunE: func(sub *cobra.Command, args []string) error {
-				return w.operate(sub.Context(), append([]string{group.Name(), sub.Name()}, args...))
+				return w.operate(sub.Context(), append([]string{group.Name(), name}, args...))
 			},
 		}
-		sub.SuggestFor = semaphoreSynonyms[sub.Name()]
 		sub.Flags().AddGoFlagSet(c.Flags()) // for completion and manual pages
 		group.AddCommand(sub)
 	}

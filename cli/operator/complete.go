@@ -3,8 +3,12 @@ package operator
 import (
 	"context"
 	"flag"
+	"net/url"
+	"strconv"
 	"strings"
 	"time"
+
+	"github.com/ticketing-go/ticketing/admin/answer"
 )
 
 const (
@@ -38,9 +42,34 @@ func ActiveKeys(ctx context.Context, w *World, prefix string) (names []string) {
 		return nil
 	}
 	for i := range keys.Keys {
-		if k := keys.Keys[i].Key; printable(k) == k && k[0] != '-' && !strings.ContainsAny(k, special) {
+		if k := keys.Keys[i].Key; safeInShell(k) {
 			names = append(names, k)
 		}
 	}
 	return names
+}
+
+// SemaphoreNames returns the names of the busiest semaphores with a prefix, under the same rules as ActiveKeys.
+func SemaphoreNames(ctx context.Context, w *World, prefix string) (names []string) {
+	ctx, cancel := context.WithTimeout(ctx, completeTime)
+	defer cancel()
+	p, err := w.anyPages("", false)
+	if err != nil {
+		return nil
+	}
+	var all answer.Semaphores
+	query := url.Values{"prefix": {prefix}, "limit": {strconv.Itoa(maxCompleted)}}
+	if err := p.get(ctx, "/semaphores?"+query.Encode(), &all); err != nil {
+		return nil
+	}
+	for i := range all.Semaphores {
+		if name := all.Semaphores[i].Name; safeInShell(name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func safeInShell(word string) bool {
+	return printable(word) == word && !strings.HasPrefix(word, "-") && !strings.ContainsAny(word, special)
 }

@@ -65,7 +65,7 @@ func Commands(w *World) []*Command {
 
 // Run carries out the command that args name. known is false if it is none of these. The end of ctx ends it early.
 func Run(ctx context.Context, w *World, args []string) (known bool, err error) {
-	for _, c := range append(Commands(w), SemaphoreCommands(w)...) {
+	for _, c := range slices.Concat(Commands(w), SemaphoreCommands(w), ReservationCommands(w)) {
 		if name := strings.Fields(c.flags.Name()); len(args) >= len(name) && slices.Equal(name, args[:len(name)]) {
 			return true, c.execute(ctx, w, args[len(name):])
 		}
@@ -89,6 +89,8 @@ func (c *Command) execute(ctx context.Context, w *World, args []string) error {
 		if err := c.flags.Parse(args); errors.Is(err, flag.ErrHelp) {
 			c.help(w.Out)
 			return nil
+		} else if err != nil && len(given) == 0 && slices.Contains(c.takes, "ID") {
+			return usage("%v: put -- before an ID that starts with a dash, or see ticketing %s --help", err, c.flags.Name())
 		} else if err != nil {
 			return usage("%v: see ticketing %s --help", err, c.flags.Name())
 		}

@@ -27,6 +27,7 @@ type pages struct {
 	trust  func() (*tls.Config, error) // nil once it is known
 	json   bool
 	out    io.Writer
+	errs   io.Writer
 }
 
 // dialTime is how long a node may take for a connection before the next one is tried: a packet may be lost, which takes a second.
@@ -96,7 +97,7 @@ func (w *World) pages(at string, asJSON bool) *pages {
 	if host, port, err := net.SplitHostPort(at); err == nil && (host == "" || host == "*" || host == "0.0.0.0" || host == "::") {
 		at = net.JoinHostPort("127.0.0.1", port) // what ADMIN_BIND says of all addresses
 	}
-	p := &pages{nodes: []string{strings.TrimSuffix(at, "/")}, token: sync.OnceValues(w.adminToken), trust: w.Trust, json: asJSON, out: w.Out}
+	p := &pages{nodes: []string{strings.TrimSuffix(at, "/")}, token: sync.OnceValues(w.adminToken), trust: w.Trust, json: asJSON, out: w.Out, errs: w.Errs}
 	over := http.DefaultTransport.(*http.Transport).Clone()
 	over.DialContext = dialAdmin
 	p.client.Transport = over

@@ -3,10 +3,7 @@ package operator
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -17,11 +14,6 @@ import (
 	"github.com/ticketing-go/ticketing/admin/answer"
 	"github.com/ticketing-go/ticketing/internal/input"
 )
-
-// maxSemaphoreListBytes fits 10,000 semaphores whose names and reasons JSON escapes throughout.
-const maxSemaphoreListBytes = 32 << 20
-
-const leaderRetry = 100 * time.Millisecond
 
 // SemaphoreCommands returns the subcommands of ticketing semaphore, which Run also executes.
 func SemaphoreCommands(w *World) []*Command {
@@ -37,12 +29,14 @@ func SemaphoreCommands(w *World) []*Command {
 		w.operator("undo pause or close", "Resumes a paused or closed semaphore. The remaining waiters are served in order.",
 			post("/resume"), "semaphore resume", "NAME"),
 		w.closeSemaphoreCommand(),
+		w.purgeSemaphoreCommand(),
 		w.operator("list all semaphores", "Lists all semaphores with their state, holders and waiters.", listSemaphores, "semaphore list"),
-		w.operator("show one semaphore", "Shows the controls and counts of one semaphore.",
+		w.operator("show one semaphore and its funnel",
+			"Shows a semaphore's controls, who is inside, waiting or away, what became of all arrivals, and when the queue will be drained.",
 			func(ctx context.Context, p *pages, args []string) error {
 				return p.semaphore(ctx, http.MethodGet, args[0], "", nil)
 			}, "semaphore show", "NAME"),
-		w.operator("delete an unused semaphore", "Deletes a semaphore. Fails while it has holders or waiters.",
+		w.operator("delete an unused semaphore", "Deletes a semaphore. Fails while it has holders or waiters, which purge ends.",
 			deleteSemaphore, "semaphore delete", "NAME"),
 	}
 }
@@ -50,7 +44,8 @@ func SemaphoreCommands(w *World) []*Command {
 func (w *World) setSemaphoreCommand() *Command {
 	var change answer.SemaphoreChange
 	c := w.operator("create a semaphore or change its controls", `
-Creates a semaphore, or changes only the controls that are given. A new semaphore needs --capacity.
+Creates a semaphore, or changes only the controls that are given. A new semaphore needs --capacity. An --open-at more than a
+minute in the past is rejected if it would admit waiters; use "now" for that. One in the future stops a running sale until then.
 
     ticketing semaphore set door --capacity 500 --rate 50/s --open-at +10m --shuffle`,
 		func(ctx context.Context, p *pages, args []string) error {
@@ -136,10 +131,17 @@ func (p *pages) semaphore(ctx context.Context, method, name, action string, body
 	if err := p.exchange(ctx, method, path+action, body, &s); err != nil {
 		return err
 	}
+	if s.Warning != "" {
+		if _, err := fmt.Fprintln(p.errs, "ticketing: warning:", s.Warning); err != nil {
+			return err
+		}
+	}
 	if p.json {
 		return p.printJSON(s)
 	}
-	return printSemaphore(p.out, &s)
+	var out details
+	out.semaphore(&s)
+	return out.print(p.out)
 }
 
 // semaphorePath also escapes dots, because the names . and .. would be removed from a path.
@@ -150,54 +152,53 @@ func semaphorePath(name string) (string, error) {
 	return "/semaphores/" + strings.ReplaceAll(url.PathEscape(name), ".", "%2E"), nil
 }
 
-// exchange sends one request and decodes the response into result, unless that is nil. A rejected value is a usage error.
-func (p *pages) exchange(ctx context.Context, method, path string, body, result any) error {
-	ctx, cancel := context.WithTimeout(ctx, 3*adminTimeout)
-	defer cancel()
-	response, err := p.sendToLeader(ctx, method, path, body)
-	if rejected, ok := errors.AsType[*refusal](err); ok && rejected.code == http.StatusBadRequest {
-		return usage("%v", err)
-	} else if err != nil {
-		return err
-	}
-	defer response.Close()
-	if result == nil {
-		return nil
-	}
-	if err := json.NewDecoder(io.LimitReader(response, maxSemaphoreListBytes)).Decode(result); err != nil {
-		return fmt.Errorf("%s: incomplete response from the admin API: %w", p.nodes[0], err)
-	}
-	return nil
-}
-
-// sendToLeader waits out an election: it retries for adminTimeout after 503, which means that nothing was changed.
-func (p *pages) sendToLeader(ctx context.Context, method, path string, body any) (io.ReadCloser, error) {
-	giveUp := time.Now().Add(adminTimeout)
-	for {
-		response, err := p.send(ctx, method, path, body)
-		rejected, ok := errors.AsType[*refusal](err)
-		unavailable := ok && rejected.code == http.StatusServiceUnavailable
-		if !unavailable || time.Now().After(giveUp) {
-			return response, err
-		}
-		time.Sleep(leaderRetry)
-	}
-}
-
-func printSemaphore(out io.Writer, s *answer.Semaphore) error {
-	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(t, "name\t%s\nstate\t%s\n", printable(s.Name), s.State)
+func (d *details) semaphore(s *answer.Semaphore) {
+	d.add("name", printable(s.Name))
+	d.add("state", s.State)
 	if s.Reason != "" {
-		fmt.Fprintf(t, "reason\t%s\n", printable(s.Reason))
+		d.add("reason", printable(s.Reason))
 	}
-	fmt.Fprintf(t, "capacity\t%d\nrate\t%s\n", s.Capacity, cmp.Or(s.Rate, "unlimited"))
+	d.add("capacity", s.Capacity)
+	d.add("rate", cmp.Or(s.Rate, "unlimited"))
 	if !s.OpenAt.IsZero() {
-		countdown := ""
-		if left := time.Until(s.OpenAt); left > 0 {
-			countdown = " (in " + span(left.Seconds()) + ")"
-		}
-		fmt.Fprintf(t, "open at\t%s%s\nshuffle\t%t\n", s.OpenAt.Local().Format(time.RFC3339), countdown, s.Shuffle)
+		d.add("open at", moment(s.OpenAt, time.Now()))
+		d.add("shuffle", s.Shuffle)
 	}
-	fmt.Fprintf(t, "held\t%d\noffered\t%d\nwaiting\t%d\ngranted\t%d\nmissed offers\t%d\n", s.Held, s.Offered, s.Waiting, s.Granted, s.MissedOffers)
-	return t.Flush()
+	d.add("held", s.Held)
+	d.add("offered", s.Offered)
+	d.add("waiting", s.Waiting)
+	d.add("away", s.Away)
+	if s.Purging > 0 {
+		d.add("purging", s.Purging)
+	}
+	d.add("granted", s.Granted)
+	d.add("missed offers", s.MissedOffers)
+	d.funnel(s)
+}
+
+func (d *details) funnel(s *answer.Semaphore) {
+	f := &s.Funnel
+	used := s.Granted > 0 || s.Waiting > 0
+	if used && *f == (answer.Funnel{}) {
+		d.add("funnel", "counted from the first arrival after every member is upgraded")
+		return
+	}
+	d.add("arrived", f.Arrived)
+	d.add("admitted", f.Admitted)
+	d.add("left", f.Left)
+	d.add("idled out", f.IdledOut)
+	d.add("missed out", f.MissedOut)
+	d.add("removed", f.Removed)
+	d.add("passed over", f.PassedOver)
+	d.add("visit time", estimate(s.Visit))
+	if s.Waiting > s.Away {
+		d.add("drained in", estimate(s.Drain))
+	}
+}
+
+func estimate(seconds float64) string {
+	if seconds == 0 {
+		return "unknown"
+	}
+	return inUnits(fromSeconds(seconds))
 }
