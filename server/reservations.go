@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/ticketing-go/ticketing/internal/httpapi"
@@ -24,6 +25,8 @@ type reservations struct {
 	// With the turn:
 	order     idOrder
 	revisions revisions
+
+	batchTurn sync.Mutex // held by the one batch that has the turn or waits for it
 }
 
 func (b *reservations) DialLeader(ctx context.Context) (net.Conn, error) { return b.server.Leader(ctx) }
@@ -33,6 +36,9 @@ func (b *reservations) Execute(ctx context.Context, r *httpapi.Request) httpapi.
 	if !d.inTouch() {
 		return httpapi.Result{Outcome: httpapi.NotLeader}
 	}
+	if r.Op == httpapi.Batch {
+		return b.executeBatch(ctx, r)
+	}
 	if r.Op == httpapi.Lookup || r.Op == httpapi.ReadSemaphore {
 		result := httpapi.Result{Outcome: httpapi.NotLeader}
 		d.call(func() { result = b.inspect(r) })
@@ -40,7 +46,7 @@ func (b *reservations) Execute(ctx context.Context, r *httpapi.Request) httpapi.
 	}
 	q := r.ForTable(ctx)
 	done := make(chan httpapi.Result, 1)
-	if !d.call(func() { b.submit(r, q, done) }) {
+	if !d.call(func() { b.submit(r, q, func(result httpapi.Result) { done <- result }) }) {
 		return httpapi.Result{Outcome: httpapi.NotLeader}
 	}
 	if r.Wait > 0 {
@@ -67,8 +73,8 @@ func (b *reservations) Execute(ctx context.Context, r *httpapi.Request) httpapi.
 	return httpapi.Result{Outcome: httpapi.Unknown}
 }
 
-// submit runs with the turn. It sends exactly one result to done, which must have room for it.
-func (b *reservations) submit(r *httpapi.Request, q *locktable.ReservationRequest, done chan<- httpapi.Result) {
+// submit runs with the turn. It calls done exactly once, with the turn; done must not block.
+func (b *reservations) submit(r *httpapi.Request, q *locktable.ReservationRequest, done func(httpapi.Result)) {
 	d := b.server.decider
 	weight := 1
 	if q.Park {
@@ -76,10 +82,10 @@ func (b *reservations) submit(r *httpapi.Request, q *locktable.ReservationReques
 	}
 	switch {
 	case d.reservationRequests+weight > maxReservationRequests:
-		done <- httpapi.ResultOf(&locktable.Reservation{}, errOverloaded)
+		done(httpapi.ResultOf(&locktable.Reservation{}, errOverloaded))
 		return
 	case b.overtaken(r):
-		done <- httpapi.Result{Outcome: httpapi.Overtaken, Clock: d.now()}
+		done(httpapi.Result{Outcome: httpapi.Overtaken, Clock: d.now()})
 		return
 	}
 	d.reservationRequests += weight
@@ -87,7 +93,7 @@ func (b *reservations) submit(r *httpapi.Request, q *locktable.ReservationReques
 		d.reservationRequests -= weight
 		result := httpapi.ResultOf(&v, d.unlessProbing(err))
 		result.Clock = d.now()
-		done <- result
+		done(result)
 	}
 	if r.Op.Writes() {
 		b.startInOrder(r, q)

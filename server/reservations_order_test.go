@@ -29,7 +29,7 @@ func cartRequest(id string) *httpapi.Request {
 
 func (l stalledLeader) send(ctx context.Context, r *httpapi.Request) <-chan httpapi.Result {
 	done := make(chan httpapi.Result, 1)
-	l.submit(r, r.ForTable(ctx), done)
+	l.submit(r, r.ForTable(ctx), func(result httpapi.Result) { done <- result })
 	return done
 }
 

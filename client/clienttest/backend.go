@@ -23,6 +23,12 @@ func (b backend) Execute(ctx context.Context, r *httpapi.Request) (result httpap
 	case httpapi.Lookup:
 		s.update(func(time.Duration) { result = httpapi.LookUp(r.Keys, s.table.LookupKey) })
 		return result
+	case httpapi.Batch:
+		result.Outcome = httpapi.Done
+		for i := range r.Batch {
+			result.Batch = append(result.Batch, b.Execute(ctx, r.Operation(i)))
+		}
+		return result
 	case httpapi.ReadSemaphore:
 		s.update(func(now time.Duration) { result = httpapi.SemaphoreResult(s.table.Semaphore(now, r.Semaphore)) })
 		return result

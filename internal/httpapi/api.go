@@ -36,6 +36,7 @@ type API struct {
 	cfg      Config
 	router   *router
 	mux      *http.ServeMux
+	schemas  operationSchemas
 	listener *connlimit.Listener // nil without Config.Addr
 	server   *http.Server
 	serving  context.Context // ends with Stop
@@ -46,7 +47,7 @@ type API struct {
 	started     time.Time
 	wrongTokens atomic.Uint64
 
-	parked, penalized, largeBodies slots
+	parked, penalized, largeBodies, batches slots
 }
 
 // Listen binds cfg.Addr. Connections wait until Serve.
@@ -56,6 +57,7 @@ func Listen(cfg Config, backend Backend) (*API, error) {
 		parked:      make(slots, cfg.Connections*parkedPercent/100),
 		penalized:   make(slots, 1+cfg.Connections*penalizedPercent/100),
 		largeBodies: make(slots, maxLargeBodies),
+		batches:     make(slots, maxBatches),
 	}
 	a.serving, a.stop = context.WithCancel(context.Background())
 	a.SetClients(cfg.Clients)
@@ -136,10 +138,10 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
 	if rejected == nil && who != nil && r.ContentLength != 0 {
-		var large bool
-		large, rejected = a.bufferBody(r)
-		if large {
-			defer a.largeBodies.release()
+		var taken slots
+		taken, rejected = a.bufferBody(r)
+		if taken != nil {
+			defer taken.release()
 		}
 	}
 	if r.ContentLength != 0 && (rejected != nil || who == nil) {

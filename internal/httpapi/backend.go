@@ -14,7 +14,8 @@ import (
 
 // Backend is the node behind the API. Its methods are called concurrently.
 type Backend interface {
-	// Execute runs a request on this node's lock table. It returns Unknown if ctx or r.Timeout ends first.
+	// Execute runs a request on this node's lock table. It returns Unknown if ctx or r.Timeout ends first; for a
+	// Batch, that applies to each operation.
 	Execute(ctx context.Context, r *Request) Result
 	// DialLeader opens an authenticated connection to the leader, whose HTTP server for members routes ForwardPath to
 	// API.ServeMember.
@@ -34,6 +35,7 @@ const (
 	Lookup
 	Change
 	ReadSemaphore
+	Batch
 )
 
 // Writes reports whether op creates, changes or deletes a reservation. Such a request is not sent again when its outcome is
@@ -59,6 +61,25 @@ type Request struct {
 	// Create and Change: a Result.Clock of this leader, after which the caller was still waiting for the response. A DELETE or
 	// PATCH since then may be the caller's own, so the outcome is Overtaken. Older members leave it nil.
 	CallerSeen *Clock
+
+	// Batch: requests with distinct IDs, of Create to Delete and without Wait. They are read-only, and share the Timeout and
+	// CallerSeen of the batch.
+	Batch []*Request
+}
+
+// Operation returns the request at index i of a batch, as it is to be executed.
+func (r *Request) Operation(i int) *Request {
+	operation := r.Batch[i]
+	if operation.Op == Create {
+		operation = new(*operation)
+		operation.CallerSeen = r.CallerSeen
+	}
+	return operation
+}
+
+// acquires reports whether r has no effect once its caller has left.
+func (r *Request) acquires() bool {
+	return r.Op == Create || r.Op == Change || slices.ContainsFunc(r.Batch, (*Request).acquires)
 }
 
 // Clock is a reading of the leader's monotonic clock. It is a struct because gob does not send a pointer to a zero number.
@@ -91,7 +112,7 @@ type Outcome uint8
 const (
 	Unknown   Outcome = iota // it may have taken effect, or may yet
 	NotLeader                // it had no effect
-	Done                     // Delete, Lookup and ReadSemaphore
+	Done                     // Delete, Lookup, ReadSemaphore and Batch
 	Waiting
 	Offered
 	Held
@@ -130,6 +151,8 @@ type Result struct {
 	Status    *SemaphoreStatus // ReadSemaphore
 
 	Clock time.Duration // when the leader responded; 0: unknown
+
+	Batch []Result // in the order of Request.Batch; nil if Outcome applies to every operation
 }
 
 // KeyState is the result of a lookup for one key.

@@ -24,7 +24,7 @@ const ForwardPath = "/reservations/v1"
 const (
 	upgradeHeaders = "Connection: Upgrade\r\nUpgrade: ticketing-reservations\r\n\r\n"
 	versionHeader  = "Ticketing-Forwarding" // in the leader's response to the upgrade; absent in version 1
-	version        = "2"                    // adds Change, ReadSemaphore and long IDs
+	version        = "2"                    // adds Change, ReadSemaphore, Batch and long IDs
 	sendQueue      = 1024                   // messages that wait for a connection's writer; further senders block
 	sendBuffer     = 32 << 10
 )
@@ -116,6 +116,9 @@ func (l *link) execute(ctx context.Context, r *Request) Result {
 	case <-l.ready:
 	case <-l.ctx.Done():
 	case <-ctx.Done():
+	}
+	if r.Op == Batch && l.firstVersion.Load() {
+		return l.executeSingly(ctx, r)
 	}
 	tooNew := l.firstVersion.Load() && !r.fitsFirstVersion()
 	if tooNew || errors.Is(context.Cause(l.ctx), errOldLeader) {

@@ -11,13 +11,14 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"time"
 	"unicode/utf16"
 	"unicode/utf8"
 )
 
 // This file screens requests before huma validates them: it bounds their cost, and rejects input that huma or encoding/json
 // would silently reinterpret.
+
+const notOneValue = "expected exactly one non-empty value"
 
 // screenQuery rejects parameters that would be read as absent. A DELETE with an empty serial must not end any reservation.
 func screenQuery(u *url.URL) *problem {
@@ -30,44 +31,67 @@ func screenQuery(u *url.URL) *problem {
 	}
 	for name, values := range query {
 		if len(values) > 1 || values[0] == "" {
-			return invalid("query."+name, "expected exactly one non-empty value")
+			return invalid("query."+name, notOneValue)
 		}
 	}
 	u.RawQuery = query.Encode() // huma does not decode names
 	return nil
 }
 
-// bufferBody replaces the body of r with a screened copy in memory. If large is true, the caller must release a slot of
-// a.largeBodies, with or without a problem.
-func (a *API) bufferBody(r *http.Request) (large bool, _ *problem) {
-	if r.ContentLength > maxBodyBytes {
-		return false, errTooLarge
+// bodyLimit bounds the size of a kind of body, and how many above freeBytes are in memory.
+type bodyLimit struct {
+	freeBytes, maxBytes int
+	slots               slots
+	tooLarge, tooMany   *problem
+}
+
+// bufferBody replaces the body of r with a screened copy in memory. If taken is not nil, the caller must release it, with or
+// without a problem. The operations of a batch are screened later, one by one.
+func (a *API) bufferBody(r *http.Request) (taken slots, _ *problem) {
+	isBatch := r.Method == http.MethodPost && r.URL.Path == batchPath
+	limit := bodyLimit{smallBodyBytes, maxBodyBytes, a.largeBodies, errTooLarge, errManyLargeBodies}
+	if isBatch {
+		limit = bodyLimit{0, maxBatchBytes, a.batches, errBatchTooLarge, errManyBatches}
 	}
-	body, err := io.ReadAll(io.LimitReader(r.Body, smallBodyBytes+1))
-	large = len(body) > smallBodyBytes
-	if large {
-		select {
-		case a.largeBodies <- struct{}{}:
-		case <-time.After(largeBodyWait):
-			return false, errManyLargeBodies
-		}
-	}
-	if large && err == nil {
-		body, err = io.ReadAll(io.LimitReader(io.MultiReader(bytes.NewReader(body), r.Body), maxBodyBytes+1))
-	}
+	body, taken, p := limit.read(r)
 	switch {
-	case errors.Is(err, os.ErrDeadlineExceeded):
-		return large, errSlowBody
-	case err != nil:
-		return large, malformed("body", "truncated or incorrectly chunked")
-	case len(body) > maxBodyBytes:
-		return large, errTooLarge
+	case p != nil:
+		return taken, p
 	case a.ignoresBody(r) && !slices.Contains([]string{"", "{}", "[]", "null"}, string(bytes.TrimSpace(body))):
-		return large, invalid("body", "this request takes no body: wait and serial are query parameters")
+		return taken, invalid("body", "this request takes no body: wait and serial are query parameters")
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	r.Header.Del("Content-Type") // every body is JSON, although curl -d labels it as a form
-	return large, screenJSON(body)
+	if isBatch {
+		return taken, nil
+	}
+	return taken, screenJSON(body)
+}
+
+// read takes a slot only once the start of the body has arrived.
+func (l bodyLimit) read(r *http.Request) (body []byte, taken slots, _ *problem) {
+	if r.ContentLength > int64(l.maxBytes) {
+		return nil, nil, l.tooLarge
+	}
+	body, err := io.ReadAll(io.LimitReader(r.Body, smallBodyBytes+1))
+	if len(body) > l.freeBytes {
+		if !l.slots.take(largeBodyWait) {
+			return nil, nil, l.tooMany
+		}
+		taken = l.slots
+	}
+	if len(body) > smallBodyBytes && err == nil {
+		body, err = io.ReadAll(io.LimitReader(io.MultiReader(bytes.NewReader(body), r.Body), int64(l.maxBytes)+1))
+	}
+	switch {
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return nil, taken, errSlowBody
+	case err != nil:
+		return nil, taken, malformed("body", "truncated or incorrectly chunked")
+	case len(body) > l.maxBytes:
+		return nil, taken, l.tooLarge
+	}
+	return body, taken, nil
 }
 
 func (a *API) ignoresBody(r *http.Request) bool {

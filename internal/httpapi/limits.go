@@ -9,6 +9,9 @@ import (
 // MaxConnections is the most that Listen should be asked for. A connection with a parked poll takes about 30 KiB.
 const MaxConnections = 20480
 
+// OpsPerTurn is how many operations of a batch a Backend may decide before it lets other requests in.
+const OpsPerTurn = 100
+
 const (
 	maxKeys        = keylimit.PerSet
 	maxLookupKeys  = 1000
@@ -23,6 +26,12 @@ const (
 	maxLargeBodies = 64
 	largeBodyWait  = time.Second
 
+	maxBatchOps   = 1000
+	maxBatchBytes = 1 << 20
+	maxBatches    = 64 // in progress on one member; another gets 429 after largeBodyWait
+
+	retryAfterSeconds = 1 // of every 429 and 503
+
 	parkedPercent    = 75 // of the connections may hold a long poll; the rest stay free for renewals and releases
 	penalizedPercent = 2  // of the connections may be delayed for a wrong token
 
@@ -35,6 +44,9 @@ const (
 	readTimeout  = 5 * time.Second // for a whole request
 	writeTimeout = readTimeout + maxWait + 4*leaderWait
 	idleTimeout  = 2 * time.Minute // above the 60 s of common proxies, so that they close first
+
+	// partialReplyWait is how long a follower waits for the results that the leader has when a batch times out.
+	partialReplyWait = 500 * time.Millisecond
 
 	// Bounds of the backoff while no leader serves.
 	firstRetry = 10 * time.Millisecond
@@ -49,6 +61,19 @@ func (s slots) tryTake() bool {
 	case s <- struct{}{}:
 		return true
 	default:
+		return false
+	}
+}
+
+// take waits up to patience for a slot.
+func (s slots) take(patience time.Duration) bool {
+	if s.tryTake() {
+		return true
+	}
+	select {
+	case s <- struct{}{}:
+		return true
+	case <-time.After(patience):
 		return false
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"strconv"
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -48,9 +49,11 @@ var (
 	errWrongMethod     = define(http.StatusMethodNotAllowed, "method_not_allowed", "wrong method for this route: see the Allow header")
 	errSlowBody        = define(http.StatusRequestTimeout, "timeout", fmt.Sprintf("the request did not arrive within %v", readTimeout))
 	errTooLarge        = define(http.StatusRequestEntityTooLarge, "too_large", fmt.Sprintf("the body exceeds %d KiB", maxBodyBytes>>10))
+	errBatchTooLarge   = define(http.StatusRequestEntityTooLarge, "too_large", fmt.Sprintf("the batch exceeds %d KiB", maxBatchBytes>>10))
 	errUnknownHost     = define(http.StatusMisdirectedRequest, "unknown_host", "without client tokens, Host must be an IP address, localhost or NODE_NAME: set CLIENT_TOKENS to use other names")
 	errManyWrongTokens = define(http.StatusTooManyRequests, "busy", "too many wrong client tokens")
 	errManyLargeBodies = define(http.StatusTooManyRequests, "busy", "too many large requests in progress: retry later")
+	errManyBatches     = define(http.StatusTooManyRequests, "busy", "too many batches in progress on this member: retry later")
 	errManyParked      = define(http.StatusTooManyRequests, "busy", "too many long polls on this member: the reservation still waits; poll without wait")
 	errInternal        = define(http.StatusInternalServerError, "internal", "unexpected error")
 
@@ -110,6 +113,10 @@ func (p *problem) about(fields ...fieldError) *problem {
 
 // validationProblem is huma's error constructor.
 func validationProblem(status int, message string, errs ...error) huma.StatusError {
+	return problemOfFaults(status, message, errs)
+}
+
+func problemOfFaults(status int, message string, errs []error) *problem {
 	var fields []fieldError
 	for _, err := range errs {
 		if detail, ok := errors.AsType[*huma.ErrorDetail](err); ok {
@@ -132,11 +139,19 @@ func (p *problem) Error() string             { return p.Detail }
 func (p *problem) GetStatus() int            { return p.Status }
 func (p *problem) ContentType(string) string { return problemType }
 
+// retryAfter returns the seconds after which to repeat the request, or 0 if that would not help.
+func (p *problem) retryAfter() int {
+	if p.Status == http.StatusTooManyRequests || p.Status == http.StatusServiceUnavailable {
+		return retryAfterSeconds
+	}
+	return 0
+}
+
 func (p *problem) GetHeaders() http.Header {
-	switch p.Status {
-	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
-		return http.Header{"Retry-After": {"1"}}
-	case http.StatusUnauthorized:
+	switch {
+	case p.retryAfter() > 0:
+		return http.Header{"Retry-After": {strconv.Itoa(p.retryAfter())}}
+	case p.Status == http.StatusUnauthorized:
 		return http.Header{"Www-Authenticate": {`Bearer realm="ticketing"`}}
 	}
 	return nil

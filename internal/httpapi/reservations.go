@@ -42,34 +42,49 @@ func (r *Request) setTarget(keys []key, semaphore key) *problem {
 }
 
 func (a *API) create(ctx context.Context, in *createInput) (*reservationOutput, error) {
-	body := &in.Body
 	r := newRequest(ctx, Create, in.ID, "")
-	if (len(body.Keys) == 0) == (body.Semaphore == "") {
-		return nil, invalid("body", "expected exactly one of keys and semaphore")
-	}
-	if p := a.setWanted(ctx, r, body.Keys, body.Semaphore); p != nil {
+	if p := r.setTerms(&in.Body, a.cfg.MaxLease); p != nil {
 		return nil, p
+	}
+	return a.acquire(ctx, r, in.Wait)
+}
+
+// setTerms checks the body of a creation beyond its schema, and stores it in r with its defaults.
+func (r *Request) setTerms(body *newReservation, maxLease time.Duration) *problem {
+	if (len(body.Keys) == 0) == (body.Semaphore == "") {
+		return invalid("body", "expected exactly one of keys and semaphore")
+	}
+	if p := r.setWanted(body.Keys, body.Semaphore); p != nil {
+		return p
 	}
 	r.Queue = r.Semaphore != ""
 	if body.Queue != nil {
 		r.Queue = *body.Queue
 	}
-	r.Lease = body.Lease.or(min(defaultLease, a.cfg.MaxLease))
-	r.Claim = body.Claim.or(min(defaultClaim, a.cfg.MaxLease))
+	r.Lease = body.Lease.or(min(defaultLease, maxLease))
+	r.Claim = body.Claim.or(min(defaultClaim, maxLease))
 	r.Idle = body.Idle.or(defaultIdle)
-	return a.executeAndWait(ctx, r, in.Wait)
+	return nil
 }
 
 func (a *API) change(ctx context.Context, in *changeInput) (*reservationOutput, error) {
 	r := newRequest(ctx, Change, in.ID, in.Serial)
-	if p := a.setWanted(ctx, r, in.Body.Keys, ""); p != nil {
+	if p := r.setWanted(in.Body.Keys, ""); p != nil {
 		return nil, p
 	}
-	return a.executeAndWait(ctx, r, 0)
+	return a.acquire(ctx, r, 0)
+}
+
+// acquire executes a creation or change.
+func (a *API) acquire(ctx context.Context, r *Request, wait waitSeconds) (*reservationOutput, error) {
+	if p := a.rejectLineBreaks(ctx, r.Keys); p != nil {
+		return nil, p
+	}
+	return a.executeAndWait(ctx, r, wait)
 }
 
 // setWanted is setTarget for a request that acquires its keys.
-func (a *API) setWanted(ctx context.Context, r *Request, keys []key, semaphore key) *problem {
+func (r *Request) setWanted(keys []key, semaphore key) *problem {
 	if p := r.setTarget(keys, semaphore); p != nil {
 		return p
 	}
@@ -79,20 +94,26 @@ func (a *API) setWanted(ctx context.Context, r *Request, keys []key, semaphore k
 			return invalid("body.keys", fmt.Sprintf("duplicate key %q", r.Keys[i]))
 		}
 	}
-	return a.rejectLineBreaks(ctx, r.Keys)
+	return nil
+}
+
+func withLineBreaks(keys []string) (broken []string) {
+	for _, k := range keys {
+		if strings.Contains(k, "\r") {
+			broken = append(broken, k)
+		}
+	}
+	return broken
 }
 
 // rejectLineBreaks rejects a key with a carriage return, unless it is in use: earlier releases accepted such keys.
 func (a *API) rejectLineBreaks(ctx context.Context, keys []string) *problem {
-	r := newRequest(ctx, Lookup, "", "")
-	for _, k := range keys {
-		if strings.Contains(k, "\r") {
-			r.Keys = append(r.Keys, k)
-		}
-	}
-	if len(r.Keys) == 0 {
+	broken := withLineBreaks(keys)
+	if len(broken) == 0 {
 		return nil
 	}
+	r := newRequest(ctx, Lookup, "", "")
+	r.Keys = broken
 	result := a.router.execute(ctx, r)
 	if result.Outcome != Done {
 		return problemOf(&result)
@@ -193,12 +214,21 @@ func (a *API) longPoll(ctx context.Context, id string, last *Result, until time.
 }
 
 func present(id string, r *Result) (*reservationOutput, error) {
-	body := &reservation{ID: id, Serial: strconv.FormatUint(r.Serial, 10), Semaphore: r.Semaphore}
+	status, body := describeReservation(id, r)
+	if body == nil {
+		return nil, problemOf(r)
+	}
+	return &reservationOutput{status, body}, nil
+}
+
+// describeReservation returns no body if r is a failure.
+func describeReservation(id string, r *Result) (status int, body *reservation) {
+	body = &reservation{ID: id, Serial: strconv.FormatUint(r.Serial, 10), Semaphore: r.Semaphore}
 	switch r.Outcome {
 	case Held:
 		body.State, body.Keys, body.ExpiresIn = "held", r.Keys, floorSeconds(r.ExpiresIn)
 		body.Token = strconv.FormatUint(r.Token, 10)
-		return &reservationOutput{http.StatusOK, body}, nil
+		return http.StatusOK, body
 	case Offered:
 		body.State, body.ExpiresIn, body.PollAfter = "offered", floorSeconds(r.ExpiresIn), floorSeconds(0)
 	case Waiting:
@@ -213,9 +243,9 @@ func present(id string, r *Result) (*reservationOutput, error) {
 			body.OpenAt = new(r.OpenAt.UTC())
 		}
 	default:
-		return nil, problemOf(r)
+		return 0, nil
 	}
-	return &reservationOutput{http.StatusAccepted, body}, nil
+	return http.StatusAccepted, body
 }
 
 // floorSeconds rounds down to milliseconds, which preserves a lower bound.

@@ -115,7 +115,11 @@ func (r *router) attempt(ctx context.Context, e *epoch, req *Request) Result {
 		return Result{Outcome: NotLeader}
 	}
 	l := e.connect(r.backend)
-	ctx, cancel := context.WithTimeout(ctx, req.Wait+req.Timeout)
+	timeout := req.Wait + req.Timeout
+	if req.Op == Batch {
+		timeout += partialReplyWait
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return l.clock.send(ctx, req, l.execute)
 }
@@ -135,7 +139,7 @@ type leaderClock struct{ reading atomic.Int64 }
 
 // send executes req. It sends a creation or change only for a caller that still waits, and sets Request.CallerSeen.
 func (c *leaderClock) send(ctx context.Context, req *Request, execute func(context.Context, *Request) Result) Result {
-	if req.Op == Create || req.Op == Change {
+	if req.acquires() {
 		req.CallerSeen = &Clock{time.Duration(c.reading.Load())} // before the check, so that the caller was there afterwards
 		if callerLeft(ctx) {
 			return Result{Outcome: Unknown}

@@ -18,6 +18,7 @@ import (
 
 const (
 	descriptionPath = "/v1/openapi.json"
+	batchPath       = "/v1/batch"
 	readinessPath   = "/readyz"
 	semaphoresPath  = "/v1/semaphores/"
 	semaphorePath   = semaphoresPath + "{name}"
@@ -82,7 +83,14 @@ func (a *API) routes() *http.ServeMux {
 		Method: http.MethodGet, Path: semaphorePath, OperationID: "getSemaphore", Summary: "Read a semaphore",
 		Description: "The result may be stale.",
 	})
+	route(t, a.batch, huma.Operation{
+		Method: http.MethodPost, Path: batchPath, OperationID: "runBatch", Summary: "Run many operations in one request",
+		Description:      "Each operation succeeds or fails alone, as on its single route without wait. Those with the same id run in order; the others in any order.",
+		SkipValidateBody: true, // one bad operation must not fail the others
+	})
 	setLimits(spec.Components.Schemas, a.cfg.MaxLease)
+	a.schemas = newOperationSchemas(spec)
+	describeBatch(spec, a.schemas)
 	description := describe(spec)
 	mux.HandleFunc("GET "+descriptionPath, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")

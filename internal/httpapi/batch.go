@@ -1,0 +1,155 @@
+package httpapi
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"net/http"
+	"runtime"
+	"sync"
+	"time"
+)
+
+type batchInput struct {
+	RawBody []byte `contentType:"application/json"`
+}
+
+type batchOutput struct {
+	ContentType   string `header:"Content-Type" hidden:"true"`
+	ContentLength int    `header:"Content-Length" hidden:"true"`
+	Body          []byte
+}
+
+// step is one operation of a batch. Once it has run, it has either a problem or a result.
+type step struct {
+	request *Request
+	problem *problem
+	result  *Result
+}
+
+// The forms of a result: the body of the single route, with its status and headers as fields.
+type (
+	reservationResult struct {
+		Status int `json:"status"`
+		*reservation
+	}
+	deletionResult struct {
+		Status int    `json:"status"`
+		Ended  string `json:"ended,omitempty"`
+	}
+	problemResult struct {
+		*problem
+		RetryAfter int `json:"retry_after_seconds,omitempty"`
+	}
+)
+
+func (a *API) batch(ctx context.Context, in *batchInput) (*batchOutput, error) {
+	operations, p := splitBatch(in.RawBody)
+	if p != nil {
+		return nil, p
+	}
+	steps := make([]step, len(operations))
+	reader := a.newOperationReader()
+	for i, operation := range operations {
+		yieldBetweenTurns(i)
+		steps[i].request, steps[i].problem = reader.read(ctx, operation)
+	}
+	a.runSteps(ctx, steps)
+	body := encodeSteps(steps)
+	return &batchOutput{"application/json", len(body), body}, nil
+}
+
+// yieldBetweenTurns keeps a large batch from occupying a processor that the event loop or Raft is waiting for.
+func yieldBetweenTurns(done int) {
+	if done > 0 && done%OpsPerTurn == 0 {
+		runtime.Gosched()
+	}
+}
+
+// runSteps sends the valid steps to the leader together. Those that need an earlier result go one at a time, beside the others.
+func (a *API) runSteps(ctx context.Context, steps []step) {
+	giveUp := time.Now().Add(leaderWait)
+	together, sequences := plan(steps)
+	var running sync.WaitGroup
+	for _, sequence := range sequences {
+		running.Go(func() { a.runInOrder(ctx, sequence, giveUp) }) // ends at giveUp
+	}
+	a.runTogether(ctx, together, giveUp)
+	running.Wait()
+}
+
+// plan puts the steps of an ID in a sequence if there are several, or if a key has to be looked up first.
+func plan(steps []step) (together []*step, sequences map[string][]*step) {
+	uses := make(map[string]int, len(steps))
+	for _, s := range steps {
+		if s.problem == nil {
+			uses[s.request.ID]++
+		}
+	}
+	together = make([]*step, 0, len(steps))
+	sequences = map[string][]*step{}
+	for i := range steps {
+		s := &steps[i]
+		switch {
+		case s.problem != nil:
+		case uses[s.request.ID] > 1, len(withLineBreaks(s.request.Keys)) > 0:
+			sequences[s.request.ID] = append(sequences[s.request.ID], s)
+		default:
+			together = append(together, s)
+		}
+	}
+	return together, sequences
+}
+
+func (a *API) runInOrder(ctx context.Context, sequence []*step, giveUp time.Time) {
+	lookups, cancel := context.WithDeadline(ctx, giveUp)
+	defer cancel()
+	for i, s := range sequence {
+		s.problem = a.rejectLineBreaks(lookups, s.request.Keys)
+		if s.problem == nil {
+			a.runTogether(ctx, sequence[i:i+1], giveUp)
+		}
+	}
+}
+
+func (a *API) runTogether(ctx context.Context, steps []*step, giveUp time.Time) {
+	requests := make([]*Request, len(steps))
+	for i, s := range steps {
+		requests[i] = s.request
+	}
+	for i, result := range a.router.executeBatch(ctx, requests, giveUp) {
+		steps[i].result = result
+	}
+}
+
+func encodeSteps(steps []step) []byte {
+	const usualResultBytes = 160
+	body := bytes.NewBuffer(make([]byte, 0, len(steps)*usualResultBytes))
+	encoder := json.NewEncoder(body)
+	encoder.SetEscapeHTML(false)
+	separator := byte('[')
+	for i := range steps {
+		yieldBetweenTurns(i)
+		body.WriteByte(separator)
+		separator = ','
+		_ = encoder.Encode(steps[i].present()) // holds only plain values
+		body.Truncate(body.Len() - len("\n"))
+	}
+	body.WriteString("]\n")
+	return body.Bytes()
+}
+
+func (s *step) present() any {
+	p := s.problem
+	if p == nil && s.result.Outcome == Done {
+		return &deletionResult{http.StatusNoContent, s.result.Ended}
+	}
+	if p == nil {
+		status, body := describeReservation(s.request.ID, s.result)
+		if body != nil {
+			return &reservationResult{status, body}
+		}
+		p = problemOf(s.result)
+	}
+	return &problemResult{p, p.retryAfter()}
+}
