@@ -37,6 +37,10 @@ type Options struct {
 	RetryFor time.Duration
 	// Transport replaces the built-in transport, for example to add tracing. It must then configure TLS itself.
 	Transport http.RoundTripper
+	// Coalesce makes concurrent calls of Create, Get, Poll, Renew and End share requests, which cost the server much less. Batches
+	// are sent about 10 ms apart, so a call may take that much longer, and Transport does not see the values of its context.
+	// Canceling a Create in flight makes the other creations of its batch start again. An older server gets single requests.
+	Coalesce bool
 }
 
 // Client sends requests to one of several addresses, and moves to the next when one fails.
@@ -47,6 +51,8 @@ type Client struct {
 	retryFor  time.Duration
 	http      *http.Client
 	releases  releases
+
+	coalescers []*coalescer // one for each address; nil without Options.Coalesce
 }
 
 // New returns a client for a comma-separated list of HTTP_BIND addresses, each HOST:PORT or a URL. It does not connect.
@@ -61,6 +67,9 @@ func New(addresses string, o Options) (*Client, error) {
 			return nil, fmt.Errorf("%w: address %d %s", ErrInvalid, i+1, problem)
 		}
 		c.addresses = append(c.addresses, base)
+		if o.Coalesce {
+			c.coalescers = append(c.coalescers, newCoalescer(c, base))
+		}
 	}
 	if len(c.addresses) == 0 {
 		return nil, fmt.Errorf("%w: no address given", ErrInvalid)
@@ -135,7 +144,7 @@ func (c *Client) Create(ctx context.Context, id string, req Request) (*Reservati
 		return nil, err
 	}
 	r := c.Ref(id, "")
-	if _, err := r.create(ctx, req); err != nil {
+	if _, err := r.create(ctx, req, 0); err != nil {
 		return nil, err
 	}
 	return r, nil
@@ -144,7 +153,7 @@ func (c *Client) Create(ctx context.Context, id string, req Request) (*Reservati
 // Get reads a reservation, or returns ErrNotFound. It neither keeps a waiter alive nor claims an offer.
 func (c *Client) Get(ctx context.Context, id string) (*Reservation, error) {
 	r := c.Ref(id, "")
-	if _, err := r.update(ctx, call{method: http.MethodGet}); err != nil {
+	if _, err := r.update(ctx, call{op: opRead, method: http.MethodGet}); err != nil {
 		return nil, err
 	}
 	return r, nil

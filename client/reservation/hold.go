@@ -60,7 +60,7 @@ func lapsed(err error) bool {
 
 func (r *Reservation) createAndHold(ctx context.Context, req Request, work func(context.Context, *Reservation) error) error {
 	creating, cancel := outlive(ctx, createGrace)
-	rc, err := r.create(creating, req)
+	rc, err := r.create(creating, req, 0)
 	cancel()
 	r.strayPut = rc.inDoubt
 	switch {

@@ -111,13 +111,13 @@ func (r *Reservation) Status() Status {
 
 // Poll updates the status without waiting. It keeps a waiter alive and claims an offer.
 func (r *Reservation) Poll(ctx context.Context) error {
-	_, err := r.update(ctx, call{method: http.MethodPost, path: "/wait"})
+	_, err := r.update(ctx, call{op: opWait, method: http.MethodPost, path: "/wait"})
 	return err
 }
 
 // Renew extends the lease to at least lease from now. Zero selects the lease of the original request.
 func (r *Reservation) Renew(ctx context.Context, lease time.Duration) error {
-	_, err := r.update(ctx, call{method: http.MethodPost, path: "/renew", body: requestBody{Lease: seconds(lease)}})
+	_, err := r.update(ctx, call{op: opRenew, method: http.MethodPost, path: "/renew", body: requestBody{Lease: seconds(lease)}})
 	return err
 }
 
@@ -131,7 +131,7 @@ func (r *Reservation) Change(ctx context.Context, keys []string) error {
 		return err
 	}
 	if r.Serial() == "" { // a retry must not change a later cart with this ID
-		if _, err := r.update(ctx, call{method: http.MethodGet}); err != nil {
+		if _, err := r.update(ctx, call{op: opRead, method: http.MethodGet}); err != nil {
 			return err
 		}
 	}
@@ -159,17 +159,21 @@ func (r *Reservation) snapshot() responseBody {
 	return r.last
 }
 
-// create sends the PUT. It must return before r is shared.
-func (r *Reservation) create(ctx context.Context, req Request) (receipt, error) {
+// create sends the PUT, as a long poll unless wait is zero. It must return before r is shared.
+func (r *Reservation) create(ctx context.Context, req Request, wait time.Duration) (receipt, error) {
 	if err := checkNames(append([]string{req.Semaphore}, req.Keys...)); err != nil {
 		return receipt{}, err
 	}
 	r.terms = requestBody{req.Keys, req.Semaphore, req.Queue, seconds(req.Lease), seconds(req.Idle), seconds(req.Claim)}
-	return r.update(ctx, call{method: http.MethodPut, body: r.terms})
+	put := call{op: opCreate, method: http.MethodPut, body: r.terms, wait: wait}
+	if wait > 0 {
+		put.timeout = r.slack()
+	}
+	return r.update(ctx, put)
 }
 
 func (r *Reservation) delete(ctx context.Context) error {
-	rc, err := r.do(ctx, call{method: http.MethodDelete, retryBusy: true}, &responseBody{})
+	rc, err := r.do(ctx, call{op: opDelete, method: http.MethodDelete, retryBusy: true}, &responseBody{})
 	if err != nil || rc.ended == "" {
 		return err
 	}
@@ -202,6 +206,7 @@ func (r *Reservation) do(ctx context.Context, call call, into result) (receipt, 
 	if serial := r.Serial(); serial != "" {
 		call.query = url.Values{"serial": {serial}}
 	}
+	call.id = r.id
 	call.path = "/v1/reservations/" + url.PathEscape(r.id) + call.path
 	return r.client.do(ctx, call, into)
 }

@@ -32,6 +32,9 @@ type call struct {
 	query        url.Values
 	body         any
 	wait         time.Duration // length of the long poll; only the first attempt makes one
+	op           string        // the name of the call in a batch, if it has one
+	id           string        // of its reservation
+	maxResponse  int64         // in bytes; zero selects maxResponseBytes
 
 	timeout     time.Duration // of the first attempt, beyond wait; zero selects attemptTimeout
 	retryFor    time.Duration // zero selects Options.RetryFor
@@ -68,8 +71,7 @@ func (c *Client) do(ctx context.Context, call call, into result) (receipt, error
 	for attempt := 1; ; attempt++ {
 		index := c.current.Load()
 		rc.sent, rc.retried = time.Now(), attempt > 1
-		header, err := c.send(ctx, c.addresses[index%uint64(len(c.addresses))], call, into)
-		rc.ended = Cause(header.Get("Ticketing-Ended"))
+		err := c.attempt(ctx, int(index%uint64(len(c.addresses))), call, into, &rc)
 		rc.inDoubt = rc.inDoubt || leavesDoubt(err)
 		busy := call.retryBusy && errors.Is(err, ErrBusy)
 		if answered(err) && !busy {
@@ -105,9 +107,36 @@ func (c *Client) do(ctx context.Context, call call, into result) (receipt, error
 	}
 }
 
-func (c *Client) send(ctx context.Context, address string, call call, into result) (http.Header, error) {
+// attempt sends a call to the address with this index, in a batch if it can. It records in rc what the error does not tell.
+func (c *Client) attempt(ctx context.Context, index int, call call, into result, rc *receipt) error {
 	ctx, cancel := context.WithTimeout(ctx, call.wait+call.timeout)
 	defer cancel()
+	response, ofReservation := into.(*responseBody)
+	if c.coalescers != nil && ofReservation && call.op != "" && call.wait == 0 {
+		o := call.operation()
+		result, err := c.coalescers[index].laneOf(o).do(ctx, o)
+		switch {
+		case err == nil:
+			rc.ended = result.Ended
+			return result.decode(o, response)
+		case errors.Is(err, errInterrupted):
+			rc.inDoubt = true
+		case !errors.Is(err, errNoBatches):
+			return err
+		}
+	}
+	header, err := c.send(ctx, c.addresses[index], call, into)
+	rc.ended = Cause(header.Get("Ticketing-Ended"))
+	return err
+}
+
+func (c call) operation() *operation {
+	o := &operation{Op: c.op, ID: c.id, Serial: c.query.Get("serial")}
+	o.requestBody, _ = c.body.(requestBody) // most calls have none
+	return o
+}
+
+func (c *Client) send(ctx context.Context, address string, call call, into result) (http.Header, error) {
 	req, err := call.request(ctx, address)
 	if err != nil {
 		return nil, err
@@ -120,7 +149,7 @@ func (c *Client) send(ctx context.Context, address string, call call, into resul
 		return nil, err
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, cmp.Or(call.maxResponse, maxResponseBytes)))
 	if err != nil {
 		return nil, err
 	}

@@ -48,7 +48,7 @@ func (r *Reservation) pollFor(ctx context.Context, wait time.Duration) error {
 	took := time.Since(rc.sent)
 	longPolled := wait > 0 && !rc.retried
 	switch {
-	case last.State == Held && took > duration(last.ExpiresIn)/10: // the lease counts from the send: get a tighter bound
+	case r.grantedLate(rc):
 		_, err = r.update(ctx, r.poll(0))
 	case last.State == Waiting && longPolled: // a loaded server may respond early
 		sleep(ctx, max(retryPause-took, min(wait-took, duration(last.PollAfter))))
@@ -58,8 +58,23 @@ func (r *Reservation) pollFor(ctx context.Context, wait time.Duration) error {
 	return err
 }
 
+// grantedLate reports whether another poll would give a much tighter bound of the lease, which counts from the send.
+func (r *Reservation) grantedLate(rc receipt) bool {
+	last := r.snapshot()
+	return last.State == Held && time.Since(rc.sent) > duration(last.ExpiresIn)/10
+}
+
 // poll returns a call that is retried before the waiter can miss an offer or idle out.
 func (r *Reservation) poll(wait time.Duration) call {
+	slack := r.slack()
+	return call{
+		op: opWait, method: http.MethodPost, path: "/wait", wait: wait,
+		timeout: slack, retryFor: defaultRetryFor, retryBusy: true, maxPause: r.Status().PollAfter + slack,
+	}
+}
+
+// slack is how long a waiter can afford to be without a response.
+func (r *Reservation) slack() time.Duration {
 	slack := attemptTimeout
 	if r.terms.Claim > 0 {
 		slack = min(slack, duration(float64(r.terms.Claim))/2)
@@ -67,8 +82,5 @@ func (r *Reservation) poll(wait time.Duration) call {
 	if r.terms.Idle > 0 {
 		slack = min(slack, duration(float64(r.terms.Idle))/4)
 	}
-	return call{
-		method: http.MethodPost, path: "/wait", wait: wait,
-		timeout: slack, retryFor: defaultRetryFor, retryBusy: true, maxPause: r.Status().PollAfter + slack,
-	}
+	return slack
 }

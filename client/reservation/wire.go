@@ -52,6 +52,49 @@ type lookupBody struct {
 
 func (b *lookupBody) complete() bool { return b.Keys != nil }
 
+// The operations of a batch.
+const (
+	opCreate = "create"
+	opWait   = "wait"
+	opRead   = "read"
+	opRenew  = "renew"
+	opDelete = "delete"
+)
+
+// operation is a call as an element of a batch.
+type operation struct {
+	Op     string `json:"op"`
+	ID     string `json:"id"`
+	Serial string `json:"serial,omitempty"`
+	requestBody
+}
+
+// batchResult is the response to an operation.
+type batchResult struct {
+	Status     int `json:"status"`
+	RetryAfter int `json:"retry_after_seconds"`
+	responseBody
+	problemBody
+}
+
+type batchResults []batchResult
+
+func (b *batchResults) complete() bool { return len(*b) > 0 }
+
+// decode is the function decode for the result of o.
+func (b *batchResult) decode(o *operation, into *responseBody) error {
+	switch {
+	case o.Op == opDelete && b.Status == http.StatusNoContent:
+		return nil
+	case b.Status/100 != 2:
+		return b.asError(b.Status, b.Keys, b.RetryAfter)
+	case !b.complete():
+		return &Error{Status: b.Status}
+	}
+	*into = b.responseBody
+	return nil
+}
+
 // result is the body of a successful response.
 type result interface{ complete() bool }
 
@@ -76,22 +119,32 @@ func decode(resp *http.Response, body []byte, into result) error {
 	return nil
 }
 
+// problemBody lacks the keys of a problem, which a batchResult has in its responseBody.
+type problemBody struct {
+	Code, Detail, Reason string
+	Ended                Cause
+	Errors               []struct{ Location, Message string }
+}
+
 func responseError(resp *http.Response, body []byte) *Error {
 	var problem struct {
-		Code, Detail, Reason string
-		Keys                 []string
-		Ended                Cause
-		Errors               []struct{ Location, Message string }
+		problemBody
+		Keys []string
 	}
-	_ = json.Unmarshal(body, &problem) // a proxy's error page leaves it empty
-	e := &Error{Status: resp.StatusCode, Code: problem.Code, Detail: problem.Detail, Keys: problem.Keys, Reason: problem.Reason, Ended: problem.Ended}
-	for _, field := range problem.Errors {
-		if !strings.Contains(problem.Detail, field.Message) {
+	_ = json.Unmarshal(body, &problem)                            // a proxy's error page leaves it empty
+	retryAfter, _ := strconv.Atoi(resp.Header.Get("Retry-After")) // 0 if absent, or a date
+	return problem.asError(resp.StatusCode, problem.Keys, retryAfter)
+}
+
+func (p *problemBody) asError(status int, keys []string, retryAfterSeconds int) *Error {
+	e := &Error{
+		Status: status, Code: p.Code, Detail: p.Detail, Keys: keys, Reason: p.Reason, Ended: p.Ended,
+		RetryAfter: time.Duration(retryAfterSeconds) * time.Second,
+	}
+	for _, field := range p.Errors {
+		if !strings.Contains(p.Detail, field.Message) {
 			e.Detail += fmt.Sprintf("; %s: %s", field.Location, field.Message)
 		}
-	}
-	if after, err := strconv.Atoi(resp.Header.Get("Retry-After")); err == nil {
-		e.RetryAfter = time.Duration(after) * time.Second
 	}
 	return e
 }
