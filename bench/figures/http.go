@@ -17,10 +17,12 @@ import (
 )
 
 const (
-	httpPlace = "http: written by scripts/bench"
-	pollConns = 64
-	waitTerms = `{"semaphore":"door","idle_seconds":3600}`
-	patience  = 5 * time.Minute // for each step of a scenario
+	httpPlace  = "http: written by scripts/bench"
+	pollConns  = 64
+	waitFields = `"semaphore":"door","idle_seconds":3600`
+	waitTerms  = "{" + waitFields + "}"
+	maxWaiting = 16_000_000
+	patience   = 5 * time.Minute // for each step of a scenario
 )
 
 var (
@@ -31,7 +33,7 @@ var (
 	parkedMemory    = &definition{load: closeTime.load, figure: "peak RSS per node, MiB", absolute: true}
 )
 
-// sale is a cluster with a semaphore, door, that has no permits yet.
+// sale is a cluster or a standalone node with a semaphore, door, that has no permits yet.
 type sale struct {
 	*fleet.Fleet
 	leader, follower *fleet.Node
@@ -39,13 +41,17 @@ type sale struct {
 }
 
 func (c *command) withSale(measure func(*sale) error) error {
+	return withSaleOf(c.server, members, measure)
+}
+
+func withSaleOf(bin string, nodes int, measure func(*sale) error, settings ...string) error {
 	dir, err := os.MkdirTemp("", "ticketing-figures-")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	s := &sale{}
-	s.Fleet, err = fleet.New(fleet.Options{Bin: c.server, Nodes: members, Dir: dir, HTTP: true, Env: []string{"ADMIN_TOKEN=" + token}})
+	s.Fleet, err = fleet.New(fleet.Options{Bin: bin, Nodes: nodes, Dir: dir, HTTP: true, Env: append(settings, "ADMIN_TOKEN="+token)})
 	if err != nil {
 		return err
 	}
@@ -55,14 +61,20 @@ func (c *command) withSale(measure func(*sale) error) error {
 	if err := s.Start(ctx); err != nil {
 		return err
 	}
-	if _, err := s.elections(); err != nil {
-		return err
+	s.leader = s.Nodes[0]
+	if nodes > 1 {
+		if _, err := s.elections(); err != nil {
+			return err
+		}
 	}
 	if err := s.control(http.MethodPatch, "door", `{"capacity":0}`); err != nil {
 		return err
 	}
 	return measure(s)
 }
+
+// roomFor returns the setting that admits count waiters.
+func roomFor(count int) string { return fmt.Sprint("MAX_RESERVATIONS=", count) }
 
 // retry calls try until it succeeds, for at most formTimeout.
 func retry(try func() error) error {

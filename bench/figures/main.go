@@ -17,6 +17,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -34,6 +35,7 @@ const place = "figures: written by scripts/bench"
 // ownPlaces are the places of parts that have a table of their own, and are measured when they are asked for.
 var ownPlaces = map[string]string{
 	"growth": growthPlace, "commit": commitPlace, "places": placesPlace, "operator": operatorPlace, "http": httpPlace, "reservations": reservationsPlace,
+	"batches": batchesPlace, "crowd": crowdPlace, "routes": routesPlace,
 	"waiters": "waiters: written by scripts/bench", "waiters-10x": "waiters-10x: written by scripts/bench", "waiters-return": "waiters-return: written by scripts/bench",
 }
 
@@ -47,17 +49,18 @@ type scale struct {
 	waiters        int // resumable ones
 	pollers        int
 	reservations   int
+	crowd          int // waiting reservations of a standalone node
 	heapWait       time.Duration
 }
 
 var (
 	whole = scale{
 		warm: time.Second, measure: 3 * time.Second, rounds: 9, waiters: 1_000_000,
-		ballastKeys: 1_000_000, ballastWaiters: 58_000, idle: 4000, pollers: 10_000, reservations: 1_000_000, heapWait: time.Minute,
+		ballastKeys: 1_000_000, ballastWaiters: 58_000, idle: 4000, pollers: 10_000, reservations: 1_000_000, crowd: 10_000_000, heapWait: time.Minute,
 	}
 	quick = scale{
 		warm: 100 * time.Millisecond, measure: 300 * time.Millisecond, rounds: 1, waiters: 20_000,
-		ballastKeys: 20_000, ballastWaiters: 2000, idle: 500, pollers: 500, reservations: 20_000, heapWait: time.Minute,
+		ballastKeys: 20_000, ballastWaiters: 2000, idle: 500, pollers: 500, reservations: 20_000, crowd: 20_000, heapWait: time.Minute,
 	}
 )
 
@@ -81,12 +84,16 @@ func main() {
 	flag.StringVar(&c.ceiling, "ceiling", "", "no-op baseline server, `BIN`; built from this tree if not given")
 	flag.IntVar(&c.runs, "runs", 5, "runs of each measurement")
 	flag.IntVar(&c.readBuffer, "read-buffer", 64<<10, "read buffer of the no-op baseline in `bytes`; the default matches ticketingd")
-	flag.StringVar(&c.only, "only", "", "only `PART`: loads, 64x1, waiters, waiters-10x, waiters-return, ballast, memory, cluster, commit, growth, http, reservations, places or operator")
+	flag.StringVar(&c.only, "only", "", "only `PART`: loads, 64x1, waiters, waiters-10x, waiters-return, ballast, memory, cluster, commit, growth, http, reservations, batches, crowd, routes, places or operator")
 	flag.StringVar(&c.write, "write", "", "put the table between the marks in `FILE`, instead of printing it")
+	waiting := flag.Int("waiting", 0, "waiting reservations in the parts batches and crowd; 0: 1,000,000 and 10,000,000")
 	flag.Parse()
 	c.scale = whole
 	if *short {
 		c.scale, c.runs = quick, 1
+	}
+	if *waiting > 0 {
+		c.scale.reservations, c.scale.crowd = *waiting, *waiting
 	}
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
@@ -184,9 +191,12 @@ func (c *command) measure(ctx context.Context) (*report, error) {
 			name string
 			run  func(*report, int) error
 		}{{"loads", c.loads}, {"ballast", c.ballast}, {"memory", c.memory}, {"cluster", c.cluster}, {"commit", c.commit}, {"places", c.places}, {"operator", c.operator},
-			{"http", c.httpAPI}, {"reservations", c.reservations},
+			{"http", c.httpAPI}, {"reservations", c.reservations}, {"batches", c.batches}, {"crowd", c.crowd}, {"routes", c.routes},
 			{"waiters", c.waiters}, {"waiters-10x", c.tenfold}, {"waiters-return", c.waitersReturn}} {
-			if only != part.name && (c.only != "" || ownPlaces[part.name] != "") || c.old != "" && part.name != "loads" && part.name != "cluster" && part.name != "commit" {
+			byDefault := c.only == "" && ownPlaces[part.name] == ""
+			asked := only == part.name || byDefault
+			possible := c.old == "" || slices.Contains([]string{"loads", "cluster", "commit", "routes"}, part.name)
+			if !asked || !possible {
 				continue
 			}
 			if err := ctx.Err(); err != nil {

@@ -15,6 +15,8 @@ type HTTP struct {
 	Request func(n int) (method, path, body string)
 	Status  int // expected of every response; 503 is retried, and any other status fails the run
 	Count   int // of requests in all; 0: unlimited
+	// Batch is the number of operations in each request, if it is a batch. Status then applies to each of them.
+	Batch int
 
 	talk           *Talk
 	headers        string
@@ -68,17 +70,32 @@ func (h *HTTP) Heard(t *Talk, conn int, buf []byte) (int, error) {
 	if size == 0 {
 		return 0, err
 	}
+	if h.Batch > 0 && status == http.StatusOK {
+		status = h.statusOfBatch(buf[:size])
+	}
 	switch status {
 	case http.StatusServiceUnavailable:
 		t.Say(conn, h.inFlight[conn])
 	case h.Status:
 		h.answered++
-		t.Done(conn, 1)
+		t.Done(conn, max(1, h.Batch))
 		h.next(t, conn)
 	default:
 		return 0, fmt.Errorf("want status %d, got %.500q", h.Status, buf)
 	}
 	return size, nil
+}
+
+// statusOfBatch returns Status if every operation has it, or else 503 if that explains the rest, or else 0.
+func (h *HTTP) statusOfBatch(response []byte) int {
+	count := func(status int) int { return bytes.Count(response, fmt.Appendf(nil, `{"status":%d`, status)) }
+	switch expected := count(h.Status); {
+	case expected == h.Batch:
+		return h.Status
+	case expected+count(http.StatusServiceUnavailable) == h.Batch:
+		return http.StatusServiceUnavailable
+	}
+	return 0
 }
 
 func noGreeting(net.Conn) error { return nil }
