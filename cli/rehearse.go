@@ -131,40 +131,50 @@ Exit codes: 0 passed, 1 a guarantee was violated or the run is invalid, 2 invali
 
 func (w *World) drillCommand() *cobra.Command {
 	var f stageFlags
+	var room roomFlags
 	o := rehearse.DrillDefaults()
 	c := &cobra.Command{
 		Use: "drill", Short: "Simulate a ticket sale with a million buyers, and verify the guarantees",
 		Long: "Simulates a ticket sale. Each buyer locks a section, takes a seat and releases the lock; some crash while holding it.\n" +
 			"All buyers queue in the server. If it is full, the rest wait outside, not in FIFO order, and the report counts them.\n" +
-			"The drill checks mutual exclusion, increasing fencing tokens, FIFO order, and that no buyer or seat is lost.\n" + rehearseHelp,
-		Example: "  ticketing drill --report sale.html\n  ticketing drill --nodes 3 --kill-leader 10s --buyers 200000",
+			"The drill checks mutual exclusion, increasing fencing tokens, FIFO order, and that no buyer or seat is lost.\n" + roomHelp + rehearseHelp,
+		Example: "  ticketing drill --report sale.html\n  ticketing drill --nodes 3 --kill-leader 10s --buyers 200000\n" +
+			"  ticketing drill --semaphore --rate 5/s --leave 0.7",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if f.stage.KillLeader > 0 && f.stage.Nodes == 0 && f.servers == "" {
 				f.stage.Nodes = 3
 			}
-			if err := w.target(&f); err != nil {
+			kind, err := room.kind(c)
+			if err != nil {
 				return err
 			}
 			ctx, cancel := whileRead(c.Context())
 			defer cancel()
+			if kind != "" {
+				return w.drillRoom(ctx, c, &room, &f, &o)
+			}
+			if err := w.target(&f); err != nil {
+				return err
+			}
 			o.Stage, o.Output = f.stage, f.output
-			_, err := rehearse.Drill(ctx, o)
+			_, err = rehearse.Drill(ctx, o)
 			return rehearsed(err)
 		},
 	}
 	f.add(c)
+	room.add(c)
 	set := c.Flags()
-	set.Var(countFlag[int]{&o.Buyers}, "buyers", "number of buyers")
+	set.Var(countFlag[int]{&o.Buyers}, "buyers", "number of buyers; a waiting room by default gets enough to keep its queue full")
 	set.Var(countFlag[int]{&o.Sections}, "sections", "number of sections, each with its own key")
 	set.Var(countFlag[int]{&o.Seats}, "seats", "total seats in all sections (default 80% of the buyers)")
-	set.Var(countFlag[int]{&o.Conns}, "connections", "connections shared by all buyers, at most 8192")
+	set.Var(countFlag[int]{&o.Conns}, "connections", "connections shared by all buyers, at most 8192; 128 by default for a waiting room")
 	set.StringVar((*string)(&o.Arrive), "arrive", string(o.Arrive), "arrival pattern: burst (all within a second), ramp (rising rate) or poisson (random, at a constant rate)")
-	set.StringVar(&o.Admin, "admin", "", "with --servers: their admin listeners, `host:port,...`, to report peak waiters")
+	set.StringVar(&o.Admin, "admin", "", "with --servers: their admin listeners, `host:port,...`, to report peak waiters or create the semaphore")
 	set.Float64Var(&o.Die, "die", o.Die, "fraction of buyers that crash while holding a lock")
 	set.Var(countFlag[uint64]{&o.Seed}, "seed", "random seed (default a new one for each run)")
 	set.Lookup("seed").DefValue = "0"
 	times(c, map[string]*time.Duration{"over": &o.Over, "hold": &o.Hold, "lease": &o.Lease, "wait": &o.Wait, "kill-leader": &f.stage.KillLeader},
-		map[string]string{"over": "period over which buyers arrive (ramp, poisson)", "hold": "mean time that a buyer holds the lock", "lease": "lease of each lock",
+		map[string]string{"over": "period over which buyers arrive (ramp, poisson); 10s by default for a waiting room", "hold": "mean time that a buyer holds the lock", "lease": "lease of each lock",
 			"wait": "maximum wait per acquire; a buyer that times out retries", "kill-leader": "kill the leader at this interval; requires --nodes 3 or 5"})
 	return c
 }

@@ -22,6 +22,8 @@ type Stage struct {
 	Nodes      int           // 0: Target; 1, 3 or 5: started here
 	Server     string        // ticketingd; empty: the one beside this program, or in PATH
 	KillLeader time.Duration // of a cluster that is started here: from one death to the next; 0: never
+
+	http bool // nodes that are started here serve the HTTP API
 }
 
 const (
@@ -79,7 +81,7 @@ func (s Stage) start(ctx context.Context, conns int, env ...string) (*running, e
 	}
 	server, err := s.program(ctx, r.dir)
 	if err == nil {
-		r.fleet, err = fleet.New(fleet.Options{Bin: server, Nodes: s.Nodes, Dir: r.dir, Env: append(env, "LOG_LEVEL=warn")})
+		r.fleet, err = fleet.New(fleet.Options{Bin: server, Nodes: s.Nodes, Dir: r.dir, HTTP: s.http, Env: append(env, "LOG_LEVEL=warn")})
 	}
 	if err == nil {
 		starting, cancel := context.WithTimeout(ctx, startWithin)

@@ -103,6 +103,9 @@ type estimate struct{ at, eta time.Duration }
 // WasAdmitted reports whether the buyer has received a permit.
 func (b *Buyer) WasAdmitted() bool { return b.Stage == Inside || b.Stage == Served }
 
+// MayHaveReservation reports whether the room may still have a reservation of the buyer.
+func (b *Buyer) MayHaveReservation() bool { return b.asked && b.Stage != Served && b.Stage != Lost }
+
 // behavior returns the kind that b acts as at that time.
 func (b *Buyer) behavior(now time.Duration) Kind {
 	if now < b.changeAt || b.slept {

@@ -1,0 +1,223 @@
+package rehearse
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ticketing-go/ticketing/internal/crowd"
+)
+
+// Limits of a waiting room's drill.
+const (
+	MaxRoomBuyers = 1_000_000
+	MaxGates      = 8
+	maxCapacity   = 50_000 // permits; the server's limit
+	maxDuration   = 24 * time.Hour
+	maxVisit      = 15 * time.Minute // the longest visit and its margin fit the default MAX_RESERVATION_LEASE
+)
+
+const (
+	defaultCapacity = 300
+	// assumedPace, in admissions per second, times the buyers' behavior at a gate whose limits are not given.
+	assumedPace = 5
+	// spareBuyers is how many times more buyers come by default than the room can admit, so that the queue never empties.
+	spareBuyers    = 1.25
+	leaseMargin    = 2 * time.Minute // beyond the longest visit, so that an outage does not expire a permit
+	requestTimeout = 40 * time.Second
+)
+
+// RoomOptions describe the drill of a waiting room. It goes to URLs if there are any, and otherwise to a semaphore of its own: on
+// Servers, or on the nodes of Stage, there through Gates if that is not 0.
+type RoomOptions struct {
+	Stage Stage // without Target
+
+	Servers, Admins   []string // HTTP_BIND and ADMIN_BIND addresses of a running cluster
+	Token, AdminToken string
+	TLS               *tls.Config
+
+	URLs  []string // a protected page, at each gate
+	Enter bool     // with URLs: admitted browsers load that page from the shop
+	Done  string   // with URLs: the path that ends a visit; it implies Enter
+	Gates int
+	CLI   string // the program that has the gate command; empty: this one
+
+	Capacity int    // 0: 300 without a Rate, and otherwise no limit. With URLs it describes the gate, and 0 means unknown.
+	Rate     string // N/s or N/m; empty: no limit, or unknown
+
+	Buyers   int // 0: enough to keep the queue full
+	Mix      crowd.Mix
+	Over     time.Duration
+	Visit    time.Duration
+	Duration time.Duration
+	Conns    int
+	Seed     uint64
+	Output   Output
+
+	perSecond float64 // Rate
+}
+
+// RoomDefaults is the mixed crowd, for seven minutes.
+func RoomDefaults() RoomOptions {
+	return RoomOptions{Mix: crowd.Mixed(), Over: 10 * time.Second, Visit: time.Minute, Duration: 7 * time.Minute, Conns: 128}
+}
+
+func badOption(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", ErrOptions, fmt.Sprintf(format, args...))
+}
+
+// complete checks the options and fills in the defaults that depend on others.
+func (o *RoomOptions) complete() error {
+	var validRate bool
+	o.perSecond, validRate = parseRate(o.Rate)
+	switch {
+	case !validRate:
+		return badOption("--rate must be N/s or N/m, such as 5/s, not %q", o.Rate)
+	case o.Capacity < 0 || o.Capacity > maxCapacity:
+		return badOption("--capacity must be 1 to %s, not %s", grouped(maxCapacity), grouped(o.Capacity))
+	case o.Buyers < 0 || o.Buyers > MaxRoomBuyers:
+		return badOption("--buyers must be 1 to %s for a waiting room, not %s", grouped(MaxRoomBuyers), grouped(o.Buyers))
+	case !o.Mix.Valid():
+		return badOption("--leave, --hide, --sleep and --rare must be fractions that add up to at most 1, not %v, %v, %v and %v",
+			o.Mix.Leave, o.Mix.Hide, o.Mix.Sleep, o.Mix.Rare)
+	case o.Duration < time.Second || o.Duration > maxDuration:
+		return badOption("--duration must be 1s to %v, not %v", maxDuration, o.Duration)
+	case o.Over < 0 || o.Over > o.Duration:
+		return badOption("--over must be 0 to the --duration of %v, not %v", o.Duration, o.Over)
+	case o.Visit <= 0 || o.Visit > maxVisit:
+		return badOption("--visit must be above 0 and at most %v, not %v", maxVisit, o.Visit)
+	case o.Conns < 1 || o.Conns > MaxConns:
+		return badOption("--connections must be 1 to %s, not %s", grouped(MaxConns), grouped(o.Conns))
+	case o.Gates < 0 || o.Gates > MaxGates:
+		return badOption("--gates must be 1 to %d, not %d", MaxGates, o.Gates)
+	case len(o.Servers) > 0 && len(o.Admins) == 0:
+		return badOption("--servers also needs --admin, to create and delete the drill's semaphore")
+	}
+	switch {
+	case len(o.URLs) > 0 && o.Done == "":
+		o.Visit = 0
+	case len(o.URLs) > 0:
+	case o.Rate == "":
+		o.Capacity = cmp.Or(o.Capacity, defaultCapacity)
+	default:
+		o.Capacity = cmp.Or(o.Capacity, maxCapacity)
+	}
+	if o.Buyers == 0 {
+		pace, _ := o.ideal()
+		admissions := cmp.Or(pace, assumedPace) * (o.Duration + o.Visit).Seconds()
+		stay := max(1-o.Mix.Leave-o.Mix.Rare, 0.01)
+		o.Buyers = int(min(math.Ceil(spareBuyers*admissions/stay), MaxRoomBuyers))
+	}
+	return o.Output.check()
+}
+
+// parseRate returns the grants per second of N/s or N/m, or 0 for an empty text.
+func parseRate(text string) (perSecond float64, ok bool) {
+	number, unit, _ := strings.Cut(text, "/")
+	grants, err := strconv.ParseUint(number, 10, 32)
+	period := map[string]float64{"s": 1, "m": 60}[unit]
+	if err != nil || grants == 0 || period == 0 {
+		return 0, text == ""
+	}
+	return float64(grants) / period, true
+}
+
+// ideal returns the admissions per second that the limits allow, and the limit that decides it; or 0 if it is unknown.
+func (o *RoomOptions) ideal() (perSecond float64, limit string) {
+	if o.Capacity > 0 && o.Visit > 0 {
+		byCapacity := float64(o.Capacity) / o.Visit.Seconds()
+		if o.perSecond == 0 || byCapacity < o.perSecond {
+			return byCapacity, "capacity"
+		}
+	}
+	if o.perSecond == 0 {
+		return 0, ""
+	}
+	return o.perSecond, "rate"
+}
+
+func (o *RoomOptions) say(format string, args ...any) {
+	if o.Output.Text != nil {
+		fmt.Fprintf(o.Output.Text, format+"\n", args...)
+	}
+}
+
+// client returns an HTTP client that keeps its connections and follows no redirect.
+func (o *RoomOptions) client() *http.Client {
+	return &http.Client{
+		Transport:     &http.Transport{TLSClientConfig: o.TLS, MaxIdleConnsPerHost: MaxConns, DisableCompression: true, IdleConnTimeout: requestTimeout},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Timeout:       requestTimeout,
+	}
+}
+
+// roomDrill is a drill in progress.
+type roomDrill struct {
+	RoomOptions
+	http    *http.Client
+	service *running
+}
+
+// Room sends a simulated crowd to a waiting room, and shows the outcome. The error is ErrOptions, ErrFailed if a guarantee was
+// violated, ErrVoid if the run shows nothing, or what ended the drill early.
+func Room(ctx context.Context, o RoomOptions) (*RoomOutcome, error) {
+	if err := o.complete(); err != nil {
+		return nil, err
+	}
+	o.Stage.http = true
+	if o.Stage.Nodes > 0 {
+		o.AdminToken = rand.Text()
+	}
+	service, err := o.Stage.start(ctx, 0, "ADMIN_TOKEN="+o.AdminToken)
+	if err != nil {
+		return nil, err
+	}
+	defer service.stop()
+	d := &roomDrill{RoomOptions: o, http: o.client(), service: service}
+	defer d.http.CloseIdleConnections()
+	if service.fleet != nil {
+		d.Token = service.fleet.Token
+		for _, n := range service.fleet.Nodes {
+			d.Servers = append(d.Servers, n.HTTP)
+			d.Admins = append(d.Admins, n.Admin)
+		}
+	}
+	out, err := d.atSemaphore(ctx)
+	if out == nil {
+		return nil, err
+	}
+	written := d.Output.writeRoom(out)
+	if err != nil || written != nil { // the verdict is printed, and must not hide these
+		return out, errors.Join(err, written)
+	}
+	return out, out.Err
+}
+
+// send runs the crowd until it is done, ctx ends or a temporary node fails.
+func (d *roomDrill) send(ctx context.Context, room crowd.Room) (*crowd.Result, error) {
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	total := int(d.Duration.Seconds())
+	shown := d.Output.progress(total, func(done int) string { return fmt.Sprintf("%d of %d s", done, total) })
+	defer shown.end()
+	show := func(s crowd.Sample) {
+		if err := d.service.failed(); err != nil {
+			abort(err)
+		}
+		words := fmt.Sprintf("waiting %s  inside %s  admitted %s  left %s  lost %s", grouped(s.Stages[crowd.Queued]),
+			grouped(s.Stages[crowd.Inside]), grouped(s.Admitted()), grouped(s.Stages[crowd.Left]), grouped(s.Stages[crowd.Lost]))
+		shown.show(int(s.At.Seconds()), words, math.Round(s.At.Seconds()))
+	}
+	pace, _ := d.ideal()
+	d.service.watch(time.Now())
+	return crowd.Run(ctx, room, crowd.Options{Buyers: d.Buyers, Mix: d.Mix, Seed: d.Seed, Pace: cmp.Or(pace, assumedPace),
+		Over: d.Over, Visit: d.Visit, Duration: d.Duration, Workers: d.Conns, Progress: show})
+}

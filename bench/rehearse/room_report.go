@@ -1,0 +1,138 @@
+package rehearse
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+)
+
+// paceSamples is the number of one-second samples over which the report's chart averages admissions.
+const paceSamples = 10
+
+var kindLabels = map[string]string{
+	"attentive": "follow the hint", "leaves": "leave", "hides": "hide the tab", "sleeps": "sleep once", "rare": "poll rarely",
+}
+
+// writeRoom writes the outcome to all places that were asked for.
+func (o *Output) writeRoom(out *RoomOutcome) (err error) {
+	if o.Text != nil {
+		_, err = io.WriteString(o.Text, out.Text())
+	}
+	if o.JSON != "" {
+		err = errors.Join(err, writeJSON(o.JSON, out))
+	}
+	if o.Report != "" {
+		err = errors.Join(err, writeReport(o.Report, out.page()))
+		if err == nil && o.Text != nil {
+			fmt.Fprintf(o.Text, "\nReport: %s\n", o.Report)
+		}
+	}
+	return err
+}
+
+// Text is the outcome for people.
+func (o *RoomOutcome) Text() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "\n%s\n\n", o.Verdict)
+	for _, row := range o.rows() {
+		fmt.Fprintf(&b, "  %-18s %s\n", row[0], row[1])
+	}
+	for _, broken := range o.Broken {
+		fmt.Fprintf(&b, "  VIOLATION: %s\n", broken)
+	}
+	return b.String()
+}
+
+func (o *RoomOutcome) rows() (rows [][2]string) {
+	add := func(name, format string, args ...any) {
+		rows = append(rows, [2]string{name, fmt.Sprintf(format, args...)})
+	}
+	add("admissions", "%s", o.Admissions.text())
+	for _, k := range o.Kinds {
+		left := ""
+		if k.Left > 0 {
+			left = grouped(k.Left) + " left, "
+		}
+		add(kindLabels[k.Kind], "%s buyers: %s admitted, %s waiting, %s%s lost their place",
+			grouped(k.Buyers), grouped(k.Admitted), grouped(k.Waiting), left, grouped(k.Lost))
+	}
+	add("order", "%s buyers overtook one that followed the hint", grouped(o.Overtakings))
+	if o.Capacity > 0 {
+		add("capacity", "at most %s of %s inside", grouped(o.PeakInside), grouped(o.Capacity))
+	}
+	switch {
+	case o.RateExceeded:
+		add("rate", "%s was exceeded", o.Rate)
+	case o.Rate != "":
+		add("rate", "%s was kept", o.Rate)
+	}
+	add("eta / real wait", "%s", o.ETA.text())
+	if o.LongETA.Count > 0 {
+		add("long eta / wait", "%s", o.LongETA.text())
+	}
+	add("requests", "%s, sent at most %s late", grouped(o.Requests), seconds(o.Lag*1e3))
+	if o.Retries > 0 {
+		add("retries", "%s; the last after %s", grouped(o.Retries), o.LastProblem)
+	}
+	for _, e := range o.Events {
+		add(fmt.Sprintf("at %.1f s", e.At), "%s", e.Text)
+	}
+	add("reproduce", "--seed %d; %s", o.Seed, o.Machine)
+	return rows
+}
+
+func (a Admissions) text() string {
+	if a.To < 1 {
+		return "not measured, because no queue formed"
+	}
+	measured := fmt.Sprintf("%.2f per second from %.0f s to %.0f s", a.PerSecond, a.From, a.To)
+	if a.Ideal == 0 {
+		return measured + "; pass the gate's --rate to compare and check it"
+	}
+	return fmt.Sprintf("%.2f of the ideal: %s, where the %s allows %.2f", a.Share, measured, a.LimitedBy, a.Ideal)
+}
+
+func (r Ratios) text() string {
+	if r.Count == 0 {
+		return "no estimate could be compared"
+	}
+	return fmt.Sprintf("median %.2f, p10 %.2f, p90 %.2f, of %s estimates", r.Median, r.P10, r.P90, grouped(r.Count))
+}
+
+func (o *RoomOutcome) page() page {
+	lost := 0
+	for _, k := range o.Kinds {
+		lost += k.Lost
+	}
+	p := page{Title: "Waiting room drill", Passed: o.Passed, Verdict: o.Verdict, Broken: o.Broken, Rows: o.rows(), Figures: []figure{
+		{"Admitted", grouped(o.Admitted), "of " + grouped(o.Buyers) + " buyers"},
+		{"Places lost", grouped(lost), "by buyers who came back"},
+		{"Overtakings", grouped(o.Overtakings), "of buyers on time"},
+	}}
+	if o.Admissions.Share > 0 {
+		p.Figures = append(p.Figures, figure{"Admissions", fmt.Sprintf("%.0f%%", 100*o.Admissions.Share), "of what the " + o.Admissions.LimitedBy + " allows"})
+	}
+	if o.ETA.Count > 0 {
+		p.Figures = append(p.Figures, figure{"Estimate", fmt.Sprintf("%.2f", o.ETA.Median), "of the real wait, median"})
+	}
+	marks := []mark{}
+	for _, e := range o.Events {
+		marks = append(marks, mark(e))
+	}
+	buyers := plot{Lines: []plotLine{{"Waiting buyers", ""}, {"Inside", ""}}, Values: make([][]*float64, 2), Marks: marks}
+	pace := plot{Lines: []plotLine{{"Admissions", "/s"}}, Values: make([][]*float64, 1), Marks: marks}
+	for i, s := range o.Samples {
+		var before RoomSample
+		if i >= paceSamples {
+			before = o.Samples[i-paceSamples]
+		}
+		buyers.Times = append(buyers.Times, s.At)
+		buyers.Values[0] = append(buyers.Values[0], new(float64(s.Waiting)))
+		buyers.Values[1] = append(buyers.Values[1], new(float64(s.Inside)))
+		pace.Values[0] = append(pace.Values[0], new(float64(s.Admitted-before.Admitted)/max(s.At-before.At, 1)))
+	}
+	pace.Times = buyers.Times
+	p.Plots = []plot{buyers, pace}
+	return p
+}

@@ -1,0 +1,163 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ticketing-go/ticketing/bench/rehearse"
+	"github.com/ticketing-go/ticketing/internal/input"
+)
+
+const roomHelp = `
+With --semaphore it rehearses a waiting room over HTTP, on a semaphore of its own. Its buyers follow the poll hint, leave,
+hide the tab or fall asleep. It checks order, capacity, rate and kept places, and compares admissions with the ideal and
+eta_seconds with the real wait. --servers then names HTTP_BIND addresses, and needs --admin and TICKETING_ADMIN_TOKEN.
+It refuses a cluster that has reservations, stops when buyers arrive at another semaphore, and removes what it created.
+`
+
+// drillFlags lists, for each kind of drill, the flags that not every kind accepts. The empty kind is the drill of locks.
+var drillFlags = map[string]string{
+	"":          "servers client-token-file admin nodes ticketingd kill-leader sections seats arrive die hold lease wait histograms",
+	"semaphore": "servers client-token-file admin nodes ticketingd kill-leader " + crowdFlags,
+	"url":       "enter done " + crowdFlags,
+	"gates":     "nodes ticketingd kill-leader " + crowdFlags,
+}
+
+const crowdFlags = "capacity rate visit duration leave hide sleep rare"
+
+// roomKinds are the flags that select the drill of a waiting room.
+var roomKinds = []string{"semaphore", "url", "gates"}
+
+// roomFlags are the flags of drill that concern a waiting room.
+type roomFlags struct {
+	rehearse.RoomOptions
+	semaphore bool
+}
+
+func (f *roomFlags) add(c *cobra.Command) {
+	f.RoomOptions = rehearse.RoomDefaults()
+	set := c.Flags()
+	set.BoolVar(&f.semaphore, "semaphore", false, "rehearse a waiting room through the HTTP API")
+	set.Var(countFlag[int]{&f.Capacity}, "capacity", "waiting room: number of permits (default 300, or 50000 with --rate)")
+	set.Lookup("capacity").DefValue = "0"
+	set.StringVar(&f.Rate, "rate", "", "waiting room: limit on admissions, `N/s` or N/m")
+	set.Float64Var(&f.Mix.Leave, "leave", f.Mix.Leave, "waiting room: fraction of buyers that leave; naming one fraction sets the others to 0")
+	set.Float64Var(&f.Mix.Hide, "hide", f.Mix.Hide, "waiting room: fraction that hide the tab, and then poll once a minute")
+	set.Float64Var(&f.Mix.Sleep, "sleep", f.Mix.Sleep, "waiting room: fraction that sleep once, for 1 to 4 minutes")
+	set.Float64Var(&f.Mix.Rare, "rare", f.Mix.Rare, "waiting room: fraction that poll every 2 minutes")
+	times(c, map[string]*time.Duration{"visit": &f.Visit, "duration": &f.Duration},
+		map[string]string{"visit": "waiting room: mean time that a buyer stays inside", "duration": "waiting room: longest time that the drill runs"})
+
+	otherArgs := c.Args
+	c.Args = func(c *cobra.Command, args []string) error {
+		if len(args) > 0 && f.semaphore {
+			return usage("--semaphore takes no name: the drill creates a semaphore of its own, with --capacity and --rate")
+		}
+		return otherArgs(c, args)
+	}
+}
+
+// kind returns the flag that selects the kind of drill, or "" for locks. It rejects the flags of other kinds.
+func (f *roomFlags) kind(c *cobra.Command) (string, error) {
+	given := c.Flags().Changed
+	kind := ""
+	for _, name := range roomKinds {
+		switch {
+		case !given(name), name == "semaphore" && !f.semaphore:
+		case kind != "":
+			return "", usage("use --%s or --%s, not both", kind, name)
+		default:
+			kind = name
+		}
+	}
+	accepted := strings.Fields(drillFlags[kind])
+	for _, other := range append([]string{""}, roomKinds...) {
+		for _, name := range strings.Fields(drillFlags[other]) {
+			switch {
+			case !given(name), slices.Contains(accepted, name):
+			case kind == "":
+				return "", usage("--%s requires --%s", name, other)
+			default:
+				return "", usage("--%s does not apply with --%s", name, kind)
+			}
+		}
+	}
+	return kind, nil
+}
+
+// adopt takes over the flags that are shared with the drill of locks, whose defaults differ.
+func (f *roomFlags) adopt(given func(flag string) bool, shared *rehearse.DrillOptions) error {
+	f.Seed = shared.Seed
+	f.Over = min(f.Over, f.Duration/2)
+	if given("over") {
+		f.Over = shared.Over
+	}
+	if given("buyers") {
+		f.Buyers = shared.Buyers
+	}
+	if given("connections") {
+		f.Conns = shared.Conns
+	}
+	shares := map[string]*float64{"leave": &f.Mix.Leave, "hide": &f.Mix.Hide, "sleep": &f.Mix.Sleep, "rare": &f.Mix.Rare}
+	ownMix := given("leave") || given("hide") || given("sleep") || given("rare")
+	for name, share := range shares { // order does not matter
+		if ownMix && !given(name) {
+			*share = 0
+		}
+	}
+	switch { // to the options, 0 means the default
+	case given("buyers") && f.Buyers == 0:
+		return usage("--buyers must be at least 1")
+	case given("capacity") && f.Capacity == 0:
+		return usage("--capacity must be at least 1")
+	}
+	return nil
+}
+
+// drillRoom runs the drill of a waiting room.
+func (w *World) drillRoom(ctx context.Context, c *cobra.Command, f *roomFlags, stage *stageFlags, shared *rehearse.DrillOptions) error {
+	if err := f.adopt(c.Flags().Changed, shared); err != nil {
+		return err
+	}
+	if shared.Admin != "" && stage.servers == "" {
+		return usage("--admin requires --servers")
+	}
+	if err := w.target(stage); err != nil {
+		return err
+	}
+	f.Stage = rehearse.Stage{Nodes: stage.stage.Nodes, Server: stage.stage.Server, KillLeader: stage.stage.KillLeader}
+	f.Output = stage.output
+	if stage.servers != "" {
+		f.Servers, f.Admins = httpAddresses(stage.servers), httpAddresses(shared.Admin)
+		f.Token, f.TLS = string(stage.stage.Target.Token), stage.stage.Target.TLS
+		token, err := w.drillAdminToken()
+		if err != nil {
+			return exit{err, exitUsage}
+		}
+		f.AdminToken = token
+	}
+	_, err := rehearse.Room(ctx, f.RoomOptions)
+	return rehearsed(err)
+}
+
+func httpAddresses(list string) []string {
+	addresses := input.List(list)
+	for i := range addresses {
+		addresses[i] = input.Address(addresses[i], -1)
+	}
+	return addresses
+}
+
+// drillAdminToken finds the admin token where the operator's commands do.
+func (w *World) drillAdminToken() (string, error) {
+	token, file := w.setting("TICKETING_ADMIN_TOKEN"), w.setting("ADMIN_TOKEN_FILE")
+	if token != "" || file == "" {
+		return cmp.Or(token, w.setting("ADMIN_TOKEN")), nil
+	}
+	return w.tokenFromFile(file)
+}
