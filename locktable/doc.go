@@ -64,6 +64,7 @@
 //
 //	reservation_messages.go, semaphore_messages.go   requests, responses and events; sale_views.go, pace.go: gauges and estimates
 //	sales.go, semaphores.go, permits.go              the replicated state; sale_entries.go: how entries change it
+//	reservation.go, reservation_store.go             its memory; reservation_ids.go, reservation_list.go: its indexes
 //	sale_encoding.go, sale_snapshot.go               its bytes
 //	sale_epoch.go                                    the leader's request loop; sale_flights.go: what is in flight
 //	reservation_requests.go, semaphore_requests.go   how each request is decided; reservation_creation.go: the budget

@@ -77,7 +77,7 @@ func (e *engine) finishReservation(r *reservation, cause Ending, micros uint64) 
 		return
 	}
 	wasHeld := r.state == ReservationHeld
-	e.sales.endings.add(ending{e.sales.idHash(r.client, r.id()), r.serial, r.semaphore, micros, cause, wasHeld})
+	e.sales.endings.add(ending{e.sales.idHashOf(r), r.serial, r.semaphore, micros, cause, wasHeld})
 	if !wasHeld {
 		e.funnelOf(r).countLoss(cause)
 	}

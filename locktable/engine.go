@@ -4,7 +4,7 @@ import "time"
 
 // engine runs reservations and semaphores on the keys, tokens and records of its table. This file has the hooks through which the
 // table drives a leader's engine; each does nothing while there is no epoch. Every member also calls applySale and endReservation
-// while it applies a record.
+// while it applies a record, and reclaim afterwards.
 type engine struct {
 	table  *Table
 	sales  *sales            // replicated
@@ -81,6 +81,14 @@ func (e *engine) proposed(now time.Duration, f *flight) {
 func (e *engine) settle(now time.Duration, f *flight, committed bool) {
 	if e.epoch != nil {
 		e.settleSales(now, f, committed)
+	}
+}
+
+// reclaim frees the reservations that have ended, unless a refused record, which may refer to one, has yet to be settled. No other
+// record can: nothing is proposed about a reservation behind the entry that ends it.
+func (e *engine) reclaim() {
+	if !e.table.refused {
+		e.sales.store.reclaim()
 	}
 }
 

@@ -8,16 +8,16 @@ import (
 
 // semaphoreEpoch is the leader-only state of a semaphore.
 type semaphoreEpoch struct {
-	arriving   int             // creations in flight that will wait
-	returning  reservationList // away waiters whose return is in flight
-	purgeAt    cursor          // where the purge goes on
-	granting   int             // grants in flight
-	unproposed int             // of those, the ones still in the batch
-	releasing  int             // releases in flight; a grant behind them may take their permits
-	lastGrant  time.Duration   // when the latest was proposed
-	late       time.Duration   // how long after it was due
-	listed     bool            // in salesEpoch.semaphores
-	timer      time.Duration   // its earliest entry in salesEpoch.timers; 0 if none is known
+	arriving   int           // creations in flight that will wait
+	returning  []listKey     // of the away waiters whose return is in flight; sorted
+	purgeAt    cursor        // where the purge goes on
+	granting   int           // grants in flight
+	unproposed int           // of those, the ones still in the batch
+	releasing  int           // releases in flight; a grant behind them may take their permits
+	lastGrant  time.Duration // when the latest was proposed
+	late       time.Duration // how long after it was due
+	listed     bool          // in salesEpoch.semaphores
+	timer      time.Duration // its earliest entry in salesEpoch.timers; 0 if none is known
 
 	stallSince  time.Duration // when a view first found it able to grant; 0 if the latest view did not
 	stallServed uint64        // how many it had granted or passed over at that time
@@ -185,13 +185,12 @@ func (e *engine) serveSemaphore(now time.Duration, sem *semaphore) (visited int)
 	if sem.purge.left() > 0 {
 		return e.servePurge(now, sem)
 	}
-	returning := sem.returning.first()
-	for rank, r := range sem.queue.from(0) {
+	for r := range sem.queue.from(listKey{}) {
 		if !e.epoch.mayPropose() {
 			e.epoch.review(sem)
 			break
 		}
-		behindReturn := returning != nil && ranked{rank, r}.atLeast(returning.rank(), returning.serial)
+		behindReturn := len(sem.returning) > 0 && !r.queueKey().less(sem.returning[0])
 		if behindReturn || visited == offersInFlight || !e.mayGrantPermit(now, sem) {
 			break
 		}

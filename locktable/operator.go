@@ -52,8 +52,8 @@ func (t *Table) ListReservations(now time.Duration, semaphore, from string, limi
 
 // cursor is a position among the reservations of a semaphore. The zero value is the start.
 type cursor struct {
-	part         int // index in cursorParts
-	rank, serial uint64
+	part int // index in cursorParts
+	listKey
 }
 
 var cursorParts = []string{"inside", "waiting", "away"}
@@ -83,8 +83,9 @@ func (s *semaphore) members(from cursor) iter.Seq2[cursor, *reservation] {
 	return func(yield func(cursor, *reservation) bool) {
 		parts := [...]*reservationList{&s.holders, &s.queue, &s.away}
 		for at := from; at.part < len(parts); at = (cursor{part: at.part + 1}) {
-			for rank, r := range parts[at.part].fromMember(at.rank, at.serial) {
-				if !yield(cursor{at.part, rank, r.serial}, r) {
+			list := parts[at.part]
+			for r := range list.from(at.listKey) {
+				if !yield(cursor{at.part, list.key(r)}, r) {
 					return
 				}
 			}

@@ -23,6 +23,7 @@ func (t *Table) Commit(now time.Duration, r *Record) {
 		t.resolve(now, r.Seq)
 	}
 	t.forgetGrants()
+	t.engine.reclaim()
 	t.finish()
 	t.engine.serve(now)
 }

@@ -14,15 +14,14 @@ var (
 func (e *engine) create(now time.Duration, q *ReservationRequest) {
 	terms := &q.Terms
 	r := &reservation{
-		client:  e.table.clients.number(q.Client),
-		text:    q.ID + string(terms.Keys),
-		idBytes: uint8(len(q.ID)),
-		state:   ReservationWaiting,
-		queue:   terms.Queue,
-		lease:   toMillis(terms.Lease),
-		idle:    toMillis(terms.Idle),
-		claim:   toMillis(terms.Claim),
+		client: e.table.clients.number(q.Client),
+		state:  ReservationWaiting,
+		queue:  terms.Queue,
+		lease:  toMillis(terms.Lease),
+		idle:   toMillis(terms.Idle),
+		claim:  toMillis(terms.Claim),
 	}
+	r.setText(q.ID, string(terms.Keys), string(terms.Keys))
 	sem := e.sales.semaphore(terms.Semaphore)
 	if sem != nil {
 		e.openIfDue(now, sem)
@@ -84,7 +83,7 @@ func (e *engine) admitReservation(now time.Duration, q *ReservationRequest, r *r
 	}
 	available := len(taken) == 0 && !e.table.spent(0)
 	if sem != nil {
-		available = sem.queue.size+sem.arriving+sem.returning.size == 0 && e.mayGrantPermit(now, sem)
+		available = sem.queue.size+sem.arriving+len(sem.returning) == 0 && e.mayGrantPermit(now, sem)
 		r.semaphore = sem.number
 		if sem.drawsLots() {
 			r.lot = max(q.Lot%lotLimit, 1)

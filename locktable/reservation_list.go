@@ -1,91 +1,220 @@
 package locktable
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"sort"
 )
 
-// reservationList is a set of reservations, sorted by a rank that its user chooses and then by serial. It is a sorted slice cut
-// into chunks: about 20 bytes per member, no step that copies more than a chunk or the chunk directory, and, unlike a map,
-// memory that shrinks with it. The zero value is empty.
+// reservationList is a sorted set of the reservations of one store. It is a B+ tree whose nodes count their members, so a position
+// takes logarithmic time. A member costs 4 to 8 bytes, because its key is read from the reservation, and so must not change while
+// it is in the list.
 type reservationList struct {
-	chunks []chunk
-	size   int
+	listNode
+	store *reservationStore
+	order listOrder
 }
 
-type chunk struct {
-	members []ranked // never empty
-	last    ranked   // a copy, so that searching the directory touches no chunk
-}
+// listOrder says what a reservationList is sorted by.
+type listOrder uint8
 
-func chunkOf(members []ranked) chunk { return chunk{members, members[len(members)-1]} }
+const (
+	serialOrder listOrder = iota
+	queueOrder            // by reservation.rank, and then by serial
+)
 
-type ranked struct {
-	rank uint64
-	r    *reservation
-}
+// listKey is where a reservation sorts. In serialOrder the rank is the serial.
+type listKey struct{ rank, serial uint64 }
 
-// chunkMembers is the most reservations in one chunk; a full chunk is split.
-const chunkMembers = 512
-
-func (m ranked) atLeast(rank, serial uint64) bool {
-	if m.rank != rank {
-		return m.rank > rank
+func (k listKey) less(other listKey) bool {
+	if k.rank != other.rank {
+		return k.rank < other.rank
 	}
-	return m.r.serial >= serial
+	return k.serial < other.serial
 }
 
-// search returns the chunk and offset of the first member at or after (rank, serial); i is len(l.chunks) if there is none.
-func (l *reservationList) search(rank, serial uint64) (i, offset int) {
-	i = sort.Search(len(l.chunks), func(i int) bool { return l.chunks[i].last.atLeast(rank, serial) })
-	if i == len(l.chunks) {
-		return i, 0
-	}
-	members := l.chunks[i].members
-	return i, sort.Search(len(members), func(j int) bool { return members[j].atLeast(rank, serial) })
+func (k listKey) compare(other listKey) int {
+	return cmp.Or(cmp.Compare(k.rank, other.rank), cmp.Compare(k.serial, other.serial))
 }
 
-func (l *reservationList) insert(rank uint64, r *reservation) {
-	l.size++
-	i, offset := l.search(rank, r.serial)
-	switch {
-	case i < len(l.chunks):
-	case i == 0 || len(l.chunks[i-1].members) == chunkMembers: // appending leaves full chunks behind
-		l.chunks = append(l.chunks, chunk{})
-	default:
-		i, offset = i-1, len(l.chunks[i-1].members)
+func (r *reservation) queueKey() listKey { return listKey{r.rank(), r.serial} }
+
+// listNode is a leaf with members, or an inner node with children. Only the root may be empty.
+type listNode struct {
+	bound    listKey // at least the keys below this node, and less than those of the next
+	size     int     // the members below this node
+	members  []slot
+	children []listNode
+}
+
+// A node is split when it is full. Two neighbors are merged when together they fill at most half a node.
+const (
+	leafMembers   = 256
+	innerChildren = 32
+)
+
+func (n *listNode) isLeaf() bool { return n.children == nil }
+func (n *listNode) width() int   { return len(n.members) + len(n.children) }
+
+func (n *listNode) fullWidth() int {
+	if n.isLeaf() {
+		return leafMembers
 	}
-	if m, half := l.chunks[i].members, chunkMembers/2; len(m) == chunkMembers {
-		l.chunks = slices.Replace(l.chunks, i, i+1, chunkOf(slices.Clone(m[:half])), chunkOf(slices.Clone(m[half:])))
-		if offset > half {
-			i, offset = i+1, offset-half
+	return innerChildren
+}
+
+// childFor returns the index of the child that k belongs in, and how many members the children before it have.
+func (n *listNode) childFor(k listKey) (i, before int) {
+	for i < len(n.children)-1 && n.children[i].bound.less(k) {
+		before += n.children[i].size
+		i++
+	}
+	return i, before
+}
+
+func (s *reservationStore) newList(order listOrder) reservationList {
+	return reservationList{store: s, order: order}
+}
+
+func (l *reservationList) key(r *reservation) listKey {
+	if l.order == serialOrder {
+		return listKey{r.serial, r.serial}
+	}
+	return r.queueKey()
+}
+
+// offset returns how many members of a leaf are less than k.
+func (l *reservationList) offset(leaf *listNode, k listKey) int {
+	if leaf.bound.less(k) {
+		return len(leaf.members)
+	}
+	return sort.Search(len(leaf.members), func(i int) bool { return !l.key(l.store.at(leaf.members[i])).less(k) })
+}
+
+func (l *reservationList) insert(r *reservation) {
+	k := l.key(r)
+	appending := l.bound.less(k)
+	if l.width() == l.fullWidth() {
+		l.listNode = listNode{bound: l.bound, size: l.size, children: []listNode{l.listNode}}
+	}
+	n := &l.listNode
+	for !n.isLeaf() {
+		n.include(k)
+		i, _ := n.childFor(k)
+		if child := &n.children[i]; child.width() == child.fullWidth() {
+			l.split(n, i, appending)
+			i, _ = n.childFor(k)
+		}
+		n = &n.children[i]
+	}
+	n.members = slices.Insert(n.members, l.offset(n, k), r.slot)
+	n.include(k)
+}
+
+// include counts a new member.
+func (n *listNode) include(k listKey) {
+	n.size++
+	if n.bound.less(k) {
+		n.bound = k
+	}
+}
+
+// split divides child i of parent in halves or, for a list that grows at its end, so that the lower part stays nearly full.
+func (l *reservationList) split(parent *listNode, i int, appending bool) {
+	n := parent.children[i]
+	cut := n.width() / 2
+	if appending {
+		cut = n.width() - 1
+	}
+	low, high := l.part(&n, 0, cut), l.part(&n, cut, n.width())
+	high.bound = n.bound // the key that is being inserted must not pass on to a neighbor, which may be full
+	parent.children = slices.Replace(parent.children, i, i+1, low, high)
+}
+
+// part returns a new node with a range of the members or children of n.
+func (l *reservationList) part(n *listNode, from, to int) listNode {
+	if n.isLeaf() {
+		last := l.store.at(n.members[to-1])
+		return listNode{bound: l.key(last), size: to - from, members: slices.Clone(n.members[from:to])}
+	}
+	part := listNode{bound: n.children[to-1].bound, children: slices.Clone(n.children[from:to])}
+	for i := range part.children {
+		part.size += part.children[i].size
+	}
+	return part
+}
+
+// remove deletes r, which must be a member.
+func (l *reservationList) remove(r *reservation) {
+	l.removeBelow(&l.listNode, l.key(r))
+	for len(l.children) == 1 {
+		l.listNode = l.children[0]
+	}
+}
+
+func (l *reservationList) removeBelow(n *listNode, k listKey) {
+	n.size--
+	if n.isLeaf() {
+		i := l.offset(n, k)
+		n.members = slices.Delete(n.members, i, i+1)
+		return
+	}
+	i, _ := n.childFor(k)
+	l.removeBelow(&n.children[i], k)
+	if n.children[i].size == 0 {
+		n.children = slices.Delete(n.children, i, i+1)
+	}
+	n.merge(i)
+	n.merge(i - 1)
+}
+
+// merge joins children i and i+1 if both exist and are small enough.
+func (n *listNode) merge(i int) {
+	if i < 0 || i+1 >= len(n.children) {
+		return
+	}
+	low, high := &n.children[i], &n.children[i+1]
+	if low.width()+high.width() > low.fullWidth()/2 {
+		return
+	}
+	n.children = slices.Replace(n.children, i, i+2, listNode{
+		bound:    high.bound,
+		size:     low.size + high.size,
+		members:  slices.Concat(low.members, high.members),
+		children: slices.Concat(low.children, high.children),
+	})
+}
+
+// below counts the members with a lower rank.
+func (l *reservationList) below(rank uint64) (count int) {
+	k, n := listKey{rank: rank}, &l.listNode
+	for !n.isLeaf() {
+		i, before := n.childFor(k)
+		count += before
+		n = &n.children[i]
+	}
+	return count + l.offset(n, k)
+}
+
+// from yields the members from k on, in order. The list must not change meanwhile.
+func (l *reservationList) from(k listKey) iter.Seq[*reservation] {
+	return func(yield func(*reservation) bool) { l.walk(&l.listNode, k, yield) }
+}
+
+// walk is from for the members below n. It reports whether yield wants more.
+func (l *reservationList) walk(n *listNode, k listKey, yield func(*reservation) bool) bool {
+	for _, member := range n.members[l.offset(n, k):] {
+		if !yield(l.store.at(member)) {
+			return false
 		}
 	}
-	l.chunks[i] = chunkOf(slices.Insert(l.chunks[i].members, offset, ranked{rank, r}))
-}
-
-// remove deletes r, which must have been inserted with that rank.
-func (l *reservationList) remove(rank uint64, r *reservation) {
-	l.size--
-	i, offset := l.search(rank, r.serial)
-	if len(l.chunks[i].members) == 1 {
-		l.chunks = slices.Delete(l.chunks, i, i+1)
-		return
+	for i, _ := n.childFor(k); i < len(n.children); i++ {
+		if !l.walk(&n.children[i], k, yield) {
+			return false
+		}
 	}
-	l.chunks[i] = chunkOf(slices.Delete(l.chunks[i].members, offset, offset+1))
-	l.merge(i)
-	l.merge(i - 1)
-}
-
-// merge joins chunks i and i+1 if both exist and together fill at most half a chunk.
-func (l *reservationList) merge(i int) {
-	if i < 0 || i+1 >= len(l.chunks) {
-		return
-	}
-	if a, b := l.chunks[i].members, l.chunks[i+1].members; len(a)+len(b) <= chunkMembers/2 {
-		l.chunks = slices.Replace(l.chunks, i, i+2, chunkOf(slices.Concat(a, b)))
-	}
+	return true
 }
 
 // first returns the lowest member, or nil.
@@ -93,55 +222,25 @@ func (l *reservationList) first() *reservation {
 	if l.size == 0 {
 		return nil
 	}
-	return l.chunks[0].members[0].r
-}
-
-// below counts the members with a lower rank.
-func (l *reservationList) below(rank uint64) int {
-	i, offset := l.search(rank, 0)
-	if i > len(l.chunks)/2 {
-		return l.size - countMembers(l.chunks[i:]) + offset
+	n := &l.listNode
+	for !n.isLeaf() {
+		n = &n.children[0]
 	}
-	return countMembers(l.chunks[:i]) + offset
-}
-
-func countMembers(chunks []chunk) (n int) {
-	for i := range chunks {
-		n += len(chunks[i].members)
-	}
-	return n
-}
-
-// from yields the members of at least that rank, in order. The list must not change meanwhile.
-func (l *reservationList) from(rank uint64) iter.Seq2[uint64, *reservation] {
-	return l.fromMember(rank, 0)
-}
-
-// fromMember is from, without the members of exactly that rank that have a lower serial.
-func (l *reservationList) fromMember(rank, serial uint64) iter.Seq2[uint64, *reservation] {
-	return func(yield func(uint64, *reservation) bool) {
-		for i, offset := l.search(rank, serial); i < len(l.chunks); i, offset = i+1, 0 {
-			for _, m := range l.chunks[i].members[offset:] {
-				if !yield(m.rank, m.r) {
-					return
-				}
-			}
-		}
-	}
-}
-
-// get returns the first member of that rank, or nil.
-func (l *reservationList) get(rank uint64) *reservation {
-	if i, offset := l.search(rank, 0); i < len(l.chunks) && l.chunks[i].members[offset].rank == rank {
-		return l.chunks[i].members[offset].r
-	}
-	return nil
+	return l.store.at(n.members[0])
 }
 
 // ceiling returns the first member of at least that rank, or nil.
 func (l *reservationList) ceiling(rank uint64) *reservation {
-	if i, offset := l.search(rank, 0); i < len(l.chunks) {
-		return l.chunks[i].members[offset].r
+	for r := range l.from(listKey{rank: rank}) {
+		return r
+	}
+	return nil
+}
+
+// get returns the first member of that rank, or nil.
+func (l *reservationList) get(rank uint64) *reservation {
+	if r := l.ceiling(rank); r != nil && l.key(r).rank == rank {
+		return r
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ func (e *engine) poll(now time.Duration, q *ReservationRequest, r *reservation) 
 	}
 	switch sem := e.sales.byNumber[r.semaphore]; {
 	case r.away && !r.erratic:
-		e.propose(backEntry, &saleEntry{target: r})
+		e.propose(backEntry, &saleEntry{target: r, back: r.queueKey()})
 		e.await(q)
 	case sem != nil && sem.mode == SemaphoreClosed:
 		e.respond(q, Reservation{Serial: r.serial, Semaphore: sem.name, Reason: sem.reason}, ErrClosed)
@@ -79,10 +79,10 @@ func (e *engine) sweepAbandoned(now time.Duration) {
 		return
 	}
 	n := 0
-	for serial, r := range e.sales.bySerial.from(s.sweepFrom) {
+	for r := range e.sales.bySerial.from(listKey{rank: s.sweepFrom}) {
 		n++
 		if n > sweepBatch {
-			s.sweepFrom = serial
+			s.sweepFrom = r.serial
 			return
 		}
 		if r.state == ReservationWaiting && !r.changing && e.abandoned(now, r) {

@@ -67,7 +67,8 @@ func (in *reader) sale(kind EntryKind) *saleEntry {
 	entry := &saleEntry{}
 	switch kind {
 	case createEntry:
-		entry.created, entry.client = in.reservation(in.uvarint())
+		entry.created = new(reservation)
+		entry.client = in.reservation(entry.created, in.uvarint())
 		in.require(entry.created.state != ReservationOffered)
 	case semaphoreEntry:
 		entry.op = SemaphoreOp(in.between(uint64(SetSemaphore), uint64(PurgeSemaphore)))
@@ -101,7 +102,7 @@ func (in *reader) sale(kind EntryKind) *saleEntry {
 func (out *writer) reservation(r *reservation, client string) {
 	out.uvarint(uint64(r.state))
 	out.text(client)
-	out.text(r.id())
+	out.id(r)
 	out.flag(r.queue)
 	out.uvarint(uint64(r.lease))
 	out.uvarint(uint64(r.idle))
@@ -114,8 +115,15 @@ func (out *writer) reservation(r *reservation, client string) {
 	}
 }
 
-func (in *reader) reservation(serial uint64) (r *reservation, client string) {
-	r = &reservation{serial: serial, state: ReservationState(in.between(uint64(ReservationWaiting), uint64(ReservationHeld)))}
+// id appends the ID of r as a text.
+func (out *writer) id(r *reservation) {
+	out.uvarint(uint64(r.idBytes))
+	out.b = append(out.b, r.readID(new(idBuffer))...)
+}
+
+// reservation reads into r.
+func (in *reader) reservation(r *reservation, serial uint64) (client string) {
+	*r = reservation{serial: serial, state: ReservationState(in.between(uint64(ReservationWaiting), uint64(ReservationHeld)))}
 	client = in.client()
 	id := in.text()
 	r.queue = in.flag()
@@ -129,13 +137,15 @@ func (in *reader) reservation(serial uint64) (r *reservation, client string) {
 	} else {
 		r.lot = in.between(0, lotLimit-1)
 	}
-	r.text, r.idBytes = string(id)+string(keys), uint8(len(id))
 	maxID := MaxReservationIDBytes
 	if in.format >= FormatBuyers {
 		maxID = MaxLongReservationIDBytes
 	}
 	in.require(serial <= maxSerial && len(id) > 0 && len(id) <= maxID)
-	return r, client
+	if !in.bad {
+		r.setText(string(id), string(keys), string(keys))
+	}
+	return client
 }
 
 func (r *reservation) drawnLot() uint64 {

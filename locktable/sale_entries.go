@@ -50,7 +50,7 @@ type saleEntry struct {
 	grant   *grant       // leaseEntry, cartEntry: of target at the decision; it has ended if its token is another
 	token   Token
 	paced   *semaphore // whose permit it grants
-	rank    uint64     // backEntry: of target
+	back    listKey    // backEntry: of target
 	growth  int        // cartEntry: bytes by which target gets more expensive
 	claims  bool       // leaseEntry: target is offered
 	own     bool       // no request asked for it
@@ -93,22 +93,28 @@ func (e *engine) applySale(kind EntryKind, entry *saleEntry, micros uint64) bool
 }
 
 func (e *engine) applyCreate(entry *saleEntry, micros uint64) bool {
-	r := new(*entry.created)
+	r := e.sales.store.add(entry.created)
 	r.client = e.table.clients.number(entry.client)
-	if !e.sales.accepts(r) {
+	admitted := e.admitCreated(r, micros)
+	if !admitted {
+		e.sales.store.retire(r)
 		return false
-	}
-	if r.state == ReservationWaiting {
-		e.sales.enqueue(r)
-	} else {
-		granted := e.grantReservation(r, ReservationHeld, r.lease, micros)
-		if !granted {
-			return false
-		}
 	}
 	e.sales.add(r)
 	e.funnelOf(r).Arrived++
 	e.table.lastPlace = max(e.table.lastPlace, r.serial)
+	return true
+}
+
+// admitCreated queues or grants a new reservation, as its state asks, and reports whether that was possible.
+func (e *engine) admitCreated(r *reservation, micros uint64) bool {
+	if !e.sales.accepts(r) {
+		return false
+	}
+	if r.state == ReservationHeld {
+		return e.grantReservation(r, ReservationHeld, r.lease, micros)
+	}
+	e.sales.enqueue(r)
 	return true
 }
 

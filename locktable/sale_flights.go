@@ -125,7 +125,9 @@ func (e *engine) plan(kind EntryKind, entry *saleEntry, n int) {
 		}
 	case cartEntry:
 		s.creatingBytes += n * entry.growth
-		e.planQueues(entry, &reservation{text: string(entry.keys)}, true, n)
+		var changed reservation
+		changed.setKeys(string(entry.keys), "")
+		e.planQueues(entry, &changed, true, n)
 	case backEntry:
 		r.changing = inFlight
 		e.planReturn(entry, inFlight)
@@ -139,13 +141,12 @@ func (e *engine) plan(kind EntryKind, entry *saleEntry, n int) {
 
 // planReturn is plan for an away waiter that comes back.
 func (e *engine) planReturn(entry *saleEntry, inFlight bool) {
-	r := entry.target
-	sem := e.sales.byNumber[r.semaphore]
+	sem := e.sales.byNumber[entry.target.semaphore]
+	i, _ := slices.BinarySearchFunc(sem.returning, entry.back, listKey.compare)
 	if inFlight {
-		entry.rank = r.rank()
-		sem.returning.insert(entry.rank, r)
+		sem.returning = slices.Insert(sem.returning, i, entry.back)
 	} else {
-		sem.returning.remove(entry.rank, r)
+		sem.returning = slices.Delete(sem.returning, i, i+1)
 	}
 }
 

@@ -17,7 +17,7 @@ type StoredReservation struct {
 
 // Reservations returns all reservations, by serial.
 func (t *Table) Reservations() (all []StoredReservation) {
-	for _, r := range t.engine.sales.bySerial.from(0) {
+	for r := range t.engine.sales.bySerial.from(listKey{}) {
 		v := StoredReservation{ID: r.id(), Serial: r.serial, Rank: r.rank(), State: r.state, Away: r.away}
 		for name := range r.keys {
 			v.Queues = append(v.Queues, name[1:])
@@ -33,12 +33,32 @@ func (t *Table) Reservations() (all []StoredReservation) {
 	return all
 }
 
+func (x *idIndex) size() (n int) {
+	if x.shards == nil {
+		return 0
+	}
+	for i := range x.shards {
+		n += x.shards[i].count
+	}
+	return n
+}
+
+// size counts the slots that are taken and not retired.
+func (s *reservationStore) size() (n int) {
+	for _, taken := range s.taken {
+		for _, word := range taken {
+			n += bits.OnesCount64(word)
+		}
+	}
+	return n - len(s.retired)
+}
+
 // checkSales recomputes every index and gauge of the sales state.
 func (t *Table) checkSales() error {
-	type totals struct{ all, granted, offered, keys, bytes, links, inside, permits, away, listedAway, purged int }
+	type totals struct{ all, stored, granted, offered, keys, bytes, links, inside, permits, away, listedAway, purged int }
 	s, want := t.engine.sales, totals{}
 	quiet := len(t.batch)+len(t.pending)+len(t.undone) == 0
-	for _, r := range s.bySerial.from(0) {
+	for r := range s.bySerial.from(listKey{}) {
 		switch g := r.grant; {
 		case s.find(r.client, r.id()) != r || r.serial > s.lastSerial || r.serial > t.lastPlace:
 			return broken("reservation %q is not indexed", r.id())
@@ -65,8 +85,8 @@ func (t *Table) checkSales() error {
 		want.all++
 		want.bytes += r.cost()
 	}
-	want.permits, want.listedAway = want.inside, want.away
-	got := totals{all: s.byID.size, granted: len(s.byToken), offered: s.offered, keys: s.heldKeys, bytes: s.bytes, away: s.away}
+	want.stored, want.permits, want.listedAway = want.all, want.inside, want.away
+	got := totals{all: s.byID.size(), stored: s.store.size(), granted: len(s.byToken), offered: s.offered, keys: s.heldKeys, bytes: s.bytes, away: s.away}
 	for i, q := range s.keyQueueList {
 		got.links += q.size
 		if q.at != i || q.size == 0 || len(s.keyQueues) != len(s.keyQueueList) {
@@ -105,7 +125,7 @@ func (t *Table) checkQuietSales() error {
 		}
 	}
 	for _, sem := range t.engine.sales.semaphores {
-		if sem.arriving != 0 || sem.granting != 0 || sem.unproposed != 0 || sem.releasing != 0 || sem.returning.size != 0 {
+		if sem.arriving != 0 || sem.granting != 0 || sem.unproposed != 0 || sem.releasing != 0 || len(sem.returning) != 0 {
 			return broken("semaphore %q has plans without entries: %+v", sem.name, sem.semaphoreEpoch)
 		}
 		grantable := sem.queue.size > 0 && sem.hasRoom(0) && !t.grace && !t.spent(0)

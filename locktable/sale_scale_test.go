@@ -204,8 +204,8 @@ func TestWaitingReservationsAreSmallAndSweptInBatches(t *testing.T) {
 	s.play("op sets door capacity=1 open-at=1h shuffle=on")
 	before := int(heap())
 	s.crowd(0, buyers)
-	if each := (int(heap()) - before) / buyers; each > 210 {
-		t.Errorf("a waiting reservation takes %d bytes, want at most 210", each)
+	if each := (int(heap()) - before) / buyers; each > 165 {
+		t.Errorf("a waiting reservation takes %d bytes, want at most 165", each)
 	}
 	s.advance(5 * time.Minute)
 	if n := s.ReservationCounts().IdledOut; n == 0 || n > 1024 {

@@ -14,6 +14,7 @@ type salesCapture struct {
 func (e *engine) captureSales() *salesCapture {
 	s := e.sales
 	c := &salesCapture{live: s, clients: e.table.clients.names, last: s.lastSerial}
+	c.saved = new(reservationStore).newList(serialOrder)
 	c.out.format = e.table.rep.version
 	c.out.uvarint(s.lastSerial)
 	c.out.uvarint(s.changes)
@@ -43,7 +44,7 @@ func (e *engine) preserveReservation(r *reservation) {
 	c := e.table.capture.sales
 	pending := c.at < r.serial && r.serial <= c.last
 	if pending && c.saved.get(r.serial) == nil {
-		c.saved.insert(r.serial, new(*r))
+		c.saved.insert(c.saved.store.add(r))
 	}
 }
 
@@ -108,7 +109,9 @@ func (e *engine) restoreSales(in *snapshotReader) {
 }
 
 func (e *engine) restoreReservation(in *reader, serial uint64) bool {
-	r, client := in.reservation(serial)
+	var decoded reservation
+	client := in.reservation(&decoded, serial)
+	r := e.sales.store.add(&decoded)
 	if in.format >= FormatBuyers && !in.bad {
 		in.history(r)
 	}

@@ -123,6 +123,9 @@ func (s *sales) semaphoreName(r *reservation) string {
 }
 
 func (s *sales) addSemaphore(sem *semaphore) {
+	sem.queue = s.store.newList(queueOrder)
+	sem.away = s.store.newList(queueOrder)
+	sem.holders = s.store.newList(serialOrder)
 	i, _ := s.searchSemaphore(sem.name)
 	s.semaphores = slices.Insert(s.semaphores, i, sem)
 	s.byNumber[sem.number] = sem

@@ -144,7 +144,7 @@ func TestLeaderChangeVisitsFewGrants(t *testing.T) {
 		s.cart(id, fmt.Sprint("seat-", id))
 	}
 	armedAt := func(born time.Duration) (n int) {
-		for _, r := range s.engine.sales.bySerial.from(0) {
+		for r := range s.engine.sales.bySerial.from(listKey{}) {
 			if r.grant.granted == born {
 				n++
 			}

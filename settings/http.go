@@ -7,7 +7,7 @@ import (
 
 // Upper bounds of MAX_RESERVATIONS and MAX_RESERVATION_LEASE.
 const (
-	maxReservationsCap    = 1 << 22
+	maxReservationsCap    = 1 << 24
 	maxReservationSeconds = 7200
 )
 
