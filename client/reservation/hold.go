@@ -60,16 +60,32 @@ func lapsed(err error) bool {
 
 func (r *Reservation) createAndHold(ctx context.Context, req Request, work func(context.Context, *Reservation) error) error {
 	creating, cancel := outlive(ctx, createGrace)
-	rc, err := r.create(creating, req, 0)
+	wait := firstWait(ctx, req)
+	rc, err := r.create(creating, req, wait)
 	cancel()
 	r.strayPut = rc.inDoubt
+	if err == nil && wait > 0 && r.grantedLate(rc) {
+		_, _ = r.update(ctx, r.poll(0)) // after a failure the first bound still applies
+	}
+	closedWhileWaiting := wait > 0 && errors.Is(err, ErrClosed)
 	switch {
 	case err == nil:
 		return r.Hold(ctx, work)
-	case rc.inDoubt:
-		_ = r.release(ctx) // continues in the background; err already says that the server is unreachable
+	case rc.inDoubt, closedWhileWaiting:
+		_ = r.release(ctx) // err already says what went wrong
 	}
 	return err
+}
+
+// firstWait returns how long the PUT of a hold waits for the grant. That saves a poll, but a caller that leaves meanwhile has no serial.
+func firstWait(ctx context.Context, req Request) time.Duration {
+	if !req.queues() {
+		return 0
+	}
+	if deadline, ok := ctx.Deadline(); ok {
+		return max(0, min(minWait, time.Until(deadline).Truncate(time.Millisecond)))
+	}
+	return minWait
 }
 
 // Hold waits for the grant, calls work, and renews the lease until work returns. It then ends the reservation, also after an

@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"slices"
 	"time"
+
+	"github.com/ticketing-go/ticketing/client/reservation"
 )
 
 // The shortest of several gaps is independent of the machine's load.
@@ -59,6 +61,51 @@ func lateGrant(s *stage) {
 	}
 	d.send("return")
 	d.done("ok")
+}
+
+// A loaded machine may take longer to free the seat than the creation waits, so one success of many is enough.
+func twoRequests(s *stage) {
+	d := s.open(s.url)
+	for range 20 {
+		s.block()
+		before := len(s.seen(anyKind))
+		d.send(holdSeat)
+		s.await("a waiter", func() bool { return s.state("seat-13") == reservation.KeyQueued })
+		s.unblock()
+		d.finish("ok")
+		if len(s.seen(anyKind))-before == 2 {
+			return
+		}
+	}
+	s.t.Error("every contended hold took more requests than a PUT and a DELETE")
+}
+
+func lateCreationGrant(s *stage) {
+	s.next(create, delayReply(time.Second))
+	d := s.run("hold keys=seat-12 queue=true lease=6")
+	d.expect("held")
+	if len(s.seen(poll)) == 0 && len(s.seen(create)) == 1 {
+		s.t.Error("the block began without a poll")
+	}
+	d.send("return")
+	d.done("ok")
+}
+
+// The reservation is dropped, and the next one closed, while its creation waits.
+func endedInCreation(s *stage) {
+	refusal := func(status int, body string) fault {
+		return page(status, body, "Content-Type", "application/problem+json")
+	}
+	s.block()
+	s.next(create, refusal(http.StatusNotFound, `{"code":"not_found","detail":"gone","ended":"idle"}`))
+	s.always(create, refusal(http.StatusGone, `{"code":"closed","detail":"closed","reason":""}`))
+	s.run(holdSeat).done("error")
+	creations := s.seen(create)
+	last := creations[len(creations)-1].id
+	if last == creations[0].id {
+		s.t.Error("the hold did not queue again under a new ID")
+	}
+	s.await("the release", func() bool { return slices.ContainsFunc(s.seen(release), func(r record) bool { return r.id == last }) })
 }
 
 func deadWaiters(s *stage) {

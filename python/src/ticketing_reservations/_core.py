@@ -15,6 +15,7 @@ from urllib.parse import quote
 from . import _cleanup, _release
 from ._errors import (
     BusyError,
+    ClosedError,
     IndeterminateError,
     InvalidError,
     LeaseLostError,
@@ -210,16 +211,15 @@ class BaseReservation:
         body = SCOPED_SECONDS | plain if may_queue(plain) else plain
         while True:
             try:
-                yield from self._create_scoped(body, deadline)
+                yield from self._create_scoped(body, deadline, park=may_queue(body) and not progress)
+                yield from self._wait(deadline, progress)
+                return
             except InvalidError:
-                if body == plain:
+                if body == plain or self.serial is not None:
                     raise
                 body = plain  # the server's lease limit may be below the short claim time
                 self._start_over()
                 continue
-            try:
-                yield from self._wait(deadline, progress)
-                return
             except NotFoundError as error:
                 if not may_queue(body) or error.ended in ("removed", "released"):
                     raise
@@ -228,14 +228,37 @@ class BaseReservation:
             if now() >= deadline:
                 raise WaitTimeoutError("not granted within the timeout")
 
-    def _create_scoped(self, body: dict[str, Any], deadline: float) -> Steps[None]:
-        self._scoped_creation = self._creation(body, within=max(deadline - now(), MIN_CREATION_SECONDS))
+    def _create_scoped(self, body: dict[str, Any], deadline: float, *, park: bool) -> Steps[None]:
+        """Create the reservation. A creation that parks saves a poll."""
+        call = self._creation(body, within=max(deadline - now(), MIN_CREATION_SECONDS))
+        self._scoped_creation = call
+        if park and _may_long_poll():
+            call.wait = max(0, min(MIN_POLL_SECONDS, deadline - now()))
+        if call.wait:
+            call.slack = self._slack
+            call.within = max(call.within, call.wait + OVERTIME_SECONDS)
         try:
-            yield from self._update(self._scoped_creation)
+            yield from self._long_poll(call)
+        except ClosedError:
+            if call.wait:  # it may have been created before the semaphore closed
+                with suppress(TicketingError):
+                    yield from self._end(OVERTIME_SECONDS)
+            raise
         except IndeterminateError as error:
             if now() >= deadline:
                 raise WaitTimeoutError(f"not granted within the timeout: {error}") from error
             raise
+        if call.wait and self.status.state == "held":
+            yield from self._tighten_lease(call.sent, deadline)
+
+    def _long_poll(self, call: Call) -> Steps[None]:
+        key = object()
+        try:
+            if call.wait:
+                _long_polls.add(key)
+            yield from self._update(call)
+        finally:
+            _long_polls.discard(key)
 
     def _start_over(self) -> None:
         """Take a new ID, after the server has said that no reservation has this one."""
@@ -266,14 +289,7 @@ class BaseReservation:
         started = now()
         interval = max(0, min(self._poll_interval(), deadline - started)) if park else 0
         call = self._waiting_call(deadline, interval if _may_long_poll() else 0)
-        key = object()
-        try:
-            if call.wait:
-                _long_polls.add(key)
-            yield from self._poll(call)
-        finally:
-            _long_polls.discard(key)
-
+        yield from self._long_poll(call)
         if self.status.state == "held":
             yield from self._tighten_lease(call.sent, deadline)
             return
@@ -289,9 +305,14 @@ class BaseReservation:
         stretched = min(len(_long_polls) / CROWD_POLLS_PER_SECOND, longest_safe)
         return min(max(hint, stretched), MAX_POLL_SECONDS)
 
+    @property
+    def _slack(self) -> float:
+        """How long a waiter can afford to be without a response."""
+        return min(ATTEMPT_SECONDS, self._terms["claim_seconds"] / 2, self._terms["idle_seconds"] / 4)
+
     def _waiting_call(self, deadline: float, wait: float) -> Call:
         """Return a poll that is retried soon enough to keep the position and to claim an offer."""
-        slack = min(ATTEMPT_SECONDS, self._terms["claim_seconds"] / 2, self._terms["idle_seconds"] / 4)
+        slack = self._slack
         within = max(0, deadline - now()) + OVERTIME_SECONDS
         max_pause = self.status.poll_after + slack
         return self._call(

@@ -30,6 +30,12 @@ module Ticketing
     attr_reader :ended
     attr_reader :lease_end # :nodoc:
 
+    # How long a waiter with these times can afford to be without a response.
+    def self.slack(times) # :nodoc:
+      times = DEFAULT_TIMES.merge(times)
+      [Call::RESPONSE_SECONDS, times[:claim_seconds] / 2.0, times[:idle_seconds] / 4.0].min
+    end
+
     def initialize(transport, call, fields) # :nodoc:
       @transport = transport
       @path = call.path
@@ -157,6 +163,14 @@ module Ticketing
       @final_state = :lost unless cause == :released || expired_afterwards
     end
 
+    # Polls again if a long poll, from whose start the lease is counted, took much of it.
+    def tighten_lease(sent_at, deadline) # :nodoc:
+      took_much = Clock.now - sent_at > (@lease_end - sent_at) / 10
+      perform(waiting_call(deadline, retries: :none)) if state == :held && took_much
+    rescue NotConnected, Indeterminate, ReservationError::Busy, ReservationError::Upgrading
+      nil # the first bound still applies
+    end
+
     def inspect = "#<#{self.class} #{id} #{state}>" # :nodoc:
 
     private
@@ -168,7 +182,7 @@ module Ticketing
       call = waiting_call(deadline, wait: (deadline - Clock.now - REPLY_SECONDS).clamp(0, interval))
       perform(call)
       @outage = nil
-      tighten_lease(call.sent_at, deadline) if state == :held
+      tighten_lease(call.sent_at, deadline)
 
       # A loaded server may respond early. A retry always does, because it has no long poll.
       rested_at = call.attempts == 1 ? [call.sent_at + interval, Clock.now + poll_after].min : 0
@@ -181,14 +195,9 @@ module Ticketing
 
     # Returns a poll that is retried soon enough to keep the position and to claim an offer.
     def waiting_call(deadline, wait: 0, retries: :busy)
-      slack = [Call::RESPONSE_SECONDS, @times[:claim_seconds] / 2.0, @times[:idle_seconds] / 4.0].min
+      slack = Reservation.slack(@times)
       doubling = ->(timeouts) { slack * 2**timeouts }
       action("wait", wait: wait, deadline: deadline, slack: doubling, max_pause: poll_after + slack, retries: retries)
-    end
-
-    # Polls again if a long poll, from whose start the lease is counted, took much of it.
-    def tighten_lease(sent_at, deadline)
-      perform(waiting_call(deadline, retries: :none)) if Clock.now - sent_at > (@lease_end - sent_at) / 10
     end
 
     def action(name, **options) = Call.new("POST", "#{@path}/#{name}", expects: Call::RESERVATION, serial: serial, **options)

@@ -55,10 +55,11 @@ module Ticketing
     end
 
     def acquire(deadline, on_position)
-      create(deadline)
+      create(deadline, on_position ? 0 : first_wait(deadline))
       @reservation.wait([deadline - Clock.now, 0].max.round(3)) { on_position&.call(@reservation) }
     rescue ReservationError::NotFound => error
-      dropped_in_outage = @reservation&.state == :lost && !%i[removed released].include?(error.ended)
+      gone = @reservation.nil? || @reservation.state == :lost
+      dropped_in_outage = gone && !%i[removed released].include?(error.ended)
       raise unless @may_requeue && dropped_in_outage
 
       start_over
@@ -68,12 +69,24 @@ module Ticketing
       retry
     end
 
-    def create(deadline)
+    # How long the creation waits for the grant. That saves a poll, but only a random ID can be ended without its serial.
+    def first_wait(deadline)
+      return 0 unless @may_requeue
+
+      (deadline - Clock.now - Reservation::REPLY_SECONDS).clamp(0, Reservation::DEFAULT_POLL_SECONDS)
+    end
+
+    def create(deadline, wait)
       path = @chosen_path || "/v1/reservations/#{SecureRandom.urlsafe_base64}"
-      @creation = creation(path, deadline: [deadline, Clock.now + MIN_CREATION_SECONDS].max)
+      slack = ->(timeouts) { Reservation.slack(@body) * 2**timeouts } if wait.positive?
+      @creation = creation(path, wait: wait, slack: slack, deadline: [deadline, Clock.now + MIN_CREATION_SECONDS].max)
       Trap.escape { @cleanup.finish(path, @transport.deadline(@creation)) } if @chosen_path
       fields = @transport.request(@creation)
       @reservation = Reservation.new(@transport, @creation, fields)
+      @reservation.tighten_lease(@creation.sent_at, deadline) if wait.positive?
+    rescue ReservationError::Closed
+      @closed_while_waiting = wait.positive? # it may have been created before the semaphore closed
+      raise
     rescue InvalidInput
       raise if @body == @plain_body
 
@@ -95,7 +108,7 @@ module Ticketing
     def creation(path, **options) = Call.new("PUT", path, body: @body, expects: Call::RESERVATION, **options)
 
     def leave(deadline)
-      return unless @reservation || @creation&.in_doubt?
+      return unless @reservation || @creation&.in_doubt? || @closed_while_waiting
 
       begin
         @reservation&.stop
@@ -112,7 +125,7 @@ module Ticketing
     def may_be_created_late? = @chosen_path.nil? && @creation.in_doubt?
 
     def release(**options)
-      unless may_be_created_late?
+      unless may_be_created_late? || @closed_while_waiting
         serial = @reservation&.serial || learn_serial(**options)
         return unless serial
       end
