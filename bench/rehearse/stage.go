@@ -79,7 +79,7 @@ func (s Stage) start(ctx context.Context, conns int, env ...string) (*running, e
 	if conns > defaultConns {
 		env = append(env, fmt.Sprint("MAX_CONNECTIONS=", MaxConns))
 	}
-	server, err := s.program(ctx, r.dir)
+	server, err := s.Program(ctx, r.dir)
 	if err == nil {
 		r.fleet, err = fleet.New(fleet.Options{Bin: server, Nodes: s.Nodes, Dir: r.dir, HTTP: s.http, Env: append(env, "LOG_LEVEL=warn")})
 	}
@@ -105,8 +105,8 @@ func (s Stage) start(ctx context.Context, conns int, env ...string) (*running, e
 // goRunDir matches where "go run" puts a program: its work directory, or the build cache.
 var goRunDir = regexp.MustCompile(`/(b\d+/exe|[0-9a-f]{64}-d)$`)
 
-// program finds ticketingd. Under "go run" it builds it into dir, from the same source as this program.
-func (s Stage) program(ctx context.Context, dir string) (string, error) {
+// Program finds ticketingd. Under "go run" it builds it into dir, from the same source as this program.
+func (s Stage) Program(ctx context.Context, dir string) (string, error) {
 	if s.Server != "" {
 		return exec.LookPath(s.Server)
 	}

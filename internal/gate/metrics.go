@@ -1,0 +1,82 @@
+package gate
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/ticketing-go/ticketing/client/reservation"
+)
+
+type metrics struct {
+	registry *prometheus.Registry
+
+	open, admitted, crawler, observed          prometheus.Counter // requests that pass
+	navigation, unsent, refused, poll, invalid prometheus.Counter // requests that the gate answers
+
+	joins, admissions, overloaded, serverErrors, shopErrors prometheus.Counter
+	serverUp, waiting, inside                               prometheus.Gauge
+}
+
+func newMetrics() *metrics {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	factory := promauto.With(prometheus.WrapRegistererWithPrefix("ticketing_gate_", registry))
+	counter := func(name, help string) prometheus.Counter {
+		return factory.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
+	}
+	gauge := func(name, help string) prometheus.Gauge {
+		return factory.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
+	}
+	requests := factory.NewCounterVec(prometheus.CounterOpts{Name: "requests_total", Help: "Requests, by outcome."}, []string{"outcome"})
+	return &metrics{
+		registry:     registry,
+		open:         requests.WithLabelValues("open"),
+		admitted:     requests.WithLabelValues("admitted"),
+		crawler:      requests.WithLabelValues("crawler"),
+		observed:     requests.WithLabelValues("observed"),
+		navigation:   requests.WithLabelValues("navigation"),
+		unsent:       requests.WithLabelValues("unsent"),
+		refused:      requests.WithLabelValues("refused"),
+		poll:         requests.WithLabelValues("poll"),
+		invalid:      requests.WithLabelValues("invalid"),
+		joins:        counter("joins_total", "Successful requests to join the queue."),
+		admissions:   counter("admissions_total", "Cookies that this gate has marked as admitted."),
+		overloaded:   counter("overloaded_total", "Requests that were not forwarded because too many were in progress."),
+		serverErrors: counter("server_errors_total", "Joins and polls that the Ticketing server did not serve."),
+		shopErrors:   counter("shop_errors_total", "Forwarded requests to which the shop did not respond."),
+		serverUp:     gauge("server_up", "Whether the last read of the semaphore succeeded."),
+		waiting:      gauge("waiting", "Waiters of the semaphore, through all gates."),
+		inside:       gauge("inside", "Held and offered permits of the semaphore, through all gates."),
+	}
+}
+
+func (m *metrics) observeSemaphore(s reservation.Semaphore, err error) {
+	if err != nil {
+		m.serverUp.Set(0)
+		return
+	}
+	m.serverUp.Set(1)
+	m.waiting.Set(float64(s.Waiting))
+	m.inside.Set(float64(s.Inside))
+}
+
+// monitoring serves metrics and health checks. Readiness ignores the server and the shop: a load balancer that removed every gate
+// during an outage would lock out the admitted buyers too.
+func (g *Gate) monitoring() http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", promhttp.HandlerFor(g.metrics.registry, promhttp.HandlerOpts{}))
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
+		if g.room.draining.Err() != nil {
+			http.Error(w, "stopping", http.StatusServiceUnavailable)
+			return
+		}
+		fmt.Fprintln(w, "ok")
+	})
+	return mux
+}

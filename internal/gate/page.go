@@ -1,0 +1,152 @@
+package gate
+
+import (
+	"bytes"
+	"cmp"
+	_ "embed"
+	"encoding/json"
+	"fmt"
+	"html/template"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+)
+
+const (
+	defaultLanguage = "en"
+	// maxLanguageRanges bounds the work on one Accept-Language header.
+	maxLanguageRanges = 32
+	// contentPolicy applies to the built-in page. A custom one may load a logo or a font.
+	contentPolicy = "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; connect-src 'self'; img-src data:"
+)
+
+var (
+	//go:embed page.html
+	pageSource string
+	//go:embed texts.json
+	textsSource []byte
+)
+
+// view is the data of the page's template.
+type view struct {
+	Place  place
+	Next   string // the page of the shop to continue with
+	Unsent bool   // a form was refused
+
+	Title    string
+	Language string
+	Text     map[string]string
+	TextJSON template.JS // Text, encoded once
+}
+
+// Position returns the buyer's position, counted from 1, or "" if it is unknown.
+func (v view) Position() string {
+	if v.Place.Ahead == nil {
+		return ""
+	}
+	return strconv.Itoa(*v.Place.Ahead + 1)
+}
+
+// Estimate returns the expected wait in words, or "" if it is unknown. The page's script has the same rule.
+func (v view) Estimate() string {
+	if v.Place.ETA == nil || v.Place.State != stateWaiting {
+		return ""
+	}
+	return v.duration(*v.Place.ETA)
+}
+
+// Countdown returns the time until the opening in words, or "". The page's script replaces it with a clock.
+func (v view) Countdown() string {
+	if v.Place.OpensIn == 0 {
+		return ""
+	}
+	return v.duration(v.Place.OpensIn)
+}
+
+func (v view) duration(seconds int) string {
+	minutes := (seconds + 30) / 60
+	switch {
+	case seconds < 60:
+		return v.Text["soon"]
+	case minutes < 120:
+		return strings.Replace(v.Text["minutes"], "#", strconv.Itoa(minutes), 1)
+	}
+	return strings.Replace(v.Text["hours"], "#", strconv.Itoa((minutes+30)/60), 1)
+}
+
+// Cause says why the previous place or visit is gone, or returns "".
+func (v view) Cause() string {
+	if v.Place.Ended == "" {
+		return ""
+	}
+	return cmp.Or(v.Text["ended_"+string(v.Place.Ended)], v.Text["ended_unknown"])
+}
+
+// pages renders the waiting page.
+type pages struct {
+	template  *template.Template
+	custom    bool
+	languages map[string]view // each with its title and texts
+}
+
+func newPages(title, custom string) (*pages, error) {
+	var table map[string]map[string]string // by name, then by language
+	if err := json.Unmarshal(textsSource, &table); err != nil {
+		return nil, err
+	}
+	p := &pages{custom: custom != "", languages: map[string]view{}}
+	for language := range table["title"] {
+		text := map[string]string{}
+		for name, translations := range table {
+			text[name] = translations[language]
+		}
+		encoded, _ := json.Marshal(text) // cannot fail, and escapes <
+		p.languages[language] = view{Title: cmp.Or(title, text["title"]), Language: language, Text: text, TextJSON: template.JS(encoded)}
+	}
+
+	p.template = template.Must(template.New("page").Parse(pageSource))
+	_, err := p.template.Parse(custom)
+	if err == nil { // html/template finds most mistakes only when it runs
+		sample := p.languages[defaultLanguage]
+		sample.Place = place{State: stateWaiting, ID: visitor{}.reference(), Ahead: new(1), ETA: new(1), PollAfter: 1}
+		err = p.template.Execute(io.Discard, sample)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("--template: %w", err)
+	}
+	return p, nil
+}
+
+// language returns the supported language that an Accept-Language header prefers.
+func (p *pages) language(header string) string {
+	best, bestWeight := defaultLanguage, 0.0
+	for _, item := range strings.SplitN(header, ",", maxLanguageRanges) {
+		tag, parameter, _ := strings.Cut(item, ";")
+		language, _, _ := strings.Cut(strings.ToLower(strings.TrimSpace(tag)), "-")
+		weight := 1.0
+		if number, ok := strings.CutPrefix(strings.TrimSpace(parameter), "q="); ok {
+			weight, _ = strconv.ParseFloat(number, 64) // 0 if malformed
+		}
+		if _, supported := p.languages[language]; supported && weight > bestWeight {
+			best, bestWeight = language, weight
+		}
+	}
+	return best
+}
+
+func (p *pages) write(q *request, status int, content view) {
+	v := p.languages[p.language(q.r.Header.Get("Accept-Language"))]
+	v.Place, v.Next, v.Unsent = content.Place, localURI(content.Next), content.Unsent
+	var body bytes.Buffer
+	if err := p.template.Execute(&body, v); err != nil {
+		q.writeProblem(http.StatusInternalServerError, v.Place.State, "--template: "+err.Error())
+		return
+	}
+	if !p.custom {
+		q.w.Header().Set("Content-Security-Policy", contentPolicy)
+	}
+	q.w.Header().Set("Content-Language", v.Language)
+	q.setRetryAfter(cmp.Or(v.Place.PollAfter, wholeSeconds(retryAfter)))
+	q.write(status, v.Place.State, "text/html; charset=utf-8", body.Bytes())
+}
