@@ -30,9 +30,17 @@ type Event struct {
 	From   uint64   `json:"from,omitempty"`     // of a gap: what happened from this token on up to Next is missing
 	Domain string   `json:"domain,omitempty"`   // of begin: what the tokens of the file belong to
 
-	Serial    uint64           `json:"serial,omitempty"` // of the reservation that received a grant
+	Serial    uint64           `json:"serial,omitempty"` // of the reservation; before log format 4, only grants have it
 	Seq       uint64           `json:"seq,omitempty"`    // numbers the changes to all semaphores, from 1
 	Semaphore *SemaphoreChange `json:"semaphore,omitempty"`
+
+	// From log format 4 on:
+	ID            string `json:"id,omitempty"`             // of the reservation
+	Ended         string `json:"ended,omitempty"`          // released, expired, idle, missed or removed; empty if the reservation goes on
+	Replaces      uint64 `json:"replaces,omitempty"`       // of the grant in a cart change: the token that was released just before
+	WaiterSeq     uint64 `json:"waiter_seq,omitempty"`     // numbers the Waiter and Promote events, from 1
+	SemaphoreName string `json:"semaphore_name,omitempty"` // of those events: what the reservation waited for, unless it has Keys
+	DroppedSeq    uint64 `json:"dropped_seq,omitempty"`    // of Dropped: the WaiterSeq of the last event that was dropped
 }
 
 // What events are called.
@@ -48,6 +56,11 @@ const (
 	Begin   = "begin"   // the first line of each file
 
 	Semaphore = "semaphore" // a change to a semaphore; positioned by Next, like an end
+
+	// These are positioned likewise.
+	Waiter  = "waiter"  // a reservation ended while it was waiting
+	Promote = "promote" // an operator promoted a waiter
+	Dropped = "dropped" // this node had no room for some Waiter events
 )
 
 var endNames = [...]string{

@@ -95,7 +95,7 @@ func (b *lookBack) lines(text []byte) {
 			length = len(text) - at
 		}
 		var e Event
-		if json.Unmarshal(text[begin:at+length], &e) == nil && e.Event != Grant && slices.Contains(e.Keys, b.key) {
+		if json.Unmarshal(text[begin:at+length], &e) == nil && e.Event != Grant && e.Token != 0 && slices.Contains(e.Keys, b.key) {
 			found = append(found, e)
 		}
 		text = text[at+length:]

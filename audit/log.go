@@ -35,6 +35,8 @@ var blocks = sync.Pool{New: func() any { return new(block) }}
 type Stats struct {
 	Lines uint64 // written
 	Gaps  uint64 // places where something is missing
+	// DroppedWaiterEvents found their own buffer full. They leave no gap among the tokens.
+	DroppedWaiterEvents uint64
 	// Behind is how long the oldest event that is not written has waited, or for how long nothing could be written; more than seconds
 	// means that the disk is slow or full.
 	Behind time.Duration
@@ -56,12 +58,13 @@ type Log struct {
 	lostAt  uint64     // position from which on events found no room; 0: all did
 	lostTo  uint64     // position up to which they did not
 	failing time.Time  // since when nothing can be written; zero: it can
+	waiters waiterBuffer
 
 	quit  chan struct{}      // closed by Close
 	ended chan struct{}      // closed when all is written after that
 	syncs chan chan struct{} // requests of Sync, each closed when it is done
 
-	lines, gaps atomic.Uint64
+	lines, gaps, dropped atomic.Uint64
 
 	// The writer's:
 	file    *os.File
@@ -73,6 +76,8 @@ type Log struct {
 	seen    resume
 	alone   bool      // Restarted was called
 	cleaned time.Time // when it was last looked for old files
+
+	resumedAt uint64 // the position that an earlier start had reached
 }
 
 // Open begins to write to dir, which is made if need be. domain says what the tokens belong to; it is asked when the first event
@@ -91,6 +96,7 @@ func Open(dir string, keep time.Duration, domain func() string, log *slog.Logger
 	}
 	l := &Log{dir: dir, keep: keep, domain: domain, log: log, room: maxWaitingBytes, quit: make(chan struct{}), ended: make(chan struct{})}
 	l.syncs = make(chan chan struct{})
+	l.waiters.room = maxWaiterBytes
 	go l.run() // until Close
 	return l, nil
 }
@@ -136,7 +142,7 @@ func (l *Log) Backlogged() bool {
 func (l *Log) Stats() Stats {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := Stats{Lines: l.lines.Load(), Gaps: l.gaps.Load()}
+	s := Stats{Lines: l.lines.Load(), Gaps: l.gaps.Load(), DroppedWaiterEvents: l.dropped.Load()}
 	for _, since := range []time.Time{l.failing, l.taken, l.oldest} { // the first that is set is the oldest
 		if !since.IsZero() {
 			s.Behind = time.Since(since)
@@ -154,6 +160,8 @@ const (
 	aRestart
 	aLoss
 	aSemaphore
+	aWaiter
+	aDrop
 )
 
 // add makes room for one event at a position, or notes that there is none; after is the position that the next event may have. mu is
@@ -163,21 +171,26 @@ func (l *Log) add(position, after uint64, most int) bool {
 	if len(l.waiting) == 0 {
 		l.oldest = time.Now()
 	}
-	if len(l.full)*waitingBlockBytes+len(l.waiting)+most > l.room {
+	if len(l.full)*waitingBlockBytes+len(l.waiting)-l.waiters.used+most > l.room {
 		if l.lostAt == 0 {
 			l.lostAt = position
 		}
 		l.lostTo = after
 		return false
 	}
+	l.grow(most)
+	l.admitLoss()
+	return true
+}
+
+// grow makes room in the last block for an event and a loss before it; mu is held.
+func (l *Log) grow(most int) {
 	if cap(l.waiting)-len(l.waiting) < lossBytes+most {
 		if len(l.waiting) > 0 {
 			l.full = append(l.full, l.waiting)
 		}
 		l.waiting = blocks.Get().(*block)[:0]
 	}
-	l.admitLoss()
-	return true
 }
 
 // admitLoss puts what found no room behind the events that did; mu is held.
@@ -201,25 +214,27 @@ func appendText[T ~[]byte | ~string](b []byte, text T) []byte {
 }
 
 const (
-	headBytes = 64 // above what an event takes besides its texts
+	headBytes = 88 // above what an event takes besides its texts
 	lossBytes = 17 // what a loss before it takes
 )
 
 // Granted is locktable.Witness's.
 func (l *Log) Granted(g *locktable.GrantEvent) {
 	defer l.mu.Unlock()
-	if l.add(uint64(g.Token), uint64(g.Token)+1, headBytes+len(g.Keys)+len(g.Client)) {
-		b := appendNumbers(append(l.waiting, aGrant), uint64(g.Token), g.Micros, uint64(g.Waited), g.Serial)
-		l.waiting = appendText(appendText(b, g.Keys), g.Client)
+	if l.add(uint64(g.Token), uint64(g.Token)+1, headBytes+len(g.Keys)+len(g.Client)+len(g.ID)) {
+		b := appendNumbers(append(l.waiting, aGrant), uint64(g.Token), g.Micros, uint64(g.Waited), g.Serial, uint64(g.Replaces))
+		l.waiting = appendText(appendText(appendText(b, g.Keys), g.Client), g.ID)
 	}
 }
 
 // Ended is locktable.Witness's.
 func (l *Log) Ended(e *locktable.EndEvent) {
 	defer l.mu.Unlock()
-	if l.add(uint64(e.Next), uint64(e.Next), headBytes+len(e.Keys)+len(e.Client)+len(e.Note)) {
-		b := appendNumbers(append(l.waiting, anEnd, byte(e.Why)), uint64(e.Token), uint64(e.Next), e.Micros, uint64(e.Held))
-		l.waiting = appendText(appendText(appendText(b, e.Keys), e.Client), e.Note)
+	if l.add(uint64(e.Next), uint64(e.Next), headBytes+len(e.Keys)+len(e.Client)+len(e.Note)+len(e.ID)) {
+		b := append(l.waiting, anEnd, byte(e.Why), byte(e.Ended))
+		b = appendNumbers(b, uint64(e.Token), uint64(e.Next), e.Micros, uint64(e.Held), e.Serial)
+		b = appendText(appendText(b, e.Keys), e.Client)
+		l.waiting = appendText(appendText(b, e.Note), e.ID)
 	}
 }
 
@@ -271,6 +286,7 @@ func (l *Log) take() (events [][]byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.admitLoss() // there may be no further event that would
+	l.resetWaiters()
 	events = append(l.full, l.waiting)
 	l.full, l.waiting, l.taken, l.oldest = nil, nil, l.oldest, time.Time{}
 	return events

@@ -15,10 +15,14 @@ import (
 type Filter struct {
 	Key, Client string
 	Token       uint64
+	ID          string // of a reservation
 }
 
 // Wants says whether an event is one of them.
 func (f *Filter) Wants(e *Event) bool {
+	if f.ID != "" && e.ID != f.ID {
+		return false
+	}
 	return (f.Key == "" || slices.Contains(e.names(), f.Key)) && (f.Client == "" || e.Client == f.Client) && (f.Token == 0 || e.Token == f.Token)
 }
 
@@ -33,6 +37,8 @@ type Report struct {
 	Unproven []string
 	// Truncated names each file that is empty or ends in the middle of an event.
 	Truncated []string
+	// MissingWaiterEvents counts the Waiter and Promote events that no file has. The proof about tokens does not need them.
+	MissingWaiterEvents uint64
 }
 
 const maxFaults = 100
@@ -168,6 +174,9 @@ type checker struct {
 	last  uint64 // token granted last
 	seq   uint64 // of the last semaphore change
 
+	tokenOf map[uint64]uint64 // the token that a reservation holds, by serial
+	waiters waiterSequence
+
 	events []Event // of the present position
 	told   map[subject]teller
 }
@@ -219,6 +228,7 @@ func join(list []span) (joined []span) {
 
 func (c *checker) domain(paths []string) error {
 	c.spans, c.held, c.last, c.seq = nil, map[string]holder{}, 0, 0
+	c.tokenOf = map[uint64]uint64{}
 	var sources []*source
 	defer func() {
 		for _, s := range sources {
@@ -254,6 +264,7 @@ func (c *checker) domain(paths []string) error {
 			}
 		}
 		if !any {
+			c.endWaiterSequence()
 			for _, s := range sources {
 				if s.in.torn != nil {
 					c.Truncated = append(c.Truncated, s.in.torn.Error())
@@ -267,56 +278,12 @@ func (c *checker) domain(paths []string) error {
 	}
 }
 
-// position takes all events of one position from all files: ends, and then the grant.
-func (c *checker) position(sources []*source, at uint64) error {
-	events := c.events[:0]
-	clear(c.told)
-	for _, s := range sources {
-		for !s.done && s.next.position() == at {
-			id := subject{s.next.Token, s.next.Event == Grant, s.next.Seq}
-			switch was, twice := c.told[id]; {
-			case s.next.Event == Gap:
-			case !twice:
-				c.told[id] = teller{s.text, s}
-				events = append(events, s.next)
-			case was.by == s && s.next.Event != Restart: // a node may start again and again between two tokens
-				c.fault("%v is in %s twice: %s", id, s.path, s.text)
-			case !sameEvent(was.text, s.text):
-				c.fault("%v: members disagree: %s and %s", id, was.text, s.text)
-			default:
-				c.told[id] = teller{s.text, s}
-			}
-			if err := s.advance(); err != nil {
-				return err
-			}
-		}
-	}
-	slices.SortStableFunc(events, func(a, b Event) int {
-		switch {
-		case a.Event == Grant && b.Event != Grant:
-			return 1
-		case a.Event != Grant && b.Event == Grant:
-			return -1
-		}
-		return 0
-	})
-	orderChanges(events)
-	c.events = events
-	for i := range events {
-		c.check(&events[i])
-		if c.want.Wants(&events[i]) {
-			if err := c.each(&events[i]); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
 func (c *checker) check(e *Event) {
 	switch e.Event {
 	case Restart: // nobody holds anything, and tokens may have been left out
 		c.held, c.last, c.seq = map[string]holder{}, e.Next-1, 0
+		clear(c.tokenOf)
+	case Waiter, Promote: // checked while they are merged
 	case Semaphore:
 		c.checkChange(e)
 	case Grant:
@@ -329,6 +296,7 @@ func (c *checker) check(e *Event) {
 			c.fault("tokens %d to %d were never granted", c.last+1, e.Token-1)
 		}
 		c.last = e.Token
+		c.checkReservationGrant(e)
 		for _, k := range e.Keys {
 			if h, ok := c.held[k]; ok && c.covers(2*h.token+1, e.place()) {
 				c.fault("key %q was granted to token %d while token %d held it", k, e.Token, h.token)
@@ -337,6 +305,7 @@ func (c *checker) check(e *Event) {
 		}
 	default:
 		c.Ends++
+		c.checkReservationEnd(e)
 		for _, k := range e.Keys {
 			switch h, ok := c.held[k]; {
 			case ok && h.token == e.Token:

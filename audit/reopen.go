@@ -20,7 +20,7 @@ func (l *Log) reopen(path, domain string) error {
 	if err != nil {
 		return errors.Join(err, file.Close())
 	}
-	l.seen = seen
+	l.seen, l.resumedAt = seen, seen.position
 	// Any added or re-encoded byte moves the last event away from where the log wrote it.
 	found := make([]byte, len(last))
 	if _, err := file.ReadAt(found, size-int64(len(last))); err != nil || string(found) != last {
@@ -62,6 +62,7 @@ func replay(s *scanner) (seen resume, size int64, last string, err error) {
 			seen.tokens[e.Token] = true
 		}
 		seen.seq = max(seen.seq, e.Seq)
+		seen.waiterSeq = max(seen.waiterSeq, e.WaiterSeq)
 		seen.stopped = e.Event == Stop
 	}
 }

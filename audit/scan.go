@@ -44,6 +44,8 @@ func (s *scanner) next() (Event, error) {
 			return Event{}, line.Errorf("not an audit event (%v); expected uncompressed text with one JSON object per line", err)
 		case e.Event == "" || strings.Trim(e.Event, "abcdefghijklmnopqrstuvwxyz_") != "": // "Grant" would be read as the end of a hold
 			return Event{}, line.Errorf(`not an audit event: the "event" field is missing or not a lower-case event name`)
+		case (e.Event == Waiter || e.Event == Promote) != (e.WaiterSeq != 0):
+			return Event{}, line.Errorf(`not an audit event: waiter and promote events, and no others, have a "waiter_seq"`)
 		}
 		s.line = line
 		return e, nil

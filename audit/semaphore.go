@@ -13,13 +13,16 @@ import (
 // SemaphoreChange is an operation on a semaphore, with the controls in effect after it (for a deletion, before it).
 type SemaphoreChange struct {
 	Name     string    `json:"name"`
-	Change   string    `json:"change"` // set, pause, resume, close, delete, or open when the opening time arrives
+	Change   string    `json:"change"` // set, pause, resume, close, delete, purge, or open when the opening time arrives
 	State    string    `json:"state"`
 	Capacity int       `json:"capacity"`
 	Rate     string    `json:"rate,omitempty"`
 	OpenAt   time.Time `json:"open_at,omitzero"`
 	Shuffle  bool      `json:"shuffle,omitempty"`
 	Reason   string    `json:"reason,omitempty"`
+
+	PurgedWaiters int `json:"purged_waiters,omitempty"` // with unclaimed offers
+	PurgedHolders int `json:"purged_holders,omitempty"`
 }
 
 var _ locktable.SemaphoreWitness = (*Log)(nil)
@@ -29,7 +32,7 @@ func (l *Log) SemaphoreChanged(e *locktable.SemaphoreEvent) {
 	v := &e.Semaphore
 	change, err := json.Marshal(SemaphoreChange{
 		Name: v.Name, Change: e.Op.String(), State: v.State.String(), Capacity: v.Capacity, Rate: v.Rate.String(),
-		OpenAt: v.OpenAt.UTC(), Shuffle: v.Shuffle, Reason: v.Reason,
+		OpenAt: v.OpenAt.UTC(), Shuffle: v.Shuffle, Reason: v.Reason, PurgedWaiters: e.PurgedWaiters, PurgedHolders: e.PurgedHolders,
 	})
 	if err != nil { // an opening after the year 9999, which the admin API rejects
 		change = []byte("null")
@@ -63,6 +66,9 @@ func (l *Log) writeSemaphore(in *reader) {
 func (e *Event) names() []string {
 	if e.Semaphore != nil {
 		return []string{e.Semaphore.Name}
+	}
+	if e.SemaphoreName != "" {
+		return []string{e.SemaphoreName}
 	}
 	return e.Keys
 }

@@ -42,8 +42,8 @@ func (l *Log) event(in *reader) {
 	out := &l.out
 	switch kind := in.byte(); kind {
 	case aGrant:
-		token, micros, waited, serial := in.number(), in.number(), in.number(), in.number()
-		keys, client := in.text(), in.text()
+		token, micros, waited, serial, replaces := in.number(), in.number(), in.number(), in.number(), in.number()
+		keys, client, id := in.text(), in.text(), in.text()
 		if l.known(token, token, true) {
 			return
 		}
@@ -52,14 +52,21 @@ func (l *Log) event(in *reader) {
 		out.keys(locktable.KeySet(keys))
 		out.text("client", client)
 		out.seconds("waited_s", time.Duration(waited))
-		out.number("serial", serial)
+		out.reservation(serial, id, 0)
+		out.number("replaces", replaces)
 	case aSemaphore:
 		l.writeSemaphore(in)
 		return
+	case aWaiter:
+		l.writeWaiter(in)
+		return
+	case aDrop:
+		l.writeDrop(in)
+		return
 	case anEnd:
-		why := in.byte()
-		token, next, micros, held := in.number(), in.number(), in.number(), in.number()
-		keys, client, note := in.text(), in.text(), in.text()
+		why, ended := in.byte(), locktable.Ending(in.byte())
+		token, next, micros, held, serial := in.number(), in.number(), in.number(), in.number(), in.number()
+		keys, client, note, id := in.text(), in.text(), in.text(), in.text()
 		if l.known(next, token, false) {
 			return
 		}
@@ -70,6 +77,7 @@ func (l *Log) event(in *reader) {
 		out.text("client", client)
 		out.seconds("held_s", time.Duration(held))
 		out.text("note", note)
+		out.reservation(serial, id, ended)
 	case aRestore:
 		next := in.number()
 		l.open()
@@ -130,10 +138,11 @@ func (l *Log) gap(from, to uint64) {
 
 // resume is how far the audit of this domain has come: everything below a position is written, and these ends at it.
 type resume struct {
-	position uint64
-	tokens   map[uint64]bool // nil once something new has come
-	seq      uint64          // of the last semaphore change at position, if any
-	stopped  bool            // the last line is a Stop
+	position  uint64
+	tokens    map[uint64]bool // nil once something new has come
+	seq       uint64          // of the last semaphore change at position, if any
+	waiterSeq uint64          // likewise, of the last waiter event
+	stopped   bool            // the last line is a Stop
 }
 
 // known says whether an earlier start has written an event, and takes note of it if not.

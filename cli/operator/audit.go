@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -19,6 +20,7 @@ granted once and that no key had two holders. Needs no server.
 Missing events are reported, except the last events of a killed standalone node without DATA_DIR, whose file has no final stop event.
 
     ticketing audit /var/log/ticketing --key seat-4711
+    ticketing audit /var/log/ticketing --id buyer-42
 
 Exits with 1 if a file cannot be read or verification fails.`
 
@@ -27,6 +29,7 @@ func (w *World) auditCommand() *Command {
 	c := newCommand("print and verify the audit log", auditHelp, "audit", "FILE...")
 	c.flags.StringVar(&want.Key, "key", "", "show only this `key` or semaphore")
 	c.flags.StringVar(&want.Client, "client", "", "show only this client `name`")
+	c.flags.StringVar(&want.ID, "id", "", "show only the reservations with this `ID`")
 	c.flags.Func("token", "show only this fencing `token`", setCount(&want.Token))
 	asJSON := c.flags.Bool("json", false, "print one JSON event per line")
 	c.run = func(_ context.Context, args []string) error { return w.readAudit(args, want, *asJSON) }
@@ -68,6 +71,9 @@ func (w *World) readAudit(paths []string, want audit.Filter, asJSON bool) error 
 	for _, u := range slices.Concat(report.Unproven, report.Truncated) {
 		fmt.Fprintln(w.Errs, "missing:", u)
 	}
+	if report.MissingWaiterEvents > 0 {
+		fmt.Fprintf(w.Errs, "missing: no file has %d of the events about waiters, which verification does not need\n", report.MissingWaiterEvents)
+	}
 	if len(report.Faults) > 0 {
 		return fmt.Errorf("audit verification failed: %s", strings.Join(report.Faults, "; "))
 	}
@@ -79,29 +85,51 @@ func inWords(e *audit.Event) string {
 	if e.Semaphore != nil {
 		return changeInWords(e)
 	}
-	keys := make([]string, len(e.Keys))
-	for i, k := range e.Keys {
-		keys[i] = printable(k)
+	token, names := strconv.FormatUint(e.Token, 10), e.Keys
+	if e.WaiterSeq != 0 {
+		token = ""
 	}
-	line := fmt.Sprintf("%-27s  %-7s  %8d  %s", e.Time, e.Event, e.Token, strings.Join(keys, " "))
+	if e.SemaphoreName != "" {
+		names = []string{e.SemaphoreName}
+	}
+	line := fmt.Sprintf("%-27s  %-7s  %8s  %s", printable(e.Time), e.Event, token, printableList(names))
 	if e.Client != "" {
-		line += "  " + e.Client
+		line += "  " + printable(e.Client)
 	}
 	switch {
-	case e.Event == audit.Grant && e.Waited > 0:
+	case e.Waited > 0:
 		line += fmt.Sprintf(", waited %s", span(e.Waited))
 	case e.Event == audit.Gap:
 		line += fmt.Sprintf("events between tokens %d and %d are missing", e.From, e.Next)
 	case e.Held > 0:
 		line += fmt.Sprintf(", held for %s", span(e.Held))
 	}
-	if e.Serial != 0 {
-		line += fmt.Sprint(", reservation ", e.Serial)
-	}
+	line += reservationInWords(e)
 	if e.Note != "" {
 		line += fmt.Sprintf(" (%s)", printable(e.Note))
 	}
 	return strings.TrimRight(line, " ")
+}
+
+func reservationInWords(e *audit.Event) (text string) {
+	if e.Serial != 0 {
+		text += fmt.Sprint(", reservation ", e.Serial)
+	}
+	if e.ID != "" {
+		text += ", id " + printable(e.ID)
+	}
+	goesOn := e.ID != "" && e.Ended == ""
+	switch {
+	case e.Ended != "":
+		text += ", ended: " + printable(e.Ended)
+	case e.Replaces != 0:
+		text += fmt.Sprint(", replaces token ", e.Replaces)
+	case goesOn && e.Event == audit.Expiry:
+		text += ", missed an offer"
+	case goesOn && e.Event == audit.Release:
+		text += ", changed its cart"
+	}
+	return text
 }
 
 func changeInWords(e *audit.Event) string {
@@ -116,8 +144,11 @@ func changeInWords(e *audit.Event) string {
 	if s.Reason != "" {
 		text += fmt.Sprintf(", reason %q", s.Reason)
 	}
+	if s.Change == "purge" {
+		text += fmt.Sprintf(", ends %d waiters and %d holders", s.PurgedWaiters, s.PurgedHolders)
+	}
 	if e.Note != "" {
 		text += " (" + printable(e.Note) + ")"
 	}
-	return fmt.Sprintf("%-27s  %s %7s  %s", e.Time, e.Event, printable(s.Change), text)
+	return fmt.Sprintf("%-27s  %s %7s  %s", printable(e.Time), e.Event, printable(s.Change), text)
 }
