@@ -160,6 +160,7 @@ var metrics = []metric{
 	{"entries_total", nil, "Entries in proposed records."},
 
 	{"reservations", []string{"state"}, "Reservations by state: waiting, offered, held."},
+	{"reservations_away", nil, "Waiting reservations that were passed over or missed an offer, and keep their rank."},
 	{"reservation_budget_ratio", nil, "Share in use of MAX_RESERVATIONS or of its byte cap, whichever is larger."},
 	{"reservation_keys", nil, "Keys held by reservations, which do not count against MAX_KEYS."},
 	{"reservations_created_total", nil, "Reservations created."},
@@ -174,10 +175,19 @@ var metrics = []metric{
 	{"semaphore_reservations", []string{"semaphore", "state"}, "The semaphore's reservations by state: waiting, offered, held."},
 	{"semaphore_grants_total", bySemaphore, "Permits granted since the semaphore was created."},
 	{"semaphore_missed_offers_total", bySemaphore, "Offers missed since the semaphore was created."},
-	{"semaphore_stalled", bySemaphore, "1 on the leader if a permit could have been granted for 5 s and was not."},
+	{"semaphore_stalled", bySemaphore, "1 on the leader if a permit could have been granted for 5 s and was not. Away waiters do not count."},
+	{"semaphore_away", bySemaphore, "Waiting reservations that are away."},
+	{"semaphore_arrivals_total", bySemaphore, "Reservations created for the semaphore."},
+	{"semaphore_admissions_total", bySemaphore, "Reservations that became held."},
+	{"semaphore_passed_over_total", bySemaphore, "Times that an overdue waiter was set away without an offer."},
+	{"semaphore_waiters_ended_total", []string{"semaphore", "cause"}, "Reservations that ended without being admitted. Causes: released, idle, missed, removed."},
+	{"semaphore_purging", bySemaphore, "Reservations that a purge has yet to end."},
+	{"semaphore_visit_seconds", bySemaphore, "Estimate of how long a permit is held; 0 if unknown."},
+	{"semaphore_drain_seconds", bySemaphore, "Estimated time until the last waiter that is not away is admitted; 0 if unknown."},
 
 	{"audit_lines_total", nil, "Lines written to the audit log."},
 	{"audit_gaps_total", nil, "Gaps in this node's audit log."},
+	{"audit_dropped_waiter_events_total", nil, "Endings of waiters that found their part of the audit buffer full."},
 	{"audit_behind_seconds", nil, "Age of the oldest unwritten audit event."},
 	{"admin_streams", nil, "Open /live, /watch and /audit streams."},
 

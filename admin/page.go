@@ -52,6 +52,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	p.gauge("admin_streams", float64(c.streams()))
 	p.counter("audit_lines_total", float64(s.Audit.Lines))
 	p.counter("audit_gaps_total", float64(s.Audit.Gaps))
+	p.counter("audit_dropped_waiter_events_total", float64(s.Audit.DroppedWaiterEvents))
 	p.gauge("audit_behind_seconds", s.Audit.Behind.Seconds())
 	p.cluster(&s)
 }

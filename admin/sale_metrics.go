@@ -40,6 +40,7 @@ func (p page) reservations(n *Numbers) {
 	p.gauge("reservations", float64(r.Waiting), "waiting")
 	p.gauge("reservations", float64(r.Offered), "offered")
 	p.gauge("reservations", float64(r.Held), "held")
+	p.gauge("reservations_away", float64(r.Away))
 	p.gauge("reservation_budget_ratio", r.BudgetUsed)
 	p.gauge("reservation_keys", float64(r.Keys))
 	p.counter("reservations_created_total", float64(r.Created))
@@ -65,5 +66,21 @@ func (p page) semaphores(all []locktable.SemaphoreView) {
 		p.counter("semaphore_grants_total", float64(s.Granted), s.Name)
 		p.counter("semaphore_missed_offers_total", float64(s.MissedOffers), s.Name)
 		p.flag("semaphore_stalled", s.Stalled, s.Name)
+		p.funnel(s)
 	}
+}
+
+func (p page) funnel(s *locktable.SemaphoreView) {
+	f := &s.Funnel
+	p.gauge("semaphore_away", float64(s.Away), s.Name)
+	p.counter("semaphore_arrivals_total", float64(f.Arrived), s.Name)
+	p.counter("semaphore_admissions_total", float64(f.Admitted), s.Name)
+	p.counter("semaphore_passed_over_total", float64(f.PassedOver), s.Name)
+	p.counter("semaphore_waiters_ended_total", float64(f.Left), s.Name, locktable.EndedReleased.String())
+	p.counter("semaphore_waiters_ended_total", float64(f.IdledOut), s.Name, locktable.EndedIdle.String())
+	p.counter("semaphore_waiters_ended_total", float64(f.MissedOut), s.Name, locktable.EndedMissed.String())
+	p.counter("semaphore_waiters_ended_total", float64(f.Removed), s.Name, locktable.EndedRemoved.String())
+	p.gauge("semaphore_purging", float64(s.Purging), s.Name)
+	p.gauge("semaphore_visit_seconds", s.Visit.Seconds(), s.Name)
+	p.gauge("semaphore_drain_seconds", s.DrainIn.Seconds(), s.Name)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ticketing-go/ticketing/locktable"
 )
@@ -13,20 +14,29 @@ func manySemaphores() (all []locktable.SemaphoreView) {
 	for i := range 2 * maxLabeledSemaphores {
 		all = append(all, locktable.SemaphoreView{Name: fmt.Sprintf("door%03d", i), Waiting: 2 + i})
 	}
-	return append(all, locktable.SemaphoreView{Name: `z"`, Waiting: 1, Offered: 2, Held: 3, Capacity: 9, Granted: 8, MissedOffers: 4, Stalled: true})
+	return append(all, locktable.SemaphoreView{
+		Name: `z"`, Waiting: 1, Offered: 2, Held: 3, Capacity: 9, Granted: 8, MissedOffers: 4, Stalled: true,
+		Away: 1, Purging: 5, Visit: time.Minute, DrainIn: time.Hour,
+		Funnel: locktable.Funnel{Arrived: 70, Admitted: 11, Left: 12, IdledOut: 13, MissedOut: 14, Removed: 15, PassedOver: 16},
+	})
 }
 
 func TestSemaphoreSeriesAreBoundedAndIncludeStalledOnes(t *testing.T) {
 	_, url := startPages(t)
 	_, body := get(t, url+"/metrics")
-	if n := strings.Count(body, `{semaphore="`); n != 8*maxLabeledSemaphores {
-		t.Errorf("%d series have a semaphore label, want 8 for each of %d", n, maxLabeledSemaphores)
+	if n := strings.Count(body, `{semaphore="`); n != 15*maxLabeledSemaphores {
+		t.Errorf("%d series have a semaphore label, want 15 for each of %d", n, maxLabeledSemaphores)
 	}
 	for _, line := range []string{
 		"semaphores 201", `semaphore_stalled{semaphore="z\""} 1`, `semaphore_capacity{semaphore="z\""} 9`,
 		`semaphore_reservations{semaphore="z\"",state="offered"} 2`, `semaphore_reservations{semaphore="z\"",state="held"} 3`,
 		`semaphore_grants_total{semaphore="z\""} 8`, `semaphore_missed_offers_total{semaphore="z\""} 4`,
 		`semaphore_reservations{semaphore="door199",state="waiting"} 201`,
+		`semaphore_away{semaphore="z\""} 1`, `semaphore_purging{semaphore="z\""} 5`, `semaphore_passed_over_total{semaphore="z\""} 16`,
+		`semaphore_arrivals_total{semaphore="z\""} 70`, `semaphore_admissions_total{semaphore="z\""} 11`,
+		`semaphore_visit_seconds{semaphore="z\""} 60`, `semaphore_drain_seconds{semaphore="z\""} 3600`,
+		`semaphore_waiters_ended_total{cause="released",semaphore="z\""} 12`, `semaphore_waiters_ended_total{cause="idle",semaphore="z\""} 13`,
+		`semaphore_waiters_ended_total{cause="missed",semaphore="z\""} 14`, `semaphore_waiters_ended_total{cause="removed",semaphore="z\""} 15`,
 	} {
 		if !strings.Contains(body, "\n"+metricPrefix+line+"\n") {
 			t.Errorf("missing: %s", line)

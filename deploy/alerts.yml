@@ -100,7 +100,7 @@ groups:
         labels: {severity: warn}
         annotations:
           summary: reservations exceed 90% of their budget
-          action: raise `MAX_RESERVATIONS` and the memory limit, or lower `idle_seconds`
+          action: raise `MAX_RESERVATIONS` and the memory limit, or purge what a rehearsal has left
           runbook: docs/RUNBOOK.md#requests-are-rejected
 
       - alert: TicketingSemaphoreStalled
@@ -108,9 +108,20 @@ groups:
         for: 15s
         labels: {severity: page}
         annotations:
-          summary: an open semaphore has waiters and free permits but grants nothing
+          summary: an open semaphore has free permits and waiters that are not away, but grants nothing
           action: check commit latency; otherwise save `/status` and the log, and restart the leader
           runbook: docs/RUNBOOK.md#a-semaphore-is-stalled
+
+      - alert: TicketingOffersMissed
+        expr: >-
+          max by (job, semaphore) (rate(ticketing_semaphore_missed_offers_total[5m]))
+          / (max by (job, semaphore) (rate(ticketing_semaphore_grants_total[5m])) > 0.1) > 0.5
+        for: 5m
+        labels: {severity: warn}
+        annotations:
+          summary: over half of a semaphore's offers go unclaimed
+          action: check that the shop polls with `wait` in time; do not change the terms of waiting buyers
+          runbook: docs/RUNBOOK.md#offers-are-missed
 
       - alert: TicketingConnectionsFull
         expr: ticketing_connections / ticketing_connections_limit > 0.9

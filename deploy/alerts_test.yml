@@ -183,6 +183,26 @@ tests:
         eval_time: 10m
         exp_samples: []
 
+  - name: a room whose waiters are all away, one that passes over many, and one whose offers are missed
+    interval: 15s
+    input_series:
+      - {series: 'ticketing_build_info{job="t", instance="a"}', values: '1x60'}
+      - {series: 'ticketing_semaphore_reservations{job="t", instance="a", semaphore="away", state="waiting"}', values: '5000x60'}
+      - {series: 'ticketing_semaphore_away{job="t", instance="a", semaphore="away"}', values: '5000x60'}
+      - {series: 'ticketing_semaphore_stalled{job="t", instance="a", semaphore="away"}', values: '0x60'}
+      - {series: 'ticketing_semaphore_grants_total{job="t", instance="a", semaphore="away"}', values: '0+1x60'}
+      - {series: 'ticketing_semaphore_missed_offers_total{job="t", instance="a", semaphore="away"}', values: '0+1x60'}
+      - {series: 'ticketing_semaphore_passed_over_total{job="t", instance="a", semaphore="busy"}', values: '0+2000x60'}
+      - {series: 'ticketing_semaphore_grants_total{job="t", instance="a", semaphore="busy"}', values: '0+750x60'}
+      - {series: 'ticketing_semaphore_missed_offers_total{job="t", instance="a", semaphore="busy"}', values: '0+150x60'}
+      - {series: 'ticketing_semaphore_grants_total{job="t", instance="a", semaphore="broken"}', values: '0+750x60'}
+      - {series: 'ticketing_semaphore_missed_offers_total{job="t", instance="a", semaphore="broken"}', values: '0+740x60'}
+    promql_expr_test:
+      - expr: count by (alertname, semaphore) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TicketingOffersMissed", semaphore="broken"}', value: 1}
+
   - name: a stalled semaphore, full budgets, expiring locks and invalid HTTP tokens
     interval: 15s
     input_series:
