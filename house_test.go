@@ -33,6 +33,7 @@ var permitted = map[string][]string{
 	"internal/input":     {},
 	"internal/connlimit": {},
 	"internal/crowd":     {},
+	"internal/views":     {"admin/answer", "locktable"},
 	"internal/httpapi":   {"bench", "internal/connlimit", "internal/keylimit", "locktable", "penalty", "github.com/danielgtaylor/huma/v2", "golang.org/x/sys/unix"}, // bench in tests alone
 	"eventloop": {
 		"codec", "penalty", "github.com/panjf2000/gnet/v2", "github.com/valyala/bytebufferpool", "golang.org/x/sys/unix",
@@ -48,7 +49,7 @@ var permitted = map[string][]string{
 	"audit":    {"locktable", "internal/input"},
 	"admin": {
 		"audit",
-		"admin/answer", "admin/dashboard", "internal/connlimit", "internal/input", "penalty",
+		"admin/answer", "admin/dashboard", "internal/connlimit", "internal/input", "internal/views", "penalty",
 		"eventloop", "locktable", "peers", "raftglue", // for the numbers that they count
 		"github.com/prometheus/client_golang",
 	},
@@ -62,7 +63,7 @@ var permitted = map[string][]string{
 	},
 	"server/conformance": {"server", "settings", "codec"},
 	"client":             {"client", "codec", "internal/input"},
-	"client/clienttest":  {"client", "codec", "locktable", "internal/httpapi"},
+	"client/clienttest":  {"client", "codec", "locktable", "admin/answer", "internal/httpapi", "internal/views"},
 	"internal/testdb":    {},
 	"internal/markdown":  {"github.com/yuin/goldmark"},
 	"docs":               {},

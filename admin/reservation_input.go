@@ -51,6 +51,9 @@ func readSelector(rawQuery string, others ...string) (selector, error) {
 		if !slices.Contains(known, name) {
 			return selector{}, fmt.Errorf("%w: unknown parameter %.40q; use %s", locktable.ErrInvalid, name, strings.Join(known, ", "))
 		}
+		if len(query[name]) > 1 {
+			return selector{}, fmt.Errorf("%w: parameter %s is given twice", locktable.ErrInvalid, name)
+		}
 	}
 	s := selector{client: query.Get("client")}
 	if !query.Has("serial") {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/admin/answer"
 	"github.com/ticketing-go/ticketing/admin/dashboard"
+	"github.com/ticketing-go/ticketing/internal/views"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -79,7 +80,7 @@ func (p *pages) listReservations(w http.ResponseWriter, r *http.Request) {
 	}
 	list := answer.Reservations{Reservations: []answer.Reservation{}, Next: page.Next, Time: time.Now().UTC()}
 	for _, v := range slices.DeleteFunc(page.Reservations, want.excludes) {
-		list.Reservations = append(list.Reservations, reservationOf(&v))
+		list.Reservations = append(list.Reservations, views.Reservation(&v))
 	}
 	writeJSON(w, list)
 }
@@ -121,7 +122,7 @@ func (p *pages) showReservation(w http.ResponseWriter, r *http.Request) {
 		reservationError(w, r.PathValue("id"), err)
 		return
 	}
-	writeJSON(w, reservationOf(v))
+	writeJSON(w, views.Reservation(v))
 }
 
 func (p *pages) changeReservation(op locktable.ReservationOp) http.HandlerFunc {
@@ -131,7 +132,7 @@ func (p *pages) changeReservation(op locktable.ReservationOp) http.HandlerFunc {
 			reservationError(w, r.PathValue("id"), err)
 			return
 		}
-		writeJSON(w, reservationOf(v))
+		writeJSON(w, views.Reservation(v))
 	}
 }
 
@@ -204,22 +205,3 @@ func promotedView(before *locktable.ReservationView, result *locktable.Reservati
 func reservationError(w http.ResponseWriter, id string, err error) {
 	http.Error(w, fmt.Sprintf("reservation %.*q: %v", locktable.MaxLongReservationIDBytes, id, err), statusOf(err))
 }
-
-func reservationOf(v *locktable.ReservationView) answer.Reservation {
-	a := answer.Reservation{
-		ID: v.ID, Client: v.Client, Serial: v.Serial, State: v.State.String(), Created: v.Created.UTC(), Semaphore: v.Semaphore,
-		LastRequest: v.LastRequest.UTC(), Promoted: v.Promoted, MissedOffers: v.MissedOffers,
-		ETA: roundedSeconds(v.ETA), Away: v.Away, Overdue: v.Overdue,
-		Token: uint64(v.Token), ExpiresIn: roundedSeconds(v.ExpiresIn),
-		Ended: v.Ended.String(), EndedAt: v.EndedAt.UTC(), WasHeld: v.WasHeld,
-	}
-	if v.Semaphore == "" {
-		a.Keys = v.Keys
-	}
-	if v.State == locktable.ReservationWaiting && v.Ahead >= 0 {
-		a.Ahead = new(v.Ahead)
-	}
-	return a
-}
-
-func roundedSeconds(d time.Duration) float64 { return float64(d.Milliseconds()) / 1000 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/admin/answer"
 	"github.com/ticketing-go/ticketing/admin/dashboard"
+	"github.com/ticketing-go/ticketing/internal/views"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -48,13 +49,13 @@ func (p *pages) listSemaphores(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	prefix := r.URL.Query().Get("prefix")
-	views := slices.DeleteFunc(p.semaphores.List(), func(v locktable.SemaphoreView) bool { return !strings.HasPrefix(v.Name, prefix) })
+	listed := slices.DeleteFunc(p.semaphores.List(), func(v locktable.SemaphoreView) bool { return !strings.HasPrefix(v.Name, prefix) })
 	if limit > 0 {
-		views = busiest(views, limit)
+		listed = busiest(listed, limit)
 	}
-	all := answer.Semaphores{Semaphores: make([]answer.Semaphore, len(views)), Time: time.Now().UTC()}
-	for i := range views {
-		all.Semaphores[i] = semaphoreOf(&views[i])
+	all := answer.Semaphores{Semaphores: make([]answer.Semaphore, len(listed)), Time: time.Now().UTC()}
+	for i := range listed {
+		all.Semaphores[i] = views.Semaphore(&listed[i])
 	}
 	writeJSON(w, all)
 }
@@ -65,7 +66,7 @@ func (p *pages) showSemaphore(w http.ResponseWriter, r *http.Request) {
 		semaphoreError(w, semaphoreName(r), locktable.ErrNoSemaphore)
 		return
 	}
-	writeJSON(w, semaphoreOf(&v))
+	writeJSON(w, views.Semaphore(&v))
 }
 
 func (p *pages) changeSemaphore(op locktable.SemaphoreOp) http.HandlerFunc {
@@ -88,7 +89,7 @@ func (p *pages) changeSemaphore(op locktable.SemaphoreOp) http.HandlerFunc {
 			w.WriteHeader(http.StatusNoContent)
 			return
 		}
-		changed := semaphoreOf(&v)
+		changed := views.Semaphore(&v)
 		if stopsRunningSale(&before, &v, time.Now()) {
 			changed.Warning = `this sale was running, and now admits nobody until the new opening; to undo that, set the opening to now`
 		}
@@ -153,13 +154,4 @@ func statusOf(err error) int {
 		return http.StatusServiceUnavailable
 	}
 	return statusUnsure
-}
-
-func semaphoreOf(v *locktable.SemaphoreView) answer.Semaphore {
-	return answer.Semaphore{
-		Name: v.Name, State: v.State.String(), Capacity: v.Capacity, Rate: v.Rate.String(), OpenAt: v.OpenAt.UTC(), Shuffle: v.Shuffle,
-		Reason: v.Reason, Held: v.Held, Offered: v.Offered, Waiting: v.Waiting, Granted: v.Granted, MissedOffers: v.MissedOffers,
-		Stalled: v.Stalled, Away: v.Away, Purging: v.Purging,
-		Funnel: answer.Funnel(v.Funnel), Visit: roundedSeconds(v.Visit), Drain: roundedSeconds(v.DrainIn),
-	}
 }

@@ -156,3 +156,29 @@ func TestCartChangeOverTheURL(t *testing.T) {
 	server.Expire("c")
 	wantEnded(t, same, reservation.CauseExpired)
 }
+
+func TestOperatorOfTheDouble(t *testing.T) {
+	s := clienttest.NewServer(t)
+	s.SetSemaphore("door", 1)
+	ctx, c, admin := t.Context(), s.Reservations(), s.Admin()
+	door := reservation.Request{Semaphore: "door", Lease: time.Minute}
+	first, second, third := create(t, c, "first", door), create(t, c, "second", door), create(t, c, "third", door)
+	_, err := admin.Promote(ctx, reservation.Target{ID: "third"}, "")
+	is(t, nil, err)
+	var order []string
+	for r, err := range admin.Reservations(ctx, "door") {
+		is(t, nil, err)
+		order = append(order, r.ID)
+	}
+	if !slices.Equal(order, []string{"first", "third", "second"}) {
+		t.Errorf("order %q", order)
+	}
+	_, err = admin.Remove(ctx, reservation.Target{ID: "first"}, "")
+	is(t, nil, err)
+	wantEnded(t, first, reservation.CauseRemoved)
+	wantState(t, third, reservation.Held)
+	is(t, nil, admin.PurgeSemaphore(ctx, "door", reservation.Purge{}))
+	wantEnded(t, second, reservation.CauseRemoved)
+	_, err = admin.Reservation(ctx, reservation.Target{ID: "nobody"})
+	is(t, reservation.ErrNotFound, err)
+}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/client/reservation"
+	"github.com/ticketing-go/ticketing/internal/views"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -21,12 +22,13 @@ var semaphoreOps = map[string]locktable.SemaphoreOp{
 	"POST /semaphores/-/pause":  locktable.PauseSemaphore,
 	"POST /semaphores/-/resume": locktable.ResumeSemaphore,
 	"POST /semaphores/-/close":  locktable.CloseSemaphore,
+	"POST /semaphores/-/purge":  locktable.PurgeSemaphore,
 }
 
-// Admin returns a client that controls the server's semaphores. It takes a rate only as N/s, N/m or off.
+// Admin returns a client that controls the server's semaphores and reservations. It takes a rate only as N/s, N/m or off.
 func (s *Server) Admin() *reservation.Admin {
 	s.tb.Helper()
-	a, err := reservation.NewAdmin("localhost", reservation.Options{Transport: transport{s, http.HandlerFunc(s.serveAdmin)}})
+	a, err := reservation.NewAdmin("localhost", reservation.Options{Transport: transport{s, s.adminRoutes()}})
 	if err != nil {
 		s.tb.Fatalf("clienttest: %v", err)
 	}
@@ -43,29 +45,25 @@ func (s *Server) SetSemaphore(name string, capacity int) {
 
 func (s *Server) serveAdmin(w http.ResponseWriter, r *http.Request) {
 	q := &locktable.SemaphoreRequest{Op: semaphoreOps[r.Method+" "+r.URL.Path], Name: r.URL.Query().Get("name")}
-	var state locktable.SemaphoreState
 	err := readControls(r.Body, q)
-	if err == nil {
-		q.Done = func(v locktable.SemaphoreView, failure error) { state, err = v.State, failure }
+	if err == nil && r.Method != http.MethodGet {
+		q.Done = func(_ locktable.SemaphoreView, failure error) { err = failure }
 		s.update(func(now time.Duration) { s.table.SubmitSemaphore(now, q) })
 	}
-	status := http.StatusBadRequest
-	switch {
-	case err == nil:
-		fmt.Fprintf(w, `{"state":%q}`, state)
-		return
-	case errors.Is(err, locktable.ErrNoSemaphore):
-		status = http.StatusNotFound
-	case errors.Is(err, locktable.ErrRejected):
-		status = http.StatusConflict
+	var view locktable.SemaphoreView
+	var exists bool
+	s.update(func(now time.Duration) { view, exists = s.table.Semaphore(now, q.Name) })
+	if r.Method == http.MethodGet && !exists {
+		err = locktable.ErrNoSemaphore
 	}
-	http.Error(w, fmt.Sprintf("semaphore %q: %v", q.Name, err), status)
+	respond(w, "semaphore", q.Name, views.Semaphore(&view), err)
 }
 
 func readControls(body io.Reader, q *locktable.SemaphoreRequest) error {
 	var given struct {
 		Capacity     *int
 		Shuffle      *bool
+		Holders      bool
 		Rate, Reason string
 		OpenAt       string `json:"open_at"`
 	}
@@ -73,6 +71,7 @@ func readControls(body io.Reader, q *locktable.SemaphoreRequest) error {
 		return err
 	}
 	q.Capacity, q.Shuffle, q.Reason = given.Capacity, given.Shuffle, given.Reason
+	q.Holders = given.Holders
 	if given.OpenAt != "" {
 		at, _ := time.Parse(time.RFC3339Nano, given.OpenAt) // "now" gives the zero time, which opens at once
 		q.OpenAt = &at

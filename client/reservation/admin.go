@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Admin creates and controls semaphores. Its calls return once the change is committed, and are safe to repeat.
+// Admin controls semaphores and their reservations. Its calls return once the change is committed, and are safe to repeat.
 type Admin struct{ client *Client }
 
 // NewAdmin is like New, for ADMIN_BIND addresses. Options.Token is the admin token.
@@ -82,21 +82,30 @@ func (a *Admin) DeleteSemaphore(ctx context.Context, name string) error {
 }
 
 func (a *Admin) change(ctx context.Context, name string, call call) error {
+	_, err := a.sale(ctx, name, call)
+	return err
+}
+
+func (a *Admin) sale(ctx context.Context, name string, call call) (Sale, error) {
 	if name == "" {
-		return errNoName
+		return Sale{}, errNoName
 	}
 	call.path = "/semaphores/-" + call.path // a path cannot carry the names . and ..
 	call.query = url.Values{"name": {name}}
 	call.plainErrors = true
-	_, err := a.client.do(ctx, call, &Semaphore{})
-	return err
+	var body saleBody
+	if _, err := a.client.do(ctx, call, &body); err != nil {
+		return Sale{}, err
+	}
+	return body.sale(), nil
 }
 
 var adminCodes = map[int]string{
 	http.StatusBadRequest:            "invalid",
 	http.StatusUnauthorized:          "unauthorized",
 	http.StatusForbidden:             "forbidden",
-	http.StatusNotFound:              "unknown_semaphore",
+	http.StatusNotFound:              "unknown_route",
+	http.StatusMethodNotAllowed:      "method_not_allowed",
 	http.StatusConflict:              "rejected",
 	http.StatusRequestEntityTooLarge: "too_large",
 	http.StatusMisdirectedRequest:    "unknown_host",
@@ -107,10 +116,18 @@ var adminCodes = map[int]string{
 
 // readPlain completes e from an error of the admin API, which is one line of text.
 func (e *Error) readPlain(header http.Header, text string) {
-	plain := strings.HasPrefix(header.Get("Content-Type"), "text/plain")
-	wrongRoute := e.Status == http.StatusNotFound && !strings.HasPrefix(text, "semaphore ")
-	if plain && !wrongRoute {
-		e.Code = adminCodes[e.Status]
-		e.Detail, _, _ = strings.Cut(text, "\n")
+	if !strings.HasPrefix(header.Get("Content-Type"), "text/plain") {
+		return
+	}
+	e.Code = adminCodes[e.Status]
+	e.Detail, _, _ = strings.Cut(text, "\n")
+	notFound := e.Status == http.StatusNotFound
+	switch {
+	case notFound && strings.HasPrefix(text, "semaphore "):
+		e.Code = "unknown_semaphore"
+	case notFound && strings.HasPrefix(text, "reservation "):
+		e.Code = "not_found"
+	case notFound, e.Status == http.StatusMethodNotAllowed:
+		e.Detail = "the server is too old for this call, or the address does not lead to ADMIN_BIND"
 	}
 }

@@ -30,7 +30,7 @@ var (
 	ErrForbidden = errors.New("reservation: forbidden")
 	// ErrInvalid means that an argument was rejected.
 	ErrInvalid = errors.New("reservation: invalid argument")
-	// ErrRejected means that the state of a semaphore does not allow a change by Admin.
+	// ErrRejected means that the state of a semaphore or reservation does not allow a change by Admin.
 	ErrRejected = errors.New("reservation: change rejected")
 	// ErrIndeterminate means that no leader responded within Options.RetryFor. The call may have taken effect, and is safe to repeat.
 	ErrIndeterminate = errors.New("reservation: no response from a leader; outcome unknown")

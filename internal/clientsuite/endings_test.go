@@ -3,6 +3,8 @@ package clientsuite
 import (
 	"net/http"
 	"strings"
+
+	"github.com/ticketing-go/ticketing/client/reservation"
 )
 
 // forceRelease frees the seat as an operator.
@@ -39,8 +41,14 @@ func ended(s *stage) {
 
 func removedWaiter(s *stage) {
 	s.block()
-	s.always(poll, page(http.StatusNotFound, `{"code":"not_found","detail":"gone","ended":"removed"}`, "Content-Type", "application/problem+json"))
-	s.run(holdSeat).done("not_found")
+	d := s.run(holdSeat)
+	s.awaitRequests(poll, 1)
+	admin, err := reservation.NewAdmin(s.node.Admin, reservation.Options{Token: adminToken})
+	must(s.t, err)
+	defer admin.Close()
+	_, err = admin.Remove(s.t.Context(), reservation.Target{ID: s.seen(create)[0].id}, "test")
+	must(s.t, err)
+	d.done("not_found")
 	if n := len(s.seen(create)); n != 1 {
 		s.t.Errorf("%d creations, want 1", n)
 	}

@@ -1,0 +1,115 @@
+package operator
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/bench/fleet"
+)
+
+// eventually repeats a command until it succeeds, because a loaded machine can outlast the command's own retries.
+func (s *sale) eventually(command, want string) {
+	s.t.Helper()
+	for deadline := time.Now().Add(time.Minute); ; <-time.After(50 * time.Millisecond) {
+		code, out, errs := s.env.ask("", strings.Fields(command)...)
+		if code == exitGood && strings.Contains(strings.Join(strings.Fields(out), " "), want) {
+			return
+		}
+		if time.Now().After(deadline) {
+			s.t.Fatalf("%s: exit code %d, want %q in %s%s", command, code, want, out, errs)
+		}
+	}
+}
+
+func TestOperatorAtAFollowerThroughAFailover(t *testing.T) {
+	dir := t.TempDir()
+	bin, err := daemon.Build(t.Context(), daemon.Product, dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := fleet.New(fleet.Options{Bin: bin, Nodes: 3, Dir: dir, HTTP: true, Election: time.Second, Env: []string{"GRACE=0", "ADMIN_TOKEN=" + adminToken}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(f.Kill)
+	if err := f.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	leader := f.Leader()
+	for leader == nil {
+		leader = f.Leader()
+	}
+	follower := f.Members[slices.IndexFunc(f.Members, func(n *fleet.Node) bool { return n != leader })]
+	s := &sale{t, console{"ADMIN_BIND": follower.Admin, "TICKETING_ADMIN_TOKEN": adminToken}, follower.HTTP, f.Token}
+	s.eventually("semaphore set door --capacity 0", "state open")
+	s.join("anna", "bob", "100%?#")
+	s.eventually("reservation promote 100%?#", "position 1")
+	s.eventually("reservation remove anna", "ended removed")
+
+	leader.Kill()
+	s.eventually("reservation promote bob", "position 2")
+	s.eventually("reservation show anna", "ended removed")
+	s.eventually("reservation list --semaphore door", "waiting, promoted 1")
+	s.eventually("semaphore purge door --yes", "waiting 0")
+	s.eventually("semaphore show door", "arrived 3 admitted 0 left 0 idled out 0 missed out 0 removed 3")
+}
+
+// scriptedNode gives each request the next reply: a status and a body, or a closed connection for status 0.
+func scriptedNode(t *testing.T, replies ...reply) (s *sale, requests func() []string) {
+	t.Helper()
+	var mu sync.Mutex
+	var seen []string
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mu.Lock()
+		next := replies[min(len(seen), len(replies)-1)]
+		seen = append(seen, r.Method+" "+r.RequestURI)
+		mu.Unlock()
+		if next.status == 0 {
+			panic(http.ErrAbortHandler)
+		}
+		w.WriteHeader(next.status)
+		_, _ = w.Write([]byte(next.body))
+	}))
+	t.Cleanup(node.Close)
+	return &sale{t: t, env: console{"ADMIN_BIND": node.URL}}, func() []string {
+		mu.Lock()
+		defer mu.Unlock()
+		return slices.Clone(seen)
+	}
+}
+
+type reply struct {
+	status int
+	body   string
+}
+
+func TestRemovalIsRetriedWithItsSerial(t *testing.T) {
+	found := reply{200, `{"reservations":[{"id":"a","client":"web","serial":7}]}`}
+	s, requests := scriptedNode(t, found, reply{502, ""}, reply{503, ""}, reply{}, reply{200, `{"state":"ended"}`})
+	s.run("reservation remove a", exitGood, "state ended")
+	if got := requests()[1:]; !slices.Equal(got, slices.Repeat([]string{"POST /reservations/a/remove?client=web&serial=7"}, 4)) {
+		t.Errorf("requests: %q", got)
+	}
+	s, _ = scriptedNode(t, found, reply{502, ""}, reply{404, "gone"})
+	s.run("reservation remove a", exitBad, "may have taken effect", "gone")
+}
+
+func TestPurgeWaitsUntilItIsComplete(t *testing.T) {
+	s, requests := scriptedNode(t, reply{502, ""}, reply{200, `{"purging":9}`}, reply{503, ""}, reply{200, `{"purging":4}`}, reply{200, `{}`})
+	s.run("semaphore purge door --yes", exitGood, "purged 9")
+	if got := requests(); len(got) != 5 || got[2] != "GET /semaphores/door" {
+		t.Errorf("requests: %q", got)
+	}
+}
+
+func TestANodeWithoutTheRoutesIsNamed(t *testing.T) {
+	s, _ := scriptedNode(t, reply{404, "404 page not found\n"}, reply{405, "Method Not Allowed\n"})
+	s.run("reservation show a", exitBad, "older release")
+	s.run("semaphore purge door --yes", exitBad, "older release")
+}
