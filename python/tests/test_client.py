@@ -130,3 +130,24 @@ def test_admin_errors(node):
         tr.Admin(node.admin, token="wrong").pause_semaphore("door")
     with pytest.raises(tr.TicketingError, match="ADMIN_BIND"):
         tr.Admin(node.address, token=ADMIN_TOKEN).pause_semaphore("door")
+
+
+def test_async_admin_traces_promotes_removes_and_purges(node, client, monkeypatch):
+    monkeypatch.setattr("ticketing_reservations._records.PAGE_SIZE", 2)
+
+    async def operate():
+        async with tr.AsyncAdmin(node.admin, token=ADMIN_TOKEN) as admin:
+            await admin.set_semaphore("door", capacity=1)
+            inside, *_ = [client.create(id, semaphore="door", lease=600, idle=600) for id in ("a", "b", "-%?#")]
+            assert (await admin.reservation("a")).serial == inside.serial
+            assert (await admin.promote("-%?#", why="vip")).ahead == 0
+            assert [record.id async for record in admin.reservations("door")] == ["a", "-%?#", "b"]
+            assert (await admin.remove("b")).ended == "removed"
+            with pytest.raises(tr.NotFoundError):
+                await admin.remove("a", client="other")
+            with pytest.raises(tr.InvalidError):
+                await admin.remove("..")
+            door = await admin.purge_semaphore("door")
+            assert (door.inside, door.waiting, door.funnel.arrived, door.funnel.removed) == (1, 0, 3, 2)
+
+    asyncio.run(operate())

@@ -62,6 +62,10 @@ def random_step(rng):
         (2, "resume", lambda s: s.admin.resume_semaphore("door").state),
         (0.5, "close", lambda s: s.admin.close_semaphore("door", "sold out").state),
         (0.5, "delete", lambda s: s.admin.delete_semaphore("door")),
+        (2, f"promote {id}", lambda s: s.admin.promote(id).id),
+        (1, f"remove {id}", lambda s: s.admin.remove(id).ended),
+        (2, "list", lambda s: [(r.id, r.state, r.ahead, r.promoted) for r in s.admin.reservations("door")]),
+        (0.5, "purge", lambda s: s.admin.purge_semaphore("door", holders=capacity == 1).waiting),
     ]
     [(_, name, step)] = rng.choices(steps, [weight for weight, *_ in steps])
     return name, step

@@ -18,6 +18,7 @@
 module Ticketing
   autoload :AdminClient, File.expand_path("ticketing/admin_client", __dir__)
   autoload :Fence, File.expand_path("ticketing/fence", __dir__)
+  autoload :Record, File.expand_path("ticketing/record", __dir__)
   autoload :Reservation, File.expand_path("ticketing/reservation", __dir__)
   autoload :ReservationClient, File.expand_path("ticketing/reservation_client", __dir__)
   autoload :Semaphore, File.expand_path("ticketing/semaphore", __dir__)

@@ -22,8 +22,9 @@ from ._errors import (
     UnsupportedError,
     WaitTimeoutError,
 )
+from ._records import Record
 from ._request import Request, new_id
-from ._semaphore import Semaphore
+from ._semaphore import Funnel, Semaphore
 from ._sync import Client, Reservation
 
 __all__ = [
@@ -37,12 +38,14 @@ __all__ = [
     "ConflictError",
     "Controls",
     "ForbiddenError",
+    "Funnel",
     "IndeterminateError",
     "InvalidError",
     "KeyState",
     "LeaseLostError",
     "NotFoundError",
     "NotHeldError",
+    "Record",
     "Request",
     "Reservation",
     "Semaphore",

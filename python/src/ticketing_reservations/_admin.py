@@ -1,15 +1,19 @@
-"""Clients that create and control semaphores through the admin API."""
+"""Clients that control semaphores and their reservations through the admin API."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Iterator, Sequence
 from datetime import datetime, timedelta
 from typing import Any, Self, TypedDict, Unpack
 
+from . import _records
 from ._async import AsyncClient
 from ._errors import InvalidError, from_admin_response
+from ._records import Record
 from ._semaphore import SEMAPHORE_FIELDS, Semaphore, decode
 from ._sync import Client
 from ._transport import RETRY_FOR_SECONDS, Call, Servers, Steps, Trust
+
+PURGE_POLL_SECONDS = 0.05
 
 
 class Controls(TypedDict, total=False):
@@ -48,6 +52,17 @@ def _request(servers: Servers, call: Call) -> Steps[Semaphore]:
     call.expects = SEMAPHORE_FIELDS
     body = yield from servers.call(call)
     return decode(body)
+
+
+def _purge(servers: Servers, name: str, holders: bool, why: str) -> Steps[Semaphore]:
+    call = _call("POST", name, "/purge", {"holders": holders, "why": why})
+    while True:
+        call.expects = SEMAPHORE_FIELDS
+        body = yield from servers.call(call)
+        if not body.get("purging"):
+            return decode(body)
+        yield PURGE_POLL_SECONDS
+        call = _call("GET", name)
 
 
 class Admin:
@@ -91,6 +106,29 @@ class Admin:
     def delete_semaphore(self, name: str) -> None:
         """Delete a semaphore, or raise ConflictError if it has holders or waiters."""
         self._client._run(self._client._servers.call(_call("DELETE", name)))
+
+    def purge_semaphore(self, name: str, *, holders: bool = False, why: str = "") -> Semaphore:
+        """End all waiters and unclaimed offers, and with `holders` the holders. Return when they are gone."""
+        return self._client._run(_purge(self._client._servers, name, holders, why))
+
+    def reservation(self, id: str, *, client: str = "") -> Record:
+        """Read a reservation, or how it ended, without affecting it. `client` selects among equal IDs."""
+        return self._client._run(_records.read(self._client._servers, id, client))
+
+    def reservations(self, semaphore: str) -> Iterator[Record]:
+        """Yield those inside, the waiters in order, then those away. One that changes may be repeated or missed."""
+        cursor: str | None = ""
+        while cursor is not None:
+            records, cursor = self._client._run(_records.page(self._client._servers, semaphore, cursor))
+            yield from records
+
+    def promote(self, id: str, *, client: str = "", why: str = "") -> Record:
+        """Let a waiter in next. Raise ConflictError if it has ended, is for keys, or precedes the opening."""
+        return self._client._run(_records.change(self._client._servers, "/promote", id, client, why))
+
+    def remove(self, id: str, *, client: str = "", why: str = "") -> Record:
+        """End a reservation in any state. Raise ConflictError if it has already ended for another cause."""
+        return self._client._run(_records.change(self._client._servers, "/remove", id, client, why))
 
     def _request(self, call: Call) -> Semaphore:
         return self._client._run(_request(self._client._servers, call))
@@ -137,6 +175,30 @@ class AsyncAdmin:
     async def delete_semaphore(self, name: str) -> None:
         """Delete a semaphore, or raise ConflictError if it has holders or waiters."""
         await self._client._run(self._client._servers.call(_call("DELETE", name)))
+
+    async def purge_semaphore(self, name: str, *, holders: bool = False, why: str = "") -> Semaphore:
+        """End all waiters and unclaimed offers, and with `holders` the holders. Return when they are gone."""
+        return await self._client._run(_purge(self._client._servers, name, holders, why))
+
+    async def reservation(self, id: str, *, client: str = "") -> Record:
+        """Read a reservation, or how it ended, without affecting it. `client` selects among equal IDs."""
+        return await self._client._run(_records.read(self._client._servers, id, client))
+
+    async def reservations(self, semaphore: str) -> AsyncIterator[Record]:
+        """Yield those inside, the waiters in order, then those away. One that changes may be repeated or missed."""
+        cursor: str | None = ""
+        while cursor is not None:
+            records, cursor = await self._client._run(_records.page(self._client._servers, semaphore, cursor))
+            for record in records:
+                yield record
+
+    async def promote(self, id: str, *, client: str = "", why: str = "") -> Record:
+        """Let a waiter in next. Raise ConflictError if it has ended, is for keys, or precedes the opening."""
+        return await self._client._run(_records.change(self._client._servers, "/promote", id, client, why))
+
+    async def remove(self, id: str, *, client: str = "", why: str = "") -> Record:
+        """End a reservation in any state. Raise ConflictError if it has already ended for another cause."""
+        return await self._client._run(_records.change(self._client._servers, "/remove", id, client, why))
 
     async def _request(self, call: Call) -> Semaphore:
         return await self._client._run(_request(self._client._servers, call))

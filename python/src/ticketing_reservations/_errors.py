@@ -25,7 +25,7 @@ class UnknownSemaphoreError(TicketingError):
 
 
 class ConflictError(TicketingError):
-    """The ID is in use for a different request, a permit cannot change, or a semaphore is in use."""
+    """The ID is in use for a different request, a permit cannot change, or an operator's change is rejected."""
 
 
 class UnavailableError(TicketingError):
@@ -95,17 +95,28 @@ _BY_ADMIN_STATUS: dict[int, type[TicketingError]] = {
     400: InvalidError,
     401: UnauthorizedError,
     403: ForbiddenError,
-    404: UnknownSemaphoreError,
     409: ConflictError,
     413: InvalidError,
     429: BusyError,
 }
 
 
+def _from_admin_text(status: int, text: str) -> TicketingError:
+    match status, text.partition(" ")[0]:
+        case 404, "semaphore":
+            return UnknownSemaphoreError(text)
+        case 404, "reservation":
+            return NotFoundError(text)
+        case 404 | 405, _:
+            return UnsupportedError("the server is too old for this call, or the address does not lead to ADMIN_BIND")
+        case _:
+            return _BY_ADMIN_STATUS.get(status, TicketingError)(text)
+
+
 def from_admin_response(response: httpx.Response) -> TicketingError:
     """Return the exception for an error response of the admin API, which is plain text."""
     if response.headers.get("Content-Type", "").startswith("text/plain"):
-        error = _BY_ADMIN_STATUS.get(response.status_code, TicketingError)(response.text.strip())
+        error = _from_admin_text(response.status_code, response.text.strip())
     else:
         kind = BusyError if response.status_code == httpx.codes.TOO_MANY_REQUESTS else TicketingError
         error = kind(f"unexpected response (HTTP {response.status_code}); check that the address leads to ADMIN_BIND")

@@ -4,13 +4,17 @@ require "time"
 require_relative "transport"
 
 module Ticketing
-  # Creates and controls semaphores through the admin API, the listener at +ADMIN_BIND+. It is safe for threads and forks.
+  # Controls semaphores and their reservations through the admin API, the listener at +ADMIN_BIND+. It is safe for threads and forks.
   #
   #   admin = Ticketing::AdminClient.new("127.0.0.1:5280", token: ENV["TICKETING_ADMIN_TOKEN"])
   #   admin.set_semaphore("door", capacity: 500, rate: "50/s")
   #
-  # Calls return the Semaphore, and raise as those of ReservationClient do.
+  # Calls return the Semaphore or the Record, and raise as those of ReservationClient do.
   class AdminClient
+    PAGE_SIZE = 1000 # reservations per request
+    PURGE_POLL_SECONDS = 0.05
+    private_constant :PAGE_SIZE, :PURGE_POLL_SECONDS
+
     # +token+ is the admin token. The other arguments are as for ReservationClient.new.
     def initialize(addresses, token:, tls: nil, timeout: 15, logger: nil)
       context = TLS.context(tls) { |warning| (logger || Kernel).warn("ticketing: #{warning}") }
@@ -46,6 +50,39 @@ module Ticketing
       nil
     end
 
+    # Ends all waiters and unclaimed offers, and with +holders+ the holders. Returns when they are gone.
+    def purge_semaphore(name, holders: false, why: nil)
+      current = request("POST", name, "/purge", body: {holders: holders, why: why}.compact)
+      while current.purging
+        sleep PURGE_POLL_SECONDS
+        current = semaphore(name)
+      end
+      current
+    end
+
+    # Reads a reservation, or how it ended, without affecting it. +client+ selects among equal IDs.
+    def reservation(id, client: nil) = record("GET", id, "", query: {client: client})
+
+    # Returns an Enumerator of those inside a semaphore, then its waiters in order, then those who are away. It reads pages on
+    # demand, so a reservation that changes meanwhile may appear twice or not at all.
+    def reservations(semaphore)
+      query = {semaphore: Terms.key(semaphore), limit: PAGE_SIZE}
+      Enumerator.new do |records|
+        cursor = "inside"
+        while cursor
+          page = @transport.request(Call.new("GET", "/reservations", query: query.merge(from: cursor), expects: %w[reservations]))
+          page["reservations"].each { |fields| records << Record.new(fields) }
+          cursor = page["next"]
+        end
+      end
+    end
+
+    # Lets a waiter in next. Raises ReservationError::Conflict if it has ended, is for keys, or precedes the opening.
+    def promote(id, client: nil, why: nil) = change(id, "/promote", client, why)
+
+    # Ends a reservation in any state. Raises ReservationError::Conflict if it has already ended for another cause.
+    def remove(id, client: nil, why: nil) = change(id, "/remove", client, why)
+
     # Closes the idle connections.
     def close
       @transport.close
@@ -59,6 +96,19 @@ module Ticketing
     def request(verb, name, action = "", body: nil)
       fields = @transport.request(call(verb, name, action, body: body, expects: Semaphore::FIELDS))
       Semaphore.new(fields)
+    end
+
+    # The serial is read first, so that a retry cannot reach a later reservation with the same ID.
+    def change(id, action, client, why)
+      current = reservation(id, client: client)
+      record("POST", id, action, query: {client: current.client}, serial: current.serial, body: {why: why}.compact)
+    end
+
+    def record(verb, id, action, **options)
+      raise InvalidInput, "#{id.inspect} is not a reservation ID" unless ReservationClient::ID.match?(id.to_s.b)
+
+      path = "/reservations/#{URI.encode_www_form_component(id.to_s)}#{action}"
+      Record.new(@transport.request(Call.new(verb, path, expects: Call::RESERVATION, **options)))
     end
 
     # Unlike the path, the query carries every name.

@@ -29,7 +29,7 @@ module Ticketing
     class NotFound < ReservationError; end
     # No semaphore has this name.
     class UnknownSemaphore < ReservationError; end
-    # The ID belongs to a reservation with different parameters, a permit cannot change, or a semaphore is in use.
+    # The ID belongs to a reservation with different parameters, a permit cannot change, or an operator's change is rejected.
     class Conflict < ReservationError; end
     # Some of the #keys are taken, and the reservation does not queue.
     class Unavailable < ReservationError; end

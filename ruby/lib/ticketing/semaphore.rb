@@ -32,5 +32,20 @@ module Ticketing
 
     # Why it is closed, or nil.
     def reason = @fields["reason"]
+
+    # The number of waiters that are away. This and the values below are nil unless AdminClient has read them and the server knows.
+    def away = @fields["away"]
+
+    # What became of its reservations: +:arrived+, +:admitted+, +:left+, +:idled_out+, +:missed_out+, +:removed+ and +:passed_over+.
+    def funnel = @fields["funnel"]&.transform_keys(&:to_sym)
+
+    # The seconds for which permits have recently been held.
+    def visit_time = @fields["visit_seconds"]
+
+    # The estimated seconds until the last waiter that is not away is admitted.
+    def drain_time = @fields["drain_seconds"]
+
+    # The number of reservations that a purge has yet to end; nil if none is running.
+    def purging = @fields["purging"]
   end
 end

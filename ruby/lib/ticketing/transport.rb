@@ -9,8 +9,9 @@ module Ticketing
   class Transport # :nodoc:
     # The pause after every endpoint has failed.
     RETRY_SECONDS = (0.1..0.2)
-    # The admin API's errors are plain text, told apart by status.
-    ADMIN_CODES = {404 => "unknown_semaphore", 409 => "conflict"}.freeze
+    # The admin API's errors are plain text, told apart by status. A 404 starts with the kind of object that is missing.
+    ADMIN_CODES = {405 => "method_not_allowed", 409 => "conflict"}.freeze
+    ADMIN_NOT_FOUND = {"semaphore" => "unknown_semaphore", "reservation" => "not_found"}.freeze
 
     # An attempt that a proxy or member could not get decided.
     class Undecided < Indeterminate
@@ -117,7 +118,10 @@ module Ticketing
     end
 
     def admin_problem(response)
-      {"code" => ADMIN_CODES[response.code.to_i], "detail" => Text.decode(response.body.to_s).strip}
+      detail = Text.decode(response.body.to_s).strip
+      code = ADMIN_CODES[response.code.to_i]
+      code = ADMIN_NOT_FOUND.fetch(detail.partition(" ").first, "unknown_route") if response.is_a?(Net::HTTPNotFound)
+      {"code" => code, "detail" => detail}
     end
 
     def undecided?(response, fields)

@@ -1,5 +1,6 @@
 """The fake's client API and admin API, which translate between JSON and its table."""
 
+import math
 import re
 import threading
 from datetime import UTC, datetime, timedelta
@@ -92,6 +93,8 @@ class Routes:
                 return 200, self._describe_door(name)
             case _, ["semaphores", name, *action]:
                 return self._control(method, query.get("name", name), action, body)
+            case _, ["reservations", *rest]:
+                return 200, self._operate(rest, query)
             case _:
                 raise RefusalError(404, "unknown_route", "the fake server has no such route")
         fields = self._describe(entry)
@@ -158,16 +161,21 @@ class Routes:
     def _describe_wait(self, entry: Entry) -> Json:
         self.table.refuse_if_closed(entry.terms)
         fields: Json = {"poll_after_seconds": POLL_AFTER_SECONDS}
-        earlier = [other.terms for other in self.table.waiters() if other.serial < entry.serial and not other.away]
         if not entry.terms.semaphore:
-            return fields | {"ahead": max(sum(key in terms.keys for terms in earlier) for key in entry.terms.keys)}
+            return fields | {"ahead": self._ahead(entry)}
         door = self.table.door(entry.terms.semaphore)
         state = self.table.door_state(door)
         if state != "open":
             fields["blocked"] = state
         if self.table.now < door.opens:
             return fields | {"open_at": self._time(door.opens)}
-        return fields | {"ahead": sum(terms.semaphore == entry.terms.semaphore for terms in earlier)}
+        return fields | {"ahead": self._ahead(entry)}
+
+    def _ahead(self, entry: Entry) -> int:
+        earlier = [other.terms for other in self.table.waiters() if other.rank < entry.rank and not other.away]
+        if entry.terms.semaphore:
+            return sum(terms.semaphore == entry.terms.semaphore for terms in earlier)
+        return max(sum(key in terms.keys for terms in earlier) for key in entry.terms.keys)
 
     def _time(self, moment: float) -> str:
         return (self._epoch + timedelta(seconds=moment)).isoformat()
@@ -189,6 +197,8 @@ class Routes:
                 door = self.table.door(name)
                 door.mode = {"pause": "paused", "resume": "open", "close": "closed"}[verb]
                 door.reason = body.get("reason", "")
+            case "POST", ["purge"]:
+                self.table.purge(name, holders=body.get("holders", False))
             case "DELETE", []:
                 self.table.door(name)
                 if any(entry.terms.semaphore == name for entry in self.table.live.values()):
@@ -198,9 +208,41 @@ class Routes:
         self.table.serve()
         return 200, self._describe_door(name)
 
+    def _operate(self, path: list[str], query: dict[str, str]) -> Json:
+        """List, read, promote or remove. The fake has one client name, and a list has one page."""
+        if not path:
+            return {"reservations": [self._record(entry) for entry in self.table.members(query["semaphore"])]}
+        id, *action = path
+        entry = self.table.latest(id, query.get("serial"))
+        if entry is None or query.get("client", "-") != "-":
+            raise RefusalError(404, "not_found", f"reservation {id!r}: no such reservation")
+        match action, entry.ended:
+            case ([], _) | (["remove"], "removed"):
+                pass
+            case ["remove"], None:
+                self.table.end(entry, "removed")
+            case ["promote"], None:
+                self.table.promote(entry)
+            case _:
+                raise RefusalError(409, "conflict", f"reservation {id!r}: it has already ended ({entry.ended})")
+        return self._record(entry)
+
+    def _record(self, entry: Entry) -> Json:
+        fields: Json = {"id": entry.id, "client": "-", "serial": entry.serial, "created": self._time(entry.created)}
+        fields["semaphore"] = entry.terms.semaphore
+        if entry.ended:
+            return fields | {"state": "ended", "ended": entry.ended, "was_held": entry.state == "held"}
+        fields |= {"state": entry.state, "last_request": self._time(entry.requested), "away": entry.away}
+        fields |= {"promoted": entry.promotion < math.inf, "missed_offers": entry.missed}
+        if not entry.terms.semaphore:
+            fields["keys"] = entry.keys or entry.terms.keys
+        if entry.state != "waiting":
+            return fields | {"token": entry.token, "expires_in_seconds": entry.expires - self.table.now}
+        return fields | {"ahead": self._ahead(entry)}
+
     def _set(self, name: str, body: Json) -> None:
         if name not in self.table.doors and "capacity" not in body:
-            raise RefusalError(404, "unknown_semaphore", "no such semaphore; give a capacity to create it")
+            raise RefusalError(404, "unknown_semaphore", f"semaphore {name!r} does not exist; give a capacity")
         door = self.table.doors.get(name) or Door(capacity=0)
         capacity = body.get("capacity", door.capacity)
         if not isinstance(capacity, int) or not 0 <= capacity <= MAX_CAPACITY:

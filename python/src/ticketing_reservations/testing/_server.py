@@ -53,7 +53,7 @@ class _Exchange(BaseHTTPRequestHandler):
         except (ValueError, TypeError, KeyError, AttributeError) as error:
             status, fields = 400, {"code": "invalid", "detail": f"malformed request: {error!r}"}
         with suppress(ConnectionError):  # the caller has abandoned a long poll
-            self._respond(status, fields, admin=path[:1] == ["semaphores"])
+            self._respond(status, fields, admin=path[:1] in (["semaphores"], ["reservations"]))
 
     do_GET = do_PUT = do_POST = do_PATCH = do_DELETE = _serve  # noqa: N815
 

@@ -56,6 +56,7 @@ class Entry:
     id: str
     serial: int
     terms: Terms
+    created: float
     polled: float
     requested: float
     expected: float  # when its next request is due
@@ -67,6 +68,11 @@ class Entry:
     away: bool = False
     missed: int = 0
     ended: str | None = None
+    promotion: float = math.inf  # its rank among the promoted
+
+    @property
+    def rank(self) -> tuple[float, int]:
+        return self.promotion, self.serial
 
     @property
     def may_be_away(self) -> bool:
@@ -88,6 +94,7 @@ class Table:
         self.live: dict[str, Entry] = {}  # by ID, in order of arrival
         self._history: list[Entry] = []
         self._tokens = itertools.count(1)
+        self._promotions = itertools.count(1)
 
     def advance(self, seconds: float) -> None:
         """Move the clock, and let everything that falls due happen in order."""
@@ -123,7 +130,7 @@ class Table:
 
     def door(self, name: str) -> Door:
         if name not in self.doors:
-            raise RefusalError(404, "unknown_semaphore", "no such semaphore")
+            raise RefusalError(404, "unknown_semaphore", f"semaphore {name!r}: no such semaphore")
         return self.doors[name]
 
     def door_state(self, door: Door) -> str:
@@ -134,7 +141,31 @@ class Table:
             raise RefusalError(410, "closed", "the semaphore is closed", reason=self.door(terms.semaphore).reason)
 
     def waiters(self) -> Iterator[Entry]:
-        return (entry for entry in self.live.values() if entry.state == "waiting")
+        waiting = [entry for entry in self.live.values() if entry.state == "waiting"]
+        return iter(sorted(waiting, key=lambda entry: entry.rank))
+
+    def members(self, name: str) -> list[Entry]:
+        """Return a semaphore's reservations: those inside, the waiters in order, then those who are away."""
+        self.door(name)
+        inside = [entry for entry in self.live.values() if entry.state != "waiting"]
+        ordered = inside + sorted(self.waiters(), key=lambda entry: entry.away)
+        return [entry for entry in ordered if entry.terms.semaphore == name]
+
+    def promote(self, entry: Entry) -> None:
+        if not entry.terms.semaphore:
+            raise RefusalError(409, "conflict", "only a reservation for a semaphore can be promoted")
+        if entry.state != "waiting":
+            return
+        if self.now < self.door(entry.terms.semaphore).opens:
+            raise RefusalError(409, "conflict", "nobody can be promoted before the semaphore opens")
+        entry.promotion = min(entry.promotion, next(self._promotions))
+        entry.expected = self.now + min(MAX_EXPECTED_GAP_SECONDS, entry.terms.idle)
+        entry.away = False
+
+    def purge(self, name: str, *, holders: bool) -> None:
+        for entry in self.members(name):
+            if holders or entry.state != "held":
+                self.end(entry, "removed")
 
     def key_state(self, key: str) -> str:
         if any(key in entry.keys for entry in self.live.values()):
@@ -147,7 +178,8 @@ class Table:
                 raise RefusalError(409, "conflict", "a reservation with this ID exists with other terms")
             return self.live[id]
         self.refuse_if_closed(terms)
-        entry = Entry(id, len(self._history) + 1, terms, polled=self.now, requested=self.now, expected=self.now)
+        serial = len(self._history) + 1
+        entry = Entry(id, serial, terms, created=self.now, polled=self.now, requested=self.now, expected=self.now)
         self.live[id] = entry
         self.serve()
         if entry.state == "waiting" and not terms.queue:
