@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"path"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -48,6 +49,7 @@ type API struct {
 	wrongTokens atomic.Uint64
 
 	parked, penalized, largeBodies, batches slots
+	processors                              slots // see compute
 }
 
 // Listen binds cfg.Addr. Connections wait until Serve.
@@ -58,6 +60,7 @@ func Listen(cfg Config, backend Backend) (*API, error) {
 		penalized:   make(slots, 1+cfg.Connections*penalizedPercent/100),
 		largeBodies: make(slots, maxLargeBodies),
 		batches:     make(slots, maxBatches),
+		processors:  make(slots, max(1, runtime.GOMAXPROCS(0)*batchProcessorsPercent/100)),
 	}
 	a.serving, a.stop = context.WithCancel(context.Background())
 	a.SetClients(cfg.Clients)

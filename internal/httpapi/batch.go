@@ -44,25 +44,39 @@ type (
 )
 
 func (a *API) batch(ctx context.Context, in *batchInput) (*batchOutput, error) {
-	operations, p := splitBatch(in.RawBody)
+	var operations [][]byte
+	var p *problem
+	a.compute(func() { operations, p = splitBatch(in.RawBody) })
 	if p != nil {
 		return nil, p
 	}
 	steps := make([]step, len(operations))
 	reader := a.newOperationReader()
-	for i, operation := range operations {
-		yieldBetweenTurns(i)
-		steps[i].request, steps[i].problem = reader.read(ctx, operation)
-	}
+	a.computeEach(len(steps), func(i int) { steps[i].request, steps[i].problem = reader.read(ctx, operations[i]) })
 	a.runSteps(ctx, steps)
-	body := encodeSteps(steps)
+	body := a.encodeSteps(steps)
 	return &batchOutput{"application/json", len(body), body}, nil
 }
 
-// yieldBetweenTurns keeps a large batch from occupying a processor that the event loop or Raft is waiting for.
-func yieldBetweenTurns(done int) {
-	if done > 0 && done%OpsPerTurn == 0 {
-		runtime.Gosched()
+// compute runs work on one of the processors that batches may occupy. While all have goroutines to run, Go polls the network only
+// every 10 ms, and each step of a commit would wait for that.
+func (a *API) compute(work func()) {
+	a.processors <- struct{}{}
+	defer a.processors.release()
+	work()
+}
+
+// computeEach calls work for count operations, and lets other goroutines run after every OpsPerTurn.
+func (a *API) computeEach(count int, work func(i int)) {
+	for from := 0; from < count; from += OpsPerTurn {
+		if from > 0 {
+			runtime.Gosched()
+		}
+		a.compute(func() {
+			for i := from; i < min(from+OpsPerTurn, count); i++ {
+				work(i)
+			}
+		})
 	}
 }
 
@@ -122,19 +136,18 @@ func (a *API) runTogether(ctx context.Context, steps []*step, giveUp time.Time) 
 	}
 }
 
-func encodeSteps(steps []step) []byte {
+func (a *API) encodeSteps(steps []step) []byte {
 	const usualResultBytes = 160
 	body := bytes.NewBuffer(make([]byte, 0, len(steps)*usualResultBytes))
 	encoder := json.NewEncoder(body)
 	encoder.SetEscapeHTML(false)
 	separator := byte('[')
-	for i := range steps {
-		yieldBetweenTurns(i)
+	a.computeEach(len(steps), func(i int) {
 		body.WriteByte(separator)
 		separator = ','
 		_ = encoder.Encode(steps[i].present()) // holds only plain values
 		body.Truncate(body.Len() - len("\n"))
-	}
+	})
 	body.WriteString("]\n")
 	return body.Bytes()
 }

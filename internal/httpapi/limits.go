@@ -30,6 +30,8 @@ const (
 	maxBatchBytes = 1 << 20
 	maxBatches    = 64 // in progress on one member; another gets 429 after largeBodyWait
 
+	batchProcessorsPercent = 50 // of the processors may decode and encode batches at one time
+
 	retryAfterSeconds = 1 // of every 429 and 503
 
 	parkedPercent    = 75 // of the connections may hold a long poll; the rest stay free for renewals and releases

@@ -138,12 +138,13 @@ func (ending) Schema(huma.Registry) *huma.Schema {
 
 type reservationID string
 
-// Schema excludes . and .., which URL libraries remove from a path. The pattern has no lookahead, which Go lacks.
+// Schema excludes . and .., which URL libraries remove from a path. The pattern has no lookahead, which Go lacks, and
+// no alternatives that begin alike, which would make it backtrack.
 func (reservationID) Schema(huma.Registry) *huma.Schema {
 	const char, notDot = `[!-.0-~]`, `[!-,0-~-]`
 	return &huma.Schema{
 		Type: huma.TypeString, MaxLength: new(locktable.MaxLongReservationIDBytes),
-		Pattern:            `^(\.?` + notDot + `|\.\.` + char + `)` + char + `*$`,
+		Pattern:            `^(` + notDot + `|\.(` + notDot + `|\.` + char + `))` + char + `*$`,
 		PatternDescription: "printable ASCII without a space or /, and not . or ..",
 	}
 }
