@@ -120,7 +120,7 @@ func (s *sale) probe(percentile float64, work func() error) (float64, error) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
 	var over atomic.Bool
 	worked := make(chan error, 1)
-	go func() { // awaited below
+	go func() { // ends with work
 		worked <- work()
 		over.Store(true)
 	}()

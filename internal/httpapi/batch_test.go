@@ -119,7 +119,7 @@ func TestABatchIsRejectedAsAWholeOnlyForItsForm(t *testing.T) {
 	c := newClient(t, startAPI(t, unreachable(t), Client{Token: []byte("token")}).Addr())
 	c.do("POST /v1/batch [" + pollOf(0) + "]").want(401)
 	c = c.as("token")
-	c.do("GET /v1/batch").want(405)
+	c.do("PUT /v1/batch " + repeated(2, pollOf)).want(405)
 	c.do("POST /v1/batch?wait=1 ["+pollOf(0)+"]").want(422, "query.wait")
 	for body, status := range map[string]int{
 		"": 400, " ": 400, "[" + pollOf(0): 400, "[" + pollOf(0) + "][]": 400,

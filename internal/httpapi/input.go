@@ -48,7 +48,7 @@ type bodyLimit struct {
 // bufferBody replaces the body of r with a screened copy in memory. If taken is not nil, the caller must release it, with or
 // without a problem. The operations of a batch are screened later, one by one.
 func (a *API) bufferBody(r *http.Request) (taken slots, _ *problem) {
-	isBatch := r.Method == http.MethodPost && r.URL.Path == batchPath
+	isBatch := r.URL.Path == batchPath
 	limit := bodyLimit{smallBodyBytes, maxBodyBytes, a.largeBodies, errTooLarge, errManyLargeBodies}
 	if isBatch {
 		limit = bodyLimit{0, maxBatchBytes, a.batches, errBatchTooLarge, errManyBatches}

@@ -1,6 +1,8 @@
 import java.math.BigDecimal;
+import java.util.List;
 import org.openapitools.client.ApiClient;
 import org.openapitools.client.api.DefaultApi;
+import org.openapitools.client.model.BatchOperation;
 import org.openapitools.client.model.CartChange;
 import org.openapitools.client.model.KeyList;
 import org.openapitools.client.model.NewReservation;
@@ -24,7 +26,13 @@ class GeneratedClientTest {
     expect("1", api.getSemaphore("door").getInside());
     api.deleteReservation("cart", cart.getSerial());
     expect("held", api.waitForReservation("next", waiter.getSerial(), BigDecimal.TEN).getState());
-    api.deleteReservation("next", null);
+    var results = api.runBatch(List.of(
+        new BatchOperation().op(BatchOperation.OpEnum.CREATE).id("late").addKeysItem("seat"),
+        new BatchOperation().op(BatchOperation.OpEnum.WAIT).id("visit"),
+        new BatchOperation().op(BatchOperation.OpEnum.DELETE).id("next").serial(waiter.getSerial())));
+    expect("held", results.get(1).getState());
+    expect("released", results.get(2).getEnded());
+    api.deleteReservation("late", null);
     api.deleteReservation("visit", null);
   }
 

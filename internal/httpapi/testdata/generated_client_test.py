@@ -12,9 +12,10 @@ from generated.api.default import (
     get_semaphore,
     lookup_keys,
     renew_reservation,
+    run_batch,
     wait_for_reservation,
 )
-from generated.models import CartChange, KeyList, NewReservation, Renewal
+from generated.models import BatchOperation, BatchOperationOp, CartChange, KeyList, NewReservation, Renewal
 
 client = AuthenticatedClient(os.environ["TICKETING_URL"], os.environ["TICKETING_CLIENT_TOKEN"], raise_on_unexpected_status=True)
 
@@ -35,5 +36,6 @@ assert get_reservation.sync("cart", client=client).ended == "released"
 assert get_semaphore.sync("door", client=client).inside == 1
 assert get_readiness.sync(client=client) == "ready\n"
 assert int(wait_for_reservation.sync("next", client=client, serial=waiter.serial, wait=30).token) > int(cart.token)
-for name in ("next", "visit"):
-    delete_reservation.sync(name, client=client)
+deletions = [BatchOperation(op=BatchOperationOp.DELETE, id=name) for name in ("next", "visit")]
+results = run_batch.sync(client=client, body=[BatchOperation(op=BatchOperationOp.READ, id="visit"), *deletions])
+assert [result.status for result in results] == [200, 204, 204], results
