@@ -139,7 +139,8 @@ func (w *World) drillCommand() *cobra.Command {
 			"All buyers queue in the server. If it is full, the rest wait outside, not in FIFO order, and the report counts them.\n" +
 			"The drill checks mutual exclusion, increasing fencing tokens, FIFO order, and that no buyer or seat is lost.\n" + roomHelp + rehearseHelp,
 		Example: "  ticketing drill --report sale.html\n  ticketing drill --nodes 3 --kill-leader 10s --buyers 200000\n" +
-			"  ticketing drill --semaphore --rate 5/s --leave 0.7",
+			"  ticketing drill --semaphore --rate 5/s --leave 0.7\n" +
+			"  ticketing drill --url https://staging.example.com/tickets --rate 5/s",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if f.stage.KillLeader > 0 && f.stage.Nodes == 0 && f.servers == "" {
 				f.stage.Nodes = 3

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ticketing-go/ticketing/bench/rehearse"
+	"github.com/ticketing-go/ticketing/client"
 	"github.com/ticketing-go/ticketing/internal/input"
 )
 
@@ -18,6 +20,9 @@ With --semaphore it rehearses a waiting room over HTTP, on a semaphore of its ow
 hide the tab or fall asleep. It checks order, capacity, rate and kept places, and compares admissions with the ideal and
 eta_seconds with the real wait. --servers then names HTTP_BIND addresses, and needs --admin and TICKETING_ADMIN_TOKEN.
 It refuses a cluster that has reservations, stops when buyers arrive at another semaphore, and removes what it created.
+
+With --url the same buyers are browsers at a running gate, whose --rate you may give to have it checked. They take real
+places, and stop at admission unless --enter or --done is given. --gates starts temporary gates and a stand-in shop instead.
 `
 
 // drillFlags lists, for each kind of drill, the flags that not every kind accepts. The empty kind is the drill of locks.
@@ -43,6 +48,11 @@ func (f *roomFlags) add(c *cobra.Command) {
 	f.RoomOptions = rehearse.RoomDefaults()
 	set := c.Flags()
 	set.BoolVar(&f.semaphore, "semaphore", false, "rehearse a waiting room through the HTTP API")
+	set.StringArrayVar(&f.URLs, "url", nil, "rehearse with browsers at this `URL` behind a gate, never in production; repeat it for each gate")
+	set.Var(countFlag[int]{&f.Gates}, "gates", "rehearse with browsers at this many temporary gates, in front of a stand-in shop")
+	set.Lookup("gates").DefValue = "0"
+	set.BoolVar(&f.Enter, "enter", false, "with --url: admitted browsers load the URL from the shop")
+	set.StringVar(&f.Done, "done", "", "with --url: browsers enter, and after --visit request this `PATH`, which the gate's --done matches")
 	set.Var(countFlag[int]{&f.Capacity}, "capacity", "waiting room: number of permits (default 300, or 50000 with --rate)")
 	set.Lookup("capacity").DefValue = "0"
 	set.StringVar(&f.Rate, "rate", "", "waiting room: limit on admissions, `N/s` or N/m")
@@ -115,6 +125,10 @@ func (f *roomFlags) adopt(given func(flag string) bool, shared *rehearse.DrillOp
 		return usage("--buyers must be at least 1")
 	case given("capacity") && f.Capacity == 0:
 		return usage("--capacity must be at least 1")
+	case given("gates") && f.Gates == 0:
+		return usage("--gates must be at least 1")
+	case given("url") && given("visit") && f.Done == "":
+		return usage("with --url, --visit needs --done")
 	}
 	return nil
 }
@@ -124,25 +138,41 @@ func (w *World) drillRoom(ctx context.Context, c *cobra.Command, f *roomFlags, s
 	if err := f.adopt(c.Flags().Changed, shared); err != nil {
 		return err
 	}
-	if shared.Admin != "" && stage.servers == "" {
+	f.Output = stage.output
+	f.Output.Text, _ = w.Errs.(*os.File)
+	if err := w.roomTarget(f, stage, shared.Admin); err != nil {
+		return err
+	}
+	_, err := rehearse.Room(ctx, f.RoomOptions)
+	return rehearsed(err)
+}
+
+// roomTarget completes the options that say where the buyers go.
+func (w *World) roomTarget(f *roomFlags, stage *stageFlags, admins string) (err error) {
+	if len(f.URLs) > 0 {
+		f.TLS, err = client.Trust(cmp.Or(stage.tls, w.setting("TICKETING_TLS")))
+		if err != nil {
+			return exit{err, exitUsage}
+		}
+		return nil
+	}
+	if admins != "" && stage.servers == "" {
 		return usage("--admin requires --servers")
 	}
 	if err := w.target(stage); err != nil {
 		return err
 	}
-	f.Stage = rehearse.Stage{Nodes: stage.stage.Nodes, Server: stage.stage.Server, KillLeader: stage.stage.KillLeader}
-	f.Output = stage.output
-	if stage.servers != "" {
-		f.Servers, f.Admins = httpAddresses(stage.servers), httpAddresses(shared.Admin)
-		f.Token, f.TLS = string(stage.stage.Target.Token), stage.stage.Target.TLS
-		token, err := w.drillAdminToken()
-		if err != nil {
-			return exit{err, exitUsage}
-		}
-		f.AdminToken = token
+	f.Stage = stage.stage
+	if stage.servers == "" {
+		return nil
 	}
-	_, err := rehearse.Room(ctx, f.RoomOptions)
-	return rehearsed(err)
+	f.Servers, f.Admins = httpAddresses(stage.servers), httpAddresses(admins)
+	f.Token, f.TLS = string(f.Stage.Target.Token), f.Stage.Target.TLS
+	f.AdminToken, err = w.drillAdminToken()
+	if err != nil {
+		return exit{err, exitUsage}
+	}
+	return nil
 }
 
 func httpAddresses(list string) []string {

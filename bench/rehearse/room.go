@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/internal/crowd"
 )
 
@@ -38,7 +39,7 @@ const (
 // RoomOptions describe the drill of a waiting room. It goes to URLs if there are any, and otherwise to a semaphore of its own: on
 // Servers, or on the nodes of Stage, there through Gates if that is not 0.
 type RoomOptions struct {
-	Stage Stage // without Target
+	Stage Stage // its Target is not used
 
 	Servers, Admins   []string // HTTP_BIND and ADMIN_BIND addresses of a running cluster
 	Token, AdminToken string
@@ -98,6 +99,8 @@ func (o *RoomOptions) complete() error {
 		return badOption("--connections must be 1 to %s, not %s", grouped(MaxConns), grouped(o.Conns))
 	case o.Gates < 0 || o.Gates > MaxGates:
 		return badOption("--gates must be 1 to %d, not %d", MaxGates, o.Gates)
+	case len(o.URLs) > 0 && o.Capacity > 0 && o.Done == "":
+		return badOption("with --url, --capacity needs --done: buyers who stop at admission free no permit")
 	case len(o.Servers) > 0 && len(o.Admins) == 0:
 		return badOption("--servers also needs --admin, to create and delete the drill's semaphore")
 	}
@@ -164,6 +167,7 @@ type roomDrill struct {
 	RoomOptions
 	http    *http.Client
 	service *running
+	gates   []*daemon.Process // that were started here
 }
 
 // Room sends a simulated crowd to a waiting room, and shows the outcome. The error is ErrOptions, ErrFailed if a guarantee was
@@ -172,6 +176,8 @@ func Room(ctx context.Context, o RoomOptions) (*RoomOutcome, error) {
 	if err := o.complete(); err != nil {
 		return nil, err
 	}
+	ctx, cancel := withoutCause(ctx)
+	defer cancel()
 	o.Stage.http = true
 	if o.Stage.Nodes > 0 {
 		o.AdminToken = rand.Text()
@@ -190,15 +196,30 @@ func Room(ctx context.Context, o RoomOptions) (*RoomOutcome, error) {
 			d.Admins = append(d.Admins, n.Admin)
 		}
 	}
-	out, err := d.atSemaphore(ctx)
+	run := d.atSemaphore
+	switch {
+	case len(o.URLs) > 0:
+		run = d.atURLs
+	case o.Gates > 0:
+		run = d.atOwnGates
+	}
+	out, err := run(ctx)
 	if out == nil {
 		return nil, err
 	}
 	written := d.Output.writeRoom(out)
-	if err != nil || written != nil { // the verdict is printed, and must not hide these
-		return out, errors.Join(err, written)
+	return out, cmp.Or(errors.Join(err, written), out.Err) // the verdict is printed already, and must not hide the others
+}
+
+// withoutCause returns a context that ends with parent, but whose cause is always context.Canceled. That tells an interrupt from
+// the causes with which the drill aborts itself.
+func withoutCause(parent context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(parent))
+	stop := context.AfterFunc(parent, cancel)
+	return ctx, func() {
+		stop()
+		cancel()
 	}
-	return out, out.Err
 }
 
 // send runs the crowd until it is done, ctx ends or a temporary node fails.
@@ -209,7 +230,7 @@ func (d *roomDrill) send(ctx context.Context, room crowd.Room) (*crowd.Result, e
 	shown := d.Output.progress(total, func(done int) string { return fmt.Sprintf("%d of %d s", done, total) })
 	defer shown.end()
 	show := func(s crowd.Sample) {
-		if err := d.service.failed(); err != nil {
+		if err := d.failed(); err != nil {
 			abort(err)
 		}
 		words := fmt.Sprintf("waiting %s  inside %s  admitted %s  left %s  lost %s", grouped(s.Stages[crowd.Queued]),

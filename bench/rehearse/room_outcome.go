@@ -30,23 +30,27 @@ type RoomOutcome struct {
 	Admitted     int         `json:"admitted"`
 	Admissions   Admissions  `json:"admissions"`
 	Kinds        []KindCount `json:"kinds"`
-	Overtakings  int         `json:"overtakings"`
+	Overtakings  *int        `json:"overtakings"` // nil if the order was not checked
 	PeakInside   int         `json:"peak_inside"`
 	RateExceeded bool        `json:"rate_exceeded"`
 	ETA          Ratios      `json:"eta_ratio"`      // eta_seconds divided by the real wait
 	LongETA      Ratios      `json:"long_eta_ratio"` // the same, of estimates of a minute or more
+	Shop         *ShopCount  `json:"shop,omitempty"` // nil unless browsers entered it
 
 	Requests    int     `json:"requests"`
 	Retries     int     `json:"retries"`
 	LastProblem string  `json:"last_problem,omitempty"` // the reason for the last retry
 	Lag         float64 `json:"generator_lag_seconds"`
 
+	Gates   int          `json:"gates,omitempty"`
 	Nodes   int          `json:"nodes,omitempty"`
 	Machine string       `json:"machine"`
 	Taken   time.Time    `json:"taken"`
 	Events  []Event      `json:"events"`
 	Samples []RoomSample `json:"samples"`
 	Err     error        `json:"-"`
+
+	overloaded bool // the generator sent requests so late that buyers became overdue
 }
 
 // Admissions is the pace of a room from the end of the warm-up until its queue emptied.
@@ -93,8 +97,8 @@ func summarize(sorted []float64) Ratios {
 	return Ratios{Count: n, P10: sorted[n/10], Median: sorted[n/2], P90: sorted[n*9/10]}
 }
 
-// outcome evaluates a run. ended is what ended it early, or nil.
-func (d *roomDrill) outcome(r *crowd.Result, ended error) *RoomOutcome {
+// measure evaluates a run, but gives no verdict yet. inOrder is false if the room may have shuffled its queue.
+func (d *roomDrill) measure(r *crowd.Result, inOrder bool) *RoomOutcome {
 	out := &RoomOutcome{Broken: []string{}, Seconds: r.Elapsed.Seconds(),
 		Buyers: d.Buyers, Mix: d.Mix, Capacity: d.Capacity, Rate: d.Rate, Visit: d.Visit.Seconds(), Seed: d.Seed,
 		Admissions: d.admissions(r), ETA: summarize(r.ETARatios(0)), LongETA: summarize(r.ETARatios(longEstimate)),
@@ -117,12 +121,13 @@ func (d *roomDrill) outcome(r *crowd.Result, ended error) *RoomOutcome {
 	d.service.mu.Unlock()
 
 	d.checkLimits(out, r)
-	out.checkOrder(r)
-	overloaded := r.Lag > r.Options.Claim
-	if !overloaded { // otherwise the buyers came back later than their kinds do
+	if inOrder {
+		out.checkOrder(r)
+	}
+	out.overloaded = r.Lag > r.Options.Claim
+	if !out.overloaded { // otherwise the buyers came back later than their kinds do
 		out.checkPlaces(r)
 	}
-	out.judge(ended, overloaded)
 	return out
 }
 
@@ -162,7 +167,7 @@ func (d *roomDrill) checkLimits(out *RoomOutcome, r *crowd.Result) {
 
 func (o *RoomOutcome) checkOrder(r *crowd.Result) {
 	found := r.Overtakings()
-	o.Overtakings = len(found)
+	o.Overtakings = new(len(found))
 	if len(found) > 0 {
 		first := found[0]
 		o.violated("%s buyers overtook one that followed the hint; buyer %d was admitted at %.1f s, ahead of buyer %d",
@@ -188,7 +193,8 @@ func (o *RoomOutcome) checkPlaces(r *crowd.Result) {
 	o.violated("%s buyers lost their place; the first is buyer %d (%v), with the cause %.20q", grouped(count), first, b.Kind, b.Ended)
 }
 
-func (o *RoomOutcome) judge(ended error, overloaded bool) {
+// judge gives the verdict. ended is what ended the run early, or nil.
+func (o *RoomOutcome) judge(ended error) {
 	elapsed := seconds(o.Seconds * 1e3)
 	switch {
 	case len(o.Broken) > 0:
@@ -197,7 +203,7 @@ func (o *RoomOutcome) judge(ended error, overloaded bool) {
 		o.Err, o.Verdict = ended, fmt.Sprintf("Interrupted after %s, with no guarantee violated.", elapsed)
 	case ended != nil:
 		o.Err, o.Verdict = ended, fmt.Sprintf("ABORTED after %s: %v", elapsed, ended)
-	case overloaded:
+	case o.overloaded:
 		o.Err = fmt.Errorf("%w: the generator fell behind", ErrVoid)
 		o.Verdict = fmt.Sprintf("Invalid run: requests were sent up to %s late. Use fewer --buyers, a longer --over or more --connections.", seconds(o.Lag*1e3))
 	case o.Admitted == 0:

@@ -5,7 +5,13 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
+
+	"github.com/ticketing-go/ticketing/internal/crowd"
 )
+
+// settledAfter is how long a run must be for most absent buyers to be overdue by the time that they are next.
+const settledAfter = 4 * time.Minute
 
 // paceSamples is the number of one-second samples over which the report's chart averages admissions.
 const paceSamples = 10
@@ -49,6 +55,9 @@ func (o *RoomOutcome) rows() (rows [][2]string) {
 		rows = append(rows, [2]string{name, fmt.Sprintf(format, args...)})
 	}
 	add("admissions", "%s", o.Admissions.text())
+	if o.Seconds < settledAfter.Seconds() && o.Mix != (crowd.Mix{}) {
+		add("", "a run this short understates them: the first buyers to leave or hide have only just polled, and get offers")
+	}
 	for _, k := range o.Kinds {
 		left := ""
 		if k.Left > 0 {
@@ -57,7 +66,11 @@ func (o *RoomOutcome) rows() (rows [][2]string) {
 		add(kindLabels[k.Kind], "%s buyers: %s admitted, %s waiting, %s%s lost their place",
 			grouped(k.Buyers), grouped(k.Admitted), grouped(k.Waiting), left, grouped(k.Lost))
 	}
-	add("order", "%s buyers overtook one that followed the hint", grouped(o.Overtakings))
+	if o.Overtakings == nil {
+		add("order", "not checked: buyers came before the opening, and may have been shuffled")
+	} else {
+		add("order", "%s buyers overtook one that followed the hint", grouped(*o.Overtakings))
+	}
 	if o.Capacity > 0 {
 		add("capacity", "at most %s of %s inside", grouped(o.PeakInside), grouped(o.Capacity))
 	}
@@ -67,11 +80,14 @@ func (o *RoomOutcome) rows() (rows [][2]string) {
 	case o.Rate != "":
 		add("rate", "%s was kept", o.Rate)
 	}
+	if o.Shop != nil {
+		add("shop", "%s", o.Shop.text())
+	}
 	add("eta / real wait", "%s", o.ETA.text())
 	if o.LongETA.Count > 0 {
 		add("long eta / wait", "%s", o.LongETA.text())
 	}
-	add("requests", "%s, sent at most %s late", grouped(o.Requests), seconds(o.Lag*1e3))
+	add("requests", "%s joins, polls and releases, sent at most %s late", grouped(o.Requests), seconds(o.Lag*1e3))
 	if o.Retries > 0 {
 		add("retries", "%s; the last after %s", grouped(o.Retries), o.LastProblem)
 	}
@@ -93,6 +109,14 @@ func (a Admissions) text() string {
 	return fmt.Sprintf("%.2f of the ideal: %s, where the %s allows %.2f", a.Share, measured, a.LimitedBy, a.Ideal)
 }
 
+func (s *ShopCount) text() string {
+	text := fmt.Sprintf("%s admitted buyers loaded its page, %s failed", grouped(s.Loaded), grouped(s.Failed))
+	if s.Requests != nil {
+		text += fmt.Sprintf("; it got %s requests, %s from waiting buyers", grouped(*s.Requests), grouped(*s.FromWaiting))
+	}
+	return text
+}
+
 func (r Ratios) text() string {
 	if r.Count == 0 {
 		return "no estimate could be compared"
@@ -108,8 +132,10 @@ func (o *RoomOutcome) page() page {
 	p := page{Title: "Waiting room drill", Passed: o.Passed, Verdict: o.Verdict, Broken: o.Broken, Rows: o.rows(), Figures: []figure{
 		{"Admitted", grouped(o.Admitted), "of " + grouped(o.Buyers) + " buyers"},
 		{"Places lost", grouped(lost), "by buyers who came back"},
-		{"Overtakings", grouped(o.Overtakings), "of buyers on time"},
 	}}
+	if o.Overtakings != nil {
+		p.Figures = append(p.Figures, figure{"Overtakings", grouped(*o.Overtakings), "of buyers on time"})
+	}
 	if o.Admissions.Share > 0 {
 		p.Figures = append(p.Figures, figure{"Admissions", fmt.Sprintf("%.0f%%", 100*o.Admissions.Share), "of what the " + o.Admissions.LimitedBy + " allows"})
 	}

@@ -34,7 +34,7 @@ var ErrInUse = errors.New("the cluster is in use")
 func (d *roomDrill) atSemaphore(ctx context.Context) (*RoomOutcome, error) {
 	api := &crowd.API{Client: d.http, Token: d.Token, Semaphore: drillName(), Lease: d.Visit*3/2 + leaseMargin}
 	for _, address := range d.Servers {
-		api.URLs = append(api.URLs, withScheme(address, d.TLS != nil))
+		api.URLs = append(api.URLs, withScheme(strings.TrimRight(address, "/"), d.TLS != nil))
 	}
 	temporary := d.service.fleet != nil
 	if !temporary {
@@ -56,7 +56,8 @@ func (d *roomDrill) atSemaphore(ctx context.Context) (*RoomOutcome, error) {
 	result, err := d.send(ctx, api)
 	abort(nil)
 	guard.Wait()
-	out := d.outcome(result, err)
+	out := d.measure(result, true)
+	out.judge(err)
 	if temporary {
 		return out, nil
 	}
@@ -70,7 +71,6 @@ func (d *roomDrill) atSemaphore(ctx context.Context) (*RoomOutcome, error) {
 func drillName() string { return "drill-" + strings.ToLower(rand.Text()[:10]) }
 
 func withScheme(address string, secure bool) string {
-	address = strings.TrimRight(address, "/")
 	switch {
 	case strings.Contains(address, "://"):
 		return address
@@ -84,7 +84,7 @@ func withScheme(address string, secure bool) string {
 func (d *roomDrill) adminURL(address string) string {
 	host, _, _ := net.SplitHostPort(address)
 	loopback := host == "localhost" || net.ParseIP(host).IsLoopback()
-	return withScheme(address, d.TLS != nil && !loopback)
+	return withScheme(strings.TrimRight(address, "/"), d.TLS != nil && !loopback)
 }
 
 func (d *roomDrill) invite(semaphore string, targets []string) {

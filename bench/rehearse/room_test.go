@@ -1,0 +1,194 @@
+package rehearse
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/ticketing-go/ticketing/admin/answer"
+	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/crowd"
+)
+
+// smallRoom is a crowd that is served within seconds, however slow the machine: nobody leaves, and the duration is only a bound.
+func smallRoom() RoomOptions {
+	o := RoomDefaults()
+	o.Buyers, o.Capacity, o.Rate, o.Mix = 30, 15, "100/s", crowd.Mix{}
+	o.Over, o.Visit, o.Duration = 0, 50*time.Millisecond, 3*time.Minute
+	return o
+}
+
+func TestRoomOnTemporaryNodes(t *testing.T) {
+	o, dir := smallRoom(), t.TempDir()
+	o.Stage = Stage{Nodes: 1, Server: build(t, daemon.Product)}
+	o.Output = Output{JSON: filepath.Join(dir, "room.json"), Report: filepath.Join(dir, "room.html")}
+	if _, err := Room(t.Context(), o); err != nil {
+		t.Fatal(err)
+	}
+	var out RoomOutcome
+	text, _ := os.ReadFile(o.Output.JSON)
+	if err := json.Unmarshal(text, &out); err != nil || !out.Passed || out.Admitted != 30 || out.PeakInside == 0 || *out.Overtakings != 0 {
+		t.Errorf("%v: %s", err, text)
+	}
+	if page, _ := os.ReadFile(o.Output.Report); !strings.Contains(string(page), "30 of 30 buyers were admitted") {
+		t.Errorf("the report lacks the verdict: %.200s", page)
+	}
+
+	o.Gates, o.CLI = 2, build(t, daemon.CLI)
+	gated, err := Room(t.Context(), o)
+	if err != nil || gated.Admitted != 30 || gated.Shop.Loaded != 30 || *gated.Shop.Requests < 60 || *gated.Shop.FromWaiting != 0 {
+		t.Fatalf("through gates: %v: %+v", err, gated)
+	}
+}
+
+// operator controls the cluster that a drill is aimed at.
+type operator struct {
+	*roomDrill
+	t *testing.T
+}
+
+func (op operator) semaphores() []answer.Semaphore {
+	op.t.Helper()
+	var list answer.Semaphores
+	if _, err := op.askAdmin(op.t.Context(), http.MethodGet, "/semaphores", nil, &list); err != nil {
+		op.t.Fatal(err)
+	}
+	return list.Semaphores
+}
+
+// during starts a drill in which most buyers keep waiting, calls act once they do, and returns how the drill ended.
+func (op operator) during(act func(interrupt context.CancelCauseFunc)) error {
+	o := op.RoomOptions
+	o.Capacity, o.Visit = 2, 10*time.Minute
+	ctx, interrupt := context.WithCancelCause(op.t.Context())
+	defer interrupt(nil)
+	ended := make(chan error, 1)
+	go func() {
+		_, err := Room(ctx, o)
+		ended <- err
+	}()
+	for tick := time.Tick(10 * time.Millisecond); ; {
+		select {
+		case err := <-ended:
+			op.t.Fatalf("the drill ended early: %v", err)
+		case <-tick:
+		}
+		if all := op.semaphores(); len(all) == 2 && all[0].Waiting+all[1].Waiting > 0 {
+			act(interrupt)
+			return <-ended
+		}
+	}
+}
+
+func TestRoomLeavesARunningClusterAsItWas(t *testing.T) {
+	const adminToken, clientToken = "admin-token-of-this-test", "client-token-of-this-test"
+	server, err := daemon.StartProduct(daemon.Options{Bin: build(t, daemon.Product), HTTP: true, Token: clientToken, Env: []string{"ADMIN_TOKEN=" + adminToken}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Kill()
+	o := smallRoom()
+	o.Servers, o.Admins, o.Token, o.AdminToken = []string{server.HTTP}, []string{server.Admin}, clientToken, adminToken
+	op := operator{&roomDrill{RoomOptions: o, http: o.client()}, t}
+	if err := op.createSemaphore(t.Context(), "sale"); err != nil {
+		t.Fatal(err)
+	}
+	wantOnlyTheSale := func(when string, buyers int) {
+		t.Helper()
+		if all := op.semaphores(); len(all) != 1 || all[0].Name != "sale" || all[0].State != "open" || all[0].Held != buyers {
+			t.Fatalf("%s: %+v", when, all)
+		}
+	}
+
+	for name, spoil := range map[string]func(*RoomOptions){
+		"client token":  func(o *RoomOptions) { o.Token = "wrong" },
+		"admin token":   func(o *RoomOptions) { o.AdminToken = "" },
+		"HTTP address":  func(o *RoomOptions) { o.Servers = o.Admins },
+		"admin address": func(o *RoomOptions) { o.Admins = o.Servers },
+	} {
+		spoiled := o
+		spoil(&spoiled)
+		if _, err := Room(t.Context(), spoiled); !errors.Is(err, ErrOptions) {
+			t.Errorf("wrong %s: %v", name, err)
+		}
+	}
+
+	err = op.during(func(interrupt context.CancelCauseFunc) { interrupt(errors.New("signal")) })
+	if !errors.Is(err, context.Canceled) {
+		t.Errorf("interrupted: %v", err)
+	}
+	wantOnlyTheSale("after an interrupt", 0)
+
+	shop := &crowd.API{Client: op.http, URLs: []string{"http://" + server.HTTP}, Token: clientToken, Semaphore: "sale", Lease: 20 * time.Minute}
+	err = op.during(func(context.CancelCauseFunc) {
+		if reply, err := shop.Ask(t.Context(), crowd.Request{Verb: crowd.Join}); reply.State != crowd.Held {
+			t.Fatal(reply, err)
+		}
+	})
+	if !errors.Is(err, ErrInUse) {
+		t.Errorf("a sale began: %v", err)
+	}
+	wantOnlyTheSale("after a sale began", 1)
+
+	if out, err := Room(t.Context(), o); out != nil || !errors.Is(err, ErrInUse) {
+		t.Errorf("during a sale: %v", err)
+	}
+	wantOnlyTheSale("during a sale", 1)
+}
+
+func TestRoomSendsNoCrowdToAShopWithoutAGate(t *testing.T) {
+	var requests atomic.Int32
+	shop := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { requests.Add(1) }))
+	defer shop.Close()
+	o := RoomDefaults()
+	o.URLs = []string{shop.URL}
+	if _, err := Room(t.Context(), o); !errors.Is(err, ErrOptions) || requests.Load() != 1 {
+		t.Fatalf("%v, after %d requests", err, requests.Load())
+	}
+}
+
+func TestRoomVerdicts(t *testing.T) {
+	served := func(serial, token uint64, at time.Duration) crowd.Buyer {
+		return crowd.Buyer{Stage: crowd.Served, Serial: serial, Token: token, Punctual: true, LastWaiting: at, Admitted: at, HeldUntil: at + time.Second}
+	}
+	first := served(1, 1, time.Second)
+	for _, tc := range []struct {
+		verdict string
+		buyers  []crowd.Buyer
+		lag     time.Duration
+		want    error
+	}{
+		{"Passed", []crowd.Buyer{first, served(2, 2, time.Minute), {Kind: crowd.Rare, Stage: crowd.Lost}, {Stage: crowd.Lost, Ended: "removed"}}, 0, nil},
+		{"overtook", []crowd.Buyer{served(1, 2, time.Minute), served(2, 1, time.Second)}, 0, ErrFailed},
+		{"above the capacity", []crowd.Buyer{first, served(2, 2, time.Second)}, 0, ErrFailed},
+		{"above the rate", []crowd.Buyer{first, served(2, 2, 3*time.Second)}, 0, ErrFailed},
+		{"lost their place", []crowd.Buyer{first, {Kind: crowd.Sleeps, Stage: crowd.Lost, Ended: "missed"}}, 0, ErrFailed},
+		{"late", []crowd.Buyer{first, {Stage: crowd.Lost, Ended: "idle"}}, time.Hour, ErrVoid},
+		{"no buyer was admitted", []crowd.Buyer{{Stage: crowd.Queued}}, 0, ErrVoid},
+	} {
+		d := &roomDrill{RoomOptions: RoomOptions{Capacity: 1, Rate: "6/m", perSecond: 0.1}, service: &running{}}
+		out := d.measure(&crowd.Result{Options: crowd.Options{Claim: time.Minute}, Buyers: tc.buyers, Elapsed: 2 * time.Minute, Lag: tc.lag}, true)
+		out.judge(nil)
+		if !errors.Is(out.Err, tc.want) || out.Passed != (tc.want == nil) || !strings.Contains(out.Verdict, tc.verdict) {
+			t.Errorf("want %q: %s", tc.verdict, out.Text())
+		}
+	}
+}
+
+func TestAWaitingBuyerAtTheShopFailsTheDrill(t *testing.T) {
+	shop := &standInShop{browsers: &crowd.Browsers{Enter: true}}
+	shop.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil))
+	d := &roomDrill{service: &running{}}
+	out := d.browsersOutcome(&crowd.Result{}, nil, shop.browsers, shop)
+	if !errors.Is(out.Err, ErrFailed) || !strings.Contains(out.Verdict, "reached the shop") {
+		t.Fatal(out.Text())
+	}
+}

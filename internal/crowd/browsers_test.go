@@ -1,0 +1,97 @@
+package crowd
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"sync/atomic"
+	"testing"
+)
+
+// fakeGate sets a cookie as a gate does, and leaves browsers that have one to withCookie.
+func fakeGate(t *testing.T, withCookie http.HandlerFunc) *Browsers {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set(gateHeader, "any")
+		switch {
+		case r.Method == http.MethodGet && r.Header.Get("Sec-Fetch-Mode") != "navigate":
+			t.Errorf("%s is not a navigation", r.URL)
+		case len(r.Cookies()) == 0:
+			http.SetCookie(w, &http.Cookie{Name: "gate", Value: "new"})
+			http.Redirect(w, r, "/.gate/enter", http.StatusFound)
+		case r.URL.Path == "/.gate/enter":
+			http.Redirect(w, r, "/tickets", http.StatusFound)
+		default:
+			withCookie(w, r)
+		}
+	}))
+	t.Cleanup(server.Close)
+	page, _ := url.Parse(server.URL + "/tickets")
+	client := server.Client()
+	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	b := &Browsers{Client: client, Pages: []*url.URL{page}}
+	if err := b.Open(t.Context(), 1); err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+func TestABrowserEntersOnlyIfToldTo(t *testing.T) {
+	for _, enter := range []bool{false, true} {
+		var atShop atomic.Int32
+		b := fakeGate(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("Cookie") == "gate=admitted" {
+				w.Header().Del(gateHeader)
+				atShop.Add(1)
+				return
+			}
+			http.SetCookie(w, &http.Cookie{Name: "gate", Value: "admitted"})
+			http.Redirect(w, r, "/tickets", http.StatusFound)
+		})
+		b.Enter = enter
+		reply, err := b.Ask(t.Context(), Request{Verb: Join})
+		loaded, failed := b.Entered()
+		if reply.State != Held || (atShop.Load() == 1) != enter || loaded != int(atShop.Load()) || failed != 0 {
+			t.Errorf("enter %v: %+v, %v; %d requests at the shop", enter, reply, err, atShop.Load())
+		}
+	}
+}
+
+func TestResponsesOfAGate(t *testing.T) {
+	page := func(place string) string { return `<script type="application/json" id="place">` + place + `</script>` }
+	for _, tc := range []struct {
+		verb     Verb
+		status   int
+		foreign  bool
+		body     string
+		location string
+		want     State
+		err      error
+	}{
+		{verb: Join, status: 429, body: page(`{"state":"waiting","poll_after_seconds":10}`), want: Waiting},
+		{verb: Join, status: 429, body: page(`{"state":"waiting","ended":"idle"}`), want: Gone},
+		{verb: Join, status: 429, body: page(`{"state":"outage"}`), want: Unknown},
+		{verb: Join, status: 429, body: page(`{"state":"full"}`), err: ErrRefused},
+		{verb: Join, status: 429, body: "a template without the script", err: ErrRefused},
+		{verb: Join, status: 302, location: "http://elsewhere.invalid/", err: ErrRefused},
+		{verb: Join, status: 200, foreign: true, err: ErrNoGate},
+		{verb: Join, status: 502, foreign: true, want: Unknown},
+		{verb: LongPoll, status: 200, body: `{"state":"admitted"}`, want: Held},
+		{verb: LongPoll, status: 200, body: `{"state":"lost","ended":"removed"}`, want: Gone},
+		{verb: LongPoll, status: 403, body: `{"state":"lost"}`, err: ErrRefused},
+	} {
+		b := fakeGate(t, func(w http.ResponseWriter, _ *http.Request) {
+			if tc.foreign {
+				w.Header().Del(gateHeader)
+			}
+			w.Header().Set("Location", tc.location)
+			w.WriteHeader(tc.status)
+			_, _ = io.WriteString(w, tc.body)
+		})
+		b.browsers[0].cookies = []string{"gate=new"}
+		if reply, err := b.Ask(t.Context(), Request{Verb: tc.verb}); reply.State != tc.want || !errors.Is(err, tc.err) {
+			t.Errorf("%+v: %+v, %v", tc, reply, err)
+		}
+	}
+}
