@@ -40,7 +40,9 @@ type RoomOutcome struct {
 	Requests    int     `json:"requests"`
 	Retries     int     `json:"retries"`
 	LastProblem string  `json:"last_problem,omitempty"` // the reason for the last retry
-	Lag         float64 `json:"generator_lag_seconds"`
+	Lag         float64 `json:"generator_lag_seconds"`  // the longest delay of a poll
+	ArrivalLag  float64 `json:"arrival_lag_seconds"`
+	Joined      int     `json:"joined"` // buyers that got a place
 
 	Gates   int          `json:"gates,omitempty"`
 	Nodes   int          `json:"nodes,omitempty"`
@@ -50,7 +52,7 @@ type RoomOutcome struct {
 	Samples []RoomSample `json:"samples"`
 	Err     error        `json:"-"`
 
-	overloaded bool // the generator sent requests so late that buyers became overdue
+	overloaded bool // the generator sent polls so late that buyers became overdue, or could not send every buyer
 }
 
 // Admissions is the pace of a room from the end of the warm-up until its queue emptied.
@@ -102,13 +104,14 @@ func (d *roomDrill) measure(r *crowd.Result, inOrder bool) *RoomOutcome {
 	out := &RoomOutcome{Broken: []string{}, Seconds: r.Elapsed.Seconds(),
 		Buyers: d.Buyers, Mix: d.Mix, Capacity: d.Capacity, Rate: d.Rate, Visit: d.Visit.Seconds(), Seed: d.Seed,
 		Admissions: d.admissions(r), ETA: summarize(r.ETARatios(0)), LongETA: summarize(r.ETARatios(longEstimate)),
-		Requests: r.Requests, Retries: r.Retries, LastProblem: r.LastProblem, Lag: r.Lag.Seconds(),
+		Requests: r.Requests, Retries: r.Retries, LastProblem: r.LastProblem, Lag: r.Lag.Seconds(), ArrivalLag: r.ArrivalLag.Seconds(),
 		Nodes: d.Stage.Nodes, Machine: machine(), Taken: time.Now().UTC().Truncate(time.Second)}
 	for kind, n := range r.Count() {
 		count := KindCount{Kind: crowd.Kind(kind).String(), Admitted: n[crowd.Inside] + n[crowd.Served],
 			Waiting: n[crowd.Queued], Left: n[crowd.Left], Lost: n[crowd.Lost]}
 		count.Buyers = n[crowd.Outside] + count.Admitted + count.Waiting + count.Left + count.Lost
 		out.Admitted += count.Admitted
+		out.Joined += count.Buyers - n[crowd.Outside]
 		if count.Buyers > 0 {
 			out.Kinds = append(out.Kinds, count)
 		}
@@ -124,8 +127,10 @@ func (d *roomDrill) measure(r *crowd.Result, inOrder bool) *RoomOutcome {
 	if inOrder {
 		out.checkOrder(r)
 	}
-	out.overloaded = r.Lag > r.Options.Claim
-	if !out.overloaded { // otherwise the buyers came back later than their kinds do
+	pollsLate := r.Lag > r.Options.Claim
+	arrivalsMissing := r.ArrivalLag > r.Options.Claim && out.Joined < len(r.Buyers)
+	out.overloaded = pollsLate || arrivalsMissing
+	if !pollsLate { // otherwise the buyers came back later than their kinds do
 		out.checkPlaces(r)
 	}
 	return out
@@ -205,7 +210,7 @@ func (o *RoomOutcome) judge(ended error) {
 		o.Err, o.Verdict = ended, fmt.Sprintf("ABORTED after %s: %v", elapsed, ended)
 	case o.overloaded:
 		o.Err = fmt.Errorf("%w: the generator fell behind", ErrVoid)
-		o.Verdict = fmt.Sprintf("Invalid run: requests were sent up to %s late. Use fewer --buyers, a longer --over or more --connections.", seconds(o.Lag*1e3))
+		o.Verdict = fmt.Sprintf("Invalid run: requests were sent up to %s late. Use fewer --buyers or more --connections.", seconds(max(o.Lag, o.ArrivalLag)*1e3))
 	case o.Admitted == 0:
 		o.Err, o.Verdict = fmt.Errorf("%w: no buyer was admitted", ErrVoid), "Invalid run: no buyer was admitted."
 	default:

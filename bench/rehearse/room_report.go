@@ -87,7 +87,8 @@ func (o *RoomOutcome) rows() (rows [][2]string) {
 	if o.LongETA.Count > 0 {
 		add("long eta / wait", "%s", o.LongETA.text())
 	}
-	add("requests", "%s joins, polls and releases, sent at most %s late", grouped(o.Requests), seconds(o.Lag*1e3))
+	add("arrivals", "%s of %s buyers joined, at most %s late", grouped(o.Joined), grouped(o.Buyers), seconds(o.ArrivalLag*1e3))
+	add("requests", "%s joins, polls and releases; polls were sent at most %s late", grouped(o.Requests), seconds(o.Lag*1e3))
 	if o.Retries > 0 {
 		add("retries", "%s; the last after %s", grouped(o.Retries), o.LastProblem)
 	}

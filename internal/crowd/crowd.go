@@ -8,6 +8,7 @@ import (
 	"container/heap"
 	"context"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"time"
 )
@@ -20,6 +21,7 @@ const (
 	progressEvery  = time.Second
 	// longestWait caps an ideal wait, which could otherwise overflow.
 	longestWait = 365 * 24 * time.Hour
+	never       = time.Duration(math.MaxInt64)
 )
 
 // ErrOptions is returned for Options that describe no crowd.
@@ -64,7 +66,8 @@ type run struct {
 	room            Room
 	random          *rand.Rand
 	start           time.Time
-	timers          timers
+	timers          timers // of the buyers who have arrived
+	arrived         int
 	stages          [Stages]int
 	working, parked int // requests in flight
 	replies         chan exchange
@@ -92,7 +95,10 @@ func Run(ctx context.Context, room Room, o Options) (*Result, error) {
 	asking, cancel := context.WithCancel(ctx)
 	err := r.loop(asking)
 	r.Elapsed = r.now()
-	r.Complete = len(r.timers)+r.working+r.parked == 0 && err == nil
+	r.Complete = r.finished() && err == nil
+	if r.arrived < o.Buyers {
+		r.ArrivalLag = max(r.ArrivalLag, r.Elapsed-r.nextArrival())
+	}
 	r.sample()
 	cancel()
 	for range r.working + r.parked {
@@ -109,10 +115,26 @@ func (r *run) populate() {
 		idealWait := min(float64(i)*(1-o.Mix.Leave)/o.Pace, longestWait.Seconds())
 		r.Buyers[i].Kind = o.Mix.draw(r.random)
 		r.Buyers[i].changeAt = between(r.random, 0, time.Duration(idealWait*float64(time.Second)))
-		arrival := time.Duration(float64(o.Over) * float64(i) / float64(o.Buyers))
-		r.schedule(i, Join, arrival)
 	}
 	r.stages[Outside] = o.Buyers
+}
+
+func (r *run) nextArrival() time.Duration {
+	if r.arrived == len(r.Buyers) {
+		return never
+	}
+	return time.Duration(float64(r.Options.Over) * float64(r.arrived) / float64(len(r.Buyers)))
+}
+
+func (r *run) nextTimer() time.Duration {
+	if len(r.timers) == 0 {
+		return never
+	}
+	return r.timers[0].at
+}
+
+func (r *run) finished() bool {
+	return r.arrived == len(r.Buyers) && len(r.timers)+r.working+r.parked == 0
 }
 
 func (r *run) loop(ctx context.Context) error {
@@ -122,12 +144,12 @@ func (r *run) loop(ctx context.Context) error {
 	defer wake.Stop()
 	for r.now() < r.Options.Duration {
 		r.sendDue(ctx)
-		if len(r.timers)+r.working+r.parked == 0 {
+		if r.finished() {
 			break
 		}
 		next := r.Options.Duration
-		if len(r.timers) > 0 && r.working < r.Options.Workers {
-			next = min(next, r.timers[0].at)
+		if r.working < r.Options.Workers {
+			next = min(next, r.nextTimer(), r.nextArrival())
 		}
 		wake.Reset(next - r.now())
 		select {
@@ -155,10 +177,11 @@ func (r *run) inFlight(verb Verb) *int {
 	return &r.working
 }
 
-// sendDue starts the requests that are due, as far as workers are free.
+// sendDue starts the requests that are due, as far as workers are free. Arrivals come last: a late arrival is harmless, but a
+// late poll changes how its buyer behaves.
 func (r *run) sendDue(ctx context.Context) {
 	now := r.now()
-	for len(r.timers) > 0 && r.timers[0].at <= now && r.working < r.Options.Workers {
+	for r.nextTimer() <= now && r.working < r.Options.Workers {
 		due := heap.Pop(&r.timers).(timer)
 		b := &r.Buyers[due.buyer]
 		if b.Stage == Queued && b.behavior(now) == Leaves {
@@ -169,13 +192,22 @@ func (r *run) sendDue(ctx context.Context) {
 			r.schedule(due.buyer, Poll, now+retryAfter)
 			continue
 		}
-		if !b.asked {
-			b.asked, b.JoinSent = true, now
-		}
 		r.Lag = max(r.Lag, now-due.at)
-		*r.inFlight(due.verb)++
-		go r.ask(ctx, Request{Buyer: due.buyer, Kind: b.Kind, Verb: due.verb, Serial: b.Serial}) // Run waits for its reply
+		r.send(ctx, due.buyer, due.verb)
 	}
+	for r.nextArrival() <= now && r.working < r.Options.Workers {
+		b := &r.Buyers[r.arrived]
+		b.asked, b.JoinSent = true, now
+		r.ArrivalLag = max(r.ArrivalLag, now-r.nextArrival())
+		r.send(ctx, r.arrived, Join)
+		r.arrived++
+	}
+}
+
+func (r *run) send(ctx context.Context, buyer int, verb Verb) {
+	b := &r.Buyers[buyer]
+	*r.inFlight(verb)++
+	go r.ask(ctx, Request{Buyer: buyer, Kind: b.Kind, Verb: verb, Serial: b.Serial}) // Run waits for its reply
 }
 
 func (r *run) ask(ctx context.Context, q Request) {

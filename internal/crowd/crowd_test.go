@@ -87,8 +87,19 @@ func TestRequestsInFlightAreBounded(t *testing.T) {
 		count(-1)
 		return Reply{State: Held}, nil
 	})
-	if err != nil || !r.Complete || most != 5 || r.Lag != 19*time.Second || r.Admissions(0, time.Hour) != 100 {
-		t.Fatalf("%v; complete %v, %d in flight, lag %v", err, r.Complete, most, r.Lag)
+	if err != nil || !r.Complete || most != 5 || r.ArrivalLag != 19*time.Second || r.Admissions(0, time.Hour) != 100 {
+		t.Fatalf("%v; complete %v, %d in flight, lag %v", err, r.Complete, most, r.ArrivalLag)
+	}
+}
+
+func TestArrivalsDoNotDelayPolls(t *testing.T) {
+	o := Options{Buyers: 1000, Pace: 1, Duration: time.Minute, Workers: 2}
+	r, _, _ := inBubble(t, o, func(time.Duration, Request) (Reply, error) {
+		time.Sleep(time.Second)
+		return Reply{State: Waiting, PollAfter: 10 * time.Second}, nil
+	})
+	if r.Lag > time.Second || r.ArrivalLag != time.Minute {
+		t.Fatalf("polls were %v late, and arrivals %v", r.Lag, r.ArrivalLag)
 	}
 }
 

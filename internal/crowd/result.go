@@ -24,7 +24,8 @@ type Result struct {
 	Requests    int
 	Retries     int           // replies in state Unknown
 	LastProblem string        // of the latest of those
-	Lag         time.Duration // the longest that a due request waited for a worker
+	Lag         time.Duration // the longest that a due request waited for a worker, arrivals aside
+	ArrivalLag  time.Duration // the same, of arrivals
 }
 
 // Count returns the number of buyers of each kind in each stage.
