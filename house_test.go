@@ -84,7 +84,7 @@ var permitted = map[string][]string{
 		"bench", "client", "codec", "internal/crowd", "admin/answer", "admin/chart", // a report draws with it
 		"github.com/HdrHistogram/hdrhistogram-go", "github.com/vbauerster/mpb/v8", "golang.org/x/sys/unix",
 	},
-	"bench/drill": {"audit", "bench", "codec", "golang.org/x/sys/unix"},
+	"bench/drill": {"audit", "bench", "client/reservation", "codec", "internal/crowd", "golang.org/x/sys/unix"},
 	"bench/peers": { // a module of its own
 		"bench", "client", "github.com/bsm/redislock", "github.com/redis/go-redis/v9", "go.etcd.io/etcd/client/v3", "github.com/go-zookeeper/zk", "github.com/jackc/pgx/v5", "go.uber.org/zap",
 	},

@@ -32,13 +32,20 @@ func (d *drill) remember(h *history.History) {
 			d.told[op.Token] = told{op.Key, cmp.Or(op.Client, nameless)}
 		}
 	}
+	for i := range h.Requests {
+		if q := &h.Requests[i]; q.Token != 0 {
+			d.told[q.Token] = told{strings.Join(q.Keys, " "), nameless}
+		}
+	}
 }
 
-// audited kills leaders while every node writes an audit. What they have written together must then say what the clients
-// were told.
-func audited(d *drill) error {
+// audited kills leaders while every node writes an audit.
+func audited(d *drill) error { return d.audit(killLeader) }
+
+// audit makes the faults. What the nodes have written together must then say what the clients were told.
+func (d *drill) audit(faults func(*drill) error) error {
 	d.told = map[uint64]told{}
-	err := killLeader(d)
+	err := faults(d)
 	if d.crew != nil {
 		d.end()
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -18,6 +17,10 @@ const (
 	fickleTerms  = time.Second // the same for a buyer who will abandon the purchase
 	abandonOneIn = 25          // purchases
 	longestStay  = 200 * time.Millisecond
+
+	sleeperClaim = time.Second
+	longestSleep = 5 * time.Second
+	shortestHint = time.Second // a sleeper sleeps only after this hint, or it would take too long to become overdue
 )
 
 // buyer makes one purchase after another under the same ID, as an account does.
@@ -27,8 +30,9 @@ type buyer struct {
 	rnd      *rand.Rand
 	ids      int // how many IDs it has retired
 	cart     *history.Cart
-	previous uint64 // the serial of the last purchase under this ID
-	reusable bool   // no Put of this purchase has an unknown outcome
+	want     []string // the keys of its latest cart change
+	previous uint64   // the serial of the last purchase under this ID
+	reusable bool     // no Put of this purchase has an unknown outcome
 }
 
 func (b *buyer) shop(ctx context.Context) {
@@ -51,6 +55,9 @@ func (b *buyer) purchase(ctx context.Context) uint64 {
 	fickle := b.rnd.IntN(abandonOneIn) == 0
 	b.fillCart(fickle)
 	last := b.insist(ctx, history.Put, 0)
+	if b.sleeps() && last.PollAfter == shortestHint {
+		b.sleepThroughTurn(last.Serial)
+	}
 	for last.State == history.Waiting || last.State == history.Offered {
 		walksAway := fickle && b.rnd.IntN(3) == 0
 		if walksAway {
@@ -68,14 +75,53 @@ func (b *buyer) purchase(ctx context.Context) uint64 {
 	}
 	if b.cart.Semaphore != "" {
 		b.admitted.Add(1)
+		b.lastAdmitted.Store(last.Serial)
 	}
 	if b.previous != 0 { // a delayed request of the last purchase
 		b.ask(ctx, b.oneOf(history.Delete, history.Poll, history.Renew), b.previous)
+	}
+	if b.cart.Semaphore == "" && b.upgraded.Load() {
+		b.changeCart(ctx, last)
 	}
 	time.Sleep(upTo(b.rnd, longestStay))
 	b.insist(ctx, b.oneOf(history.Renew, history.Get), last.Serial)
 	return b.insist(ctx, history.Delete, last.Serial).Target
 }
+
+// changeCart makes up to two changes to a held cart. Seats are mostly taken, but the buyer's own ticket never is.
+func (b *buyer) changeCart(ctx context.Context, held history.Request) {
+	for range b.rnd.IntN(3) {
+		b.want = slices.Clone(held.Keys)
+		if b.rnd.IntN(2) == 0 {
+			dropped := b.rnd.IntN(len(b.want))
+			b.want = slices.Delete(b.want, dropped, dropped+1)
+		}
+		added := b.door + "/ticket-" + b.cart.ID
+		if b.rnd.IntN(2) == 0 {
+			added = b.seat(b.rnd.IntN(saleSeats))
+		}
+		if !slices.Contains(b.want, added) {
+			b.want = append(b.want, added)
+		}
+		changed := b.insist(ctx, history.Patch, held.Serial)
+		if changed.State == history.Held {
+			held = changed
+		}
+	}
+}
+
+// sleepThroughTurn stays absent until a later arrival has been admitted, and any offer has run out.
+func (b *buyer) sleepThroughTurn(serial uint64) {
+	time.Sleep(shortestHint)
+	deadline := time.Now().Add(longestSleep)
+	for b.lastAdmitted.Load() < serial && !b.closing.Load() && time.Now().Before(deadline) {
+		time.Sleep(retryPause)
+	}
+	time.Sleep(sleeperClaim + upTo(b.rnd, longestStay))
+}
+
+// sleeps reports whether the buyer is absent for a while in each purchase.
+func (b *buyer) sleeps() bool { return b.number <= sleepers && b.upgraded.Load() }
 
 func (b *buyer) oneOf(verbs ...history.Verb) history.Verb { return verbs[b.rnd.IntN(len(verbs))] }
 
@@ -85,12 +131,15 @@ func (b *buyer) fillCart(fickle bool) {
 		terms = fickleTerms
 	}
 	b.cart = &history.Cart{ID: fmt.Sprintf("%s-%d-%d", b.door, b.number, b.ids), Lease: terms, Idle: terms, Claim: terms, Since: b.rec.Now()}
+	if b.sleeps() {
+		b.cart.Claim = sleeperClaim
+	}
 	if b.number <= doorBuyers {
 		b.cart.Semaphore = b.door
 		return
 	}
 	for _, seat := range b.rnd.Perm(saleSeats)[:1+b.rnd.IntN(4)] {
-		b.cart.Keys = append(b.cart.Keys, fmt.Sprintf("%s/seat-%d", b.door, seat))
+		b.cart.Keys = append(b.cart.Keys, b.seat(seat))
 	}
 }
 
@@ -105,44 +154,29 @@ func (b *buyer) insist(ctx context.Context, verb history.Verb, serial uint64) hi
 	}
 }
 
-// transientCodes are the errors that a correct buyer can get during a drill.
-var transientCodes = []string{"closed", "no_leader", "upgrading", "unknown_semaphore", "busy"}
-
 // ask sends one request and records it.
 func (b *buyer) ask(ctx context.Context, verb history.Verb, serial uint64) history.Request {
 	method, suffix, body := b.route(verb, serial)
 	q := history.Request{Cart: b.cart, Verb: verb, Target: serial, State: history.Unreported, Call: b.rec.Now()}
+	if verb == history.Patch {
+		q.Want = b.want
+	}
 	node := b.nodes[b.rnd.IntN(len(b.nodes))]
-	status, text, err := b.send(ctx, method, node.HTTP+"/v1/reservations/"+b.cart.ID+suffix, b.token, body)
+	r, err := b.send(ctx, method, node.HTTP+"/v1/reservations/"+b.cart.ID+suffix, b.token, body)
 	q.Return = b.rec.Now()
 	if unsent(err) {
 		return q
 	}
-	var r struct {
-		Code      string
-		State     history.State
-		Keys      []string
-		Serial    uint64  `json:"serial,string"`
-		Token     uint64  `json:"token,string"`
-		PollAfter float64 `json:"poll_after_seconds"`
-		ExpiresIn float64 `json:"expires_in_seconds"`
+	if err == nil {
+		r.describe(&q, b.rec)
 	}
-	malformed := json.Unmarshal(text, &r)
-	switch {
-	case err != nil || slices.Contains(transientCodes, r.Code):
-		if verb == history.Put {
-			b.reusable = false
-		}
-	case status == http.StatusNoContent || r.Code == "not_found":
-		q.State = history.Ended
-	case malformed == nil && (status == http.StatusOK || status == http.StatusAccepted):
-		q.State, q.Serial, q.Token, q.Keys = r.State, r.Serial, r.Token, r.Keys
-		q.PollAfter = time.Duration(r.PollAfter * float64(time.Second))
-		q.ExpiresIn = time.Duration(r.ExpiresIn * float64(time.Second))
-	default:
-		b.rec.Stray(fmt.Sprintf("%v: %d %s", &q, status, text))
+	if verb == history.Put && q.State == history.Unreported {
+		b.reusable = false
 	}
 	b.rec.AddRequest(q)
+	if q.Serial != 0 && b.cart.Semaphore != "" {
+		b.lastSeen.Store(&q)
+	}
 	return q
 }
 
@@ -162,6 +196,8 @@ func (b *buyer) route(verb history.Verb, serial uint64) (method, suffix string, 
 		return http.MethodPost, fmt.Sprintf("/wait?wait=%d&serial=%d", b.rnd.IntN(2), serial), nil
 	case history.Renew:
 		return http.MethodPost, fmt.Sprintf("/renew?serial=%d", serial), nil
+	case history.Patch:
+		return http.MethodPatch, fmt.Sprintf("?serial=%d", serial), object{"keys": b.want}
 	case history.Delete:
 		return http.MethodDelete, fmt.Sprintf("?serial=%d", serial), nil
 	default:

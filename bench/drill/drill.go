@@ -33,8 +33,9 @@ type settings struct {
 	expected     history.Rule // must catch the injected bug; empty without one
 	strict       bool
 	lossy        bool
-	places       bool // the load has places
-	reservations bool // the load includes a sale
+	places       bool          // the load has places
+	reservations bool          // the load includes a sale
+	crowd        time.Duration // if not 0, the sale is the mixed crowd, and this is the mean time between faults
 	shape        string
 	keep         string
 	network      string
@@ -129,7 +130,7 @@ func run(s *settings, out io.Writer) (ok bool, err error) {
 	if err := d.start(); err != nil {
 		d.result.failures = append(d.result.failures, err.Error())
 	} else {
-		err := drills[s.name](d)
+		err := d.play()
 		if err != nil {
 			d.result.failures = append(d.result.failures, err.Error())
 		}
@@ -151,13 +152,24 @@ func run(s *settings, out io.Writer) (ok bool, err error) {
 	return ok, os.RemoveAll(d.dir)
 }
 
+// play makes the drill's faults.
+func (d *drill) play() error {
+	if d.crowd > 0 {
+		return d.audit(drills[d.name])
+	}
+	return drills[d.name](d)
+}
+
 // start makes the fleet and starts it.
 func (d *drill) start() error {
 	o := fleet.Options{Bin: d.bin, CLI: d.cli, Nodes: d.nodes, Dir: d.dir, Durable: d.durable, Election: d.election,
 		Env: d.env, Spares: d.name == "members"}
 	d.place(&o)
 	if d.name == "audit" {
-		o.Clients, o.Own = auditClients, func(n *fleet.Node) []string { return []string{"AUDIT_DIR=" + d.auditDir(n)} }
+		o.Clients = auditClients
+	}
+	if d.name == "audit" || d.crowd > 0 {
+		o.Own = func(n *fleet.Node) []string { return []string{"AUDIT_DIR=" + d.auditDir(n)} }
 	}
 	if d.places {
 		d.settle = -1 // joins are sent again at once
@@ -217,6 +229,9 @@ func (d *drill) load() session.Load {
 	if d.places {
 		return waitersWithPlaces(d.nodes == 1)
 	}
+	if d.crowd > 0 { // enough to date the crowd's grants
+		return session.Load{Keys: 12, Seats: 1, Workers: 4, Pause: 100 * time.Millisecond, Hot: true, Lapse: 48}
+	}
 	return session.Load{Keys: 12, Seats: 6, Workers: 6, Pause: 30 * time.Millisecond, Hot: true, Lapse: 48}
 }
 
@@ -224,13 +239,8 @@ func (d *drill) hotKey() string { return session.Load{Prefix: fmt.Sprintf("c%d",
 
 // end ends a chapter and checks it. Tokens of the next one must be above.
 func (d *drill) end() {
-	if d.sale != nil && d.injected() { // an injected bug may block the queue, so do not wait for it
-		d.sale.cancel()
-		_ = d.sale.stop()
-	} else if d.sale != nil {
-		if err := errors.Join(d.sale.awaitAdmission(), d.sale.stop()); err != nil {
-			d.result.failures = append(d.result.failures, err.Error())
-		}
+	if d.sale != nil {
+		d.endSale()
 	}
 	stopped := d.rec.Now()
 	d.crew.Stop()
@@ -280,6 +290,9 @@ func (d *drill) keepHistory(h *history.History) (failed []string) {
 	for _, c := range h.Controls {
 		fmt.Fprintf(&b, "%+v\n", c)
 	}
+	for _, p := range h.Purges {
+		fmt.Fprintf(&b, "%+v\n", p)
+	}
 	name := filepath.Join(d.dir, fmt.Sprintf("chapter-%d.txt", d.chapter))
 	if err := os.WriteFile(name, []byte(b.String()), 0o600); err != nil {
 		return []string{err.Error()}
@@ -301,8 +314,8 @@ func (d *drill) limits() history.Limits {
 func (d *drill) afterFault() {
 	d.result.done++
 	d.faults++
-	long := d.faults >= chapterLong || d.rec.Len() >= chapterOps
-	mayBeCaught := d.injected() && d.rec.Now() >= injectedChapter
+	long := d.crowd == 0 && (d.faults >= chapterLong || d.rec.Len() >= chapterOps) // a crowd needs its minutes in one piece
+	mayBeCaught := d.injected() && d.rec.Now() >= d.injectedChapter()
 	if long || mayBeCaught {
 		d.end()
 		d.begin()

@@ -32,11 +32,19 @@ var expectedRules = map[string]history.Rule{
 	"reservation-forgotten": history.ReservationLost,
 	"stale-not-found":       history.ReservationLost,
 	"serial-ignored":        history.WrongSerial,
+	"passed-over-early":     history.PassedOverEarly,
+	"rank-lost":             history.RankLost,
+	"cart-key-freed":        history.KeptKeyFreed,
 }
 
 // injectedChapter is how long a drill with an injected bug records before it checks the history. The drill ends once the bug is caught,
 // so its count can be high enough to make a miss by chance negligible.
-const injectedChapter = 4 * time.Second
+func (s *settings) injectedChapter() time.Duration {
+	if s.expected == history.RankLost { // a buyer must first become overdue
+		return 8 * time.Second
+	}
+	return 4 * time.Second
+}
 
 // expectedRule returns the rule for the bug that the nodes' settings inject.
 func expectedRule(env []string) (history.Rule, error) {

@@ -19,7 +19,7 @@ var errVoid = errors.New("void")
 func (d *drill) rounds(round func(leader *fleet.Node) error) error {
 	d.begin()
 	for made, void := 0, 0; made < d.count; {
-		d.pause(100*time.Millisecond, 600*time.Millisecond)
+		d.rest(100*time.Millisecond, 600*time.Millisecond)
 		leader, err := d.leader()
 		if err != nil {
 			return err

@@ -64,6 +64,7 @@ func parse() (*settings, error) {
 	flag.BoolVar(&s.lossy, "lossy", false, "partition: 5 % loss and 25±20 ms delay on every link")
 	flag.BoolVar(&s.places, "places", false, "replace, single, pause, isolate, partition: the load is a thousand waiters with places on one key, and 64 extended leases")
 	flag.BoolVar(&s.reservations, "reservations", false, "add buyers that poll, abandon and reload over HTTP; single then runs with PERSIST=all")
+	flag.DurationVar(&s.crowd, "crowd", 0, "kill-leader, partition, single: like -reservations, but the buyers are the mixed crowd of ticketing drill --semaphore, faults are about this far apart, and the audit log is verified")
 	flag.StringVar(&s.shape, "shape", "", "partition: minority, majority, one-way, bridge or ring (default: all in turn)")
 	flag.StringVar(&s.keep, "keep", "", "directory for logs and data, kept afterwards (default: a temporary one, kept on failure)")
 	flag.StringVar(&s.network, "network", "", "used by the drill itself: the network it runs in")
@@ -89,6 +90,10 @@ func parse() (*settings, error) {
 	}
 	s.name, s.count = flag.Arg(0), count
 	s.places = s.places || s.name == "places"
+	if s.crowd < 0 || (s.crowd > 0 && !slices.Contains([]string{"kill-leader", "partition", "single"}, s.name)) {
+		return nil, fmt.Errorf("drill: -crowd wants a positive duration, and kill-leader, partition or single")
+	}
+	s.reservations = s.reservations || s.crowd > 0
 	if s.name == "single" {
 		s.nodes, s.durable = 1, s.durable || s.reservations
 	} else if s.nodes != 3 && s.nodes != 5 {

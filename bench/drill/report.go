@@ -37,14 +37,17 @@ type result struct {
 	notes      []string
 	failures   []string
 
-	requests, reservations, controls int // of the sale
+	requests, batched, reservations, returns, cartChanges, controls, purges int // of the sale
 }
 
 func (r *result) add(d *drill, h *history.History, report *history.Report, stopped time.Duration) {
 	r.ops += report.Ops
 	r.requests += len(h.Requests)
 	r.reservations += report.Reservations
+	r.returns += report.Returns
+	r.cartChanges += report.CartChanges
 	r.controls += len(h.Controls)
+	r.purges += len(h.Purges)
 	r.pairs += report.Pairs
 	r.joins += report.Joins
 	r.overtook += report.Overtook
@@ -266,7 +269,8 @@ func (d *drill) verdict() bool {
 			r.joins, r.overtook, 100*float64(r.overtook)/float64(r.joins), r.turnedAway, r.rules[history.PlaceLost])
 	}
 	if d.reservations {
-		fmt.Fprintf(&b, "sale: %d requests, %d reservations held, %d semaphore changes\n", r.requests, r.reservations, r.controls)
+		fmt.Fprintf(&b, "sale: %d requests (%d in batches), %d reservations held (%d after being passed over), %d cart changes, %d semaphore changes, %d purges\n",
+			r.requests, r.batched, r.reservations, r.returns, r.cartChanges, r.controls, r.purges)
 	}
 	if r.amid > 0 {
 		fmt.Fprintf(&b, "answers that came while a fault did, and had to last: %d\n", r.amid)

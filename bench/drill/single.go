@@ -14,7 +14,7 @@ func single(d *drill) error {
 	d.forgets = !d.reservations // with PERSIST=all it forgets nothing
 	d.begin()
 	for i := range d.count {
-		d.pause(500*time.Millisecond, 1500*time.Millisecond)
+		d.rest(500*time.Millisecond, 1500*time.Millisecond)
 		n, err := d.leader()
 		if err != nil {
 			return err

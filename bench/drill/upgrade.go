@@ -20,7 +20,7 @@ const readsUpTo = "reads up to"
 // The newest log formats that a cluster writes under the drill's loads.
 const (
 	formatWithoutReservations = 2
-	formatWithReservations    = 3
+	formatWithReservations    = 4
 )
 
 // errUpgrade says that a cluster of two versions is not what OPERATIONS.md promises.
@@ -97,6 +97,8 @@ func (d *drill) upgradeAll(behind, amid bool) error {
 		if err := d.sale.awaitAdmission(); err != nil {
 			return err
 		}
+		d.sale.upgraded.Store(true)
+		d.pause(3*time.Second, 4*time.Second) // for sleepers to return
 		is = min(is, formatWithReservations)
 	} else {
 		is = min(is, formatWithoutReservations)

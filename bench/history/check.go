@@ -79,6 +79,8 @@ type Report struct {
 	Took       time.Duration
 
 	Reservations int // that were seen held
+	Returns      int // of these, how many had been overtaken while they were absent
+	CartChanges  int // that were seen with their new token
 
 	reported map[Rule]int
 }

@@ -106,9 +106,10 @@ type Window struct{ From, To time.Duration }
 // History is what was seen in one fencing domain.
 type History struct {
 	Ops []Op
-	// Requests and Controls are the traffic of reservations and semaphores, on keys that Ops do not use.
+	// Requests, Controls and Purges are the traffic of reservations and semaphores, on keys that Ops do not use.
 	Requests []Request
 	Controls []Control
+	Purges   []Purge
 	// Unstable are the spans in which the service had no stable leader, as whoever made the faults knows: bounds on how
 	// late something may come do not hold in them. They must reach from before the fault to when service was back.
 	Unstable []Window

@@ -25,7 +25,8 @@ func (s *saleScript) ask(verb Verb, serial uint64, state State) *Request {
 		q.Target = 0
 	}
 	q.Cart = s.carts[serial]
-	if state != Ended && state != Unreported {
+	byOperator := verb == Promote || verb == Remove
+	if !byOperator && (state == Waiting || state == Offered || state == Held) {
 		q.Serial = serial
 	}
 	s.Requests = append(s.Requests, q)
@@ -35,6 +36,40 @@ func (s *saleScript) ask(verb Verb, serial uint64, state State) *Request {
 func (s *saleScript) hold(serial, token uint64, key string) {
 	q := s.ask(Put, serial, Held)
 	q.Token, q.Keys, q.ExpiresIn = token, []string{key}, time.Minute
+}
+
+// cart holds keys, where hold holds a permit.
+func (s *saleScript) cart(serial, token uint64, keys ...string) {
+	q := s.ask(Put, serial, Held)
+	q.Token, q.Keys, q.ExpiresIn = token, keys, time.Minute
+	q.Cart.Semaphore, q.Cart.Keys = "", keys
+}
+
+func (s *saleScript) patch(serial uint64, state State, token uint64, keys ...string) *Request {
+	q := s.ask(Patch, serial, state)
+	q.Want = keys
+	if state == Held {
+		q.Token, q.Keys = token, keys
+	}
+	return q
+}
+
+func (s *saleScript) purge(holders bool) *Purge {
+	s.Purges = append(s.Purges, Purge{Semaphore: "door", Holders: holders, Call: s.tick(), Return: s.tick(), Acknowledged: true})
+	return &s.Purges[len(s.Purges)-1]
+}
+
+// overtake admits a newcomer, and then the waiter with serial 1.
+func (s *saleScript) overtake() {
+	s.hold(2, 1, "a")
+	s.hold(1, 2, "b")
+}
+
+// comeBack has a waiter return after that long.
+func (s *saleScript) comeBack(after time.Duration) {
+	s.ask(Put, 1, Waiting)
+	s.now += after
+	s.ask(Poll, 1, Waiting)
 }
 
 func (s *saleScript) control(rule Rule, permits int) *Control {
@@ -67,7 +102,100 @@ var saleCases = []struct {
 		s.ask(Delete, 1, Ended)
 		s.ask(Poll, 1, Waiting).Serial = 2
 	}},
-	{"overtaken", OutOfOrder, func(s *saleScript) { s.ask(Put, 1, Waiting); s.hold(2, 1, "a"); s.hold(1, 2, "b") }},
+	{"waiting list overtaken", OutOfOrder, func(s *saleScript) {
+		s.ask(Put, 1, Waiting).Cart.Idle = 2 * time.Hour
+		s.now += time.Minute
+		s.overtake()
+	}},
+	{"present waiter overtaken", PassedOverEarly, func(s *saleScript) { s.ask(Put, 1, Waiting); s.overtake() }},
+	{"overtaken within the hint", PassedOverEarly, func(s *saleScript) {
+		s.ask(Put, 1, Waiting).PollAfter = 10 * time.Second
+		s.now += 10 * time.Second
+		s.overtake()
+	}},
+	{"overtaken and never granted", PassedOverEarly, func(s *saleScript) {
+		s.ask(Put, 1, Waiting).PollAfter = 30 * time.Second
+		s.hold(2, 1, "a")
+		s.now += 20 * time.Second
+		s.ask(Poll, 1, Waiting)
+	}},
+	{"stale waiting", "", func(s *saleScript) { s.ask(Put, 1, Waiting); s.hold(2, 2, "a"); s.ask(Poll, 1, Waiting) }},
+	{"overdue", "", func(s *saleScript) { s.ask(Put, 1, Waiting); s.now += time.Second; s.overtake() }},
+	{"unseen offer missed", "", func(s *saleScript) {
+		s.ask(Put, 1, Waiting)
+		s.hold(2, 2, "a")
+		s.now += time.Second
+		s.ask(Poll, 1, Waiting)
+		s.hold(1, 3, "b")
+	}},
+	{"slow poll", "", func(s *saleScript) {
+		s.ask(Put, 1, Waiting)
+		s.hold(2, 2, "a")
+		s.ask(Poll, 1, Waiting).Return += time.Second
+		s.now += time.Second
+		s.hold(1, 3, "b")
+	}},
+	{"lost rank", RankLost, func(s *saleScript) { s.comeBack(5 * time.Second); s.overtake() }},
+	{"hidden tab overtaken", RankLost, func(s *saleScript) { s.comeBack(40 * time.Second); s.now += 25 * time.Second; s.overtake() }},
+	{"overdue after a long gap", "", func(s *saleScript) { s.comeBack(2 * time.Minute); s.overtake() }},
+	{"second request after a long gap", RankLost, func(s *saleScript) { s.comeBack(2 * time.Minute); s.ask(Get, 1, Waiting); s.overtake() }},
+	{"promotion", "", func(s *saleScript) {
+		s.ask(Put, 1, Waiting)
+		s.ask(Put, 2, Waiting)
+		s.ask(Promote, 2, Unreported)
+		s.overtake()
+	}},
+	{"ignored promotion", PromotionIgnored, func(s *saleScript) {
+		s.ask(Put, 2, Waiting)
+		s.ask(Put, 1, Waiting)
+		s.ask(Promote, 1, Waiting)
+		s.lock(1)
+		s.hold(2, 2, "a")
+		s.hold(1, 3, "b")
+	}},
+	{"released", "", func(s *saleScript) { s.hold(1, 1, "a"); s.ask(Delete, 1, Ended).Cause = ByRelease }},
+	{"released by nobody", WrongCause, func(s *saleScript) { s.comeBack(time.Hour); s.ask(Poll, 1, Ended).Cause = ByRelease }},
+	{"removed", "", func(s *saleScript) {
+		s.hold(1, 1, "a")
+		s.ask(Remove, 1, Unreported)
+		s.ask(Delete, 1, Ended).Cause = ByRemoval
+	}},
+	{"removed by nobody", WrongCause, func(s *saleScript) { s.hold(1, 1, "a"); s.ask(Delete, 1, Ended).Cause = ByRemoval }},
+	{"held after its removal", Resurrected, func(s *saleScript) { s.hold(1, 1, "a"); s.ask(Remove, 1, Ended); s.hold(1, 1, "a") }},
+	{"expired early", WrongCause, func(s *saleScript) { s.hold(1, 1, "a"); s.ask(Delete, 1, Ended).Cause = ByExpiry }},
+	{"idle", "", func(s *saleScript) {
+		s.ask(Put, 1, Waiting)
+		s.now += time.Minute
+		s.ask(Poll, 1, Ended).Cause = ByIdleness
+	}},
+	{"idle early", WrongCause, func(s *saleScript) {
+		s.ask(Put, 1, Waiting)
+		s.now += time.Second
+		s.ask(Poll, 1, Ended).Cause = ByIdleness
+	}},
+	{"ended by its first miss", WrongCause, func(s *saleScript) { s.missOffers(1) }},
+	{"ended by its third miss", "", func(s *saleScript) { s.missOffers(3) }},
+	{"two causes", WrongCause, func(s *saleScript) { s.missOffers(3); s.ask(Delete, 1, Ended).Cause = ByRelease }},
+	{"purged", "", func(s *saleScript) { s.ask(Put, 1, Waiting); s.purge(false); s.ask(Poll, 1, Ended).Cause = ByRemoval }},
+	{"granted after a purge", PurgeIgnored, func(s *saleScript) { s.ask(Put, 1, Waiting); s.purge(false); s.lock(1); s.hold(1, 2, "a") }},
+	{"granted after a failed purge", "", func(s *saleScript) {
+		s.ask(Put, 1, Waiting)
+		s.purge(false).Acknowledged = false
+		s.lock(1)
+		s.hold(1, 2, "a")
+	}},
+	{"holder spared", "", func(s *saleScript) { s.hold(1, 1, "a"); s.purge(false); s.hold(1, 1, "a") }},
+	{"holder not spared", ReservationLost, func(s *saleScript) { s.hold(1, 1, "a"); s.purge(false); s.ask(Get, 1, Ended) }},
+	{"holder outlives a purge", PurgeIgnored, func(s *saleScript) { s.hold(1, 1, "a"); s.purge(true); s.hold(1, 1, "a") }},
+	{"cart change", "", func(s *saleScript) { s.cart(1, 1, "a", "b"); s.patch(1, Held, 2, "b", "c"); s.cart(2, 3, "a") }},
+	{"repeated cart change", "", func(s *saleScript) { s.cart(1, 1, "a"); s.patch(1, Held, 2, "b"); s.patch(1, Held, 2, "b") }},
+	{"cart change without a response", "", func(s *saleScript) { s.cart(1, 1, "a"); s.patch(1, Unreported, 0, "b"); s.cart(2, 3, "a") }},
+	{"kept key freed", KeptKeyFreed, func(s *saleScript) { s.cart(1, 1, "a"); s.patch(1, Unreported, 0, "a", "b"); s.cart(2, 3, "a") }},
+	{"rejected change frees a key", KeptKeyFreed, func(s *saleScript) { s.cart(1, 1, "a"); s.patch(1, Rejected, 0, "b"); s.cart(2, 3, "a") }},
+	{"change takes a held key", DoubleHolder, func(s *saleScript) { s.cart(1, 1, "a"); s.cart(2, 2, "b"); s.patch(2, Held, 3, "a") }},
+	{"change keeps the token", WrongCart, func(s *saleScript) { s.cart(1, 1, "a"); s.patch(1, Held, 1, "b") }},
+	{"change to other keys", WrongCart, func(s *saleScript) { s.cart(1, 1, "a"); s.patch(1, Held, 2, "b", "c").Keys = []string{"b"} }},
+	{"change undone", WrongCart, func(s *saleScript) { s.cart(1, 1, "a"); s.patch(1, Held, 2, "b"); s.cart(1, 1, "a") }},
 	{"late claim", "", func(s *saleScript) { s.ask(Put, 1, Waiting); s.hold(2, 2, "a"); s.hold(1, 1, "b") }},
 	{"at capacity", "", func(s *saleScript) { s.control(OverCapacity, 2); s.hold(1, 1, "a"); s.hold(2, 2, "b") }},
 	{"lowered capacity", OverCapacity, func(s *saleScript) {
@@ -86,6 +214,16 @@ var saleCases = []struct {
 	{"early", BeforeOpening, func(s *saleScript) { s.control(BeforeOpening, 9).NotBefore = time.Second; s.hold(1, 1, "a") }},
 	{"at the rate", "", func(s *saleScript) { s.grantEvery(time.Second) }},
 	{"above the rate", OverRate, func(s *saleScript) { s.grantEvery(900 * time.Millisecond) }},
+}
+
+func (s *saleScript) missOffers(n int) {
+	s.ask(Put, 1, Waiting)
+	for range n - 1 {
+		s.now += 2 * time.Second
+		s.ask(Poll, 1, Waiting)
+	}
+	s.now += 2 * time.Second
+	s.ask(Poll, 1, Ended).Cause = ByMiss
 }
 
 func (s *saleScript) pauseBehindWaiter() {

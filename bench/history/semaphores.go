@@ -5,11 +5,8 @@ import (
 	"time"
 )
 
-// controlDelay is how long after its failure a change may still reach a leader, for example over a link that has healed.
-const controlDelay = 5 * time.Second
-
-// checkSemaphores holds every permit to the controls of its semaphore. granted is in token order.
-func checkSemaphores(r *Report, controls []Control, granted []*reservation) {
+// checkSemaphores holds every permit to the controls of its semaphore. grants are in token order.
+func checkSemaphores(r *Report, controls []Control, grants []*grant) {
 	type subject struct {
 		semaphore string
 		rule      Rule
@@ -19,24 +16,24 @@ func checkSemaphores(r *Report, controls []Control, granted []*reservation) {
 		s := subject{c.Semaphore, c.Rule}
 		changes[s] = append(changes[s], c)
 	}
-	holders := map[string][]*reservation{}
+	holders := map[string][]*grant{}
 	next := map[string]time.Duration{} // the earliest instant at which the rate allows a grant
-	for _, v := range granted {
-		name := v.first.Cart.Semaphore
-		inside := slices.DeleteFunc(holders[name], func(other *reservation) bool { return !other.holdsAt(v.granted.To) })
+	for _, g := range grants {
+		name := g.cart.Semaphore
+		inside := slices.DeleteFunc(holders[name], func(other *grant) bool { return !other.holdsAt(g.at.To) })
 		for _, rule := range []Rule{OverCapacity, WhileStopped, BeforeOpening} {
-			if list := changes[subject{name, rule}]; list != nil && len(inside) >= mostPermits(list, v.granted) {
-				r.add(rule, "%v, granted in %v with %d inside", v.held, v.granted, len(inside))
+			if list := changes[subject{name, rule}]; list != nil && len(inside) >= mostPermits(list, g.at) {
+				r.add(rule, "%v, granted in %v with %d inside", g.seen, g.at, len(inside))
 			}
 		}
-		holders[name] = append(inside, v)
+		holders[name] = append(inside, g)
 
 		if rate := changes[subject{name, OverRate}]; rate != nil {
 			// One interval of slack: a leader can be suspended between reading its clock and granting.
-			if v.granted.To+rate[0].Interval < next[name] {
-				r.add(OverRate, "%v, granted in %v but not due before %v", v.held, v.granted, next[name])
+			if g.at.To+rate[0].Interval < next[name] {
+				r.add(OverRate, "%v, granted in %v but not due before %v", g.seen, g.at, next[name])
 			}
-			next[name] = max(next[name], v.granted.From) + rate[0].Interval
+			next[name] = max(next[name], g.at.From) + rate[0].Interval
 		}
 	}
 }
@@ -47,7 +44,7 @@ func mostPermits(changes []Control, w Window) (most int) {
 	for _, c := range slices.Backward(changes) {
 		latest := c.Return
 		if !c.Acknowledged {
-			latest += controlDelay
+			latest += lateness
 		}
 		mayHaveLasted := latest > replaced
 		mayHaveBegun := max(c.Call, c.NotBefore) <= w.To
