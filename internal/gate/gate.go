@@ -63,6 +63,8 @@ type Config struct {
 	MaxConnections int
 	Log            *slog.Logger
 	Now            func() time.Time // nil selects time.Now
+
+	callTimeout time.Duration
 }
 
 // Gate decides which requests reach the shop. It is an http.Handler, but only Serve applies all limits.
@@ -86,6 +88,7 @@ func New(cfg Config, client *reservation.Client) (*Gate, error) {
 	cfg.Visit = cmp.Or(cfg.Visit, DefaultVisit)
 	cfg.MaxVisit = cmp.Or(cfg.MaxVisit, max(DefaultMaxVisit, cfg.Visit))
 	cfg.MaxConnections = connectionLimit(cmp.Or(cfg.MaxConnections, DefaultMaxConnections))
+	cfg.callTimeout = cmp.Or(cfg.callTimeout, defaultCallTimeout)
 	cfg.Log = cmp.Or(cfg.Log, slog.Default())
 	if cfg.Now == nil {
 		cfg.Now = time.Now

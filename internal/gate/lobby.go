@@ -49,7 +49,7 @@ func (r *room) admitCrawler() bool {
 
 // refresh reads the semaphore.
 func (r *room) refresh(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.callTimeout)
 	defer cancel()
 	s, err := r.client.Semaphore(ctx, r.cfg.Semaphore)
 	var quietUntil int64

@@ -84,6 +84,8 @@ func (p *paths) isDone(u *url.URL) bool {
 	return p.done.match(subject) && isClean(u.Path)
 }
 
+var percentEscape = regexp.MustCompile(`%[[:xdigit:]]{2}`)
+
 // isClean reports whether every server takes a decoded path for what it seems. Besides what path.Clean removes, some treat a
 // backslash as a slash, cut a segment at a semicolon, or decode twice.
 func isClean(decoded string) bool {
@@ -92,12 +94,10 @@ func isClean(decoded string) bool {
 	if cleaned != decoded && !onlyTrailingSlash {
 		return false
 	}
-	for _, trick := range []string{`\`, "/;", "/.;", "/..;", "%2e", "%2E"} {
-		if strings.Contains(decoded, trick) {
-			return false
-		}
+	if strings.Contains(decoded, "%") && percentEscape.MatchString(decoded) {
+		return false
 	}
-	return !strings.ContainsFunc(decoded, unicode.IsControl)
+	return !strings.ContainsAny(decoded, `\;`) && !strings.ContainsFunc(decoded, unicode.IsControl)
 }
 
 // wellFormed reports whether a request target, as sent and as parsed, names a path. Servers disagree on where a path with a # ends.

@@ -13,8 +13,8 @@ import (
 const (
 	// idleTimeout is how long a buyer keeps a place without polling, as with a locked phone.
 	idleTimeout = 30 * time.Minute
-	// callTimeout bounds how long a browser waits for the server before it is told of an outage. It outlasts an election.
-	callTimeout = 4 * time.Second
+	// defaultCallTimeout bounds how long a browser waits for the server before it is told of an outage. It outlasts an election.
+	defaultCallTimeout = 4 * time.Second
 	// longPollTimeout stays below the read timeouts of common proxies.
 	longPollTimeout = 25 * time.Second
 
@@ -129,7 +129,7 @@ func (r *room) call(f func(context.Context) error) error {
 		return errOverloaded
 	}
 	defer r.calls.release()
-	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), r.cfg.callTimeout)
 	defer cancel()
 	return f(ctx)
 }
@@ -164,7 +164,7 @@ func (r *room) poll(ctx context.Context, res *reservation.Reservation, how inqui
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(r.draining, cancel)()
-	timeout := time.AfterFunc(callTimeout, cancel)
+	timeout := time.AfterFunc(r.cfg.callTimeout, cancel)
 	defer timeout.Stop()
 
 	responses := 0

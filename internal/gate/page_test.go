@@ -1,0 +1,45 @@
+package gate
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestEveryTextIsTranslated(t *testing.T) {
+	p, err := newPages("", "")
+	must(t, err)
+	equal(t, "languages", len(p.languages), 6)
+	for language, v := range p.languages {
+		for name, text := range v.Text {
+			equal(t, language+" lacks "+name, text == "", language == "en" && name == "translated")
+		}
+		for _, state := range []string{
+			stateWaiting, stateCountdown, statePaused, stateClosed, stateOutage, stateFull, stateLost, stateAdmitted, stateCookies, stateDone, stateShopDown,
+		} {
+			equal(t, language+" describes "+state, v.Text[state] != "" && v.Text[state+"_advice"] != "", true)
+		}
+	}
+}
+
+func TestLanguages(t *testing.T) {
+	b := newSite(t, 0).gate().waiter()
+	for header, language := range map[string]string{
+		"": "en", "*": "en", "DE-at": "de", "nl, es;q=0.5, fr; q=0.8": "fr", "ko;q=0, ja;q=0.1": "ja", "es,ko": "es", "ko-KR,en;q=x": "ko",
+	} {
+		want(t, b.Send("GET", "/", navigate, "Accept-Language: "+header), 429, `<html lang="`+language+`">`)
+	}
+	want(t, b.Send("GET", "/", navigate, "Accept-Language: de"), 429, "Sie sind in der Warteschlange", "Maschinell übersetzt")
+}
+
+func TestCustomPage(t *testing.T) {
+	s := newSite(t, 0)
+	block := s.gate(func(c *Config) {
+		c.Title, c.Template = "Rock & <Roll>", `{{define "logo"}}<img src="/static/logo.png">{{end}}`
+	})
+	want(t, block.browser().Visit("/"), 429, "<title>Rock &amp; &lt;Roll&gt;</title>", "logo.png", "You are in the queue")
+
+	whole := s.gate(func(c *Config) { c.Template = `<p>Number {{.Position}}</p>{{template "script" .}}` })
+	page := whole.browser().Visit("/")
+	want(t, page, 429, "<p>Number 2</p>", `"state":"waiting"`)
+	equal(t, "has the built-in layout", strings.Contains(page.Body, "<main"), false)
+}

@@ -1,0 +1,291 @@
+package gate
+
+import (
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+)
+
+func TestFirstVisit(t *testing.T) {
+	s := newSite(t, 1)
+	b := s.gate().browser()
+	const page = "/gig?seat=a%26b"
+
+	first := b.Send("GET", page, navigate)
+	want(t, first, 302, "Location: /.gate/enter?to=", "; Path=/; Max-Age=86400; HttpOnly; SameSite=Lax\r\n")
+	want(t, b.Send("GET", first.Header.Get("Location"), navigate), 302, "Location: "+page+"\r\n")
+	s.wantRoom(0, 0)
+
+	want(t, b.Send("GET", page, navigate), 302, "Location: "+page+"\r\n", "Set-Cookie: ")
+	s.wantRoom(1, 0)
+	s.wantShopUntouched()
+
+	inside := b.Send("GET", page, navigate)
+	want(t, inside, 200, "<h1>Shop", "Cache-Control: private, max-age=0\r\n")
+	equal(t, "Set-Cookie of a forwarded response", inside.Header.Get("Set-Cookie"), "")
+	reached := s.shop.Requests()[0]
+	equal(t, "URL at the shop", "http://"+reached.Host+reached.URI, b.URL+page)
+}
+
+func TestBuyersEnterInOrderThroughAnyGate(t *testing.T) {
+	s := newSite(t, 1)
+	gates := []*testGate{s.gate(), s.gate()}
+	inside := gates[0].admitted()
+	var queue []*gatetest.Browser
+	for i := range 4 {
+		queue = append(queue, gates[i%2].waiter())
+		p := queue[i].Poll()
+		equal(t, "ahead", *p.Ahead, i)
+		equal(t, "legible reference", regexp.MustCompile(`^\w{4}-\w{4}-\w{4}$`).MatchString(p.ID), true)
+	}
+	for i, b := range queue {
+		want(t, inside.Navigate("POST", "/order"), 200, "Thank you")
+		s.settle()
+		for _, behind := range queue[i+1:] {
+			equal(t, "state of a later buyer", behind.Poll().State, stateWaiting)
+			equal(t, "a later buyer passes", passes(behind), false)
+		}
+		inside = gates[(i+1)%2].as(b)
+		equal(t, "state", inside.Poll().State, stateAdmitted)
+	}
+}
+
+func TestWithoutCookies(t *testing.T) {
+	s := newSite(t, 1)
+	b := s.gate().browser()
+	next := b.Send("GET", "/gig", navigate).Header.Get("Location")
+	b.Cookie = ""
+	want(t, b.Send("GET", next, navigate), 403, "Cookies are needed", `href="/gig"`)
+	want(t, b.Send("POST", pollRoute), 403, stateCookies)
+	s.wantRoom(0, 0)
+}
+
+func TestOnlyPageLoadsJoin(t *testing.T) {
+	s := newSite(t, 1)
+	b := s.gate().browser()
+	b.Send("GET", "/", navigate)
+	for _, request := range [][]string{
+		{"GET", fetch, "Accept: text/html"},
+		{"GET", "Accept: */*"},
+		{"POST", fetch},
+		{"OPTIONS", fetch},
+		{"HEAD", navigate},
+		{"GET", navigate, "Sec-Purpose: prefetch;prerender"},
+		{"GET", navigate, "Sec-Fetch-Dest: iframe"},
+		{"POST", navigate, "Sec-Fetch-Dest: frame"},
+		{"GET", "Connection: Upgrade", "Upgrade: websocket"},
+	} {
+		for _, uri := range []string{"/", unsentRoute} {
+			r := b.Send(request[0], uri, request[1:]...)
+			want(t, r, 429, "Content-Type: application/json", "Retry-After: 5", "Access-Control-Allow-Origin: *")
+			equal(t, "Set-Cookie", r.Header.Get("Set-Cookie"), "")
+		}
+	}
+	want(t, b.Send("GET", pollRoute), 405)
+	s.wantRoom(0, 0)
+	s.wantShopUntouched()
+
+	want(t, b.Send("GET", "/", "Accept: text/html,*/*"), 302)
+	s.wantRoom(1, 0)
+}
+
+func TestFormIsNeverReplayed(t *testing.T) {
+	s := newSite(t, 0)
+	g := s.gate()
+	b := g.browser()
+
+	// A bank's cross-site POST carries no cookie, and its refusal must not replace the one that the browser has.
+	refusal := b.Send("POST", "/order", navigate, "Referer: https://bank.example/3ds")
+	want(t, refusal, 303, "Location: /.gate/unsent?to=%2F\r\n")
+	equal(t, "cookie", b.Cookie, "")
+
+	waiting := b.Navigate("POST", "/order", "Referer: "+g.url+"/checkout")
+	want(t, waiting, 429, "Nothing was sent", `"state":"waiting"`, `href="/checkout"`)
+
+	// Even a buyer who need not wait is told.
+	s.server.SetSemaphore("door", 2)
+	want(t, g.browser().Navigate("POST", "/order"), 429, "Nothing was sent", `"state":"admitted"`)
+	s.wantShopUntouched()
+}
+
+func TestTabsShareOnePlace(t *testing.T) {
+	s := newSite(t, 0)
+	g, longer := s.gate(), s.gate(func(c *Config) { c.Visit = 10 * time.Minute })
+	b := g.browser()
+	b.Send("GET", "/", navigate)
+	first := g.as(b).Visit("/").Place()
+	equal(t, "ID in a tab that raced", g.as(b).Visit("/other").Place().ID, first.ID)
+	equal(t, "state at a gate with other terms", longer.as(b).Visit("/").Place().State, stateWaiting)
+	b.Visit("/")
+	equal(t, "Set-Cookie of a reload", b.Visit("/").Header.Get("Set-Cookie"), "")
+	s.wantRoom(0, 1)
+
+	s.advance(idleTimeout - time.Second)
+	equal(t, "state after a long sleep", b.Poll().State, stateWaiting)
+	s.advance(idleTimeout + time.Second)
+	equal(t, "place after too long", b.Poll(), gatetest.Place{State: stateLost, ID: first.ID, Ended: "idle"})
+	s.wantRoom(0, 0)
+
+	again := g.as(b).Visit("/")
+	want(t, again, 429, "closed or asleep for too long", `"state":"waiting"`)
+	equal(t, "rejoined under the old ID", again.Place().ID == first.ID, false)
+	equal(t, "ID in another tab", longer.as(b).Visit("/").Place().ID, again.Place().ID)
+	s.wantRoom(0, 1)
+}
+
+func TestOpenList(t *testing.T) {
+	s := newSite(t, 0)
+	b := s.gate().browser()
+	for _, uri := range []string{"/static/../echo", "/static/%2e%2e/echo", "/static//x", "//static/x", "/static/..;/echo", "/x/static/", "/x?/static/", "/webhook/"} {
+		want(t, b.Send("GET", uri, fetch), 429)
+	}
+	s.wantShopUntouched()
+	want(t, b.Send("GET", "/st%61tic/shop.css", fetch), 200, "Cache-Control: public, max-age=3600")
+	want(t, b.Send("POST", "/webhook", navigate), 204)
+	equal(t, "cookie", b.Cookie, "")
+}
+
+func TestProtect(t *testing.T) {
+	s := newSite(t, 0)
+	b := s.gate(func(c *Config) { c.Protect, c.Open = []string{"/gig/"}, []string{"/gig/poster"} }).browser()
+	for uri, status := range map[string]int{"/": 200, "/about/": 200, "/gig/poster": 200, "/gig/": 429, "/%67ig/": 429, "/about/../gig/": 429, "//about": 429} {
+		want(t, b.Send("GET", uri, fetch), status)
+	}
+}
+
+func TestCrawlersPassWhileNobodyWaits(t *testing.T) {
+	s := newSite(t, 0)
+	g := s.gate()
+	quiet := func() bool { return g.room.lobby.quietUntil.Load() != 0 }
+	eventually(t, "the gate has read the semaphore", quiet)
+	want(t, g.browser().Send("GET", "/", fetch), 429)
+	want(t, g.browser().Send("POST", "/"), 429)
+	want(t, g.browser().Send("GET", "/a/../"), 429)
+	for range crawlersPerSecond {
+		want(t, g.browser().Send("GET", "/", "Accept: text/html"), 200, "Cache-Control: private")
+	}
+	want(t, g.browser().Send("GET", "/"), 429)
+	s.advance(time.Second)
+	want(t, g.browser().Send("GET", "/"), 200)
+	s.wantRoom(0, 0)
+
+	must(t, s.server.Admin().PauseSemaphore(t.Context(), "door"))
+	eventually(t, "the gate sees the pause", func() bool { return !quiet() })
+	want(t, g.browser().Send("GET", "/"), 429)
+	must(t, s.server.Admin().ResumeSemaphore(t.Context(), "door"))
+	eventually(t, "the gate sees the sale resume", quiet)
+
+	s.gate().waiter()
+	eventually(t, "the gate sees another gate's waiter", func() bool { return !quiet() })
+	want(t, g.browser().Send("GET", "/"), 429)
+}
+
+func TestRedirectsStayOnTheSite(t *testing.T) {
+	s := newSite(t, 10)
+	g := s.gate()
+	b := g.admitted()
+	for _, to := range []string{"//evil.example/", `/\evil.example`, "https://evil.example/", "/\t/evil.example", "/%", ""} {
+		location := b.Send("GET", enterRoute+"?to="+url.QueryEscape(to)).Header.Get("Location")
+		equal(t, "a local target: "+location, location == "/" || strings.HasPrefix(location, "/evil.example"), true)
+	}
+	want(t, g.browser().Visit("//evil.example/"), 200)
+	b = g.browser()
+	b.Send("GET", "/", navigate)
+	want(t, b.Send("GET", "//evil.example/", navigate), 302, "Location: /evil.example/")
+}
+
+func TestForgedCookie(t *testing.T) {
+	s := newSite(t, 10)
+	s.server.SetSemaphore("other", 10)
+	g := s.gate()
+	admitted := visitor{id: 1, serial: 1, admitted: s.server.Now().UnixMilli()}
+	for _, cookie := range []string{
+		cookieName + "=",
+		cookieName + "=" + strings.Repeat("A", 54),
+		s.gate(func(c *Config) { c.Secrets = []string{"another-secret-entirely"} }).cookies.cookie(admitted, false).String(),
+		s.gate(func(c *Config) { c.Semaphore = "other" }).cookies.cookie(admitted, false).String(),
+	} {
+		b := &gatetest.Browser{T: t, URL: g.url, Cookie: cookie}
+		want(t, b.Send("GET", "/"), 429)
+		want(t, b.Send("POST", pollRoute), 403)
+		want(t, b.Visit("/"), 429, `"state":"lost"`, "Set-Cookie: ")
+	}
+	s.wantRoom(0, 0)
+	s.wantShopUntouched()
+
+	want(t, g.admitted().Send("GET", "/", "Cookie: a=b; "+cookieName+"=from-a-sibling-domain"), 200)
+}
+
+func TestSecretRotation(t *testing.T) {
+	s := newSite(t, 10)
+	const next = "the-next-secret-for-tests"
+	old := s.gate()
+	both := s.gate(func(c *Config) { c.Secrets = []string{next, secret} })
+	rotated := s.gate(func(c *Config) { c.Secrets = []string{next} })
+	before, during := old.admitted(), both.admitted()
+	equal(t, "an old cookie during the rotation", passes(both.as(before)), true)
+	equal(t, "a new cookie after it", passes(rotated.as(during)), true)
+	equal(t, "an old cookie after it", passes(rotated.as(before)), false)
+}
+
+func TestOffAndObserveNeedNoServer(t *testing.T) {
+	s := newSite(t, 0)
+	waiting := s.gate().waiter()
+	for _, mode := range []Mode{Off, Observe} {
+		g := s.gate(func(c *Config) { c.Mode, c.Secrets = mode, nil })
+		b := g.browser()
+		want(t, b.Visit("/gig"), 200, "Cache-Control: public")
+		want(t, b.Navigate("POST", "/cart"), 200)
+		want(t, b.Send("POST", "/webhook"), 204)
+		for range 2 {
+			want(t, b.Send("POST", "/paypal/ipn?key=hush"), 200)
+		}
+		want(t, b.Send("GET", checkRoute, "X-Forwarded-Method: GET", "X-Forwarded-Uri: /"), 200)
+		equal(t, "cookie", b.Cookie, "")
+		equal(t, "state of an earlier waiter", g.as(waiting).Poll().State, stateAdmitted)
+	}
+	for line, count := range map[string]int{
+		`"would queue" request="GET /gig"`: 1, `"would refuse a form" request="POST /cart"`: 1, `"would refuse" request="POST /paypal/ipn"`: 1,
+		"webhook": 0, "hush": 0,
+	} {
+		equal(t, line+" in "+s.log.String(), strings.Count(s.log.String(), line), count)
+	}
+}
+
+func TestForwardAuth(t *testing.T) {
+	s := newSite(t, 1)
+	g := s.gate(func(c *Config) { c.Shop = "" })
+	ask := func(b *gatetest.Browser, route, method, uri string, headers ...string) gatetest.Response {
+		return b.Send("GET", route, append(headers, "X-Forwarded-Method: "+method, "X-Forwarded-Uri: "+uri)...)
+	}
+	const nginx = checkRoute + "?nginx"
+	b, second := g.browser(), g.browser()
+	want(t, ask(b, checkRoute, "POST", "/webhook"), 200, "Ticketing-Gate: open")
+	want(t, ask(b, checkRoute, "POST", "/order", navigate), 303, "Location: "+unsentRoute)
+	want(t, ask(b, checkRoute, "GET", "/static/../x", fetch), 429)
+	want(t, ask(b, checkRoute, "GET", "/gig?a", navigate, "X-Forwarded-Proto: https"), 302, "Location: /.gate/enter?to=%2Fgig%3Fa", "; Secure")
+	want(t, ask(b, nginx, "GET", "/gig?a", navigate), 401)
+	s.wantRoom(0, 0)
+	want(t, ask(b, refuseRoute, "GET", "/gig?a", navigate), 302, "Location: /gig?a", "Set-Cookie: ")
+	for _, route := range []string{checkRoute, nginx} {
+		pass := ask(b, route, "GET", "/gig?a", navigate)
+		want(t, pass, 200, "Ticketing-Gate: private")
+		equal(t, "Set-Cookie of a pass", pass.Header.Get("Set-Cookie"), "")
+	}
+	ask(second, checkRoute, "GET", "/", navigate)
+	want(t, ask(second, checkRoute, "GET", "/", navigate), 429, "You are in the queue")
+
+	for _, uri := range []string{"", "x", "/%zz", "/gig#/static/", pollRoute} {
+		want(t, ask(b, checkRoute, "GET", uri), 400)
+		want(t, ask(b, nginx, "GET", uri), 401)
+		want(t, ask(b, refuseRoute, "GET", uri), 400)
+	}
+	want(t, b.Send("GET", "/"), 404)
+	want(t, ask(b, checkRoute, "GET", "/thanks?order=1", navigate), 200)
+	s.settle()
+	equal(t, "state after the first buyer is done", second.Poll().State, stateAdmitted)
+}

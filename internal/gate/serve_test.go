@@ -1,0 +1,238 @@
+package gate
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+)
+
+type rawConn struct {
+	net.Conn
+	t  *testing.T
+	in *bufio.Reader
+}
+
+// dial opens a connection and sends text, in which a line feed stands for CRLF.
+func (g *testGate) dial(text string) *rawConn {
+	t := g.site.t
+	conn, err := net.Dial("tcp", strings.TrimPrefix(g.url, "http://"))
+	must(t, err)
+	t.Cleanup(func() { conn.Close() })
+	conn.SetDeadline(time.Now().Add(time.Minute))
+	io.WriteString(conn, strings.ReplaceAll(text, "\n", "\r\n"))
+	return &rawConn{conn, t, bufio.NewReader(conn)}
+}
+
+func (c *rawConn) response() gatetest.Response {
+	c.t.Helper()
+	r, err := http.ReadResponse(c.in, nil)
+	must(c.t, err)
+	body, err := io.ReadAll(r.Body)
+	must(c.t, err)
+	return gatetest.Response{Status: r.StatusCode, Header: r.Header, Body: string(body)}
+}
+
+func TestBadRequestsReachNothing(t *testing.T) {
+	s := newSite(t, 10)
+	g := s.gate()
+	b := g.browser()
+	b.Send("GET", "/", navigate)
+	rest := " HTTP/1.1\nHost: shop\n" + navigate + "\nCookie: " + b.Cookie + "\n"
+	cases := map[string]int{
+		"GET /" + rest + "X: " + strings.Repeat("x", 2*maxHeaderBytes) + "\n\n": 431,
+		"GET /%zz" + rest + "\n":                                    400,
+		"GET /gig#/static/" + rest + "\n":                           400,
+		"GET mailto:x" + rest + "\n":                                400,
+		"OPTIONS *" + rest + "Content-Length: 9\n\n":                400,
+		"CONNECT shop:80" + rest + "\n":                             400,
+		"GET /" + rest + "Content-Length: 1\nContent-Length: 2\n\n": 400,
+		"\x16\x03\x01\x02\x00\n\n":                                  400,
+		"GET /.gate/x" + rest + "\n":                                404,
+		"GET /%2egate/../static/" + rest + "\n":                     404,
+
+		// These never send the rest.
+		"GET /" + rest:                                               408,
+		"GET /" + rest + "Content-Length: 9\n\n":                     429,
+		"POST /order" + rest + "Transfer-Encoding: chunked\n\n":      303,
+		"POST " + pollRoute + rest + "Content-Length: 999999999\n\n": 413,
+	}
+	conns := map[string]*rawConn{}
+	for text := range cases {
+		conns[text] = g.dial(text)
+	}
+	for text, status := range cases {
+		equal(t, fmt.Sprintf("status of %.40q", text), conns[text].response().Status, status)
+	}
+	s.wantRoom(0, 0)
+	s.wantShopUntouched()
+	want(t, g.dial("POST /static/x"+rest+"Transfer-Encoding: chunked\n\nzz\n").response(), 400)
+}
+
+func TestUploadsAndWebSocketsHaveNoDeadline(t *testing.T) {
+	s := newSite(t, 1)
+	g := s.gate()
+	rest := " HTTP/1.1\nHost: shop\nCookie: " + g.admitted().Cookie + "\n"
+
+	// Each connection first gets a response of the gate's own, whose deadlines must not stay.
+	poll := "POST " + pollRoute + rest + "\n"
+	const size = 8 << 20
+	upload := g.dial(poll + fmt.Sprint("POST /upload", rest, "Content-Length: ", size+1, "\n\nx"))
+	socket := g.dial(poll + "GET /socket" + rest + "Connection: Upgrade\nUpgrade: websocket\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\n\n")
+	want(t, upload.response(), 200)
+	want(t, socket.response(), 200)
+	want(t, socket.response(), 101, "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=")
+
+	// Two slow requests in a row outlast every timeout of the gate, and the visit ends too.
+	for waited := time.Duration(0); waited < writeTimeout && !testing.Short(); waited += headerTimeout {
+		want(t, g.dial("GET / HTTP/1.1\n").response(), 408)
+	}
+	s.advance(2 * DefaultMaxVisit)
+
+	upload.Write(make([]byte, size))
+	want(t, upload.response(), 200, fmt.Sprint(size+1))
+	socket.Write([]byte("\x81\x82\x00\x00\x00\x00hi"))
+	echo := make([]byte, 4)
+	io.ReadFull(socket.in, echo)
+	equal(t, "echo", string(echo), "\x81\x02hi")
+}
+
+func TestStrangersCannotTakeEveryConnection(t *testing.T) {
+	s := newSite(t, 1)
+	g := s.gate(func(c *Config) { c.MaxConnections, c.Open = 16, []string{"/upload"} })
+	b := g.admitted()
+	const stalled = "POST /upload HTTP/1.1\nHost: shop\nContent-Length: 9\n\n"
+	for range g.openRequests.limit {
+		g.dial(stalled)
+	}
+	eventually(t, "the uploads have begun", func() bool { return g.openRequests.used.Load() == g.openRequests.limit })
+	want(t, g.dial(stalled).response(), 429)
+
+	oldest := g.dial("")
+	for range 16 {
+		g.dial("")
+	}
+	_, err := oldest.in.ReadByte()
+	equal(t, "read on an evicted connection", err, io.EOF)
+	want(t, g.dial("GET / HTTP/1.1\nHost: shop\nCookie: "+b.Cookie+"\n\n").response(), 200)
+}
+
+func TestForwardedHeaders(t *testing.T) {
+	s := newSite(t, 0)
+	g := s.gate(func(c *Config) { c.Open = []string{"/echo"} })
+	const uri = "/echo?a=1;b=%zz"
+	send := func(peer, uri string) *httptest.ResponseRecorder {
+		r := httptest.NewRequest("GET", uri, nil)
+		r.RemoteAddr, r.Host = peer, "tickets.example"
+		r.Header = http.Header{
+			"X-Forwarded-For": {"198.51.100.7"}, "X-Forwarded-Proto": {"https"}, "X-Forwarded-Port": {"443"}, "X_forwarded_for": {"x"},
+			"Sec-Fetch-Mode": {"navigate"},
+		}
+		w := httptest.NewRecorder()
+		g.ServeHTTP(w, r)
+		return w
+	}
+	const kept = "198.51.100.7 https 443 x"
+	for peer, headers := range map[string]string{"127.0.0.1:1": kept, "10.1.2.3:1": kept, "[fd00::1]:1": kept, "203.0.113.9:1": "203.0.113.9 http  "} {
+		var got gatetest.Request
+		must(t, json.NewDecoder(send(peer, uri).Body).Decode(&got))
+		h := got.Header.Get
+		equal(t, "headers from "+peer, strings.Join([]string{h("X-Forwarded-For"), h("X-Forwarded-Proto"), h("X-Forwarded-Port"), h("X_forwarded_for")}, " "), headers)
+		equal(t, "URL", got.Host+got.URI, "tickets.example"+uri)
+		equal(t, "added Accept-Encoding", h("Accept-Encoding"), "")
+		equal(t, "Secure for "+peer, strings.Contains(send(peer, "/").Header().Get("Set-Cookie"), "Secure"), headers == kept)
+	}
+}
+
+func TestMarkPrivate(t *testing.T) {
+	for given, marked := range map[string]string{
+		"":                                "private",
+		"no-store":                        "private, no-store",
+		"Public,max-age=60, S-MaxAge=600": "private, max-age=60",
+		`private="Set-Cookie", no-cache`:  "private, no-cache",
+	} {
+		r := &http.Response{Header: http.Header{"Cache-Control": {given}, "Surrogate-Control": {"max-age=60"}}}
+		markPrivate(r)
+		equal(t, given, fmt.Sprint(r.Header), "map[Cache-Control:["+marked+"]]")
+	}
+}
+
+func TestShopDown(t *testing.T) {
+	s := newSite(t, 1)
+	broken := serve(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	g := s.gate(func(c *Config) { c.Shop = broken })
+	b := g.browser()
+	want(t, b.Visit("/gig"), 502, "The shop is not responding", `href="/gig"`)
+	form := b.Navigate("POST", "/order")
+	want(t, form, 502, "check whether it went through", `href="/"`)
+	equal(t, "the page reloads itself", form.Place().PollAfter != 0, false)
+	want(t, b.Send("GET", "/", fetch), 502, "application/json")
+	equal(t, "warnings", strings.Count(s.log.String(), "the shop does not respond"), 1)
+	equal(t, "the visit goes on", passes(s.gate().as(b)), true)
+}
+
+func TestStoppingFinishesRequests(t *testing.T) {
+	s := newSite(t, 1)
+	g := s.gate()
+	upload := g.dial("POST /upload HTTP/1.1\nHost: shop\nContent-Length: 2\nCookie: " + g.admitted().Cookie + "\n\nx")
+	eventually(t, "the upload has begun", func() bool { return len(s.shop.Requests()) == 2 })
+	go g.stop()
+	<-g.room.draining.Done()
+	monitoring := &gatetest.Browser{T: t, URL: g.monitoring}
+	want(t, monitoring.Send("GET", "/readyz"), 503)
+	want(t, monitoring.Send("GET", "/healthz"), 200)
+	upload.Write([]byte("x"))
+	want(t, upload.response(), 200, "2")
+}
+
+func TestMetrics(t *testing.T) {
+	s := newSite(t, 1)
+	g := s.gate()
+	g.admitted()
+	b := g.waiter()
+	b.Poll()
+	want(t, b.Send("GET", "/metrics", fetch), 429)
+	want(t, (&gatetest.Browser{T: t, URL: g.monitoring}).Send("GET", "/metrics"), 200,
+		`ticketing_gate_requests_total{outcome="admitted"} 1`, `{outcome="poll"} 1`, `{outcome="refused"} 1`,
+		"ticketing_gate_joins_total 2", "ticketing_gate_admissions_total 1")
+}
+
+func TestObserverIsBounded(t *testing.T) {
+	var o observer
+	now := time.Now()
+	for i := range 2 * maxObserved {
+		equal(t, "reported", o.isNew(now, fmt.Sprint(i)), i < maxObserved)
+	}
+	equal(t, "remembered", len(o.seen), maxObserved)
+	equal(t, "reported in the next window", o.isNew(now.Add(observeWindow), "0"), true)
+}
+
+func TestBadConfigurations(t *testing.T) {
+	for says, change := range map[string]func(*Config){
+		"http or https URL":      func(c *Config) { c.Shop = "ftp://user:hush@shop" },
+		"only scheme, host":      func(c *Config) { c.Shop = "http://user:hush@shop/gig" },
+		"at least 16 bytes":      func(c *Config) { c.Secrets = []string{"hush"} },
+		"or two":                 func(c *Config) { c.Secrets = []string{secret, secret, secret} },
+		"--open is empty":        func(c *Config) { c.Open = []string{""} },
+		"--open: error parsing":  func(c *Config) { c.Open = []string{"/a)|(b"} },
+		"can never match":        func(c *Config) { c.Protect = []string{"gig/"} },
+		"use pretix":             func(c *Config) { c.Preset = "magento" },
+		"shorter than --visit":   func(c *Config) { c.MaxVisit = time.Minute },
+		"--template: template: ": func(c *Config) { c.Template = "{{.Typo}}" },
+	} {
+		cfg := Config{Secrets: []string{secret}}
+		change(&cfg)
+		_, err := New(cfg, nil)
+		if err == nil || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "hush") {
+			t.Errorf("got %v, want an error with %q", err, says)
+		}
+	}
+}

@@ -1,0 +1,235 @@
+package gate
+
+import (
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/ticketing-go/ticketing/client/clienttest"
+	"github.com/ticketing-go/ticketing/client/reservation"
+	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+)
+
+func (s *site) wantLease(b *gatetest.Browser, lease time.Duration) {
+	s.t.Helper()
+	s.settle()
+	v, _ := s.gates[0].cookies.read([]string{b.Cookie})
+	sent := time.Now()
+	r, err := s.server.Reservations().Get(s.t.Context(), v.reference())
+	must(s.t, err)
+	left := r.Remaining() // counts down in real time
+	if slack := time.Since(sent) + lease/500; left > lease+slack || left < lease-slack {
+		s.t.Fatalf("the lease has %v left, want %v", left, lease)
+	}
+}
+
+func TestRequestsRenewAtMostEvery30Seconds(t *testing.T) {
+	s := newSite(t, 1)
+	b := s.gate().admitted()
+	for range 2 {
+		s.advance(29 * time.Second)
+		passes(b)
+		s.wantLease(b, DefaultVisit-29*time.Second)
+		s.advance(time.Second)
+		passes(b)
+		s.wantLease(b, DefaultVisit)
+	}
+	s.advance(time.Minute)
+	b.Send("GET", "/static/shop.css", fetch)
+	s.wantLease(b, DefaultVisit)
+}
+
+func TestVisitEndsAtMaxVisit(t *testing.T) {
+	s := newSite(t, 1)
+	g := s.gate()
+	b := g.browser()
+	b.Send("GET", "/", navigate)
+	replayed := g.as(b)
+	b.Visit("/")
+	for range 5 {
+		s.advance(10 * time.Minute)
+		equal(t, "passes", passes(b), true)
+	}
+	s.wantLease(b, 10*time.Minute)
+	replayed.Visit("/")
+	equal(t, "cookie after a replay of an earlier one", replayed.Cookie, b.Cookie)
+
+	s.advance(10*time.Minute + gracePeriod - time.Second)
+	equal(t, "passes in the grace period", passes(b), true)
+	s.wantRoom(0, 0)
+	s.advance(time.Second)
+	equal(t, "passes after it", passes(b), false)
+	equal(t, "passes at a new gate", passes(s.gate().as(b)), false)
+
+	s.advance(time.Second)
+	g.room.visits.sweep()
+	g.room.visits.mu.Lock()
+	equal(t, "visits remembered", len(g.room.visits.known), 0)
+	g.room.visits.mu.Unlock()
+
+	g.admitted()
+	want(t, b.Navigate("POST", "/order"), 429, "Nothing was sent", "Your time in the shop ran out", `"state":"waiting"`)
+	equal(t, "orders", len(s.shop.Orders()), 0)
+}
+
+func TestCheckoutOutlivesItsPermit(t *testing.T) {
+	s := newSite(t, 1)
+	b := s.gate(func(c *Config) { c.Done = "" }).admitted()
+	s.advance(DefaultVisit + time.Minute)
+	s.wantRoom(0, 0)
+	want(t, b.Navigate("POST", "/order"), 200, "Thank you")
+	s.advance(gracePeriod - time.Second)
+	equal(t, "passes in the grace period", passes(b), true)
+	s.advance(time.Second)
+	equal(t, "passes after it", passes(b), false)
+	equal(t, "cause", b.Poll().Ended, "expired")
+	want(t, b.Visit("/"), 200)
+	s.wantRoom(1, 0)
+}
+
+func TestDone(t *testing.T) {
+	s := newSite(t, 1)
+	g, other := s.gate(), s.gate()
+	b := g.admitted()
+	want(t, b.Visit("/thanks"), 200)
+	want(t, b.Visit("/?next=/thanks?order=1"), 200)
+	want(t, b.Send("GET", "/thanks?order=1", navigate, "Sec-Purpose: prefetch"), 200)
+	s.wantRoom(1, 0)
+	want(t, b.Visit("/thanks?order=1"), 200, "Thank you")
+	s.wantRoom(0, 0)
+
+	s.advance(gracePeriod - time.Second)
+	want(t, b.Visit("/thanks?order=1"), 200, "Thank you")
+	equal(t, "passes at a gate that has yet to learn of the end", passes(other.as(b)), true)
+	s.advance(time.Second)
+	for _, visitor := range []*gatetest.Browser{b, g.browser()} {
+		want(t, visitor.Visit("/thanks?order=1"), 429, "Your visit has ended")
+		want(t, visitor.Navigate("POST", "/thanks?order=1"), 429, "Your visit has ended", "Nothing was sent")
+	}
+	s.wantRoom(0, 0)
+	s.advance(gracePeriod)
+	equal(t, "passes at the other gate", passes(other.as(b)), false)
+}
+
+func TestDoneIsMatchedBeforeTheOpenList(t *testing.T) {
+	s := newSite(t, 1)
+	g := s.gate(func(c *Config) { c.Open = []string{"/thanks"} })
+	want(t, g.admitted().Visit("/thanks?order=1"), 200)
+	want(t, g.browser().Visit("/thanks?order=1"), 200)
+	s.wantRoom(0, 0)
+}
+
+func TestOutage(t *testing.T) {
+	s := newSite(t, 1)
+	g := s.gate()
+	inside, waiting, late := g.admitted(), g.waiter(), g.browser()
+	before, cookie := waiting.Poll(), waiting.Cookie
+	s.failWith(http.StatusServiceUnavailable)
+	s.advance(time.Minute)
+	equal(t, "an admitted buyer passes", passes(inside), true)
+	equal(t, "and at a gate that starts now", passes(s.gate().as(inside)), true)
+	want(t, waiting.Visit("/"), 429, "temporarily unavailable", "you keep it", before.ID)
+	want(t, late.Visit("/"), 429, `"state":"outage"`)
+	equal(t, "the waiter's cookie", waiting.Cookie, cookie)
+	want(t, (&gatetest.Browser{T: t, URL: g.monitoring}).Send("GET", "/readyz"), 200)
+
+	s.failWith(http.StatusTooManyRequests)
+	equal(t, "state at the server's limit", late.Poll().State, stateFull)
+
+	s.connect(s.server)
+	equal(t, "ahead of the late buyer, who joins by polling", *late.Poll().Ahead, 1)
+	equal(t, "ahead of the waiter", *waiting.Poll().Ahead, 0)
+}
+
+func TestSilentServerDelaysNoAdmittedBuyer(t *testing.T) {
+	s := newSite(t, 1)
+	g := s.gate()
+	b, waiting := g.admitted(), g.waiter()
+	release := make(chan struct{})
+	defer close(release)
+	s.replaceServer(func(http.ResponseWriter, *http.Request) { <-release })
+	s.advance(time.Minute)
+
+	// Neither the renewal nor the release gets a response.
+	want(t, b.Visit("/checkout"), 200)
+	want(t, b.Navigate("POST", "/order"), 200, "Thank you")
+
+	impatient := s.gate(func(c *Config) { c.callTimeout = 10 * time.Millisecond }).as(waiting)
+	equal(t, "state", impatient.Poll().State, stateOutage)
+	equal(t, "state in a long poll", impatient.Send("POST", pollRoute+"?wait").Place().State, stateOutage)
+}
+
+func TestLostServerStateEndsNoVisit(t *testing.T) {
+	s := newSite(t, 1)
+	g := s.gate()
+	inside, waiting := g.admitted(), g.waiter()
+	blank := clienttest.NewServer(t)
+	s.connect(blank)
+	equal(t, "state without a semaphore", waiting.Poll().State, stateOutage)
+
+	// Serials start again, and this one ends with the cause released.
+	blank.SetSemaphore("door", 1)
+	want(t, g.admitted().Visit("/thanks?order=1"), 200)
+	for range 5 {
+		s.advance(10 * time.Minute)
+		equal(t, "passes", passes(inside), true)
+	}
+	equal(t, "state once there is one", waiting.Poll().State, stateAdmitted)
+}
+
+func TestControls(t *testing.T) {
+	s := newSite(t, 0)
+	g, admin := s.gate(), s.server.Admin()
+	must(t, admin.SetSemaphore(t.Context(), "door", reservation.Controls{OpenAt: s.server.Now().Add(10 * time.Minute), Shuffle: new(true)}))
+	b := g.browser()
+	page := b.Visit("/")
+	want(t, page, 429, "has not started yet", "about 10 min", `<noscript><meta http-equiv="refresh"`)
+	equal(t, "position before a shuffle", page.Place().Ahead, nil)
+	s.advance(11 * time.Minute)
+
+	must(t, admin.PauseSemaphore(t.Context(), "door"))
+	want(t, b.Visit("/"), 429, "The queue is paused")
+	equal(t, "long polls while paused", b.Poll().Long, false)
+
+	const reason = "</script><b>sold out</b>"
+	must(t, admin.CloseSemaphore(t.Context(), "door", reason))
+	for _, visitor := range []*gatetest.Browser{b, g.browser()} {
+		page = visitor.Visit("/")
+		want(t, page, 429, "The sale is closed", "&lt;b&gt;sold out")
+		equal(t, "embedded reason", page.Place().Reason, reason)
+	}
+	must(t, admin.ResumeSemaphore(t.Context(), "door"))
+	equal(t, "ahead after resuming", *b.Poll().Ahead, 0)
+}
+
+func TestLongPoll(t *testing.T) {
+	s := newSite(t, 0)
+	g := s.gate()
+	b := g.waiter()
+	equal(t, "the first waiter polls long", b.Poll().Long, true)
+	for range nearPlaces - 1 {
+		g.waiter()
+	}
+	far := g.waiter().Send("POST", pollRoute+"?wait").Place()
+	equal(t, "a waiter far back polls long", far.Long, false)
+	equal(t, "state", far.State, stateWaiting)
+
+	admitted := make(chan struct{})
+	go func() {
+		defer close(admitted)
+		for b.Send("POST", pollRoute+"?wait").Place().Long {
+		}
+	}()
+	eventually(t, "the poll is parked", func() bool { return g.room.longPolls.used.Load() == 1 })
+	s.server.SetSemaphore("door", 1)
+	<-admitted
+	equal(t, "passes", passes(b), true)
+}
+
+func TestRememberedVisitsAreBounded(t *testing.T) {
+	s := visits{cfg: &Config{Visit: time.Hour, MaxVisit: time.Hour, Now: time.Now}, known: map[permit]*visit{}}
+	for id := range uint64(maxVisits + 10) {
+		s.begin(visitor{id: id, serial: 1}, time.Hour)
+	}
+	equal(t, "visits", len(s.known), maxVisits)
+}
