@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"flag"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -274,19 +275,27 @@ func TestReservationsStayOutOfLockStatistics(t *testing.T) {
 	}
 }
 
-// BenchmarkMillionReservations measures a table in which a million reservations wait.
-func BenchmarkMillionReservations(b *testing.B) {
-	const buyers = 1_000_000
-	s := newSaleTable(roomy)
+var crowdSize = flag.Int("crowd", 1_000_000, "waiters in BenchmarkCrowd")
+
+// BenchmarkCrowd measures a table in which a shuffled crowd waits.
+func BenchmarkCrowd(b *testing.B) {
+	buyers, limits := *crowdSize, roomy
+	limits.MaxReservations = buyers
+	s := newSaleTable(limits)
 	s.play("op sets door capacity=500 open-at=10s shuffle=on")
 	s.crowd(0, buyers)
 	s.advance(10 * time.Second)
 	b.Run("poll", func(b *testing.B) {
-		for i := 0; b.Loop(); i++ {
-			_, err := s.request(&locktable.ReservationRequest{Op: locktable.WaitReservation, Client: "-", ID: buyerID(i % buyers)})
+		for b.Loop() {
+			_, err := s.request(&locktable.ReservationRequest{Op: locktable.WaitReservation, Client: "-", ID: buyerID(rand.IntN(buyers))})
 			must(err == nil, "%v", err)
 		}
 		b.ReportMetric(float64(heap())/(1<<20), "heap-MiB")
+	})
+	b.Run("garbage collection", func(b *testing.B) {
+		for b.Loop() {
+			runtime.GC()
+		}
 	})
 	b.Run("leader change", func(b *testing.B) {
 		for b.Loop() {
