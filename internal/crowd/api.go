@@ -1,6 +1,7 @@
 package crowd
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -93,8 +94,10 @@ func send(client *http.Client, request *http.Request) (*http.Response, []byte, e
 		return nil, nil, err
 	}
 	defer response.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
-	return response, body, err
+	var body bytes.Buffer
+	body.Grow(int(min(max(response.ContentLength, 0), maxResponseBytes)) + bytes.MinRead)
+	_, err = body.ReadFrom(io.LimitReader(response.Body, maxResponseBytes))
+	return response, body.Bytes(), err
 }
 
 func readAPI(response *http.Response, body []byte) (Reply, error) {
