@@ -215,6 +215,6 @@ func (o *RoomOutcome) judge(ended error) {
 		o.Err, o.Verdict = fmt.Errorf("%w: no buyer was admitted", ErrVoid), "Invalid run: no buyer was admitted."
 	default:
 		o.Passed = true
-		o.Verdict = fmt.Sprintf("Passed: %s of %s buyers were admitted in %s, with no guarantee violated.", grouped(o.Admitted), grouped(o.Buyers), elapsed)
+		o.Verdict = fmt.Sprintf("Passed: %s of %s buyers were admitted in %s, with no guarantee violated.", grouped(o.Admitted), grouped(o.Joined), elapsed)
 	}
 }

@@ -131,7 +131,7 @@ func (o *RoomOutcome) page() page {
 		lost += k.Lost
 	}
 	p := page{Title: "Waiting room drill", Passed: o.Passed, Verdict: o.Verdict, Broken: o.Broken, Rows: o.rows(), Figures: []figure{
-		{"Admitted", grouped(o.Admitted), "of " + grouped(o.Buyers) + " buyers"},
+		{"Admitted", grouped(o.Admitted), "of " + grouped(o.Joined) + " buyers"},
 		{"Places lost", grouped(lost), "by buyers who came back"},
 	}}
 	if o.Overtakings != nil {
