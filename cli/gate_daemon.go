@@ -105,7 +105,8 @@ func (d *ownDaemon) find(ctx context.Context) (err error) {
 // failure describes why the daemon exited, with the last line of its log.
 func (d *ownDaemon) failure() error {
 	log := strings.TrimSpace(d.process.Log())
-	return fmt.Errorf("%w %s", d.process.EndedByItself(), log[strings.LastIndexByte(log, '\n')+1:])
+	lastLine := log[strings.LastIndexByte(log, '\n')+1:]
+	return errors.Join(d.process.EndedByItself(), errors.New(lastLine))
 }
 
 func (d *ownDaemon) stop() {

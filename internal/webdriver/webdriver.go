@@ -92,6 +92,9 @@ func Open(t *testing.T, url string) *Page {
 	return p
 }
 
+// For returns the same tab for a subtest, so that subtests can share a browser.
+func (p *Page) For(t *testing.T) *Page { return &Page{t: t, session: p.session} }
+
 // Ask sends a WebDriver command and decodes its value into answer, unless that is nil.
 func (p *Page) Ask(command string, args map[string]any, answer any) {
 	p.t.Helper()

@@ -1,0 +1,273 @@
+package cli
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/bench/fleet"
+	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+)
+
+const (
+	gateSecret     = "a-gate-secret-for-tests"
+	gateAdminToken = "an-admin-token-for-tests"
+)
+
+type gateProcess struct {
+	*daemon.Process
+	t *testing.T
+}
+
+func standInShop(t *testing.T) (*gatetest.Shop, string) {
+	shop := gatetest.NewShop()
+	server := httptest.NewServer(shop)
+	t.Cleanup(server.Close)
+	return shop, server.URL
+}
+
+func productPath(t *testing.T) string {
+	t.Helper()
+	bin, err := product()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return bin
+}
+
+// startGate runs the command as a process, and waits until it serves.
+func startGate(t *testing.T, args string, env ...string) gateProcess {
+	t.Helper()
+	p, err := daemon.Start(daemon.Options{Bin: os.Args[0], Args: strings.Fields("gate --listen 127.0.0.1:0 " + args), Env: append(env, asProgram+"=1")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(p.Kill)
+	g := gateProcess{p, t}
+	eventually(t, "the gate serves", time.Minute, func() bool { return g.printed("room") != "" || !p.Alive() })
+	if !p.Alive() {
+		t.Fatal(p.Log())
+	}
+	return g
+}
+
+func (g gateProcess) printed(name string) string {
+	if m := regexp.MustCompile(`(?m)^` + name + `  +(\S+)\n`).FindStringSubmatch(g.Log()); m != nil {
+		return m[1]
+	}
+	return ""
+}
+
+func (g gateProcess) browser(cookie string) *gatetest.Browser {
+	return &gatetest.Browser{T: g.t, URL: g.printed("room"), Cookie: cookie}
+}
+
+// join returns a buyer who has a place or a permit. A loaded machine may cause an outage first.
+func (g gateProcess) join() *gatetest.Browser {
+	b := g.browser("")
+	eventually(g.t, "the buyer has joined", time.Minute, func() bool { return b.Visit("/").Place().State != "outage" })
+	return b
+}
+
+func (g gateProcess) awaitNoServer() {
+	dashboard := strings.Trim(strings.TrimPrefix(g.printed("dashboard"), "http:"), "/")
+	eventually(g.t, "the gate's server is gone", time.Minute, func() bool {
+		conn, err := net.Dial("tcp", dashboard)
+		if err == nil {
+			conn.Close()
+		}
+		return err != nil
+	})
+}
+
+// serverPID finds the gate's only child, on Linux.
+func (g gateProcess) serverPID() int {
+	stats, _ := filepath.Glob("/proc/[0-9]*/stat")
+	for _, path := range stats {
+		text, _ := os.ReadFile(path)
+		if fields := strings.Fields(string(text)); len(fields) > 3 && fields[3] == strconv.Itoa(g.PID) {
+			pid, _ := strconv.Atoi(fields[0])
+			return pid
+		}
+	}
+	g.t.Fatal("the gate has no child")
+	return 0
+}
+
+func awaitPlace(t *testing.T, b *gatetest.Browser, state string) (p gatetest.Place) {
+	t.Helper()
+	eventually(t, "the buyer is "+state, time.Minute, func() bool {
+		p = b.Poll()
+		return p.State == state
+	})
+	return p
+}
+
+func wantPage(t *testing.T, r gatetest.Response, text string) {
+	t.Helper()
+	if r.Status != http.StatusOK || !strings.Contains(r.Body, text) {
+		t.Fatalf("got %d %v, want the page %q", r.Status, r.Header, text)
+	}
+}
+
+func TestGateWithItsOwnServer(t *testing.T) {
+	_, shop := standInShop(t)
+	g := startGate(t, "--rate 50/s --shop "+shop+" --ticketingd "+productPath(t))
+	for _, warning := range []string{"a restart loses the queue", "90000 visits at a time, but the capacity is 50000"} {
+		if !strings.Contains(g.Log(), warning) {
+			t.Errorf("no %q in %s", warning, g.Log())
+		}
+	}
+	inside := g.join()
+	wantPage(t, inside.Visit("/"), "Shop")
+	operator := console{"TICKETING_ADMIN_TOKEN": g.printed("admin token")}
+	operator.exits(t, exitGood, "paused", "semaphore pause door --admin "+strings.TrimSuffix(g.printed("dashboard"), "/"))
+	waiting := g.join()
+	awaitPlace(t, waiting, "paused")
+
+	if runtime.GOOS == "linux" {
+		syscall.Kill(g.serverPID(), syscall.SIGKILL)
+		wantPage(t, inside.Visit("/"), "Shop")
+		awaitPlace(t, waiting, "admitted") // by a new server, with a new semaphore
+	}
+
+	g.Signal(syscall.SIGTERM)
+	<-g.Exited()
+	if err := g.EndedByItself(); err != nil {
+		t.Errorf("%v: %s", err, g.Log())
+	}
+	g.awaitNoServer()
+}
+
+func TestKilledGateLosesNothing(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux ends a child with its parent")
+	}
+	_, shop := standInShop(t)
+	dir := filepath.Join(t.TempDir(), "new")
+	args := fmt.Sprintf("--shop %s --ticketingd %s --data-dir %s --visit 1h", shop, productPath(t), dir)
+	g := startGate(t, args+" --capacity 1", "TICKETING_ADMIN_TOKEN="+gateAdminToken)
+	inside, first, second := g.join(), g.join(), g.join()
+	before := awaitPlace(t, second, "waiting")
+
+	secret, _ := os.ReadFile(filepath.Join(dir, "gate-secret"))
+	commandLine, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", g.serverPID()))
+	for _, hidden := range []string{strings.TrimSpace(string(secret)), gateAdminToken} {
+		if strings.Contains(g.Log()+string(commandLine), hidden) {
+			t.Errorf("%q is in the log or on a command line: %s", hidden, g.Log())
+		}
+	}
+	if info, err := os.Stat(filepath.Join(dir, "gate-secret")); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("the secret's file: %v, %v", info, err)
+	}
+	g.Kill()
+	g.awaitNoServer()
+
+	g = startGate(t, args)
+	wantPage(t, g.browser(inside.Cookie).Visit("/"), "Shop")
+	awaitPlace(t, g.browser(first.Cookie), "waiting")
+	if after := awaitPlace(t, g.browser(second.Cookie), "waiting"); after.ID != before.ID || *after.Ahead != 1 {
+		t.Errorf("the place was %+v, and is %+v", before, after)
+	}
+	g.Stop()
+}
+
+func TestCheckoutSurvivesTheLeaderAndAGate(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a cluster")
+	}
+	cluster, err := fleet.New(fleet.Options{Bin: productPath(t), Nodes: 3, Dir: t.TempDir(), HTTP: true, Env: []string{"ADMIN_TOKEN=" + gateAdminToken}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Kill()
+	if err := cluster.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	var api, admin []string
+	for _, node := range cluster.Nodes {
+		api, admin = append(api, node.HTTP), append(admin, node.Admin)
+	}
+	shop, shopURL := standInShop(t)
+	args := fmt.Sprintf("--shop %s --ticketing %s --done %s", shopURL, strings.Join(api, ","), gatetest.Done)
+	env := []string{"TICKETING_GATE_SECRET=" + gateSecret, "TICKETING_CLIENT_TOKEN=" + cluster.Token, "TICKETING_ADMIN_TOKEN=" + gateAdminToken}
+	doomed := startGate(t, args+" --capacity 1 --admin "+strings.Join(admin, ","), env...)
+	buyer := doomed.join()
+	survivor := startGate(t, args+" --rate 100/s --admin "+strings.Join(admin, ","), env...) // must leave the capacity alone
+	var queue []*gatetest.Browser
+	var ids []string
+	for _, g := range []gateProcess{doomed, survivor, doomed} {
+		b := survivor.browser(g.join().Cookie)
+		queue, ids = append(queue, b), append(ids, awaitPlace(t, b, "waiting").ID)
+	}
+	wantPage(t, buyer.Navigate("POST", "/cart"), "Checkout")
+
+	var leader *fleet.Node
+	eventually(t, "there is a leader", time.Minute, func() bool {
+		leader = cluster.Leader()
+		return leader != nil
+	})
+	leader.Kill()
+	doomed.Kill()
+	buyer = survivor.browser(buyer.Cookie)
+	if r := buyer.Send("POST", "/order"); r.Status != http.StatusSeeOther || len(shop.Orders()) != 1 {
+		t.Fatalf("the order got %d, and the shop has %d", r.Status, len(shop.Orders()))
+	}
+	for i, b := range queue {
+		eventually(t, fmt.Sprint("waiter ", i, " has its place"), time.Minute, func() bool {
+			p := b.Poll()
+			return p.ID == ids[i] && p.Ahead != nil && *p.Ahead == i
+		})
+	}
+	for _, next := range queue {
+		wantPage(t, buyer.Visit("/thanks?order=1"), "Thank you")
+		awaitPlace(t, next, "admitted")
+		buyer = next
+	}
+}
+
+func TestGateStartsDuringAnOutage(t *testing.T) {
+	_, shop := standInShop(t)
+	at := freeNodePorts(t, 1)[0]
+	args := fmt.Sprintf("--shop %s --ticketing %s --admin %s --rate 5/s", shop, daemon.Loopback(at.HTTP()), daemon.Loopback(at.Admin))
+	g := startGate(t, args+" --open /static/", "TICKETING_GATE_SECRET="+gateSecret, "TICKETING_ADMIN_TOKEN="+gateAdminToken)
+	wantPage(t, g.browser("").Visit("/static/shop.css"), "body")
+	lockServer(t, at, "HTTP_BIND="+daemon.Loopback(at.HTTP()), "ADMIN_TOKEN="+gateAdminToken)
+	wantPage(t, g.join().Visit("/"), "Shop")
+
+	existing := fmt.Sprintf("gate --listen 127.0.0.1:0 --shop %s --ticketing %s ", shop, daemon.Loopback(at.HTTP()))
+	console{}.exits(t, exitUsage, "above the server's longest lease", existing+"--visit 31m")
+	console{}.exits(t, exitBad, `no semaphore "dor"`, existing+"--semaphore dor")
+	console{}.exits(t, exitBad, "TICKETING_ADMIN_TOKEN", existing+"--rate 1/s --admin "+daemon.Loopback(at.Admin))
+}
+
+func TestGateMistakes(t *testing.T) {
+	_, shop := standInShop(t)
+	free := daemon.Loopback(freeNodePorts(t, 1)[0].Client)
+	c, start := console{}, "gate --listen 127.0.0.1:0 --ticketingd "+productPath(t)+" --shop "+shop
+	c.exits(t, exitUsage, "give the shop's address", "gate")
+	c.exits(t, exitUsage, "only scheme, host and port", "gate --shop "+shop+"/club/gig")
+	c.exits(t, exitUsage, "the gate's own address", "gate --shop "+free+" --listen "+free)
+	c.exits(t, exitBad, "--listen: listen tcp4", "gate --shop "+free+" --listen "+strings.TrimPrefix(shop, "http://"))
+	c.exits(t, exitUsage, "longest lease", start+" --visit 3h")
+	c.exits(t, exitUsage, "must be N/s or N/m", start+" --rate fast")
+	c.exits(t, exitBad, "port in use", start+" --admin "+strings.TrimPrefix(shop, "http://"))
+	c.exits(t, exitUsage, "cannot find the server", start+" --ticketingd no-such-program")
+	console{"TICKETING_GATE_SECRET": "short"}.exits(t, exitUsage, "at least 16 bytes", start)
+
+	off := startGate(t, "--off --ticketingd no-such-program --shop "+free)
+	if r := off.browser("").Visit("/"); r.Status != http.StatusBadGateway || !strings.Contains(off.Log(), "check --shop") {
+		t.Errorf("a shop that is down gives %d and %s", r.Status, off.Log())
+	}
+}

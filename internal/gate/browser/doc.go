@@ -1,0 +1,2 @@
+// Package browser tests the gate's page in Chromium. With SCREENSHOTS=DIR, the tests save a picture of every state.
+package browser
