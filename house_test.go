@@ -61,16 +61,19 @@ var permitted = map[string][]string{
 		"admin", "audit", "codec", "eventloop", "internal/httpapi", "locktable", "peers", "raftglue", "ring", "settings", "store", "github.com/lni/goutils/syncutil",
 		"github.com/valyala/bytebufferpool", "golang.org/x/sys/unix",
 	},
-	"server/conformance": {"server", "settings", "codec"},
-	"client":             {"client", "codec", "internal/input"},
-	"client/clienttest":  {"client", "codec", "locktable", "admin/answer", "internal/httpapi", "internal/views"},
-	"internal/testdb":    {},
-	"internal/markdown":  {"github.com/yuin/goldmark"},
-	"docs":               {},
-	"scripts/ruleguard":  {"github.com/quasilyte/go-ruleguard/dsl"}, // a module of its own
-	"internal/webdriver": {"bench/daemon"},
-	"client/reservation": {"client/internal/lease", "bench/daemon"}, // bench in tests alone
-	"examples/recipes":   {"client/reservation", "bench/daemon"},
+	"server/conformance":     {"server", "settings", "codec"},
+	"client":                 {"client", "codec", "internal/input"},
+	"client/clienttest":      {"client", "codec", "locktable", "admin/answer", "internal/httpapi", "internal/views"},
+	"internal/gate":          {"internal/gate/gatetest", "client/reservation", "client/clienttest", "internal/connlimit", "github.com/prometheus/client_golang"}, // the doubles in tests alone
+	"internal/gate/gatetest": {},
+	"internal/gate/browser":  {"internal/gate", "client/reservation", "client/clienttest", "internal/webdriver"}, // of tests
+	"internal/testdb":        {},
+	"internal/markdown":      {"github.com/yuin/goldmark"},
+	"docs":                   {},
+	"scripts/ruleguard":      {"github.com/quasilyte/go-ruleguard/dsl"}, // a module of its own
+	"internal/webdriver":     {"bench/daemon"},
+	"client/reservation":     {"client/internal/lease", "bench/daemon"}, // bench in tests alone
+	"examples/recipes":       {"client/reservation", "bench/daemon"},
 	"internal/clientsuite": {
 		"client/reservation", "bench/daemon",
 	},
@@ -94,9 +97,9 @@ var permitted = map[string][]string{
 	"cli/operator":    {"internal/input", "admin/answer", "audit", "settings", "bench", "golang.org/x/sys/unix"}, // bench in tests alone
 	"cmd/ticketing":   {"cli"},
 	"internal/compat": {"bench"},
-	"docs/tables":     {},                                                                                                                                                         // of tests
-	"deploy":          {"bench", "settings"},                                                                                                                                      // of tests
-	"cli":             {"cli", "internal/input", "client", "peers", "bench", "settings", "raftglue", "github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/sys/unix"}, // raftglue in tests alone: see TestTheCommandLineLinksNoRaft
+	"docs/tables":     {},                                                                                                                                                                          // of tests
+	"deploy":          {"bench", "settings"},                                                                                                                                                       // of tests
+	"cli":             {"cli", "internal/gate", "internal/input", "client", "peers", "bench", "settings", "raftglue", "github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/sys/unix"}, // raftglue in tests alone: see TestTheCommandLineLinksNoRaft
 	".":               {},
 }
 
