@@ -17,6 +17,8 @@ type HTTP struct {
 	Count   int // of requests in all; 0: unlimited
 	// Batch is the number of operations in each request, if it is a batch. Status then applies to each of them.
 	Batch int
+	// Cookie, if not nil, returns the Cookie header of the n-th request.
+	Cookie func(n int) string
 
 	talk           *Talk
 	headers        string
@@ -59,8 +61,12 @@ func (h *HTTP) next(t *Talk, conn int) {
 		return
 	}
 	method, path, body := h.Request(h.sent)
+	headers := h.headers
+	if h.Cookie != nil {
+		headers += "Cookie: " + h.Cookie(h.sent) + "\r\n"
+	}
 	h.sent++
-	h.inFlight[conn] = appendRequest(h.inFlight[conn][:0], method, path, h.headers, body)
+	h.inFlight[conn] = appendRequest(h.inFlight[conn][:0], method, path, headers, body)
 	t.Say(conn, h.inFlight[conn])
 }
 

@@ -22,6 +22,7 @@ func main() {
 	wire3 := flag.Bool("wire3", false, "speak wire 3, single keys only, instead of v1")
 	relay := flag.Bool("relay", false, "hand one key round among those who want it, instead of granting everything")
 	constant := flag.Bool("http", false, "answer every HTTP request with constant JSON, on net/http")
+	upstream := flag.String("proxy", "", "forward every HTTP request to `IP:port`, with a bare httputil.ReverseProxy")
 	flag.Parse()
 	wire := codec.V1
 	if *wire3 {
@@ -32,6 +33,9 @@ func main() {
 	run := ceiling.Run
 	if *constant {
 		run = func(ctx context.Context, o ceiling.Options) error { return serveConstantJSON(ctx, o.Addr) }
+	}
+	if *upstream != "" {
+		run = func(ctx context.Context, o ceiling.Options) error { return serveProxy(ctx, o.Addr, *upstream) }
 	}
 	err := run(ctx, ceiling.Options{
 		Addr: *addr, Token: []byte(os.Getenv("CLIENT_TOKENS")),
