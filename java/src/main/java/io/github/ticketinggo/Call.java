@@ -1,0 +1,74 @@
+package io.github.ticketinggo;
+
+import java.time.Duration;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+
+/** A request and its retry policy. Every call is idempotent. An instance is sent once, by one thread. */
+final class Call {
+    static final Duration DEFAULT_RETRY_FOR = Duration.ofSeconds(15);
+    /** Bounds an attempt, beyond its long poll. A server waits 5 s for a leader. */
+    static final Duration ATTEMPT_TIMEOUT = Duration.ofSeconds(7);
+
+    final Operation operation;
+    /** The ID or the semaphore. */
+    final String name;
+
+    String serial = "";
+    Map<String, Object> body = Map.of();
+    /** The length of the long poll. Only the first attempt makes one. */
+    Duration longPoll = Duration.ZERO;
+    /** The timeout of the first attempt, beyond its long poll. */
+    Duration slack = ATTEMPT_TIMEOUT;
+    /** Overrides the client's setting. */
+    @Nullable Duration retryFor;
+    boolean retryBusy;
+    /** Overrides a longer Retry-After. */
+    Duration maxPause = Deadline.FOREVER;
+    /** No retry starts after this. */
+    Deadline deadline = Deadline.never();
+    /** How long an attempt may outlive the deadline or an interrupt. */
+    Duration grace = Duration.ZERO;
+
+    /** Set by the transport if an attempt may have taken effect without a response, or may still do so. */
+    boolean inDoubt;
+
+    Call(Operation operation, String name) {
+        this.operation = operation;
+        this.name = name;
+    }
+
+    Call serial(String serial) {
+        this.serial = serial;
+        return this;
+    }
+
+    Call body(Map<String, Object> body) {
+        this.body = body;
+        return this;
+    }
+
+    Call longPoll(Duration length) {
+        this.longPoll = length;
+        return this;
+    }
+
+    Call retryBusy() {
+        this.retryBusy = true;
+        return this;
+    }
+
+    Call until(Deadline deadline, Duration grace) {
+        this.deadline = deadline;
+        this.grace = grace;
+        return this;
+    }
+
+    /** Makes this a waiter's poll, which must be retried before the waiter can miss an offer or idle out. */
+    Call urgent(Duration slack, Duration maxPause) {
+        this.slack = slack;
+        this.maxPause = maxPause;
+        this.retryFor = DEFAULT_RETRY_FOR;
+        return retryBusy();
+    }
+}

@@ -1,0 +1,75 @@
+package io.github.ticketinggo;
+
+import java.time.Duration;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+
+/** The implementation of {@link Ticketing}, on any transport. */
+final class Client implements Ticketing {
+    private static final int MAX_LOOKUP_KEYS = 1000;
+
+    private final Transport transport;
+    private final LeaseClock clock;
+    private final Locks locks;
+
+    Client(Transport transport, LeaseClock clock) {
+        this.transport = transport;
+        this.clock = clock;
+        this.locks = new Locks(transport, clock);
+    }
+
+    @Override
+    public Hold lock(Request request, Duration waitFor) throws InterruptedException {
+        return locks.lock(request, waitFor);
+    }
+
+    @Override
+    public Reservation create(String id, Request request) {
+        Reservation reservation = new Reservation(transport, clock, id, request.fields());
+        reservation.updateOrFail(reservation.call(Operation.CREATE).body(request.body()));
+        return reservation;
+    }
+
+    @Override
+    public Optional<Reservation> get(String id) {
+        Reservation reservation = new Reservation(transport, clock, id, Fields.NONE);
+        try {
+            reservation.updateOrFail(reservation.call(Operation.READ));
+            return Optional.of(reservation);
+        } catch (NotFoundException e) {
+            return Optional.empty();
+        }
+    }
+
+    @Override
+    public Map<String, KeyState> lookup(Collection<String> keys) {
+        List<String> distinct = keys.stream().map(Names::checkKey).distinct().toList();
+        Map<String, KeyState> states = new LinkedHashMap<>();
+        for (int from = 0; from < distinct.size(); from += MAX_LOOKUP_KEYS) {
+            List<String> batch = distinct.subList(from, Math.min(from + MAX_LOOKUP_KEYS, distinct.size()));
+            Reply reply = transport.call(new Call(Operation.LOOKUP, "").body(Map.of("keys", batch)));
+            Fields found = reply.body().object("keys").orElse(Fields.NONE);
+            for (String key : batch) {
+                states.put(key, found.constant(key, KeyState.class));
+            }
+        }
+        return Collections.unmodifiableMap(states);
+    }
+
+    @Override
+    public SemaphoreStatus semaphore(String name) {
+        return SemaphoreStatus.of(transport.call(new Call(Operation.READ_SEMAPHORE, Names.checkKey(name))).body());
+    }
+
+    @Override
+    public void close() {
+        transport.acceptOnlyReleases();
+        locks.close();
+        transport.close();
+        clock.close();
+    }
+}

@@ -1,0 +1,234 @@
+package io.github.ticketinggo;
+
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/** A held lock: it renews the lease, notices its loss, and counts the holds that share it through re-entry. */
+final class Grant {
+    private static final System.Logger LOG = System.getLogger(Ticketing.class.getName());
+    /** Bounds how long a forced release goes unnoticed under a long lease. */
+    private static final Duration MAX_RENEW_INTERVAL = Duration.ofSeconds(10);
+    /** How long before its expiry a lease counts as lost. Short leases use a tenth of their length. */
+    private static final Duration MAX_MARGIN = Duration.ofSeconds(1);
+
+    private record Loss(String reason, @Nullable String ended, @Nullable Throwable cause) {}
+
+    private final Reservation reservation;
+    private final boolean strayPut;
+    private final LeaseClock clock;
+    private final Releases releases;
+    private final Consumer<Grant> onDetach;
+    private final Consumer<Grant> onFinish;
+    private final Duration margin;
+
+    // Guarded by this. No request is sent and no listener runs under that lock.
+    private final List<Consumer<LeaseLostException>> listeners = new ArrayList<>();
+    private int holds = 1;
+    private boolean finished;
+    private @Nullable Loss loss;
+    private LeaseClock.@Nullable Scheduled renewal;
+
+    Grant(Acquisition.Granted granted, LeaseClock clock, Releases releases, Consumer<Grant> onDetach, Consumer<Grant> onFinish) {
+        this.reservation = granted.reservation();
+        this.strayPut = granted.strayPut();
+        this.clock = clock;
+        this.releases = releases;
+        this.onDetach = onDetach;
+        this.onFinish = onFinish;
+        this.margin = Durations.min(reservation.remaining().dividedBy(10), MAX_MARGIN);
+    }
+
+    List<String> keys() {
+        return reservation.keys();
+    }
+
+    long token() {
+        return reservation.token();
+    }
+
+    synchronized Duration remaining() {
+        return loss == null ? reservation.remaining() : Duration.ZERO;
+    }
+
+    void startRenewing() {
+        scheduleRenewal(null);
+    }
+
+    void detach() {
+        onDetach.accept(this);
+    }
+
+    /** Adds a hold. Returns nothing if another thread has just closed the last one. */
+    Optional<Hold> enter() {
+        noticeExpiry();
+        synchronized (this) {
+            if (holds == 0) {
+                return Optional.empty();
+            }
+            throwIfLost();
+            holds++;
+            return Optional.of(new Hold(this));
+        }
+    }
+
+    /** Removes a hold, and releases the lock after the last one. */
+    void leave() {
+        noticeExpiry();
+        boolean last;
+        synchronized (this) {
+            holds--;
+            last = holds == 0;
+        }
+        if (last) {
+            detach();
+            release();
+        }
+        throwIfLost();
+    }
+
+    /** Gives the lock up under its holder, because the client is closing. */
+    void abort() {
+        lose(new Loss("the client was closed", null, null));
+        boolean first = finish();
+        if (first) {
+            releases.releaseInBackground(reservation, strayPut);
+            onFinish.accept(this);
+        }
+    }
+
+    void check() {
+        noticeExpiry();
+        throwIfLost();
+    }
+
+    void onLost(Consumer<LeaseLostException> listener) {
+        Loss known;
+        synchronized (this) {
+            known = loss;
+            if (known == null) {
+                listeners.add(listener);
+                return;
+            }
+        }
+        listener.accept(exception(known));
+    }
+
+    void renewNow(Map<String, Object> body) {
+        try {
+            reservation.updateOrFail(reservation.call(Operation.RENEW).body(body));
+        } catch (NotFoundException e) {
+            Loss found = gone(e.ended().orElse(null));
+            lose(found);
+            throw exception(found);
+        }
+    }
+
+    private void release() {
+        releases.expect(); // before finish, so that a closing client either aborts this grant or waits for it
+        try {
+            boolean first = finish();
+            if (first) {
+                onFinish.accept(this);
+                releases.release(reservation, strayPut, Deadline.FOREVER);
+                noticeLossAtRelease();
+            }
+        } finally {
+            releases.settle();
+        }
+    }
+
+    /** Stops renewing. Returns true to the one caller that must release the reservation. */
+    private synchronized boolean finish() {
+        if (renewal != null) {
+            renewal.cancel();
+        }
+        boolean first = !finished;
+        finished = true;
+        return first;
+    }
+
+    private synchronized void noticeLossAtRelease() {
+        String ended = reservation.ended().orElse("released");
+        // A release that was delayed past the lease finds it expired, although it covered all the work.
+        boolean ranItsCourse = ended.equals("expired") && reservation.leaseLeft().isZero();
+        if (loss == null && !ended.equals("released") && !ranItsCourse) {
+            loss = gone(ended);
+        }
+    }
+
+    /** After a pause of the process, the holder may run before the renewal does. */
+    private void noticeExpiry() {
+        if (reservation.leaseLeft().isZero()) {
+            lose(new Loss("it was not renewed in time", null, null));
+        }
+    }
+
+    private synchronized void scheduleRenewal(@Nullable TicketingException lastFailure) {
+        if (finished || loss != null) {
+            return;
+        }
+        Duration pause = Durations.min(reservation.remaining().dividedBy(3), MAX_RENEW_INTERVAL);
+        if (lastFailure != null) {
+            pause = Durations.min(pause, HttpTransport.backoff(lastFailure));
+        }
+        renewal = clock.schedule(pause, () -> renew(lastFailure));
+    }
+
+    private void renew(@Nullable TicketingException lastFailure) {
+        Duration remaining = reservation.remaining();
+        if (remaining.compareTo(margin) <= 0) {
+            lose(new Loss("it was not renewed in time", null, lastFailure));
+            return;
+        }
+        try {
+            Deadline half = Deadline.after(remaining.dividedBy(2)); // the other half is for another address
+            reservation.updateOrFail(reservation.call(Operation.RENEW).until(half, Duration.ZERO));
+            scheduleRenewal(null);
+        } catch (NotFoundException e) {
+            lose(gone(e.ended().orElse(null)));
+        } catch (TicketingException e) {
+            scheduleRenewal(e);
+        } catch (RuntimeException e) {
+            lose(new Loss("it can no longer be renewed", null, e));
+        }
+    }
+
+    private void lose(Loss found) {
+        List<Consumer<LeaseLostException>> toNotify;
+        synchronized (this) {
+            if (finished || loss != null) {
+                return;
+            }
+            loss = found;
+            toNotify = List.copyOf(listeners);
+        }
+        for (Consumer<LeaseLostException> listener : toNotify) {
+            try {
+                listener.accept(exception(found));
+            } catch (RuntimeException e) {
+                LOG.log(Level.WARNING, "an onLost action failed", e);
+            }
+        }
+    }
+
+    private synchronized void throwIfLost() {
+        if (loss != null) {
+            throw exception(loss);
+        }
+    }
+
+    private static Loss gone(@Nullable String ended) {
+        return new Loss(ended == null ? "the server no longer has it" : "the server reports it as " + ended, ended, null);
+    }
+
+    /** Each throw needs its own instance: try-with-resources cannot add an exception to itself as suppressed. */
+    private LeaseLostException exception(Loss found) {
+        return new LeaseLostException("lost the lease of " + Json.write(keys()) + ": " + found.reason(), found.ended(), found.cause());
+    }
+}

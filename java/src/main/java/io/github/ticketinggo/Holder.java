@@ -1,0 +1,16 @@
+package io.github.ticketinggo;
+
+import java.time.Duration;
+import java.util.List;
+
+/** A grant of one or more keys, which a fence can check. */
+public interface Holder {
+    /** Returns the granted keys. A permit is one key, {@code NAME#N}. */
+    List<String> keys();
+
+    /** Returns the fencing token, or 0 before the grant. It is unsigned, which matters only if {@code FIRST_TOKEN} is huge. */
+    long token();
+
+    /** Returns a lower bound of the remaining lease, barring a release by someone else. It is zero unless the keys are held. */
+    Duration remaining();
+}

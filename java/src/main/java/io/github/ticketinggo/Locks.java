@@ -1,0 +1,82 @@
+package io.github.ticketinggo;
+
+import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+
+/**
+ * The locks of one client. It knows only those that are held now, and never queues threads itself: a local queue in front of the
+ * server's would break FIFO order across processes.
+ */
+final class Locks {
+    private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(5);
+
+    private record Owned(Thread thread, String key) {}
+
+    private final Transport transport;
+    private final LeaseClock clock;
+    private final Releases releases;
+    private final Map<Owned, Grant> reentrant = new ConcurrentHashMap<>();
+    private final Set<Grant> open = ConcurrentHashMap.newKeySet();
+    private volatile boolean closed;
+
+    Locks(Transport transport, LeaseClock clock) {
+        this.transport = transport;
+        this.clock = clock;
+        this.releases = new Releases(transport);
+    }
+
+    Hold lock(Request request, Duration waitFor) throws InterruptedException {
+        Acquisition acquisition = new Acquisition(transport, clock, releases, request, waitFor);
+        if (Thread.interrupted()) {
+            throw new InterruptedException();
+        }
+        List<Owned> owned = request.keyList().stream().map(key -> new Owned(Thread.currentThread(), key)).toList();
+        Optional<Hold> again = reenter(owned);
+        if (again.isPresent()) {
+            return again.get();
+        }
+        releases.expect();
+        try {
+            return keep(acquisition.run(), owned);
+        } finally {
+            releases.settle();
+        }
+    }
+
+    void close() {
+        closed = true;
+        open.forEach(Grant::abort);
+        releases.close(Deadline.after(CLOSE_TIMEOUT));
+    }
+
+    private Optional<Hold> reenter(List<Owned> owned) {
+        List<Grant> grants = owned.stream().map(reentrant::get).filter(Objects::nonNull).toList();
+        if (grants.isEmpty()) {
+            return Optional.empty();
+        }
+        Grant grant = grants.get(0);
+        if (Collections.frequency(grants, grant) < owned.size()) {
+            throw new InvalidRequestException("this thread holds " + Json.write(grant.keys())
+                    + ", and would wait for itself for a set that partly overlaps it; lock all the keys in the outer call");
+        }
+        return grant.enter();
+    }
+
+    private Hold keep(Acquisition.Granted granted, List<Owned> owned) {
+        Grant grant = new Grant(granted, clock, releases, detached -> owned.forEach(key -> reentrant.remove(key, detached)), open::remove);
+        owned.forEach(key -> reentrant.put(key, grant));
+        open.add(grant);
+        if (closed) { // after the add, so that close cannot miss this grant
+            grant.abort();
+            throw Transport.closedError();
+        }
+        grant.startRenewing();
+        return new Hold(grant);
+    }
+}

@@ -1,0 +1,55 @@
+package io.github.ticketinggo;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.util.Collection;
+import java.util.List;
+import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
+
+/** Checks keys and IDs before they are sent. */
+final class Names {
+    static final int MAX_KEY_BYTES = 128;
+    private static final int MAX_KEYS = 16;
+    private static final Pattern ID = Pattern.compile("[!-.0-~]{1,128}");
+    private static final Pattern SEPARATOR = Pattern.compile("[ \r\n]");
+
+    private Names() {}
+
+    static String checkId(String id) {
+        if (!ID.matcher(id).matches() || id.equals(".") || id.equals("..")) {
+            throw new InvalidRequestException("an ID is 1 to 128 printable ASCII characters without space or /, and not . or ..");
+        }
+        return id;
+    }
+
+    static String checkKey(@Nullable String key) {
+        if (key == null || key.isEmpty()) {
+            throw new InvalidRequestException("a key or semaphore name must not be null or empty");
+        }
+        if (key.length() > MAX_KEY_BYTES || key.getBytes(UTF_8).length > MAX_KEY_BYTES) {
+            throw new InvalidRequestException("a key has at most " + MAX_KEY_BYTES + " bytes of UTF-8; LockKeys shortens any name");
+        }
+        if (SEPARATOR.matcher(key).find()) {
+            throw new InvalidRequestException(Json.write(key) + " contains a space or a line break; LockKeys escapes any name");
+        }
+        return checkUnicode(key);
+    }
+
+    /** Rejects unpaired surrogates, which UTF-8 would turn into a different name. */
+    static String checkUnicode(String name) {
+        if (!UTF_8.newEncoder().canEncode(name)) {
+            throw new InvalidRequestException(Json.write(name) + " is not valid Unicode");
+        }
+        return name;
+    }
+
+    /** Returns the distinct keys in their order. */
+    static List<String> checkKeySet(Collection<String> keys) {
+        List<String> distinct = keys.stream().map(Names::checkKey).distinct().toList();
+        if (distinct.isEmpty() || distinct.size() > MAX_KEYS) {
+            throw new InvalidRequestException("a key set has 1 to " + MAX_KEYS + " distinct keys, not " + distinct.size());
+        }
+        return distinct;
+    }
+}

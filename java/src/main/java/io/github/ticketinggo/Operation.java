@@ -1,0 +1,55 @@
+package io.github.ticketinggo;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.net.URLEncoder;
+
+/** The routes of the HTTP API and of the admin API. {@code {}} stands for the encoded ID or semaphore name. */
+enum Operation {
+    CREATE("PUT", "/v1/reservations/{}"),
+    READ("GET", "/v1/reservations/{}"),
+    WAIT("POST", "/v1/reservations/{}/wait"),
+    RENEW("POST", "/v1/reservations/{}/renew"),
+    CHANGE("PATCH", "/v1/reservations/{}"),
+    END("DELETE", "/v1/reservations/{}"),
+    LOOKUP("POST", "/v1/keys/lookup"),
+    READ_SEMAPHORE("GET", "/v1/semaphores/{}"),
+    // A path cannot carry the names . and .., but a query can.
+    SET_SEMAPHORE("PATCH", "/semaphores/-?name={}"),
+    PAUSE_SEMAPHORE("POST", "/semaphores/-/pause?name={}"),
+    CLOSE_SEMAPHORE("POST", "/semaphores/-/close?name={}"),
+    RESUME_SEMAPHORE("POST", "/semaphores/-/resume?name={}"),
+    DELETE_SEMAPHORE("DELETE", "/semaphores/-?name={}");
+
+    private final String method;
+    private final String route;
+
+    Operation(String method, String route) {
+        this.method = method;
+        this.route = route;
+    }
+
+    String method() {
+        return method;
+    }
+
+    String target(String name) {
+        return route.replace("{}", URLEncoder.encode(name, UTF_8)); // no name has a space, which this would turn into +
+    }
+
+    boolean isAdmin() {
+        return !route.startsWith("/v1/");
+    }
+
+    /** Reports whether a body is this operation's result. Proxies answer with JSON objects too. */
+    boolean isResult(Fields body) {
+        if (this == LOOKUP) {
+            return body.object("keys").isPresent();
+        }
+        boolean hasState = body.text("state").isPresent();
+        if (this == READ_SEMAPHORE || isAdmin()) {
+            return hasState;
+        }
+        return hasState && !body.text("serial").orElse("").isEmpty();
+    }
+}

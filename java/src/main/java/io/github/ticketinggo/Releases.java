@@ -1,0 +1,152 @@
+package io.github.ticketinggo;
+
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.concurrent.TimeUnit;
+
+/** Ends the reservations of locks, and retries in the background those that no server has confirmed. Their IDs are never reused. */
+final class Releases {
+    /** How long a caller waits for a release after its deadline or an interrupt. The program may be about to exit. */
+    static final Duration GRACE = Duration.ofMillis(400);
+
+    private static final System.Logger LOG = System.getLogger(Ticketing.class.getName());
+    /** How long a release is retried beyond the known lease. It covers a default lease that began unnoticed. */
+    private static final Duration EXTRA_RETRY_TIME = Duration.ofMinutes(2);
+    private static final Duration RETRY_PAUSE = Duration.ofSeconds(1);
+    /** Ends the doubling pauses between the DELETEs that follow a stray PUT. */
+    private static final Duration LAST_SWEEP_PAUSE = Duration.ofSeconds(32);
+    /** Bounds the retries and the sweeps, each of which may occupy a thread during an outage. */
+    private static final int MAX_BACKGROUND_JOBS = 1000;
+
+    private final Transport transport;
+    private final SystemClock background = new SystemClock("ticketing-release");
+
+    // Guarded by this.
+    private int unsettled;
+    private int retries;
+    private int sweeps;
+
+    Releases(Transport transport) {
+        this.transport = transport;
+    }
+
+    /** Makes {@link #close} wait until the matching call of {@link #settle}. */
+    synchronized void expect() {
+        unsettled++;
+    }
+
+    synchronized void settle() {
+        unsettled--;
+        notifyAll();
+    }
+
+    /** Waits for one call, or until shortly after the caller's patience or an interrupt. It keeps the interrupt flag. */
+    void release(Reservation reservation, boolean strayPut, Duration patience) {
+        boolean interrupted = Thread.interrupted();
+        Deadline deadline = Deadline.after(interrupted ? GRACE : patience.plus(GRACE));
+        boolean settled = delete(reservation, deadline);
+        if (!settled) {
+            LOG.log(Level.WARNING, "the release of reservation {0} is not confirmed; retrying in the background", reservation.id());
+            startRetrying(reservation, RETRY_PAUSE);
+        }
+        if (strayPut) {
+            startSweeping(reservation.id());
+        }
+        if (interrupted) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    void releaseInBackground(Reservation reservation, boolean strayPut) {
+        startRetrying(reservation, Duration.ZERO);
+        if (strayPut) {
+            startSweeping(reservation.id());
+        }
+    }
+
+    /** Waits for the unsettled releases, also on an interrupted thread, and stops the background work. */
+    synchronized void close(Deadline deadline) {
+        boolean interrupted = false;
+        while (unsettled > 0 && !deadline.passed()) {
+            try {
+                TimeUnit.NANOSECONDS.timedWait(this, deadline.left().toNanos());
+            } catch (InterruptedException e) {
+                interrupted = true;
+            }
+        }
+        background.close();
+        if (unsettled > 0) {
+            LOG.log(Level.WARNING, "closed with {0} unconfirmed releases; their leases will expire", unsettled);
+        }
+        if (interrupted) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    /** Returns whether the result is final: a success, a rejection by Ticketing itself, or a closed client. */
+    private boolean delete(Reservation reservation, Deadline deadline) {
+        reservation.markEnded(null);
+        try {
+            Reply reply = transport.call(reservation.call(Operation.END).retryBusy().until(deadline, Duration.ZERO));
+            reservation.markEnded(reply.ended());
+            return true;
+        } catch (IndeterminateException | BusyException | UnexpectedResponseException | UntrustedServerException e) {
+            return false;
+        } catch (TicketingException | IllegalStateException e) {
+            LOG.log(Level.WARNING, "cannot release reservation {0}; its lease will expire: {1}", reservation.id(), e.getMessage());
+            return true;
+        }
+    }
+
+    private synchronized void startRetrying(Reservation reservation, Duration pause) {
+        if (retries >= MAX_BACKGROUND_JOBS) {
+            LOG.log(Level.WARNING, "too many unconfirmed releases; the lease of reservation {0} will expire", reservation.id());
+            return;
+        }
+        retries++;
+        expect();
+        Duration lease = Durations.max(reservation.leaseLeft(), reservation.terms().duration("lease_seconds").orElse(Duration.ZERO));
+        Deadline deadline = Deadline.after(lease.plus(EXTRA_RETRY_TIME));
+        background.schedule(pause, () -> retry(reservation, deadline));
+    }
+
+    private void retry(Reservation reservation, Deadline deadline) {
+        boolean settled = delete(reservation, deadline);
+        if (settled || deadline.passed()) {
+            stopRetrying();
+        } else {
+            background.schedule(RETRY_PAUSE, () -> retry(reservation, deadline));
+        }
+    }
+
+    private synchronized void stopRetrying() {
+        retries--;
+        settle();
+    }
+
+    /** A sweep ends what a delayed PUT creates after the release. That reservation has a serial of its own. */
+    private synchronized void startSweeping(String id) {
+        if (sweeps < MAX_BACKGROUND_JOBS) {
+            sweeps++;
+            background.schedule(RETRY_PAUSE, () -> sweep(id, RETRY_PAUSE));
+        }
+    }
+
+    private void sweep(String id, Duration lastPause) {
+        try {
+            transport.call(new Call(Operation.END, id).retryBusy());
+        } catch (TicketingException | IllegalStateException expected) {
+            // The next round is the retry.
+        }
+        Duration pause = lastPause.multipliedBy(2);
+        if (pause.compareTo(LAST_SWEEP_PAUSE) <= 0) {
+            background.schedule(pause, () -> sweep(id, pause));
+        } else {
+            stopSweeping();
+        }
+    }
+
+    private synchronized void stopSweeping() {
+        sweeps--;
+    }
+}

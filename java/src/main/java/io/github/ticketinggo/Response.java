@@ -1,0 +1,135 @@
+package io.github.ticketinggo;
+
+import java.net.http.HttpHeaders;
+import java.time.Duration;
+import java.util.Map;
+import java.util.Optional;
+import java.util.StringJoiner;
+import org.jspecify.annotations.Nullable;
+
+/** An HTTP response, which may come from a proxy instead of Ticketing. */
+final class Response {
+    private static final int NO_CONTENT = 204;
+    private static final int NOT_FOUND = 404;
+    private static final int REQUEST_TIMEOUT = 408;
+    private static final int TOO_MANY_REQUESTS = 429;
+    private static final int SERVER_ERROR = 500;
+    private static final Map<Integer, String> ADMIN_CODES = Map.of(
+            400, "invalid",
+            401, "unauthorized",
+            403, "forbidden",
+            404, "unknown_semaphore",
+            409, "rejected",
+            413, "too_large",
+            421, "unknown_host");
+
+    private final int status;
+    private final HttpHeaders headers;
+    private final String text;
+    /** Absent if the text is not a JSON object. */
+    private final Optional<Fields> json;
+
+    Response(int status, HttpHeaders headers, String text) {
+        this.status = status;
+        this.headers = headers;
+        this.text = text;
+        this.json = text.isEmpty() ? Optional.empty() : Fields.parse(text);
+    }
+
+    @Nullable String ended() {
+        return headers.firstValue("Ticketing-Ended").orElse(null);
+    }
+
+    /** Reports whether the request may have taken effect although this response does not say so. */
+    boolean leavesDoubt(Operation operation) {
+        return isUnanswered() || (isSuccess() && !isResult(operation));
+    }
+
+    /** Returns the body of a success, and throws for anything else. */
+    Fields result(Operation operation) {
+        if (isResult(operation)) {
+            return body();
+        }
+        if (isUnanswered()) {
+            String problem = isSuccess() ? "a truncated response" : "HTTP " + status + " " + body().text("detail").orElse("");
+            throw new IndeterminateException("no answer from a leader, so the outcome is unknown: " + problem.strip(), null, retryAfter());
+        }
+        if (status == TOO_MANY_REQUESTS) {
+            throw new BusyException(body().text("detail").orElse("too many requests"), retryAfter());
+        }
+        throw operation.isAdmin() ? adminError() : problem();
+    }
+
+    private Fields body() {
+        return json.orElse(Fields.NONE);
+    }
+
+    private boolean isSuccess() {
+        return status / 100 == 2;
+    }
+
+    private boolean isResult(Operation operation) {
+        boolean deleted = status == NO_CONTENT && operation.method().equals("DELETE");
+        return deleted || (isSuccess() && operation.isResult(body()));
+    }
+
+    /** HTTP cannot detect a truncation if a proxy delimits the body by closing the connection. */
+    private boolean isUnanswered() {
+        boolean truncated = isSuccess() && status != NO_CONTENT && hasContentType("json") && json.isEmpty();
+        return truncated || status == REQUEST_TIMEOUT || status >= SERVER_ERROR;
+    }
+
+    private boolean hasContentType(String part) {
+        return headers.firstValue("Content-Type").orElse("").contains(part);
+    }
+
+    private @Nullable Duration retryAfter() {
+        String seconds = headers.firstValue("Retry-After").orElse("");
+        return seconds.matches("[0-9]{1,9}") ? Duration.ofSeconds(Long.parseLong(seconds)) : null;
+    }
+
+    private TicketingException problem() {
+        Optional<String> code = body().text("code");
+        if (code.isEmpty() || isSuccess()) {
+            return unexpected("HTTP_BIND");
+        }
+        String summary = body().text("detail").orElse(code.get());
+        StringJoiner detail = new StringJoiner("; ").add(summary);
+        for (Fields error : body().objects("errors")) {
+            String message = error.text("message").orElse("");
+            if (!summary.contains(message)) {
+                detail.add(error.text("location").orElse("") + ": " + message);
+            }
+        }
+        return rejection(code.get(), detail.toString());
+    }
+
+    /** An error of the admin API is one line of text. */
+    private TicketingException adminError() {
+        String code = ADMIN_CODES.get(status);
+        boolean wrongRoute = status == NOT_FOUND && !text.startsWith("semaphore ");
+        if (code == null || wrongRoute || !hasContentType("text/plain")) {
+            return unexpected("ADMIN_BIND");
+        }
+        return rejection(code, text.lines().findFirst().orElse(code));
+    }
+
+    private TicketingException unexpected(String listener) {
+        return new UnexpectedResponseException("unexpected response (HTTP " + status + "); check that the address leads to " + listener);
+    }
+
+    private TicketingException rejection(String code, String detail) {
+        return switch (code) {
+            case "not_found" -> new NotFoundException(detail, body().text("ended").orElse(null));
+            case "unknown_semaphore" -> new UnknownSemaphoreException(detail);
+            case "unavailable" -> new UnavailableException(detail, body().texts("keys"));
+            case "conflict", "rejected" -> new ConflictException(detail);
+            case "not_held" -> new NotHeldException(detail);
+            case "closed" -> new SemaphoreClosedException(detail, body().text("reason").orElse(""));
+            case "unauthorized", "forbidden", "unknown_host" -> new NotAllowedException(detail);
+            case "invalid", "too_large" -> new InvalidRequestException(detail);
+            case "unknown_route", "method_not_allowed" -> new UnsupportedCallException(detail);
+            default -> new TicketingException(code + ": " + detail);
+        };
+    }
+}

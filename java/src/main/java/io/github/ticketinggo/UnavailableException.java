@@ -1,0 +1,21 @@
+package io.github.ticketinggo;
+
+import java.util.List;
+
+/** The keys or the permit could not be granted, because others have them or are ahead in the queue. */
+public class UnavailableException extends TicketingException {
+    private static final long serialVersionUID = 1L;
+
+    private final String[] keys;
+
+    /** Creates an exception that names the keys. */
+    public UnavailableException(String message, List<String> keys) {
+        super(message);
+        this.keys = keys.toArray(String[]::new);
+    }
+
+    /** Returns the taken keys. After a timeout these are all the requested ones, and for a semaphore there are none. */
+    public final List<String> keys() {
+        return List.of(keys);
+    }
+}

@@ -1,0 +1,11 @@
+package io.github.ticketinggo;
+
+/** The server is too old for this call. */
+public final class UnsupportedCallException extends TicketingException {
+    private static final long serialVersionUID = 1L;
+
+    /** Creates an exception with a message. */
+    public UnsupportedCallException(String message) {
+        super(message);
+    }
+}

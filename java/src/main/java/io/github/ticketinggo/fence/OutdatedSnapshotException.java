@@ -1,0 +1,16 @@
+package io.github.ticketinggo.fence;
+
+import io.github.ticketinggo.TicketingException;
+
+/**
+ * What the transaction read before the fence hides a later commit: a snapshot of MySQL or MariaDB, or a cached entity that has been
+ * deleted. The token is still valid, so roll back and retry.
+ */
+public final class OutdatedSnapshotException extends TicketingException {
+    private static final long serialVersionUID = 1L;
+
+    /** Creates an exception with a message. */
+    public OutdatedSnapshotException(String message) {
+        super(message);
+    }
+}

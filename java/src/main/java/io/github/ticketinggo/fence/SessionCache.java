@@ -1,0 +1,37 @@
+package io.github.ticketinggo.fence;
+
+import java.util.ArrayList;
+import java.util.List;
+import javax.sql.DataSource;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+
+/** What a persistence framework keeps in memory during a Spring transaction. */
+interface SessionCache {
+    /** Fails if writes were decided before the fence and have not been sent. */
+    default void rejectPendingChanges() {}
+
+    /** Discards or reloads cached rows. */
+    void reload();
+
+    /** Sends buffered writes. */
+    default void flush() {}
+
+    /** Reports whether the transaction's connection is still ours after the commit. */
+    default boolean keepsConnection() {
+        return true;
+    }
+
+    /** Returns the caches that are bound to the current thread for a data source. */
+    static List<SessionCache> of(DataSource dataSource) {
+        List<SessionCache> caches = new ArrayList<>();
+        TransactionSynchronizationManager.getResourceMap().forEach((factory, resource) -> {
+            if (Frameworks.HAS_SPRING_JPA) {
+                JpaCache.of(factory, resource, dataSource).ifPresent(caches::add);
+            }
+            if (Frameworks.HAS_SPRING_MYBATIS) {
+                MyBatisCache.of(resource).ifPresent(caches::add);
+            }
+        });
+        return caches;
+    }
+}

@@ -1,0 +1,81 @@
+package io.github.ticketinggo.fence;
+
+import io.github.ticketinggo.CurrentHolds;
+import io.github.ticketinggo.Hold;
+import io.github.ticketinggo.Holder;
+import java.sql.SQLException;
+import java.util.List;
+import java.util.Objects;
+import javax.sql.DataSource;
+import org.springframework.dao.DataAccessException;
+import org.springframework.jdbc.UncategorizedSQLException;
+import org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy;
+import org.springframework.jdbc.support.SQLExceptionSubclassTranslator;
+
+/**
+ * The fence for Spring's transactions, with JDBC, Hibernate or MyBatis. Spring Boot provides one for the application's data source.
+ *
+ * <pre>
+ * &#64;Locked(keys = "#seatId", prefix = "seat-")
+ * &#64;Transactional
+ * public void sell(long seatId, String buyer) {
+ *     fence.guard();
+ *     ...
+ * }</pre>
+ *
+ * <p>The transaction then commits only if the fence has passed and still stands, even if the caller catches its exception. It is
+ * aborted once it has been idle for the lease that remained at the fence. Cached entities are reloaded.
+ */
+public final class SpringFence {
+    private final DataSource dataSource;
+
+    /** Creates a fence for transactions on a data source. It opens no connection and no transaction of its own. */
+    public SpringFence(DataSource dataSource) {
+        this.dataSource = unwrap(dataSource);
+    }
+
+    /**
+     * Fences the current transaction with all locks that the thread has through {@code @Locked} or the lock registry.
+     *
+     * @throws UnsafeFenceException if there is no such lock
+     * @see #guard(Holder)
+     */
+    public void guard() {
+        List<Hold> holds = CurrentHolds.all();
+        if (holds.isEmpty()) {
+            SpringTransaction.join(dataSource).guardOrDoom(() -> {
+                throw new UnsafeFenceException("this thread is in no @Locked method; call that through its bean, or use guard(holder)");
+            });
+        }
+        holds.forEach(this::guard);
+    }
+
+    /**
+     * Fences the current transaction. Call it first, and decide only on what you read after it. Repeating it with the same holder
+     * in one transaction costs nothing.
+     *
+     * @throws StaleTokenException if a later holder has passed, or if no lease is left
+     * @throws OutdatedSnapshotException if an earlier read hides the last fenced commit
+     * @throws UnsafeFenceException without a writable transaction on the data source, or if entities were changed before the call
+     * @throws DataAccessException if the database fails, for example with a serialization failure
+     */
+    public void guard(Holder holder) {
+        SpringTransaction transaction = SpringTransaction.join(dataSource);
+        transaction.guardOrDoom(() -> {
+            try {
+                transaction.guard(holder);
+            } catch (SQLException e) {
+                DataAccessException translated = new SQLExceptionSubclassTranslator().translate("fence", null, e);
+                throw translated != null ? translated : new UncategorizedSQLException("fence", null, e);
+            }
+        });
+    }
+
+    /** Transaction managers bind their connection to the target of such a proxy. */
+    static DataSource unwrap(DataSource dataSource) {
+        if (dataSource instanceof TransactionAwareDataSourceProxy proxy) {
+            return Objects.requireNonNull(proxy.getTargetDataSource(), "the proxy has no target");
+        }
+        return dataSource;
+    }
+}

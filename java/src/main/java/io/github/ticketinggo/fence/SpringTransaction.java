@@ -1,0 +1,164 @@
+package io.github.ticketinggo.fence;
+
+import io.github.ticketinggo.Holder;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.stream.Stream;
+import javax.sql.DataSource;
+import org.jspecify.annotations.Nullable;
+import org.springframework.core.Ordered;
+import org.springframework.jdbc.datasource.ConnectionHolder;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+
+/** The fence's part in one transaction of Spring, on one data source. Only that transaction's thread uses it. */
+final class SpringTransaction implements TransactionSynchronization {
+    /** The fenced transactions that the thread has suspended, for example with REQUIRES_NEW. Unset if there are none. */
+    private static final ThreadLocal<List<SpringTransaction>> SUSPENDED = new ThreadLocal<>();
+
+    private final DataSource dataSource;
+    private final Connection connection;
+    /** The token with which each key has passed. */
+    private final Map<String, Long> passed = new HashMap<>();
+    private @Nullable FencedTransaction fenced;
+    private @Nullable RuntimeException failure;
+    private boolean keepsConnection = true;
+    private boolean completing;
+
+    private SpringTransaction(DataSource dataSource, Connection connection) {
+        this.dataSource = dataSource;
+        this.connection = connection;
+    }
+
+    /** Returns the instance of the current transaction, and registers it on first use. */
+    static SpringTransaction join(DataSource dataSource) {
+        if (!TransactionSynchronizationManager.isActualTransactionActive() || !TransactionSynchronizationManager.isSynchronizationActive()) {
+            throw new UnsafeFenceException("there is no transaction; call guard in a @Transactional method or a TransactionTemplate");
+        }
+        for (TransactionSynchronization other : TransactionSynchronizationManager.getSynchronizations()) {
+            if (other instanceof SpringTransaction known && known.dataSource.equals(dataSource)) {
+                return known;
+            }
+        }
+        if (!(TransactionSynchronizationManager.getResource(dataSource) instanceof ConnectionHolder holder)) {
+            throw wrongDataSource();
+        }
+        SpringTransaction joined = new SpringTransaction(dataSource, holder.getConnection());
+        TransactionSynchronizationManager.registerSynchronization(joined);
+        return joined;
+    }
+
+    /** Runs a step of the fence. If it fails, the transaction can no longer commit, whoever catches the exception. */
+    void guardOrDoom(Runnable step) {
+        if (failure != null) {
+            throw failure;
+        }
+        try {
+            step.run();
+        } catch (RuntimeException e) {
+            failure = e;
+            throw e;
+        }
+    }
+
+    void guard(Holder holder) throws SQLException {
+        rejectUnsafeTransaction();
+        long token = holder.token();
+        List<String> keys = holder.keys();
+        boolean repeated = !keys.isEmpty() && keys.stream().allMatch(key -> Objects.equals(passed.get(key), token));
+        if (repeated && !(holder instanceof Claim.Once)) {
+            return;
+        }
+        rejectWaitForSuspended(keys);
+        List<SessionCache> caches = SessionCache.of(dataSource);
+        caches.forEach(SessionCache::rejectPendingChanges);
+        keepsConnection = caches.stream().allMatch(SessionCache::keepsConnection);
+        if (fenced == null) {
+            fenced = new FencedTransaction(Fence.of(connection), connection);
+        }
+        fenced.guard(holder);
+        keys.forEach(key -> passed.put(key, token));
+        caches.forEach(SessionCache::reload);
+    }
+
+    /** Runs after the other callbacks, which may still write. */
+    @Override
+    public int getOrder() {
+        return Ordered.LOWEST_PRECEDENCE;
+    }
+
+    @Override
+    public void beforeCommit(boolean readOnly) {
+        if (failure != null) {
+            throw failure;
+        }
+        SessionCache.of(dataSource).forEach(SessionCache::flush);
+        if (fenced != null) {
+            fenced.verify();
+        }
+    }
+
+    @Override
+    public void beforeCompletion() {
+        completing = true;
+        if (fenced != null && !keepsConnection) {
+            fenced.close();
+        }
+    }
+
+    @Override
+    public void afterCompletion(int status) {
+        if (fenced != null) {
+            fenced.close();
+        }
+    }
+
+    @Override
+    public void suspend() {
+        SUSPENDED.set(Stream.concat(suspended().stream(), Stream.of(this)).toList());
+    }
+
+    @Override
+    public void resume() {
+        List<SpringTransaction> others = suspended().stream().filter(other -> !other.equals(this)).toList();
+        if (others.isEmpty()) {
+            SUSPENDED.remove();
+        } else {
+            SUSPENDED.set(others);
+        }
+    }
+
+    private static List<SpringTransaction> suspended() {
+        return Objects.requireNonNullElse(SUSPENDED.get(), List.of());
+    }
+
+    private void rejectUnsafeTransaction() throws SQLException {
+        if (completing) {
+            throw new UnsafeFenceException("the transaction has ended; call guard in a new one, with REQUIRES_NEW");
+        }
+        if (TransactionSynchronizationManager.isCurrentTransactionReadOnly()) {
+            throw new UnsafeFenceException("the transaction is read-only; call guard in one without readOnly");
+        }
+        if (connection.getAutoCommit()) { // a JdbcTemplate has bound it during the transaction of another data source
+            throw wrongDataSource();
+        }
+    }
+
+    private void rejectWaitForSuspended(List<String> keys) {
+        for (SpringTransaction outer : suspended()) {
+            if (outer.dataSource.equals(dataSource) && !Collections.disjoint(outer.passed.keySet(), keys)) {
+                throw new UnsafeFenceException("a suspended transaction of this thread has fenced these keys, and this one would wait "
+                        + "for it forever; use Propagation.REQUIRED, or call guard in only one of them");
+            }
+        }
+    }
+
+    private static UnsafeFenceException wrongDataSource() {
+        return new UnsafeFenceException("the transaction is not on this fence's data source; use new SpringFence(itsDataSource)");
+    }
+}

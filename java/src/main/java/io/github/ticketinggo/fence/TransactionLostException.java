@@ -1,0 +1,19 @@
+package io.github.ticketinggo.fence;
+
+import io.github.ticketinggo.TicketingException;
+import java.sql.SQLException;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The fenced transaction ended or failed before its commit: through a commit or rollback, DDL with an implicit commit, an ignored
+ * error or a lost connection. What is uncommitted is rolled back, but the fence cannot undo a commit.
+ */
+public final class TransactionLostException extends TicketingException {
+    private static final long serialVersionUID = 1L;
+
+    /** Creates an exception with the database's error, if there is one. */
+    public TransactionLostException(@Nullable SQLException cause) {
+        super("the fenced transaction ended or failed before its commit; do not commit or roll back inside it, "
+                + "and fence it before any savepoint or NESTED transaction", cause);
+    }
+}

@@ -1,0 +1,42 @@
+package io.github.ticketinggo.spring;
+
+import io.github.ticketinggo.LeaseLostException;
+import io.github.ticketinggo.LockKeys;
+import io.github.ticketinggo.UnavailableException;
+import io.github.ticketinggo.fence.SpringFence;
+import java.lang.annotation.Documented;
+import java.lang.annotation.ElementType;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
+import java.lang.annotation.Target;
+
+/**
+ * Runs a bean's method under a lock, which is renewed until the method ends.
+ *
+ * <p>The lock is taken before the method's transaction begins, and released after it has ended. If the caller already has a
+ * transaction, the lock is kept until that one ends. Call {@link SpringFence#guard()} first in the transaction.
+ *
+ * <p>The call fails with {@link UnavailableException} if there is no grant in time, and with {@link LeaseLostException} after the
+ * method if the lease was lost. As with {@code @Transactional}, a call from within the same object bypasses the annotation. The
+ * application does not start if the method is private, static or final, or returns a future or a publisher.
+ */
+@Documented
+@Retention(RetentionPolicy.RUNTIME)
+@Target(ElementType.METHOD)
+public @interface Locked {
+    /**
+     * A SpEL expression over the parameters, such as {@code #order.seatIds} or {@code 'event-' + #p0}. Its value is a name, or a
+     * collection or array of up to 16 distinct names, which are locked all or none. A name is a string, a number, a UUID, an enum
+     * constant or a date. Null and empty values are errors. {@link LockKeys} turns each name into a key.
+     */
+    String keys();
+
+    /** Plain text that precedes each name, such as {@code seat-}. */
+    String prefix() default "";
+
+    /** How long to queue, such as {@code 500ms}, or {@code 0s} to fail at once. It may be a {@code ${property}}. */
+    String waitFor() default "10s";
+
+    /** How long the keys stay blocked if this process dies. The default is the server's, 30 s. It may be a {@code ${property}}. */
+    String lease() default "";
+}

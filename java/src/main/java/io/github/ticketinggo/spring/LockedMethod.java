@@ -1,0 +1,126 @@
+package io.github.ticketinggo.spring;
+
+import io.github.ticketinggo.InvalidRequestException;
+import io.github.ticketinggo.LockKeys;
+import io.github.ticketinggo.Request;
+import java.lang.reflect.Method;
+import java.lang.reflect.Modifier;
+import java.time.Duration;
+import java.time.temporal.TemporalAccessor;
+import java.util.Arrays;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.List;
+import java.util.UUID;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.Flow;
+import java.util.concurrent.Future;
+import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.springframework.boot.convert.DurationStyle;
+import org.springframework.context.expression.MethodBasedEvaluationContext;
+import org.springframework.core.DefaultParameterNameDiscoverer;
+import org.springframework.core.KotlinDetector;
+import org.springframework.core.ParameterNameDiscoverer;
+import org.springframework.core.ReactiveAdapterRegistry;
+import org.springframework.expression.Expression;
+import org.springframework.expression.spel.standard.SpelExpressionParser;
+import org.springframework.expression.spel.support.StandardEvaluationContext;
+import org.springframework.util.ObjectUtils;
+
+/** A method with {@link Locked}, checked and parsed once. */
+final class LockedMethod {
+    private static final ParameterNameDiscoverer PARAMETER_NAMES = new DefaultParameterNameDiscoverer();
+    /** Types whose text is the same in every process. */
+    private static final List<Class<?>> NAME_TYPES =
+            List.of(CharSequence.class, Number.class, Character.class, UUID.class, TemporalAccessor.class);
+
+    private final Method method;
+    private final String prefix;
+    private final Expression keys;
+    private final Duration waitFor;
+    private final @Nullable Duration lease;
+
+    LockedMethod(Method method, Locked locked, UnaryOperator<String> placeholders) {
+        this.method = method;
+        this.prefix = locked.prefix();
+        try {
+            rejectUnsupported(method);
+            this.keys = new SpelExpressionParser().parseExpression(locked.keys());
+            this.waitFor = duration(placeholders.apply(locked.waitFor()));
+            this.lease = locked.lease().isEmpty() ? null : duration(placeholders.apply(locked.lease()));
+        } catch (RuntimeException e) {
+            throw new IllegalStateException("cannot apply @Locked to " + method + ": " + e.getMessage(), e);
+        }
+    }
+
+    Duration waitFor() {
+        return waitFor;
+    }
+
+    Request request(Object target, @Nullable Object[] arguments, LockKeys lockKeys) {
+        StandardEvaluationContext context = new MethodBasedEvaluationContext(target, method, arguments, PARAMETER_NAMES) {
+            /** SpEL reads an unknown variable as null, so 'seat-' + #typo would put all calls under the key seat-null. */
+            @Override
+            public Object lookupVariable(String name) {
+                Object value = super.lookupVariable(name);
+                if (value == null) {
+                    throw invalid("#" + name + " is null or is no parameter; parameter names need javac -parameters");
+                }
+                return value;
+            }
+        };
+        Collection<?> values = elements(keys.getValue(context));
+        if (values.isEmpty()) {
+            throw invalid("there are no keys");
+        }
+        Request request = Request.keys(values.stream().map(value -> lockKeys.of(prefix + name(value))).toList());
+        return lease == null ? request : request.lease(lease);
+    }
+
+    private static void rejectUnsupported(Method method) {
+        if ((method.getModifiers() & (Modifier.PRIVATE | Modifier.STATIC | Modifier.FINAL)) != 0) {
+            throw new IllegalArgumentException("a proxy cannot intercept a private, static or final method");
+        }
+        Class<?> result = method.getReturnType();
+        boolean returnsEarly = Stream.of(Future.class, CompletionStage.class, Flow.Publisher.class).anyMatch(type -> type.isAssignableFrom(result))
+                || ReactiveAdapterRegistry.getSharedInstance().getAdapter(result) != null
+                || KotlinDetector.isSuspendingFunction(method);
+        if (returnsEarly) {
+            throw new IllegalArgumentException("its work could outlast the lock; use Ticketing.lock and Hold.detach instead");
+        }
+    }
+
+    /** A number without a unit is rejected, because Spring would read it as milliseconds. */
+    private static Duration duration(String text) {
+        if (text.matches("[0-9]*[1-9][0-9]*") || text.startsWith("-")) {
+            throw new IllegalArgumentException(text + " must be a time with a unit, such as 3s, and not negative");
+        }
+        return DurationStyle.detectAndParse(text);
+    }
+
+    private static Collection<?> elements(@Nullable Object value) {
+        if (value instanceof Collection<?> collection) {
+            return collection;
+        }
+        return ObjectUtils.isArray(value) ? Arrays.asList(ObjectUtils.toObjectArray(value)) : Collections.singletonList(value);
+    }
+
+    private String name(@Nullable Object value) {
+        if (value instanceof Enum<?> constant) {
+            return constant.name();
+        }
+        if (value == null || value.toString().isEmpty()) {
+            throw invalid("a name is null or empty");
+        }
+        if (NAME_TYPES.stream().noneMatch(type -> type.isInstance(value))) {
+            throw invalid("a " + value.getClass().getName() + " is no name; select its ID, as in #seat.id or #seats.![id]");
+        }
+        return value.toString();
+    }
+
+    private InvalidRequestException invalid(String problem) {
+        return new InvalidRequestException("@Locked(keys = \"" + keys.getExpressionString() + "\") on " + method.getName() + ": " + problem);
+    }
+}

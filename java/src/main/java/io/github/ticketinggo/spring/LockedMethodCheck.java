@@ -1,0 +1,38 @@
+package io.github.ticketinggo.spring;
+
+import java.lang.reflect.Method;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.UnaryOperator;
+import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.core.annotation.AnnotatedElementUtils;
+import org.springframework.core.annotation.AnnotationUtils;
+import org.springframework.util.ClassUtils;
+import org.springframework.util.ReflectionUtils;
+
+/** Fails the start of an application that has a {@link Locked} method which would not be protected. */
+final class LockedMethodCheck implements BeanPostProcessor {
+    private final UnaryOperator<String> placeholders;
+    private final Set<Class<?>> checked = ConcurrentHashMap.newKeySet();
+
+    LockedMethodCheck(UnaryOperator<String> placeholders) {
+        this.placeholders = placeholders;
+    }
+
+    @Override
+    public Object postProcessBeforeInitialization(Object bean, String beanName) {
+        Class<?> type = ClassUtils.getUserClass(bean);
+        if (!checked.contains(type) && AnnotationUtils.isCandidateClass(type, Locked.class)) {
+            ReflectionUtils.doWithMethods(type, this::check, ReflectionUtils.USER_DECLARED_METHODS);
+            checked.add(type);
+        }
+        return bean;
+    }
+
+    private void check(Method method) {
+        Locked locked = AnnotatedElementUtils.findMergedAnnotation(method, Locked.class);
+        if (locked != null) {
+            LockedMethod unused = new LockedMethod(method, locked, placeholders);
+        }
+    }
+}

@@ -1,0 +1,104 @@
+package io.github.ticketinggo.spring;
+
+import io.github.ticketinggo.LockKeys;
+import io.github.ticketinggo.Ticketing;
+import io.github.ticketinggo.TicketingBuilder;
+import io.github.ticketinggo.fence.SpringFence;
+import javax.sql.DataSource;
+import org.springframework.aop.Advisor;
+import org.springframework.aop.config.AopConfigUtils;
+import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.config.BeanDefinition;
+import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.beans.factory.support.BeanDefinitionRegistry;
+import org.springframework.boot.autoconfigure.AutoConfiguration;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnSingleCandidate;
+import org.springframework.boot.context.properties.EnableConfigurationProperties;
+import org.springframework.boot.ssl.SslBundles;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Configuration;
+import org.springframework.context.annotation.Import;
+import org.springframework.context.annotation.ImportBeanDefinitionRegistrar;
+import org.springframework.context.annotation.Role;
+import org.springframework.core.env.Environment;
+import org.springframework.core.type.AnnotationMetadata;
+import org.springframework.integration.support.locks.LockRegistry;
+import org.springframework.integration.support.locks.RenewableLockRegistry;
+import org.springframework.jdbc.datasource.ConnectionHolder;
+
+/**
+ * Provides {@link Ticketing}, {@link LockKeys} and {@link Locked}, a {@link SpringFence} if there is one data source, and a
+ * {@link TicketingLockRegistry} with Spring Integration. Each bean gives way to one of the application's. No setting turns this
+ * off, because {@code @Locked} methods would then run without a lock.
+ */
+@AutoConfiguration(afterName = {
+    "org.springframework.boot.autoconfigure.jdbc.DataSourceAutoConfiguration",
+    "org.springframework.boot.jdbc.autoconfigure.DataSourceAutoConfiguration"
+})
+@EnableConfigurationProperties(TicketingProperties.class)
+@Import(TicketingAutoConfiguration.Proxying.class)
+public final class TicketingAutoConfiguration {
+    @Bean
+    @ConditionalOnMissingBean
+    Ticketing ticketing(TicketingProperties properties, ObjectProvider<SslBundles> bundles) {
+        TicketingBuilder builder = Ticketing.at(String.join(",", properties.addresses())).token(properties.token());
+        if (properties.sslBundle() != null) {
+            builder.tls(bundles.getObject().getBundle(properties.sslBundle()).createSslContext());
+        } else if (properties.tls()) {
+            builder.tls();
+        }
+        if (properties.retryFor() != null) {
+            builder.retryFor(properties.retryFor());
+        }
+        return builder.build();
+    }
+
+    @Bean
+    @ConditionalOnMissingBean
+    LockKeys ticketingLockKeys(TicketingProperties properties) {
+        return new LockKeys(properties.keyPrefix());
+    }
+
+    @Bean
+    @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+    static Advisor ticketingLockedAdvisor(ObjectProvider<Ticketing> ticketing, ObjectProvider<LockKeys> lockKeys, Environment environment) {
+        return new LockedAdvisor(ticketing::getObject, lockKeys::getObject, environment::resolveRequiredPlaceholders);
+    }
+
+    @Bean
+    @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+    static BeanPostProcessor ticketingLockedMethodCheck(Environment environment) {
+        return new LockedMethodCheck(environment::resolveRequiredPlaceholders);
+    }
+
+    /** Has advisors applied even with {@code spring.aop.auto=false}. */
+    static final class Proxying implements ImportBeanDefinitionRegistrar {
+        @Override
+        public void registerBeanDefinitions(AnnotationMetadata metadata, BeanDefinitionRegistry registry) {
+            AopConfigUtils.registerAutoProxyCreatorIfNecessary(registry);
+        }
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnClass(ConnectionHolder.class)
+    @ConditionalOnSingleCandidate(DataSource.class)
+    static final class Fencing {
+        @Bean
+        @ConditionalOnMissingBean
+        SpringFence ticketingFence(DataSource dataSource) {
+            return new SpringFence(dataSource);
+        }
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnClass(RenewableLockRegistry.class)
+    static final class Integration {
+        @Bean
+        @ConditionalOnMissingBean(LockRegistry.class)
+        TicketingLockRegistry ticketingLockRegistry(Ticketing ticketing, LockKeys lockKeys) {
+            return new TicketingLockRegistry(ticketing, lockKeys);
+        }
+    }
+}

@@ -1,0 +1,34 @@
+package io.github.ticketinggo.spring;
+
+import java.time.Duration;
+import java.time.temporal.ChronoUnit;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+import org.springframework.boot.context.properties.ConfigurationProperties;
+import org.springframework.boot.context.properties.bind.DefaultValue;
+import org.springframework.boot.convert.DurationUnit;
+
+/**
+ * The settings under {@code ticketing}.
+ *
+ * @param addresses the {@code HTTP_BIND} addresses, each {@code HOST:PORT} or a URL
+ * @param token the client token
+ * @param tls whether https is the default scheme
+ * @param sslBundle the SSL bundle with the certificates to trust, which implies {@code tls}
+ * @param keyPrefix precedes the keys of {@code @Locked} and the lock registry
+ * @param retryFor how long a call keeps retrying while no leader responds
+ */
+@ConfigurationProperties("ticketing")
+public record TicketingProperties(
+        @DefaultValue("localhost:5290") List<String> addresses,
+        @Nullable String token,
+        boolean tls,
+        @Nullable String sslBundle,
+        @DefaultValue("") String keyPrefix,
+        @DurationUnit(ChronoUnit.SECONDS) @Nullable Duration retryFor) {
+    /** Omits the token. */
+    @Override
+    public String toString() {
+        return "TicketingProperties for " + addresses.size() + " addresses";
+    }
+}

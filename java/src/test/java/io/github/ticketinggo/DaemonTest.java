@@ -1,0 +1,102 @@
+package io.github.ticketinggo;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Future;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+@Tag("servers")
+class DaemonTest extends Contract {
+    private static Daemon daemon;
+
+    @BeforeAll
+    static void start() {
+        daemon = new Daemon(Map.of());
+    }
+
+    @AfterAll
+    static void stop() {
+        daemon.close();
+    }
+
+    @BeforeEach
+    void open() {
+        ticketing = daemon.client().build();
+        admin = daemon.admin();
+    }
+
+    @Override
+    void takeAway(String key, long token) throws Exception {
+        daemon.forceRelease(key, token);
+    }
+
+    @Override
+    void letExpire(String key) {
+        Waits.until(() -> state(key) == KeyState.FREE);
+    }
+
+    @Test
+    void aClosedClientLeavesOnlyItsReservations() throws Exception {
+        Duration lease = Duration.ofMinutes(15);
+        Ticketing other = daemon.client().build();
+        other.lock(Request.keys(a).lease(lease), Waits.PATIENCE);
+        other.create(b, Request.keys(b).lease(lease));
+        Future<Hold> waiter = Waits.inThread(() -> other.lock(Request.keys(b, c).idle(lease), lease));
+        Waits.until(() -> state(c) == KeyState.QUEUED);
+        other.close();
+        assertThatThrownBy(() -> Waits.result(waiter)).isInstanceOf(IllegalStateException.class);
+        Waits.until(() -> ticketing.lookup(List.of(a, b, c)).equals(Map.of(a, KeyState.FREE, b, KeyState.HELD, c, KeyState.FREE)));
+    }
+
+    @Test
+    void aWrongTokenIsRejectedAndNotShown() {
+        try (Ticketing stranger = daemon.client().token("wrong-secret").build()) {
+            assertThatThrownBy(() -> stranger.lock(a, Waits.PATIENCE))
+                    .isInstanceOf(NotAllowedException.class)
+                    .hasMessageNotContaining("wrong-secret");
+        }
+    }
+
+    @Test
+    void anOpeningTimeReachesTheWaiter() {
+        Instant opening = Instant.now().plus(1, ChronoUnit.HOURS).truncatedTo(ChronoUnit.SECONDS);
+        admin.setSemaphore(a, new Controls().capacity(1).rate("50/s").openAt(opening).shuffle(true));
+        Reservation waiter = ticketing.create(a, Request.semaphore(a));
+        assertThat(waiter.blocked()).contains("not_open");
+        assertThat(waiter.openAt()).contains(opening);
+        admin.setSemaphore(a, new Controls().rate("unlimited").openNow());
+        Waits.until(() -> waiter.poll() == Reservation.State.HELD);
+    }
+
+    @Test
+    void tlsVerifiesTheCertificateAndTheHostName(@TempDir Path directory) throws Exception {
+        Path certificate = directory.resolve("cert.pem");
+        Path key = directory.resolve("key.pem");
+        Process openssl = new ProcessBuilder("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                "-subj", "/CN=test", "-addext", "subjectAltName=IP:127.0.0.1", "-out", certificate.toString(), "-keyout", key.toString())
+                .start();
+        assertThat(openssl.waitFor()).isZero();
+        try (Daemon secure = new Daemon(Map.of("TLS_CERT", certificate.toString(), "TLS_KEY", key.toString()));
+                Ticketing trusting = secure.client().tls(certificate).build();
+                Ticketing systemRoots = secure.client().tls().build();
+                Ticketing wrongName = Ticketing.at(secure.address.replace("127.0.0.1", "localhost")).tls(certificate).build();
+                Ticketing plainServer = daemon.client().tls(certificate).build()) {
+            trusting.lock(a, Waits.PATIENCE).close();
+            for (Ticketing client : List.of(systemRoots, wrongName, plainServer)) {
+                assertThatThrownBy(() -> client.lock(a, Waits.PATIENCE)).isInstanceOf(UntrustedServerException.class);
+            }
+        }
+    }
+}

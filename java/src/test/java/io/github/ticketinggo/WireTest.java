@@ -1,0 +1,167 @@
+package io.github.ticketinggo;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.sun.net.httpserver.HttpExchange;
+import com.sun.net.httpserver.HttpServer;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.URI;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Checks the client's requests against a scripted server. internal/clientsuite injects faults in front of the real one. */
+class WireTest {
+    private record Seen(String method, URI uri, boolean asksToUpgrade, Fields body) {}
+
+    private interface Script {
+        void answer(Seen request, HttpExchange exchange) throws Exception;
+    }
+
+    private final List<Seen> seen = new CopyOnWriteArrayList<>();
+    private final ExecutorService threads = Executors.newCachedThreadPool();
+    private volatile Script script = (request, exchange) -> held(exchange, 900);
+    private HttpServer server;
+    private Ticketing ticketing;
+
+    @BeforeEach
+    void start() throws IOException {
+        server = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
+        server.setExecutor(threads);
+        server.createContext("/", this::serve);
+        server.start();
+        ticketing = Ticketing.at("localhost:" + server.getAddress().getPort()).build();
+    }
+
+    @AfterEach
+    void stop() {
+        ticketing.close();
+        server.stop(0);
+        threads.shutdownNow();
+    }
+
+    private void serve(HttpExchange exchange) throws IOException {
+        try (exchange) {
+            Fields body = Fields.parse(new String(exchange.getRequestBody().readAllBytes(), UTF_8)).orElse(Fields.NONE);
+            Seen request = new Seen(
+                    exchange.getRequestMethod(), exchange.getRequestURI(), exchange.getRequestHeaders().containsKey("Upgrade"), body);
+            seen.add(request);
+            if (request.method().equals("DELETE")) {
+                exchange.sendResponseHeaders(204, -1);
+            } else {
+                script.answer(request, exchange);
+            }
+        } catch (Exception e) {
+            throw new IOException(e);
+        }
+    }
+
+    private static void held(HttpExchange exchange, double seconds) throws IOException {
+        respond(exchange, Json.write(Map.of("serial", "7", "state", "held", "keys", List.of("a"), "token", "3", "expires_in_seconds", seconds)));
+    }
+
+    private static void respond(HttpExchange exchange, String body) throws IOException {
+        exchange.getResponseHeaders().add("Content-Type", "application/json");
+        exchange.sendResponseHeaders(200, body.length());
+        exchange.getResponseBody().write(body.getBytes(UTF_8));
+    }
+
+    private List<Seen> seen(String method) {
+        return seen.stream().filter(request -> request.method().equals(method)).toList();
+    }
+
+    @Test
+    void aLockSendsTimesThatDropDeadWaiters() throws Exception {
+        ticketing.lock("a", Waits.PATIENCE).close();
+        assertThat(seen.get(0).body().integer("claim_seconds")).hasValue(3);
+        assertThat(seen.get(0).body().integer("idle_seconds")).hasValue(6);
+    }
+
+    @Test
+    void aPromptGrantCostsTwoRequests() throws Exception {
+        ticketing.lock("a", Waits.PATIENCE).close();
+        assertThat(seen.get(0).uri()).hasQuery("wait=1.0");
+        assertThat(seen("POST")).isEmpty();
+        assertThat(seen("DELETE").get(0).uri()).hasQuery("serial=7");
+    }
+
+    @Test
+    void aGrantAtTheEndOfALongPollIsAskedForAgain() throws Exception {
+        script = (request, exchange) -> held(exchange, request.method().equals("PUT") ? 1e-6 : 900);
+        try (Hold hold = ticketing.lock("a", Waits.PATIENCE)) {
+            assertThat(hold.remaining()).isGreaterThan(Duration.ofMinutes(5));
+        }
+    }
+
+    @Test
+    void anInterruptDuringTheCreationEndsWhatItCreates() {
+        CountDownLatch interrupted = new CountDownLatch(1);
+        script = (request, exchange) -> {
+            interrupted.await();
+            held(exchange, 900);
+        };
+        Future<Hold> lock = Waits.inThread(() -> ticketing.lock("a", Waits.PATIENCE));
+        Waits.until(() -> !seen.isEmpty());
+        lock.cancel(true);
+        interrupted.countDown();
+        Waits.until(() -> !seen("DELETE").isEmpty());
+        assertThat(seen("DELETE").get(0).uri()).hasPath(seen.get(0).uri().getPath());
+    }
+
+    @Test
+    void aBrokenConnectionIsRetriedWithTheSameIdOverHttp11() throws Exception {
+        script = (request, exchange) -> {
+            if (seen.size() > 1) {
+                held(exchange, 900);
+            }
+        };
+        ticketing.lock("a", Waits.PATIENCE).close();
+        assertThat(seen("PUT")).hasSizeGreaterThan(1);
+        assertThat(seen).noneMatch(Seen::asksToUpgrade).allMatch(request -> request.uri().getPath().equals(seen.get(0).uri().getPath()));
+    }
+
+    @Test
+    void renewalNeedsNoThreadOfTheCommonPool() throws Exception {
+        script = (request, exchange) -> held(exchange, request.uri().getPath().endsWith("/renew") ? 900 : 12);
+        CountDownLatch blocked = new CountDownLatch(1);
+        for (int i = 0; i < 2 * ForkJoinPool.getCommonPoolParallelism(); i++) {
+            ForkJoinPool.commonPool().execute(new FutureTask<>(() -> blocked.await(5, TimeUnit.MINUTES)));
+        }
+        try (Hold hold = ticketing.lock("a", Waits.PATIENCE)) {
+            Waits.until(() -> hold.remaining().toMinutes() > 5);
+        } finally {
+            blocked.countDown();
+        }
+    }
+
+    @Test
+    void anEndlessResponseIsCutOff() {
+        script = (request, exchange) -> respond(exchange, " ".repeat(2 << 20));
+        try (Ticketing impatient = Ticketing.at("localhost:" + server.getAddress().getPort()).retryFor(Duration.ofMillis(1)).build()) {
+            assertThatThrownBy(() -> impatient.get("a")).isInstanceOf(IndeterminateException.class).hasMessageNotContaining("truncated");
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"", " , ", "ftp://localhost", "http://user:secret@localhost", "localhost:1?secret", "localhost:99999", "[::1"})
+    void aBadAddressIsRejectedAndNotShown(String address) {
+        assertThatThrownBy(() -> Ticketing.at(address).build()).isInstanceOf(InvalidRequestException.class).hasMessageNotContaining("secret");
+    }
+}

@@ -1,0 +1,14 @@
+package io.github.ticketinggo.fence;
+
+import jakarta.persistence.Entity;
+import jakarta.persistence.Id;
+import jakarta.persistence.Table;
+
+@Entity
+@Table(name = "seats")
+class Seat {
+    @Id
+    long id;
+    String buyer;
+    String code;
+}

@@ -1,0 +1,245 @@
+package io.github.ticketinggo.spring;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.github.ticketinggo.CurrentHolds;
+import io.github.ticketinggo.InMemoryTicketing;
+import io.github.ticketinggo.InvalidRequestException;
+import io.github.ticketinggo.KeyState;
+import io.github.ticketinggo.LeaseLostException;
+import io.github.ticketinggo.Request;
+import io.github.ticketinggo.Ticketing;
+import io.github.ticketinggo.UnavailableException;
+import io.github.ticketinggo.Waits;
+import io.github.ticketinggo.fence.Fence;
+import io.github.ticketinggo.fence.SpringFence;
+import io.github.ticketinggo.fence.StaleTokenException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executors;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.boot.autoconfigure.AutoConfigurations;
+import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
+import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.boot.test.util.TestPropertyValues;
+import org.springframework.context.annotation.AnnotationConfigApplicationContext;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Configuration;
+import org.springframework.context.annotation.Import;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.transaction.annotation.Transactional;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+import org.springframework.transaction.support.TransactionTemplate;
+import reactor.core.publisher.Mono;
+
+/** A Boot application with SQLite and the in-memory double. */
+class LockedTest {
+    record Order(List<?> seatIds) {}
+
+    static class Shop {
+        @Locked(keys = "#order.seatIds", prefix = "seat-", waitFor = "${shop.wait}", lease = "1m")
+        @Transactional
+        public void sell(Order order, Runnable work) {
+            work.run();
+        }
+
+        @Locked(keys = "#ids")
+        public List<String> keysOf(long... ids) {
+            return CurrentHolds.innermost().keys();
+        }
+
+        @Locked(keys = "'seat-' + #typo")
+        public void misspelled(long seat) {}
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    @EnableAutoConfiguration
+    @Import(Shop.class)
+    static class Application {
+        @Bean
+        InMemoryTicketing ticketing() {
+            return new InMemoryTicketing();
+        }
+    }
+
+    static class ReturnsFuture {
+        @Locked(keys = "1")
+        public CompletableFuture<String> sell() {
+            return new CompletableFuture<>();
+        }
+    }
+
+    static class ReturnsPublisher {
+        @Locked(keys = "1")
+        public Mono<String> sell() {
+            return Mono.empty();
+        }
+    }
+
+    static class FinalMethod {
+        @Locked(keys = "1")
+        public final void sell() {}
+    }
+
+    static class WaitWithoutUnit {
+        @Locked(keys = "1", waitFor = "3")
+        public void sell() {}
+    }
+
+    private static AnnotationConfigApplicationContext context;
+    private static InMemoryTicketing ticketing;
+    private static Shop shop;
+
+    private final String seat = UUID.randomUUID().toString();
+    private final String key = "shop/seat-" + seat;
+    private final Order order = new Order(List.of(seat));
+
+    @BeforeAll
+    static void start(@TempDir Path directory) {
+        context = new AnnotationConfigApplicationContext();
+        TestPropertyValues.of("spring.datasource.url=jdbc:sqlite:" + directory.resolve("shop.db"), "ticketing.key-prefix=shop/", "shop.wait=0s")
+                .applyTo(context);
+        context.register(Application.class);
+        context.refresh();
+        context.getBean(JdbcTemplate.class).execute(Fence.SQLITE.schema());
+        ticketing = context.getBean(InMemoryTicketing.class);
+        shop = context.getBean(Shop.class);
+    }
+
+    @AfterAll
+    static void stop() {
+        context.close();
+    }
+
+    private KeyState state() {
+        return ticketing.lookup(List.of(key)).get(key);
+    }
+
+    private static void transaction(Runnable body) {
+        context.getBean(TransactionTemplate.class).executeWithoutResult(status -> body.run());
+    }
+
+    private static void guard() {
+        context.getBean(SpringFence.class).guard();
+    }
+
+    @Test
+    void theLockOutlastsTheMethodsTransaction() {
+        List<KeyState> atCommit = new ArrayList<>();
+        shop.sell(order, () -> {
+            guard();
+            assertThat(CurrentHolds.innermost().remaining()).isEqualTo(Duration.ofMinutes(1));
+            TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+                @Override
+                public void afterCompletion(int status) {
+                    atCommit.add(state());
+                }
+            });
+        });
+        assertThat(atCommit).containsExactly(KeyState.HELD);
+        assertThat(state()).isEqualTo(KeyState.FREE);
+        assertThat(CurrentHolds.all()).isEmpty();
+    }
+
+    @Test
+    void theLockOutlastsTheCallersTransaction() {
+        transaction(() -> {
+            shop.sell(order, LockedTest::guard);
+            shop.sell(order, LockedTest::guard);
+            assertThat(state()).isEqualTo(KeyState.HELD);
+        });
+        assertThat(state()).isEqualTo(KeyState.FREE);
+    }
+
+    @Test
+    void aKnownLossRollsTheCallersTransactionBack() {
+        assertThatThrownBy(() -> transaction(() -> {
+            shop.sell(order, () -> ticketing.expire(key));
+            ticketing.advance(Duration.ofSeconds(10));
+        })).isInstanceOf(LeaseLostException.class);
+    }
+
+    @Test
+    void aHolderThatWasOvertakenIsFencedOut() {
+        assertThatThrownBy(() -> shop.sell(order, () -> {
+            ticketing.expire(key);
+            Waits.elsewhere(Executors.callable(() -> shop.sell(order, LockedTest::guard)));
+            guard();
+        })).isInstanceOf(StaleTokenException.class);
+    }
+
+    @Test
+    void aFailingMethodReleasesItsLock() {
+        assertThatThrownBy(() -> shop.sell(order, () -> {
+            throw new IllegalStateException("declined");
+        })).hasMessage("declined");
+        assertThat(state()).isEqualTo(KeyState.FREE);
+    }
+
+    @Test
+    void withoutTheLockTheMethodDoesNotRun() {
+        AtomicBoolean ran = new AtomicBoolean();
+        ticketing.create(seat, Request.keys(key));
+        assertThatThrownBy(() -> shop.sell(order, () -> ran.set(true))).isInstanceOf(UnavailableException.class);
+        Thread.currentThread().interrupt();
+        assertThatThrownBy(() -> shop.sell(order, () -> ran.set(true))).hasCauseInstanceOf(InterruptedException.class);
+        assertThat(Thread.interrupted()).isTrue();
+        assertThat(ran).isFalse();
+    }
+
+    @Test
+    void aCollectionBecomesOneKeySet() {
+        assertThat(shop.keysOf(1, 2, 1)).containsExactly("shop/1", "shop/2");
+        shop.sell(new Order(List.of("row A")), () -> assertThat(CurrentHolds.innermost().keys()).containsExactly("shop/seat-row%20A"));
+    }
+
+    @Test
+    void whatNamesNoKeysIsRejected() {
+        List<List<?>> bad = Arrays.asList(
+                null, List.of(), List.of(""), Arrays.asList("a", null), List.of(new Object()), IntStream.range(0, 17).boxed().toList());
+        for (List<?> seatIds : bad) {
+            assertThatThrownBy(() -> shop.sell(new Order(seatIds), () -> {})).isInstanceOf(InvalidRequestException.class);
+        }
+        assertThatThrownBy(() -> shop.misspelled(1)).hasMessageContaining("#typo");
+    }
+
+    @ParameterizedTest
+    @ValueSource(classes = {ReturnsFuture.class, ReturnsPublisher.class, FinalMethod.class, WaitWithoutUnit.class})
+    void aMethodThatWouldNotBeProtectedFailsTheStart(Class<?> bean) {
+        new ApplicationContextRunner()
+                .withConfiguration(AutoConfigurations.of(TicketingAutoConfiguration.class))
+                .withBean(Ticketing.class, InMemoryTicketing::new)
+                .withUserConfiguration(bean)
+                .run(failed -> assertThat(failed).getFailure().hasMessageContaining("cannot apply @Locked"));
+    }
+
+    @Test
+    void theSettingsConfigureAClientThatEndsWithTheContext() {
+        AtomicReference<Ticketing> client = new AtomicReference<>();
+        ApplicationContextRunner runner = new ApplicationContextRunner().withConfiguration(AutoConfigurations.of(TicketingAutoConfiguration.class));
+        runner.withPropertyValues("ticketing.addresses=localhost:1,localhost:2", "ticketing.token=secret", "ticketing.retry-for=3").run(started -> {
+            assertThat(started).hasSingleBean(TicketingLockRegistry.class).doesNotHaveBean(SpringFence.class);
+            assertThat(started.getBean(TicketingProperties.class).retryFor()).isEqualTo(Duration.ofSeconds(3));
+            assertThat(started.getBean(TicketingProperties.class).toString()).doesNotContain("secret");
+            client.set(started.getBean(Ticketing.class));
+        });
+        assertThatThrownBy(() -> client.get().get("cart")).hasMessageContaining("closed");
+        runner.withPropertyValues("ticketing.addresses=http://localhost:1", "ticketing.tls=true")
+                .run(failed -> assertThat(failed).getFailure().hasMessageContaining("although TLS is configured"));
+    }
+}
