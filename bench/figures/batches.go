@@ -81,8 +81,10 @@ func randomPolls(count int, batched bool) *load.HTTP {
 }
 
 // fill creates count waiters in batches.
-func (s *sale) fill(count int) error {
-	h := creations(0, true)
+func (s *sale) fill(count int) error { return s.fillWith(creations(0, true), count) }
+
+// fillWith sends whole batches of h until they hold count operations.
+func (s *sale) fillWith(h *load.HTTP, count int) error {
 	h.Count = (count + batchSize - 1) / batchSize
 	talk, err := h.Connect(s.target(s.leader.HTTP), batchConns)
 	if err != nil {
