@@ -164,7 +164,7 @@ func (b *buyer) ask(ctx context.Context, verb history.Verb, serial uint64) histo
 	node := b.nodes[b.rnd.IntN(len(b.nodes))]
 	r, err := b.send(ctx, method, node.HTTP+"/v1/reservations/"+b.cart.ID+suffix, b.token, body)
 	q.Return = b.rec.Now()
-	if unsent(err) {
+	if unsent(err) || b.unsupported(r) {
 		return q
 	}
 	if err == nil {

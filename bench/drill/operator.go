@@ -103,7 +103,7 @@ func (s *sale) actOn(ctx context.Context, n *fleet.Node, verb history.Verb, seen
 		Ended history.Cause
 	}
 	switch {
-	case unsent(err) || r.status == http.StatusServiceUnavailable:
+	case unsent(err) || s.unsupported(r) || r.status == http.StatusServiceUnavailable:
 		return
 	case err != nil || r.status == http.StatusBadGateway:
 	case r.status == http.StatusNotFound || r.status == http.StatusConflict:
@@ -121,7 +121,7 @@ func (s *sale) purge(ctx context.Context, n *fleet.Node, holders bool) {
 	r, err := s.send(ctx, http.MethodPost, n.Admin+"/semaphores/"+s.door+"/purge", s.adminToken, object{"holders": holders})
 	p.Return = s.rec.Now()
 	switch {
-	case unsent(err) || r.status == http.StatusServiceUnavailable:
+	case unsent(err) || s.unsupported(r) || r.status == http.StatusServiceUnavailable:
 		return
 	case err != nil || r.status == http.StatusBadGateway:
 	case r.status == http.StatusOK:

@@ -12,7 +12,7 @@ import (
 )
 
 // transientCodes are the errors that any correct request can get during a drill.
-var transientCodes = []string{"closed", "no_leader", "upgrading", "unknown_semaphore", "busy"}
+var transientCodes = []string{"closed", "no_leader", "upgrading", "unknown_semaphore", "busy", "timeout"}
 
 // response is an HTTP response, or one element of the response to a batch.
 type response struct {

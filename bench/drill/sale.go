@@ -43,6 +43,7 @@ type sale struct {
 	cancel             context.CancelFunc
 	running            sync.WaitGroup
 	closing            atomic.Bool                     // no new purchase starts
+	mixed              bool                            // a node may run an earlier release
 	upgraded           atomic.Bool                     // the cluster serves format 4
 	lastSeen           atomic.Pointer[history.Request] // a recent response to a buyer at the semaphore
 	lastAdmitted       atomic.Uint64                   // a serial
@@ -55,13 +56,13 @@ func (d *drill) startSale(prefix string, seed uint64) *sale {
 	transport := &http.Transport{MaxIdleConnsPerHost: doorBuyers + seatBuyers}
 	s := &sale{
 		door: prefix + "-door", nodes: d.fleet.Nodes, token: d.fleet.Token, adminToken: d.adminToken, rec: d.rec, cancel: cancel,
-		http: &http.Client{Transport: transport}, tap: &tap{next: transport, rec: d.rec, purchases: map[string]*purchase{}},
+		mixed: d.before != "", http: &http.Client{Transport: transport}, tap: &tap{next: transport, rec: d.rec, purchases: map[string]*purchase{}},
 	}
 	if d.crowd > 0 {
 		d.startCrowd(ctx, s, seed)
 		return s
 	}
-	s.upgraded.Store(d.before == "")
+	s.upgraded.Store(!s.mixed)
 	s.running.Go(func() { s.operate(ctx, rand.New(rand.NewPCG(seed, 0))) })    // stop ends it
 	s.running.Go(func() { s.intervene(ctx, rand.New(rand.NewPCG(^seed, 0))) }) // stop ends it
 	for i := 1; i <= doorBuyers+seatBuyers; i++ {
@@ -158,6 +159,11 @@ func (s *sale) send(ctx context.Context, method, target, token string, body obje
 		return r, err
 	}
 	return readResponse(resp)
+}
+
+// unsupported reports whether r can be an earlier release's rejection of a route that it lacks.
+func (s *sale) unsupported(r response) bool {
+	return s.mixed && (r.status == http.StatusMethodNotAllowed || bytes.Contains(r.body, []byte("page not found")))
 }
 
 // unsent reports whether a request failed before it reached a server.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -51,6 +52,11 @@ const (
 )
 
 const batchPath = "/v1/batch"
+
+// batchRejections are the statuses that a correct batch can get as a whole. A release without batches answers 404 or 422.
+var batchRejections = []int{
+	http.StatusNotFound, http.StatusUnprocessableEntity, http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusServiceUnavailable,
+}
 
 // verbs names an operation of a batch, or a method and what follows the ID in the path.
 var verbs = map[string]history.Verb{
@@ -122,7 +128,7 @@ func (t *tap) resultsOf(req *http.Request, r response, n int) (results []respons
 	if req.URL.Path != batchPath {
 		return []response{r}
 	}
-	if r.status == http.StatusNotFound { // a release without batches
+	if slices.Contains(batchRejections, r.status) {
 		return nil
 	}
 	var elements []json.RawMessage
