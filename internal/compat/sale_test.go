@@ -28,7 +28,7 @@ func (r reservation) String() string {
 	return fmt.Sprintf("%s, serial %s, token %s", r.State, r.Serial, r.Token)
 }
 
-// Both releases write to the same directories in turn, so this covers the upgrade and the rollback.
+// Both releases open the same directories in turn. Rollback works until this one changes a reservation, which starts format 4.
 func TestSaleSurvivesUpgradeAndRollback(t *testing.T) {
 	for name, o := range map[string]fleet.Options{
 		"cluster":     {Nodes: 3, HTTP: true, Env: []string{adminToken}},
@@ -38,7 +38,7 @@ func TestSaleSurvivesUpgradeAndRollback(t *testing.T) {
 			f := startFleet(t, o)
 			want := map[string]string{}
 			create := func(id, terms string) { want[id] = reserve(t, f, http.MethodPut, id, terms).String() }
-			const buyer = `{"semaphore": "door", "lease_seconds": 600, "idle_seconds": 600}`
+			const buyer = `{"semaphore": "door", "lease_seconds": 600, "idle_seconds": 600, "claim_seconds": 600}`
 			control(t, f, http.MethodPatch, "door", `{"capacity": 1, "rate": "50/s"}`)
 			create("inside", buyer)
 			create("first", buyer)
@@ -46,8 +46,7 @@ func TestSaleSurvivesUpgradeAndRollback(t *testing.T) {
 			awaitSnapshots(t, f)
 			create("second", buyer)
 
-			for i, programs := range []string{*current, *released, *current} {
-				create(fmt.Sprint("cart-", i), fmt.Sprintf(`{"keys": ["seat-%d"], "lease_seconds": 600}`, i))
+			switchTo := func(programs string) {
 				f.Kill()
 				start(t, f, programs)
 				for id, state := range want {
@@ -60,6 +59,20 @@ func TestSaleSurvivesUpgradeAndRollback(t *testing.T) {
 					t.Fatalf("with the daemon in %s, the semaphore is %+v (%v)", programs, door, err)
 				}
 			}
+			switchTo(*current)
+			control(t, f, http.MethodPatch, "another-door", `{"capacity": 1}`)
+			switchTo(*released)
+			create("cart-after-rollback", `{"keys": ["c"], "lease_seconds": 600}`)
+			switchTo(*current)
+			create("cart", `{"keys": ["d"], "lease_seconds": 600}`)
+			await(t, "format 4", func() bool {
+				status, _ := send(t, f, f.Members[0], false, http.MethodPut, "/v1/reservations/user:42", `{"keys": ["e"]}`)
+				return status == http.StatusOK
+			})
+			f.Members[0].Kill()
+			expectRefusal(t, f.Members[0])
+			switchTo(*current)
+
 			reserve(t, f, http.MethodDelete, "inside", "")
 			if first := reserve(t, f, http.MethodPost, "first/wait?wait=20", ""); first.State != "held" {
 				t.Errorf("the first in the queue is %s", first)
@@ -111,25 +124,47 @@ func control(t *testing.T, f *fleet.Fleet, method, name, body string) {
 // reserve calls /v1/reservations/path, and retries while the cluster is unavailable.
 func reserve(t *testing.T, f *fleet.Fleet, method, path, body string) (r reservation) {
 	t.Helper()
-	retry := time.Tick(50 * time.Millisecond)
-	for deadline := time.Now().Add(timeout); ; <-retry {
-		request, err := http.NewRequestWithContext(t.Context(), method, "http://"+f.Members[0].HTTP+"/v1/reservations/"+path, strings.NewReader(body))
-		must(t, err)
-		request.Close = true // a kept connection would not survive the next restart
-		request.Header.Set("Authorization", "Bearer "+f.Token)
-		request.Header.Set("Content-Type", "application/json")
-		response, err := http.DefaultClient.Do(request)
-		must(t, err)
-		text, err := io.ReadAll(response.Body)
-		must(t, errors.Join(err, response.Body.Close()))
+	await(t, "a response to "+path, func() bool {
+		status, text := send(t, f, f.Members[0], false, method, "/v1/reservations/"+path, body)
 		switch {
-		case response.StatusCode == http.StatusServiceUnavailable && time.Now().Before(deadline):
-			continue
-		case response.StatusCode >= http.StatusMultipleChoices:
-			t.Fatalf("%s %s: %s: %s", method, path, response.Status, text)
-		case response.StatusCode != http.StatusNoContent:
-			must(t, json.Unmarshal(text, &r))
+		case status == http.StatusServiceUnavailable:
+			return false
+		case status >= http.StatusMultipleChoices:
+			t.Fatalf("%s %s: %d: %s", method, path, status, text)
+		case status != http.StatusNoContent:
+			must(t, json.Unmarshal([]byte(text), &r))
 		}
-		return r
+		return true
+	})
+	return r
+}
+
+// send makes one request to a node's HTTP API, or to its admin API.
+func send(t *testing.T, f *fleet.Fleet, n *fleet.Node, admin bool, method, path, body string) (status int, text string) {
+	t.Helper()
+	address, token := n.HTTP, f.Token
+	if admin {
+		address, token = n.Admin, strings.TrimPrefix(adminToken, "ADMIN_TOKEN=")
+	}
+	request, err := http.NewRequestWithContext(t.Context(), method, "http://"+address+path, strings.NewReader(body))
+	must(t, err)
+	request.Close = true // a kept connection would not survive the next restart
+	request.Header.Set("Authorization", "Bearer "+token)
+	request.Header.Set("Content-Type", "application/json")
+	response, err := http.DefaultClient.Do(request)
+	must(t, err)
+	content, err := io.ReadAll(response.Body)
+	must(t, errors.Join(err, response.Body.Close()))
+	return response.StatusCode, string(content)
+}
+
+// await polls a condition until it holds.
+func await(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	retry := time.Tick(50 * time.Millisecond)
+	for deadline := time.Now().Add(timeout); !holds(); <-retry {
+		if time.Now().After(deadline) {
+			t.Fatalf("waited %v for %s", timeout, what)
+		}
 	}
 }

@@ -1,0 +1,166 @@
+//go:build compat
+
+package compat
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ticketing-go/ticketing/bench/fleet"
+)
+
+// additions are requests that need format 4, in an order in which each succeeds once it has begun.
+var additions = []struct {
+	admin              bool
+	method, path, body string
+}{
+	{false, http.MethodPatch, "/v1/reservations/cart", `{"keys": ["a", "c"]}`},
+	{false, http.MethodPut, "/v1/reservations/user:42", `{"keys": ["d"], "lease_seconds": 600}`},
+	{false, http.MethodGet, "/v1/semaphores/door", ""},
+	{true, http.MethodPost, "/reservations/third/promote", ""},
+	{true, http.MethodPost, "/reservations/unwanted/remove", ""},
+	{true, http.MethodPost, "/semaphores/rehearsal/purge", ""},
+}
+
+func TestSaleContinuesThroughRollingUpgrade(t *testing.T) {
+	audits := t.TempDir()
+	auditDir := func(n *fleet.Node) string { return filepath.Join(audits, fmt.Sprint(n.Slot)) }
+	f := startFleet(t, fleet.Options{
+		Nodes: 3, HTTP: true, Env: []string{adminToken},
+		Own: func(n *fleet.Node) []string { return []string{"AUDIT_DIR=" + auditDir(n)} },
+	})
+	control(t, f, http.MethodPatch, "door", `{"capacity": 2}`)
+	control(t, f, http.MethodPatch, "queue", `{"capacity": 0}`)
+	control(t, f, http.MethodPatch, "rehearsal", `{"capacity": 0}`)
+	reserve(t, f, http.MethodPut, "cart", `{"keys": ["a", "b"], "lease_seconds": 600}`)
+	for _, id := range []string{"unwanted", "first", "second", "third"} {
+		reserve(t, f, http.MethodPut, id, `{"semaphore": "queue", "lease_seconds": 600, "idle_seconds": 900, "claim_seconds": 900}`)
+	}
+	buyers := startBuyers(t, f)
+	awaitPurchases(t, buyers)
+
+	// The leader goes second, so that each release leads a mixed cluster whenever the election allows it.
+	order := slices.Clone(f.Members)
+	leader := slices.Index(order, awaitLeader(t, f))
+	order[1], order[leader] = order[leader], order[1]
+	for i, n := range order {
+		for _, upgraded := range order[:i] {
+			expectUpgrading(t, f, upgraded)
+		}
+		must(t, n.Stop())
+		restart(t, f, n, *current)
+		awaitPurchases(t, buyers)
+	}
+	useAdditions(t, f)
+	awaitPurchases(t, buyers)
+
+	must(t, order[0].Stop())
+	expectRefusal(t, order[0])
+	restart(t, f, order[0], *current)
+	awaitPurchases(t, buyers)
+
+	expectAdmissions(t, f, "third", "first", "second")
+	var tokens []string
+	for _, b := range buyers {
+		tokens = append(tokens, b.finish(t)...)
+	}
+	must(t, f.Stop())
+	expectAudited(t, tokens, auditDir(order[0]), auditDir(order[1]), auditDir(order[2]))
+}
+
+func awaitLeader(t *testing.T, f *fleet.Fleet) (leader *fleet.Node) {
+	await(t, "a leader", func() bool {
+		leader = f.Leader()
+		return leader != nil
+	})
+	return leader
+}
+
+// restart starts a stopped node with other programs, and waits until all are ready.
+func restart(t *testing.T, f *fleet.Fleet, n *fleet.Node, programs string) {
+	t.Helper()
+	n.Bin = filepath.Join(programs, "ticketingd")
+	must(t, n.Start())
+	must(t, f.Ready(timeout))
+}
+
+// expectUpgrading checks that an upgraded member rejects each addition while another runs the release.
+func expectUpgrading(t *testing.T, f *fleet.Fleet, n *fleet.Node) {
+	t.Helper()
+	for _, a := range additions {
+		await(t, "503 upgrading for "+a.path, func() bool {
+			status, text := send(t, f, n, a.admin, a.method, a.path, a.body)
+			if status != http.StatusServiceUnavailable && status != http.StatusBadGateway {
+				t.Fatalf("%s %s in a mixed cluster: %d %s", a.method, a.path, status, text)
+			}
+			if a.admin {
+				return strings.Contains(text, "upgrade")
+			}
+			return strings.Contains(text, `"code":"upgrading"`)
+		})
+	}
+}
+
+func useAdditions(t *testing.T, f *fleet.Fleet) {
+	t.Helper()
+	for _, a := range additions {
+		await(t, "200 for "+a.path, func() bool {
+			status, text := send(t, f, f.Members[0], a.admin, a.method, a.path, a.body)
+			if !slices.Contains([]int{http.StatusOK, http.StatusServiceUnavailable, http.StatusBadGateway}, status) {
+				t.Fatalf("%s %s after the upgrade: %d %s", a.method, a.path, status, text)
+			}
+			return status == http.StatusOK
+		})
+	}
+}
+
+// expectRefusal starts a stopped node with the release, which must say that it cannot read the format, and stops it again.
+func expectRefusal(t *testing.T, n *fleet.Node) {
+	t.Helper()
+	const wholeLog = 1 << 30 // bytes
+	logged := len(n.Log(wholeLog))
+	n.Bin = filepath.Join(*released, "ticketingd")
+	must(t, n.Start())
+	await(t, "the release to name the format", func() bool { return strings.Contains(n.Log(wholeLog)[logged:], "reads up to 3") })
+	await(t, "the release to be out of service", func() bool { return n.Ready() != nil })
+	n.Kill()
+	n.Bin = ""
+}
+
+// expectAdmissions admits the waiters of the semaphore queue one at a time.
+func expectAdmissions(t *testing.T, f *fleet.Fleet, ids ...string) {
+	t.Helper()
+	control(t, f, http.MethodPatch, "queue", `{"capacity": 1}`)
+	for _, id := range ids {
+		await(t, "the admission of "+id, func() bool { return reserve(t, f, http.MethodPost, id+"/wait?wait=1", "").State == "held" })
+		reserve(t, f, http.MethodDelete, id, "")
+	}
+}
+
+// expectAudited checks that the audit files of both releases verify together, and have a grant for each token.
+func expectAudited(t *testing.T, tokens []string, dirs ...string) {
+	t.Helper()
+	granted := map[string]bool{}
+	for line := range strings.Lines(run(t, *current, "ticketing", append([]string{"audit", "--json"}, dirs...)...)) {
+		var event struct {
+			Event string
+			Token json.Number
+		}
+		if json.Unmarshal([]byte(line), &event) == nil && event.Event == "grant" {
+			granted[event.Token.String()] = true
+		}
+	}
+	seen := map[string]bool{}
+	for _, token := range tokens {
+		if !granted[token] || seen[token] {
+			t.Errorf("token %s: in the audit log: %v; held twice: %v", token, granted[token], seen[token])
+		}
+		seen[token] = true
+	}
+	t.Logf("the clients of the release held %d tokens", len(tokens))
+}
