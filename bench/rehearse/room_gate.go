@@ -42,7 +42,7 @@ func (d *roomDrill) atURLs(ctx context.Context) (*RoomOutcome, error) {
 	}
 	browsers.Enter = d.Enter || d.Done != ""
 	d.say("%s\nTarget: %s", productionWarning, strings.Join(d.URLs, "  "))
-	err = browsers.Open(ctx, d.Buyers)
+	err = browsers.Probe(ctx)
 	if errors.Is(err, crowd.ErrNoGate) {
 		return nil, badOption("--url must be a page that a gate protects: %v", err)
 	}
@@ -54,7 +54,7 @@ func (d *roomDrill) atURLs(ctx context.Context) (*RoomOutcome, error) {
 }
 
 func (d *roomDrill) browsers(pages []string, done string) (*crowd.Browsers, error) {
-	b := &crowd.Browsers{Client: d.http}
+	b := crowd.NewBrowsers(d.http, d.Buyers)
 	for i, text := range pages {
 		page, err := url.Parse(withScheme(text, false))
 		isWeb := err == nil && (page.Scheme == "http" || page.Scheme == "https")
@@ -114,8 +114,8 @@ func (d *roomDrill) atOwnGates(ctx context.Context) (*RoomOutcome, error) {
 	}
 	shop := &standInShop{browsers: browsers}
 	server := &http.Server{Handler: shop, ReadHeaderTimeout: requestTimeout}
-	defer server.Close()
-	defer listener.Close()
+	go func() { _ = server.Serve(listener) }() // ends when the server is closed
+	defer func() { _ = server.Close() }()
 
 	secret := rand.Text()
 	for _, p := range ports {
@@ -126,10 +126,9 @@ func (d *roomDrill) atOwnGates(ctx context.Context) (*RoomOutcome, error) {
 		defer gate.Kill()
 		d.gates = append(d.gates, gate)
 	}
-	if err := browsers.Open(ctx, d.Buyers); err != nil {
+	if err := browsers.Probe(ctx); err != nil {
 		return nil, err
 	}
-	go func() { _ = server.Serve(listener) }() // ends when the server is closed
 	d.invite(semaphore, pages)
 	result, err := d.send(ctx, browsers)
 	return d.browsersOutcome(result, err, browsers, shop), nil

@@ -13,9 +13,6 @@ import (
 // settledAfter is how long a run must be for most absent buyers to be overdue by the time that they are next.
 const settledAfter = 4 * time.Minute
 
-// paceSamples is the number of one-second samples over which the report's chart averages admissions.
-const paceSamples = 10
-
 var kindLabels = map[string]string{
 	"attentive": "follow the hint", "leaves": "leave", "hides": "hide the tab", "sleeps": "sleep once", "rare": "poll rarely",
 }
@@ -148,18 +145,14 @@ func (o *RoomOutcome) page() page {
 		marks = append(marks, mark(e))
 	}
 	buyers := plot{Lines: []plotLine{{"Waiting buyers", ""}, {"Inside", ""}}, Values: make([][]*float64, 2), Marks: marks}
-	pace := plot{Lines: []plotLine{{"Admissions", "/s"}}, Values: make([][]*float64, 1), Marks: marks}
-	for i, s := range o.Samples {
-		var before RoomSample
-		if i >= paceSamples {
-			before = o.Samples[i-paceSamples]
-		}
+	admitted := plot{Lines: []plotLine{{"Admitted so far", ""}}, Values: make([][]*float64, 1), Marks: marks}
+	for _, s := range o.Samples {
 		buyers.Times = append(buyers.Times, s.At)
 		buyers.Values[0] = append(buyers.Values[0], new(float64(s.Waiting)))
 		buyers.Values[1] = append(buyers.Values[1], new(float64(s.Inside)))
-		pace.Values[0] = append(pace.Values[0], new(float64(s.Admitted-before.Admitted)/max(s.At-before.At, 1)))
+		admitted.Values[0] = append(admitted.Values[0], new(float64(s.Admitted)))
 	}
-	pace.Times = buyers.Times
-	p.Plots = []plot{buyers, pace}
+	admitted.Times = buyers.Times
+	p.Plots = []plot{buyers, admitted}
 	return p
 }

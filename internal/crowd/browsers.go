@@ -31,11 +31,11 @@ var ErrNoGate = errors.New("a browser that was not admitted got a response from 
 
 // Browsers is a Room that visits a gate as browsers do: with cookies, navigation headers, redirects and the waiting page's poll.
 type Browsers struct {
-	Client *http.Client // must not follow redirects; its timeout must exceed the gate's long poll
-	Pages  []*url.URL   // one protected page at each gate; requests rotate among them
-	Enter  bool         // an admitted browser loads the page from the shop
-	Done   *url.URL     // what a Release requests, relative to the page; nil only if Options.Visit is 0
+	Pages []*url.URL // one protected page at each gate; requests rotate among them
+	Enter bool       // an admitted browser loads the page from the shop
+	Done  *url.URL   // what a Release requests, relative to the page; nil only if Options.Visit is 0
 
+	client          *http.Client
 	browsers        []browser
 	sent            atomic.Uint64
 	entered, failed atomic.Int64
@@ -47,9 +47,14 @@ type browser struct {
 	admitted atomic.Bool
 }
 
-// Open prepares a browser for each buyer. It fails with ErrNoGate unless a gate protects every page, and joins no queue.
-func (b *Browsers) Open(ctx context.Context, buyers int) error {
-	b.browsers = make([]browser, buyers)
+// NewBrowsers returns a browser for each buyer; set Pages before using them. The client must not follow redirects, and its timeout
+// must exceed the gate's long poll.
+func NewBrowsers(client *http.Client, buyers int) *Browsers {
+	return &Browsers{client: client, browsers: make([]browser, buyers)}
+}
+
+// Probe fails with ErrNoGate unless a gate protects every page. It joins no queue.
+func (b *Browsers) Probe(ctx context.Context) error {
 	for _, page := range b.Pages {
 		response, _, err := b.request(ctx, 0, http.MethodGet, page)
 		if err != nil {
@@ -214,7 +219,7 @@ func (b *Browsers) request(ctx context.Context, buyer int, method string, target
 	if len(tab.cookies) > 0 {
 		request.Header.Set("Cookie", strings.Join(tab.cookies, "; "))
 	}
-	response, body, err := send(b.Client, request)
+	response, body, err := send(b.client, request)
 	if response != nil {
 		tab.store(response.Cookies())
 	}

@@ -30,8 +30,9 @@ func fakeGate(t *testing.T, withCookie http.HandlerFunc) *Browsers {
 	page, _ := url.Parse(server.URL + "/tickets")
 	client := server.Client()
 	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	b := &Browsers{Client: client, Pages: []*url.URL{page}}
-	if err := b.Open(t.Context(), 1); err != nil {
+	b := NewBrowsers(client, 1)
+	b.Pages = []*url.URL{page}
+	if err := b.Probe(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	return b
