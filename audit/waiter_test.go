@@ -3,6 +3,7 @@ package audit
 import (
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -192,6 +193,25 @@ func TestAWaiterIsNotARecentHolder(t *testing.T) {
 	}
 	if _, events := readDirs(t, dir); !slices.Equal(events[0].Keys, []string{"a"}) {
 		t.Errorf("%+v", events)
+	}
+}
+
+// Release 5c904c3 wrote the lines of token 1, and d75c9e2 the rest.
+const releasedLines = `{"event":"begin","domain":"cluster c"}
+{"time":"2026-12-26T03:08:12.329037Z","event":"grant","token":1,"keys":["k"],"client":"-"}
+{"time":"2026-12-26T03:08:12.338117Z","event":"release","token":1,"next":2,"keys":["k"],"client":"-","held_s":0.00908}
+{"time":"2026-12-26T03:08:16.131327Z","event":"grant","token":2,"keys":["k"],"client":"-"}
+{"time":"2026-12-26T03:08:16.140817Z","event":"release","token":2,"next":3,"keys":["k"],"client":"-","held_s":0.00949}
+{"time":"2026-12-26T03:08:16.170131Z","event":"semaphore","next":3,"note":"127.0.0.1","seq":1,"semaphore":{"name":"door","change":"set","state":"open","capacity":1}}
+{"time":"2026-12-26T03:08:16.175883Z","event":"grant","token":3,"keys":["door#0"],"client":"-","serial":1798254496175573}
+`
+
+func TestAFileOfEarlierReleasesContinues(t *testing.T) {
+	dir := filepath.Dir(saveAudit(t, releasedLines))
+	got := write(t, dir, grant(2, "k"), change(1, 3, locktable.SetSemaphore), grant(3, "door#0"), // a replay
+		waiter(1, 4, 0), cartEnd(3, 4, locktable.ByOperator, locktable.EndedRemoved, "door#0"), cartGrant(4, 0, "door#0"))
+	if r, events := readDirs(t, dir); !strings.HasPrefix(got, releasedLines) || !complete(r) || len(events) != 9 {
+		t.Errorf("%d events, %+v in\n%s", len(events), r, got)
 	}
 }
 
