@@ -107,8 +107,12 @@ func (e *engine) inspect(now time.Duration, r *reservation) ReservationView {
 		Promoted:     r.promoted,
 		MissedOffers: int(r.missed),
 	}
-	if t.leading && r.seen > t.born {
-		v.LastRequest = wallTime(t.micros(r.seen))
+	last := r.seen
+	if r.promoted && r.state != ReservationHeld { // a promotion counts as presence, but is not the buyer's request
+		last = r.polled
+	}
+	if t.leading && last > t.born {
+		v.LastRequest = wallTime(t.micros(last))
 	}
 	if r.state == ReservationWaiting {
 		waiting := e.viewWaiting(now, r)

@@ -101,6 +101,14 @@ func (s *sale) join(ids ...string) {
 	}
 }
 
+func (s *sale) show(id string) (r answer.Reservation) {
+	s.t.Helper()
+	if err := json.Unmarshal([]byte(s.run("reservation show --json "+id, exitGood)), &r); err != nil {
+		s.t.Fatal(err)
+	}
+	return r
+}
+
 // listed returns the IDs that reservation list prints with these flags, and the last cursor.
 func (s *sale) listed(flags string) (ids []string, next string) {
 	s.t.Helper()
@@ -154,8 +162,12 @@ func traceAndPromote(s *sale) {
 	s.run("reservation show dave", exitGood, "state waiting", "last request 20", "position 3 (2 ahead)")
 	s.run("reservation show nobody", exitBad, "no such reservation")
 	s.run("reservation promote nobody", exitBad, "no such reservation")
+	before := s.show("dave")
 	for range 2 {
 		s.run("reservation promote dave --why vip", exitGood, "state waiting, promoted", "position 1 (0 ahead)")
+	}
+	if after := s.show("dave"); after.LastRequest.After(before.LastRequest) {
+		s.t.Errorf("the operator's requests moved the last request from %v to %v", before.LastRequest, after.LastRequest)
 	}
 	s.run("reservation promote carol", exitGood, "position 2")
 	s.run("reservation promote anna", exitGood, "state held created")
