@@ -56,7 +56,7 @@ func (b *buyer) purchase(ctx context.Context) uint64 {
 	b.fillCart(fickle)
 	last := b.insist(ctx, history.Put, 0)
 	if b.sleeps() && last.PollAfter == shortestHint {
-		b.sleepThroughTurn(last.Serial)
+		b.oversleep(last.Serial)
 	}
 	for last.State == history.Waiting || last.State == history.Offered {
 		walksAway := fickle && b.rnd.IntN(3) == 0
@@ -110,8 +110,8 @@ func (b *buyer) changeCart(ctx context.Context, held history.Request) {
 	}
 }
 
-// sleepThroughTurn stays absent until a later arrival has been admitted, and any offer has run out.
-func (b *buyer) sleepThroughTurn(serial uint64) {
+// oversleep stays absent until a later arrival has been admitted, and any offer has run out.
+func (b *buyer) oversleep(serial uint64) {
 	time.Sleep(shortestHint)
 	deadline := time.Now().Add(longestSleep)
 	for b.lastAdmitted.Load() < serial && !b.closing.Load() && time.Now().Before(deadline) {
