@@ -16,6 +16,8 @@ const (
 	crowdRate     = 5 // permits per second
 	crowdVisit    = 15 * time.Second
 	crowdCapacity = 120 // permits
+	// crowdReadyWithin allows an empty member to replay minutes of log on a busy machine.
+	crowdReadyWithin = 2 * time.Minute
 	// crowdSurplus is how many buyers arrive for each permit. Two in five leave, and a queue remains until the end.
 	crowdSurplus = 2.5
 	// One rest in longRestEvery is longRest times as long. A new leader expects the longest gap of every waiter, so with default terms

@@ -377,7 +377,11 @@ func (d *drill) served(from time.Duration) (outage time.Duration, by *fleet.Node
 // ready waits until every node is a member again.
 func (d *drill) ready() (took time.Duration, err error) {
 	began := time.Now()
-	if err := d.fleet.Ready(readyWithin); err != nil {
+	within := readyWithin
+	if d.crowd > 0 {
+		within = crowdReadyWithin
+	}
+	if err := d.fleet.Ready(within); err != nil {
 		return 0, fmt.Errorf("%w: %w", errStall, err)
 	}
 	return time.Since(began), nil
