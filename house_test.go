@@ -98,6 +98,7 @@ var permitted = map[string][]string{
 	"cmd/ticketing":   {"cli"},
 	"internal/compat": {"bench"},
 	"docs/tables":     {},                                                                                                                                                                          // of tests
+	"deploy/gate/e2e": {"bench", "internal/gate/gatetest", "internal/webdriver"},                                                                                                                   // of tests
 	"deploy":          {"bench", "settings"},                                                                                                                                                       // of tests
 	"cli":             {"cli", "internal/gate", "internal/input", "client", "peers", "bench", "settings", "raftglue", "github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/sys/unix"}, // raftglue in tests alone: see TestTheCommandLineLinksNoRaft
 	".":               {},

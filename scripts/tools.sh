@@ -62,6 +62,23 @@ node_tools() {
   PATH=$NODE_PATH/.bin:$PATH
 }
 
+# conda_tools NAME PACKAGE... installs packages from conda-forge into the environment NAME once, and puts it on PATH.
+conda_tools() {
+  local prefix=$tools/$1
+  shift
+  if [ "$(cat "$prefix/installed" 2>/dev/null)" != "$*" ]; then
+    command -v micromamba >/dev/null || { echo "cannot install $*: micromamba is not on PATH" >&2 && return 1; }
+    micromamba create -q -y -p "$prefix" --override-channels -c conda-forge "$@" && echo "$*" >"$prefix/installed" || return
+  fi
+  PATH=$prefix/bin:$PATH
+}
+
+# use_proxies installs the proxies that deploy/gate configures, and puts them on PATH.
+use_proxies() {
+  PATH=$PATH:/usr/sbin
+  install_missing nginx:nginx-light && conda_tools proxies traefik=3.7.1 caddy=2.11.2
+}
+
 # need_commit COMMIT fails with advice if a shallow clone lacks the commit.
 need_commit() {
   git cat-file -e "$1^{commit}" 2>/dev/null && return 0

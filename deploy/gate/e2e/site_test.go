@@ -1,0 +1,171 @@
+// Package e2e tests the proxy configurations of deploy/gate with real proxies, gates and servers. With the build tag pretix, which
+// scripts/pretix sets, it also puts them in front of a real shop.
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/bench/fleet"
+)
+
+const (
+	patience   = 2 * time.Minute
+	adminToken = "admin-token-of-the-test"
+)
+
+var buildDir string
+
+func TestMain(m *testing.M) {
+	var err error
+	buildDir, err = os.MkdirTemp("", "ticketing-e2e")
+	if err != nil {
+		fmt.Println(err)
+		os.Exit(1)
+	}
+	defer func() { _ = os.RemoveAll(buildDir) }()
+	m.Run()
+}
+
+var (
+	buildServer = sync.OnceValues(func() (string, error) { return daemon.Build(context.Background(), daemon.Product, buildDir) })
+	buildCLI    = sync.OnceValues(func() (string, error) { return daemon.Build(context.Background(), daemon.CLI, buildDir) })
+)
+
+func program(t *testing.T, build func() (string, error)) string {
+	t.Helper()
+	path, err := build()
+	check(t, err)
+	return path
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func await(t *testing.T, what string, done func() bool) {
+	t.Helper()
+	deadline := time.Now().Add(patience)
+	for !done() {
+		if time.Now().After(deadline) {
+			t.Fatalf("not within %v: %s", patience, what)
+		}
+		<-time.After(50 * time.Millisecond)
+	}
+}
+
+func freeAddress(t *testing.T) string {
+	t.Helper()
+	ports, err := daemon.FreePorts(1)
+	check(t, err)
+	return daemon.Loopback(ports[0].Client)
+}
+
+// start runs a process until the test ends, and shows its log after a failure.
+func start(t *testing.T, o daemon.Options) *daemon.Process {
+	t.Helper()
+	p, err := daemon.Start(o)
+	check(t, err)
+	t.Cleanup(func() {
+		p.Kill()
+		if t.Failed() {
+			log := p.Log()
+			t.Logf("%s:\n%s", o.Bin, log[max(0, len(log)-3000):])
+		}
+	})
+	return p
+}
+
+// awaitStatus waits until p responds to a GET of url with the status.
+func awaitStatus(t *testing.T, p *daemon.Process, url string, status int) {
+	t.Helper()
+	client := http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}
+	await(t, fmt.Sprint(status, " from ", url), func() bool {
+		check(t, p.EndedByItself())
+		response, err := client.Get(url)
+		if err != nil {
+			return false
+		}
+		defer response.Body.Close()
+		return response.StatusCode == status
+	})
+}
+
+// awaitGate waits until p is a gate, or leads to one.
+func awaitGate(t *testing.T, p *daemon.Process, address string) {
+	t.Helper()
+	awaitStatus(t, p, "http://"+address+"/.gate/poll", http.StatusMethodNotAllowed)
+}
+
+// site is a room for one buyer at a time: a front proxy, two gates and their servers.
+type site struct {
+	addresses
+	t         *testing.T
+	servers   *fleet.Fleet
+	gateFlags []string
+	processes [2]*daemon.Process // of the gates
+}
+
+func startSite(t *testing.T, f front, nodes int, shop string, gateFlags ...string) *site {
+	t.Helper()
+	proxy := lookPath(t, f.program)
+	s := &site{t: t, addresses: addresses{front: freeAddress(t), shop: shop, gates: [2]string{freeAddress(t), freeAddress(t)}}}
+	var err error
+	s.servers, err = fleet.New(fleet.Options{
+		Bin: program(t, buildServer), Nodes: nodes, Dir: t.TempDir(), HTTP: true, Env: []string{"ADMIN_TOKEN=" + adminToken},
+	})
+	check(t, err)
+	t.Cleanup(s.servers.Kill)
+	check(t, s.servers.Start(t.Context()))
+	await(t, "the semaphore", func() bool {
+		_, err := s.leader().Semaphore(http.MethodPatch, "door", `{"capacity": 1}`)
+		return err == nil
+	})
+
+	var apis []string
+	for _, node := range s.servers.Members {
+		apis = append(apis, node.HTTP)
+	}
+	mode := "--forward-auth"
+	if f.balancesOnly {
+		mode = "--shop=http://" + shop
+	}
+	s.gateFlags = append([]string{"gate", mode, "--ticketing", strings.Join(apis, ",")}, gateFlags...)
+	s.startGate(0)
+	s.startGate(1)
+	awaitGate(t, f.start(t, proxy, s.addresses), s.front)
+	return s
+}
+
+func (s *site) startGate(i int) {
+	s.t.Helper()
+	s.processes[i] = start(s.t, daemon.Options{
+		Bin:  program(s.t, buildCLI),
+		Args: append([]string{s.gateFlags[0], "--listen", s.gates[i]}, s.gateFlags[1:]...),
+		Env:  []string{"TICKETING_GATE_SECRET=cookie-secret-of-the-test", "TICKETING_CLIENT_TOKEN=" + s.servers.Token},
+	})
+	awaitGate(s.t, s.processes[i], s.gates[i])
+}
+
+func (s *site) leader() *fleet.Node {
+	s.t.Helper()
+	if len(s.servers.Members) == 1 {
+		return s.servers.Members[0]
+	}
+	var leader *fleet.Node
+	await(s.t, "a leader", func() bool {
+		leader = s.servers.Leader()
+		return leader != nil
+	})
+	return leader
+}
