@@ -49,7 +49,10 @@ func (p patterns) match(s string) bool {
 }
 
 // paths holds the rules that depend on the URL alone.
-type paths struct{ open, protect, done patterns }
+type paths struct {
+	open, protect, done      patterns
+	presetOpen, presetExcept patterns
+}
 
 func compilePaths(cfg *Config) (paths, error) {
 	preset, known := presets[cfg.Preset]
@@ -57,19 +60,22 @@ func compilePaths(cfg *Config) (paths, error) {
 		return paths{}, fmt.Errorf("unknown --preset %q: use %s", cfg.Preset, strings.Join(slices.Sorted(maps.Keys(presets)), " or "))
 	}
 	var p paths
-	var openErr, protectErr, doneErr error
-	p.open, openErr = compilePatterns("--open", slices.Concat(preset, cfg.Open)...)
+	var openErr, presetErr, exceptErr, protectErr, doneErr error
+	p.open, openErr = compilePatterns("--open", cfg.Open...)
+	p.presetOpen, presetErr = compilePatterns("--preset", preset.open...)
+	p.presetExcept, exceptErr = compilePatterns("--preset", preset.except...)
 	p.protect, protectErr = compilePatterns("--protect", cfg.Protect...)
 	if cfg.Done != "" {
 		p.done, doneErr = compilePatterns("--done", cfg.Done)
 	}
-	return p, errors.Join(openErr, protectErr, doneErr)
+	return p, errors.Join(openErr, presetErr, exceptErr, protectErr, doneErr)
 }
 
 // isOpen reports whether a decoded path needs no admission.
 func (p *paths) isOpen(decoded string) bool {
 	unprotected := len(p.protect) > 0 && !p.protect.match(decoded)
-	return (unprotected || p.open.match(decoded)) && isClean(decoded)
+	inPreset := p.presetOpen.match(decoded) && !p.presetExcept.match(decoded)
+	return (unprotected || inPreset || p.open.match(decoded)) && isClean(decoded)
 }
 
 // isDone reports whether u is the URL that ends a visit.

@@ -1,19 +1,37 @@
 package gate
 
-// pretixEvent matches what precedes the paths of an event: /ORGANIZER/EVENT, /EVENT on an organizer's domain, or nothing on the
-// event's own.
-const pretixEvent = `(/[^/]+){0,2}`
+// preset is the open list of a known shop: the paths that match open, and not except.
+type preset struct{ open, except []string }
 
-// presets are the open lists of known shops.
-var presets = map[string][]string{
+const (
+	// pretixEvent matches what precedes the paths of an event: /ORGANIZER/EVENT, /EVENT on an organizer's domain, or nothing on the
+	// event's own.
+	pretixEvent = `(/[^/]+){0,2}`
+	// pretixWidget names the cart of an embedded shop.
+	pretixWidget = `w/[a-zA-Z0-9]{16}/`
+)
+
+// presets are compared with the shops' own URL tables by scripts/pretix.
+var presets = map[string]preset{
 	"pretix": {
-		// Assets, staff pages, the API of door scanners, and the payment providers' callbacks.
-		`/(static|media|jsi18n|widget|control|api|_stripe|_paypal|_paypal2|\.well-known)/`,
-		`/(robots\.txt|favicon\.ico|site\.webmanifest|browserconfig\.xml|healthcheck|metrics|csp_report|control|redirect|locale/set)/?$`,
-		// Existing orders and their payment, which buyers reach from an e-mail or from their bank. Order codes are in upper case,
-		// which tells them from the shop of an organizer or event that is named "order".
-		pretixEvent + `/(order|ticket)/[A-Z0-9]+/[^/]+/`,
-		pretixEvent + `/(stripe|paypal|paypal2)/(webhook|return|abort|redirect|sca|sca_return|pay)(/|$)`,
-		pretixEvent + `/(resend/?|waitinglist(/|/remove)?|theme\.css|widget/v\d+\.css)$`,
+		open: []string{
+			// Assets, staff pages and their exports, the API of door scanners, and the payment providers' callbacks.
+			`/(static|media|jsi18n|js_helpers|control|download|api|_stripe|_paypal|\.well-known)/`,
+			`/(robots\.txt|site\.webmanifest|healthcheck|metrics|csp_report|agpl_source|control|redirect|locale/set)/?$`,
+			pretixEvent + `/(favicon\.ico/?|theme\.css|widget/v\d+(\.css|\.[\w-]+\.js))$`,
+			// Existing orders and their payment, which buyers reach from an e-mail or from their bank. Order codes are in upper case,
+			// which tells them from the shop of an organizer or event that is named "order".
+			pretixEvent + `/(order|ticket)/[A-Z0-9]+/[^/]+/`,
+			pretixEvent + `/(stripe|paypal2?)/(` + pretixWidget + `)?(webhook|return|abort|redirect|sca|pay|xhr|[A-Z0-9]+/[^/]+/xhr)/`,
+			pretixEvent + `/(resend/?|auth/|(` + pretixWidget + `)?waitinglist(/|/remove)?)$`,
+			// Other sites that sign in customers through pretix.
+			`(/[^/]+)?/(oauth2/v1/[a-z]+|\.well-known/openid-configuration)$`,
+		},
+		except: []string{
+			// pretix finds the widget's routes anywhere in a path, even behind an order's.
+			`.*` + pretixWidget + `(cart|checkout)/`,
+			// An organizer or event may be named like an open path.
+			pretixEvent + `/(cart/[a-z]+|checkout/[^/]+/?)$`,
+		},
 	},
 }

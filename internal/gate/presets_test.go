@@ -1,0 +1,21 @@
+package gate
+
+import "testing"
+
+func TestPretixPresetOpensNoDisguisedCart(t *testing.T) {
+	p, err := compilePaths(&Config{Preset: "pretix", Open: []string{"/club/free/"}})
+	must(t, err)
+	for path, open := range map[string]bool{
+		"/club/gig/order/AB123/x/w/0123456789abcdef/cart/add":          false,
+		"/club/gig/stripe/return/w/0123456789abcdef/checkout/confirm/": false,
+		"/api/new/0123456789abcdef/cart/add":                           false,
+		"/ticket/2026/checkout/confirm/":                               false,
+		"/widget/product_list":                                         false,
+		"/control/event/crew/summerfestival26/orders/":                 true,
+		"/club/free/cart/add":                                          true, // the exceptions do not apply to --open
+	} {
+		if p.isOpen(path) != open {
+			t.Errorf("%s: open is %t", path, !open)
+		}
+	}
+}
