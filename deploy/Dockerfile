@@ -6,6 +6,11 @@
 #
 # For the HTTP API, add: -p 127.0.0.1:5290:5290 -e HTTP_BIND=0.0.0.0:5290 -e PERSIST=all
 #
+# A waiting room with a server of its own, which the health check finds at --admin:
+#
+#   docker run -p 8080:8080 -v gate:/data -e TICKETING_ADMIN_TOKEN=… --stop-timeout 45 --entrypoint /ticketing ticketing \
+#     gate --listen 0.0.0.0:8080 --admin 127.0.0.1:5280 --data-dir /data --shop http://shop:8345 --rate 5/s
+#
 # --build-arg VERSION=1.2.0-rc1 overrides the version. With Podman, add `--format docker` to keep the health check.
 FROM --platform=$BUILDPLATFORM golang:1.26 AS build
 ARG TARGETOS TARGETARCH VERSION
@@ -29,7 +34,7 @@ USER 65532:65532
 # this node rather than all of CLUSTER.
 COPY deploy/image.conf /ticketing.conf
 ENV ADMIN_BIND=127.0.0.1:5280
-EXPOSE 5225 5290
+EXPOSE 5225 5290 8080
 VOLUME /data
 HEALTHCHECK --interval=10s --timeout=5s CMD ["/ticketing", "status"]
 STOPSIGNAL SIGTERM

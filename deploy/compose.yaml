@@ -7,6 +7,11 @@
 #
 # The cluster bootstraps automatically. Clients on this host connect to 127.0.0.1:5225, 5226 or 5227 and are redirected to the leader.
 # The HTTP API is on ports 5290, 5291 and 5292.
+#
+# This adds a waiting room on 127.0.0.1:8080, in front of the shop at SHOP:
+#
+#   openssl rand -base64 24 >secrets/gate-secret && export ADMIN_TOKEN=$(openssl rand -base64 24)
+#   SHOP=http://127.0.0.1:8345 RATE=5/s docker compose -f deploy/compose.yaml --profile gate up --build
 name: ticketing
 
 x-node: &node
@@ -22,6 +27,7 @@ x-node: &node
     DATA_DIR: /data
     CLIENT_TOKENS_FILE: /run/secrets/client-tokens
     PEER_TOKEN_FILE: /run/secrets/peer-token
+    ADMIN_TOKEN: "${ADMIN_TOKEN:-}"
   # Host networking makes the advertised addresses valid outside the containers.
   network_mode: host
 
@@ -39,9 +45,28 @@ services:
     <<: *node
     environment: {<<: *settings, NODE_NAME: three, BIND: "127.0.0.1:5227", ADMIN_BIND: "127.0.0.1:5282", HTTP_BIND: "127.0.0.1:5292"}
     volumes: ["three:/data"]
+  gate:
+    <<: *node
+    profiles: [gate]
+    depends_on: [one, two, three]
+    entrypoint: [/ticketing, gate]
+    command:
+      - --shop=${SHOP:-http://127.0.0.1:8345}
+      - --rate=${RATE:-5/s}
+      - --metrics=127.0.0.1:5380
+      - --ticketing=127.0.0.1:5290,127.0.0.1:5291,127.0.0.1:5292
+      - --admin=127.0.0.1:5280,127.0.0.1:5281,127.0.0.1:5282
+      - --client-token-file=/run/secrets/client-tokens
+      - --secret-file=/run/secrets/gate-secret
+    secrets: [client-tokens, gate-secret]
+    environment: {TICKETING_ADMIN_TOKEN: "${ADMIN_TOKEN:-}"}
+    # The image's check is for a node.
+    healthcheck: {disable: true}
+    stop_grace_period: 35s
 
 secrets:
   client-tokens: {file: ../secrets/client-tokens}
   peer-token: {file: ../secrets/peer-token}
+  gate-secret: {file: ../secrets/gate-secret}
 
 volumes: {one: , two: , three: }

@@ -20,13 +20,15 @@ func TestUnit(t *testing.T) {
 	if err != nil {
 		t.Skip("needs systemd-analyze")
 	}
-	unit := strings.Replace(string(read(t, "ticketingd.service")), "/usr/bin/ticketingd", os.Args[0], 1) // it must be there
-	path := filepath.Join(t.TempDir(), "ticketingd.service")
-	if err := os.WriteFile(path, []byte(unit), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	if out, err := exec.Command(analyze, "verify", "--man=no", path).CombinedOutput(); err != nil || len(out) > 0 {
-		t.Errorf("systemd-analyze verify: %v\n%s", err, out)
+	for _, name := range []string{"ticketingd.service", "ticketing-gate.service"} {
+		unit := regexp.MustCompile(`/usr/bin/ticketingd?`).ReplaceAllLiteral(read(t, name), []byte(os.Args[0])) // it must be there
+		path := filepath.Join(t.TempDir(), name)
+		if err := os.WriteFile(path, unit, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		if out, err := exec.Command(analyze, "verify", "--man=no", path).CombinedOutput(); err != nil || len(out) > 0 {
+			t.Errorf("systemd-analyze verify %s: %v\n%s", name, err, out)
+		}
 	}
 }
 
@@ -49,7 +51,7 @@ func TestUnitHandsOverTheAdminToken(t *testing.T) {
 // secretFiles stand for the files that containers find their secrets in.
 func secretFiles(t *testing.T, text string) string {
 	dir := t.TempDir()
-	for _, name := range []string{"client-tokens", "peer-token", "admin-token"} {
+	for _, name := range []string{"client-tokens", "peer-token", "admin-token", "client-token", "gate-secret"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte("0123456789abcdef\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -117,7 +119,7 @@ func TestPackagedSettings(t *testing.T) {
 func TestImageName(t *testing.T) {
 	text := string(read(t, "kubernetes.yaml"))
 	image := regexp.MustCompile(`(?m)^ +image: (.*)\n +imagePullPolicy: IfNotPresent$`).FindStringSubmatch(text)
-	if image == nil || !regexp.MustCompile(`^\S+/ticketing:\S+$`).MatchString(image[1]) || strings.Count(text, image[1]) != 2 {
+	if image == nil || !regexp.MustCompile(`^\S+/ticketing:\S+$`).MatchString(image[1]) || strings.Count(text, image[1]) != 1+strings.Count(text, " image: ") {
 		t.Errorf("kubernetes.yaml: image %q, want one of a registry with its version, which the header tells to replace", image)
 	}
 }

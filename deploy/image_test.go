@@ -41,6 +41,7 @@ func TestImage(t *testing.T) {
 	if !x509.NewCertPool().AppendCertsFromPEM(read(t, filepath.Join(image, "etc/ssl/certs/ca-certificates.crt"))) {
 		t.Error("the image has no CA roots where Go looks for them")
 	}
+	run(t, "mkdir", filepath.Join(image, "dev"), filepath.Join(image, "proc")) // as a container engine does
 	cmd := exec.Command("unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", os.Args[0], "-test.run=^TestImage$", "-test.v")
 	cmd.Env = append(os.Environ(), insideImage+"="+image)
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -107,4 +108,15 @@ func tryImage(t *testing.T, image string) {
 	if err := daemon.Wait(); err != nil {
 		t.Errorf("the daemon ended with %v:\n%s", err, said.String())
 	}
+
+	run(t, "mount", "-t", "proc", "-o", "ro", "proc", filepath.Join(image, "proc"))
+	run(t, "mount", "-t", "tmpfs", "none", filepath.Join(image, "dev"))
+	run(t, "mknod", "-m", "666", filepath.Join(image, "dev/null"), "c", "1", "3")
+	gate := in(`["/ticketing"]`)
+	gate.Args = append(gate.Args, strings.Fields(line(`# +(gate --listen .*)`))...)
+	tryGate(t, gate, "127.0.0.1:8080", func() {
+		if out, err := in(line(`HEALTHCHECK .* CMD (.*)`)).CombinedOutput(); err != nil {
+			t.Errorf("the health check of a gate: %v\n%s", err, out)
+		}
+	})
 }

@@ -13,6 +13,13 @@
 # Once HTTP_BIND is set below, the HTTP API is at ticketing-http:5290.
 # Changes to the Secret take effect without a restart.
 # The dashboard: kubectl port-forward ticketing-0 5280
+#
+# The waiting room, at the end of this file, is off. Set HTTP_BIND, its --shop and two replicas, point your Ingress at
+# ticketing-gate:8080, and create its secret and its semaphore:
+#
+#   kubectl create secret generic ticketing-gate --from-literal=gate-secret="$(openssl rand -base64 24)" \
+#     --from-literal=client-token="$(kubectl get secret ticketing -o jsonpath='{.data.client-tokens}' | base64 -d)"
+#   kubectl exec ticketing-0 -- /ticketing semaphore set door --capacity 50000 --rate 5/s --admin-token-file /secrets/admin-token
 apiVersion: v1
 kind: Service
 metadata:
@@ -115,3 +122,67 @@ spec:
   volumeClaimTemplates:
     - metadata: {name: data}
       spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: ticketing-gate
+  labels: {app: ticketing-gate}
+spec:
+  selector: {app: ticketing-gate}
+  ports:
+    - {name: room, port: 8080, targetPort: room}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: ticketing-gate
+spec:
+  maxUnavailable: 1
+  selector: {matchLabels: {app: ticketing-gate}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: ticketing-gate
+  labels: {app: ticketing-gate}
+spec:
+  replicas: 0
+  selector: {matchLabels: {app: ticketing-gate}}
+  template:
+    metadata:
+      labels: {app: ticketing-gate}
+    spec:
+      # A stopping gate finishes its requests for up to 25 s.
+      terminationGracePeriodSeconds: 35
+      automountServiceAccountToken: false
+      securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
+      topologySpreadConstraints:
+        - {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: ScheduleAnyway, labelSelector: {matchLabels: {app: ticketing-gate}}}
+      containers:
+        - name: gate
+          image: REGISTRY/ticketing:VERSION
+          imagePullPolicy: IfNotPresent
+          command: [/ticketing, gate]
+          args:
+            - --shop=http://shop:8345
+            - --listen=0.0.0.0:8080
+            - --metrics=0.0.0.0:5380
+            - --ticketing=ticketing-http:5290
+            - --client-token-file=/secrets/client-token
+            - --secret-file=/secrets/gate-secret
+          ports:
+            - {name: room, containerPort: 8080}
+            - {name: metrics, containerPort: 5380}
+          # Both probes ignore the cluster and the shop: admitted buyers pass during an outage.
+          readinessProbe: {httpGet: {path: /readyz, port: metrics}, periodSeconds: 2, failureThreshold: 2}
+          livenessProbe: {httpGet: {path: /healthz, port: metrics}, periodSeconds: 10, failureThreshold: 6}
+          resources:
+            requests: {cpu: "1", memory: 1Gi}
+            limits: {memory: 1Gi}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: secrets, mountPath: /secrets, readOnly: true}
+      volumes:
+        # The gate faces the internet, and gets neither the peer token nor the admin token.
+        - {name: secrets, secret: {secretName: ticketing-gate}}

@@ -170,6 +170,7 @@ func tryPackage(t *testing.T, packages string) {
 	token := strings.TrimSpace(string(read(t, filepath.Join(machine, "etc/ticketing/client-tokens"))))
 	first := lock(t, token)
 	stop()
+	tryGateUnit(t, machine)
 
 	in("sh", "-c", "echo 'grace = 0' >>/etc/ticketing/ticketing.conf") // what an operator has written stays
 	in("dpkg", "--install", "/"+deb(current))
@@ -194,7 +195,7 @@ func tryPackage(t *testing.T, packages string) {
 	}
 	in("dpkg", "--purge", "ticketing")
 	for _, path := range []string{"etc/ticketing", "var/lib/ticketing", "usr/bin/ticketingd", "lib/systemd/system/ticketingd.service",
-		"etc/systemd/system/multi-user.target.wants/ticketingd.service"} {
+		"etc/systemd/system/multi-user.target.wants/ticketingd.service", "lib/systemd/system/ticketing-gate.service", "var/lib/ticketing-gate"} {
 		if _, err := os.Lstat(filepath.Join(machine, path)); err == nil {
 			t.Errorf("/%s is left after the purge", path)
 		}

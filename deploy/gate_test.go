@@ -1,0 +1,135 @@
+package deploy
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/cookiejar"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/ticketing-go/ticketing/bench/daemon"
+)
+
+// tryGate runs a gate in front of a shop of the test's own, takes a browser through it, calls meanwhile, and stops it.
+func tryGate(t *testing.T, gate *exec.Cmd, address string, meanwhile func()) {
+	t.Helper()
+	shop := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "the shop") }))
+	defer shop.Close()
+	var said bytes.Buffer
+	gate.Args = append(gate.Args, "--shop", shop.URL) // of a repeated flag, the last counts
+	gate.Stdout, gate.Stderr = &said, &said
+	if err := gate.Start(); err != nil {
+		t.Fatal(err)
+	}
+	err := enter("http://" + address)
+	if err == nil {
+		meanwhile()
+	}
+	_ = gate.Process.Signal(syscall.SIGTERM)
+	if err := errors.Join(err, gate.Wait()); err != nil {
+		t.Errorf("%q: %v\n%s", gate.Args, err, &said)
+	}
+}
+
+// enter reloads a page until it is the shop's.
+func enter(url string) error {
+	jar, _ := cookiejar.New(nil) // cannot fail
+	browser := http.Client{Jar: jar, Timeout: time.Minute}
+	request, err := http.NewRequest(http.MethodGet, url, http.NoBody)
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Sec-Fetch-Mode", "navigate")
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); <-time.After(50 * time.Millisecond) {
+		response, err := browser.Do(request.Clone(request.Context()))
+		if err != nil {
+			continue
+		}
+		page, _ := io.ReadAll(response.Body) // a short page does not match
+		response.Body.Close()
+		if string(page) == "the shop" && response.Header.Get("Cache-Control") == "private" {
+			return nil
+		}
+	}
+	return errors.New("not admitted within a minute")
+}
+
+// tryGateUnit does what systemd would for the gate's unit, on a machine where the package has just been installed.
+func tryGateUnit(t *testing.T, machine string) {
+	if _, err := os.Lstat(filepath.Join(machine, "etc/systemd/system/multi-user.target.wants/ticketing-gate.service")); err == nil {
+		t.Error("the gate is enabled before it is configured")
+	}
+	run(t, "chroot", machine, "systemd-analyze", "verify", "ticketing-gate.service")
+	const credentials, state = "/run/credentials/ticketing-gate.service", "/var/lib/ticketing-gate"
+	run(t, "chroot", machine, "install", "-d", "-m", "0700", "-o", "nobody", credentials, state)
+	unit := filepath.Join(machine, "lib/systemd/system/ticketing-gate.service")
+	for _, m := range regexp.MustCompile(`(?m)^LoadCredential=(.*):(.*)$`).FindAllStringSubmatch(string(read(t, unit)), -1) {
+		if got := run(t, "chroot", machine, "stat", "-c", "%U %a", m[2]); got != "root 600\n" {
+			t.Errorf("owner and mode of %s: %s", m[2], got)
+		}
+		run(t, "chroot", machine, "install", "-m", "0400", "-o", "nobody", m[2], credentials+"/"+m[1])
+	}
+	command := func(flags string) *exec.Cmd {
+		line := strings.NewReplacer("\\\n", "", "${STATE_DIRECTORY}", state, "${CREDENTIALS_DIRECTORY}", credentials, "$GATE_FLAGS", flags).
+			Replace(onlyMatch(t, unit, `^ExecStart=((?:.*\\\n)*.*)`))
+		return exec.Command("chroot", append([]string{"--userspec=nobody:nogroup", machine, "env", "-i"}, strings.Fields(line)...)...)
+	}
+
+	unconfigured := command("")
+	if out, _ := unconfigured.CombinedOutput(); fmt.Sprint(unconfigured.ProcessState.ExitCode()) != onlyMatch(t, unit, `^RestartPreventExitStatus=(.*)`) {
+		t.Errorf("without flags, the gate would be restarted forever: %v: %s", unconfigured.ProcessState, out)
+	}
+	example := onlyMatch(t, filepath.Join(machine, onlyMatch(t, unit, `^EnvironmentFile=(.*)`)), `^#GATE_FLAGS="(.*--rate.*)"$`)
+	tryGate(t, command(example), "127.0.0.1:8080", func() {})
+}
+
+// The gates of the manifests run with their flags and secret files, at other addresses.
+func TestGateOfTheManifests(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds both programs")
+	}
+	dir := t.TempDir()
+	cli, cliErr := daemon.Build(t.Context(), daemon.CLI, dir)
+	bin, serverErr := daemon.Build(t.Context(), daemon.Product, dir)
+	ports, portsErr := daemon.FreePorts(1)
+	if err := errors.Join(cliErr, serverErr, portsErr); err != nil {
+		t.Fatal(err)
+	}
+	const token = "0123456789abcdef" // as in secretFiles
+	server, err := daemon.StartProduct(daemon.Options{Bin: bin, Token: token, HTTP: true, Env: []string{"ADMIN_TOKEN=admin-" + token}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Kill()
+
+	address := daemon.Loopback(ports[0].Client)
+	for _, file := range []string{"compose.yaml", "kubernetes.yaml"} { // the first creates the semaphore
+		text := regexp.MustCompile(`\$\{[A-Z_]+:-([^}]*)\}`).ReplaceAllString(secretFiles(t, string(read(t, file))), "$1")
+		var flags []string
+		for _, m := range regexp.MustCompile(`(?m)^ +- (--.*)$`).FindAllStringSubmatch(text, -1) {
+			flags = append(flags, m[1])
+		}
+		here := []string{"--listen", address, "--metrics", daemon.Loopback(0), "--ticketing", server.HTTP, "--admin", server.Admin}
+		gate := exec.Command(cli, slices.Concat([]string{"gate"}, flags, here)...)
+		gate.Env = []string{"TICKETING_ADMIN_TOKEN=admin-" + token}
+		tryGate(t, gate, address, func() {})
+	}
+}
+
+func TestGateIsOffUntilConfigured(t *testing.T) {
+	onlyMatch(t, "compose.yaml", `^  gate:\n.*\n    (profiles): \[gate\]$`)
+	if got := onlyMatch(t, "kubernetes.yaml", `^kind: Deployment\n(?:.*\n)+?  replicas: (\d+)$`); got != "0" {
+		t.Errorf("kubernetes.yaml: %s gates, whose secret does not exist yet", got)
+	}
+}
