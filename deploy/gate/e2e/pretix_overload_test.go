@@ -1,0 +1,256 @@
+//go:build pretix
+
+package e2e
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+)
+
+var (
+	crowdSizes = flag.String("buyers", "30,1000", "sizes of the crowds; only the last may leave pretix with a backlog")
+	window     = flag.Duration("window", time.Minute, "longest time for one crowd")
+	rate       = flag.String("rate", "1/s", "the gate's rate of admission")
+)
+
+const (
+	arrivalTime    = 2 * time.Second  // all buyers arrive within this
+	requestTimeout = 30 * time.Second // after which a buyer starts again
+	reloadDelay    = time.Second      // after an error, and while pretix runs a task
+)
+
+// TestOverload prints a table. It is a benchmark, and fails only if it cannot run.
+func TestOverload(t *testing.T) {
+	shop := startPretix(t)
+	if warmUp := runCrowd(origin(shop.address), "warm", 4, patience); warmUp.orders != 4 {
+		t.Fatalf("%d of 4 orders without load: %v", warmUp.orders, warmUp.lastError)
+	}
+	table := "| buyers | gate | orders confirmed | orders stored | last order | responses | p50 | p99 | errors |\n" + strings.Repeat("| --- ", 9) + "|\n"
+	for size := range strings.SplitSeq(*crowdSizes, ",") {
+		buyers, err := strconv.Atoi(size)
+		check(t, err)
+		measure := func(address, label, prefix string) {
+			r := runCrowd(origin(address), prefix, buyers, *window)
+			table += fmt.Sprintf("| %d | %s | %d | %d | %.0f s | %d | %.2f s | %.2f s | %d |\n", buyers, label, r.orders, len(shop.orders(t, prefix)),
+				r.lastOrder.Seconds(), len(r.latencies), r.percentile(50).Seconds(), r.percentile(99).Seconds(), r.errors)
+			t.Logf("%d buyers, gate %s: last error: %v", buyers, label, r.lastError)
+		}
+		address := freeAddress(t)
+		gate := start(t, daemon.Options{Bin: program(t, buildCLI), Args: []string{
+			"gate", "--listen", address, "--shop", shop.address, "--preset", "pretix", "--rate", *rate, "--ticketingd", program(t, buildServer),
+		}})
+		awaitGate(t, gate, address)
+		measure(address, *rate, "gated-"+size+"-")
+		gate.Kill()
+		measure(shop.address, "none", "direct-"+size+"-")
+	}
+	fmt.Print(table)
+}
+
+// tally is what a crowd has seen of the shop. The gate's own responses count only if they are errors.
+type tally struct {
+	mu             sync.Mutex
+	orders, errors int
+	lastOrder      time.Duration
+	lastError      error
+	latencies      []time.Duration // a request that timed out counts with its timeout
+}
+
+func (r *tally) update(f func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	f()
+}
+
+func (r *tally) percentile(p int) time.Duration {
+	if len(r.latencies) == 0 {
+		return 0
+	}
+	slices.Sort(r.latencies)
+	return r.latencies[len(r.latencies)*p/100]
+}
+
+// runCrowd returns when every buyer has ordered, or at the limit.
+func runCrowd(home, prefix string, buyers int, limit time.Duration) *tally {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	result, began := &tally{}, time.Now()
+	var crowd sync.WaitGroup
+	for i := range buyers {
+		jar, _ := cookiejar.New(nil) // cannot fail
+		b := buyer{home: home, email: fmt.Sprint(prefix, i, "@example.com"), tally: result, client: http.Client{
+			Jar: jar, Transport: &http.Transport{}, Timeout: requestTimeout,
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		}}
+		crowd.Go(func() { // ends with ctx
+			defer b.client.CloseIdleConnections()
+			pause(ctx, arrivalTime*time.Duration(i)/time.Duration(buyers))
+			b.persist(ctx, began)
+		})
+	}
+	crowd.Wait()
+	return result
+}
+
+func pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}
+
+// buyer orders one ticket as fast as the shop allows. It loads no assets, and runs only the waiting page's script.
+type buyer struct {
+	home, email string
+	client      http.Client
+	tally       *tally
+	csrfToken   string
+}
+
+func (b *buyer) persist(ctx context.Context, began time.Time) {
+	for {
+		err := b.order(ctx)
+		if err == nil {
+			b.tally.update(func() {
+				b.tally.orders++
+				b.tally.lastOrder = time.Since(began)
+			})
+			return
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		b.tally.update(func() {
+			b.tally.errors++
+			b.tally.lastError = err
+		})
+		pause(ctx, reloadDelay)
+	}
+}
+
+func (b *buyer) order(ctx context.Context) error {
+	for _, step := range []struct {
+		path    string
+		form    url.Values
+		leadsTo string
+	}{
+		{"", nil, eventPath},
+		{"cart/add", url.Values{"item_1": {"1"}}, eventPath},
+		{"checkout/start", nil, "/checkout/questions/"},
+		{"checkout/questions/", url.Values{"email": {b.email}}, "/checkout/confirm/"},
+		{"checkout/confirm/", url.Values{}, "thanks="},
+	} {
+		reached, err := b.navigate(ctx, eventPath+step.path, step.form)
+		if err != nil {
+			return err
+		}
+		if !strings.Contains(reached, step.leadsTo) {
+			return fmt.Errorf("%s led to %s", step.path, reached)
+		}
+	}
+	return nil
+}
+
+var csrfField = regexp.MustCompile(`name="csrfmiddlewaretoken" value="([^"]+)"`)
+
+// navigate follows redirects, the waiting room and pretix's page for a running task, and returns the URI that it has reached.
+func (b *buyer) navigate(ctx context.Context, uri string, form url.Values) (string, error) {
+	for {
+		r, err := b.send(ctx, uri, form)
+		form = nil
+		switch {
+		case err != nil:
+			return "", err
+		case r.Status/100 == 3:
+			next, err := url.Parse(r.Header.Get("Location"))
+			if err != nil {
+				return "", err
+			}
+			uri = next.RequestURI()
+		case r.Status == http.StatusTooManyRequests && r.Place().PollAfter > 0:
+			if err := b.wait(ctx, r.Place()); err != nil {
+				return "", err
+			}
+		case r.Status != http.StatusOK:
+			return "", fmt.Errorf("%s: status %d", uri, r.Status)
+		case strings.Contains(uri, "async_id="):
+			pause(ctx, reloadDelay)
+		default:
+			if m := csrfField.FindStringSubmatch(r.Body); m != nil {
+				b.csrfToken = m[1]
+			}
+			return uri, nil
+		}
+	}
+}
+
+func (b *buyer) wait(ctx context.Context, place gatetest.Place) error {
+	for place.State != "admitted" {
+		if place.PollAfter == 0 {
+			return errors.New("the place is " + place.State)
+		}
+		uri := "/.gate/poll?wait"
+		if !place.Long {
+			uri = "/.gate/poll"
+			pause(ctx, time.Duration(float64(place.PollAfter)*(0.7+0.3*rand.Float64())*float64(time.Second)))
+		}
+		r, err := b.send(ctx, uri, url.Values{})
+		if err != nil {
+			return err
+		}
+		place = gatetest.Place{}
+		if err := json.Unmarshal([]byte(r.Body), &place); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// send makes a GET, or with a form a POST.
+func (b *buyer) send(ctx context.Context, uri string, form url.Values) (r gatetest.Response, err error) {
+	toShop := !strings.HasPrefix(uri, "/.gate/")
+	method := http.MethodGet
+	if form != nil {
+		method = http.MethodPost
+	}
+	if form != nil && toShop {
+		form.Set("csrfmiddlewaretoken", b.csrfToken)
+	}
+	request, err := http.NewRequestWithContext(ctx, method, b.home+uri, strings.NewReader(form.Encode()))
+	if err != nil {
+		return r, err
+	}
+	request.Header.Set("Sec-Fetch-Mode", "navigate")
+	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	began := time.Now()
+	defer func() {
+		if toShop && r.Header.Get("Ticketing-Gate") == "" && ctx.Err() == nil {
+			b.tally.update(func() { b.tally.latencies = append(b.tally.latencies, time.Since(began)) })
+		}
+	}()
+	response, err := b.client.Do(request)
+	if err != nil {
+		return r, err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	return gatetest.Response{Status: response.StatusCode, Header: response.Header, Body: string(body)}, err
+}

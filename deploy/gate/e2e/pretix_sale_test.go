@@ -1,0 +1,140 @@
+//go:build pretix
+
+package e2e
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/webdriver"
+)
+
+// startBalancer starts the Caddy of docs/GATE.md, without TLS.
+func startBalancer(t *testing.T, program string, a addresses) *daemon.Process {
+	t.Helper()
+	return runCaddy(t, program, fmt.Sprintf(`http://%s {
+		bind 127.0.0.1
+		reverse_proxy %s %s {
+			lb_retries 3
+			fail_duration 2s
+		}
+	}`, strings.TrimPrefix(a.front, "127.0.0.1"), a.gates[0], a.gates[1]))
+}
+
+func TestPretixSale(t *testing.T) {
+	shop := startPretix(t)
+	fronts := maps.Clone(forwardAuthFronts)
+	fronts["proxy"] = front{program: "caddy", balancesOnly: true, start: startBalancer}
+	for _, name := range slices.Sorted(maps.Keys(fronts)) {
+		t.Run(name, func(t *testing.T) {
+			sell(t, shop, startSite(t, fronts[name], 3, shop.address, "--preset", "pretix", "--done", pretixDone), name)
+		})
+	}
+}
+
+// sell takes three buyers through a room for one. The leader and a gate are killed during the first checkout.
+func sell(t *testing.T, shop *pretix, s *site, name string) {
+	home := origin(s.front)
+	emails := []string{name + "-1@example.com", name + "-2@example.com", name + "-3@example.com"}
+	first := webdriver.Open(t, home+eventPath)
+	reachConfirmation(first, emails[0])
+	second := webdriver.Open(t, home+eventPath)
+	second.Text("#position", "^1$")
+	third := webdriver.Open(t, home+eventPath)
+	third.Text("#position", "^2$")
+	place := third.Text("#reference", ".")
+
+	s.leader().Kill()
+	s.processes[0].Kill()
+	orderPage := confirm(first)
+
+	reachConfirmation(second, emails[1])
+	third.Text("#position", "^1$")
+	third.Text("#reference", "^"+place+"$")
+
+	// The room is full. Without cookies, the first browser is a stranger.
+	first.Command("Network.clearBrowserCookies", map[string]any{})
+	first.Command("Network.clearBrowserCache", map[string]any{})
+	first.Console()
+	first.Ask("/url", map[string]any{"url": orderPage}, nil)
+	first.Text("body", emails[0])
+	first.Await("window.jQuery")
+	first.Ask("/url", map[string]any{"url": home + "/control/event/club/gig/orders/"}, nil)
+	fill(first, "input[name=email]", "staff@example.com")
+	fill(first, "input[name=password]", "password-of-the-test")
+	first.Click("form button[type=submit]")
+	first.Text("table", emails[0])
+	if refused := slices.DeleteFunc(first.Console(), func(line string) bool { return !strings.Contains(line, "429") }); len(refused) > 0 {
+		t.Errorf("the order page or the staff pages need more than the preset: %q", refused)
+	}
+	callAsMachine(t, shop, home, emails[0])
+
+	confirm(second)
+	reachConfirmation(third, emails[2])
+	confirm(third)
+	if got := shop.orders(t, name); !slices.Equal(got, emails) {
+		t.Errorf("orders: %q, want %q", got, emails)
+	}
+}
+
+func loaded(p *webdriver.Page, selector string) {
+	p.Await(fmt.Sprintf("document.readyState === 'complete' && document.querySelector(%q)", selector))
+}
+
+func fill(p *webdriver.Page, selector, value string) {
+	loaded(p, selector)
+	p.Eval(fmt.Sprintf("(e => { e.value = %q; e.dispatchEvent(new Event('change', {bubbles: true})) })(document.querySelector(%q))", value, selector), nil)
+}
+
+// reachConfirmation waits for admission, and goes through the checkout up to its last click.
+func reachConfirmation(p *webdriver.Page, email string) {
+	const startCheckout = `form[action*="checkout/start"] button`
+	fill(p, "input[name=item_1]", "1")
+	p.Click("#btn-add-to-cart")
+	loaded(p, startCheckout)
+	p.Click(startCheckout)
+	fill(p, "input[name=email]", email)
+	p.Click(".checkout-button-row button[type=submit]")
+	p.Await("location.pathname.endsWith('/checkout/confirm/') && document.readyState === 'complete'")
+}
+
+// confirm places the order, and returns the URL of its page.
+func confirm(p *webdriver.Page) (orderPage string) {
+	p.Click(".checkout-button-row button[type=submit]")
+	p.Await("location.search.includes('thanks=') && document.querySelector('.thank-you')")
+	p.Eval("location.origin + location.pathname", &orderPage)
+	return orderPage
+}
+
+// callAsMachine sends the requests of a door scanner, a monitor and a payment provider.
+func callAsMachine(t *testing.T, shop *pretix, home, email string) {
+	const event = `{"data": {"object": {"object": "of no interest"}}}` // pretix would ask Stripe about any other
+	for _, call := range []struct {
+		method, path, body string
+		status             int
+		want               string
+	}{
+		{http.MethodGet, "/api/v1/organizers/club/events/gig/orders/", "", http.StatusOK, email},
+		{http.MethodGet, "/healthcheck/", "", http.StatusOK, ""},
+		{http.MethodPost, "/_stripe/webhook/", event, http.StatusOK, "Not interested"},
+		{http.MethodPost, eventPath + "stripe/webhook/", event, http.StatusOK, "Not interested"},
+		{http.MethodPost, eventPath + "cart/add", "", http.StatusTooManyRequests, "waiting room"},
+	} {
+		request, err := http.NewRequest(call.method, home+call.path, strings.NewReader(call.body))
+		check(t, err)
+		request.Header.Set("Authorization", "Token "+shop.seeded.Token)
+		response, err := (&http.Client{Timeout: patience}).Do(request)
+		check(t, err)
+		body, err := io.ReadAll(response.Body)
+		response.Body.Close()
+		if err != nil || response.StatusCode != call.status || !strings.Contains(string(body), call.want) {
+			t.Errorf("%s %s: %s, %v: %.200s", call.method, call.path, response.Status, err, body)
+		}
+	}
+}
