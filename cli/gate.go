@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
+	"runtime"
 	"strings"
 	"time"
 
@@ -22,6 +23,10 @@ import (
 
 // shopProbeTimeout bounds the one connection with which a starting gate checks --shop.
 const shopProbeTimeout = 2 * time.Second
+
+// gateBallastBytes are allocated and never touched. A gate's live heap is so small that the collector would otherwise run after every
+// few hundred requests, and a higher GOGC would multiply the memory of many connections too.
+const gateBallastBytes = 32 << 20
 
 const gateHelp = `Puts a waiting room in front of a shop that needs no change. Buyers wait on a page of the gate, and are let in at --rate, in order.
 
@@ -152,6 +157,8 @@ func (w *World) runGate(ctx context.Context, f *gateFlags) error {
 	}
 	w.printAddress("metrics", "http://"+listeners.Monitoring.Addr().String()+"/metrics")
 	w.printAddress("room", "http://"+listeners.Room.Addr().String())
+	ballast := make([]byte, gateBallastBytes)
+	defer runtime.KeepAlive(ballast)
 	return g.Serve(ctx, listeners)
 }
 

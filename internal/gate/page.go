@@ -17,6 +17,8 @@ const (
 	defaultLanguage = "en"
 	// maxLanguageRanges bounds the work on one Accept-Language header.
 	maxLanguageRanges = 32
+	// pageBytes fits the built-in page in every language.
+	pageBytes = 16 << 10
 	// contentPolicy applies to the built-in page. A custom one may load a logo or a font.
 	contentPolicy = "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; connect-src 'self'; img-src data:"
 )
@@ -138,8 +140,8 @@ func (p *pages) language(header string) string {
 func (p *pages) write(q *request, status int, content view) {
 	v := p.languages[p.language(q.r.Header.Get("Accept-Language"))]
 	v.Place, v.Next, v.Unsent = content.Place, localURI(content.Next), content.Unsent
-	var body bytes.Buffer
-	if err := p.template.Execute(&body, v); err != nil {
+	body := bytes.NewBuffer(make([]byte, 0, pageBytes))
+	if err := p.template.Execute(body, v); err != nil {
 		q.writeProblem(http.StatusInternalServerError, v.Place.State, "--template: "+err.Error())
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"net"
 	"net/http"
 	"os"
@@ -36,8 +37,9 @@ func connectionLimit(wanted int) int {
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
 		return wanted
 	}
-	usable := max(uint64(files.Cur), 2*spareDescriptors) - spareDescriptors
-	return int(min(uint64(wanted), usable/2))
+	descriptors := int(min(files.Cur, math.MaxInt32))
+	usable := max(descriptors-spareDescriptors, spareDescriptors)
+	return min(wanted, usable/2)
 }
 
 // allowance bounds how many requests of one kind are in progress.
@@ -97,6 +99,7 @@ func (g *Gate) Serve(ctx context.Context, l Listeners) error {
 		cancel(err)
 	}
 
+	g.cfg.Log.Info("stopping; finishing the requests in progress")
 	g.room.drain()
 	patience, stop := context.WithTimeout(context.Background(), drainTimeout)
 	defer stop()

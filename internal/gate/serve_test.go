@@ -125,6 +125,18 @@ func TestStrangersCannotTakeEveryConnection(t *testing.T) {
 	want(t, g.dial("GET / HTTP/1.1\nHost: shop\nCookie: "+b.Cookie+"\n\n").response(), 200)
 }
 
+func TestShopRespondsBeforeTheBodyArrives(t *testing.T) {
+	s := newSite(t, 0)
+	hasty := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Connection", "close")
+		w.WriteHeader(http.StatusMethodNotAllowed)
+	}))
+	stalled := s.gate(func(c *Config) { c.Shop = hasty }).dial("POST /static/x HTTP/1.1\nHost: shop\nContent-Length: 9\n\nx")
+	want(t, stalled.response(), 405)
+	_, err := io.ReadAll(stalled.in)
+	must(t, err)
+}
+
 func TestForwardedHeaders(t *testing.T) {
 	s := newSite(t, 0)
 	g := s.gate(func(c *Config) { c.Open = []string{"/echo"} })

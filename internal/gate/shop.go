@@ -11,11 +11,14 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 const (
 	shopDialTimeout = 5 * time.Second
+	// flushTimeout bounds how long a client may take to accept the last few kilobytes of a forwarded response.
+	flushTimeout = time.Minute
 	// shopIdleTimeout is below the keep-alive time of common servers (2 s in gunicorn). A POST that is sent on a connection while the
 	// shop closes it fails, and must not be repeated.
 	shopIdleTimeout        = time.Second
@@ -70,20 +73,30 @@ func newShop(address string, failed func(http.ResponseWriter, *http.Request, err
 
 func (s *shop) forward(w http.ResponseWriter, r *http.Request, v verdict) {
 	w.Header()["Content-Type"] = nil // otherwise net/http guesses one where the shop sent none
+	proxy := s.open
 	if v == passPrivate {
-		s.private.ServeHTTP(w, r)
-		return
+		proxy = s.private
 	}
-	s.open.ServeHTTP(w, r)
+	var body *upload
+	if r.ContentLength != 0 {
+		body = &upload{ReadCloser: r.Body}
+		r = new(*r) // net/http needs its own body back
+		r.Body = body
+	}
+	proxy.ServeHTTP(w, r)
+
+	// net/http now flushes the response and discards what is left of the request, and no allowance covers that.
+	conn := http.NewResponseController(w)
+	_ = conn.SetWriteDeadline(time.Now().Add(flushTimeout))
+	if body != nil && !body.complete.Load() {
+		_ = conn.SetReadDeadline(time.Now().Add(discardTimeout))
+	}
 }
 
 // rewrite leaves Host, path and query as the browser sent them.
 func (s *shop) rewrite(p *httputil.ProxyRequest) {
 	p.Out.URL.Scheme, p.Out.URL.Host = s.origin.Scheme, s.origin.Host
 	p.Out.URL.RawQuery = p.In.URL.RawQuery // ReverseProxy drops parameters that Go cannot parse
-	if p.Out.Body != nil {
-		p.Out.Body = upload{p.Out.Body}
-	}
 	trusted := fromPrivatePeer(p.In)
 	if !trusted {
 		for name := range p.Out.Header {
@@ -133,12 +146,18 @@ func markPrivate(response *http.Response) error {
 var errUpload = errors.New("malformed or incomplete request body")
 
 // upload tells a client's faults from the shop's.
-type upload struct{ io.ReadCloser }
+type upload struct {
+	io.ReadCloser
+	complete atomic.Bool
+}
 
 // Read implements io.Reader.
-func (u upload) Read(b []byte) (int, error) {
+func (u *upload) Read(b []byte) (int, error) {
 	n, err := u.ReadCloser.Read(b)
-	if err != nil && !errors.Is(err, io.EOF) {
+	switch {
+	case errors.Is(err, io.EOF):
+		u.complete.Store(true)
+	case err != nil:
 		return n, errUpload
 	}
 	return n, err
