@@ -131,10 +131,13 @@ func TestShopRespondsBeforeTheBodyArrives(t *testing.T) {
 		w.Header().Set("Connection", "close")
 		w.WriteHeader(http.StatusMethodNotAllowed)
 	}))
-	stalled := s.gate(func(c *Config) { c.Shop = hasty }).dial("POST /static/x HTTP/1.1\nHost: shop\nContent-Length: 9\n\nx")
-	want(t, stalled.response(), 405)
-	_, err := io.ReadAll(stalled.in)
-	must(t, err)
+	g := s.gate(func(c *Config) { c.Shop = hasty })
+	const request = "POST /static/x HTTP/1.1\nHost: shop\nContent-Length: 9\n"
+	for _, stalled := range []*rawConn{g.dial(request + "\nx"), g.dial(request + "Connection: close\n\nx")} {
+		want(t, stalled.response(), 405)
+		_, err := io.ReadAll(stalled.in)
+		must(t, err)
+	}
 }
 
 func TestForwardedHeaders(t *testing.T) {

@@ -85,11 +85,12 @@ func (s *shop) forward(w http.ResponseWriter, r *http.Request, v verdict) {
 	}
 	proxy.ServeHTTP(w, r)
 
-	// net/http now flushes the response and discards what is left of the request, and no allowance covers that.
+	// Once the handler returns, net/http flushes the response and discards the rest of the request, without a deadline.
 	conn := http.NewResponseController(w)
 	_ = conn.SetWriteDeadline(time.Now().Add(flushTimeout))
 	if body != nil && !body.complete.Load() {
 		_ = conn.SetReadDeadline(time.Now().Add(discardTimeout))
+		_ = body.Close()
 	}
 }
 
