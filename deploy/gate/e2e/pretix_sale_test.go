@@ -42,11 +42,11 @@ func TestPretixSale(t *testing.T) {
 func sell(t *testing.T, shop *pretix, s *site, name string) {
 	home := origin(s.front)
 	emails := []string{name + "-1@example.com", name + "-2@example.com", name + "-3@example.com"}
-	first := webdriver.Open(t, home+eventPath)
+	first := browse(t, home+eventPath)
 	reachConfirmation(first, emails[0])
-	second := webdriver.Open(t, home+eventPath)
+	second := browse(t, home+eventPath)
 	second.Text("#position", "^1$")
-	third := webdriver.Open(t, home+eventPath)
+	third := browse(t, home+eventPath)
 	third.Text("#position", "^2$")
 	place := third.Text("#reference", ".")
 
@@ -81,6 +81,19 @@ func sell(t *testing.T, shop *pretix, s *site, name string) {
 	if got := shop.orders(t, name); !slices.Equal(got, emails) {
 		t.Errorf("orders: %q, want %q", got, emails)
 	}
+}
+
+// browse turns off animations: without a GPU, pretix's spinner takes the CPU from the task that it waits for.
+func browse(t *testing.T, url string) *webdriver.Page {
+	t.Helper()
+	p := webdriver.Open(t, "about:blank")
+	p.Command("Page.addScriptToEvaluateOnNewDocument", map[string]any{"source": `{
+		const still = new CSSStyleSheet();
+		still.replaceSync("*, ::before, ::after { animation: none !important; transition: none !important }");
+		document.adoptedStyleSheets = [still];
+	}`})
+	p.Ask("/url", map[string]any{"url": url}, nil)
+	return p
 }
 
 func loaded(p *webdriver.Page, selector string) {

@@ -104,7 +104,7 @@ func startPretix(t *testing.T) *pretix {
 		"PRETIX_CELERY_BACKEND=redis://"+redis+"/1", "PRETIX_CELERY_BROKER=redis://"+redis+"/2")
 	check(t, json.Unmarshal(output(t, env, "python", "testdata/seed.py"), &p.seeded))
 
-	startWorkers(t, env, "celery", "-A", "pretix.celery_app", "worker", "--concurrency", "2", "--without-gossip", "--without-mingle")
+	tasks := startWorkers(t, env, "celery", "-A", "pretix.celery_app", "worker", "--concurrency=2", "--loglevel=info", "--without-gossip", "--without-mingle")
 	web := startWorkers(t, env, "gunicorn", "pretix.wsgi", "--preload", "--workers", "4", "--timeout", "120", "--bind", gunicorn)
 	runNginx(t, "nginx", fmt.Sprintf(`include /etc/nginx/mime.types;
 		server {
@@ -113,6 +113,10 @@ func startPretix(t *testing.T) *pretix {
 			location / { proxy_pass http://%s; proxy_set_header Host $http_host; }
 		}`, p.address, p.seeded.Static, gunicorn))
 	awaitStatus(t, web, origin(p.address)+eventPath, http.StatusOK)
+	await(t, "Celery", func() bool {
+		check(t, tasks.EndedByItself())
+		return strings.Contains(tasks.Log(), " ready.")
+	})
 	return p
 }
 
