@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ticketing-go/ticketing/client/reservation"
 	"github.com/ticketing-go/ticketing/internal/webdriver"
 )
 
@@ -54,10 +55,7 @@ func TestBrowserKeepsItsPositionAndBuys(t *testing.T) {
 	p.Text("#countdown .timer", `^[5-9]:\d\d$`)
 	behind := newVisitor(t, second)
 	behind.expect("countdown", "", "join")
-	eventually(t, "the opening", func() bool {
-		_, err := d.controlDoor(t.Context(), http.MethodPatch, "", `{"open_at":"now"}`)
-		return err == nil
-	})
+	d.control(http.MethodPatch, "", `{"open_at":"now"}`)
 	ahead[3].await("seats", "view")
 
 	p.visit(first)
@@ -88,18 +86,58 @@ func TestBrowserKeepsItsPositionAndBuys(t *testing.T) {
 	p.choose(42, 43, 44, 45, 46)
 	p.Text("#notice", "up to four")
 	p.choose(45)
+	p.Text("#seats .visit", `^Your visit ends in (20:00|1\d:\d\d)$`)
 	p.shows("seats")
+	p.Click("[data-action=reserve]")
+	p.shows("cart")
+
+	p.Click("#change")
+	p.choose(42, 45, 46)
+	ahead[12].expect("cart", "", "reserve", 11, 12, 46)
+	p.Text("#notice", "^Seat 5G is now in another buyer’s cart.$")
+	p.Text("#selection", "^5D, 5E, 5F$")
+	p.Shoot("shop-change")
 	p.Click("[data-action=reserve]")
 	p.shows("cart")
 	p.visit(second)
 	p.Text("#cart .timer", `^[5-9]:\d\d$`)
 	p.Click("[data-action=pay]")
 	p.shows("bought")
-	p.Text("#bought", "5C.*5D.*5E")
-	if sold, err := d.store.sold(t.Context()); err != nil || !slices.Contains(sold, 42) || slices.Contains(sold, 45) {
+	p.Text("#bought", "5D.*5E.*5F")
+	if sold, err := d.store.sold(t.Context()); err != nil || !slices.Contains(sold, 45) || slices.Contains(sold, 42) {
 		t.Errorf("sold %v, error %v", sold, err)
 	}
 	behind.await("seats", "view")
+}
+
+func TestBrowserShowsWhatTheOperatorDoes(t *testing.T) {
+	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	url, _ := d.webServer("-capacity 1 -open-in 0")
+	d.control(http.MethodPost, "/pause", "")
+	p := openPhone(t, url)
+	p.shows("welcome")
+	p.Click("[data-action=join]")
+	p.Text("#position", "^1$")
+	p.Text("#estimate", "^Paused$")
+	p.Await("!document.getElementById('paused').hidden")
+	p.Shoot("shop-paused")
+
+	const reason = "<b>Postponed</b> & moved to June"
+	d.control(http.MethodPost, "/close", fmt.Sprintf(`{"reason":%q}`, reason))
+	p.Text("#reason", "^"+reason+"$")
+	p.shows("closed")
+	if got := newVisitor(t, url).do("join"); got.Stage != "closed" || got.Reason != reason {
+		t.Errorf("a newcomer sees %+v", got)
+	}
+
+	d.control(http.MethodPost, "/resume", "")
+	p.visit(url)
+	p.Text("#seats .visit", "^Your visit ends in")
+	d.control(http.MethodPost, "/purge", `{"holders":true}`)
+	p.Text("#notice", "^"+string(lostPlace[reservation.CauseRemoved])+"$")
+	p.Shoot("shop-removed")
+	p.Click("[data-action=join]")
+	p.Await("!document.getElementById('seats').hidden && !document.getElementById('notice').textContent")
 }
 
 func TestBrowserCannotPayForAnExpiredCart(t *testing.T) {

@@ -47,7 +47,7 @@ func main() {
 	flag.IntVar(&c.crowd, "crowd", 0, "number of simulated buyers")
 	flag.DurationVar(&c.openIn, "open-in", 15*time.Second, "time until a new sale opens")
 	flag.DurationVar(&c.cartTime, "cart", 2*time.Minute, "how long a cart holds its seats")
-	flag.DurationVar(&c.claimTime, "claim", 30*time.Second, "how long an absent buyer's admission is kept")
+	flag.DurationVar(&c.claimTime, "claim", 30*time.Second, "how long an offered permit waits for its buyer")
 	flag.Parse()
 
 	if err := run(c); err != nil {

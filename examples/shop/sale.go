@@ -38,6 +38,7 @@ const (
 	errTaken       notice = "Someone else was faster. Please choose other seats."
 	errOtherCart   notice = "Your cart holds different seats. Please check it."
 	errExpired     notice = "Your cart expired, and you were not charged."
+	errCartRemoved notice = "The organizer emptied your cart, and you were not charged."
 )
 
 // join puts the buyer in the queue. A second call keeps the position.
@@ -49,57 +50,113 @@ func (s *sale) join(ctx context.Context, b buyer, _ []int) error {
 	return ignore(err, reservation.ErrClosed)
 }
 
+// A place is a buyer's reservation at the door.
+type place struct {
+	reservation.Status
+	left time.Duration // of the visit; 0 unless the buyer holds a permit
+}
+
 // admission polls the door, which keeps the buyer's position and claims a permit that is on offer.
-func (s *sale) admission(ctx context.Context, b buyer) (reservation.Status, error) {
+func (s *sale) admission(ctx context.Context, b buyer) (place, error) {
 	if s.capacity == 0 {
-		return reservation.Status{State: reservation.Held}, nil
+		return place{Status: reservation.Status{State: reservation.Held}}, nil
 	}
 	door := s.reservations.Ref(b.door(), "")
 	err := door.Poll(ctx)
-	return door.Status(), ignore(err, reservation.ErrNotFound)
+	return place{door.Status(), door.Remaining()}, ignore(err, reservation.ErrNotFound)
 }
 
-// reserve puts all of the seats in the buyer's cart, or none.
+// reserve makes the buyer's cart hold exactly these seats, or changes nothing.
 func (s *sale) reserve(ctx context.Context, b buyer, seats []int) error {
 	if len(seats) == 0 || len(seats) > maxCartSeats || slices.Min(seats) < 0 || slices.Max(seats) >= s.seats {
 		return errSelection
 	}
-	if door, err := s.admission(ctx, b); err != nil {
+	cart, err := s.reservations.Get(ctx, b.cart())
+	switch {
+	case err == nil:
+		return s.changeCart(ctx, cart, seats)
+	case errors.Is(err, reservation.ErrNotFound):
+		return s.createCart(ctx, b, seats)
+	}
+	return err
+}
+
+func (s *sale) createCart(ctx context.Context, b buyer, seats []int) error {
+	door, err := s.admission(ctx, b)
+	if err != nil {
 		return ignore(err, reservation.ErrClosed)
-	} else if door.State != reservation.Held {
+	}
+	if door.State != reservation.Held {
 		return errNotAdmitted
 	}
 	cart, err := s.reservations.Create(ctx, b.cart(), reservation.Request{Keys: s.keysOf(seats), Lease: s.cartTime})
+	if err != nil {
+		return cartNotice(err)
+	}
+	if !slices.Equal(seats, s.seatsOf(cart.Keys())) { // another tab has just created the same cart, and changed it
+		return errOtherCart
+	}
+	// A free key may be a sold seat. Passing the fence here also locks out every earlier cart with these seats.
+	return s.dropIfUseless(ctx, cart, s.store.claim(ctx, cart, seats))
+}
+
+// changeCart swaps seats in place. Those that stay are never free in between, and the cart's timer keeps running.
+func (s *sale) changeCart(ctx context.Context, cart *reservation.Reservation, seats []int) error {
+	if err := s.store.checkUnsold(ctx, s.store.db, seats); err != nil { // before any seat is given up
+		return err
+	}
+	before := cart.Keys()
+	if err := cart.Change(ctx, s.keysOf(seats)); err != nil {
+		return cartNotice(err)
+	}
+	err := s.store.claim(ctx, cart, seats) // with the cart's new token
+	if errors.Is(err, errTaken) {          // a seat was sold since the check
+		undoErr := cart.Change(ctx, before)
+		if undoErr == nil {
+			return errTaken
+		}
+	}
+	return s.dropIfUseless(ctx, cart, err)
+}
+
+// cartNotice words the expected failures of a cart for the buyer, and returns any other error as it is.
+func cartNotice(err error) error {
 	switch {
 	case errors.Is(err, reservation.ErrUnavailable):
 		return errTaken
 	case errors.Is(err, reservation.ErrConflict):
 		return errOtherCart
-	case err != nil:
-		return err
+	case endingOf(err) == reservation.CauseRemoved:
+		return errCartRemoved
+	case errors.Is(err, reservation.ErrNotFound):
+		return errExpired
 	}
-	// A free key may be a sold seat. Passing the fence here also locks out every earlier cart with these seats.
-	return dropIfUseless(ctx, cart, s.store.claim(ctx, cart, seats))
+	return err
 }
 
 // pay records the sale. Authorize a real payment before sell, and capture it afterwards.
 func (s *sale) pay(ctx context.Context, b buyer, seats []int) error {
 	cart, err := s.reservations.Get(ctx, b.cart())
-	switch {
-	case errors.Is(err, reservation.ErrNotFound):
-		return errExpired
-	case err != nil:
-		return err
-	case !slices.Equal(seats, s.seatsOf(cart.Keys())):
+	if err != nil {
+		return cartNotice(err)
+	}
+	if !slices.Equal(seats, s.seatsOf(cart.Keys())) {
 		return errOtherCart
 	}
 	// The cart may expire right here. The fence rejects the sale if another cart has claimed a seat since.
-	return dropIfUseless(ctx, cart, s.store.sell(ctx, cart, seats, b))
+	return s.dropIfUseless(ctx, cart, s.store.sell(ctx, cart, seats, b))
 }
 
 // dropIfUseless releases a cart if err shows that it can never be paid.
-func dropIfUseless(ctx context.Context, cart *reservation.Reservation, err error) error {
+func (s *sale) dropIfUseless(ctx context.Context, cart *reservation.Reservation, err error) error {
 	if errors.Is(err, fence.ErrStale) {
+		current, getErr := s.reservations.Get(ctx, cart.ID())
+		if getErr != nil {
+			return cartNotice(getErr)
+		}
+		if current.Token() > cart.Token() { // the newer token is the buyer's own, from another tab
+			return errOtherCart
+		}
 		err = errExpired
 	}
 	if errors.Is(err, errExpired) || errors.Is(err, errTaken) {
@@ -117,66 +174,20 @@ func (s *sale) cancel(ctx context.Context, b buyer, _ []int) error {
 	return cart.End(ctx)
 }
 
-// A view is all that the browser learns. Times are in seconds.
-type view struct {
-	Stage     string  `json:"stage"`
-	Notice    string  `json:"notice,omitempty"`
-	Position  int     `json:"position,omitempty"`
-	Estimate  float64 `json:"estimate,omitempty"`
-	Timer     float64 `json:"timer,omitempty"`
-	PollAfter float64 `json:"pollAfter,omitempty"`
-	Seats     []int   `json:"seats,omitempty"`
-	Map       string  `json:"map,omitempty"`
-	Free      int     `json:"free"`
-}
-
-// view works out where the buyer is. Waiting buyers never reach the database.
-func (s *sale) view(ctx context.Context, b buyer) (view, error) {
-	const refreshSeconds = 2
-	stock := s.stock.Load()
-	door, doorErr := s.admission(ctx, b)
-	switch {
-	case ignore(doorErr, reservation.ErrClosed) != nil:
-		return view{}, doorErr
-	case door.Blocked == "not_open":
-		opensIn := max(0, time.Until(door.OpenAt).Seconds())
-		return view{Stage: "countdown", Timer: opensIn, PollAfter: min(door.PollAfter.Seconds(), opensIn+1)}, nil
-	case door.State == reservation.Waiting:
-		// The hint is an upper bound. Buyers near the front poll sooner, so that they see the queue move.
-		poll := min(door.PollAfter.Seconds(), refreshSeconds+float64(door.Ahead)/100)
-		return view{Stage: "queue", Position: door.Ahead + 1, Estimate: door.ETA.Seconds(), PollAfter: poll, Free: stock.free}, nil
-	}
-
-	switch tickets, err := s.store.ticketsOf(ctx, b); {
-	case err != nil:
-		return view{}, err
-	case len(tickets) > 0: // releasing here, not in pay, also covers a web server that died after the commit
-		return view{Stage: "bought", Seats: tickets}, s.leave(ctx, b)
-	case stock.soldOut:
-		return view{Stage: "sold-out"}, nil
-	}
-
-	switch cart, err := s.reservations.Get(ctx, b.cart()); {
-	case err == nil:
-		return view{Stage: "cart", Seats: s.seatsOf(cart.Keys()), Timer: cart.Remaining().Seconds(), PollAfter: refreshSeconds}, nil
-	case !errors.Is(err, reservation.ErrNotFound):
-		return view{}, err
-	case doorErr != nil:
-		return view{Stage: "closed", PollAfter: 5 * refreshSeconds}, nil
-	case door.State != reservation.Held:
-		return view{Stage: "welcome"}, nil
-	case stock.free == 0:
-		return view{Stage: "all-in-carts", PollAfter: refreshSeconds}, nil
-	}
-	return view{Stage: "seats", Map: stock.seats, Free: stock.free, PollAfter: refreshSeconds}, nil
-}
-
 // leave releases the keys of a recorded sale, and admits the next buyer.
 func (s *sale) leave(ctx context.Context, b buyer) error {
 	if err := s.reservations.Ref(b.cart(), "").End(ctx); err != nil || s.capacity == 0 {
 		return err
 	}
 	return s.reservations.Ref(b.door(), "").End(ctx)
+}
+
+// endingOf returns why a reservation is gone, if err says so.
+func endingOf(err error) reservation.Cause {
+	if response, ok := errors.AsType[*reservation.Error](err); ok {
+		return response.Ended
+	}
+	return ""
 }
 
 func ignore(err, expected error) error {

@@ -2,12 +2,16 @@ package main
 
 import (
 	"errors"
+	"net/http"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ticketing-go/ticketing/client/fence"
+	"github.com/ticketing-go/ticketing/client/reservation"
 )
 
 func TestOneCommand(t *testing.T) {
@@ -37,7 +41,6 @@ func TestRulesOfTheSale(t *testing.T) {
 		a.expect("seats", errSelection, "reserve", seats...)
 	}
 	a.expect("cart", "", "reserve", 1, 0, 1)
-	a.expect("cart", errOtherCart, "reserve", 2)
 	a.expect("cart", errOtherCart, "pay", 0, 2)
 	b.expect("seats", errTaken, "reserve", 1, 2)
 	a.expect("bought", "", "pay", 0, 1)
@@ -56,6 +59,75 @@ func TestRulesOfTheSale(t *testing.T) {
 	last.await("sold-out", "view")
 	b.await("sold-out", "view")
 	a.expect("bought", "", "view")
+}
+
+func TestACartChangesInPlace(t *testing.T) {
+	t.Parallel()
+	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	url, _ := d.webServer("-capacity 0 -cart 15m")
+	a, rival, done := newVisitor(t, url), newVisitor(t, url), newVisitor(t, url)
+	done.expect("cart", "", "reserve", 9)
+	done.expect("bought", "", "pay", 9)
+	rival.expect("cart", "", "reserve", 8)
+	a.expect("cart", "", "reserve", 1, 2)
+	owner := buyerOf(d.name, a.cookie)
+	first, err := d.reservations.Get(t.Context(), owner.cart())
+	must(t, err)
+
+	for _, step := range []struct {
+		ask, want []int
+		notice    notice
+	}{
+		{[]int{2, 3}, []int{2, 3}, ""},
+		{[]int{2, 8}, []int{2, 3}, errTaken}, // in a cart
+		{[]int{2, 9}, []int{2, 3}, errTaken}, // sold
+		{[]int{1, 2}, []int{1, 2}, ""},       // the body of the original PUT
+	} {
+		got := a.do("reserve", step.ask...)
+		if !slices.Equal(got.Seats, step.want) || got.Notice != string(step.notice) {
+			t.Fatalf("reserve %v: got seats %v and notice %q, want %v and %q", step.ask, got.Seats, got.Notice, step.want, step.notice)
+		}
+	}
+	last, err := d.reservations.Get(t.Context(), owner.cart())
+	must(t, err)
+	if last.Serial() != first.Serial() {
+		t.Error("the cart was replaced")
+	}
+
+	// A payment that read the cart before its change fails, and must not end it.
+	err = d.dropIfUseless(t.Context(), first, d.store.sell(t.Context(), first, []int{1, 2}, owner))
+	if !errors.Is(err, errOtherCart) {
+		t.Fatalf("got %v, want %v", err, errOtherCart)
+	}
+	rival.expect("cart", "", "reserve", 3, 8)
+	a.expect("bought", "", "pay", 1, 2)
+}
+
+func TestABuyerLearnsWhyAPlaceEnded(t *testing.T) {
+	t.Parallel()
+	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	url, _ := d.webServer("-capacity 1 -open-in 0")
+	for cause, request := range map[reservation.Cause]reservation.Request{
+		reservation.CauseExpired: {Semaphore: d.name, Lease: time.Second},
+		reservation.CauseIdle:    {Semaphore: d.name, Idle: time.Second},
+	} {
+		if cause == reservation.CauseIdle {
+			d.control(http.MethodPost, "/pause", "")
+		} else {
+			d.control(http.MethodPost, "/resume", "")
+		}
+		v := newVisitor(t, url)
+		id := buyerOf(d.name, v.cookie).door()
+		_, err := d.reservations.Create(t.Context(), id, request)
+		must(t, err)
+		eventually(t, "the ending", func() bool {
+			_, err := d.reservations.Get(t.Context(), id)
+			return errors.Is(err, reservation.ErrNotFound)
+		})
+		if got := v.do("view"); got.Stage != "welcome" || got.Lost != lostPlace[cause] {
+			t.Errorf("%s: got %+v", cause, got)
+		}
+	}
 }
 
 // The test plays a web server that freezes between reading the cart and recording the sale.

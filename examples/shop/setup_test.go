@@ -88,6 +88,15 @@ func (d *deployment) webServer(flags string) (url string, p *daemon.Process) {
 		"TICKETING_CLIENT_TOKEN="+d.cluster.Token, "TICKETING_ADMIN_TOKEN="+d.adminToken)
 }
 
+// control acts on the sale's semaphore as its operator.
+func (d *deployment) control(method, action, body string) {
+	d.t.Helper()
+	eventually(d.t, method+" "+action, func() bool {
+		_, err := d.controlDoor(d.t.Context(), method, action, body)
+		return err == nil
+	})
+}
+
 func (d *deployment) killLeader() {
 	d.t.Helper()
 	var leader *fleet.Node

@@ -62,10 +62,16 @@ func (s *store) sell(ctx context.Context, cart fence.Holder, seats []int, b buye
 	})
 }
 
-func (s *store) checkUnsold(ctx context.Context, tx *sql.Tx, seats []int) error {
+// A querier is the database or a transaction.
+type querier interface {
+	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
+}
+
+// checkUnsold returns errTaken if a seat is sold.
+func (s *store) checkUnsold(ctx context.Context, q querier, seats []int) error {
 	for _, seat := range seats {
 		var sold bool
-		err := tx.QueryRowContext(ctx, `SELECT count(*) > 0 FROM tickets WHERE sale = $1 AND seat = $2`, s.sale, seat).Scan(&sold)
+		err := q.QueryRowContext(ctx, `SELECT count(*) > 0 FROM tickets WHERE sale = $1 AND seat = $2`, s.sale, seat).Scan(&sold)
 		if err != nil || sold {
 			return cmp.Or(err, error(errTaken))
 		}

@@ -1,7 +1,7 @@
 /**
- * The buyer's view, as defined in sale.go.
- * @typedef {{stage: string, notice?: string, position?: number, estimate?: number, timer?: number,
- *   pollAfter?: number, seats?: number[], map?: string, free: number}} View
+ * The buyer's view, as defined in view.go.
+ * @typedef {{stage: string, notice?: string, lost?: string, reason?: string, paused?: boolean, position?: number,
+ *   estimate?: number, timer?: number, pollAfter?: number, seats?: number[], map?: string, free: number}} View
  */
 
 const COLUMNS = "ABCDEFGHJK";
@@ -14,6 +14,7 @@ const TIMEOUT_MS = 30_000;
 let view = { stage: "", free: 0 };
 /** @type {number[]} */
 let chosen = [];
+let changing = false; // the seat map is open for a cart that exists
 let deadline = 0;
 let nextRequest = 0;
 let latest = 0;
@@ -47,30 +48,67 @@ async function send(action, seats = chosen) {
     nextRequest = window.setTimeout(() => send(action, seats), RETRY_MS * (1 + Math.random()));
     return;
   }
-  if (action !== "view") write("#notice", next.notice ?? "");
-  else if (next.stage !== view.stage) write("#notice", explain(view.stage, next.stage));
-  if (next.stage !== view.stage) scrollTo(0, 0);
-  view = next;
-  pending = "view";
-  chosen = view.seats ?? chosen.filter((seat) => view.map?.[seat] === "f");
-  deadline = Date.now() + 1000 * (view.timer ?? 0);
+  accept(next, action);
   if (view.pollAfter) nextRequest = window.setTimeout(() => send("view"), 1000 * view.pollAfter);
-  render();
 }
 
 /**
- * Explains a change of stage that the buyer did not ask for.
- * @param {string} from @param {string} to
+ * Shows the response to an action, and keeps as much of the selection as is still available.
+ * @param {View} next @param {string} action
  */
-function explain(from, to) {
-  if (from === "cart" && to !== "bought") return "Your seats are no longer held.";
-  return from && to === "welcome" ? "Your time ran out. You can join the queue again." : "";
+function accept(next, action) {
+  const before = view;
+  const shown = section();
+  const changed = action === "reserve" && !next.notice;
+  view = next;
+  pending = "view";
+  deadline = Date.now() + 1000 * (view.timer ?? 0);
+  changing = changing && view.stage === "cart" && !changed;
+
+  const choosing = shown === "seats" && view.stage === before.stage && section() === "seats";
+  const taken = choosing ? chosen.filter((seat) => !isAvailable(seat)) : [];
+  chosen = section() === "seats" ? chosen.filter(isAvailable) : (view.seats ?? []);
+  const message = taken.map(explainSeat).join(" ") || view.notice || explainLoss(before, action);
+  const moved = section() !== shown;
+  if (message || moved || action !== "view") write("#notice", message);
+  if (moved) scrollTo(0, 0);
+  render();
+}
+
+const section = () => (changing ? "seats" : view.stage);
+/** @param {number} seat */
+const isAvailable = (seat) => view.map?.[seat] === "f" || Boolean(view.seats?.includes(seat));
+/** @param {number} seat */
+const explainSeat = (seat) => `Seat ${label(seat)} ${view.map?.[seat] === "s" ? "was just sold" : "is now in another buyer’s cart"}.`;
+
+/**
+ * Explains, once, an ending that the buyer did not ask for. The server may not know its cause, for example after a restart.
+ * @param {View} before @param {string} action
+ */
+function explainLoss(before, action) {
+  if (view.lost) return view.lost === before.lost ? "" : view.lost;
+  if (action !== "view" || view.stage === before.stage) return "";
+  if (before.stage === "cart" && view.stage !== "bought") return "Your seats are no longer held.";
+  const hadPlace = before.stage !== "" && before.stage !== "closed";
+  return hadPlace && view.stage === "welcome" ? "Your place has ended. You can join the queue again." : "";
+}
+
+function estimate() {
+  const minutes = (view.estimate ?? 0) / 60;
+  if (view.paused) return "Paused";
+  if (minutes < 0) return "Calculating…";
+  return minutes < 1 ? "Under a minute" : `About ${Math.round(minutes)} min`;
 }
 
 function render() {
-  for (const section of all("section")) section.hidden = section.id !== view.stage;
-  const minutes = (view.estimate ?? 0) / 60;
-  write("#estimate", minutes < 0 ? "Calculating…" : minutes < 1 ? "Under a minute" : `About ${Math.round(minutes)} min`);
+  for (const element of all("section")) element.hidden = element.id !== section();
+  for (const element of all(".visit")) element.hidden = !view.timer;
+  all("#paused")[0].hidden = !view.paused;
+  all("#back")[0].hidden = !changing;
+  write("#timed", changing ? "Your cart is held for" : "Your visit ends in");
+  write("[data-action=reserve]", changing ? "Update" : "Reserve");
+  write("#reason", view.reason ?? "");
+  write("#estimate", estimate());
   write("#position", view.position?.toLocaleString() ?? "…");
   write(".free", view.free ? `${view.free.toLocaleString()} available` : "All in carts");
   write("#selection", chosen.map(label).join(", ") || "Up to four seats");
@@ -82,8 +120,8 @@ function render() {
   const [map] = all("#map");
   [...(view.map ?? "")].forEach((state, seat) => {
     const button = map.children[seat] ?? map.appendChild(Object.assign(create("button", label(seat)), { onclick: () => toggle(seat) }));
-    button.className = state;
-    button.toggleAttribute("disabled", state !== "f");
+    button.className = isAvailable(seat) ? "f" : state;
+    button.toggleAttribute("disabled", !isAvailable(seat));
     button.setAttribute("aria-pressed", String(chosen.includes(seat)));
   });
   tick();
@@ -97,12 +135,22 @@ function toggle(seat) {
   render();
 }
 
+/** @param {boolean} open */
+function changeSeats(open) {
+  changing = open;
+  chosen = view.seats ?? [];
+  write("#notice", "");
+  render();
+}
+
 function tick() {
   const seconds = Math.max(0, Math.ceil((deadline - Date.now()) / 1000));
   write(".timer", `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`);
 }
 
 for (const button of all("[data-action]")) button.onclick = () => send(button.dataset.action ?? "view");
+all("#change")[0].onclick = () => changeSeats(true);
+all("#back")[0].onclick = () => changeSeats(false);
 // Phones suspend the timers of a hidden page.
 document.onvisibilitychange = () => document.hidden || pending !== "view" || send("view");
 setInterval(tick, 250);

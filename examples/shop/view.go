@@ -1,0 +1,119 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/ticketing-go/ticketing/client/reservation"
+)
+
+// How often a page polls, unless it is in the queue.
+const (
+	refreshSeconds       = 2
+	closedRefreshSeconds = 10
+)
+
+// A view is all that the browser learns. Times are in seconds.
+type view struct {
+	Stage     string  `json:"stage"`
+	Notice    string  `json:"notice,omitempty"` // why the request failed
+	Lost      notice  `json:"lost,omitempty"`   // why the buyer's last place or cart ended
+	Reason    string  `json:"reason,omitempty"` // why the operator closed the sale
+	Paused    bool    `json:"paused,omitempty"`
+	Position  int     `json:"position,omitempty"`
+	Estimate  float64 `json:"estimate,omitempty"`
+	Timer     float64 `json:"timer,omitempty"` // until the opening, the end of the visit or the end of the cart
+	PollAfter float64 `json:"pollAfter,omitempty"`
+	Seats     []int   `json:"seats,omitempty"`
+	Map       string  `json:"map,omitempty"`
+	Free      int     `json:"free"`
+}
+
+// Explanations of the endings that a buyer did not ask for.
+var (
+	lostPlace = map[reservation.Cause]notice{
+		reservation.CauseIdle:    "You lost your place because this page was closed or offline for too long.",
+		reservation.CauseMissed:  "You lost your place because this page did not respond when it was your turn.",
+		reservation.CauseExpired: "Your time to choose seats ran out.",
+		reservation.CauseRemoved: "The organizer removed you from the sale.",
+	}
+	lostCart = map[reservation.Cause]notice{reservation.CauseExpired: errExpired, reservation.CauseRemoved: errCartRemoved}
+)
+
+// view works out where the buyer is. Waiting buyers never reach the database.
+func (s *sale) view(ctx context.Context, b buyer) (view, error) {
+	stock := s.stock.Load()
+	door, doorErr := s.admission(ctx, b)
+	if ignore(doorErr, reservation.ErrClosed) != nil {
+		return view{}, doorErr
+	}
+	if door.State == reservation.Waiting {
+		return waitingView(door.Status, stock), nil
+	}
+
+	switch tickets, err := s.store.ticketsOf(ctx, b); {
+	case err != nil:
+		return view{}, err
+	case len(tickets) > 0: // releasing here, not in pay, also covers a web server that died after the commit
+		return view{Stage: "bought", Seats: tickets}, s.leave(ctx, b)
+	case stock.soldOut:
+		return view{Stage: "sold-out"}, nil
+	}
+
+	cart, err := s.reservations.Get(ctx, b.cart())
+	switch {
+	case err == nil:
+		seats, left := s.seatsOf(cart.Keys()), cart.Remaining().Seconds()
+		return view{Stage: "cart", Seats: seats, Timer: left, Map: stock.seats, Free: stock.free, PollAfter: refreshSeconds}, nil
+	case !errors.Is(err, reservation.ErrNotFound):
+		return view{}, err
+	case doorErr != nil:
+		return closedView(reasonOf(doorErr)), nil
+	case door.State != reservation.Held:
+		return s.outsideView(ctx, door.Ended)
+	}
+	v := view{Stage: "seats", Lost: lostCart[endingOf(err)], Timer: door.left.Seconds(), Map: stock.seats, Free: stock.free, PollAfter: refreshSeconds}
+	if stock.free == 0 {
+		v.Stage = "all-in-carts"
+	}
+	return v, nil
+}
+
+func waitingView(door reservation.Status, stock *stock) view {
+	if door.Blocked == "not_open" {
+		opensIn := max(0, time.Until(door.OpenAt).Seconds())
+		return view{Stage: "countdown", Timer: opensIn, PollAfter: min(door.PollAfter.Seconds(), opensIn+1)}
+	}
+	// The hint is an upper bound. Buyers near the front poll sooner, so that they see the queue move.
+	poll := min(door.PollAfter.Seconds(), refreshSeconds+float64(door.Ahead)/100)
+	return view{
+		Stage: "queue", Paused: door.Blocked == "paused", Position: door.Ahead + 1, Estimate: door.ETA.Seconds(),
+		PollAfter: poll, Free: stock.free,
+	}
+}
+
+// outsideView is for a buyer who has not joined the queue, or whose place has ended.
+func (s *sale) outsideView(ctx context.Context, ended reservation.Cause) (view, error) {
+	room, err := s.reservations.Semaphore(ctx, s.name)
+	if err != nil {
+		return view{}, err
+	}
+	v := view{Stage: "welcome", Paused: room.State == reservation.SemaphorePaused}
+	if room.State == reservation.SemaphoreClosed {
+		v = closedView(room.Reason)
+	}
+	v.Lost = lostPlace[ended]
+	return v, nil
+}
+
+func closedView(reason string) view {
+	return view{Stage: "closed", Reason: reason, PollAfter: closedRefreshSeconds}
+}
+
+func reasonOf(closed error) string {
+	if response, ok := errors.AsType[*reservation.Error](closed); ok {
+		return response.Reason
+	}
+	return ""
+}
