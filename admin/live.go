@@ -27,7 +27,8 @@ func (l liveSource) Look() dashboard.Look {
 			Reservations: n.Reservations.Waiting, BehindReservations: n.BehindReservations,
 			Semaphores: len(n.Semaphores), StalledSemaphore: n.stalledSemaphore(),
 		},
-		ReservationsCreated: n.Reservations.Created,
+		ReservationsCreated: n.Reservations.Created, MissedOffers: n.Reservations.MissedOffers,
+		Busiest: busiest(n.Semaphores, dashboard.MaxSamples),
 	}}
 	if n.Cluster != nil {
 		look.Leads = n.Cluster.Role == "leader"

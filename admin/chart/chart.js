@@ -22,6 +22,12 @@ export function topFor(most, tops) {
   return unit * decimalTops.find(top => top * unit >= most && (top * unit) % 2 === 0)
 }
 
+// usualHigh is the 80th percentile of the values above zero.
+function usualHigh(values) {
+  const sorted = values.filter(value => value > 0).sort((a, b) => a - b)
+  return sorted[Math.floor(0.8 * sorted.length)] ?? 0
+}
+
 function svg(name, attributes = {}, text) {
   const element = document.createElementNS(namespace, name)
   for (const [key, value] of Object.entries(attributes)) element.setAttribute(key, value)
@@ -37,8 +43,9 @@ function html(name, className, text = '') {
 }
 
 export class Chart {
-  // lines: one or two of {name, text: value => string, scale: the same for the scale, tops: the ends that the scale may have};
-  // the last two may be missing. time: (seconds, exact) => string. caption: what stands on the right while no moment is read.
+  // lines: one or two of {name, text: value => string, scale: the same for the scale, tops: the ends that the scale may have,
+  // cutPeaks: a brief peak leaves the scale instead of flattening the rest}; the last three may be missing.
+  // time: (seconds, exact) => string. caption: what stands on the right while no moment is read.
   // gap: seconds without a sample after which a line is broken; without it never.
   constructor(figure, {lines, time, caption = '', gap = Infinity}) {
     Object.assign(this, {figure, lines, time, caption, gap, data: null, reading: null})
@@ -110,6 +117,7 @@ export class Chart {
   top(index) {
     let most = 0
     for (const value of this.data.values[index]) if (value > most) most = value
+    if (this.lines[index].cutPeaks) most = Math.min(most, 2 * usualHigh(this.data.values[index]))
     return topFor(most * 1.05, this.lines[index].tops)
   }
 

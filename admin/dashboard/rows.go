@@ -16,7 +16,8 @@ type Numbers struct {
 	OldestWait, LongestHold                             *Longest            // nil: nobody waits
 
 	Sale
-	ReservationsCreated uint64
+	ReservationsCreated, MissedOffers uint64
+	Busiest                           []locktable.SemaphoreView // at most MaxSamples
 }
 
 // Sale is the current state of reservations and semaphores.
@@ -56,7 +57,9 @@ type Row struct {
 	Marks       []Mark   `json:"marks,omitempty"`
 
 	Sale
-	ReservationsCreated uint64 `json:"reservations_created,omitempty"` // within the second
+	ReservationsCreated uint64   `json:"reservations_created,omitempty"` // this and the next: within the second
+	MissedOffers        uint64   `json:"missed_offers,omitempty"`
+	Samples             []Sample `json:"samples,omitempty"` // of the busiest semaphores
 }
 
 // Mark is something that happened: a new leader, a member lost, a release by an operator.
@@ -80,13 +83,14 @@ type meter struct {
 func (m *meter) row(at int64, n *Numbers) Row {
 	r := Row{
 		At: at, Waiters: n.Waiters, Held: n.Held, Grace: n.Grace.Seconds(), OldestWait: n.OldestWait, LongestHold: n.LongestHold,
-		Sale: n.Sale,
+		Sale: n.Sale, Samples: samplesOf(n.Busiest),
 	}
 	cell := m.seconds % window
 	if m.seconds > 0 {
 		r.Queued, r.Grants, r.HandOvers = n.Queued-m.last.Queued, n.Grants-m.last.Grants, n.HandOvers-m.last.HandOvers
 		r.Releases, r.Expiries, r.Busy = n.Releases-m.last.Releases, n.Expiries-m.last.Expiries, n.Busy-m.last.Busy
 		r.ReservationsCreated = n.ReservationsCreated - m.last.ReservationsCreated
+		r.MissedOffers = n.MissedOffers - m.last.MissedOffers
 		oldest := cell
 		if m.seconds < window {
 			oldest = 0

@@ -42,6 +42,7 @@ func TestWhyANodeDoesNotServe(t *testing.T) {
 		{`"rows":[{"t":%d,"grants":7,"stalled_semaphore":"door"}]`, "^STALLED$", "^semaphore door"},
 		{`"rows":[{"t":%d,"waiters":7}]`, "^STALLED$", "^7 wait"},
 		{`"rows":[{"t":%d,"waiters":7,"grants":7}]`, "^SELLING$", ""},
+		{`"rows":[{"t":%d,"grants":1000,"missed_offers":990}]`, "^OFFERS MISSED$", "in the last minute$"},
 	} {
 		said.Store(c.news)
 		p.Text("#state", c.state)

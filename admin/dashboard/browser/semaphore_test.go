@@ -22,11 +22,17 @@ func setSemaphore(t *testing.T, n *fleet.Node, name, controls string) {
 
 func reserve(t *testing.T, n *fleet.Node, id, body string, want int) {
 	t.Helper()
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+n.HTTP+"/v1/reservations/"+id, strings.NewReader(body))
+	request(t, n, clients[0], http.MethodPut, id, body, want)
+}
+
+// request calls the client API. path follows /v1/reservations/.
+func request(t *testing.T, n *fleet.Node, client, method, path, body string, want int) {
+	t.Helper()
+	r, err := http.NewRequestWithContext(t.Context(), method, "http://"+n.HTTP+"/v1/reservations/"+path, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.Header.Set("Authorization", "Bearer "+string(tokenOf(clients[0])))
+	r.Header.Set("Authorization", "Bearer "+string(tokenOf(client)))
 	r.Header.Set("Content-Type", "application/json")
 	response, err := http.DefaultClient.Do(r)
 	if err != nil {
@@ -34,7 +40,7 @@ func reserve(t *testing.T, n *fleet.Node, id, body string, want int) {
 	}
 	defer response.Body.Close()
 	if text, err := io.ReadAll(response.Body); err != nil || response.StatusCode != want {
-		t.Fatalf("reservation %s: %s, %s, %v; want %d", id, response.Status, text, err, want)
+		t.Fatalf("reservation %s: %s, %s, %v; want %d", path, response.Status, text, err, want)
 	}
 }
 
@@ -51,58 +57,133 @@ func wantMetrics(t *testing.T, n *fleet.Node, want map[string]float64) {
 	}
 }
 
+// open opens the dialog of a control.
+func (p *page) open(button string) {
+	p.t.Helper()
+	p.Await("!document.querySelector('#control').open")
+	p.Click(button)
+	p.Await("document.querySelector('#control').open")
+}
+
+// control opens a dialog, types into it, and submits it.
+func (p *page) control(name, keys string) {
+	p.t.Helper()
+	p.open("[data-control=" + name + "]")
+	if keys != "" {
+		p.press(keys)
+	}
+	p.Click("#control .send")
+}
+
+// awaitRefresh returns once the page has drawn a later second.
+func (p *page) awaitRefresh() {
+	p.t.Helper()
+	p.Eval("document.querySelector('#sale-name').textContent = ''", nil)
+	p.Text("#sale-name", ".")
+}
+
 func TestSemaphoreControlsThroughAFollower(t *testing.T) {
 	f := start(t, 3, "MAX_RESERVATIONS=10")
 	node := f.Nodes[(f.Leader().Slot+1)%3]
-	const door, buyer = "#semaphores li:last-child ", `{"semaphore":"door","lease_seconds":600}`
-	setSemaphore(t, node, "door", `{"capacity":1,"rate":"50/s"}`)
-	setSemaphore(t, node, "<i>"+strings.Repeat("x", 117), `{"capacity":5,"open_at":"+90m","shuffle":true}`)
-	setSemaphore(t, node, "..", `{"capacity":5}`)
-	reserve(t, node, "inside?wait=30", buyer, http.StatusOK)
-	reserve(t, node, "absent", `{"semaphore":"door","claim_seconds":1}`, http.StatusAccepted)
-
+	const buyer = `{"semaphore":"door","lease_seconds":600}`
 	p := openPage(t, "http://"+node.Admin+"/")
+	p.Command("Emulation.setTimezoneOverride", map[string]any{"timezoneId": "Asia/Tokyo"})
+	p.Ask("/refresh", map[string]any{}, nil)
 	p.Look(1280, 800, "light")
-	p.Text(door, `Open.*1 of 1.*Waiting\s+1\s.*limit 50/s`)
-	p.Text("#semaphores li:nth-child(2)", `^<i>x.*Opens in 1\sh \d+\smin`)
-	p.Text("#state", "^QUEUEING$")
-	p.Text("#waiting", "^1$")
-	p.fits()
-	control := func(button, keys string) {
-		t.Helper()
-		p.Await("!document.querySelector('#control').open")
-		p.Click(button)
-		if keys != "" {
-			p.press(keys)
-		}
-		p.Click("#control .send")
-	}
-	control(door+".pause", "wrong")
+	p.Text("#state", "^IDLE$")
+
+	p.open("#create")
+	p.press("door" + keyTab + "1" + keyTab + "50/s")
+	p.Click("#control [name=token]")
+	p.press("wrong" + keyEnter)
 	p.Text("#control .said", "^Not changed: .*token")
 	p.silentBut("401")
-	p.Shoot("semaphore-dialog")
+	p.awaitRefresh() // which must leave the form alone
+	p.Shoot("sale-create")
 	p.press(adminToken + keyEnter)
-	p.Text(door+".state", "Paused")
-	control(door+".capacity", "2")
-	p.Text(door+".inside", "1 of 2")
-	control(door+".resume", "")
-	p.Text(door+".missed", "1 of 2")
-	wantMetrics(t, f.Leader(), map[string]float64{
-		"reservations_created_total": 2, "reservation_missed_offers_total": 1, "reservation_expiries_total": 1, "reservation_budget_ratio": 0.1,
-	})
+	p.Text("#sale-admissions + dd", "^limit 50/s$")
+	p.open("#create")
+	p.press("door" + keyTab + "9" + keyEnter)
+	p.Text("#control .said", "^Not changed: door already exists$")
+	p.press(keyEscape)
+
+	reserve(t, node, "inside?wait=30", buyer, http.StatusOK)
+	reserve(t, node, "next", buyer, http.StatusAccepted)
+	p.Text("#sale-waiting", "^1$")
+	p.Text("#sale-inside", `^1\sof 1$`)
+	p.Await("document.querySelector('#numbers').offsetParent === null")
+	wantMetrics(t, f.Leader(), map[string]float64{"reservations_created_total": 2, "reservation_budget_ratio": 0.2})
+	p.control("pause", "")
+	p.Text("#state", "^PAUSED$")
+	p.control("rate", "600/m")
+	p.Text("#sale-admissions + dd", "^limit 600/m$")
+	p.control("resume", "")
+	p.Text("#sale-state", "^Open$")
+
+	p.open("[data-control=opening]")
+	p.Eval(`(input => { input.value = '2099-01-10T10:00'; input.dispatchEvent(new Event('input', {bubbles: true})) })(document.querySelector('[name=opening]'))`, nil)
+	p.Text("#control", `Asia/Tokyo.*Opens .*10:00 GMT\+9 \(in .*1 inside and 1 waiting. Admission stops`)
+	p.Shoot("sale-opening")
+	p.Click("#control .send")
+	p.Text("#state", "^NOT OPEN$")
+	p.Text("#sale-warning", "^door: .")
+	p.Eval("void fetch('semaphores/door').then(response => response.json()).then(door => { window.door = door })", nil)
+	p.Await("window.door?.open_at === '2099-01-10T01:00:00Z'")
+	p.open("[data-control=opening]")
+	p.Click("#control [name=now]")
+	p.Click("#control .send")
+	p.Text("#sale-state", "^Open$")
 
 	p.Look(390, 844, "dark")
-	control(door+".close", "<b>sold out")
-	p.Text(door+".state", "Closed <b>sold out")
+	p.control("close", "<b>sold out")
+	p.Text("#sale-state", "^Closed: <b>sold out$")
+	p.Text("#state", "^CLOSED$")
 	reserve(t, node, "late", buyer, http.StatusGone)
 	p.Text("#marks", "Closed door: <b>sold out")
+	p.control("capacity", "2")
+	p.Text("#sale-inside", `^1\sof 2$`)
 	p.fits()
-	p.Shoot("semaphore-phone")
-	control("#semaphores li .pause", "")
-	p.Text("#semaphores li", `^\.\.\s.*Paused`)
+
+	p.control("purge", "dor")
+	p.Text("#control .said", "does not match")
+	p.press(keyEscape)
+	p.control("purge", "door")
+	p.Text("#sale-waiting", "^0$")
+	p.Text("#sale-inside", `^1\sof 2$`)
+	p.control("purge", "door"+keyTab+" ")
+	p.Text("#sale-inside", `^0\sof 2$`)
+	p.control("delete", "")
+	p.Text("#sale-name", "^No waiting room$")
+	p.Await("!document.querySelector('#control').open")
+	p.Ask("/url", map[string]any{"url": "about:blank"}, nil)
+	p.silentBut("404") // a list of buyers may have crossed the deletion
+}
+
+func TestChoiceAmongSemaphores(t *testing.T) {
+	node := start(t, 1).Nodes[0]
+	setSemaphore(t, node, "door", `{"capacity":0}`)
+	setSemaphore(t, node, "<i>"+strings.Repeat("x", 117), `{"capacity":5,"open_at":"+90m","shuffle":true}`)
+	setSemaphore(t, node, "..", `{"capacity":5}`)
+	reserve(t, node, "buyer", `{"semaphore":"door"}`, http.StatusAccepted)
+	p := openPage(t, "http://"+node.Admin+"/")
+	p.Look(390, 844, "light")
+	p.Text("#sale-name", "^door$")
+	p.Text("#state", "^QUEUEING$")
+
+	p.Click("#semaphores li:nth-child(2) button")
+	p.Text("#sale-title", `^<i>x{117}.*Not open · opens .*\(in 1\sh \d+\smin\) · shuffled$`)
+	p.fits()
+	p.Shoot("sale-long-name")
+	p.Click("#semaphores li button")
+	p.Text("#sale-name", `^\.\.$`)
+	p.control("pause", adminToken)
+	p.Text("#semaphores li", `^\.\.\spaused`)
+
 	p.Click("#semaphores input")
 	p.press("do")
 	p.Text("#semaphores header p", "^1 of 3$")
+	p.Ask("/refresh", map[string]any{}, nil)
+	p.Text("#sale-name", `^\.\.$`)
 }
 
 func TestAReservationIsNotStuck(t *testing.T) {

@@ -1,4 +1,4 @@
-// Requests to the admin pages of this daemon, and the one place that knows how they name things.
+// Requests to the admin pages of this daemon, and those about keys. api-sale.js has those about semaphores and reservations.
 
 let adminToken = '' // in memory of this tab only
 
@@ -9,7 +9,7 @@ export class Refusal extends Error {
   }
 }
 
-async function ask(path, options = {}) {
+export async function ask(path, options = {}) {
   const headers = {...options.headers}
   if (adminToken) headers.Authorization = `Bearer ${adminToken}`
   const answer = await fetch(path, {...options, headers, signal: AbortSignal.timeout(10000)})
@@ -41,12 +41,6 @@ export async function release(name, token, why) {
   const headers = {'Content-Type': 'application/json'}
   return ask(at(name, '/release'), {method: 'POST', headers, body: `{"token":${token},"why":${JSON.stringify(why)}}`})
 }
-
-// semaphores fetches the busiest semaphores with a name prefix.
-export const semaphores = async (prefix, limit) => JSON.parse(await ask(`semaphores?${new URLSearchParams({prefix, limit})}`))
-
-export const changeSemaphore = (method, name, action, body) =>
-  ask(`semaphores/-${action}?${new URLSearchParams({name})}`, {method, headers: {'Content-Type': 'application/json'}, body: JSON.stringify(body)})
 
 export const setAdminToken = token => { adminToken = token }
 export const hasAdminToken = () => adminToken !== ''

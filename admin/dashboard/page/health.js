@@ -1,5 +1,6 @@
 // Judges the last rows of /live: one word for the whole, and why. It touches no element of the page.
 import {duration, number, rate} from './format.js'
+import {judgeOffers, missedSeconds} from './sale-health.js'
 
 export let stuckAfter = Infinity // seconds that one grant may have a key that others wait for: the server's setting STUCK_AFTER
 export const setStuckAfter = seconds => { stuckAfter = seconds }
@@ -14,8 +15,8 @@ export const isStuck = key => !key.reserved && key.waiters > 0 && key.held_secon
 const expectsGrant = row => row.waiters > 0 && (row.oldest_wait || !row.behind_reservations)
 
 // judge takes the rows, members, how many seconds ago the last row came, and why the leader, or else this node, is not ready; '': it is.
-// loud: the whole strip is filled.
-export function judge(rows, members, silence, reason) {
+// sale is the verdict on the semaphores, if there are any. loud: the whole strip is filled.
+export function judge(rows, members, silence, reason, sale) {
   const row = rows.at(-1)
   if (!row || silence > silentAfter) {
     return {word: 'NO DATA', why: row ? `no update for ${duration(Math.round(silence))}` : 'connecting', loud: Boolean(row), old: true}
@@ -33,6 +34,12 @@ export function judge(rows, members, silence, reason) {
   if (still >= stalledAfter) {
     return {word: 'STALLED', why: `${number(row.waiters)} waiting, no grant for ${duration(still)}`, loud: true}
   }
+  const minute = rows.slice(-missedSeconds)
+  const missed = sum(minute, 'missed_offers')
+  const keysAreBusier = sale?.empty && !sale.loud && sells
+  if (sale && !keysAreBusier) return sale
+  const missing = judgeOffers(missed, Math.max(0, sum(minute, 'grants') - missed)) // an offer counts as a grant
+  if (missing) return missing
   return {word: sells ? 'SELLING' : row.reservations_waiting || row.behind_reservations ? 'QUEUEING' : 'IDLE', why: ''}
 }
 

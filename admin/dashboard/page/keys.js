@@ -125,7 +125,8 @@ export function followKeys() {
   document.addEventListener('keydown', event => {
     if (event.key !== '/' || event.target.matches('input, textarea')) return
     event.preventDefault()
-    prefix.select()
+    const search = document.querySelector('#sale.running #buyer-id') ?? prefix
+    search.select()
   })
   document.addEventListener('released', refresh)
   setInterval(refresh, 1000)

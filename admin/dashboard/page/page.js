@@ -1,12 +1,15 @@
-// The dashboard: listens to /live, and shows what it says in strip, numbers, charts and events. Keys, panel and map have
+// The dashboard: listens to /live, and shows what it says in strip, numbers, charts and events. Sale, keys, panel and map have
 // modules of their own.
 import {Chart} from './chart.js'
+import {connectControls} from './controls.js'
 import {clock, duration, element, number, onScale, parts, rate, write, writeParts} from './format.js'
 import {judge, setStuckAfter, stuckAfter, sum, trouble, waiting} from './health.js'
 import {followKeys} from './keys.js'
 import {followMap} from './map.js'
 import {openKey} from './panel.js'
-import {showSemaphores} from './semaphores.js'
+import {showSale} from './sale.js'
+import {judgeSales} from './sale-health.js'
+import {loadSemaphores, sales} from './semaphores.js'
 
 const $ = id => document.getElementById(id)
 const span = 900 // seconds that are kept and shown
@@ -19,12 +22,15 @@ let source = null // null: nobody looks
 let begun = 0 // when source was opened
 let hidden = 0 // since when nobody looks
 
-const charts = [
-  new Chart($('chart-waiting'), {time: clock, gap: 3, lines: [
+const charts = {
+  waiting: new Chart($('chart-waiting'), {time: clock, gap: 3, lines: [
     {name: 'Waiting', text: number}, {name: 'Arrivals', text: rate, scale: number}]}),
-  new Chart($('chart-wait'), {time: clock, gap: 3, lines: [
+  wait: new Chart($('chart-wait'), {time: clock, gap: 3, lines: [
     {name: 'Lock wait, p99', text: duration, scale: onScale, tops: durations}, {name: 'Grants', text: rate, scale: number}]}),
-]
+  flow: new Chart($('chart-flow'), {time: clock, gap: 3, lines: [
+    {name: 'Admissions', text: rate, scale: number, cutPeaks: true}, {name: 'Arrivals', text: rate, scale: number}]}),
+  crowd: new Chart($('chart-crowd'), {time: clock, gap: 3, lines: [{name: 'Waiting', text: number}, {name: 'Inside', text: number}]}),
+}
 
 function listen() {
   source?.close()
@@ -73,8 +79,25 @@ function show() {
   showNumbers()
   showCharts()
   showMarks()
+  refreshSale()
+}
+
+async function refreshSale() {
   const row = live.rows.at(-1)
-  if (row && !row.leaderless) showSemaphores(row.semaphores ?? 0)
+  if (!row || row.leaderless) return
+  const {rows} = live
+  await loadSemaphores(rows)
+  showSale(rows, drawer(rows))
+  const lockWaits = rows.some(r => r.waiters || r.queued)
+  $('locks').classList.toggle('unused', Boolean(sales.shown) && !lockWaits)
+  showStrip()
+}
+
+// saleVerdict is null if there are no semaphores.
+function saleVerdict() {
+  if (!live.rows.at(-1)?.semaphores) return null
+  if (sales.failure || !sales.shown) return {word: 'NO DATA', why: sales.failure || 'loading the sale'}
+  return judgeSales(sales.shown, sales.listed, live.rows)
 }
 
 let announced = ''
@@ -82,7 +105,7 @@ let announced = ''
 function showStrip() {
   if (!source) return
   const silence = (performance.now() - live.heard) / 1000
-  const health = judge(live.rows, live.members, silence, live.reason)
+  const health = judge(live.rows, live.members, silence, live.reason, saleVerdict())
   const worst = health.old ? null : trouble(live.rows)
   write($('state'), health.word)
   write($('why'), health.why || live.node)
@@ -151,17 +174,23 @@ function showNumbers() {
 function showCharts() {
   const {rows} = live
   if (!rows.length) return
+  const column = (...names) => rows.map(row => row.leaderless ? null : names.reduce((total, name) => total + (row[name] ?? 0), 0))
+  const draw = drawer(rows)
+  draw('waiting', column('waiters', 'reservations_waiting'), column('queued', 'reservations_created'))
+  draw('wait', column('wait_p99'), column('grants'))
+}
+
+// drawer returns a function that draws lines with one value for each row into a chart, with the marks.
+function drawer(rows) {
   const to = rows.at(-1).t
   const times = rows.map(row => row.t)
-  const column = (...names) => rows.map(row => row.leaderless ? null : names.reduce((total, name) => total + (row[name] ?? 0), 0))
   const marks = live.marks.filter(mark => mark.chart).map(mark => ({at: mark.t, text: markText(mark), dashed: mark.chart !== 'leader'}))
   const from = Math.max(to - span, Math.min(rows[0].t, to - 60)) // a server that has just started has no 15 minutes to show
-  const draw = (chart, ...values) => {
+  return (name, ...values) => {
+    const chart = charts[name]
     chart.caption = `last ${duration(Math.round((to - from) / 60) * 60).replace(/ 0\D+$/, '')}`
     chart.draw({from, to, times, values, marks})
   }
-  draw(charts[0], column('waiters', 'reservations_waiting'), column('queued', 'reservations_created'))
-  draw(charts[1], column('wait_p99'), column('grants'))
 }
 
 // markText writes the name of a member as short in a mark as in the strip.
@@ -195,6 +224,9 @@ setInterval(() => {
   showStrip()
 }, 1000)
 document.addEventListener('visibilitychange', keepListening)
+document.addEventListener('changed', refreshSale)
+addEventListener('hashchange', refreshSale)
+connectControls()
 listen()
 followKeys()
 followMap()

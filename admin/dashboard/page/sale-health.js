@@ -1,0 +1,61 @@
+// Judges a sale by the buyers that it admits, not by the permits that it offers. It touches no element of the page.
+import {number, rate} from './format.js'
+import {recentFlow} from './history.js'
+import {relative} from './times.js'
+
+/**
+ * @typedef {import('./api-sale.js').Semaphore} Semaphore
+ * @typedef {import('./history.js').Row} Row
+ * @typedef {{word: string, why: string, loud?: boolean, reverse?: boolean}} Verdict
+ */
+
+/** The period over which current rates are averaged. */
+export const rateSeconds = 10
+/** The period over which missed offers are judged. */
+export const missedSeconds = 60
+const minMissed = 5 // fewer missed offers are not a pattern
+
+/**
+ * Reports that most offers were missed, if they were.
+ * @type {(missed: number, claimed: number) => Verdict | null}
+ */
+export function judgeOffers(missed, claimed) {
+  if (missed < minMissed || missed <= claimed) return null
+  return {word: 'OFFERS MISSED', why: `${number(missed)} of ${number(missed + claimed)} in the last minute`, loud: true}
+}
+
+/** @type {(s: Semaphore, rows: Row[]) => Verdict} */
+export function judgeSale(s, rows) {
+  if (s.purging) return {word: 'PURGING', why: `${number(s.purging)} left to end`, reverse: true}
+  if (s.state === 'closed') return {word: 'CLOSED', why: s.reason || 'no reason given', reverse: true}
+  if (s.state === 'paused') return {word: 'PAUSED', why: 'nobody is admitted', reverse: true}
+  if (s.state === 'not_open') return {word: 'NOT OPEN', why: s.open_at ? `opens ${relative(s.open_at)}` : 'opens soon'}
+  if (s.stalled) return {word: 'STALLED', why: 'not granting its free permits', loud: true}
+  const minute = recentFlow(rows, s.name, missedSeconds)
+  return judgeOffers(minute?.missed ?? 0, minute?.admitted ?? 0) ?? judgeOpenSale(s, rows)
+}
+
+/** @type {(s: Semaphore, rows: Row[]) => Verdict} */
+function judgeOpenSale(s, rows) {
+  const {admitted, seconds} = recentFlow(rows, s.name, rateSeconds) ?? {admitted: 0, seconds: 1}
+  const present = s.waiting - (s.away ?? 0)
+  const mostlyUnclaimed = s.offered > s.held && s.offered > 2 * admitted
+  if (mostlyUnclaimed) return {word: 'QUEUEING', why: `${number(s.offered)} offered and not yet claimed`}
+  if (admitted > 0) return {word: 'SELLING', why: `admitting ${rate(admitted / seconds)}`}
+  if (present > 0) return {word: 'QUEUEING', why: s.held + s.offered >= s.capacity ? 'full' : `no admission in ${rateSeconds} s`}
+  if (s.held > 0) return {word: 'SELLING', why: `${number(s.held)} inside, nobody to admit`}
+  return {word: 'IDLE', why: s.waiting ? 'every waiter is away' : 'nobody waits'}
+}
+
+/** @type {(s: Semaphore) => boolean} */
+export const hasBuyers = s => s.waiting + s.held + s.offered > 0
+
+/**
+ * Returns the verdict for the page's status: that of any semaphore in trouble, or else that of the one on the screen.
+ * @type {(shown: Semaphore, all: Semaphore[], rows: Row[]) => Verdict & {empty: boolean}}
+ */
+export function judgeSales(shown, all, rows) {
+  const semaphore = [shown, ...all].find(s => judgeSale(s, rows).loud) ?? shown
+  const verdict = judgeSale(semaphore, rows)
+  return {...verdict, why: `${semaphore.name}: ${verdict.why}`, empty: !hasBuyers(semaphore)}
+}

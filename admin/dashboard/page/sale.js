@@ -1,0 +1,100 @@
+// The first screen during a sale: one semaphore's settings, figures, funnel and charts.
+import {showBuyers} from './buyers.js'
+import {find} from './dom.js'
+import {number, parts, rate, write, writeParts} from './format.js'
+import {flow, recentFlow, sampleOf} from './history.js'
+import {rateSeconds} from './sale-health.js'
+import {sales} from './semaphores.js'
+import {inFull, secondsUntil} from './times.js'
+
+/**
+ * @typedef {import('./api-sale.js').Semaphore} Semaphore
+ * @typedef {import('./history.js').Row} Row
+ * @typedef {(chart: string, ...lines: (number | null)[][]) => void} Draw draws one value for each row
+ */
+
+const states = {open: 'Open', not_open: 'Not open', paused: 'Paused', closed: 'Closed'}
+const unknown = [['–', '']]
+
+const section = find('#sale')
+
+/**
+ * Shows sales.shown. Without it, only the search and the button for a new semaphore remain.
+ * @type {(rows: Row[], draw: Draw) => void}
+ */
+export function showSale(rows, draw) {
+  const {shown, failure} = sales
+  section.classList.toggle('running', Boolean(shown))
+  section.classList.toggle('stale', Boolean(failure))
+  write(find('#sale-name'), shown?.name ?? 'No waiting room')
+  write(find('#sale-failure'), failure && `Cannot load the semaphores: ${failure}`)
+  if (!shown || document.hidden) return
+  showSettings(shown)
+  showFigures(shown, rows)
+  showFunnel(shown)
+  showCharts(shown.name, rows, draw)
+  showBuyers(shown)
+}
+
+/** @type {(s: Semaphore) => void} */
+function showSettings(s) {
+  const scheduled = s.open_at && secondsUntil(s.open_at) > 0
+  const state = s.reason ? `${states[s.state]}: ${s.reason}` : states[s.state]
+  const facts = [state, scheduled && `opens ${inFull(s.open_at ?? '')}`, scheduled && s.shuffle && 'shuffled']
+  write(find('#sale-state'), facts.filter(Boolean).join(' · '))
+
+  const stopped = s.state === 'paused' || s.state === 'closed'
+  const toggle = find('#toggle')
+  toggle.dataset.control = stopped ? 'resume' : 'pause'
+  write(toggle, stopped ? 'Resume' : 'Pause')
+}
+
+/** @type {(name: string, value: string[][], note: string) => void} */
+function figure(name, value, note) {
+  writeParts(find(`#sale-${name}`), value)
+  write(find(`#sale-${name} + dd`), note)
+}
+
+/** @type {(count: number | null | undefined, seconds?: number) => string[][]} */
+const perSecond = (count, seconds = 1) => count === null || count === undefined ? unknown : [rate(count / seconds).split(/\s(?=\/)/)]
+
+/** @type {(s: Semaphore, rows: Row[]) => void} */
+function showFigures(s, rows) {
+  const recent = recentFlow(rows, s.name, rateSeconds)
+  const present = s.waiting - (s.away ?? 0)
+  figure('waiting', [[number(s.waiting), '']], s.away ? `${number(s.away)} of them away` : '')
+  figure('inside', [[number(s.held + s.offered), `of ${number(s.capacity)}`]], s.offered ? `${number(s.offered)} not yet claimed` : '')
+  figure('admissions', perSecond(recent?.admitted, recent?.seconds), s.rate ? `limit ${s.rate}` : 'no limit')
+  figure('arrivals', perSecond(recent?.arrived, recent?.seconds), `over ${rateSeconds} s`)
+  figure('visit', s.visit_seconds ? parts(s.visit_seconds) : unknown, s.visit_seconds ? 'recent average' : 'not measured yet')
+  if (s.drain_seconds) figure('drain', parts(Math.ceil(s.drain_seconds)), 'without new arrivals')
+  else figure('drain', unknown, present ? 'no estimate' : 'nobody to admit')
+}
+
+/** @type {(s: Semaphore) => void} */
+function showFunnel(s) {
+  const {funnel, away = 0} = s
+  const counted = Boolean(funnel) || (!s.waiting && !s.granted)
+  const counts = {
+    arrived: funnel?.arrived, admitted: funnel?.admitted, present: s.waiting - away + s.offered, away,
+    left: funnel?.left, idled: funnel?.idled_out, missed: funnel?.missed_out, removed: funnel?.removed,
+  }
+  const most = Math.max(1, ...Object.values(counts).map(count => count ?? 0))
+  find('#funnel dl').hidden = !counted
+  find('#uncounted').hidden = counted
+  for (const [name, count = 0] of Object.entries(counts)) {
+    write(find(`#funnel .${name} b`), number(count))
+    find(`#funnel .${name} i`).style.width = `${100 * count / most}%`
+  }
+  write(find('#funnel header p'), `${number(s.missed_offers)} of ${number(s.granted)} offers missed`)
+}
+
+/** @type {(name: string, rows: Row[], draw: Draw) => void} */
+function showCharts(name, rows, draw) {
+  const flows = rows.map((_, i) => flow(rows, name, rateSeconds, i))
+  const admissions = flows.map(f => f && f.admitted / f.seconds)
+  const arrivals = flows.map(f => f && f.arrived !== null ? f.arrived / f.seconds : null)
+  draw('flow', admissions, arrivals)
+  const samples = rows.map(row => sampleOf(row, name) ?? null)
+  draw('crowd', samples.map(s => s && (s.waiting ?? 0)), samples.map(s => s && (s.held ?? 0) + (s.offered ?? 0)))
+}

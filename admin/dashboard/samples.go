@@ -1,0 +1,30 @@
+package dashboard
+
+import "github.com/ticketing-go/ticketing/locktable"
+
+// MaxSamples is how many semaphores a Row follows. The page samples any other itself, while it is open.
+const MaxSamples = 5
+
+// Sample is a semaphore at the end of a Row's second. Its counters are replicated totals, so they continue through a failover.
+type Sample struct {
+	Name    string `json:"name"`
+	Waiting int    `json:"waiting,omitempty"`
+	Held    int    `json:"held,omitempty"`
+	Offered int    `json:"offered,omitempty"`
+
+	Granted      uint64 `json:"granted,omitempty"`
+	MissedOffers uint64 `json:"missed_offers,omitempty"`
+	Arrived      uint64 `json:"arrived,omitempty"` // this and Admitted are 0 before locktable.FormatBuyers
+	Admitted     uint64 `json:"admitted,omitempty"`
+}
+
+func samplesOf(views []locktable.SemaphoreView) (samples []Sample) {
+	for i := range views {
+		v := &views[i]
+		samples = append(samples, Sample{
+			Name: v.Name, Waiting: v.Waiting, Held: v.Held, Offered: v.Offered,
+			Granted: v.Granted, MissedOffers: v.MissedOffers, Arrived: v.Funnel.Arrived, Admitted: v.Funnel.Admitted,
+		})
+	}
+	return samples
+}
