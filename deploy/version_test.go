@@ -27,6 +27,8 @@ func TestEverythingSharesOneVersion(t *testing.T) {
 	want, _ := settings.Version()
 	for path, pattern := range map[string]string{
 		"CHANGELOG.md":                  changelogHeading,
+		"java/README.md":                `^  <version>(.*)</version>`,
+		"java/pom.xml":                  `^  <version>(.*)</version>`,
 		"python/pyproject.toml":         `^version = "(.*)"`,
 		"ruby/CHANGELOG.md":             changelogHeading,
 		"ruby/lib/ticketing/version.rb": `^ *VERSION = "(.*)"`,

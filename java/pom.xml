@@ -221,13 +221,13 @@
       <id>lint</id>
       <properties>
         <output>${project.basedir}/target/lint</output>
+        <maven.compiler.failOnWarning>true</maven.compiler.failOnWarning>
       </properties>
       <build>
         <plugins>
           <plugin>
             <artifactId>maven-compiler-plugin</artifactId>
             <configuration>
-              <failOnWarning>true</failOnWarning>
               <compilerArgs>
                 <arg>-Xlint:all,-processing,-classfile,-try</arg>
                 <arg>-Xdoclint:all,-missing</arg>

@@ -79,6 +79,18 @@ use_proxies() {
   install_missing nginx:nginx-light && conda_tools proxies traefik=3.7.1 caddy=2.11.2
 }
 
+# maven ARGUMENT... runs Maven in java/, and installs it and a JDK first if needed.
+maven() {
+  install_missing javac:default-jdk-headless mvn:maven && (cd java && mvn --batch-mode --no-transfer-progress "$@")
+}
+
+# maven_classpath FILE ARGUMENT... downloads a project's dependencies, and writes their class path to FILE in its directory.
+maven_classpath() {
+  local file=$1
+  shift
+  maven --quiet org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath "-Dmdep.outputFile=$file" "$@"
+}
+
 # need_commit COMMIT fails with advice if a shallow clone lacks the commit.
 need_commit() {
   git cat-file -e "$1^{commit}" 2>/dev/null && return 0

@@ -21,17 +21,23 @@ func python(mode string) client {
 	}
 }
 
+// The build records the classes of one run in an archive, which spares each scenario's JVM much of its start.
+const (
+	java      = `java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xlog:disable -cp "$BUILD/driver.jar"`
+	javaBuild = `cp -R java/target/classes "$BUILD" &&
+		javac -proc:none -nowarn -cp "$BUILD/classes" -d "$BUILD/classes" internal/clientsuite/drivers/JavaDriver.java &&
+		jar cf "$BUILD/driver.jar" -C "$BUILD/classes" . &&
+		echo open localhost:1 | ` + java + ` -XX:ArchiveClassesAtExit="$BUILD/classes.jsa" JavaDriver`
+)
+
 var clients = []client{
 	{name: "go", build: `go build -o "$BUILD" ./internal/clientsuite/drivers/godriver`, run: `"$BUILD/godriver"`},
 	{name: "ruby", probe: "command -v ruby", run: "ruby internal/clientsuite/drivers/ruby_driver.rb"},
 	python("sync"),
 	python("asyncio"),
+	{name: "java", build: javaBuild, run: java + ` -XX:SharedArchiveFile="$BUILD/classes.jsa" JavaDriver`},
 
 	{name: "recipe-curl", recipe: true, probe: "command -v curl && command -v jq", run: "bash examples/recipes/reserve.sh"},
 	{name: "recipe-node", recipe: true, probe: "command -v node", run: "node examples/recipes/reserve.mjs"},
 	{name: "recipe-php", recipe: true, probe: "php --ri curl", run: "php examples/recipes/reserve.php"},
-	{
-		name: "recipe-java", recipe: true, probe: "command -v javac",
-		build: `javac -d "$BUILD" examples/recipes/Reserve.java`, run: `java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$BUILD" Reserve`,
-	},
 }

@@ -1,6 +1,7 @@
 package clientsuite
 
 import (
+	"flag"
 	"os"
 	"os/exec"
 	"regexp"
@@ -13,6 +14,9 @@ import (
 )
 
 const root = "../.."
+
+// withJava is off by default, because that client needs a Maven build, and a JVM for each scenario.
+var withJava = flag.Bool("java", false, "also test the Java client, which must be compiled; see scripts/test-java")
 
 // starting limits how many programs start at once. Scenarios mostly wait, but a burst of starts would starve those that run.
 var starting = make(chan struct{}, runtime.GOMAXPROCS(0))
@@ -31,6 +35,9 @@ func TestClients(t *testing.T) {
 	var running sync.WaitGroup
 	for _, c := range clients {
 		if testing.Short() && c.name != "go" {
+			continue
+		}
+		if c.name == "java" && !*withJava {
 			continue
 		}
 		running.Go(func() { // ends with the client's scenarios

@@ -37,7 +37,7 @@ final class HttpTransport implements Transport {
     /** An index into the addresses, modulo their number. */
     private final AtomicInteger current = new AtomicInteger();
     /** What each call is blocked on, so that closing can wake it. */
-    private final Map<CompletableFuture<?>, Call> blocked = new ConcurrentHashMap<>();
+    private final Map<Call, CompletableFuture<?>> blocked = new ConcurrentHashMap<>();
     private volatile Predicate<Call> accepted = call -> true;
 
     HttpTransport(List<String> addresses, String token, @Nullable SSLContext tls, Duration retryFor) {
@@ -100,7 +100,7 @@ final class HttpTransport implements Transport {
 
     private void accept(Predicate<Call> calls) {
         accepted = calls;
-        blocked.forEach((future, call) -> {
+        blocked.forEach((call, future) -> {
             if (!calls.test(call)) {
                 future.cancel(false);
             }
@@ -170,7 +170,7 @@ final class HttpTransport implements Transport {
 
     private Response block(Call call, CompletableFuture<Response> future, Duration timeout)
             throws InterruptedException, ExecutionException, TimeoutException {
-        blocked.put(future, call);
+        blocked.put(call, future);
         try {
             if (!accepted.test(call)) { // after the put, so that accept cannot miss this call
                 throw Transport.closedError();
@@ -179,7 +179,7 @@ final class HttpTransport implements Transport {
         } catch (CancellationException e) {
             throw Transport.closedError();
         } finally {
-            blocked.remove(future);
+            blocked.remove(call);
         }
     }
 

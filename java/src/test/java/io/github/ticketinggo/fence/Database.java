@@ -56,7 +56,7 @@ public enum Database {
         return pool;
     }
 
-    JdbcTemplate jdbc() {
+    public JdbcTemplate jdbc() {
         return new JdbcTemplate(pool());
     }
 

@@ -23,6 +23,7 @@ import org.junit.jupiter.api.Test;
 import org.springframework.integration.support.leader.LockRegistryLeaderInitiator;
 import org.springframework.integration.support.locks.RenewableLockRegistry;
 
+@SuppressWarnings("LockNotBeforeTry") // unlock is under test
 class LockRegistryTest {
     private final InMemoryTicketing ticketing = new InMemoryTicketing();
     private final TicketingLockRegistry registry = new TicketingLockRegistry(ticketing, new LockKeys(""));

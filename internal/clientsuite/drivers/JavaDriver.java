@@ -1,0 +1,177 @@
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import com.sun.net.httpserver.HttpServer;
+import io.github.ticketinggo.BusyException;
+import io.github.ticketinggo.Controls;
+import io.github.ticketinggo.Hold;
+import io.github.ticketinggo.IndeterminateException;
+import io.github.ticketinggo.InvalidRequestException;
+import io.github.ticketinggo.LeaseLostException;
+import io.github.ticketinggo.NotFoundException;
+import io.github.ticketinggo.Request;
+import io.github.ticketinggo.Reservation;
+import io.github.ticketinggo.SemaphoreStatus;
+import io.github.ticketinggo.Ticketing;
+import io.github.ticketinggo.TicketingAdmin;
+import io.github.ticketinggo.TicketingBuilder;
+import io.github.ticketinggo.TicketingException;
+import io.github.ticketinggo.UnavailableException;
+import io.github.ticketinggo.UnknownSemaphoreException;
+import io.github.ticketinggo.UnsupportedCallException;
+import io.github.ticketinggo.WaitTimeoutException;
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStreamReader;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.time.Duration;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Collectors;
+
+/** Drives the Java client for the suite. */
+public final class JavaDriver {
+    private static final Set<String> RESERVATION_COMMANDS = Set.of("create", "renew", "change", "end");
+    private static final List<Map.Entry<Class<?>, String>> OUTCOMES = List.of(
+            Map.entry(BlockException.class, "raised"),
+            Map.entry(LeaseLostException.class, "lost"),
+            Map.entry(WaitTimeoutException.class, "timeout"),
+            Map.entry(UnavailableException.class, "unavailable"),
+            Map.entry(BusyException.class, "busy"),
+            Map.entry(NotFoundException.class, "not_found"),
+            Map.entry(UnknownSemaphoreException.class, "unknown_semaphore"),
+            Map.entry(InvalidRequestException.class, "invalid"),
+            Map.entry(UnsupportedCallException.class, "unsupported"),
+            Map.entry(IndeterminateException.class, "indeterminate"));
+
+    /** The error with which the suite asks a block to fail. */
+    private static final class BlockException extends RuntimeException {
+        private static final long serialVersionUID = 1L;
+    }
+
+    private final BufferedReader input = new BufferedReader(new InputStreamReader(System.in, UTF_8));
+    private Ticketing ticketing;
+    private TicketingAdmin admin;
+    private Reservation current;
+
+    private JavaDriver() {}
+
+    /** Executes the commands on standard input. */
+    public static void main(String[] arguments) throws IOException, InterruptedException {
+        warmUp();
+        JavaDriver driver = new JavaDriver();
+        for (String line = driver.input.readLine(); line != null; line = driver.input.readLine()) {
+            System.out.println("done " + driver.execute(List.of(line.split(" "))));
+        }
+        driver.ticketing.close();
+    }
+
+    /** On a loaded machine, loading the classes of the first request can take longer than a scenario's deadline. */
+    private static void warmUp() throws IOException, InterruptedException {
+        byte[] held = "{\"serial\":\"1\",\"state\":\"held\",\"token\":\"1\",\"expires_in_seconds\":900}".getBytes(UTF_8);
+        HttpServer server = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
+        server.createContext("/", exchange -> {
+            exchange.sendResponseHeaders(200, held.length);
+            exchange.getResponseBody().write(held);
+            exchange.close();
+        });
+        server.start();
+        try (Ticketing client = Ticketing.at("localhost:" + server.getAddress().getPort()).build()) {
+            client.lock("warm-up", Duration.ofMinutes(1)).close();
+        } finally {
+            server.stop(0);
+        }
+    }
+
+    private String execute(List<String> words) throws IOException, InterruptedException {
+        String command = words.get(0);
+        try {
+            String fields = dispatch(command, words.get(words.size() > 1 ? 1 : 0), options(words));
+            return "ok " + fields + reservationFields(command);
+        } catch (TicketingException | BlockException e) {
+            String outcome = OUTCOMES.stream().filter(row -> row.getKey().isInstance(e)).map(Map.Entry::getValue).findFirst().orElse("error");
+            return outcome + " " + reservationFields(command) + " " + e.toString().replace('\n', ' ');
+        }
+    }
+
+    private String dispatch(String command, String name, Map<String, String> options) throws IOException, InterruptedException {
+        switch (command) {
+            case "open" -> open(name, options);
+            case "hold" -> hold(options);
+            case "create" -> current = ticketing.create(name, request(options));
+            case "renew" -> current.renew();
+            case "change" -> current.change(List.of(name.split(",")));
+            case "end" -> current.end();
+            case "semaphore" -> {
+                return describe(ticketing.semaphore(name));
+            }
+            case "admin" -> admin = Ticketing.at(name).token(System.getenv("TICKETING_ADMIN_TOKEN")).buildAdmin();
+            case "set" -> admin.setSemaphore(name, controls(options));
+            case "pause" -> admin.pauseSemaphore(name);
+            case "resume" -> admin.resumeSemaphore(name);
+            case "close" -> admin.closeSemaphore(name, options.get("reason"));
+            case "delete" -> admin.deleteSemaphore(name);
+            default -> throw new IllegalArgumentException("unknown command " + command);
+        }
+        return "";
+    }
+
+    private void open(String addresses, Map<String, String> options) {
+        TicketingBuilder builder = Ticketing.at(addresses).token(System.getenv("TICKETING_CLIENT_TOKEN"));
+        seconds(options, "retry").ifPresent(builder::retryFor);
+        ticketing = builder.build();
+    }
+
+    private void hold(Map<String, String> options) throws IOException, InterruptedException {
+        try (Hold hold = ticketing.lock(request(options), seconds(options, "deadline").orElse(Duration.ofDays(1)))) {
+            System.out.println("held " + hold.token());
+            String command = input.readLine();
+            if ("raise".equals(command)) {
+                throw new BlockException();
+            }
+        }
+    }
+
+    /** In the driver protocol, keys queue only if asked to. */
+    private static Request request(Map<String, String> options) {
+        Request request = options.containsKey("semaphore")
+                ? Request.semaphore(options.get("semaphore"))
+                : Request.keys(options.get("keys").split(",")).queue(options.containsKey("queue"));
+        return seconds(options, "lease").map(request::lease).orElse(request);
+    }
+
+    private static Controls controls(Map<String, String> options) {
+        Controls controls = new Controls();
+        if (options.containsKey("capacity")) {
+            controls = controls.capacity(Integer.parseInt(options.get("capacity")));
+        }
+        return options.containsKey("rate") ? controls.rate(options.get("rate")) : controls;
+    }
+
+    private static Map<String, String> options(List<String> words) {
+        return words.stream()
+                .map(word -> word.split("=", 2))
+                .filter(pair -> pair.length == 2)
+                .collect(Collectors.toMap(pair -> pair[0], pair -> pair[1]));
+    }
+
+    private static Optional<Duration> seconds(Map<String, String> options, String name) {
+        return Optional.ofNullable(options.get(name)).map(Long::parseLong).map(Duration::ofSeconds);
+    }
+
+    private String reservationFields(String command) {
+        if (current == null || !RESERVATION_COMMANDS.contains(command)) {
+            return "";
+        }
+        return "token=%d keys=%s semaphore=%s ended=%s"
+                .formatted(current.token(), String.join(",", current.keys()), current.semaphore().orElse(""), current.ended().orElse(""));
+    }
+
+    private static String describe(SemaphoreStatus status) {
+        return "state=%s capacity=%d inside=%d waiting=%d reason=%s".formatted(
+                status.state().name().toLowerCase(Locale.ROOT), status.capacity(), status.inside(), status.waiting(), status.reason().orElse(""));
+    }
+}
