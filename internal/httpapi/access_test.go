@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -55,6 +56,19 @@ func TestReloadEndsThePollsOfAWithdrawnToken(t *testing.T) {
 	(<-poll).want(202, `"poll_after_seconds":0`)
 	c.do("POST a/wait").want(401)
 	c.as("next").do("POST a/wait").want(202)
+}
+
+// A caller takes a 429 to mean that nothing was created, and would leave the waiter behind.
+func TestACreationIsReportedWhenItsPollIsRejectedAsBusy(t *testing.T) {
+	a := startAPI(t, func(ctx context.Context, r *Request) Result {
+		if r.Op == Poll && r.Serial != 0 {
+			return Result{Outcome: Busy, Reason: "overloaded"}
+		}
+		return keepWaiting(ctx, r)
+	})
+	c := newClient(t, a.Addr())
+	c.do(`PUT a?wait=1 {"semaphore":"s"}`).want(202, `"serial":"7"`)
+	c.do("POST a/wait?wait=1").want(429, "busy")
 }
 
 func TestParkedPollsAreBoundedAndAnsweredAtShutdown(t *testing.T) {

@@ -188,14 +188,20 @@ func (a *API) executeAndWait(ctx context.Context, r *Request, wait waitSeconds) 
 	if wait == 0 || result.Outcome != Waiting {
 		return present(r.ID, &result)
 	}
+	created := r.Op == Create // it has succeeded, and must report that even if its poll is rejected
 	mayPark := a.parked.tryTake()
-	if mayPark {
-		defer a.parked.release()
-		result = a.longPoll(ctx, r.ID, &result, until)
-	} else if r.Op != Create { // a creation has succeeded, and must report that
+	switch {
+	case !mayPark && created:
+		return present(r.ID, &result)
+	case !mayPark:
 		return nil, errManyParked
 	}
-	return present(r.ID, &result)
+	defer a.parked.release()
+	polled := a.longPoll(ctx, r.ID, &result, until)
+	if created && polled.Outcome == Busy {
+		return present(r.ID, &result)
+	}
+	return present(r.ID, &polled)
 }
 
 // longPoll waits until the reservation stops waiting. On shutdown or reload it returns last, and advises an immediate poll.
