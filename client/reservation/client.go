@@ -39,7 +39,8 @@ type Options struct {
 	Transport http.RoundTripper
 	// Coalesce makes concurrent calls of Create, Get, Poll, Renew and End share requests, which cost the server much less. Batches
 	// are sent about 10 ms apart, so a call may take that much longer, and Transport does not see the values of its context.
-	// Canceling a Create in flight makes the other creations of its batch start again. An older server gets single requests.
+	// Canceling a Create in flight makes the other creations of its batch start again. End without a serial, and every call to an
+	// older server, is a single request.
 	Coalesce bool
 }
 

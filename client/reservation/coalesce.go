@@ -45,10 +45,10 @@ func newCoalescer(c *Client, address string) *coalescer {
 }
 
 func (c *coalescer) laneOf(o *operation) *lane {
-	switch {
-	case o.Op == opCreate, o.Op == opDelete && o.Serial == "":
+	switch o.Op {
+	case opCreate:
 		return &c.revocable
-	case o.Op == opWait, o.Op == opRead:
+	case opWait, opRead:
 		return &c.polls
 	}
 	return &c.commits

@@ -33,6 +33,9 @@ func (s *batchServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	status, entry := http.StatusOK, r.Method
 	body := held(strings.TrimSuffix(strings.TrimPrefix(r.URL.Path, "/v1/reservations/"), "/wait"))
+	if r.Method == http.MethodDelete {
+		status, body = http.StatusNoContent, ""
+	}
 	if r.URL.Path == "/v1/batch" {
 		var operations []operation
 		json.NewDecoder(r.Body).Decode(&operations)
@@ -157,6 +160,20 @@ func TestAnAbandonedCreationClosesItsBatch(t *testing.T) {
 		}
 		wantResults(t, nil, first, other)
 	}, "1 create", "2 create", "PUT")
+}
+
+// If its batch were interrupted, End would succeed on a repetition while the original could still end the caller's next reservation.
+func TestADeletionWithoutASerialIsNotCoalesced(t *testing.T) {
+	s := &batchServer{latency: time.Second}
+	s.run(t, func(t *testing.T, c *Client) {
+		ctx, cancel := context.WithCancel(t.Context())
+		first, abandoned := startCreate(t.Context(), c, "first"), startCreate(ctx, c, "abandoned")
+		deletion := startCall(func() error { return c.Ref("cart", "").End(t.Context()) })
+		time.Sleep(2 * batchInterval)
+		cancel()
+		wantResults(t, context.Canceled, abandoned)
+		wantResults(t, nil, first, deletion)
+	}, "1 create", "1 create", "DELETE")
 }
 
 func TestAServerWithoutBatchesGetsSingleRequests(t *testing.T) {

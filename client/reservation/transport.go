@@ -112,7 +112,7 @@ func (c *Client) attempt(ctx context.Context, index int, call call, into result,
 	ctx, cancel := context.WithTimeout(ctx, call.wait+call.timeout)
 	defer cancel()
 	response, ofReservation := into.(*responseBody)
-	if c.coalescers != nil && ofReservation && call.op != "" && call.wait == 0 {
+	if c.coalescers != nil && ofReservation && call.batchable() {
 		o := call.operation()
 		result, err := c.coalescers[index].laneOf(o).do(ctx, o)
 		switch {
@@ -128,6 +128,13 @@ func (c *Client) attempt(ctx context.Context, index int, call call, into result,
 	header, err := c.send(ctx, c.addresses[index], call, into)
 	rc.ended = Cause(header.Get("Ticketing-Ended"))
 	return err
+}
+
+// batchable reports whether c may be sent in a batch. A deletion without a serial may not: it could take effect after its batch
+// was interrupted for another caller, and end the next reservation with its ID.
+func (c call) batchable() bool {
+	endsAnySerial := c.op == opDelete && !c.query.Has("serial")
+	return c.op != "" && c.wait == 0 && !endsAnySerial
 }
 
 func (c call) operation() *operation {
