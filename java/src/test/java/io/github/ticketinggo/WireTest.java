@@ -96,7 +96,8 @@ class WireTest {
 
     @Test
     void aPromptGrantCostsTwoRequests() throws Exception {
-        ticketing.lock("a", Waits.PATIENCE).close();
+        // With the default times, a JVM that starts slowly would give up on the first attempt.
+        ticketing.lock(Request.keys("a").claim(Waits.PATIENCE).idle(Waits.PATIENCE), Waits.PATIENCE).close();
         assertThat(seen.get(0).uri()).hasQuery("wait=1.0");
         assertThat(seen("POST")).isEmpty();
         assertThat(seen("DELETE").get(0).uri()).hasQuery("serial=7");

@@ -48,7 +48,7 @@ class HibernateFenceTest {
         LocalContainerEntityManagerFactoryBean bean = new LocalContainerEntityManagerFactoryBean();
         bean.setDataSource(dataSource);
         bean.setJpaVendorAdapter(new HibernateJpaVendorAdapter());
-        bean.setManagedTypes(PersistenceManagedTypes.of(Seat.class.getName()));
+        bean.setManagedTypes(PersistenceManagedTypes.of(Seat.class.getName(), Show.class.getName(), Ticket.class.getName()));
         bean.setJpaPropertyMap(properties);
         bean.afterPropertiesSet();
         return bean.getObject();
@@ -200,6 +200,24 @@ class HibernateFenceTest {
             guard(1);
             load().code = "code-" + seat;
         })).isInstanceOf(DataIntegrityViolationException.class);
+    }
+
+    @Test
+    void aCollectionCachedEarlierInTheRequestIsReloaded() {
+        use(Database.POSTGRESQL);
+        database.jdbc().execute("CREATE TABLE shows (id bigint PRIMARY KEY); CREATE TABLE tickets (id bigint PRIMARY KEY, show_id bigint)");
+        database.jdbc().execute("INSERT INTO shows VALUES (1); INSERT INTO tickets VALUES (1, 1)");
+        openInView(() -> {
+            Show show = entities.find(Show.class, 1L);
+            assertThat(show.tickets).hasSize(1);
+            database.jdbc().execute("INSERT INTO tickets VALUES (2, 1)");
+            transaction(() -> {
+                guard(1);
+                assertThat(show.tickets).hasSize(2);
+                show.tickets.add(new Ticket(3, show));
+            });
+        });
+        assertThat(database.jdbc().queryForList("SELECT id FROM tickets", Long.class)).containsExactlyInAnyOrder(1L, 2L, 3L);
     }
 
     @Test
