@@ -17,7 +17,9 @@ import java.lang.annotation.Target;
  * transaction, the lock is kept until that one ends. Call {@link SpringFence#guard()} first in the transaction.
  *
  * <p>The call fails with {@link UnavailableException} if there is no grant in time, and with {@link LeaseLostException} after the
- * method if the lease was lost. As with {@code @Transactional}, a call from within the same object bypasses the annotation. The
+ * method if the lease was lost. A loss that is known when the method returns rolls its transaction back.
+ *
+ * <p>As with {@code @Transactional}, a call from within the same object bypasses the annotation. The
  * application does not start if the method is private, static or final, or returns a future or a publisher.
  */
 @Documented
@@ -27,7 +29,8 @@ public @interface Locked {
     /**
      * A SpEL expression over the parameters, such as {@code #order.seatIds} or {@code 'event-' + #p0}. Its value is a name, or a
      * collection or array of up to 16 distinct names, which are locked all or none. A name is a string, a number, a UUID, an enum
-     * constant or a date. Null and empty values are errors. {@link LockKeys} turns each name into a key.
+     * constant or a date. Null and empty values are errors, and so is {@code +} with a collection or an entity.
+     * {@link LockKeys} turns each name into a key.
      */
     String keys();
 

@@ -31,6 +31,8 @@ import org.springframework.util.function.SingletonSupplier;
 
 /** Applies {@link Locked}. */
 final class LockedAdvisor implements PointcutAdvisor, Ordered {
+    static final Pointcut POINTCUT = new AnnotationMatchingPointcut(null, Locked.class, true);
+
     /** Inside method security, and outside transactions, which have the lowest precedence by default. */
     private static final int ORDER = Ordered.LOWEST_PRECEDENCE - 100;
     private static final System.Logger LOG = System.getLogger(Locked.class.getName());
@@ -38,7 +40,6 @@ final class LockedAdvisor implements PointcutAdvisor, Ordered {
     private final SingletonSupplier<Ticketing> ticketing;
     private final SingletonSupplier<LockKeys> lockKeys;
     private final UnaryOperator<String> placeholders;
-    private final Pointcut pointcut = new AnnotationMatchingPointcut(null, Locked.class, true);
     private final Map<Method, LockedMethod> methods = new ConcurrentHashMap<>();
 
     /** The beans are resolved on first use, because an advisor is created before them. */
@@ -55,7 +56,7 @@ final class LockedAdvisor implements PointcutAdvisor, Ordered {
 
     @Override
     public Pointcut getPointcut() {
-        return pointcut;
+        return POINTCUT;
     }
 
     @Override

@@ -1,22 +1,19 @@
 package io.github.ticketinggo.spring;
 
-import io.github.ticketinggo.InvalidRequestException;
 import io.github.ticketinggo.LockKeys;
 import io.github.ticketinggo.Request;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.time.Duration;
-import java.time.temporal.TemporalAccessor;
 import java.util.Arrays;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.List;
-import java.util.UUID;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Flow;
 import java.util.concurrent.Future;
 import java.util.function.UnaryOperator;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.springframework.boot.convert.DurationStyle;
 import org.springframework.context.expression.MethodBasedEvaluationContext;
@@ -32,12 +29,12 @@ import org.springframework.util.ObjectUtils;
 /** A method with {@link Locked}, checked and parsed once. */
 final class LockedMethod {
     private static final ParameterNameDiscoverer PARAMETER_NAMES = new DefaultParameterNameDiscoverer();
-    /** Types whose text is the same in every process. */
-    private static final List<Class<?>> NAME_TYPES =
-            List.of(CharSequence.class, Number.class, Character.class, UUID.class, TemporalAccessor.class);
+    /** Spring MVC runs a returned Callable after the method has ended. */
+    private static final List<Class<?>> DEFERRED_RESULTS = List.of(Future.class, CompletionStage.class, Flow.Publisher.class, Callable.class);
 
     private final Method method;
     private final String prefix;
+    private final LockNames names;
     private final Expression keys;
     private final Duration waitFor;
     private final @Nullable Duration lease;
@@ -45,6 +42,7 @@ final class LockedMethod {
     LockedMethod(Method method, Locked locked, UnaryOperator<String> placeholders) {
         this.method = method;
         this.prefix = locked.prefix();
+        this.names = new LockNames("@Locked(keys = \"" + locked.keys() + "\") on " + method.getName());
         try {
             rejectUnsupported(method);
             this.keys = new SpelExpressionParser().parseExpression(locked.keys());
@@ -66,16 +64,17 @@ final class LockedMethod {
             public Object lookupVariable(String name) {
                 Object value = super.lookupVariable(name);
                 if (value == null) {
-                    throw invalid("#" + name + " is null or is no parameter; parameter names need javac -parameters");
+                    throw names.invalid("#" + name + " is null or is no parameter; parameter names need javac -parameters");
                 }
                 return value;
             }
         };
+        context.setTypeConverter(names);
         Collection<?> values = elements(keys.getValue(context));
         if (values.isEmpty()) {
-            throw invalid("there are no keys");
+            throw names.invalid("there are no keys");
         }
-        Request request = Request.keys(values.stream().map(value -> lockKeys.of(prefix + name(value))).toList());
+        Request request = Request.keys(values.stream().map(value -> lockKeys.of(prefix + names.of(value))).toList());
         return lease == null ? request : request.lease(lease);
     }
 
@@ -84,7 +83,7 @@ final class LockedMethod {
             throw new IllegalArgumentException("a proxy cannot intercept a private, static or final method");
         }
         Class<?> result = method.getReturnType();
-        boolean returnsEarly = Stream.of(Future.class, CompletionStage.class, Flow.Publisher.class).anyMatch(type -> type.isAssignableFrom(result))
+        boolean returnsEarly = DEFERRED_RESULTS.stream().anyMatch(type -> type.isAssignableFrom(result))
                 || ReactiveAdapterRegistry.getSharedInstance().getAdapter(result) != null
                 || KotlinDetector.isSuspendingFunction(method);
         if (returnsEarly) {
@@ -105,22 +104,5 @@ final class LockedMethod {
             return collection;
         }
         return ObjectUtils.isArray(value) ? Arrays.asList(ObjectUtils.toObjectArray(value)) : Collections.singletonList(value);
-    }
-
-    private String name(@Nullable Object value) {
-        if (value instanceof Enum<?> constant) {
-            return constant.name();
-        }
-        if (value == null || value.toString().isEmpty()) {
-            throw invalid("a name is null or empty");
-        }
-        if (NAME_TYPES.stream().noneMatch(type -> type.isInstance(value))) {
-            throw invalid("a " + value.getClass().getName() + " is no name; select its ID, as in #seat.id or #seats.![id]");
-        }
-        return value.toString();
-    }
-
-    private InvalidRequestException invalid(String problem) {
-        return new InvalidRequestException("@Locked(keys = \"" + keys.getExpressionString() + "\") on " + method.getName() + ": " + problem);
     }
 }

@@ -35,7 +35,9 @@ import org.springframework.jdbc.datasource.ConnectionHolder;
  */
 @AutoConfiguration(afterName = {
     "org.springframework.boot.autoconfigure.jdbc.DataSourceAutoConfiguration",
-    "org.springframework.boot.jdbc.autoconfigure.DataSourceAutoConfiguration"
+    "org.springframework.boot.jdbc.autoconfigure.DataSourceAutoConfiguration",
+    "org.springframework.boot.autoconfigure.transaction.TransactionAutoConfiguration",
+    "org.springframework.boot.transaction.autoconfigure.TransactionAutoConfiguration"
 })
 @EnableConfigurationProperties(TicketingProperties.class)
 @Import(TicketingAutoConfiguration.Proxying.class)
@@ -65,6 +67,12 @@ public final class TicketingAutoConfiguration {
     @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
     static Advisor ticketingLockedAdvisor(ObjectProvider<Ticketing> ticketing, ObjectProvider<LockKeys> lockKeys, Environment environment) {
         return new LockedAdvisor(ticketing::getObject, lockKeys::getObject, environment::resolveRequiredPlaceholders);
+    }
+
+    @Bean
+    @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+    static Advisor ticketingLeaseCheckAdvisor() {
+        return new LeaseCheckAdvisor();
     }
 
     @Bean

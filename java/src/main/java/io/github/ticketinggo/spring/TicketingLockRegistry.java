@@ -30,6 +30,7 @@ import org.springframework.integration.support.locks.RenewableLockRegistry;
  */
 public final class TicketingLockRegistry implements RenewableLockRegistry {
     private static final Duration FOREVER = ChronoUnit.FOREVER.getDuration();
+    private static final LockNames NAMES = new LockNames("the lock registry");
 
     private record Owned(Thread thread, String key) {}
 
@@ -51,21 +52,21 @@ public final class TicketingLockRegistry implements RenewableLockRegistry {
         this.lease = lease;
     }
 
-    /** Returns the lock whose name is the text of the given object. */
+    /** Returns the lock of a name, which is a string, a number, a UUID, an enum constant or a date. */
     @Override
     public Lock obtain(Object lockKey) {
-        return new RegistryLock(lockKeys.of(lockKey.toString()));
+        return new RegistryLock(lockKeys.of(NAMES.of(lockKey)));
     }
 
     /** Confirms the current thread's lock with the server. */
     @Override
     public void renewLock(Object lockKey) {
-        latest(lockKeys.of(lockKey.toString())).renew();
+        latest(lockKeys.of(NAMES.of(lockKey))).renew();
     }
 
     /** Extends the current thread's lock to at least the given time from now. Spring Integration 7 declares this method. */
     public void renewLock(Object lockKey, Duration ttl) {
-        latest(lockKeys.of(lockKey.toString())).renew(ttl);
+        latest(lockKeys.of(NAMES.of(lockKey))).renew(ttl);
     }
 
     private Hold latest(String key) {

@@ -46,6 +46,12 @@ class LockRegistryTest {
     }
 
     @Test
+    void onlyANameHasALock() {
+        assertThatThrownBy(() -> registry.obtain(new Object())).hasMessageContaining("is no name");
+        assertThatThrownBy(() -> registry.obtain(List.of(1, 2))).hasMessageContaining("is no name");
+    }
+
+    @Test
     void lockIgnoresAnInterruptAndKeepsTheFlag() {
         Lock lock = registry.obtain("a");
         Thread.currentThread().interrupt();

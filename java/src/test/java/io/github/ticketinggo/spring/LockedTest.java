@@ -21,6 +21,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.UUID;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -63,6 +64,16 @@ class LockedTest {
             return CurrentHolds.innermost().keys();
         }
 
+        @Locked(keys = "'seat-' + #p0[0]")
+        public List<String> joinedKeyOf(List<?> values) {
+            return CurrentHolds.innermost().keys();
+        }
+
+        @Locked(keys = "#ids.!['seat-' + #this.replace('-', '')]")
+        public List<String> projectedKeysOf(List<String> ids) {
+            return CurrentHolds.innermost().keys();
+        }
+
         @Locked(keys = "'seat-' + #typo")
         public void misspelled(long seat) {}
     }
@@ -88,6 +99,13 @@ class LockedTest {
         @Locked(keys = "1")
         public Mono<String> sell() {
             return Mono.empty();
+        }
+    }
+
+    static class ReturnsCallable {
+        @Locked(keys = "1")
+        public Callable<String> sell() {
+            return () -> "sold";
         }
     }
 
@@ -175,6 +193,18 @@ class LockedTest {
     }
 
     @Test
+    void aKnownLossRollsTheMethodsOwnTransactionBack() {
+        JdbcTemplate jdbc = context.getBean(JdbcTemplate.class);
+        jdbc.execute("CREATE TABLE sales (seat text)");
+        assertThatThrownBy(() -> shop.sell(order, () -> {
+            jdbc.update("INSERT INTO sales VALUES (?)", seat);
+            ticketing.expire(key);
+            ticketing.advance(Duration.ofSeconds(10));
+        })).isInstanceOf(LeaseLostException.class);
+        assertThat(jdbc.queryForList("SELECT seat FROM sales")).isEmpty();
+    }
+
+    @Test
     void aHolderThatWasOvertakenIsFencedOut() {
         assertThatThrownBy(() -> shop.sell(order, () -> {
             ticketing.expire(key);
@@ -209,6 +239,15 @@ class LockedTest {
     }
 
     @Test
+    void onlyNamesAreJoined() {
+        assertThat(shop.joinedKeyOf(List.of(12L))).containsExactly("shop/seat-12");
+        assertThat(shop.projectedKeysOf(List.of("A-1", "A-2"))).containsExactly("shop/seat-A1", "shop/seat-A2");
+        for (Object noName : List.of(List.of(1, 2), new long[] {1, 2}, new Object())) {
+            assertThatThrownBy(() -> shop.joinedKeyOf(List.of(noName))).isInstanceOf(InvalidRequestException.class);
+        }
+    }
+
+    @Test
     void whatNamesNoKeysIsRejected() {
         List<List<?>> bad = Arrays.asList(
                 null, List.of(), List.of(""), Arrays.asList("a", null), List.of(new Object()), IntStream.range(0, 17).boxed().toList());
@@ -219,7 +258,7 @@ class LockedTest {
     }
 
     @ParameterizedTest
-    @ValueSource(classes = {ReturnsFuture.class, ReturnsPublisher.class, FinalMethod.class, WaitWithoutUnit.class})
+    @ValueSource(classes = {ReturnsFuture.class, ReturnsPublisher.class, ReturnsCallable.class, FinalMethod.class, WaitWithoutUnit.class})
     void aMethodThatWouldNotBeProtectedFailsTheStart(Class<?> bean) {
         new ApplicationContextRunner()
                 .withConfiguration(AutoConfigurations.of(TicketingAutoConfiguration.class))
