@@ -120,19 +120,7 @@ func TestSemaphoreControlsThroughAFollower(t *testing.T) {
 	p.control("resume", "")
 	p.Text("#sale-state", "^Open$")
 
-	p.open("[data-control=opening]")
-	p.Eval(`(input => { input.value = '2099-01-10T10:00'; input.dispatchEvent(new Event('input', {bubbles: true})) })(document.querySelector('[name=opening]'))`, nil)
-	p.Text("#control", `Asia/Tokyo.*Opens .*10:00 GMT\+9 \(in .*1 inside and 1 waiting. Admission stops`)
-	p.Shoot("sale-opening")
-	p.Click("#control .send")
-	p.Text("#state", "^NOT OPEN$")
-	p.Text("#sale-warning", "^door: .")
-	p.Eval("void fetch('semaphores/door').then(response => response.json()).then(door => { window.door = door })", nil)
-	p.Await("window.door?.open_at === '2099-01-10T01:00:00Z'")
-	p.open("[data-control=opening]")
-	p.Click("#control [name=now]")
-	p.Click("#control .send")
-	p.Text("#sale-state", "^Open$")
+	p.postponeAndReopen()
 
 	p.Look(390, 844, "dark")
 	p.control("close", "<b>sold out")
@@ -157,6 +145,23 @@ func TestSemaphoreControlsThroughAFollower(t *testing.T) {
 	p.Await("!document.querySelector('#control').open")
 	p.Ask("/url", map[string]any{"url": "about:blank"}, nil)
 	p.silentBut("404") // a list of buyers may have crossed the deletion
+}
+
+// postponeAndReopen changes the opening of a running sale, from Tokyo.
+func (p *page) postponeAndReopen() {
+	p.open("[data-control=opening]")
+	p.Eval(`(input => { input.value = '2099-01-10T10:00'; input.dispatchEvent(new Event('input', {bubbles: true})) })(document.querySelector('[name=opening]'))`, nil)
+	p.Text("#control", `Asia/Tokyo.*Opens .*10:00 GMT\+9 \(in .*1 inside and 1 waiting. Admission stops`)
+	p.Shoot("sale-opening")
+	p.Click("#control .send")
+	p.Text("#state", "^NOT OPEN$")
+	p.Text("#sale-warning", "^door: .")
+	p.Eval("void fetch('semaphores/door').then(response => response.json()).then(door => { window.door = door })", nil)
+	p.Await("window.door?.open_at === '2099-01-10T01:00:00Z'")
+	p.open("[data-control=opening]")
+	p.Click("#control [name=now]")
+	p.Click("#control .send")
+	p.Text("#sale-state", "^Open$")
 }
 
 func TestChoiceAmongSemaphores(t *testing.T) {
