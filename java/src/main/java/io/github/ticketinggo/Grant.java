@@ -48,6 +48,10 @@ final class Grant {
         return reservation.keys();
     }
 
+    List<String> serverKeys() {
+        return reservation.serverKeys();
+    }
+
     long token() {
         return reservation.token();
     }

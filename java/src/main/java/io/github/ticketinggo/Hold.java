@@ -22,6 +22,11 @@ public final class Hold implements Holder, AutoCloseable {
     }
 
     @Override
+    public List<String> serverKeys() {
+        return grant.serverKeys();
+    }
+
+    @Override
     public long token() {
         return grant.token();
     }

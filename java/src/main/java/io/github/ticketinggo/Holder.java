@@ -8,6 +8,11 @@ public interface Holder {
     /** Returns the granted keys. A permit is one key, {@code NAME#N}. */
     List<String> keys();
 
+    /** Returns the keys with the client's {@link TicketingBuilder#keyPrefix}, as the server and the fence know them. */
+    default List<String> serverKeys() {
+        return keys();
+    }
+
     /** Returns the fencing token, or 0 before the grant. It is unsigned, which matters only if {@code FIRST_TOKEN} is huge. */
     long token();
 

@@ -12,8 +12,7 @@ import java.util.regex.Pattern;
  *
  * <ol>
  *   <li>Each space, ASCII control character, {@code %} and {@code #} of the name becomes {@code %XX}, in upper-case hex.
- *   <li>The key is the prefix, followed by that text.
- *   <li>If this exceeds 128 bytes of UTF-8, the key is the prefix, {@code %%}, and the SHA-256 of the name in lower-case hex.
+ *   <li>If the client's prefix and that text exceed 128 bytes of UTF-8, the key is {@code %%} and the SHA-256 of the name in lower-case hex.
  * </ol>
  */
 public final class LockKeys {
@@ -22,14 +21,18 @@ public final class LockKeys {
     private static final int MAX_PREFIX_BYTES = Names.MAX_KEY_BYTES - HASH_MARK.length() - HASH_CHARACTERS;
     private static final Pattern ESCAPED = Pattern.compile("[\\p{Cntrl} %#]");
 
-    private final String prefix;
+    private final int maxBytes;
 
-    /** Creates a mapping whose keys start with a prefix of 0 to 62 bytes, which is not escaped. */
-    public LockKeys(String prefix) {
+    /** Creates a mapping that leaves room for the client's {@link TicketingBuilder#keyPrefix}, which may be empty. */
+    public LockKeys(String clientPrefix) {
+        this.maxBytes = Names.MAX_KEY_BYTES - checkPrefix(clientPrefix).getBytes(UTF_8).length;
+    }
+
+    static String checkPrefix(String prefix) {
         if (prefix.getBytes(UTF_8).length > MAX_PREFIX_BYTES) {
             throw new InvalidRequestException("a key prefix has at most " + MAX_PREFIX_BYTES + " bytes of UTF-8");
         }
-        this.prefix = prefix.isEmpty() ? prefix : Names.checkKey(prefix);
+        return prefix.isEmpty() ? prefix : Names.checkKey(prefix);
     }
 
     /** Returns the key of a name, which must not be empty. */
@@ -37,12 +40,12 @@ public final class LockKeys {
         if (name.isEmpty()) {
             throw new InvalidRequestException("a lock name must not be empty");
         }
-        String key = prefix + ESCAPED.matcher(Names.checkUnicode(name))
+        String key = ESCAPED.matcher(Names.checkUnicode(name))
                 .replaceAll(match -> String.format("%%%02X", (int) match.group().charAt(0)));
-        if (key.getBytes(UTF_8).length <= Names.MAX_KEY_BYTES) {
+        if (key.getBytes(UTF_8).length <= maxBytes) {
             return key;
         }
-        return prefix + HASH_MARK + sha256(name);
+        return HASH_MARK + sha256(name);
     }
 
     private static String sha256(String name) {

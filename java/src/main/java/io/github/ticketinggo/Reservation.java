@@ -65,6 +65,12 @@ public final class Reservation implements Holder {
         return last.texts("keys");
     }
 
+    @Override
+    public synchronized List<String> serverKeys() {
+        List<String> prefixed = last.texts(PrefixedTransport.SERVER_KEYS);
+        return prefixed.isEmpty() ? keys() : prefixed;
+    }
+
     /** Returns the fencing token, or 0 before the reservation is held. It rises with each {@link #change}, and never falls. */
     @Override
     public synchronized long token() {

@@ -24,6 +24,7 @@ public final class TicketingBuilder {
 
     private final String addresses;
     private String token = "";
+    private String keyPrefix = "";
     private @Nullable SSLContext tls;
     private Duration retryFor = Call.DEFAULT_RETRY_FOR;
 
@@ -38,6 +39,15 @@ public final class TicketingBuilder {
             throw new InvalidRequestException("the token must consist of printable ASCII characters without space");
         }
         this.token = stripped;
+        return this;
+    }
+
+    /**
+     * Sets a prefix of up to 62 bytes for all keys of locks, reservations and lookups. The client adds and removes it, so only
+     * {@link Holder#serverKeys} shows it. It counts toward a key's 128 bytes, and does not apply to semaphores or IDs.
+     */
+    public TicketingBuilder keyPrefix(String prefix) {
+        this.keyPrefix = LockKeys.checkPrefix(prefix);
         return this;
     }
 
@@ -85,7 +95,8 @@ public final class TicketingBuilder {
 
     /** Returns a client. The addresses are those of {@code HTTP_BIND}. */
     public Ticketing build() {
-        return new Client(transport(), new SystemClock("ticketing-renewal"));
+        Transport transport = keyPrefix.isEmpty() ? transport() : new PrefixedTransport(transport(), keyPrefix);
+        return new Client(transport, new SystemClock("ticketing-renewal"));
     }
 
     /** Returns a client that controls semaphores. The addresses are those of {@code ADMIN_BIND}. */

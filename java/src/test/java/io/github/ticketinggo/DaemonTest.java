@@ -1,9 +1,15 @@
 package io.github.ticketinggo;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatExceptionOfType;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.github.ticketinggo.fence.Fence;
+import io.github.ticketinggo.spring.TicketingAutoConfiguration;
+import io.github.ticketinggo.spring.TicketingLockRegistry;
 import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.DriverManager;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
@@ -16,6 +22,10 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.springframework.boot.autoconfigure.AutoConfigurations;
+import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.datasource.SingleConnectionDataSource;
 
 @Tag("servers")
 class DaemonTest extends Contract {
@@ -58,6 +68,32 @@ class DaemonTest extends Contract {
         other.close();
         assertThatThrownBy(() -> Waits.result(waiter)).isInstanceOf(IllegalStateException.class);
         Waits.until(() -> ticketing.lookup(List.of(a, b, c)).equals(Map.of(a, KeyState.FREE, b, KeyState.HELD, c, KeyState.FREE)));
+    }
+
+    @Test
+    void theKeyPrefixAppliesToCartsLocksLookupsAndTheFence() {
+        new ApplicationContextRunner()
+                .withConfiguration(AutoConfigurations.of(TicketingAutoConfiguration.class))
+                .withPropertyValues("ticketing.addresses=" + daemon.address, "ticketing.token=" + Daemon.TOKEN, "ticketing.key-prefix=shop/")
+                .run(context -> {
+                    Ticketing shop = context.getBean(Ticketing.class);
+                    Reservation cart = shop.create(a, Request.keys(a).lease(Duration.ofMinutes(15)));
+                    cart.change(List.of(cart.keys().get(0), b));
+                    assertThat(shop.get(a).orElseThrow().keys()).containsExactlyInAnyOrder(a, b);
+                    assertThat(shop.lookup(List.of(b, c))).isEqualTo(Map.of(b, KeyState.HELD, c, KeyState.FREE));
+                    assertThat(state("shop/" + a)).isEqualTo(KeyState.HELD);
+                    assertThat(context.getBean(TicketingLockRegistry.class).obtain(a).tryLock()).isFalse();
+                    assertThatExceptionOfType(UnavailableException.class)
+                            .isThrownBy(() -> shop.lock(List.of(b, c), Duration.ZERO))
+                            .satisfies(e -> assertThat(e.keys()).containsExactly(b));
+                    try (Hold hold = shop.lock(c, Duration.ZERO); Connection database = DriverManager.getConnection("jdbc:sqlite::memory:")) {
+                        JdbcTemplate jdbc = new JdbcTemplate(new SingleConnectionDataSource(database, true));
+                        jdbc.execute(Fence.SQLITE.schema());
+                        Fence.SQLITE.transact(jdbc.getDataSource(), Fence.once(hold), connection -> true);
+                        assertThat(jdbc.queryForList("SELECT CAST(name AS TEXT) FROM ticketing_fence", String.class)).containsExactly("shop/" + c);
+                    }
+                    shop.lock(context.getBean(LockKeys.class).of("x".repeat(128)), Duration.ZERO).close();
+                });
     }
 
     @Test

@@ -24,6 +24,11 @@ record Claim(List<String> keys, long token, Duration remaining, boolean once) {
         }
 
         @Override
+        public List<String> serverKeys() {
+            return holder.serverKeys();
+        }
+
+        @Override
         public long token() {
             return holder.token();
         }
@@ -44,7 +49,7 @@ record Claim(List<String> keys, long token, Duration remaining, boolean once) {
             throw new InvalidRequestException("the fence needs a token from 1 to 2^63-1, not " + Long.toUnsignedString(token));
         }
         Comparator<String> byteOrder = Comparator.comparing(Claim::name, Arrays::compareUnsigned);
-        List<String> keys = holder.keys().stream().distinct().sorted(byteOrder).toList();
+        List<String> keys = holder.serverKeys().stream().distinct().sorted(byteOrder).toList();
         if (keys.isEmpty()) {
             throw new InvalidRequestException("the holder has no keys");
         }

@@ -69,7 +69,7 @@ final class SpringTransaction implements TransactionSynchronization {
     void guard(Holder holder) throws SQLException {
         rejectUnsafeTransaction();
         long token = holder.token();
-        List<String> keys = holder.keys();
+        List<String> keys = holder.serverKeys();
         boolean repeated = !keys.isEmpty() && keys.stream().allMatch(key -> Objects.equals(passed.get(key), token));
         if (repeated && !(holder instanceof Claim.Once)) {
             return;

@@ -9,11 +9,14 @@ import java.util.Arrays;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.List;
+import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Flow;
 import java.util.concurrent.Future;
 import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.springframework.boot.convert.DurationStyle;
 import org.springframework.context.expression.MethodBasedEvaluationContext;
@@ -21,6 +24,7 @@ import org.springframework.core.DefaultParameterNameDiscoverer;
 import org.springframework.core.KotlinDetector;
 import org.springframework.core.ParameterNameDiscoverer;
 import org.springframework.core.ReactiveAdapterRegistry;
+import org.springframework.core.ResolvableType;
 import org.springframework.expression.Expression;
 import org.springframework.expression.spel.standard.SpelExpressionParser;
 import org.springframework.expression.spel.support.StandardEvaluationContext;
@@ -31,6 +35,12 @@ final class LockedMethod {
     private static final ParameterNameDiscoverer PARAMETER_NAMES = new DefaultParameterNameDiscoverer();
     /** Spring MVC runs a returned Callable after the method has ended. */
     private static final List<Class<?>> DEFERRED_RESULTS = List.of(Future.class, CompletionStage.class, Flow.Publisher.class, Callable.class);
+    /** By name, because Spring MVC is no dependency. */
+    private static final Set<String> DEFERRED_RESPONSES = Set.of(
+            "org.springframework.web.context.request.async.DeferredResult",
+            "org.springframework.web.context.request.async.WebAsyncTask",
+            "org.springframework.web.servlet.mvc.method.annotation.ResponseBodyEmitter",
+            "org.springframework.web.servlet.mvc.method.annotation.StreamingResponseBody");
 
     private final Method method;
     private final String prefix;
@@ -85,10 +95,18 @@ final class LockedMethod {
         Class<?> result = method.getReturnType();
         boolean returnsEarly = DEFERRED_RESULTS.stream().anyMatch(type -> type.isAssignableFrom(result))
                 || ReactiveAdapterRegistry.getSharedInstance().getAdapter(result) != null
+                || isDeferredResponse(ResolvableType.forMethodReturnType(method))
                 || KotlinDetector.isSuspendingFunction(method);
         if (returnsEarly) {
             throw new IllegalArgumentException("its work could outlast the lock; use Ticketing.lock and Hold.detach instead");
         }
+    }
+
+    /** Also looks at the first type argument, as in a ResponseEntity of an emitter. */
+    private static boolean isDeferredResponse(ResolvableType result) {
+        return Stream.of(result.toClass(), result.getGeneric(0).toClass())
+                .flatMap(type -> Stream.<Class<?>>iterate(type, Objects::nonNull, Class::getSuperclass))
+                .anyMatch(type -> DEFERRED_RESPONSES.contains(type.getName()));
     }
 
     /** A number without a unit is rejected, because Spring would read it as milliseconds. */

@@ -45,7 +45,9 @@ public final class TicketingAutoConfiguration {
     @Bean
     @ConditionalOnMissingBean
     Ticketing ticketing(TicketingProperties properties, ObjectProvider<SslBundles> bundles) {
-        TicketingBuilder builder = Ticketing.at(String.join(",", properties.addresses())).token(properties.token());
+        TicketingBuilder builder = Ticketing.at(String.join(",", properties.addresses()))
+                .token(properties.token())
+                .keyPrefix(properties.keyPrefix());
         if (properties.sslBundle() != null) {
             builder.tls(bundles.getObject().getBundle(properties.sslBundle()).createSslContext());
         } else if (properties.tls()) {

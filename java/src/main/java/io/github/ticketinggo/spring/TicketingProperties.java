@@ -15,7 +15,7 @@ import org.springframework.boot.convert.DurationUnit;
  * @param token the client token
  * @param tls whether https is the default scheme
  * @param sslBundle the SSL bundle with the certificates to trust, which implies {@code tls}
- * @param keyPrefix precedes the keys of {@code @Locked} and the lock registry
+ * @param keyPrefix precedes every key of the client, and so of {@code @Locked} and the lock registry
  * @param retryFor how long a call keeps retrying while no leader responds
  */
 @ConfigurationProperties("ticketing")

@@ -20,6 +20,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
@@ -46,6 +47,7 @@ import org.springframework.transaction.annotation.Transactional;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.transaction.support.TransactionTemplate;
+import org.springframework.web.context.request.async.DeferredResult;
 import reactor.core.publisher.Mono;
 
 /** A Boot application with SQLite and the in-memory double. */
@@ -109,6 +111,15 @@ class LockedTest {
         }
     }
 
+    static class ReturnsDeferredResult {
+        static class Receipt extends DeferredResult {}
+
+        @Locked(keys = "1")
+        public Optional<Receipt> sell() {
+            return Optional.of(new Receipt());
+        }
+    }
+
     static class FinalMethod {
         @Locked(keys = "1")
         public final void sell() {}
@@ -124,13 +135,13 @@ class LockedTest {
     private static Shop shop;
 
     private final String seat = UUID.randomUUID().toString();
-    private final String key = "shop/seat-" + seat;
+    private final String key = "seat-" + seat;
     private final Order order = new Order(List.of(seat));
 
     @BeforeAll
     static void start(@TempDir Path directory) {
         context = new AnnotationConfigApplicationContext();
-        TestPropertyValues.of("spring.datasource.url=jdbc:sqlite:" + directory.resolve("shop.db"), "ticketing.key-prefix=shop/", "shop.wait=0s")
+        TestPropertyValues.of("spring.datasource.url=jdbc:sqlite:" + directory.resolve("shop.db"), "shop.wait=0s")
                 .applyTo(context);
         context.register(Application.class);
         context.refresh();
@@ -234,14 +245,14 @@ class LockedTest {
 
     @Test
     void aCollectionBecomesOneKeySet() {
-        assertThat(shop.keysOf(1, 2, 1)).containsExactly("shop/1", "shop/2");
-        shop.sell(new Order(List.of("row A")), () -> assertThat(CurrentHolds.innermost().keys()).containsExactly("shop/seat-row%20A"));
+        assertThat(shop.keysOf(1, 2, 1)).containsExactly("1", "2");
+        shop.sell(new Order(List.of("row A")), () -> assertThat(CurrentHolds.innermost().keys()).containsExactly("seat-row%20A"));
     }
 
     @Test
     void onlyNamesAreJoined() {
-        assertThat(shop.joinedKeyOf(List.of(12L))).containsExactly("shop/seat-12");
-        assertThat(shop.projectedKeysOf(List.of("A-1", "A-2"))).containsExactly("shop/seat-A1", "shop/seat-A2");
+        assertThat(shop.joinedKeyOf(List.of(12L))).containsExactly("seat-12");
+        assertThat(shop.projectedKeysOf(List.of("A-1", "A-2"))).containsExactly("seat-A1", "seat-A2");
         for (Object noName : List.of(List.of(1, 2), new long[] {1, 2}, new Object())) {
             assertThatThrownBy(() -> shop.joinedKeyOf(List.of(noName))).isInstanceOf(InvalidRequestException.class);
         }
@@ -258,7 +269,9 @@ class LockedTest {
     }
 
     @ParameterizedTest
-    @ValueSource(classes = {ReturnsFuture.class, ReturnsPublisher.class, ReturnsCallable.class, FinalMethod.class, WaitWithoutUnit.class})
+    @ValueSource(classes = {
+        ReturnsFuture.class, ReturnsPublisher.class, ReturnsCallable.class, ReturnsDeferredResult.class, FinalMethod.class, WaitWithoutUnit.class
+    })
     void aMethodThatWouldNotBeProtectedFailsTheStart(Class<?> bean) {
         new ApplicationContextRunner()
                 .withConfiguration(AutoConfigurations.of(TicketingAutoConfiguration.class))
