@@ -35,7 +35,7 @@ const (
 	// commit would otherwise lead to the next, and nothing else would be decided until a whole queue is served.
 	ownEntriesPerTick = 512
 	// ownEntriesInFlight bounds those that are not resolved, and so the records that a request can find ahead of it.
-	ownEntriesInFlight = 4096
+	ownEntriesInFlight = 1024
 	// openingCheck is how often a future opening is compared with the wall clock, which may be stepped.
 	openingCheck = time.Second
 )
