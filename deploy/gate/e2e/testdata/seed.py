@@ -7,11 +7,11 @@ import django
 
 django.setup()
 
-from django.conf import settings  # noqa: E402
-from django.utils import timezone  # noqa: E402
-from django_scopes import scopes_disabled  # noqa: E402
-from pretix.base.models import Organizer, User  # noqa: E402
-from pretix.base.settings import GlobalSettingsObject  # noqa: E402
+from django.conf import settings
+from django.utils import timezone
+from django_scopes import scopes_disabled
+from pretix.base.models import Organizer, User
+from pretix.base.settings import GlobalSettingsObject
 
 GlobalSettingsObject().settings.update_check_perform = False
 with scopes_disabled():
