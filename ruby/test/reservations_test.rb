@@ -67,20 +67,24 @@ class ReservationsTest < Minitest::Test
     assert_raises(Ticketing::AuthFailed) { admin(token: "wrong").resume_semaphore("door") }
   end
 
-  def test_the_admin_client_traces_promotes_removes_and_purges
-    operator = admin
-    operator.set_semaphore("door", capacity: 1)
+  def test_the_admin_client_traces_and_promotes
+    admin.set_semaphore("door", capacity: 1)
     inside, = %w[a b -%?#+].map { client.create(id: _1, semaphore: "door", lease: 600, idle: 600) }
-    assert_equal [inside.serial, :held, 1], operator.reservation("a").then { [_1.serial, _1.state, _1.token] }
-    assert_equal [true, 0], operator.promote("-%?#+", why: "vip").then { [_1.promoted?, _1.ahead] }
-    assert_equal %w[a -%?#+ b], operator.reservations("door").map(&:id)
-    assert_equal [:removed, Time], operator.remove("b").then { [_1.ended, _1.ended_at.class] }
-    assert_raises(Rejected::Conflict) { operator.promote("b") }
-    assert_raises(Rejected::NotFound) { operator.remove("a", client: "other") }
-    assert_raises(Rejected::UnknownSemaphore) { operator.reservations("gate").first }
-    assert_raises(Ticketing::InvalidInput) { operator.remove("..") }
-    assert_equal [1, 0, 2], operator.purge_semaphore("door").then { [_1.inside, _1.waiting, _1.funnel[:removed]] }
-    assert_equal 0, operator.purge_semaphore("door", holders: true).inside
+    assert_equal [inside.serial, :held, 1], admin.reservation("a").then { [_1.serial, _1.state, _1.token] }
+    assert_equal [true, 0], admin.promote("-%?#+", why: "vip").then { [_1.promoted?, _1.ahead] }
+    assert_equal %w[a -%?#+ b], admin.reservations("door").map(&:id)
+    assert_raises(Rejected::UnknownSemaphore) { admin.reservations("gate").first }
+  end
+
+  def test_the_admin_client_removes_and_purges
+    admin.set_semaphore("door", capacity: 1)
+    %w[a b c].each { client.create(id: _1, semaphore: "door", lease: 600, idle: 600) }
+    assert_equal [:removed, Time], admin.remove("b").then { [_1.ended, _1.ended_at.class] }
+    assert_raises(Rejected::Conflict) { admin.promote("b") }
+    assert_raises(Rejected::NotFound) { admin.remove("a", client: "other") }
+    assert_raises(Ticketing::InvalidInput) { admin.remove("..") }
+    assert_equal [1, 0, 2], admin.purge_semaphore("door").then { [_1.inside, _1.waiting, _1.funnel[:removed]] }
+    assert_equal 0, admin.purge_semaphore("door", holders: true).inside
   end
 
   def test_a_semaphore_that_opens_later
