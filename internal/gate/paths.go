@@ -39,6 +39,23 @@ func compilePatterns(flag string, sources ...string) (patterns, error) {
 	return list, nil
 }
 
+// compileProtect matches each pattern in any letter case too, because Express, ASP.NET and others route /Tickets like /tickets. The
+// pattern as written stays in the list, since ignoring case narrows a class such as [^a-z].
+func compileProtect(sources []string) (patterns, error) {
+	list, err := compilePatterns("--protect", sources...)
+	if err != nil {
+		return nil, err
+	}
+	for _, source := range sources {
+		anyCase, err := compilePatterns("--protect", "(?i)"+source)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, anyCase...)
+	}
+	return list, nil
+}
+
 func (p patterns) match(s string) bool {
 	for _, pattern := range p {
 		if pattern.MatchString(s) {
@@ -64,7 +81,7 @@ func compilePaths(cfg *Config) (paths, error) {
 	p.open, openErr = compilePatterns("--open", cfg.Open...)
 	p.presetOpen, presetErr = compilePatterns("--preset", preset.open...)
 	p.presetExcept, exceptErr = compilePatterns("--preset", preset.except...)
-	p.protect, protectErr = compilePatterns("--protect", cfg.Protect...)
+	p.protect, protectErr = compileProtect(cfg.Protect)
 	if cfg.Done != "" {
 		p.done, doneErr = compilePatterns("--done", cfg.Done)
 	}

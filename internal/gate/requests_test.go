@@ -157,6 +157,16 @@ func TestProtect(t *testing.T) {
 	}
 }
 
+func TestProtectIgnoresCase(t *testing.T) {
+	p, err := compilePaths(&Config{Protect: []string{"/gig/|/tour/", "/seat/[^a-z]"}, Open: []string{"/gig/poster"}})
+	must(t, err)
+	for path, open := range map[string]bool{
+		"/GIG/cart": false, "/Tour/": false, "/seat/A": false, "/gig/POSTER": false, "/gig/poster": true, "/seat/a": true, "/About/": true,
+	} {
+		equal(t, path+" is open", p.isOpen(path), open)
+	}
+}
+
 func TestCrawlersPassWhileNobodyWaits(t *testing.T) {
 	s := newSite(t, 0)
 	g := s.gate()
