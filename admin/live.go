@@ -28,7 +28,7 @@ func (l liveSource) Look() dashboard.Look {
 			Semaphores: len(n.Semaphores), StalledSemaphore: n.stalledSemaphore(),
 		},
 		ReservationsCreated: n.Reservations.Created, MissedOffers: n.Reservations.MissedOffers,
-		Busiest: busiest(n.Semaphores, dashboard.MaxSamples),
+		Busiest: dashboard.SamplesOf(busiest(n.Semaphores, dashboard.MaxSamples)),
 	}}
 	if n.Cluster != nil {
 		look.Leads = n.Cluster.Role == "leader"

@@ -17,7 +17,7 @@ type Numbers struct {
 
 	Sale
 	ReservationsCreated, MissedOffers uint64
-	Busiest                           []locktable.SemaphoreView // at most MaxSamples
+	Busiest                           Samples
 }
 
 // Sale is the current state of reservations and semaphores.
@@ -83,7 +83,7 @@ type meter struct {
 func (m *meter) row(at int64, n *Numbers) Row {
 	r := Row{
 		At: at, Waiters: n.Waiters, Held: n.Held, Grace: n.Grace.Seconds(), OldestWait: n.OldestWait, LongestHold: n.LongestHold,
-		Sale: n.Sale, Samples: samplesOf(n.Busiest),
+		Sale: n.Sale, Samples: n.Busiest.list(),
 	}
 	cell := m.seconds % window
 	if m.seconds > 0 {

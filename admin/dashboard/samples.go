@@ -18,13 +18,26 @@ type Sample struct {
 	Admitted     uint64 `json:"admitted,omitempty"`
 }
 
-func samplesOf(views []locktable.SemaphoreView) (samples []Sample) {
-	for i := range views {
+// Samples holds up to MaxSamples samples, followed by zero values. It is an array so that Numbers stays comparable.
+type Samples [MaxSamples]Sample
+
+// SamplesOf samples the first MaxSamples of views.
+func SamplesOf(views []locktable.SemaphoreView) (samples Samples) {
+	for i := range min(len(views), MaxSamples) {
 		v := &views[i]
-		samples = append(samples, Sample{
+		samples[i] = Sample{
 			Name: v.Name, Waiting: v.Waiting, Held: v.Held, Offered: v.Offered,
 			Granted: v.Granted, MissedOffers: v.MissedOffers, Arrived: v.Funnel.Arrived, Admitted: v.Funnel.Admitted,
-		})
+		}
 	}
 	return samples
+}
+
+func (s *Samples) list() (used []Sample) {
+	for _, sample := range s {
+		if sample.Name != "" {
+			used = append(used, sample)
+		}
+	}
+	return used
 }

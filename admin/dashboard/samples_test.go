@@ -9,9 +9,9 @@ import (
 
 // A leader's first row has no counts of its own, but it has the replicated totals.
 func TestTheFirstRowOfALeaderHasSamples(t *testing.T) {
-	n := Numbers{MissedOffers: 2, Busiest: []locktable.SemaphoreView{{
+	n := Numbers{MissedOffers: 2, Busiest: SamplesOf([]locktable.SemaphoreView{{
 		Name: "door", Waiting: 1, Held: 2, Offered: 3, Granted: 40, MissedOffers: 5, Funnel: locktable.Funnel{Arrived: 60, Admitted: 32},
-	}}}
+	}})}
 	want := []Sample{{Name: "door", Waiting: 1, Held: 2, Offered: 3, Granted: 40, MissedOffers: 5, Arrived: 60, Admitted: 32}}
 	var m meter
 	if row := m.row(1, &n); !slices.Equal(row.Samples, want) || row.MissedOffers != 0 {
