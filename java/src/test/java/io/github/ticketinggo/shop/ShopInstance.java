@@ -65,12 +65,14 @@ class ShopInstance {
     }
 
     private final BoxOffice office;
+    private final JdbcTemplate jdbc;
     private final Set<Integer> gone = ConcurrentHashMap.newKeySet();
     private final CompletableFuture<Boolean> resumed = new CompletableFuture<>();
     private volatile boolean stopped;
 
-    ShopInstance(BoxOffice office) {
+    ShopInstance(BoxOffice office, JdbcTemplate jdbc) {
         this.office = office;
+        this.jdbc = jdbc;
     }
 
     public static void main(String[] arguments) throws IOException {
@@ -127,6 +129,9 @@ class ShopInstance {
             gone.add(seat);
             if (sold) {
                 System.out.println("confirmed " + seat + " " + buyer);
+            } else {
+                // Otherwise the instance that started later would trail the other, one sold seat at a time.
+                gone.addAll(jdbc.queryForList("SELECT seat FROM sales WHERE seat > ?", Integer.class, seat));
             }
         } catch (TicketingException | DataAccessException | TransactionException e) {
             System.out.println("failed " + e.getClass().getSimpleName());
