@@ -15,7 +15,14 @@ from generated.api.default import (
     run_batch,
     wait_for_reservation,
 )
-from generated.models import BatchOperation, BatchOperationOp, CartChange, KeyList, NewReservation, Renewal
+from generated.models import (
+    BatchOperation,
+    BatchOperationOp,
+    CartChange,
+    KeyList,
+    NewReservation,
+    Renewal,
+)
 
 client = AuthenticatedClient(os.environ["TICKETING_URL"], os.environ["TICKETING_CLIENT_TOKEN"], raise_on_unexpected_status=True)
 
