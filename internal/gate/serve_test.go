@@ -90,6 +90,7 @@ func TestUploadsAndWebSocketsHaveNoDeadline(t *testing.T) {
 	want(t, upload.response(), 200)
 	want(t, socket.response(), 200)
 	want(t, socket.response(), 101, "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=")
+	eventually(t, "both requests are forwarded", func() bool { return g.admittedRequests.used.Load() == 2 })
 
 	// Two slow requests in a row outlast every timeout of the gate, and the visit ends too.
 	for waited := time.Duration(0); waited < writeTimeout && !testing.Short(); waited += headerTimeout {
