@@ -3,6 +3,7 @@ package peers
 import (
 	"crypto/tls"
 	"errors"
+	"slices"
 	"time"
 )
 
@@ -89,10 +90,13 @@ func (a Admin) ShortenGrace(seconds uint64) error {
 
 // atLeader asks whoever leads, and again for up to two AdminTimeouts while the answer says that this may help. A peer that
 // is down, or part of no cluster, says nothing about the cluster: another one is asked, and only where all are so it is
-// given up at once.
+// given up at once. The other members are asked only when none of the named peers responds as a member, because their
+// addresses may not be reachable from here.
 func (a Admin) atLeader(q *Question) error {
 	peers := append([]string{a.Peer}, a.Others...)
-	found := false // one that is part of the cluster
+	reserve := a.membersExcept(peers) // read first: the change may stop the only named peer
+	found := false                    // one that is part of the cluster
+	responded := false                // a peer of the list, in this round
 	var outside error
 	peer := a.Peer
 	for end, next := time.Now().Add(2*AdminTimeout), 0; ; {
@@ -108,6 +112,7 @@ func (a Admin) atLeader(q *Question) error {
 			return err
 		default:
 			found = true
+			responded = responded || peer == peers[next]
 		}
 		if time.Now().After(end) {
 			return err
@@ -116,7 +121,12 @@ func (a Admin) atLeader(q *Question) error {
 			peer = r.Leader
 			continue
 		}
+		if next == len(peers)-1 && !responded {
+			peers = append(peers, reserve...)
+			reserve = nil
+		}
 		if next = (next + 1) % len(peers); next == 0 {
+			responded = false
 			switch {
 			case !found && outside != nil:
 				return outside
@@ -127,4 +137,19 @@ func (a Admin) atLeader(q *Question) error {
 		}
 		peer = peers[next]
 	}
+}
+
+// membersExcept returns the peer addresses of the members that are not in named, or nil if the members cannot be listed.
+func (a Admin) membersExcept(named []string) []string {
+	status, err := a.Members()
+	if err != nil {
+		return nil
+	}
+	var others []string
+	for _, member := range status.Members {
+		if !slices.Contains(named, member.Peer) {
+			others = append(others, member.Peer)
+		}
+	}
+	return others
 }

@@ -77,3 +77,40 @@ func TestNobodyOfTheListIsAMember(t *testing.T) {
 		}
 	})
 }
+
+// A command that names one member finishes through the others when that member dies at any point after its first response.
+func TestTheOnlyNamedMemberDies(t *testing.T) {
+	for _, delay := range []time.Duration{10, 30, 60, 100, 150, 250} {
+		delay *= time.Millisecond
+		t.Run(delay.String(), func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
+				w := newWorld(t, 3)
+				defer w.stopAll()
+				w.serve()
+				old := w.led()
+				slot := slices.Index(w.procs, old)
+				operator := w.operator(w.members[slot : slot+1])
+				const to = "10.0.1.0:5225"
+				w.members = slices.Clone(w.members)
+				w.members[slot] = to
+				w.start(slot)
+				began := time.Now()
+				replaced := make(chan error, 1)
+				// Ends when the command returns.
+				go func() { replaced <- operator.Replace(slot, to) }()
+				wait(delay)
+				old.kill(t)
+				if err := <-replaced; err != nil {
+					t.Fatalf("replace: %v after %v", err, time.Since(began))
+				}
+				if took := time.Since(began); took > 15*time.Second {
+					t.Errorf("the command took %v", took)
+				}
+				s, err := w.operator(w.members).Members()
+				if err != nil || len(s.Members) != 3 || s.Members[slot].Client != to {
+					t.Errorf("members: %+v, %v", s, err)
+				}
+			})
+		})
+	}
+}
