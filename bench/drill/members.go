@@ -244,7 +244,7 @@ func (c *memberChange) done(s fleet.Said) bool {
 
 // advice is what a refusal must have: what to do.
 var (
-	advice  = regexp.MustCompile(`\b(ask|start|run|bring|give|put|move|wait|name|stop|look)\b`)
+	advice  = regexp.MustCompile(`\b(ask|start|run|bring|give|put|move|wait|name|stop|look|retry|check|contact|restore|use)\b`)
 	numbers = regexp.MustCompile(`[0-9]+([.:][0-9]+)*`)
 )
 

@@ -70,6 +70,8 @@ func TestRefusals(t *testing.T) {
 	}{
 		{"leader", "ticketing: 127.0.0.1:5225 knows no leader: ask again\n", ""},
 		{"", "ticketing: 127.0.0.1:5225 knows no leader: ask again\n", "nobody was killed"},
+		{"leader", "ticketing: peer unreachable (tried 127.0.0.1:6225); check that the node is running and retry\n", ""},
+		{"leader", "ticketing: leadership transfer failed: leadership lost: retry\n", ""},
 		{"leader", "ticketing: EOF\n", "what to do"},
 		{"leader", "", "not one line"},
 		{"leader", "ask again\nask again\n", "not one line"},
