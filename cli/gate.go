@@ -22,7 +22,7 @@ import (
 )
 
 // shopProbeTimeout bounds the one connection with which a starting gate checks --shop.
-const shopProbeTimeout = 2 * time.Second
+const shopProbeTimeout = 5 * time.Second
 
 // gateBallastBytes are allocated and never touched. A gate's live heap is so small that the collector would otherwise run after every
 // few hundred requests, and a higher GOGC would multiply the memory of many connections too.

@@ -76,7 +76,17 @@ func (g gateProcess) browser(cookie string) *gatetest.Browser {
 // join returns a buyer who has a place or a permit. A loaded machine may cause an outage first.
 func (g gateProcess) join() *gatetest.Browser {
 	b := g.browser("")
-	eventually(g.t, "the buyer has joined", time.Minute, func() bool { return b.Visit("/").Place().State != "outage" })
+	eventually(g.t, "the buyer has joined", time.Minute, func() bool {
+		state := b.Visit("/").Place().State
+		return state != "outage" && state != "full"
+	})
+	return b
+}
+
+// enter returns a buyer who has a permit.
+func (g gateProcess) enter() *gatetest.Browser {
+	b := g.join()
+	awaitPlace(g.t, b, "admitted")
 	return b
 }
 
@@ -125,11 +135,9 @@ func TestGateWithItsOwnServer(t *testing.T) {
 	_, shop := standInShop(t)
 	g := startGate(t, "--rate 50/s --shop "+shop+" --ticketingd "+productPath(t))
 	for _, warning := range []string{"a restart loses the queue", "90000 visits at a time, but the capacity is 50000"} {
-		if !strings.Contains(g.Log(), warning) {
-			t.Errorf("no %q in %s", warning, g.Log())
-		}
+		eventually(t, "the gate warns: "+warning, time.Minute, func() bool { return strings.Contains(g.Log(), warning) })
 	}
-	inside := g.join()
+	inside := g.enter()
 	wantPage(t, inside.Visit("/"), "Shop")
 	operator := console{"TICKETING_ADMIN_TOKEN": g.printed("admin token")}
 	operator.exits(t, exitGood, "paused", "semaphore pause door --admin "+strings.TrimSuffix(g.printed("dashboard"), "/"))
@@ -158,11 +166,12 @@ func TestKilledGateLosesNothing(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new")
 	args := fmt.Sprintf("--shop %s --ticketingd %s --data-dir %s --visit 1h", shop, productPath(t), dir)
 	g := startGate(t, args+" --capacity 1", "TICKETING_ADMIN_TOKEN="+gateAdminToken)
-	inside, first, second := g.join(), g.join(), g.join()
+	inside, first, second := g.enter(), g.join(), g.join()
 	before := awaitPlace(t, second, "waiting")
 
 	secret, _ := os.ReadFile(filepath.Join(dir, "gate-secret"))
-	commandLine, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", g.serverPID()))
+	server := g.serverPID()
+	commandLine, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", server))
 	for _, hidden := range []string{strings.TrimSpace(string(secret)), gateAdminToken} {
 		if strings.Contains(g.Log()+string(commandLine), hidden) {
 			t.Errorf("%q is in the log or on a command line: %s", hidden, g.Log())
@@ -172,7 +181,10 @@ func TestKilledGateLosesNothing(t *testing.T) {
 		t.Errorf("the secret's file: %v, %v", info, err)
 	}
 	g.Kill()
-	g.awaitNoServer()
+	eventually(t, "the server's last thread has released the data directory", time.Minute, func() bool {
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", server))
+		return len(threads) <= 1 && !runs(server)
+	})
 
 	g = startGate(t, args)
 	wantPage(t, g.browser(inside.Cookie).Visit("/"), "Shop")
@@ -203,7 +215,7 @@ func TestCheckoutSurvivesTheLeaderAndAGate(t *testing.T) {
 	args := fmt.Sprintf("--shop %s --ticketing %s --done %s", shopURL, strings.Join(api, ","), gatetest.Done)
 	env := []string{"TICKETING_GATE_SECRET=" + gateSecret, "TICKETING_CLIENT_TOKEN=" + cluster.Token, "TICKETING_ADMIN_TOKEN=" + gateAdminToken}
 	doomed := startGate(t, args+" --capacity 1 --admin "+strings.Join(admin, ","), env...)
-	buyer := doomed.join()
+	buyer := doomed.enter()
 	survivor := startGate(t, args+" --rate 100/s --admin "+strings.Join(admin, ","), env...) // must leave the capacity alone
 	var queue []*gatetest.Browser
 	var ids []string
@@ -244,7 +256,7 @@ func TestGateStartsDuringAnOutage(t *testing.T) {
 	g := startGate(t, args+" --open /static/", "TICKETING_GATE_SECRET="+gateSecret, "TICKETING_ADMIN_TOKEN="+gateAdminToken)
 	wantPage(t, g.browser("").Visit("/static/shop.css"), "body")
 	lockServer(t, at, "HTTP_BIND="+daemon.Loopback(at.HTTP()), "ADMIN_TOKEN="+gateAdminToken)
-	wantPage(t, g.join().Visit("/"), "Shop")
+	wantPage(t, g.enter().Visit("/"), "Shop")
 
 	existing := fmt.Sprintf("gate --listen 127.0.0.1:0 --shop %s --ticketing %s ", shop, daemon.Loopback(at.HTTP()))
 	console{}.exits(t, exitUsage, "above the server's longest lease", existing+"--visit 31m")

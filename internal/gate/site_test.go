@@ -84,6 +84,7 @@ func newSite(t *testing.T, capacity int) *site {
 func (s *site) connect(server *clienttest.Server) {
 	target, _ := url.Parse(server.URL())
 	proxy := httputil.NewSingleHostReverseProxy(target)
+	proxy.Transport = &http.Transport{} // parallel tests close the connections of the default one
 	proxy.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) }
 	s.replaceServer(proxy.ServeHTTP)
 }

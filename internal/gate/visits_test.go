@@ -161,9 +161,10 @@ func TestSilentServerDelaysNoAdmittedBuyer(t *testing.T) {
 
 func TestLostServerStateEndsNoVisit(t *testing.T) {
 	s := newSite(t, 1)
+	blank := clienttest.NewServer(t)
+	blank.URL() // listens until the gate has stopped
 	g := s.gate()
 	inside, waiting := g.admitted(), g.waiter()
-	blank := clienttest.NewServer(t)
 	s.connect(blank)
 	equal(t, "state without a semaphore", waiting.Poll().State, stateOutage)
 

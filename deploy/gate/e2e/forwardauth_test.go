@@ -225,7 +225,7 @@ func (s *sale) checkStreams(t *testing.T) {
 }
 
 func (s *sale) loseOneGate(t *testing.T) {
-	s.processes[0].Kill()
+	s.killGate(0)
 	for range 10 {
 		if got := s.inside.Navigate(http.MethodPost, "/cart"); !shows(got, "Checkout") {
 			t.Fatalf("the admitted buyer: %+v", got)
@@ -235,7 +235,7 @@ func (s *sale) loseOneGate(t *testing.T) {
 }
 
 func (s *sale) loseBothGates(t *testing.T) {
-	s.processes[1].Kill()
+	s.killGate(1)
 	s.shielded(t, func() {
 		if got := s.waiting.Visit("/"); got.Status/100 != 5 {
 			t.Errorf("the waiting buyer: %+v", got)

@@ -6,7 +6,9 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"os"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -155,6 +157,19 @@ func (s *site) startGate(i int) {
 		Env:  []string{"TICKETING_GATE_SECRET=cookie-secret-of-the-test", "TICKETING_CLIENT_TOKEN=" + s.servers.Token},
 	})
 	awaitGate(s.t, s.processes[i], s.gates[i])
+}
+
+// killGate returns once the proxy has closed its connections to the gate. A request that it sent on one would count as in progress,
+// and might fail.
+func (s *site) killGate(i int) {
+	s.t.Helper()
+	s.processes[i].Kill()
+	// A row has the remote address and the state in hexadecimal. 01 is ESTABLISHED, and 08 is CLOSE_WAIT.
+	connected := regexp.MustCompile(fmt.Sprintf(`:%04X (01|08) `, netip.MustParseAddrPort(s.gates[i]).Port()))
+	await(s.t, "no connection to the killed gate", func() bool {
+		sockets, _ := os.ReadFile("/proc/net/tcp") // Linux only
+		return !connected.Match(sockets)
+	})
 }
 
 func (s *site) leader() *fleet.Node {

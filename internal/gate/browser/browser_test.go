@@ -21,23 +21,27 @@ import (
 // room is a gate without permits, its server and shop, and a browser without cookies.
 type room struct {
 	*webdriver.Page
-	t          *testing.T
-	url        string
-	server     *clienttest.Server
-	shop       *gatetest.Shop
-	shopServer *httptest.Server
+	t      *testing.T
+	url    string
+	server *clienttest.Server
+	shop   *gatetest.Shop
 
-	dropCookies, unreachable atomic.Bool
+	dropCookies, unreachable, shopDown atomic.Bool
 }
 
 func newRoom(t *testing.T, page *webdriver.Page) *room {
 	r := &room{Page: page.For(t), t: t, server: clienttest.NewServer(t), shop: gatetest.NewShop()}
 	r.server.Freeze()
 	r.server.SetSemaphore("door", 0)
-	r.shopServer = httptest.NewServer(r.shop)
-	t.Cleanup(r.shopServer.Close)
+	shop := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		if r.shopDown.Load() { // a closed port could go to another process
+			panic(http.ErrAbortHandler)
+		}
+		r.shop.ServeHTTP(w, req)
+	}))
+	t.Cleanup(shop.Close)
 	g, err := gate.New(gate.Config{
-		Shop: r.shopServer.URL, Semaphore: "door", Secrets: []string{"a-secret-for-tests-only"}, Title: "Summer Festival",
+		Shop: shop.URL, Semaphore: "door", Secrets: []string{"a-secret-for-tests-only"}, Title: "Summer Festival",
 		Open: []string{gatetest.Open}, Done: gatetest.Done, Now: r.server.Now, Log: slog.New(slog.DiscardHandler),
 	}, r.server.Reservations())
 	r.must(err)
@@ -234,7 +238,7 @@ func lateForm(r *room) {
 	r.server.Advance(5 * time.Minute)
 	r.Ask("/refresh", map[string]any{}, nil)
 	r.shows("done", "Your visit has ended")
-	r.shopServer.Close()
+	r.shopDown.Store(true)
 	r.server.SetSemaphore("door", 2)
 	r.Click("#next")
 	r.shows("shopdown", "The shop is not responding")
@@ -251,6 +255,7 @@ func states(r *room) {
 
 	r.must(admin.SetSemaphore(ctx, "door", reservation.Controls{OpenNow: true}))
 	r.pollNow()
+	r.Text("h1", "You are in the queue") // the countdown shows a position too
 	r.Text("#position", `^[34]\d\d$`)
 	r.server.Advance(80 * time.Second)
 	r.pollNow()

@@ -15,6 +15,9 @@ const (
 	requestTimeout = time.Minute
 )
 
+// transport keeps no connection. With http.DefaultTransport, any httptest.Server that closes can break a request of a parallel test.
+var transport = &http.Transport{DisableKeepAlives: true}
+
 // Browser sends the requests of a browser with one cookie. Any failure of a request ends the test.
 type Browser struct {
 	T      testing.TB
@@ -64,7 +67,10 @@ func (b *Browser) Send(method, uri string, headers ...string) Response {
 	if b.Cookie != "" {
 		r.Header.Add("Cookie", b.Cookie)
 	}
-	client := http.Client{Timeout: requestTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	client := http.Client{
+		Transport: transport, Timeout: requestTimeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
 	response, err := client.Do(r)
 	if err != nil {
 		b.T.Fatal(err)
