@@ -82,10 +82,11 @@ type room struct {
 }
 
 func newRoom(cfg *Config, client *reservation.Client, m *metrics) *room {
-	r := &room{cfg: cfg, client: client, metrics: m, visits: visits{cfg: cfg, client: client, known: map[permit]*visit{}}}
+	r := &room{cfg: cfg, client: client, metrics: m}
 	r.calls.limit = share(cfg.MaxConnections, 4)
 	r.longPolls.limit = share(cfg.MaxConnections, 8)
 	r.draining, r.drain = context.WithCancel(context.Background())
+	r.visits = visits{cfg: cfg, client: client, draining: r.draining, known: map[permit]*visit{}}
 	return r
 }
 

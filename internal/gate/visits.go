@@ -16,6 +16,8 @@ const (
 	gracePeriod = 2 * time.Minute
 	// maxVisits bounds the visits that one gate remembers. Forgetting one costs a renewal, which finds out again whether it has ended.
 	maxVisits = 1 << 18
+	// releaseAttempts bounds the calls that free one permit. Each lasts the client's RetryFor, which an election can exceed.
+	releaseAttempts = 12
 )
 
 type permit struct{ id, serial uint64 }
@@ -30,9 +32,10 @@ type visit struct {
 
 // visits tracks admitted buyers. No method waits for the server.
 type visits struct {
-	cfg    *Config
-	client *reservation.Client
-	calls  sync.WaitGroup // renewals and releases
+	cfg      *Config
+	client   *reservation.Client
+	calls    sync.WaitGroup  // renewals and releases
+	draining context.Context // ends the attempts to release
 
 	mu    sync.Mutex
 	known map[permit]*visit
@@ -103,7 +106,17 @@ func (s *visits) renew(v visitor, lease time.Duration) {
 // finish frees the permit in the background. If that fails, its lease runs out.
 func (s *visits) finish(v visitor) {
 	if s.markEnded(v, reservation.CauseReleased) {
-		s.calls.Go(func() { _ = s.client.Ref(v.reference(), v.serialText()).End(context.Background()) }) // ends within RetryFor
+		s.calls.Go(func() { s.release(v) }) // ends after releaseAttempts, or when the gate stops
+	}
+}
+
+func (s *visits) release(v visitor) {
+	for range releaseAttempts {
+		err := s.client.Ref(v.reference(), v.serialText()).End(context.Background())
+		transient := errors.Is(err, reservation.ErrIndeterminate) || errors.Is(err, reservation.ErrBusy)
+		if !transient || s.draining.Err() != nil {
+			return
+		}
 	}
 }
 

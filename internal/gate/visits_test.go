@@ -2,6 +2,7 @@ package gate
 
 import (
 	"net/http"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -116,6 +117,23 @@ func TestDoneIsMatchedBeforeTheOpenList(t *testing.T) {
 	g := s.gate(func(c *Config) { c.Open = []string{"/thanks"} })
 	want(t, g.admitted().Visit("/thanks?order=1"), 200)
 	want(t, g.browser().Visit("/thanks?order=1"), 200)
+	s.wantRoom(0, 0)
+}
+
+func TestDoneOutlastsAnElection(t *testing.T) {
+	s := newSite(t, 1)
+	b := s.gate().admitted()
+	server := *s.api.Load()
+	var calls atomic.Int32
+	s.replaceServer(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet && calls.Load() < 3 {
+			calls.Add(1)
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		server.ServeHTTP(w, r)
+	})
+	want(t, b.Visit("/thanks?order=1"), 200)
 	s.wantRoom(0, 0)
 }
 
