@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
@@ -139,6 +140,15 @@ func TestShopRespondsBeforeTheBodyArrives(t *testing.T) {
 		_, err := io.ReadAll(stalled.in)
 		must(t, err)
 	}
+}
+
+func TestCompleteUploadIgnoresItsClosing(t *testing.T) {
+	body := &upload{ReadCloser: io.NopCloser(strings.NewReader("paid=1"))}
+	_, err := io.ReadAll(body)
+	must(t, err)
+	body.ReadCloser = io.NopCloser(iotest.ErrReader(http.ErrBodyReadAfterClose))
+	_, err = body.Read(make([]byte, 1))
+	equal(t, "read after the end", err, io.EOF)
 }
 
 func TestForwardedHeaders(t *testing.T) {

@@ -154,6 +154,11 @@ type upload struct {
 
 // Read implements io.Reader.
 func (u *upload) Read(b []byte) (int, error) {
+	// The transport reads once more after the last byte. By then net/http may have closed the body to send the shop's response, which
+	// an error would cut short.
+	if u.complete.Load() {
+		return 0, io.EOF
+	}
 	n, err := u.ReadCloser.Read(b)
 	switch {
 	case errors.Is(err, io.EOF):
