@@ -173,7 +173,7 @@ func (g *Gate) decide(q *request) verdict {
 		q.admitted, _ = g.room.visits.use(q.visitor)
 	}
 	switch {
-	case g.paths.isOpen(q.url.Path):
+	case g.paths.isOpen(q.url.Path) && g.paths.opensOverrides(q.r.Header):
 		g.metrics.open.Inc()
 		return passOpen
 	case g.cfg.Mode == Observe:

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
 	"path"
 	"regexp"
@@ -93,6 +94,28 @@ func (p *paths) isOpen(decoded string) bool {
 	unprotected := len(p.protect) > 0 && !p.protect.match(decoded)
 	inPreset := p.presetOpen.match(decoded) && !p.presetExcept.match(decoded)
 	return (unprotected || inPreset || p.open.match(decoded)) && isClean(decoded)
+}
+
+// opensOverrides reports whether a request stays on the open list if the shop routes it by a header in place of its URL. Front proxies
+// send some of these headers themselves, and a forward-auth check cannot remove them.
+func (p *paths) opensOverrides(header http.Header) bool {
+	for name, values := range header {
+		switch cgiName(name) {
+		case "script-name", "x-script-name": // gunicorn and others cut this prefix from the path
+			return false
+		case "x-original-url", "x-original-uri", "x-rewrite-url", "path-info":
+			if slices.ContainsFunc(values, p.closes) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// closes reports whether a request target is malformed or needs admission.
+func (p *paths) closes(target string) bool {
+	u, err := url.ParseRequestURI(target)
+	return err != nil || !wellFormed(target, u) || !p.isOpen(u.Path)
 }
 
 // isDone reports whether u is the URL that ends a visit.

@@ -149,6 +149,25 @@ func TestOpenList(t *testing.T) {
 	equal(t, "cookie", b.Cookie, "")
 }
 
+func TestHeadersCannotLeadOffTheOpenList(t *testing.T) {
+	s := newSite(t, 1)
+	g := s.gate()
+	b := g.browser()
+	const uri = "/static/cart"
+	for _, header := range []string{
+		"X-Original-URL: /cart", "X-Rewrite-URL: /static/../cart", "X_Original_URI: http://shop/cart", "PATH_INFO: cart",
+		"SCRIPT_NAME: /static", "X-Script-Name: /static",
+	} {
+		want(t, b.Send("POST", uri, header), 429)
+		want(t, b.Send("GET", checkRoute, header, "X-Forwarded-Method: POST", "X-Forwarded-Uri: "+uri), 429)
+	}
+	want(t, b.Send("POST", uri, "X-Original-URL: "+uri, "X-Original-URL: /cart"), 429)
+	s.wantShopUntouched()
+	want(t, b.Send("POST", "/webhook?id=1", "X-Original-URL: /webhook?id=1"), 204)
+	want(t, b.Send("POST", "/webhook", "X-Original-URL: https://shop/webhook"), 204)
+	want(t, g.admitted().Send("GET", uri, "X-Original-URL: /cart"), 200, "Cache-Control: private")
+}
+
 func TestProtect(t *testing.T) {
 	s := newSite(t, 0)
 	b := s.gate(func(c *Config) { c.Protect, c.Open = []string{"/gig/"}, []string{"/gig/poster"} }).browser()

@@ -116,11 +116,14 @@ func (s *shop) rewrite(p *httputil.ProxyRequest) {
 	}
 }
 
-// describesPeer reports whether a shop may trust a header to come from a proxy. CGI and WSGI read an underscore as a hyphen.
+// describesPeer reports whether a shop may trust a header to come from a proxy.
 func describesPeer(name string) bool {
-	name = strings.ReplaceAll(strings.ToLower(name), "_", "-")
+	name = cgiName(name)
 	return strings.HasPrefix(name, "x-forwarded-") || name == "x-real-ip"
 }
+
+// cgiName normalizes a header's name. CGI and WSGI read an underscore as a hyphen.
+func cgiName(name string) string { return strings.ReplaceAll(strings.ToLower(name), "_", "-") }
 
 // markPrivate keeps shared caches from serving a protected page to those who wait. The shop's other directives stay.
 func markPrivate(response *http.Response) error {
