@@ -80,7 +80,8 @@ type Gate struct {
 	metrics    *metrics
 
 	// Forwarded requests have no deadline. Separate allowances keep slow ones from taking every connection.
-	openRequests, admittedRequests allowance
+	openRequests     strangers
+	admittedRequests allowance
 }
 
 // New checks cfg and returns a gate that queues buyers through client, which only Enforce needs. It sends no request.
@@ -147,17 +148,23 @@ func (g *Gate) serveShop(q *request) {
 		g.refuse(q)
 		return
 	}
-	requests := &g.openRequests
-	if q.admitted || g.cfg.Mode != Enforce {
-		requests = &g.admittedRequests
-	}
-	if !requests.take() {
+	body := newUpload(q.r)
+	leave, ok := g.enter(q, body)
+	if !ok {
 		g.metrics.overloaded.Inc()
 		q.tooMany("the gate has too many requests in progress")
 		return
 	}
-	defer requests.release()
-	g.shop.forward(q.w, q.r, verdict)
+	defer leave()
+	g.shop.forward(q.w, q.r, body, verdict)
+}
+
+// enter takes a share of the allowance that applies to q.
+func (g *Gate) enter(q *request, body *upload) (leave func(), ok bool) {
+	if q.admitted || g.cfg.Mode != Enforce {
+		return g.admittedRequests.release, g.admittedRequests.take()
+	}
+	return g.openRequests.enter(q.w, body)
 }
 
 // decide never waits for the server, and never joins the queue.

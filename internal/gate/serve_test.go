@@ -109,14 +109,13 @@ func TestUploadsAndWebSocketsHaveNoDeadline(t *testing.T) {
 
 func TestStrangersCannotTakeEveryConnection(t *testing.T) {
 	s := newSite(t, 1)
-	g := s.gate(func(c *Config) { c.MaxConnections, c.Open = 16, []string{"/upload"} })
+	g := s.gate(func(c *Config) { c.MaxConnections, c.Open = 16, []string{"/socket"} })
 	b := g.admitted()
-	const stalled = "POST /upload HTTP/1.1\nHost: shop\nContent-Length: 9\n\n"
+	const socket = "GET /socket HTTP/1.1\nHost: shop\nConnection: Upgrade\nUpgrade: websocket\n\n"
 	for range g.openRequests.limit {
-		g.dial(stalled)
+		want(t, g.dial(socket).response(), 101)
 	}
-	eventually(t, "the uploads have begun", func() bool { return g.openRequests.used.Load() == g.openRequests.limit })
-	want(t, g.dial(stalled).response(), 429)
+	want(t, g.dial(socket).response(), 429)
 
 	oldest := g.dial("")
 	for range 16 {
@@ -125,6 +124,23 @@ func TestStrangersCannotTakeEveryConnection(t *testing.T) {
 	_, err := oldest.in.ReadByte()
 	equal(t, "read on an evicted connection", err, io.EOF)
 	want(t, g.dial("GET / HTTP/1.1\nHost: shop\nCookie: "+b.Cookie+"\n\n").response(), 200)
+}
+
+func TestSlowUploadsGiveWayToAWebhook(t *testing.T) {
+	s := newSite(t, 0)
+	g := s.gate(func(c *Config) { c.MaxConnections, c.Open = 16, []string{"/upload", "/webhook"} })
+	var uploads []*rawConn
+	for range g.openRequests.limit {
+		uploads = append(uploads, g.dial("POST /upload HTTP/1.1\nHost: shop\nContent-Length: 2\n\nx"))
+		eventually(t, "the upload has begun", func() bool { return len(s.shop.Requests()) == len(uploads) })
+	}
+	want(t, g.dial("POST /webhook HTTP/1.1\nHost: shop\nContent-Length: 6\n\npaid=1").response(), 204)
+	want(t, uploads[0].response(), 400)
+	for _, spared := range uploads[1:] {
+		spared.Write([]byte("x"))
+		want(t, spared.response(), 200, "\r\n2")
+	}
+	eventually(t, "the allowance is free", func() bool { return g.openRequests.used.Load() == 0 })
 }
 
 func TestShopRespondsBeforeTheBodyArrives(t *testing.T) {

@@ -71,15 +71,13 @@ func newShop(address string, failed func(http.ResponseWriter, *http.Request, err
 	return s, nil
 }
 
-func (s *shop) forward(w http.ResponseWriter, r *http.Request, v verdict) {
+func (s *shop) forward(w http.ResponseWriter, r *http.Request, body *upload, v verdict) {
 	w.Header()["Content-Type"] = nil // otherwise net/http guesses one where the shop sent none
 	proxy := s.open
 	if v == passPrivate {
 		proxy = s.private
 	}
-	var body *upload
-	if r.ContentLength != 0 {
-		body = &upload{ReadCloser: r.Body}
+	if body != nil {
 		r = new(*r) // net/http needs its own body back
 		r.Body = body
 	}
@@ -153,6 +151,14 @@ var errUpload = errors.New("malformed or incomplete request body")
 type upload struct {
 	io.ReadCloser
 	complete atomic.Bool
+}
+
+// newUpload returns nil for a request without a body.
+func newUpload(r *http.Request) *upload {
+	if r.ContentLength == 0 {
+		return nil
+	}
+	return &upload{ReadCloser: r.Body}
 }
 
 // Read implements io.Reader.
