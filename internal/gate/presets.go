@@ -30,6 +30,7 @@ var presets = map[string]preset{
 		except: []string{
 			// pretix finds the widget's routes anywhere in a path, even behind an order's.
 			`.*` + pretixWidget + `(cart|checkout)/`,
+			pretixEvent + `/(order|ticket|stripe|paypal2?)/.*` + pretixWidget + `(redeem/?|(\d+/)?(seatingframe/)?)$`,
 			// An organizer or event may be named like an open path.
 			pretixEvent + `/(cart/[a-z]+|checkout/[^/]+/?)$`,
 		},

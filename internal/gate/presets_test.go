@@ -8,6 +8,11 @@ func TestPretixPresetOpensNoDisguisedCart(t *testing.T) {
 	for path, open := range map[string]bool{
 		"/club/gig/order/AB123/x/w/0123456789abcdef/cart/add":          false,
 		"/club/gig/stripe/return/w/0123456789abcdef/checkout/confirm/": false,
+		"/club/gig/order/AB123/x/w/0123456789abcdef/":                  false,
+		"/gig/ticket/AB123/x/new/0123456789abcdef/7/":                  false,
+		"/club/gig/paypal2/return/w/0123456789abcdef/redeem":           false,
+		"/club/gig/paypal2/w/0123456789abcdef/return/":                 true,
+		"/control/event/crew/summerfestival26/":                        true,
 		"/api/new/0123456789abcdef/cart/add":                           false,
 		"/ticket/2026/checkout/confirm/":                               false,
 		"/widget/product_list":                                         false,
