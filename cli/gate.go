@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
-	"os"
 	"runtime"
 	"strings"
 	"time"
@@ -117,11 +116,11 @@ func (f *gateFlags) complete() error {
 	if f.template == "" {
 		return nil
 	}
-	source, err := os.ReadFile(input.Path(f.template))
+	source, err := input.ReadText(input.Path(f.template))
 	if err != nil {
 		return fmt.Errorf("--template: %w", err)
 	}
-	f.config.Template = string(source)
+	f.config.Template = source
 	return nil
 }
 

@@ -283,3 +283,28 @@ func TestGateMistakes(t *testing.T) {
 		t.Errorf("a shop that is down gives %d and %s", r.Status, off.Log())
 	}
 }
+
+func TestGateTemplateEncodings(t *testing.T) {
+	const block = `{{define "logo"}}é{{end}}`
+	var utf16 []byte
+	for _, r := range "\ufeff" + block {
+		utf16 = append(utf16, byte(r), byte(r>>8))
+	}
+	f := gateFlags{forwardAuth: true, template: filepath.Join(t.TempDir(), "page.html")}
+	f.config.Visit, f.config.MaxConnections = time.Minute, 1
+	read := func(content string) error {
+		if err := os.WriteFile(f.template, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return f.complete()
+	}
+	// Any text beside the blocks, even a byte order mark, would replace the whole page.
+	for _, content := range []string{block, "\ufeff" + block, block + "\x1a", string(utf16)} {
+		if err := read(content); err != nil || f.config.Template != block {
+			t.Errorf("%q is read as %q, %v", content, f.config.Template, err)
+		}
+	}
+	if err := read("<p>\ncaf\xe9"); err == nil || !strings.Contains(err.Error(), "line 2: unknown encoding") {
+		t.Errorf("Latin-1: %v", err)
+	}
+}

@@ -129,6 +129,31 @@ func ReadLines(path string) ([]Line, error) {
 	}
 }
 
+// ReadText returns a whole UTF-8 or UTF-16 file as UTF-8, without a leading byte order mark or a trailing DOS end-of-file mark. Any
+// other encoding is an *Error.
+func ReadText(path string) (string, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = file.Close() }()
+	limited := &io.LimitedReader{R: file, N: maxFileBytes + 1}
+	content, err := io.ReadAll(decode(limited))
+	switch {
+	case err != nil:
+		return "", err
+	case limited.N == 0:
+		return "", &Error{Path: path, Cause: fmt.Sprintf("file exceeds %d MiB", maxFileBytes>>20)}
+	}
+	text := string(content)
+	for i, line := range strings.Split(text, "\n") {
+		if !utf8.ValidString(line) || strings.Contains(line, "\x00") {
+			return "", &Error{path, i + 1, "unknown encoding; save the file as UTF-8"}
+		}
+	}
+	return strings.TrimRight(strings.TrimLeft(text, "\ufeff"), "\x1a"), nil
+}
+
 // decode converts UTF-16 to UTF-8. Without a byte order mark, UTF-16 shows in the zero byte of an initial ASCII character.
 func decode(r io.Reader) io.Reader {
 	in := bufio.NewReader(r)
