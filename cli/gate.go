@@ -120,6 +120,9 @@ func (f *gateFlags) complete() error {
 	if err != nil {
 		return fmt.Errorf("--template: %w", err)
 	}
+	if input.Trim(source) == "" {
+		return fmt.Errorf("--template: %s is empty", f.template)
+	}
 	f.config.Template = source
 	return nil
 }

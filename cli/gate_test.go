@@ -307,4 +307,7 @@ func TestGateTemplateEncodings(t *testing.T) {
 	if err := read("<p>\ncaf\xe9"); err == nil || !strings.Contains(err.Error(), "line 2: unknown encoding") {
 		t.Errorf("Latin-1: %v", err)
 	}
+	if err := read("\r\n"); err == nil || !strings.Contains(err.Error(), "is empty") {
+		t.Errorf("an empty file: %v", err)
+	}
 }

@@ -5,9 +5,9 @@ import (
 	"cmp"
 	_ "embed"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"html/template"
-	"io"
 	"net/http"
 	"strconv"
 	"strings"
@@ -108,14 +108,18 @@ func newPages(title, custom string) (*pages, error) {
 	}
 
 	p.template = template.Must(template.New("page").Parse(pageSource))
+	var rendered bytes.Buffer
 	_, err := p.template.Parse(custom)
 	if err == nil { // html/template finds most mistakes only when it runs
 		sample := p.languages[defaultLanguage]
 		sample.Place = place{State: stateWaiting, ID: visitor{}.reference(), Ahead: new(1), ETA: new(1), PollAfter: 1}
-		err = p.template.Execute(io.Discard, sample)
+		err = p.template.Execute(&rendered, sample)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("--template: %w", err)
+	}
+	if len(bytes.TrimSpace(rendered.Bytes())) == 0 {
+		return nil, errors.New("--template renders an empty page: any text outside {{define}}, even an HTML comment, replaces the built-in one")
 	}
 	return p, nil
 }

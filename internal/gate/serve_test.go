@@ -268,6 +268,7 @@ func TestBadConfigurations(t *testing.T) {
 		"can never match":        func(c *Config) { c.Protect = []string{"gig/"} },
 		"use pretix":             func(c *Config) { c.Preset = "magento" },
 		"shorter than --visit":   func(c *Config) { c.MaxVisit = time.Minute },
+		"renders an empty page":  func(c *Config) { c.Template = `<!-- ours -->{{define "logo"}}x{{end}}` },
 		"--template: template: ": func(c *Config) { c.Template = "{{.Typo}}" },
 	} {
 		cfg := Config{Secrets: []string{secret}}
