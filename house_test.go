@@ -96,7 +96,7 @@ var permitted = map[string][]string{
 	"cmd/ticketingd":  {"server", "settings"},
 	"cli/operator":    {"internal/input", "admin/answer", "audit", "settings", "bench", "golang.org/x/sys/unix"}, // bench in tests alone
 	"cmd/ticketing":   {"cli"},
-	"internal/compat": {"bench"},
+	"internal/compat": {"bench", "admin/answer"},
 	"docs/tables":     {},                                                                                                                                                                          // of tests
 	"deploy/gate/e2e": {"bench", "internal/gate/gatetest", "internal/webdriver"},                                                                                                                   // of tests
 	"deploy":          {"bench", "settings"},                                                                                                                                                       // of tests
@@ -106,7 +106,7 @@ var permitted = map[string][]string{
 
 // permittedInTests is what test files may import besides.
 var permittedInTests = []string{
-	"bench/late", "docs/tables", "internal/markdown", "settings/authority",
+	"bench/daemon", "bench/late", "docs/tables", "internal/markdown", "settings/authority",
 	"github.com/lni/goutils/leaktest", "github.com/anishathalye/porcupine", "github.com/prometheus/client_golang/prometheus/testutil",
 	"github.com/prometheus/common", "github.com/prometheus/client_model", "golang.org/x/sys/unix",
 }

@@ -5,13 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/peers"
 	"github.com/ticketing-go/ticketing/raftglue"
 )
@@ -85,12 +85,9 @@ func TestUsage(t *testing.T) {
 }
 
 // freeMembers returns three client addresses whose peer ports are free.
-func freeMembers() (members []string) {
-	for port := 29500; len(members) < 3 && port < 30000; port++ {
-		if l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port+1000)); err == nil {
-			l.Close()
-			members = append(members, fmt.Sprintf("127.0.0.1:%d", port))
-		}
+func freeMembers(t *testing.T) (members []string) {
+	for _, p := range freeNodePorts(t, 3) {
+		members = append(members, daemon.Loopback(p.Client))
 	}
 	return members
 }
@@ -119,7 +116,7 @@ func startMember(t *testing.T, members []string, slot int) {
 
 // Each member starts only after an attempt has failed without it.
 func TestInitWaitsForStartingMembers(t *testing.T) {
-	members := freeMembers()
+	members := freeMembers(t)
 	env := console{"PEER_TOKEN": secret, "CLUSTER": strings.Join(members, ",")}
 	w := &World{Environ: func(k string) (string, bool) { v, ok := env[k]; return v, ok }}
 	first, _ := peers.PeerAddress(members[0], 1000)
@@ -145,7 +142,7 @@ func TestInitWaitsForStartingMembers(t *testing.T) {
 }
 
 func TestClusterCommands(t *testing.T) {
-	members := freeMembers()
+	members := freeMembers(t)
 	for slot := range members {
 		startMember(t, members, slot)
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/codec"
 	"github.com/ticketing-go/ticketing/settings"
 )
@@ -37,15 +38,10 @@ func await(t *testing.T, what string, ok func() bool) {
 // portPairs finds n ports of loopback whose next one is free as well, below those that the system gives away.
 func portPairs(t *testing.T, n int) (ports []int) {
 	t.Helper()
-	free := func(p int) bool {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", p))
-		if err != nil {
-			return false
-		}
-		return l.Close() == nil
-	}
 	for p := 10000 + os.Getpid()*7919%20000; p < 32000 && len(ports) < n; p += 2 {
-		if free(p) && free(p+1) {
+		release, ok := daemon.Claim(p, p+1)
+		if ok {
+			t.Cleanup(release)
 			ports = append(ports, p)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"syscall"
 )
 
 // Ports are those of one node. They are below the range from which the kernel gives ports to connections, so that a node
@@ -30,48 +31,58 @@ func init() { begun.Store(rand.Int64N(lastPort - firstPort)) }
 // ErrNoPorts is the error of FreePorts.
 var ErrNoPorts = errors.New("daemon: no free ports between 10000 and 31999")
 
-// claims holds the sockets of claim until the process ends.
+// claims keeps the claims of FreePorts until the process ends.
 var claims struct {
 	sync.Mutex
-	sockets []net.PacketConn
+	releases []func()
 }
 
-// claim binds the UDP port of the same number, and reports whether it could. That keeps FreePorts in other processes away from a TCP
-// port while its node is down.
-func claim(port int) bool {
-	socket, err := net.ListenPacket("udp", Loopback(port))
+// Claim takes all of these loopback ports or none, and reports whether it could. It fails for a port that has a TCP listener or
+// a claim in any process. A claim is a UDP socket of the same number, so it lasts while the port's server is down, until release.
+func Claim(ports ...int) (release func(), ok bool) {
+	var sockets []net.PacketConn
+	release = func() {
+		for _, socket := range sockets {
+			socket.Close()
+		}
+	}
+	for _, port := range ports {
+		socket, err := net.ListenPacket("udp", Loopback(port))
+		if err == nil {
+			sockets = append(sockets, socket)
+		}
+		if err != nil || !canListen(port) {
+			release()
+			return nil, false
+		}
+	}
+	return release, true
+}
+
+func canListen(port int) bool {
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port})
 	if err != nil {
 		return false
 	}
-	claims.Lock()
-	defer claims.Unlock()
-	claims.sockets = append(claims.sockets, socket)
+	defer l.Close()
+	// A child that is forked meanwhile keeps the socket open until it executes. On Linux, a shutdown stops its copy from listening.
+	if raw, err := l.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { _ = syscall.Shutdown(int(fd), syscall.SHUT_RD) })
+	}
 	return true
 }
 
-// FreePorts finds ports for n nodes that nobody on loopback listens on now, and that no running process has got from it.
+// FreePorts finds ports for n nodes, and claims them until the process ends.
 func FreePorts(n int) (found []Ports, err error) {
-	var held []net.Listener
-	defer func() {
-		for _, l := range held {
-			l.Close()
-		}
-	}()
-	free := func(port int) bool {
-		if !claim(port) {
-			return false
-		}
-		l, err := net.Listen("tcp", Loopback(port))
-		if err == nil {
-			held = append(held, l)
-		}
-		return err == nil
-	}
+	claims.Lock()
+	defer claims.Unlock()
 	const count = lastPort - firstPort + 1
 	for tried := 0; len(found) < n && tried < count; tried++ {
 		port := firstPort + int(begun.Add(1)%count)
 		p := Ports{port, port + peerOffset, port + 2*peerOffset}
-		if free(p.Client) && free(p.Peer) && free(p.Admin) && free(p.HTTP()) {
+		release, ok := Claim(p.Client, p.Peer, p.Admin, p.HTTP())
+		if ok {
+			claims.releases = append(claims.releases, release)
 			found = append(found, p)
 		}
 	}

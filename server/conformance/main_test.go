@@ -8,7 +8,6 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/late"
 	"github.com/ticketing-go/ticketing/server"
 	"github.com/ticketing-go/ticketing/settings"
@@ -97,25 +97,21 @@ func freePort(t testing.TB, offset int) int {
 	t.Helper()
 	ports.Lock()
 	defer ports.Unlock()
-	for range 5000 {
+	for range 20000 {
 		ports.next++
 		p := 10000 + ports.next%20000
-		if ports.given[p] || ports.given[p+offset] || !portFree(p) || offset > 0 && !portFree(p+offset) {
+		if ports.given[p] || ports.given[p+offset] {
 			continue
 		}
-		ports.given[p], ports.given[p+offset] = true, true
-		return p
+		release, ok := daemon.Claim(slices.Compact([]int{p, p + offset})...)
+		if ok {
+			t.Cleanup(release)
+			ports.given[p], ports.given[p+offset] = true, true
+			return p
+		}
 	}
 	t.Fatal("no free port")
 	return 0
-}
-
-func portFree(p int) bool {
-	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", p))
-	if err != nil {
-		return false
-	}
-	return l.Close() == nil
 }
 
 // environment puts the settings together: all four wires and the admin pages on ports of their own, and what is given
