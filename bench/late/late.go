@@ -5,6 +5,7 @@ package late
 import (
 	"os"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 )
@@ -29,6 +30,7 @@ var watch struct {
 	sync.Mutex
 	woke  time.Time // when Watch did last; zero: not yet
 	cores Cores
+	pids  []int  // of Include
 	spans []span // by their ends
 }
 
@@ -50,12 +52,24 @@ func Watch() {
 	}
 }
 
+// Include also counts how long the threads of another process wait for a core, until the returned function is called.
+func Include(pid int) (exclude func()) {
+	watch.Lock()
+	defer watch.Unlock()
+	watch.pids = append(watch.pids, pid)
+	return func() {
+		watch.Lock()
+		defer watch.Unlock()
+		watch.pids = slices.DeleteFunc(watch.pids, func(other int) bool { return other == pid })
+	}
+}
+
 // note keeps a span that ends now. watch is locked.
 func note(lasted time.Duration) { watch.spans = append(watch.spans, span{time.Now(), lasted}) }
 
 // look notes what the kernel has counted since the last look. watch is locked.
 func look() {
-	watch.cores.Look([]int{os.Getpid()}, func(lasted, _ time.Duration) { note(lasted) })
+	watch.cores.Look(append([]int{os.Getpid()}, watch.pids...), func(lasted, _ time.Duration) { note(lasted) })
 }
 
 // Slack is what an upper bound of something that began at from is widened by.

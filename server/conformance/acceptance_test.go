@@ -3,6 +3,8 @@ package conformance
 import (
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/bench/late"
 )
 
 // suite is a list of scenes, and the wires that they apply to.
@@ -37,8 +39,11 @@ func TestDialoguesAtALeader(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
-	f := newFleet(t, "CLIENT_TOKENS="+goodToken+","+otherToken, "MAX_CONNECTIONS=4096", "ELECTION_MS=2000")
+	f := newFleet(t, "CLIENT_TOKENS="+goodToken+","+otherToken, "MAX_CONNECTIONS=4096", "ELECTION_MS=5000")
 	f.form()
+	for _, n := range f.nodes {
+		t.Cleanup(late.Include(n.cmd.Process.Pid))
+	}
 	leader := f.nodes[f.leader(0, 1, 2)].instance
 	leader.commitTime = 250 * time.Millisecond
 	textHandshakes(t, *leader)

@@ -127,7 +127,7 @@ func (f *fleet) notice(wire string, leader int) []byte {
 // PROTOCOL.md section 6: a node of a cluster that is not formed, followers, and a leader that stops in order.
 func TestFollowersAndHandOver(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t)
+	f := newFleet(t, "ELECTION_MS=3000") // only the handover may change the leader
 	f.begin(0)
 	unformed(t, f.nodes[0])
 	f.form()

@@ -1,10 +1,8 @@
 package conformance
 
 import (
-	"crypto/tls"
 	"encoding/binary"
 	"fmt"
-	"net"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -152,16 +150,9 @@ func (d *dialogue) say(c *client, text string) error {
 	case "fin":
 		return c.conn.(interface{ CloseWrite() error }).CloseWrite()
 	case "cut":
-		return c.conn.Close()
+		return cut(c.conn)
 	case "rst":
-		conn := c.conn
-		if t, ok := conn.(*tls.Conn); ok {
-			conn = t.NetConn()
-		}
-		if err := conn.(*net.TCPConn).SetLinger(0); err != nil {
-			return err
-		}
-		return conn.Close()
+		return reset(c.conn)
 	case "A":
 		c.send(c.wire.AppendAcquire(nil, number(f[1]), uint16(number(f[2])), uint16(number(f[3])), []byte(f[4]+d.ending)))
 	case "J":

@@ -191,9 +191,7 @@ func TestAllowOpen(t *testing.T) {
 	c := spawn(t, fmt.Sprintf("BIND=0.0.0.0:%d", port), "ALLOW_OPEN=true")
 	c.addr["v1"] = fmt.Sprintf("127.0.0.1:%d", port)
 	c.dial(t, "v1").grant(1, 1, 5, "k")
-	if !strings.Contains(c.log.String(), "level=WARN") {
-		t.Errorf("no warning: %s", c.log.String())
-	}
+	eventually(t, answerLimit, "a warning", func() bool { return c.logged("level=WARN") })
 }
 
 // A second daemon on the same port is refused, and the first does not notice; after a kill -9 the port is free at once.
@@ -331,6 +329,7 @@ func TestSecondSignal(t *testing.T) {
 		}
 		return d.metric(t, "ticketing_back_pressure_total") > 0
 	})
+	t.Cleanup(late.Include(d.cmd.Process.Pid))
 	begin := time.Now()
 	// At once, since a stop takes a second only; of another kind, since two of one kind become one.
 	d.signal(t, syscall.SIGTERM)
