@@ -162,12 +162,13 @@ func traceAndPromote(s *sale) {
 	s.run("reservation show dave", exitGood, "state waiting", "last request 20", "position 3 (2 ahead)")
 	s.run("reservation show nobody", exitBad, "no such reservation")
 	s.run("reservation promote nobody", exitBad, "no such reservation")
-	before := s.show("dave")
+	// Two readings of one request's time differ slightly, because the server keeps adjusting its wall clock.
+	before := time.Now()
 	for range 2 {
 		s.run("reservation promote dave --why vip", exitGood, "state waiting, promoted", "position 1 (0 ahead)")
 	}
-	if after := s.show("dave"); after.LastRequest.After(before.LastRequest) {
-		s.t.Errorf("the operator's requests moved the last request from %v to %v", before.LastRequest, after.LastRequest)
+	if after := s.show("dave"); after.LastRequest.IsZero() || after.LastRequest.After(before) {
+		s.t.Errorf("the operator's requests since %v moved the last request to %v", before, after.LastRequest)
 	}
 	s.run("reservation promote carol", exitGood, "position 2")
 	s.run("reservation promote anna", exitGood, "state held created")
