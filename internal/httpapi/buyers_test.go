@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/fleet"
 )
 
@@ -25,7 +26,7 @@ func TestBuyers(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
-			f := startFleet(t, nodes)
+			f := startFleet(t, nodes, steadyLeader)
 			leader := f.Nodes[0]
 			if nodes > 1 {
 				eventually(t, "a leader is elected", func() bool { leader = f.Leader(); return leader != nil })
@@ -112,12 +113,13 @@ func checkEndings(c client) {
 }
 
 func TestAnAbsentWaiterKeepsItsRankThroughAFailover(t *testing.T) {
-	f := startFleet(t, 3)
+	f := startFleet(t, 3, steadyLeader)
 	var leader *fleet.Node
 	eventually(t, "a leader is elected", func() bool { leader = f.Leader(); return leader != nil })
 	follower := f.Nodes[(leader.Slot+1)%3]
 	c := newClient(t, follower.HTTP)
 	control(t, follower, "PATCH", "door", `{"capacity":1}`)
+	c.retrying("GET /v1/semaphores/door").want(200) // the leader knows that all members support absent waiters
 	c.retrying("PUT inside" + enter).want(200)
 	absent := c.do(`PUT absent {"semaphore":"door","claim_seconds":1}`).want(202)
 	present := c.park("present")
@@ -130,8 +132,18 @@ func TestAnAbsentWaiterKeepsItsRankThroughAFailover(t *testing.T) {
 	c.retrying("GET /v1/semaphores/door").want(200, `"inside":1`, `"waiting":2`)
 	c.retrying("GET absent").want(202, `"waiting"`, `"ahead":0`, `"serial":"`+absent.Serial)
 	c.retrying("GET last").want(202, `"ahead":1`)
+
+	// The poll comes first, because an offer would last only for the claim time.
+	returned := c.start("POST absent/wait?wait=30")
+	eventually(t, "the poll is parked", func() bool {
+		metrics, err := (&daemon.Process{Admin: follower.Admin}).Metrics()
+		must(t, err)
+		parked, err := metrics.Get("ticketing_http_parked_polls")
+		must(t, err)
+		return parked == 1
+	})
 	c.retrying("DELETE present").want(204)
-	c.retrying("POST absent/wait?wait=30").want(200)
+	(<-returned).want(200)
 }
 
 func TestPrefixesCoverTheAdditionsAndReadinessNeedsNoToken(t *testing.T) {

@@ -39,13 +39,16 @@ func must(t *testing.T, err error) {
 	}
 }
 
+// steadyLeader is the setting for tests that an election on a stalled machine would fail.
+const steadyLeader = "ELECTION_MS=3000"
+
 func startFleet(t *testing.T, nodes int, env ...string) *fleet.Fleet {
 	t.Parallel()
 	bin, err := buildDaemon()
 	must(t, err)
 	f, err := fleet.New(fleet.Options{
-		Bin: bin, Nodes: nodes, Dir: t.TempDir(), Open: true, HTTP: true, Election: time.Second,
-		Env: append(env, "ADMIN_TOKEN=the-admin-token-of-the-test"),
+		Bin: bin, Nodes: nodes, Dir: t.TempDir(), Open: true, HTTP: true,
+		Env: append([]string{"ELECTION_MS=1000", "ADMIN_TOKEN=the-admin-token-of-the-test"}, env...),
 	})
 	must(t, err)
 	t.Cleanup(f.Kill)

@@ -25,6 +25,7 @@ func TestAPausedMemberDropsCreationsWhoseCallersHaveLeft(t *testing.T) {
 		must(t, err)
 		body := fmt.Sprintf(`{"keys":["seat-%d"]}`, i)
 		fmt.Fprintf(conn, "PUT /v1/reservations/%d HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", i, len(body), body)
+		must(t, conn.(*net.TCPConn).CloseWrite()) // a child that another test is forking would delay the effect of Close
 		must(t, conn.Close())
 		direct.retrying(fmt.Sprint("DELETE ", i)).want(204)
 	}
