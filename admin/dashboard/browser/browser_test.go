@@ -17,13 +17,14 @@ const patience = 30 * time.Second
 type page struct {
 	t *testing.T
 	*webdriver.Page
+	failing []string // requests that are expected to fail from now on
 }
 
 // openPage starts a browser that ends with the test. What the page logs as a warning or an error fails it, and so does what its
 // policy has refused.
 func openPage(t *testing.T, url string) *page {
 	t.Helper()
-	p := &page{t, webdriver.Open(t, url)}
+	p := &page{t: t, Page: webdriver.Open(t, url)}
 	t.Cleanup(p.silent)
 	return p
 }
@@ -34,9 +35,16 @@ func (p *page) silent() { p.t.Helper(); p.silentBut() }
 // silentBut is silent with exceptions: the browser itself writes a line for each request that was answered with an error.
 func (p *page) silentBut(expected ...string) {
 	p.t.Helper()
-	for _, entry := range p.Console(expected...) {
+	for _, entry := range p.Console(append(expected, p.failing...)...) {
 		p.t.Errorf("console: %s", entry)
 	}
+}
+
+// keepsFailing is silentBut for the rest of the test, for requests that the page repeats.
+func (p *page) keepsFailing(expected ...string) {
+	p.t.Helper()
+	p.failing = append(p.failing, expected...)
+	p.silent()
 }
 
 // Keys as WebDriver writes them.

@@ -64,6 +64,7 @@ func TestTraceAndMoveBuyers(t *testing.T) {
 	p.press("called us" + keyTab + adminToken + keyEnter)
 	p.Text("#buyer li:last-child", `^State\spromoted.*Position\s1\s`)
 	p.Text("#buyer li", `^State\swaiting`)
+	p.awaitClosed()
 	p.Click("#buyer .cancel")
 
 	p.Look(390, 844, "dark")
@@ -111,5 +112,5 @@ func TestMissedOffersUnderAnOlderLeader(t *testing.T) {
 	p.Text("#sale-arrivals", "^–$")
 	p.Text("#funnel", "once every member is upgraded")
 	p.Text("#buyers-note", "finish the upgrade")
-	p.silentBut("503")
+	p.keepsFailing("503")
 }

@@ -32,11 +32,11 @@ func start(t *testing.T, nodes int, settings ...string) *fleet.Fleet {
 	if err := os.WriteFile(filepath.Join(dir, "tokens"), []byte(tokens.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	env := append(settings, "ADMIN_TOKEN="+adminToken, "CLIENT_TOKENS_FILE="+filepath.Join(dir, "tokens"))
+	env := append([]string{"ELECTION_MS=2000", "ADMIN_TOKEN=" + adminToken, "CLIENT_TOKENS_FILE=" + filepath.Join(dir, "tokens")}, settings...)
 	if nodes == 1 { // several would write into one folder
 		env = append(env, "AUDIT_DIR="+filepath.Join(dir, "audit"))
 	}
-	f, err := fleet.New(fleet.Options{Bin: bin, Nodes: nodes, Dir: dir, Open: true, HTTP: true, Env: env, Election: 2 * time.Second})
+	f, err := fleet.New(fleet.Options{Bin: bin, Nodes: nodes, Dir: dir, Open: true, HTTP: true, Env: env})
 	if err == nil {
 		err = f.Start(t.Context())
 	}
@@ -45,6 +45,18 @@ func start(t *testing.T, nodes int, settings ...string) *fleet.Fleet {
 	}
 	t.Cleanup(f.Kill)
 	return f
+}
+
+// leaderOf waits for the leader, whose status page may be slow to respond.
+func leaderOf(t *testing.T, f *fleet.Fleet) *fleet.Node {
+	t.Helper()
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); <-time.After(50 * time.Millisecond) {
+		if leader := f.Leader(); leader != nil {
+			return leader
+		}
+	}
+	t.Fatal("no leader")
+	return nil
 }
 
 // free ends the hold of the key that is stuck, as an operator at a terminal would.
@@ -255,7 +267,7 @@ func TestHiddenTab(t *testing.T) {
 // The page of a member that follows shows another leader within seconds after the first was killed, and goes on with the numbers.
 func TestLeaderKilled(t *testing.T) {
 	f := start(t, 3)
-	leader := f.Leader()
+	leader := leaderOf(t, f)
 	var follower *fleet.Node
 	var servers []string
 	for _, n := range f.Nodes {
@@ -283,5 +295,5 @@ func TestLeaderKilled(t *testing.T) {
 	follower.Kill()
 	p.Text("#state", "^NO DATA$")
 	p.Await("document.body.classList.contains('loud') && document.body.classList.contains('old')")
-	p.silentBut("ERR_", "503")
+	p.keepsFailing("ERR_", "503")
 }

@@ -57,10 +57,16 @@ func wantMetrics(t *testing.T, n *fleet.Node, want map[string]float64) {
 	}
 }
 
+// awaitClosed waits until the dialog of a control has closed. A refresh may show its change before that.
+func (p *page) awaitClosed() {
+	p.t.Helper()
+	p.Await("!document.querySelector('#control').open")
+}
+
 // open opens the dialog of a control.
 func (p *page) open(button string) {
 	p.t.Helper()
-	p.Await("!document.querySelector('#control').open")
+	p.awaitClosed()
 	p.Click(button)
 	p.Await("document.querySelector('#control').open")
 }
@@ -83,8 +89,8 @@ func (p *page) awaitRefresh() {
 }
 
 func TestSemaphoreControlsThroughAFollower(t *testing.T) {
-	f := start(t, 3, "MAX_RESERVATIONS=10")
-	node := f.Nodes[(f.Leader().Slot+1)%3]
+	f := start(t, 3, "MAX_RESERVATIONS=10", "ELECTION_MS=5000") // no request may fail while the browser loads the machine
+	node := f.Nodes[(leaderOf(t, f).Slot+1)%3]
 	const buyer = `{"semaphore":"door","lease_seconds":600}`
 	p := openPage(t, "http://"+node.Admin+"/")
 	p.Command("Emulation.setTimezoneOverride", map[string]any{"timezoneId": "Asia/Tokyo"})
@@ -112,7 +118,7 @@ func TestSemaphoreControlsThroughAFollower(t *testing.T) {
 	p.Text("#sale-waiting", "^1$")
 	p.Text("#sale-inside", `^1\sof 1$`)
 	p.Await("document.querySelector('#numbers').offsetParent === null")
-	wantMetrics(t, f.Leader(), map[string]float64{"reservations_created_total": 2, "reservation_budget_ratio": 0.2})
+	wantMetrics(t, leaderOf(t, f), map[string]float64{"reservations_created_total": 2, "reservation_budget_ratio": 0.2})
 	p.control("pause", "")
 	p.Text("#state", "^PAUSED$")
 	p.control("rate", "600/m")
@@ -142,7 +148,7 @@ func TestSemaphoreControlsThroughAFollower(t *testing.T) {
 	p.Text("#sale-inside", `^0\sof 2$`)
 	p.control("delete", "")
 	p.Text("#sale-name", "^No waiting room$")
-	p.Await("!document.querySelector('#control').open")
+	p.awaitClosed()
 	p.Ask("/url", map[string]any{"url": "about:blank"}, nil)
 	p.silentBut("404") // a list of buyers may have crossed the deletion
 }
@@ -175,8 +181,10 @@ func TestChoiceAmongSemaphores(t *testing.T) {
 	p.Text("#sale-name", "^door$")
 	p.Text("#state", "^QUEUEING$")
 
+	p.Text("#buyers tbody", "^buyer") // the list of semaphores moves until the buyers above it are loaded
 	p.Click("#semaphores li:nth-child(2) button")
 	p.Text("#sale-title", `^<i>x{117}.*Not open · opens .*\(in 1\sh \d+\smin\) · shuffled$`)
+	p.Text("#buyers-note", "^Nobody is waiting")
 	p.fits()
 	p.Shoot("sale-long-name")
 	p.Click("#semaphores li button")
@@ -184,6 +192,7 @@ func TestChoiceAmongSemaphores(t *testing.T) {
 	p.control("pause", adminToken)
 	p.Text("#semaphores li", `^\.\.\spaused`)
 
+	p.awaitClosed()
 	p.Click("#semaphores input")
 	p.press("do")
 	p.Text("#semaphores header p", "^1 of 3$")

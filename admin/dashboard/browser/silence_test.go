@@ -86,5 +86,5 @@ func TestAConnectionFallsSilent(t *testing.T) {
 	p.Text("#state", "^IDLE$")
 	p.Text("#held", "^1$")
 	p.Text("#all-counts", "held\\s1")
-	p.silentBut("ERR_")
+	p.keepsFailing("ERR_")
 }
