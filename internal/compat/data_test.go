@@ -66,9 +66,10 @@ func TestClusterKeepsHoldersFromSnapshotAndLog(t *testing.T) {
 func TestAuditLogContinues(t *testing.T) {
 	dir := t.TempDir()
 	f := startReleased(t, 1, "AUDIT_DIR="+dir)
+	const lease = 5 // seconds; it outlasts a stall, and the older daemons leave a grace period of this length
 	cycle := func(key string) {
 		conn := connect(t, f)
-		must(t, conn.ReleaseKey([]byte(key), acquire(t, conn, key, 1), timeout))
+		must(t, conn.ReleaseKey([]byte(key), acquire(t, conn, key, lease), timeout))
 		must(t, f.Stop())
 	}
 	cycle("old-seat")
@@ -141,7 +142,10 @@ func awaitSnapshots(t *testing.T, f *fleet.Fleet) {
 		if time.Now().After(deadline) {
 			t.Fatal("the released daemons wrote no snapshot")
 		}
-		must(t, conn.Cycle(250, timeout))
+		if err := conn.Cycle(250, timeout); err != nil { // the load may cause an election
+			t.Log(err)
+			conn = connect(t, f)
+		}
 	}
 }
 

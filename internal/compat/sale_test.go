@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/admin/answer"
 	"github.com/ticketing-go/ticketing/bench/fleet"
 )
 
@@ -54,9 +55,9 @@ func TestSaleSurvivesUpgradeAndRollback(t *testing.T) {
 						t.Errorf("with the daemon in %s, %s is %s; it was %s", programs, id, got, state)
 					}
 				}
-				door, err := f.Members[0].Semaphore(http.MethodGet, "door", "")
-				if err != nil || door.Capacity != 1 || door.Rate != "50/s" || door.Held != 1 || door.Waiting != 2 {
-					t.Fatalf("with the daemon in %s, the semaphore is %+v (%v)", programs, door, err)
+				door := control(t, f, http.MethodGet, "door", "")
+				if door.Capacity != 1 || door.Rate != "50/s" || door.Held != 1 || door.Waiting != 2 {
+					t.Fatalf("with the daemon in %s, the semaphore is %+v", programs, door)
 				}
 			}
 			switchTo(*current)
@@ -106,14 +107,14 @@ func TestSaleAuditLogContinues(t *testing.T) {
 	}
 }
 
-// control changes a semaphore, and retries while the cluster elects a leader.
-func control(t *testing.T, f *fleet.Fleet, method, name, body string) {
+// control reads or changes a semaphore, and retries while the cluster elects a leader.
+func control(t *testing.T, f *fleet.Fleet, method, name, body string) answer.Semaphore {
 	t.Helper()
 	retry := time.Tick(50 * time.Millisecond)
 	for deadline := time.Now().Add(timeout); ; <-retry {
-		_, err := f.Members[0].Semaphore(method, name, body)
+		s, err := f.Members[0].Semaphore(method, name, body)
 		if err == nil {
-			return
+			return s
 		}
 		if time.Now().After(deadline) {
 			t.Fatal(err)
