@@ -70,6 +70,7 @@ func TestRecipes(t *testing.T) {
 // unavailableOnce returns the URL of a proxy whose first response is 503, as during an election.
 func unavailableOnce(t *testing.T, address string) string {
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
+	proxy.Transport = &http.Transport{DisableKeepAlives: true} // closing any test server closes connections of the default one
 	var failed atomic.Bool
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if failed.Swap(true) {

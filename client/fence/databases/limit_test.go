@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	shortLease = 1900 * time.Millisecond
+	shortLease = 3900 * time.Millisecond // outlasts a stall between two statements
 	patience   = 30 * time.Second
 )
 
@@ -57,7 +57,7 @@ func testFrozenHolder(t *testing.T, db *sql.DB, d *fence.Dialect, key string) {
 }
 
 func testFrozenCheck(t *testing.T, db *sql.DB, broker *client.Broker) {
-	ticket, err := broker.Acquire(background, "frozen", client.Lease(3*time.Second), client.Work(0))
+	ticket, err := broker.Acquire(background, "frozen", client.Lease(5*time.Second), client.Work(0))
 	must(t, err)
 	defer ticket.Close()
 	ctx := context.WithoutCancel(ticket.Context()) // a frozen process cancels nothing
