@@ -149,29 +149,33 @@ func (p *Page) Eval(expression string, answer any) {
 // Await waits until a JavaScript expression is true.
 func (p *Page) Await(expression string) {
 	p.t.Helper()
-	for deadline := time.Now().Add(patience); ; <-time.After(50 * time.Millisecond) {
-		var yes bool
-		p.Eval("Boolean("+expression+")", &yes)
-		if yes {
-			return
-		}
-		if time.Now().After(deadline) {
-			p.Shoot("failed")
-			var text string
-			p.Eval("document.body.innerText", &text)
-			p.t.Fatalf("not within %v: %s\nthe page says:\n%.1500s", patience, expression, text)
-		}
-	}
+	p.awaitText(fmt.Sprintf("(%s) ? '' : null", expression))
 }
 
 // Text waits until the text of the selector's first element matches pattern, and returns it.
 func (p *Page) Text(selector, pattern string) string {
 	p.t.Helper()
-	text := fmt.Sprintf("(document.querySelector(%q)?.innerText ?? '')", selector)
-	p.Await(fmt.Sprintf("new RegExp(%q, 's').test(%s)", pattern, text))
-	var got string
-	p.Eval(text, &got)
-	return got
+	return p.awaitText(fmt.Sprintf("[document.querySelector(%q)?.innerText ?? ''].find(text => new RegExp(%q, 's').test(text))", selector, pattern))
+}
+
+// awaitText waits until the page has loaded and an expression yields a string. An error does not end the wait, because a page that
+// navigates by itself interrupts the evaluation.
+func (p *Page) awaitText(expression string) string {
+	p.t.Helper()
+	script := map[string]any{"script": "return document.readyState === 'complete' ? (" + expression + ") : null", "args": []any{}}
+	for deadline := time.Now().Add(patience); ; <-time.After(50 * time.Millisecond) {
+		var text *string
+		err := p.try("/execute/sync", script, &text)
+		if err == nil && text != nil {
+			return *text
+		}
+		if time.Now().After(deadline) {
+			p.Shoot("failed")
+			var body string
+			p.Eval("document.body.innerText", &body)
+			p.t.Fatalf("not within %v: %s (error: %v)\nthe page says:\n%.1500s", patience, expression, err, body)
+		}
+	}
 }
 
 // Click clicks the selector's first element.
