@@ -43,14 +43,15 @@ func removedWaiter(s *stage) {
 	s.block()
 	d := s.run(holdSeat)
 	s.awaitRequests(poll, 1)
+	attempts := len(s.seen(create))
 	admin, err := reservation.NewAdmin(s.node.Admin, reservation.Options{Token: adminToken})
 	must(s.t, err)
 	defer admin.Close()
 	_, err = admin.Remove(s.t.Context(), reservation.Target{ID: s.seen(create)[0].id}, "test")
 	must(s.t, err)
 	d.done("not_found")
-	if n := len(s.seen(create)); n != 1 {
-		s.t.Errorf("%d creations, want 1", n)
+	if n := len(s.seen(create)) - attempts; n != 0 {
+		s.t.Errorf("%d creations after the removal", n)
 	}
 }
 
@@ -64,7 +65,7 @@ func lostAtRelease(s *stage) {
 
 func expiredAfterBlock(s *stage) {
 	s.always(release, badGateway)
-	d := s.run("hold keys=seat-12 lease=4")
+	d := s.run("hold keys=seat-12 lease=8")
 	d.expect("held")
 	d.send("return")
 	s.awaitFreeSeat()

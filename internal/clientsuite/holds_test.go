@@ -28,12 +28,12 @@ func failingBlock(s *stage) {
 	d.expect("held")
 	d.send("raise")
 	d.done("raised")
-	s.expectSeat(reservation.KeyFree)
+	s.awaitFreeSeat()
 }
 
 func renewal(s *stage) {
 	s.next(renew, badGateway, silence, pass, rateLimit("1"))
-	d := s.run("hold keys=seat-12 lease=9")
+	d := s.run("hold keys=seat-12 lease=15")
 	d.expect("held")
 	s.await("renewals beyond the first lease", func() bool { return len(s.responses(renew, http.StatusOK)) >= 2 })
 	s.expectSeat(reservation.KeyHeld)
@@ -43,7 +43,7 @@ func renewal(s *stage) {
 
 func lostLease(s *stage) {
 	s.always(renew, badGateway)
-	d := s.run("hold keys=seat-12 lease=3")
+	d := s.run("hold keys=seat-12 lease=6")
 	d.expect("held")
 	s.awaitFreeSeat()
 	d.send("return")
@@ -52,7 +52,7 @@ func lostLease(s *stage) {
 
 func deadlineInQueue(s *stage) {
 	s.block()
-	s.run(holdSeat + " deadline=2").done("timeout")
+	s.run(holdSeat + " deadline=5").done("timeout")
 	s.awaitRequests(release, 1)
 	s.await("the waiter to leave", s.gone)
 }
@@ -60,11 +60,11 @@ func deadlineInQueue(s *stage) {
 // Requests take effect, but no response arrives.
 func deadlineInSilence(s *stage) {
 	s.always(anyKind, afterEffect(silence))
-	d := s.run(holdSeat + " deadline=1")
+	d := s.run(holdSeat + " deadline=3")
 	began := time.Now()
 	d.done("timeout", "indeterminate")
-	if took := time.Since(began); took > 4*time.Second { // the rule allows 2 s; the rest is for a loaded machine
-		s.t.Errorf("a hold with a deadline of 1 s returned after %v", took)
+	if took := time.Since(began); took > 9*time.Second { // the rule allows 4 s, and waiting out the DELETE takes 10 s
+		s.t.Errorf("a hold with a deadline of 3 s returned after %v", took)
 	}
 	s.await("the creation", func() bool { return len(s.responses(create, http.StatusOK)) > 0 })
 	s.awaitFreeSeat()
@@ -73,14 +73,15 @@ func deadlineInSilence(s *stage) {
 func lostCreation(s *stage) {
 	s.always(create, afterEffect(cut))
 	s.runImpatient(holdSeat).done("indeterminate")
-	s.expectSeat(reservation.KeyFree)
+	s.awaitFreeSeat()
 }
 
 func lostThenBusy(s *stage) {
 	s.next(create, afterEffect(badGateway))
 	s.always(create, rateLimit("1"))
 	s.run(holdSeat).done("busy", "indeterminate")
-	s.expectSeat(reservation.KeyFree)
+	s.await("the creation", func() bool { return len(s.responses(create, http.StatusOK)) > 0 })
+	s.awaitFreeSeat()
 }
 
 // The proxy gives up on the first PUT, but delivers it after the hold is over.

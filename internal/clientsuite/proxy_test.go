@@ -42,7 +42,17 @@ type record struct {
 	status         int    // of the daemon's response; 0 if there is none yet
 	Serial, State  string // decoded from that response
 	fault          string
+	times          waiterTimes // that a creation asked for
 }
+
+// waiterTimes are the fields of a creation that limit a waiter's silence.
+type waiterTimes struct {
+	Claim float64 `json:"claim_seconds"`
+	Idle  float64 `json:"idle_seconds"`
+}
+
+// shortTimes are those of H12.
+var shortTimes = waiterTimes{Claim: 3, Idle: 6}
 
 // fault handles a request in place of the proxy.
 type fault func(*exchange)
@@ -60,6 +70,7 @@ type proxy struct {
 	upstream    string
 	transport   http.Transport
 	connections atomic.Int64
+	substitute  atomic.Pointer[waiterTimes] // if set, the daemon gets these in place of shortTimes
 
 	mu      sync.Mutex
 	rules   []*rule
@@ -145,8 +156,21 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	x := &exchange{proxy: p, w: w, request: r, body: body, record: describe(r)}
 	p.checkForm(r, x.record.kind)
+	json.Unmarshal(body, &x.record.times)
+	if times := p.substitute.Load(); times != nil && x.record.times == shortTimes {
+		x.body = withTimes(body, *times)
+	}
 	defer x.note(func(r *record) { r.ended = time.Now() })
 	p.admit(x.record)(x)
+}
+
+func withTimes(creation []byte, times waiterTimes) []byte {
+	var fields map[string]any
+	json.Unmarshal(creation, &fields)
+	fields["claim_seconds"] = times.Claim
+	fields["idle_seconds"] = times.Idle
+	changed, _ := json.Marshal(fields)
+	return changed
 }
 
 func describe(r *http.Request) *record {

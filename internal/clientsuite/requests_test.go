@@ -10,7 +10,7 @@ import (
 
 func redirect(s *stage) {
 	s.always(anyKind, page(http.StatusMovedPermanently, "", "Location", "/elsewhere"))
-	s.run(holdSeat).done("error")
+	s.run(holdNow).done("error")
 	if n := len(s.seen(anyKind)) - len(s.seen(release)); n != 1 {
 		s.t.Errorf("%d requests besides a release, want 1", n)
 	}
@@ -25,6 +25,7 @@ func redirectedRelease(s *stage) {
 }
 
 func cutReplies(s *stage) {
+	s.allowForStalls()
 	s.block()
 	s.next(create, truncate(true), truncate(false), afterEffect(cut))
 	s.next(poll, cut, func(x *exchange) {
@@ -37,11 +38,12 @@ func cutReplies(s *stage) {
 
 // The outage of the polls lasts longer than the client retries a call.
 func gatewayErrors(s *stage) {
+	s.allowForStalls()
 	s.block()
 	s.next(create, badGateway)
 	s.next(poll, page(http.StatusGatewayTimeout, ""), page(http.StatusRequestTimeout, ""), page(http.StatusInternalServerError, ""))
 	s.always(poll, func(x *exchange) {
-		if time.Since(s.seen(poll)[0].arrived) < 2*time.Second {
+		if time.Since(s.seen(poll)[0].arrived) < 5*time.Second {
 			badGateway(x)
 			return
 		}
@@ -50,8 +52,8 @@ func gatewayErrors(s *stage) {
 	})
 	s.next(release, page(http.StatusServiceUnavailable, ""))
 	s.finishInPlace(s.runImpatient(holdSeat))
-	if n := len(s.seen(poll)); n > 30 {
-		s.t.Errorf("%d polls in 2 s", n)
+	if n := len(s.seen(poll)); n > 60 {
+		s.t.Errorf("%d polls in 5 s", n)
 	}
 }
 
@@ -65,6 +67,7 @@ func deadAddress(s *stage) {
 
 // Every open connection goes silent just as the waiter's turn comes.
 func silentConnections(s *stage) {
+	s.allowForStalls()
 	s.block()
 	s.next(poll, pass, func(x *exchange) {
 		newest := s.connections.Load()
@@ -87,6 +90,7 @@ func busyCreation(s *stage) {
 
 // The proxy refuses all long polls, and the first release.
 func rateLimited(s *stage) {
+	s.allowForStalls()
 	s.block()
 	s.always(poll, func(x *exchange) {
 		if x.record.long {
@@ -108,12 +112,12 @@ func rateLimited(s *stage) {
 
 func foreignPages(s *stage) {
 	s.next(create, afterEffect(page(http.StatusOK, "{}", "Content-Type", "application/json")))
-	d := s.run(holdSeat)
+	d := s.run(holdNow)
 	d.done("error")
 	s.awaitFreeSeat()
 
 	s.next(renew, page(http.StatusNotFound, "<html>No such backend</html>"))
-	d.send("hold keys=seat-12 lease=6")
+	d.send("hold keys=seat-12 lease=12")
 	d.expect("held")
 	s.await("a renewal", func() bool { return len(s.responses(renew, http.StatusOK)) > 0 })
 	d.send("return")

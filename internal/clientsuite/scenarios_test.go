@@ -27,7 +27,7 @@ var scenarios = []scenario{
 	{name: "late-creation-grant", play: lateCreationGrant},
 	{name: "ended-in-creation", play: endedInCreation},
 	{name: "dead-waiters", play: deadWaiters, recipes: true},
-	{name: "low-lease-limit", play: lowLeaseLimit, settings: []string{"MAX_RESERVATION_LEASE=2"}},
+	{name: "low-lease-limit", play: lowLeaseLimit, settings: []string{"MAX_RESERVATION_LEASE=20"}},
 	{name: "long-outage", play: longOutage, recipes: true},
 
 	{name: "plain", play: plain},

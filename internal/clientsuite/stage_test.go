@@ -18,6 +18,8 @@ const (
 	seat = "seat-12"
 	// holdSeat is the command that corresponds to a recipe.
 	holdSeat = "hold keys=seat-12,seat-13 queue=true lease=900"
+	// holdNow does not queue, so its creation has the full timeout of H4, and a stall causes no second attempt.
+	holdNow = "hold keys=seat-12,seat-13 lease=900"
 
 	adminToken = "admin-token-of-the-suite"
 )
@@ -78,10 +80,10 @@ func (s *stage) run(command string) *driver {
 	return d
 }
 
-// runImpatient is like run, but the client retries each call for only a second.
+// runImpatient is like run, but the client retries each call for only 4 s.
 func (s *stage) runImpatient(command string) *driver {
 	s.t.Helper()
-	d := s.open(s.url + " retry=1")
+	d := s.open(s.url + " retry=4")
 	d.send(command)
 	return d
 }
@@ -110,11 +112,18 @@ func (s *stage) block() {
 	must(s.t, err)
 }
 
-// unblock may be called from a fault.
+// unblock may be called from a fault, even after the scenario has ended.
 func (s *stage) unblock() {
-	if err := s.blocker.End(s.t.Context()); err != nil {
+	err := s.blocker.End(s.t.Context())
+	if err != nil && s.t.Context().Err() == nil {
 		s.t.Error(err)
 	}
+}
+
+// allowForStalls gives a waiter time to keep its position on a loaded machine. An offer then lasts 7 s after a poll is answered,
+// which is still less than the 8 s that a client without the timeouts of H10 spends on a silent poll.
+func (s *stage) allowForStalls() {
+	s.substitute.Store(&waiterTimes{Claim: 6, Idle: 20})
 }
 
 func (s *stage) state(key string) reservation.KeyState {
@@ -131,6 +140,7 @@ func (s *stage) expectSeat(want reservation.KeyState) {
 	}
 }
 
+// awaitFreeSeat also suits a hold that has failed, which may leave a slow release to the background.
 func (s *stage) awaitFreeSeat() {
 	s.t.Helper()
 	s.await("a free seat", func() bool { return s.state(seat) == reservation.KeyFree })

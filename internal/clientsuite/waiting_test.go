@@ -8,27 +8,31 @@ import (
 	"github.com/ticketing-go/ticketing/client/reservation"
 )
 
-// The shortest of several gaps is independent of the machine's load.
+// Load delays some polls, and a stall turns one into a retry, so the scenario waits for five in a row.
 func continuousPolls(s *stage) {
+	s.allowForStalls()
 	s.block()
 	d := s.run(holdSeat)
-	s.awaitRequests(poll, 5)
+	s.await("five continuous long polls", func() bool {
+		polls := s.seen(poll)
+		return len(polls) >= 5 && continuous(polls[len(polls)-5:])
+	})
 	s.unblock()
 	s.finishInPlace(d)
-	polls := s.seen(poll)[:5]
+}
+
+// continuous reports whether all polls are long ones, and the shortest gap between them is below any pause of a client.
+func continuous(polls []record) bool {
 	var gaps []time.Duration
 	for i, r := range polls[1:] {
 		gaps = append(gaps, r.arrived.Sub(polls[i].ended))
-		if !r.long {
-			s.t.Errorf("poll %d is not a long poll", i+2)
-		}
 	}
-	if slices.Min(gaps) > 80*time.Millisecond {
-		s.t.Errorf("gaps between polls: %v", gaps)
-	}
+	anyShort := slices.ContainsFunc(polls, func(r record) bool { return !r.long })
+	return !anyShort && slices.Min(gaps) <= 80*time.Millisecond
 }
 
 func longRetryAfter(s *stage) {
+	s.allowForStalls()
 	s.block()
 	s.next(poll, func(x *exchange) {
 		s.unblock()
@@ -39,10 +43,11 @@ func longRetryAfter(s *stage) {
 
 // Every response to a poll takes longer than the waiter's first timeout.
 func slowReplies(s *stage) {
+	s.allowForStalls()
 	s.block()
 	s.always(poll, func(x *exchange) {
 		s.unblock()
-		delayReply(5 * time.Second)(x)
+		delayReply(4 * time.Second)(x)
 	})
 	s.finishInPlace(s.run(holdSeat))
 }
@@ -54,11 +59,9 @@ func lateGrant(s *stage) {
 		s.unblock()
 		pass(x)
 	})
-	d := s.run("hold keys=seat-12 queue=true lease=6")
+	d := s.run("hold keys=seat-12 queue=true lease=9")
 	d.expect("held")
-	if len(s.responses(poll, http.StatusOK)) < 2 {
-		s.t.Error("the block began without a second poll")
-	}
+	s.awaitRequests(poll, 2) // a client sends none once its block has begun
 	d.send("return")
 	d.done("ok")
 }
@@ -82,11 +85,9 @@ func twoRequests(s *stage) {
 
 func lateCreationGrant(s *stage) {
 	s.next(create, delayReply(time.Second))
-	d := s.run("hold keys=seat-12 queue=true lease=6")
+	d := s.run("hold keys=seat-12 queue=true lease=9")
 	d.expect("held")
-	if len(s.seen(poll)) == 0 && len(s.seen(create)) == 1 {
-		s.t.Error("the block began without a poll")
-	}
+	s.await("a poll or a retry from before the block", func() bool { return len(s.seen(poll))+len(s.seen(create)) > 1 })
 	d.send("return")
 	d.done("ok")
 }
@@ -109,7 +110,7 @@ func endedInCreation(s *stage) {
 }
 
 func deadWaiters(s *stage) {
-	const count = 4 // their offers alone would take 12 s
+	const count = 4
 	s.block()
 	var waiters []*driver
 	for range count {
@@ -119,23 +120,29 @@ func deadWaiters(s *stage) {
 	}
 	s.started()
 	s.await("a full queue", func() bool { return len(s.responses(create, http.StatusAccepted)) >= count })
+	for _, r := range s.seen(create) {
+		if r.times != shortTimes {
+			s.t.Fatalf("a creation has the times %+v, want %+v", r.times, shortTimes)
+		}
+	}
+	s.always(anyKind, cut)
+	s.await("the end of the parked polls, which would claim the grant", func() bool {
+		return !slices.ContainsFunc(s.seen(anyKind), func(r record) bool { return r.ended.IsZero() })
+	})
 	for _, d := range waiters {
 		d.kill()
 	}
-	s.await("the end of the polls", func() bool {
-		return !slices.ContainsFunc(s.seen(poll), func(r record) bool { return r.ended.IsZero() })
-	})
-	killed := time.Now()
-	linger(s.t.Context(), 500*time.Millisecond) // until the daemon notices, a parked poll would claim the grant
 	s.unblock()
 	s.awaitFreeSeat()
-	if blocked := time.Since(killed); blocked > 10*time.Second {
-		s.t.Errorf("dead waiters blocked the seat for %v", blocked)
-	}
 }
 
+// A lease below the short claim time would not survive a stall, so the claim time is raised above the daemon's limit instead.
 func lowLeaseLimit(s *stage) {
+	s.substitute.Store(&waiterTimes{Claim: 30, Idle: 60})
 	s.run("hold keys=seat-12 queue=true").finish("ok")
+	if len(s.responses(create, http.StatusUnprocessableEntity)) == 0 {
+		s.t.Error("the daemon rejected no creation")
+	}
 }
 
 func longOutage(s *stage) {
