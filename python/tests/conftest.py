@@ -1,8 +1,11 @@
+import atexit
 import contextlib
 import os
+import re
 import socket
 import subprocess
 import sys
+import tempfile
 import time
 from pathlib import Path
 
@@ -17,10 +20,13 @@ TOKEN = new_id()
 ADMIN_TOKEN = new_id()
 
 
-def free_addresses(count):
-    with contextlib.ExitStack() as stack:
-        sockets = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
-        return [f"127.0.0.1:{s.getsockname()[1]}" for s in sockets]
+def dead_address(port=0):
+    """Return an address that refuses connections. No other program can take it until the tests end."""
+    placeholder = socket.socket()
+    atexit.register(placeholder.close)
+    placeholder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    placeholder.bind(("127.0.0.1", port))
+    return f"127.0.0.1:{placeholder.getsockname()[1]}"
 
 
 def python(program, *arguments):
@@ -46,16 +52,17 @@ def certificate(directory):
 
 class Node:
     def __init__(self, program, **settings):
-        bind, self.admin, self.address = free_addresses(3)
-        settings.update(BIND=bind, ADMIN_BIND=self.admin, HTTP_BIND=self.address, ADMIN_TOKEN=ADMIN_TOKEN)
-        self.process = subprocess.Popen([program], env=settings)
+        settings.update(BIND="off", ADMIN_BIND="127.0.0.1:0", HTTP_BIND="127.0.0.1:0")
+        settings.update(ADMIN_TOKEN=ADMIN_TOKEN, LOG_FORMAT="json")
+        self.address = None
+        self._log = tempfile.NamedTemporaryFile()  # noqa: SIM115 (closed by __exit__)
+        self.process = subprocess.Popen([program], env=settings, stdout=self._log, stderr=self._log)
 
     def __enter__(self):
         deadline = time.monotonic() + PATIENCE
         while self.process.poll() is None and time.monotonic() < deadline:
-            with contextlib.suppress(OSError):
-                for address in self.admin, self.address:
-                    socket.create_connection(address.split(":")).close()
+            self.admin, self.address = self._logged("admin"), self._logged("http")
+            if self.admin and self.address:
                 return self
             time.sleep(0.02)
         self.__exit__()
@@ -64,6 +71,15 @@ class Node:
     def __exit__(self, *_):
         self.process.kill()
         self.process.wait()
+        if self.address:  # releases go on in the background, and must not reach another test's server
+            with contextlib.suppress(OSError):
+                dead_address(int(self.address.split(":")[1]))
+        with self._log:
+            print(Path(self._log.name).read_text())
+
+    def _logged(self, field):
+        found = re.search(f'"{field}":"(127[^"]+)"', Path(self._log.name).read_text())
+        return found and found[1]
 
     def semaphore(self, method, path, **body):
         url, headers = f"http://{self.admin}/semaphores/{path}", {"Authorization": f"Bearer {ADMIN_TOKEN}"}

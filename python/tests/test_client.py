@@ -2,14 +2,14 @@ import asyncio
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from conftest import ADMIN_TOKEN, PATIENCE, TOKEN, Node, certificate, free_addresses
+from conftest import ADMIN_TOKEN, PATIENCE, TOKEN, Node, certificate, dead_address
 
 import ticketing_reservations as tr
 
 
 def test_another_client_renews_and_ends_by_id(node, client):
     cart = client.create("cart", keys=["a", "좌석"], lease=timedelta(minutes=1))
-    with tr.Client([*free_addresses(1), node.address], token=TOKEN + "\n") as other:
+    with tr.Client([dead_address(), node.address], token=TOKEN + "\n") as other:
         same = other.get("cart")
         assert (same.serial, same.token, same.keys) == (cart.serial, cart.token, ("a", "좌석"))
         same.renew(600)
@@ -41,7 +41,7 @@ def test_errors(node, client):
         (TypeError, "'ttl'", lambda: client.create("x", keys="b", ttl=1)),
         (tr.UnauthorizedError, "unauthorized", lambda: tr.Client(node.address).get("cart")),
         (tr.TicketingError, "HTTP_BIND", lambda: tr.Client(node.admin).get("cart")),
-        (tr.IndeterminateError, "127.0.0.1", lambda: tr.Client(free_addresses(1), retry_for=0).get("cart")),
+        (tr.IndeterminateError, "127.0.0.1", lambda: tr.Client(dead_address(), retry_for=0).get("cart")),
     ]:
         with pytest.raises(kind, match=text):
             call()
@@ -82,7 +82,7 @@ def test_hold_releases_on_every_exit(client):
 
 
 def test_hold_reports_a_lost_lease(client):
-    with pytest.raises(tr.LeaseLostError), client.hold(keys="a", lease=3) as held:
+    with pytest.raises(tr.LeaseLostError), client.hold(keys="a", lease=6) as held:
         client.ref(held.id).end()
         assert held.lost.wait(PATIENCE)
 
@@ -112,7 +112,7 @@ def test_async_holders_exclude_each_other(node):
 
 def test_async_loss_cancels_the_block(node):
     async def scenario(client):
-        async with client.hold(keys="a", lease=3) as held:
+        async with client.hold(keys="a", lease=6) as held:
             await client.ref(held.id).end()
             await asyncio.Future()
 

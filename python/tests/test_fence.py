@@ -303,15 +303,15 @@ def freeze(kind, setting):
             pass  # InnoDB may deadlock the waiters for adjacent new rows that roll back
         with (
             pytest.raises(fence.TransactionLostError),
-            dialect.transaction(frozen, holder(1, setting, remaining=1.9)),
+            dialect.transaction(frozen, holder(1, setting, remaining=3.9)),
             dialect.transaction(successor, holder(2, setting)),
         ):
             pass
 
 
 def stay_busy(kind):
-    with closing(databases.connect(kind)) as busy, fence.POSTGRESQL.transaction(busy, holder(1, remaining=1.9)):
-        run(busy, "SELECT pg_sleep(2.1)")
+    with closing(databases.connect(kind)) as busy, fence.POSTGRESQL.transaction(busy, holder(1, remaining=3.9)):
+        run(busy, "SELECT pg_sleep(4.1)")
 
 
 def test_frozen_holder_is_aborted_and_busy_one_is_not():

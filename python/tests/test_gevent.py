@@ -1,4 +1,4 @@
-from conftest import Node, certificate, free_addresses, python
+from conftest import Node, certificate, dead_address, python
 
 PRELOADED = """
 import sys
@@ -31,5 +31,5 @@ except tr.IndeterminateError:
 def test_gevent_patches_after_the_client_was_used(program, tmp_path):
     settings = certificate(tmp_path)
     with Node(program, **settings) as node:
-        output = python(PRELOADED, node.address, settings["TLS_CERT"], *free_addresses(1))
+        output = python(PRELOADED, node.address, settings["TLS_CERT"], dead_address())
     assert output == "held True\n"

@@ -100,11 +100,11 @@ async def main():
         waiter = await client.create(f"w{i}", semaphore="door")
         await waiter.wait(progress=lambda _: polled[i].release())
 
-    async with client.hold(keys="seat", lease=6):
+    async with client.hold(keys="seat", lease=12):
         waiters = [asyncio.create_task(wait(i)) for i in range(1000)]
         for each in polled:
             await each.acquire()
-        await asyncio.sleep(7)  # longer than the lease
+        await asyncio.sleep(13)  # longer than the lease
         open(os.devnull).close()  # the application still has file descriptors
     print(sum(waiter.done() for waiter in waiters))
 
@@ -200,3 +200,22 @@ def test_a_hold_that_finds_nothing_spares_the_next_reservation_with_its_id(clien
     with pytest.raises(tr.NotFoundError), client.ref("cart").hold():
         pass
     assert client.lookup("a") == {"a": "held"}
+
+
+def test_a_creation_that_a_closing_ends_is_released_in_the_background(node, client, monkeypatch):
+    send = tr._connections.Pool.send
+
+    def close_during_the_creation(pool, request):
+        if request.method == "PUT":
+            send(pool, request)
+            node.semaphore("POST", "door/close", reason="sold out")
+            return httpx.Response(410, json={"code": "closed", "detail": "closed", "reason": "sold out"})
+        if request.method == "DELETE" and threading.current_thread() is threading.main_thread():
+            return httpx.ReadError("cut")
+        return send(pool, request)
+
+    node.semaphore("PATCH", "door", capacity=0)
+    monkeypatch.setattr(tr._connections.Pool, "send", close_during_the_creation)
+    with pytest.raises(tr.ClosedError), client.hold(semaphore="door", idle=600, claim=600):
+        pass
+    eventually(lambda: client.semaphore("door").waiting == 0)

@@ -126,6 +126,7 @@ class BaseReservation:
         self._terms = DEFAULT_SECONDS
         self._expires = 0.0
         self._scoped_creation: Call | None = None  # set only under a random ID that nobody else uses
+        self._closed_while_waiting = False  # the creation failed, but may have preceded the semaphore's closing
         self._released = False
         self._release_confirmed = False
         self._loss: LeaseLostError | None = None
@@ -240,9 +241,7 @@ class BaseReservation:
         try:
             yield from self._long_poll(call)
         except ClosedError:
-            if call.wait:  # it may have been created before the semaphore closed
-                with suppress(TicketingError):
-                    yield from self._end(OVERTIME_SECONDS)
+            self._closed_while_waiting = call.wait > 0
             raise
         except IndeterminateError as error:
             if now() >= deadline:
@@ -368,7 +367,8 @@ class BaseReservation:
 
     @property
     def _needs_release(self) -> bool:
-        rejected = self._scoped_creation is not None and self.serial is None and not self._may_be_created_late
+        may_exist = self.serial is not None or self._may_be_created_late or self._closed_while_waiting
+        rejected = self._scoped_creation is not None and not may_exist
         return not rejected and not self._release_confirmed
 
     @property
