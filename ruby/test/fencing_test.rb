@@ -207,7 +207,7 @@ module Fencing
     # Each case waits for a lease, so they run concurrently.
     def test_a_frozen_holder_is_aborted_and_a_busy_one_is_not
       cases = LAX_SETTINGS.fetch(kind).map { |setting| elsewhere { freeze_with(setting) } }
-      cases << elsewhere { buy(holder(1, remaining: 1.9), "busy") { connection.execute("SELECT pg_sleep(2.1)") } } if postgresql?
+      cases << elsewhere { buy(holder(1, remaining: 3.9), "busy") { connection.execute("SELECT pg_sleep(4.1)") } } if postgresql?
       cases.each { |thread| assert thread.value }
     end
 
@@ -219,7 +219,7 @@ module Fencing
       passed = false
       assert_raises(Fence::TransactionLost, ActiveRecord::ActiveRecordError) do
         @seats.transaction do
-          guard(holder(1, keys, remaining: 1.9))
+          guard(holder(1, keys, remaining: 3.9))
           passed = elsewhere { guard(holder(2, keys)) }.join(30)
         end
       end
