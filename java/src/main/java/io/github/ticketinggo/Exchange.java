@@ -9,9 +9,11 @@ import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.nio.ByteBuffer;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Flow;
+import org.jspecify.annotations.Nullable;
 
 /**
  * One HTTP request in flight. It collects the body itself for two reasons: to bound its size, and because the future of
@@ -21,10 +23,13 @@ final class Exchange {
     private static final int MAX_RESPONSE_BYTES = 1 << 20;
 
     private final CompletableFuture<Response> response = new CompletableFuture<>();
-    private final CompletableFuture<?> sending;
+    /** Null until the constructor has sent the request, which may be after the response. */
+    private volatile @Nullable CompletableFuture<?> sending;
 
     Exchange(HttpClient pool, HttpRequest request) {
-        sending = pool.sendAsync(request, Collector::new).whenComplete((ignored, failure) -> {
+        CompletableFuture<?> sent = pool.sendAsync(request, Collector::new);
+        sending = sent;
+        CompletableFuture<?> unused = sent.whenComplete((ignored, failure) -> {
             if (failure != null) {
                 response.completeExceptionally(failure);
             }
@@ -38,7 +43,7 @@ final class Exchange {
     /** Closes the connection, which also tells the server that the caller has left. */
     void abandonIfUnanswered() {
         if (!response.isDone() || response.isCompletedExceptionally()) {
-            sending.cancel(true);
+            Objects.requireNonNull(sending).cancel(true);
         }
     }
 
@@ -80,6 +85,11 @@ final class Exchange {
 
         @Override
         public void onComplete() {
+            // Left to the JDK, this future would be completed by a task of its own. With up to two processors, that starts a thread.
+            CompletableFuture<?> sent = sending;
+            if (sent != null && !response.isDone()) {
+                sent.complete(null);
+            }
             response.complete(new Response(head.statusCode(), head.headers(), body.toString(UTF_8)));
         }
     }
