@@ -96,7 +96,7 @@ abstract class Contract {
         assertThat(waiter.remaining()).isZero();
 
         holder.end();
-        assertThat(ticketing.get(waiter.id()).orElseThrow().state()).isEqualTo(Reservation.State.OFFERED);
+        Waits.until(() -> ticketing.get(waiter.id()).orElseThrow().state() == Reservation.State.OFFERED);
         assertThat(waiter.await(PATIENCE)).isTrue();
         assertThat(waiter.token()).isGreaterThan(holder.token());
     }

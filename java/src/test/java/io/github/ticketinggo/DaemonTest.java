@@ -131,7 +131,8 @@ class DaemonTest extends Contract {
                 Ticketing plainServer = daemon.client().tls(certificate).build()) {
             trusting.lock(a, Waits.PATIENCE).close();
             for (Ticketing client : List.of(systemRoots, wrongName, plainServer)) {
-                assertThatThrownBy(() -> client.lock(a, Waits.PATIENCE)).isInstanceOf(UntrustedServerException.class);
+                // A waiter's short timeout could end a slow handshake first, and leave the outcome unknown.
+                assertThatThrownBy(() -> client.lock(a, Duration.ZERO)).isInstanceOf(UntrustedServerException.class);
             }
         }
     }

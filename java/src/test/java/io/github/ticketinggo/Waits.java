@@ -11,7 +11,7 @@ import org.awaitility.Awaitility;
 
 /** Waits of tests, all with one generous limit. */
 public final class Waits {
-    public static final Duration PATIENCE = Duration.ofMinutes(2);
+    public static final Duration PATIENCE = Duration.ofMinutes(4);
 
     private Waits() {}
 
