@@ -32,8 +32,8 @@ func failingBlock(s *stage) {
 }
 
 func renewal(s *stage) {
-	s.next(renew, badGateway, silence, pass, rateLimit("1"))
-	d := s.run("hold keys=seat-12 lease=15")
+	s.next(renew, silence, pass, badGateway, rateLimit("1"))
+	d := s.run("hold keys=seat-12 lease=21")
 	d.expect("held")
 	s.await("renewals beyond the first lease", func() bool { return len(s.responses(renew, http.StatusOK)) >= 2 })
 	s.expectSeat(reservation.KeyHeld)

@@ -14,7 +14,10 @@ import (
 	"github.com/ticketing-go/ticketing/client/reservation"
 )
 
-var errRaised = errors.New("raised by the block")
+var (
+	errRaised   = errors.New("raised by the block")
+	errDeadline = errors.New("the command's deadline passed")
+)
 
 var outcomes = []struct {
 	name string
@@ -22,7 +25,7 @@ var outcomes = []struct {
 }{
 	{"raised", errRaised},
 	{"lost", reservation.ErrLost},
-	{"timeout", context.DeadlineExceeded},
+	{"timeout", errDeadline},
 	{"unavailable", reservation.ErrUnavailable},
 	{"busy", reservation.ErrBusy},
 	{"not_found", reservation.ErrNotFound},
@@ -108,6 +111,10 @@ func (d *driver) execute(c command) (fields string, err error) {
 		d.admin, err = reservation.NewAdmin(c.words[1], reservation.Options{Token: os.Getenv("TICKETING_ADMIN_TOKEN")})
 	case "hold":
 		err = d.client.Hold(ctx, c.request(), d.block)
+		_, hasDeadline := ctx.Deadline()
+		if hasDeadline && errors.Is(err, context.DeadlineExceeded) { // an attempt that times out has this error too
+			err = errors.Join(errDeadline, err)
+		}
 	case "create", "renew", "change", "end":
 		err = d.reserve(ctx, c)
 		if r := d.current; r != nil {
