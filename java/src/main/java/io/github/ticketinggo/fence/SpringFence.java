@@ -37,16 +37,17 @@ public final class SpringFence {
     /**
      * Fences the current transaction with all locks that the thread has through {@code @Locked} or the lock registry.
      *
-     * @throws UnsafeFenceException if there is no such lock
+     * @throws UnsafeFenceException if there is no such lock, or if a running {@code @Locked} method was not called through its bean
      * @see #guard(Holder)
      */
     public void guard() {
         List<Hold> holds = CurrentHolds.all();
-        if (holds.isEmpty()) {
-            SpringTransaction.join(dataSource).guardOrDoom(() -> {
+        SpringTransaction.join(dataSource).guardOrDoom(() -> {
+            if (holds.isEmpty()) {
                 throw new UnsafeFenceException("this thread is in no @Locked method; call that through its bean, or use guard(holder)");
-            });
-        }
+            }
+            SelfInvocation.reject();
+        });
         holds.forEach(this::guard);
     }
 

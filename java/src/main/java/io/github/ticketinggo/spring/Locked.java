@@ -19,8 +19,8 @@ import java.lang.annotation.Target;
  * <p>The call fails with {@link UnavailableException} if there is no grant in time, and with {@link LeaseLostException} after the
  * method if the lease was lost. A loss that is known when the method returns rolls its transaction back.
  *
- * <p>As with {@code @Transactional}, a call from within the same object bypasses the annotation. The
- * application does not start if the method is private, static or final, or returns a future or a publisher,
+ * <p>As with {@code @Transactional}, a call from within the same object bypasses the annotation. {@link SpringFence#guard()} then
+ * fails. The application does not start if the method is private, static or final, or returns a future or a publisher,
  * or a deferred response of Spring MVC.
  */
 @Documented

@@ -15,6 +15,7 @@ import io.github.ticketinggo.Waits;
 import io.github.ticketinggo.fence.Fence;
 import io.github.ticketinggo.fence.SpringFence;
 import io.github.ticketinggo.fence.StaleTokenException;
+import io.github.ticketinggo.fence.UnsafeFenceException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -27,6 +28,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Consumer;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -78,11 +80,32 @@ class LockedTest {
 
         @Locked(keys = "'seat-' + #typo")
         public void misspelled(long seat) {}
+
+        @Locked(keys = "'cart'")
+        @Transactional
+        public void checkOut(Consumer<Shop> withItself) {
+            withItself.accept(this);
+        }
+    }
+
+    static class Counter<T> {
+        @Locked(keys = "#p0")
+        @Transactional
+        public void sell(T seat) {
+            guard();
+        }
+    }
+
+    static class SeatCounter extends Counter<String> {
+        @Override
+        public void sell(String seat) {
+            super.sell(seat);
+        }
     }
 
     @Configuration(proxyBeanMethods = false)
     @EnableAutoConfiguration
-    @Import(Shop.class)
+    @Import({Shop.class, SeatCounter.class})
     static class Application {
         @Bean
         InMemoryTicketing ticketing() {
@@ -222,6 +245,22 @@ class LockedTest {
             Waits.elsewhere(Executors.callable(() -> shop.sell(order, LockedTest::guard)));
             guard();
         })).isInstanceOf(StaleTokenException.class);
+    }
+
+    @Test
+    void aSelfInvokedMethodCannotPassTheFenceWithItsCallersKeys() {
+        assertThatThrownBy(() -> shop.checkOut(itself -> itself.sell(order, LockedTest::guard)))
+                .isInstanceOf(UnsafeFenceException.class)
+                .hasMessageContaining("Shop.sell");
+        assertThatThrownBy(() -> shop.checkOut(itself -> itself.checkOut(again -> guard()))).isInstanceOf(UnsafeFenceException.class);
+        shop.checkOut(itself -> shop.sell(order, LockedTest::guard));
+    }
+
+    @Test
+    void aBridgeOrACallOfSuperIsNoSelfInvocation() {
+        Counter<String> counter = context.getBean(SeatCounter.class);
+        counter.sell(seat);
+        shop.checkOut(itself -> counter.sell(seat));
     }
 
     @Test
