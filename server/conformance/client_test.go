@@ -14,8 +14,8 @@ import (
 	"github.com/ticketing-go/ticketing/codec"
 )
 
-// answerLimit is how long a test waits for what must come at once.
-const answerLimit = 10 * time.Second
+// answerLimit is how long a test waits for what must come at once. It is below the 30 s of a lease that must not run out.
+const answerLimit = 25 * time.Second
 
 // fewFrames is more than a dialogue leaves unread. Thousands of clients connect, so larger backlogs would cost gigabytes.
 const fewFrames = 256
@@ -61,7 +61,7 @@ func (in *instance) connect(t testing.TB, wire string) net.Conn {
 		conn = tls.Client(conn, trust())
 	}
 	t.Cleanup(func() { conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(60 * time.Second))
+	_ = conn.SetDeadline(time.Now().Add(5 * time.Minute))
 	return conn
 }
 

@@ -31,7 +31,6 @@ func releaseHead(wire string) string {
 // PROTOCOL.md section 2, the table of checks: each is followed by close, frames before it are answered first, and what
 // the connection had queued leaves.
 func TestChecksOfTextWires(t *testing.T) {
-	t.Parallel()
 	for _, w := range textWires {
 		each(t, []string{w}, badTextFrames(w))
 	}

@@ -65,7 +65,6 @@ func rest(t testing.TB, r io.Reader) string {
 
 // PROTOCOL.md 1.2 to 1.5 on every text wire, plain and over TLS, with tokens and open.
 func TestTextHandshake(t *testing.T) {
-	t.Parallel()
 	dir := t.TempDir()
 	pair := writePair(t, dir, "handshake")
 	for _, given := range [][]string{nil, pair, {"CLIENT_TOKENS=" + goodToken + "," + otherToken}, append(pair, "CLIENT_TOKENS="+goodToken+","+otherToken)} {
@@ -319,6 +318,7 @@ func TestTLSOnly(t *testing.T) {
 // 1.7: beyond MAX_CONNECTIONS, which counts all listeners, the end without a byte; the oldest connection that has been
 // unauthenticated for more than 1 s makes room.
 func TestMaxConnections(t *testing.T) {
+	t.Parallel()
 	plainAndTLS(t, maxConnections)
 }
 

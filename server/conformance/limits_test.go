@@ -269,6 +269,7 @@ func floodOfOneReader(t *testing.T, transport []string) {
 
 // A client that does not read is closed as slow 5 s after the kernel has taken nothing more, and others do not notice.
 func TestSlowReaderIsClosed(t *testing.T) {
+	t.Parallel()
 	plainAndTLS(t, slowReaderIsClosed)
 }
 
@@ -297,7 +298,6 @@ func slowReaderIsClosed(t *testing.T, transport []string) {
 // PROTOCOL.md section 5: acquires are refused for what is in flight, and a server that has nothing else to do decides them as they
 // come, however many one write brings.
 func TestALongWriteIsNoOverload(t *testing.T) {
-	t.Parallel()
 	for _, w := range wires {
 		t.Run(w, func(t *testing.T) {
 			t.Parallel()

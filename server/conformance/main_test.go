@@ -4,13 +4,12 @@
 package conformance
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"log/slog"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -23,7 +22,8 @@ import (
 	"github.com/ticketing-go/ticketing/settings"
 )
 
-// parallelTests is how many tests run at once: they wait for time limits, not for a processor.
+// parallelTests is how many tests run at once: they wait for time limits, not for a processor. A test that computes much, or that
+// must outrun a timeout of the server, is not parallel: together they would starve each other on a busy machine.
 const parallelTests = "48"
 
 func TestMain(m *testing.M) {
@@ -174,7 +174,6 @@ func start(t testing.TB, given ...string) *instance {
 
 // plainAndTLS runs a test in parallel without and with TLS. transport holds the settings for its server.
 func plainAndTLS(t *testing.T, test func(t *testing.T, transport []string)) {
-	t.Parallel()
 	t.Run("plain", func(t *testing.T) {
 		t.Parallel()
 		test(t, nil)
@@ -231,10 +230,9 @@ func daemonPath(t testing.TB) string {
 	shared.Lock()
 	defer shared.Unlock()
 	if shared.bin == "" {
-		path := filepath.Join(sharedDir(t), "ticketingd")
-		out, err := exec.Command("go", "build", "-o", path, "github.com/ticketing-go/ticketing/cmd/ticketingd").CombinedOutput()
+		path, err := daemon.Build(context.Background(), daemon.Product, sharedDir(t))
 		if err != nil {
-			t.Fatalf("go build: %v: %s", err, out)
+			t.Fatal(err)
 		}
 		shared.bin = path
 	}
@@ -245,7 +243,7 @@ func daemonPath(t testing.TB) string {
 func eventually(t testing.TB, limit time.Duration, what string, ok func() bool) {
 	t.Helper()
 	end := time.Now().Add(limit)
-	tick := time.NewTicker(2 * time.Millisecond)
+	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for !ok() {
 		if time.Now().After(end) {

@@ -144,7 +144,6 @@ func startErrors(missing, taken string, running *instance, pair []string, file f
 
 // OPERATIONS.md: exit codes, and one line on standard error that names what is wrong and never a secret.
 func TestStartErrors(t *testing.T) {
-	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -314,7 +313,6 @@ func TestTerminationTellsWaitersInOrder(t *testing.T) {
 
 // A second signal ends it at once, though a client does not take its last words.
 func TestSecondSignal(t *testing.T) {
-	t.Parallel()
 	d := spawn(t)
 	deaf, err := d.login(t, "v1", "")
 	if err != nil {
@@ -343,7 +341,6 @@ func TestSecondSignal(t *testing.T) {
 // With 64 descriptors and three times as many connections the process goes on, honest clients are served all through it,
 // and afterwards so is everybody.
 func TestFewDescriptors(t *testing.T) {
-	t.Parallel()
 	d := spawnWith(t, 64)
 	honest := map[string]*client{}
 	for _, w := range wires {

@@ -67,7 +67,6 @@ func TestKeySetsSurviveTheirLeader(t *testing.T) {
 }
 
 func TestLargestKeySet(t *testing.T) {
-	t.Parallel()
 	c := common(t, true).dial(t, "v1")
 	var keys []string
 	for i := range 16 {
