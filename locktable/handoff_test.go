@@ -3,6 +3,7 @@ package locktable_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ticketing-go/ticketing/locktable"
 )
@@ -94,4 +95,64 @@ func TestHandoffBehindARefusedReleaseKeepsTheCapacity(t *testing.T) {
 	if err := s.Check(); err != nil || creation.State != locktable.ReservationHeld {
 		t.Errorf("after the retry, bob got %+v (%v)", *creation, err)
 	}
+}
+
+// hotKey is a table on which alice holds a seat, and bob and carol wait for it.
+func hotKey() (s *saleTable, bob *locktable.Reservation) {
+	s = newSaleTable(roomy)
+	s.play("alice puts seat")
+	bob = s.send("bob puts queue park seat")
+	s.send("carol puts queue park seat")
+	s.flush()
+	return s, bob
+}
+
+func TestAPatientCreationSharesTheRecordOfTheNextHandoff(t *testing.T) {
+	s, bob := hotKey()
+	dave := s.send("dave puts queue patient seat")
+	if s.Propose(s.now) != nil || dave.State != 0 {
+		t.Fatalf("the creation was proposed alone, or answered before its commit: %+v", *dave)
+	}
+	s.send("alice deletes")
+	if records := s.countRecords(); records != 1 || bob.State != locktable.ReservationHeld || dave.State != locktable.ReservationWaiting {
+		t.Errorf("after %d records, bob got %+v and dave %+v", records, *bob, *dave)
+	}
+}
+
+func TestAPatientCreationCommitsByItsDeadline(t *testing.T) {
+	s, _ := hotKey()
+	began := s.now
+	s.send("dave puts queue patient seat")
+	s.now += 4 * time.Millisecond
+	erin := s.send("erin puts queue patient seat") // must not extend the delay
+	due, ok := s.Deadline()
+	if !ok || due != began+5*time.Millisecond || s.Propose(due-1) != nil {
+		t.Fatalf("the deadline is %v after the first creation, or the record came earlier", due-began)
+	}
+	s.now = due
+	if records := s.countRecords(); records != 1 || erin.State != locktable.ReservationWaiting || erin.Ahead != 3 {
+		t.Errorf("after %d records, erin got %+v", records, *erin)
+	}
+}
+
+func TestNothingUrgentLingers(t *testing.T) {
+	for name, act := range map[string]func(s *saleTable){ // order does not matter: each has its own table
+		"a free key":     func(s *saleTable) { s.send("dave puts queue patient other") },
+		"a plain put":    func(s *saleTable) { s.send("dave puts queue seat") },
+		"a short queue":  func(s *saleTable) { s.play("carol deletes"); s.send("dave puts queue patient seat") },
+		"a read":         func(s *saleTable) { s.send("dave puts queue patient seat"); s.send("alice gets") },
+		"a shutdown":     func(s *saleTable) { s.send("dave puts queue patient seat"); s.Stop(s.now) },
+		"a single node":  func(s *saleTable) { s.CommitsAtOnce(true); s.send("dave puts queue patient seat") },
+		"a lock request": func(s *saleTable) { s.send("dave puts queue patient seat"); acquireOther(s) },
+	} {
+		s, _ := hotKey()
+		act(s)
+		if s.Propose(s.now) == nil {
+			t.Errorf("%s: nothing was proposed", name)
+		}
+	}
+}
+
+func acquireOther(s *saleTable) {
+	s.Acquire(s.now, &locktable.Acquire{Session: session(0, 0, 1), ID: 1, Keys: keySet("other"), Lease: time.Second})
 }

@@ -136,12 +136,15 @@ func (t *Table) Propose(now time.Duration) *Record {
 	t.now = now
 	t.revoke()
 	t.engine.serve(now)
+	clockDue := t.clockRuns() && now-t.stamp >= t.clockStep()
 	var f *flight
 	switch {
+	case !clockDue && t.lingers(now):
+		return nil
 	case len(t.batch) > 0:
 		f = t.batch[0]
 		t.batch = slices.Delete(t.batch, 0, 1)
-	case t.clockRuns() && now-t.stamp >= t.clockStep():
+	case clockDue:
 		f = t.newFlight()
 	default:
 		return nil
@@ -176,6 +179,7 @@ type flight struct {
 	requests []saleRequest // decided again when it is resolved
 	permits  []permitRelease
 	expiries int
+	linger   linger
 }
 
 // item is whom an entry concerns.
@@ -221,6 +225,7 @@ func (t *Table) recycle(f *flight) {
 	t.asked -= len(f.waiters)
 	t.expiring -= f.expiries
 	f.expiries = 0
+	f.linger = linger{}
 	// What the slices hold is overwritten when they are used again; a few spare flights keep it alive till then.
 	f.record = Record{Entries: f.record.Entries[:0], Asks: f.record.Asks[:0]}
 	f.items, f.waiters = f.items[:0], f.waiters[:0]

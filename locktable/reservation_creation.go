@@ -101,4 +101,5 @@ func (e *engine) admitReservation(now time.Duration, q *ReservationRequest, r *r
 	}
 	r.serial = e.table.nextPlace(now)
 	e.proposeFor(q, createEntry, &saleEntry{created: r, client: q.Client})
+	e.lingerIfPatient(now, q, r)
 }

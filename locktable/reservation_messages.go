@@ -100,6 +100,8 @@ type ReservationRequest struct {
 
 	// Park makes a put or wait a long poll: while the reservation waits, the response is withheld until Table.Unpark.
 	Park bool
+	// Patient says that a long poll will follow this put. If it joins a long queue, its commit may be delayed by a few milliseconds.
+	Patient bool
 	// Done is called exactly once, by a method of the table. It must not block or call the table, and may keep its arguments.
 	Done func(Reservation, error)
 

@@ -17,7 +17,7 @@ import (
 //
 //	table reservations=2 max-lease=40s
 //	alice puts a1 a2 queue           or sem=door; lease=30s idle=5m claim=30s lot=7 as=web; park for a long poll
-//	alice waits, gets, renews, deletes    with serial=3, lease=1m, park; forbidden makes Allow return false
+//	alice waits, gets, renews, deletes    with serial=3, lease=1m, park, patient; forbidden makes Allow return false
 //	alice changes a1 a3, is-promoted, is-removed, is-shown
 //	alice unparks                    ends her long poll
 //	alice looks-up a1 a2
@@ -116,7 +116,7 @@ func parseReservation(words []string) *locktable.ReservationRequest {
 	}
 	allowed := !has("forbidden")
 	q := &locktable.ReservationRequest{
-		Op: reservationVerbs[words[1]], ID: words[0], Client: cmp.Or(opts["as"], "-"), Park: has("park"),
+		Op: reservationVerbs[words[1]], ID: words[0], Client: cmp.Or(opts["as"], "-"), Park: has("park"), Patient: has("patient"),
 		Serial: number(cmp.Or(opts["serial"], "0")), Lot: number(cmp.Or(opts["lot"], "0")),
 		Allow: func(locktable.KeySet, string) bool { return allowed },
 		Terms: locktable.Terms{

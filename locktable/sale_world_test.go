@@ -169,6 +169,7 @@ func (w *saleWorld) request(n *saleNode) {
 		}
 		q.Serial = []uint64{0, 0, w.latest().byID[q.ID].Serial, w.lastSerial}[w.random.IntN(4)]
 	}
+	q.Patient = w.unanswered%2 == 0
 	q.Park = w.random.IntN(8) == 0
 	if q.Park {
 		n.polls = append(n.polls, q)

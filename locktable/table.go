@@ -144,8 +144,12 @@ func (t *Table) Deadline() (at time.Duration, ok bool) {
 	if next := t.leases.next(); next < never && t.mayExpire() {
 		at = min(at, time.Duration(next)*time.Millisecond)
 	}
-	if t.clockRuns() && !t.refused && len(t.pending) < t.limits.MaxRecords {
+	mayPropose := !t.refused && len(t.pending) < t.limits.MaxRecords
+	if t.clockRuns() && mayPropose {
 		at = min(at, t.stamp+t.clockStep())
+	}
+	if until, lingering := t.lingerDeadline(); lingering && mayPropose {
+		at = min(at, until)
 	}
 	at = min(at, t.engine.deadline())
 	return at, at < math.MaxInt64

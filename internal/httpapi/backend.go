@@ -65,6 +65,8 @@ type Request struct {
 	// Batch: requests with distinct IDs, of Create to Delete and without Wait. They are read-only, and share the Timeout and
 	// CallerSeen of the batch.
 	Batch []*Request
+
+	Patient bool // Create: a long poll follows if the reservation waits
 }
 
 // Operation returns the request at index i of a batch, as it is to be executed.

@@ -135,6 +135,10 @@ func TestRequestsAreNormalized(t *testing.T) {
 			t.Errorf("%s: got %+v, want %+v", body, got, want)
 		}
 	}
+	c.do(`PUT a?wait=1 {"keys":["k"]}`).want(200)
+	if got := <-seen; !got.Patient {
+		t.Error("a PUT that waits is not patient")
+	}
 	for _, request := range []string{`POST a/wait?%73erial=5`, `POST a/wait?serial=5 {}`, `POST a/renew?serial=5`} {
 		c.do(request).want(200)
 		if got := <-seen; got.Serial != 5 {

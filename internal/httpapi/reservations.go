@@ -46,6 +46,7 @@ func (a *API) create(ctx context.Context, in *createInput) (*reservationOutput, 
 	if p := r.setTerms(&in.Body, a.cfg.MaxLease); p != nil {
 		return nil, p
 	}
+	r.Patient = in.Wait > 0
 	return a.acquire(ctx, r, in.Wait)
 }
 

@@ -37,6 +37,7 @@ func (r *Request) ForTable(ctx context.Context) *locktable.ReservationRequest {
 	case Create:
 		q.Abandoned = func() bool { return ctx.Err() != nil }
 		q.Lot = rand.Uint64()
+		q.Patient = r.Patient
 		q.Terms = locktable.Terms{Keys: packKeys(r.Keys), Semaphore: r.Semaphore, Queue: r.Queue, Lease: r.Lease, Idle: r.Idle, Claim: r.Claim}
 	case Change:
 		q.Keys = packKeys(r.Keys)
