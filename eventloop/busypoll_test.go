@@ -1,6 +1,8 @@
 package eventloop
 
 import (
+	"net"
+	"slices"
 	"testing"
 	"time"
 )
@@ -42,6 +44,10 @@ func TestOnlyALoneClientInLockstepIsPolled(t *testing.T) {
 			t.Errorf("%s: polled after %.3f of the reads, want never", name, polls)
 		}
 	}
+	withDelays := func(i int) step { return step{1, quick + time.Duration(i%50/49)*time.Millisecond, 1} }
+	if polls := polled(withDelays); polls < 0.97 {
+		t.Errorf("a lone client that is sometimes late was polled after %.3f of its reads, want nearly all", polls)
+	}
 	withGathering := func(i int) step { return step{1, quick, min(i%gatherPause, 1)} }
 	if polls := polled(withGathering); polls < 0.97 {
 		t.Errorf("a lone client was polled after %.3f of its reads, want nearly all", polls)
@@ -76,20 +82,63 @@ func TestMissedPollsCostLittle(t *testing.T) {
 	}
 }
 
-func TestBusyPollingStarvesNobody(t *testing.T) {
-	t.Parallel()
-	r := start(t, func(c *Config, _ *fakeHost) {
+func polling(t *testing.T) *rig {
+	return start(t, func(c *Config, _ *fakeHost) {
 		c.Loops = 1
 		c.BusyPoll = true
 	})
+}
+
+func (c *client) enterLockstep() {
+	for owner := range uint64(4 * lockstepReads) {
+		c.send(acquire(owner, "lone"))
+		c.granted(owner, "lone")
+	}
+}
+
+func TestBusyPollingStarvesNobody(t *testing.T) {
+	r := polling(t)
 	lone := r.dial()
 	other := r.dial()
-	for owner := range uint64(2000) {
-		lone.send(acquire(owner, "lone"))
-		lone.granted(owner, "lone")
-		if owner%500 == 499 {
-			other.send(acquire(owner, "other"))
-			other.granted(owner, "other")
+	for owner := range uint64(10) {
+		lone.enterLockstep()
+		other.send(acquire(owner, "other"))
+		until(t, "the other client is served", time.Minute, func() bool {
+			lone.enterLockstep()
+			return slices.ContainsFunc(r.h.all("acquire"), func(e event) bool { return e.key == "other" && e.id == owner })
+		})
+		other.granted(owner, "other")
+	}
+}
+
+// The poll reads the start of the pipeline, and gnet the rest.
+func TestAPipelineAfterLockstepStaysInOrder(t *testing.T) {
+	c := polling(t).dial()
+	const requests = directReadBytes / 4
+	var pipeline []byte
+	for owner := range uint64(requests) {
+		pipeline = append(pipeline, acquire(owner, "piped")...)
+	}
+	for range 20 {
+		c.enterLockstep()
+		c.send(pipeline)
+		for owner := range uint64(requests) {
+			c.granted(owner, "piped")
 		}
 	}
+}
+
+// The poll may consume the socket's error, which gnet then never sees.
+func TestAnEndInLockstepIsNoticed(t *testing.T) {
+	const clients = 20
+	r := polling(t)
+	for i := range clients {
+		c := r.dial()
+		if i%2 == 0 {
+			_ = c.Conn.(*net.TCPConn).SetLinger(0)
+		}
+		c.enterLockstep()
+		c.Close()
+	}
+	until(t, "all sessions have ended", time.Minute, func() bool { return len(r.h.all("disconnected")) == clients })
 }

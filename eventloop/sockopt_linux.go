@@ -22,6 +22,15 @@ func endedByPeer(fd int) bool { return pollNow(fd, unix.POLLRDHUP) }
 // readable reports whether a read would return at once.
 func readable(fd int) bool { return pollNow(fd, unix.POLLIN) }
 
+// readNow reads from a non-blocking socket. ready is false if it would have to wait; n is 0 at the end of the stream or on an error.
+func readNow(fd int, buf []byte) (n int, ready bool) {
+	read, _, errno := unix.RawSyscall(unix.SYS_READ, uintptr(fd), uintptr(unsafe.Pointer(&buf[0])), uintptr(len(buf)))
+	if errno != 0 {
+		return 0, errno != unix.EAGAIN
+	}
+	return int(read), true
+}
+
 // yieldCore lets any other runnable thread have this core first.
 func yieldCore() { _, _, _ = unix.RawSyscall(unix.SYS_SCHED_YIELD, 0, 0, 0) }
 

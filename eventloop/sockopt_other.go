@@ -16,6 +16,8 @@ func endedByPeer(int) bool { return false }
 // readable always reports true, which turns busy polling off: it is measured on Linux only.
 func readable(int) bool { return true }
 
+func readNow(int, []byte) (n int, ready bool) { return 0, true }
+
 func yieldCore() {}
 
 // openFiles counts the descriptors of this process.
