@@ -41,7 +41,7 @@ func (k *lockstep) observe(session SessionID, replies int, arrived, answered tim
 		k.reads = 0
 		return false
 	case !prompt, !answeredAtOnce:
-		k.reads /= 2 // one late or gathered read must not end the lockstep
+		k.reads = max(k.reads-lockstepReads, 0) // one late or gathered read must not end a long lockstep
 		return false
 	}
 	k.reads = min(k.reads+1, 2*lockstepReads)
