@@ -12,7 +12,7 @@ const (
 
 	// A poll reads the socket itself, which saves two system calls per request. The loop's other sockets and tasks wait meanwhile.
 	directReadTime  = 300 * time.Microsecond // after which a poll leaves the reading to gnet
-	directReadBytes = 512
+	directReadBytes = 4 << 10                // more than any frame
 
 	// After a poll that found nothing, polling pauses for missPenalty times as long. Consecutive misses double the pause.
 	missPenalty      = 20

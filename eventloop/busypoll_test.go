@@ -89,38 +89,44 @@ func polling(t *testing.T) *rig {
 	})
 }
 
-func (c *client) enterLockstep() {
-	for owner := range uint64(4 * lockstepReads) {
+// lockstep sends that many requests, each after the previous reply, and returns the last token.
+func (c *client) lockstep(requests uint64) (token uint64) {
+	for owner := range requests {
 		c.send(acquire(owner, "lone"))
-		c.granted(owner, "lone")
+		token = c.granted(owner, "lone")
 	}
+	return token
 }
 
+// A poll that never returned to gnet would last until the lone client happens to be late, typically for hundreds of requests.
 func TestBusyPollingStarvesNobody(t *testing.T) {
+	const rounds, mostOvertaken = 21, 100
 	r := polling(t)
 	lone := r.dial()
 	other := r.dial()
-	for owner := range uint64(10) {
-		lone.enterLockstep()
-		other.send(acquire(owner, "other"))
-		until(t, "the other client is served", time.Minute, func() bool {
-			lone.enterLockstep()
-			return slices.ContainsFunc(r.h.all("acquire"), func(e event) bool { return e.key == "other" && e.id == owner })
-		})
-		other.granted(owner, "other")
+	var overtaken []uint64
+	for round := range uint64(rounds) {
+		before := lone.lockstep(4 * lockstepReads)
+		other.send(acquire(round, "other"))
+		lone.lockstep(2 * mostOvertaken)
+		overtaken = append(overtaken, other.granted(round, "other")-before-1) // the host's tokens count its grants
+	}
+	slices.Sort(overtaken)
+	if overtaken[rounds/2] > mostOvertaken {
+		t.Errorf("requests of the lone client that overtook one of the other: %v", overtaken)
 	}
 }
 
 // The poll reads the start of the pipeline, and gnet the rest.
 func TestAPipelineAfterLockstepStaysInOrder(t *testing.T) {
 	c := polling(t).dial()
-	const requests = directReadBytes / 4
+	const requests = directReadBytes / 8
 	var pipeline []byte
 	for owner := range uint64(requests) {
 		pipeline = append(pipeline, acquire(owner, "piped")...)
 	}
 	for range 20 {
-		c.enterLockstep()
+		c.lockstep(4 * lockstepReads)
 		c.send(pipeline)
 		for owner := range uint64(requests) {
 			c.granted(owner, "piped")
@@ -137,7 +143,7 @@ func TestAnEndInLockstepIsNoticed(t *testing.T) {
 		if i%2 == 0 {
 			_ = c.Conn.(*net.TCPConn).SetLinger(0)
 		}
-		c.enterLockstep()
+		c.lockstep(4 * lockstepReads)
 		c.Close()
 	}
 	until(t, "all sessions have ended", time.Minute, func() bool { return len(r.h.all("disconnected")) == clients })
