@@ -20,7 +20,8 @@ final class SelfInvocation {
     private enum Kind { LOCKED, BRIDGE, OTHER }
 
     private static final StackWalker STACK = StackWalker.getInstance(StackWalker.Option.RETAIN_CLASS_REFERENCE);
-    private static final String AOP_PACKAGE = "org.springframework.aop.";
+    /** Spring's proxy, and a Mockito spy, which calls the real method from within a frame of the same method. */
+    private static final List<String> DISPATCHERS = List.of("org.springframework.aop.", "org.mockito.", "java.lang.invoke.");
     /** The annotated methods and the bridges of a class, by name and descriptor. */
     private static final ClassValue<Map<String, Kind>> METHODS = new ClassValue<>() {
         @Override
@@ -47,7 +48,7 @@ final class SelfInvocation {
         Class<?> base = locked.getDeclaringClass();
         boolean inSubclass = !base.equals(caller.getDeclaringClass()) && base.isAssignableFrom(caller.getDeclaringClass());
         boolean overrides = inSubclass && kind(caller) == Kind.LOCKED && caller.getMethodName().equals(locked.getMethodName());
-        return overrides || caller.getClassName().startsWith(AOP_PACKAGE);
+        return overrides || DISPATCHERS.stream().anyMatch(caller.getClassName()::startsWith);
     }
 
     private static Kind kind(StackFrame frame) {

@@ -36,6 +36,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.mockito.Mockito;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
@@ -103,10 +104,29 @@ class LockedTest {
         }
     }
 
+    static class Kiosk {
+        @Locked(keys = "#p0")
+        @Transactional
+        public void sell(String seat) {
+            guard();
+        }
+
+        @Locked(keys = "'kiosk'")
+        @Transactional
+        public void sellDirectly(String seat) {
+            sell(seat);
+        }
+    }
+
     @Configuration(proxyBeanMethods = false)
     @EnableAutoConfiguration
     @Import({Shop.class, SeatCounter.class})
     static class Application {
+        @Bean
+        Kiosk spiedKiosk() {
+            return Mockito.spy(new Kiosk());
+        }
+
         @Bean
         InMemoryTicketing ticketing() {
             return new InMemoryTicketing();
@@ -261,6 +281,13 @@ class LockedTest {
         Counter<String> counter = context.getBean(SeatCounter.class);
         counter.sell(seat);
         shop.checkOut(itself -> counter.sell(seat));
+    }
+
+    @Test
+    void aSpyIsNoSelfInvocationAndHidesNone() {
+        Kiosk kiosk = context.getBean(Kiosk.class);
+        kiosk.sell(seat);
+        assertThatThrownBy(() -> kiosk.sellDirectly(seat)).isInstanceOf(UnsafeFenceException.class);
     }
 
     @Test
