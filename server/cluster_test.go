@@ -313,6 +313,9 @@ func keysOf(n int) (set []byte) {
 func handOver(t *testing.T, leader *Server, rest []*Server, stop func(*Server)) *Server {
 	t.Helper()
 	c := talkTo(t, leader, codec.ClientV1, leader.settings.Bind)
+	// This wire does not confirm a login, and only an authenticated connection gets a goodbye.
+	c.send(c.wire.AppendRelease(nil, 0, 1<<60, []byte("unheld")))
+	c.want(codec.NotHeld, 0)
 	term := leader.node.Status().Term
 	done := make(chan struct{})
 	go func() { // ends with Stop
