@@ -115,7 +115,11 @@ func cycle(d *daemon.Process, i int) error {
 		c.Reset()
 		return err
 	}
-	token, err := c.AcquireKey(key, leaseSeconds, replyLimit)
+	lease := uint8(leaseSeconds)
+	if i%endings == closeAfterRelease {
+		lease = 250 // must outlast any delay before the release
+	}
+	token, err := c.AcquireKey(key, lease, replyLimit)
 	if err != nil {
 		return fmt.Errorf("cycle %d: %w", i, err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/frames"
+	"github.com/ticketing-go/ticketing/bench/late"
 )
 
 const (
@@ -55,8 +56,7 @@ func drip(ctx context.Context, d *daemon.Process, s sizes) (string, error) {
 		return "", err
 	}
 	frame := acquire(0, 1, strings.Repeat("k", 128))
-	late := watchLateness()
-	defer late.done()
+	began := time.Now()
 	lives := make([]time.Duration, s.drippers)
 	errs := make([]error, s.drippers)
 	var all sync.WaitGroup
@@ -71,7 +71,7 @@ func drip(ctx context.Context, d *daemon.Process, s sizes) (string, error) {
 			return told, err
 		}
 	}
-	if last > frameTimer+timerSlack+late.slack() || first < frameTimer-timerSlack {
+	if !late.Kept(began, last, frameTimer+timerSlack) || first < frameTimer-timerSlack {
 		return told, fmt.Errorf("want %v within %v", frameTimer, timerSlack)
 	}
 	return told, nil
@@ -133,12 +133,18 @@ func beyondCap(_ context.Context, d *daemon.Process, s sizes) (string, error) {
 		return err
 	})
 	// Who comes while all places are taken by younger ones is closed: the protocol owes a place after makeRoomAfter.
-	for deadline := time.Now().Add(makeRoomAfter + timerSlack); ; time.Sleep(50 * time.Millisecond) {
+	// That time counts from the first refusal, because the server may accept the silent ones long after their dial.
+	var deadline time.Time
+	for ; ; time.Sleep(50 * time.Millisecond) {
+		asked := time.Now()
 		err := serves(d)
 		if err == nil {
 			return told + "; a newcomer among silent ones served", nil
 		}
-		if time.Now().After(deadline) {
+		if deadline.IsZero() {
+			deadline = time.Now().Add(makeRoomAfter + timerSlack)
+		}
+		if asked.After(deadline) {
 			return told, fmt.Errorf("among silent connections: %w", err)
 		}
 	}

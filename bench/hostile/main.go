@@ -17,10 +17,12 @@ import (
 	"os"
 	"os/signal"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/bench/late"
 )
 
 // Limits of all drills.
@@ -116,8 +118,13 @@ func runAll(ctx context.Context, bin, only string, size sizes) error {
 	return ctx.Err()
 }
 
+var watchStalls = sync.OnceFunc(func() {
+	go late.Watch() // ends with the process
+})
+
 // run is one drill: baseline, honest client, attack, and everything back.
 func (d drill) run(ctx context.Context, bin string, size sizes) (told string, err error) {
+	watchStalls()
 	options := daemon.Options{Bin: bin, OpenFiles: d.files}
 	if d.env != nil {
 		options.Env = d.env(size)
@@ -131,6 +138,8 @@ func (d drill) run(ctx context.Context, bin string, size sizes) (told string, er
 			err = errors.Join(err, fmt.Errorf("%w\n%s", e, p.Log()))
 		}
 	}()
+	exclude := late.Include(p.PID)
+	defer exclude()
 	before, err := p.UsageNow()
 	if err != nil {
 		return "", err

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/frames"
+	"github.com/ticketing-go/ticketing/bench/late"
 )
 
 const (
@@ -99,8 +100,7 @@ var errTooSlow = errors.New("this machine is too slow to send the two halves of 
 
 // tryAll runs a batch of trials at once.
 func tryAll(d *daemon.Process, batch []*trial) error {
-	late := watchLateness()
-	defer late.done()
+	began := time.Now()
 	defer func() {
 		for _, t := range batch {
 			if t.conn != nil {
@@ -117,7 +117,7 @@ func tryAll(d *daemon.Process, batch []*trial) error {
 	if err := each(batch, (*trial).finish); err != nil {
 		return err
 	}
-	return each(batch, func(t *trial) error { return t.check(late) })
+	return each(batch, func(t *trial) error { return t.check(began) })
 }
 
 // each calls f for all of list, on dialers goroutines that end with it, and joins the first few errors.
@@ -176,7 +176,7 @@ func (t *trial) finish() error {
 }
 
 // check reads to the end and compares.
-func (t *trial) check(late *lateness) error {
+func (t *trial) check(batchBegan time.Time) error {
 	if t.late {
 		return nil
 	}
@@ -199,7 +199,7 @@ func (t *trial) check(late *lateness) error {
 	if all := strings.Join(got, " "); all != t.want {
 		return fmt.Errorf("%q cut at %d: got %s, want %s", t.in, t.cut, all, t.want)
 	}
-	if t.slow && took > frameTimer+timerSlack+late.slack() {
+	if t.slow && !late.Kept(batchBegan, took, frameTimer+timerSlack) {
 		return fmt.Errorf("%q cut at %d: closed after %v, want %v", t.in, t.cut, took, frameTimer)
 	}
 	return nil
