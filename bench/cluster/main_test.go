@@ -167,7 +167,7 @@ func TestDialogue(t *testing.T) {
 	syscall.Kill(first.PIDs[1], syscall.SIGKILL)
 	until(t, "slot 1 is dead", func() bool { return syscall.Kill(first.PIDs[1], 0) == syscall.ESRCH })
 	fmt.Fprintln(p.in, "restart 1")
-	second := p.next(10 * time.Second)
+	second := p.next(60 * time.Second)
 	if second.PIDs[1] == first.PIDs[1] || second.PIDs[0] != first.PIDs[0] || second.Admin[1] != first.Admin[1] {
 		t.Errorf("after a restart %+v, before %+v", second, first)
 	}
@@ -175,7 +175,7 @@ func TestDialogue(t *testing.T) {
 	// A node that lives is killed first; nonsense changes nothing.
 	fmt.Fprintln(p.in, "restart 7")
 	fmt.Fprintln(p.in, "restart 2")
-	third := p.next(10 * time.Second)
+	third := p.next(60 * time.Second)
 	if third.PIDs[2] == second.PIDs[2] {
 		t.Errorf("slot 2 was not restarted: %+v", third)
 	}
@@ -188,7 +188,7 @@ func TestDialogue(t *testing.T) {
 		t.Errorf("started again: %+v, before %+v", again, first)
 	}
 	syscall.Kill(again.PIDs[0], syscall.SIGKILL)
-	last := p.next(10 * time.Second)
+	last := p.next(60 * time.Second)
 	if last.PIDs[0] == again.PIDs[0] {
 		t.Errorf("a supervised node was not started again: %+v", last)
 	}

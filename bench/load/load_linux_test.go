@@ -73,14 +73,15 @@ func TestVisits(t *testing.T) {
 		{Conns: 2, Depth: 50, KeyBytes: 24, Wait: 1, Lease: 1, Rate: 2000},
 	} {
 		l.Warm, l.Measure = 20*time.Millisecond, 100*time.Millisecond
+		tooFewArrivals := func(r Result) bool { return float64(r.Arrivals) < l.Rate*l.Measure.Seconds()/2 }
 		r, err := l.Run(target)
-		for ; err == nil && (r.Replies < 100 || r.Unsent > 0) && l.Measure < 5*time.Second; r, err = l.Run(target) {
+		for ; err == nil && (r.Replies < 100 || r.Unsent > 0 || tooFewArrivals(r)) && l.Measure < 5*time.Second; r, err = l.Run(target) {
 			l.Measure *= 4 // this process may have stood still meanwhile
 		}
 		if err != nil || r.Void != "" || r.Replies < 100 || r.AcquireP50 <= 0 || r.AcquireP50 > r.AcquireP99 || r.RoundTripP50 <= 0 {
 			t.Errorf("%+v: %+v, %v", l, r, err)
 		}
-		if l.Rate > 0 && float64(r.Arrivals) < l.Rate*l.Measure.Seconds()/2 {
+		if tooFewArrivals(r) {
 			t.Errorf("%d arrivals at %v a second for %v", r.Arrivals, l.Rate, l.Measure)
 		}
 	}
@@ -489,6 +490,10 @@ func TestTalk(t *testing.T) {
 	}
 	defer talk.Close()
 	r, err := talk.Run(CPUOf(os.Getpid()), 0, 300*time.Millisecond)
+	for end := time.Now().Add(time.Minute); err == nil && slices.Contains(e.heard, 0) && time.Now().Before(end); {
+		err = talk.talk(10 * time.Millisecond) // replies may come after the window, and still count
+		r.Grants = talk.result.Grants
+	}
 	if err != nil || r.Grants == 0 || r.ServerCores == 0 || slices.Contains(e.heard, 0) {
 		t.Errorf("%d grants, %.2f cores, %v by connection: %v", r.Grants, r.ServerCores, e.heard, err)
 	}

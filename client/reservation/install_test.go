@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 )
@@ -43,7 +44,7 @@ GOMODCACHE=$PWD/zip GOPROXY=file://$PWD/git/cache/download GONOPROXY=none go run
 `
 
 func testInstall(t *testing.T, node *daemon.Process, c *Client) {
-	create(t, c, "cart", keys("a"))
+	create(t, c, "cart", Request{Keys: []string{"a"}, Lease: 10 * time.Minute}) // outlasts both builds
 	root, err := filepath.Abs("../..")
 	must(t, err)
 	cmd := exec.Command("sh", "-ec", installScript)

@@ -9,9 +9,13 @@ import (
 )
 
 // reaches says whether a connection attempt from one node to another is answered: nobody listens, so a refusal is the
-// answer of a link that works.
-func reaches(l *Lab, from, to int) bool {
-	line := append(l.Prefix(from), "timeout", "1", "bash", "-c", "exec 3<>/dev/tcp/"+l.Host(to)+"/9")
+// answer of a link that works. An expected answer is awaited for longer, because the limit includes the start of a shell.
+func reaches(l *Lab, from, to int, expected bool) bool {
+	seconds := "1"
+	if expected {
+		seconds = "30"
+	}
+	line := append(l.Prefix(from), "timeout", seconds, "bash", "-c", "exec 3<>/dev/tcp/"+l.Host(to)+"/9")
 	out, _ := exec.Command(line[0], line[1:]...).CombinedOutput()
 	return strings.Contains(string(out), "refused")
 }
@@ -38,11 +42,11 @@ func TestCutsAndHeals(t *testing.T) {
 			l := newLab(t, link)
 			expect := func(what string, from, to int, want bool) {
 				t.Helper()
-				if got := reaches(l, from, to); got != want {
+				if got := reaches(l, from, to, want); got != want {
 					t.Errorf("%s: node %d reaches node %d: got %v, want %v", what, from, to, got, want)
 				}
 			}
-			for end := time.Now().Add(5 * time.Second); !reaches(l, 0, 1) && time.Now().Before(end); {
+			for end := time.Now().Add(5 * time.Second); !reaches(l, 0, 1, true) && time.Now().Before(end); {
 			}
 			expect("whole", 0, 1, true)
 			if err := l.Cut([][2]int{{0, 1}}); err != nil {
@@ -62,7 +66,7 @@ func TestCutsAndHeals(t *testing.T) {
 // The relay delays and loses what it should.
 func TestRelayLoses(t *testing.T) {
 	l := newLab(t, Link{Loss: 1})
-	if reaches(l, 0, 1) {
+	if reaches(l, 0, 1, false) {
 		t.Error("a packet came through though all are lost")
 	}
 }

@@ -284,6 +284,7 @@ func TestSeatStays(t *testing.T) {
 				if err != nil {
 					return
 				}
+				defer conn.Close() // or else the garbage collector closes it
 				conn.Write(codec.V1.AppendGreeting(nil, &codec.Greeting{}))
 			}
 		}()
