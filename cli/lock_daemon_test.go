@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -78,6 +79,15 @@ func TestPortsOfOtherProtocolVersionsAreRejected(t *testing.T) {
 
 func TestGracePeriodIsNamed(t *testing.T) {
 	_, c := lockServer(t, freeNodePorts(t, 1)[0], "GRACE=200")
+	eventually(t, "the daemon listens", time.Minute, func() bool { // --wait 0 does not outlast a slow start
+		conn, err := net.Dial("tcp", c["TICKETING_ADDR"])
+		if err != nil {
+			return false
+		}
+		defer conn.Close()
+		_, err = conn.Read(make([]byte, 1))
+		return err == nil
+	})
 	c.exits(t, exitBusy, "grace period: the server grants no locks for another 3m", "lock k --wait 0 -- true")
 }
 
@@ -101,7 +111,8 @@ func TestAnyMemberLeadsToTheLeader(t *testing.T) {
 		members = append(members, daemon.Loopback(at.Client))
 	}
 	for _, at := range ports {
-		lockServer(t, at, "CLUSTER="+strings.Join(members, ","), "FORM=auto", "GRACE=0", fmt.Sprint("PEER_PORT_OFFSET=", at.Peer-at.Client))
+		lockServer(t, at, "CLUSTER="+strings.Join(members, ","), "FORM=auto", "GRACE=0", "ELECTION_MS=1000",
+			fmt.Sprint("PEER_PORT_OFFSET=", at.Peer-at.Client))
 	}
 	for _, at := range ports {
 		console{}.exits(t, exitGood, `"exit_code":0,"command_exit_code":0}`, fmt.Sprintf("lock a b --json --wait 60 --servers localhost:%d -- true", at.Client))

@@ -306,6 +306,10 @@ func TestGuardThatWasToldNothing(t *testing.T) {
 	}
 	defer cmd.Wait()
 	defer cmd.Process.Kill()
+	eventually(t, "the command has its environment", time.Minute, func() bool { // Start returns before exec has finished
+		environ, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", cmd.Process.Pid))
+		return bytes.Contains(environ, []byte(mark))
+	})
 	guardGroup(strings.NewReader(""), mark)
 	if runs(cmd.Process.Pid) {
 		t.Error("the command runs on")
@@ -382,7 +386,7 @@ func TestSignalDuringTheRelease(t *testing.T) {
 		}
 	})
 	t.Cleanup(s.Close)
-	if err := s.Do("on release: delay 300ms; released"); err != nil {
+	if err := s.Do("on release: delay 850ms; released"); err != nil { // halfway to the first retry
 		t.Fatal(err)
 	}
 	cmd, out := console{"TICKETING_ADDR": s.Addr(), "TICKETING_CLIENT_TOKEN": secret}.program(t, "lock", "k", "--json", "--", "true")
@@ -434,7 +438,7 @@ func TestSignalsArePassedOn(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the command runs", 5*time.Second, func() bool { _, err := os.Stat(file); return err == nil })
+	eventually(t, "the command runs", time.Minute, func() bool { _, err := os.Stat(file); return err == nil })
 	cmd.Process.Signal(syscall.SIGTERM)
 	cmd.Wait()
 	if code := cmd.ProcessState.ExitCode(); code != 9 {
@@ -454,7 +458,7 @@ func TestNohup(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the command runs", 5*time.Second, func() bool { _, err := os.Stat(file); return err == nil })
+	eventually(t, "the command runs", time.Minute, func() bool { _, err := os.Stat(file); return err == nil })
 	cmd.Process.Signal(syscall.SIGHUP)
 	if err := os.WriteFile(file, []byte("end"), 0o600); err != nil {
 		t.Fatal(err)

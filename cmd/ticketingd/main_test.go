@@ -191,7 +191,14 @@ func TestRestartAtOnce(t *testing.T) {
 // A client that does not leave holds a stop up for a second; a second signal does not wait for it.
 func TestSecondSignalEndsAtOnce(t *testing.T) {
 	d := start(t)
-	client(t, d.addr)
+	c := client(t, d.addr)
+	// This wire does not confirm a login, and only an authenticated connection delays the stop.
+	if _, err := io.WriteString(c, "R\x00\x00\x00\x00\x00\x00\x00\x01unheld\n"); err != nil {
+		t.Fatal(err)
+	}
+	if reply, err := bufio.NewReader(c).ReadString('\n'); !strings.HasPrefix(reply, "N") {
+		t.Fatalf("release of an unheld key: %q, %v", reply, err)
+	}
 	d.signal(t, syscall.SIGTERM)
 	d.says(t, "msg=stopping")
 	d.signal(t, syscall.SIGTERM)

@@ -6,12 +6,11 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/ticketing-go/ticketing/bench/late"
 )
 
 // fleet is a cluster of three on loopback that forms itself, in memory. Its members are processes of their own: they are
@@ -37,7 +36,7 @@ func newFleet(t testing.TB, given ...string) *fleet {
 	for _, m := range members {
 		in, environ := environment(t, append([]string{
 			"BIND=" + m, "CLUSTER=" + strings.Join(members, ","), "FORM=auto", "GRACE=0", "CLIENT_TOKENS=" + goodToken,
-			"ELECTION_MS=1000", // a machine that has other work must not end leaderships
+			"ELECTION_MS=3000", // a machine that has other work must not end leaderships
 			fmt.Sprintf("PEER_PORT_OFFSET=%d", peerOffset), "PEER_TOKEN=peer-token-0123456789",
 		}, given...))
 		f.nodes = append(f.nodes, &child{instance: in})
@@ -127,7 +126,7 @@ func (f *fleet) notice(wire string, leader int) []byte {
 // PROTOCOL.md section 6: a node of a cluster that is not formed, followers, and a leader that stops in order.
 func TestFollowersAndHandOver(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, "ELECTION_MS=3000") // only the handover may change the leader
+	f := newFleet(t)
 	f.begin(0)
 	unformed(t, f.nodes[0])
 	f.form()
@@ -157,7 +156,6 @@ func TestFollowersAndHandOver(t *testing.T) {
 	waiter := f.nodes[leader].dial(t, "v1")
 	waiter.send(waiter.wire.AppendAcquire(nil, 9, 60, 9, []byte("held3")))
 	waiter.grant(10, 1, 60, "sync")
-	begin := time.Now()
 	f.nodes[leader].signal(t, syscall.SIGTERM)
 	waiter.want(refused("v1", 'B', 9, "held3"))
 	last := waiter.next()
@@ -166,7 +164,7 @@ func TestFollowersAndHandOver(t *testing.T) {
 	}
 	waiter.check(last, []byte("Enot_active\n"))
 	waiter.wantEnd()
-	if code := f.nodes[leader].exits(t, 5*time.Second+late.Slack(begin)); code != 0 {
+	if code := f.nodes[leader].exits(t, 5*time.Second); code != 0 {
 		t.Errorf("the leader's exit code is %d, want 0: %s", code, f.nodes[leader].log.String())
 	}
 
@@ -220,7 +218,7 @@ func unformed(t *testing.T, n *child) {
 // lease counted from the send is not cut short and ends all the same, and tokens go on above.
 func TestLeaderKilled(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t)
+	f := newFleet(t, "ELECTION_MS=2000") // the election must end well before the short lease
 	f.form()
 	leader := f.leader(0, 1, 2)
 	n := f.nodes[leader]
@@ -228,7 +226,7 @@ func TestLeaderKilled(t *testing.T) {
 	own := old.grant(7, 10, 60, "own")
 	kept := v1.grant(8, 10, 60, "kept")
 	begin := time.Now()
-	short := v1.grant(9, 10, 4, "short")
+	short := v1.grant(9, 10, 8, "short")
 	waiting := n.dial(t, "0.3")
 	waiting.send(waiting.wire.AppendAcquire(nil, 11, 60, 9, []byte("own")))
 	waiting.grant(12, 10, 60, "sync")
@@ -246,8 +244,8 @@ func TestLeaderKilled(t *testing.T) {
 	d.send(d.wire.AppendAcquire(nil, 21, 60, 9, []byte("short")))
 	e := d.next()
 	d.check(e, granted("v1", 'A', 21, e.token, "short"))
-	if took := e.at.Sub(begin); took < 4*time.Second || e.token <= max(own, kept, short) {
-		t.Errorf("the short lease ended after %v with token %d; want 4 s at least, and a token above %d", took, e.token, max(own, kept, short))
+	if took := e.at.Sub(begin); took < 8*time.Second || e.token <= max(own, kept, short) {
+		t.Errorf("the short lease ended after %v with token %d; want 8 s at least, and a token above %d", took, e.token, max(own, kept, short))
 	}
 	c.send(c.wire.AppendAcquire(nil, 11, 60, 9, []byte("own"))) // its place died with the leader
 	d.release(22, own, "own")
@@ -316,17 +314,19 @@ func TestLossOfLeadership(t *testing.T) {
 	}
 }
 
-// halt stops the process by SIGSTOP, and waits until it stands still: it might commit something until then.
+// halt stops the process by SIGSTOP, and waits until all its threads have stopped: it might commit something until then.
 func (c *child) halt(t testing.TB) {
 	t.Helper()
 	c.signal(t, syscall.SIGSTOP)
 	eventually(t, answerLimit, "the process stands still", func() bool {
-		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", c.cmd.Process.Pid))
-		if os.IsNotExist(err) {
-			return true // no /proc here: it has to be believed
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", c.cmd.Process.Pid)) // none without /proc
+		for _, name := range threads {
+			stat, _ := os.ReadFile(name)
+			if !strings.Contains(string(stat), ") T ") {
+				return false
+			}
 		}
-		_, state, _ := strings.Cut(string(b), ") ")
-		return strings.HasPrefix(state, "T")
+		return true
 	})
 }
 

@@ -110,7 +110,7 @@ func (d *dialogue) step(line string) error {
 // sync takes a key of its own and gives it back.
 func (d *dialogue) sync(c *client) error {
 	key := fmt.Sprintf("sync%s.%d", d.ending, endings.Add(1))
-	token := c.grant(1<<40, 1, 5, key)
+	token := c.grant(1<<40, 20, 30, key)
 	c.release(1<<40, token, key)
 	return nil
 }

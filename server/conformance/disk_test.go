@@ -47,11 +47,13 @@ func TestHungDisk(t *testing.T) {
 		t.Errorf("/metrics: %d", code)
 	}
 	eventually(t, answerLimit, "a line in the log", func() bool { return d.logged("level=WARN", "data directory is not responding") })
+	t.Cleanup(late.Include(d.cmd.Process.Pid))
 	begin := time.Now()
 	d.signal(t, syscall.SIGTERM)
-	eventually(t, 5*time.Second+late.Slack(begin), "the last word", func() bool { return d.logged("level=WARN", "stays locked") })
+	eventually(t, answerLimit, "the last word", func() bool { return d.logged("level=WARN", "stays locked") })
+	wantTook(t, begin, 0, 5*time.Second)
 	_ = hang.Process.Kill() // the system keeps a process whose threads are traced
-	if code := d.exits(t, 5*time.Second+late.Slack(begin)); code != 0 {
+	if code := d.exits(t, 5*time.Second); code != 0 {
 		t.Errorf("the exit code is %d, want 0: %s", code, d.log.String())
 	}
 }

@@ -327,6 +327,7 @@ func maxConnections(t *testing.T, transport []string) {
 	var last *client
 	for _, w := range wires {
 		last = in.dial(t, w)
+		last.grant(1, 9, 9, w) // text wires do not confirm a login, and an unauthenticated connection would make room
 	}
 	beneathTLS := *in
 	beneathTLS.tls = false

@@ -280,11 +280,12 @@ func slowReaderIsClosed(t *testing.T, transport []string) {
 		t.Fatal(err)
 	}
 	other := in.dial(t, "v1")
-	frame := slow.wire.AppendRelease(nil, 0, 1<<60, make128())
+	// Filling the socket buffers one frame at a time can outlast the limit on a busy machine.
+	frames := bytes.Repeat(slow.wire.AppendRelease(nil, 0, 1<<60, make128()), 32)
 	begin := time.Now()
 	_ = slow.conn.SetWriteDeadline(time.Now().Add(40 * time.Second))
 	for err == nil {
-		_, err = slow.conn.Write(frame)
+		_, err = slow.conn.Write(frames)
 	}
 	if took := time.Since(begin); took > 30*time.Second {
 		t.Errorf("closed after %v", took)

@@ -11,14 +11,14 @@ func TestOneAcquirePerOwnerAndKey(t *testing.T) {
 var sameOwner = []scene{
 	{"holds the key: the same token, on any connection, and the lease is not renewed", `
 			clock
-			a > A 7 9 2 k
+			a > A 7 9 5 k
 			a < A 7 $a k
 			b > A 7 9 60 k
 			b < A 7 $a k
 			a > A 7 9 60 k
 			a < A 7 $a k
 			c > A 8 30 9 k
-			c < A 8 $c k in 2 2.06`},
+			c < A 8 $c k in 5 5.06`},
 	{"sent again before the first was answered: an answer to each", `
 			a > A 7 9 9 k
 			a > A 7 9 9 k

@@ -91,26 +91,26 @@ var placesScenes = []scene{
 			b > J 2 0 9 0 0 k
 			b < T 2 k`},
 	{"a lease begins anew", `
-			a > A 1 9 2 k
+			a > A 1 9 5 k
 			a < A 1 $a k
 			b > J 2 30 30 0 0 k
 			b < Q 2 $b 0 k
 			clock
-			a > X $a 3 k
+			a > X $a 6 k
 			a < X $a k
-			b < G 2 $x 0 k in 3 3.06
-			a > X $a 3 k
+			b < G 2 $x 0 k in 6 6.06
+			a > X $a 6 k
 			a < N 1 $a k`},
 	{"a lease never ends sooner for it", `
 			a sync
 			clock
-			a > A 1 9 3 k
+			a > A 1 9 5 k
 			a < A 1 $a k
 			b > J 2 30 30 0 0 k
 			b < Q 2 $b 0 k
 			a > X $a 1 k
 			a < X $a k
-			b < G 2 $x 0 k in 3 3.06`},
+			b < G 2 $x 0 k in 5 5.06`},
 	{"a wait that is sent again counts from then", `
 			a > A 1 9 30 k
 			a < A 1 $a k

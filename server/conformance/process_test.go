@@ -83,14 +83,17 @@ func (c *child) signal(t testing.TB, sig syscall.Signal) {
 	}
 }
 
-// exits waits for the end and returns the exit code.
+// exits waits for the end and returns the exit code. Stalls of either process during the wait widen the limit.
 func (c *child) exits(t testing.TB, limit time.Duration) int {
 	t.Helper()
+	begin := time.Now()
+	t.Cleanup(late.Include(c.cmd.Process.Pid))
 	select {
 	case <-c.done:
+		wantTook(t, begin, 0, limit)
 		return c.cmd.ProcessState.ExitCode()
-	case <-time.After(limit):
-		t.Fatalf("the daemon goes on after %v: %s", limit, c.log.String())
+	case <-time.After(limit + answerLimit):
+		t.Fatalf("the daemon goes on after %v: %s", time.Since(begin), c.log.String())
 		return 0
 	}
 }
@@ -264,7 +267,7 @@ func TestTermination(t *testing.T) {
 				if got := rest(t, stranger); got != "" {
 					t.Errorf("the unauthenticated connection got %q, want the end without a byte", got)
 				}
-				if code := d.exits(t, 5*time.Second+late.Slack(begin)); code != 0 {
+				if code := d.exits(t, 5*time.Second); code != 0 {
 					t.Errorf("exit code %d, want 0: %s", code, d.log.String())
 				}
 				wantTook(t, begin, 0, 5*time.Second)

@@ -3,7 +3,6 @@ package conformance
 import (
 	"strings"
 	"testing"
-	"time"
 )
 
 // A published client at the port of another wire gets through the handshake, and nothing it can make sense of after it. The
@@ -65,7 +64,7 @@ func TestRefusalsAreLogged(t *testing.T) {
 		{"level=WARN", "reason=wrong_answer", "count=1"},
 		{"level=WARN", "reason=bad_op", "count=1"},
 	} {
-		eventually(t, 5*time.Second, strings.Join(line, " "), func() bool { return d.logged(line...) })
+		eventually(t, answerLimit, strings.Join(line, " "), func() bool { return d.logged(line...) })
 	}
 	if d.logged(secret) {
 		t.Error("a token is in the log")

@@ -97,9 +97,8 @@ func TestStopWhileAFileDoesNotAnswer(t *testing.T) {
 			})
 			defer silent.Close()
 			d.signal(t, syscall.SIGHUP)
-			begin := time.Now()
 			d.signal(t, syscall.SIGTERM)
-			if code := d.exits(t, 5*time.Second+late.Slack(begin)); code != 0 {
+			if code := d.exits(t, 5*time.Second); code != 0 {
 				t.Errorf("exit code %d, want 0: %s", code, d.log.String())
 			}
 		})
@@ -232,6 +231,8 @@ func TestDataDirectoryAlone(t *testing.T) {
 	<-d.done
 	begin := time.Now()
 	d = spawn(t, "DATA_DIR="+dir)
+	t.Cleanup(late.Include(d.cmd.Process.Pid))
+	startup := time.Since(begin) // the grace period begins at some point in it
 	if code, body := d.page("/readyz"); code != 503 || !strings.Contains(body, "grace") {
 		t.Errorf("/readyz in the grace: %d %q, want 503 and the reason", code, body)
 	}
@@ -241,7 +242,7 @@ func TestDataDirectoryAlone(t *testing.T) {
 		c.want(refused(w, 'B', 2, "k0"))
 	}
 	d.ready(t, 20*time.Second)
-	wantTook(t, begin, 8*time.Second, 10500*time.Millisecond)
+	wantTook(t, begin, 8*time.Second, startup+10500*time.Millisecond)
 	if got := d.dial(t, "v1").grant(3, 1, 4, "k0"); got <= last {
 		t.Errorf("token %d after a restart, want more than %d", got, last)
 	}

@@ -13,13 +13,19 @@ import (
 	"time"
 )
 
-// command runs the command line against a member, and returns what it said.
-func (f *fleet) command(peerOf int, words ...string) (string, error) {
-	f.t.Helper()
-	bin := filepath.Join(sharedDir(f.t), "ticketing-of-"+strings.ReplaceAll(f.t.Name(), "/", "-"))
+// buildCommand builds the command line and returns its path.
+func buildCommand(t testing.TB) string {
+	t.Helper()
+	bin := filepath.Join(t.TempDir(), "ticketing")
 	if out, err := exec.Command("go", "build", "-o", bin, "github.com/ticketing-go/ticketing/cmd/ticketing").CombinedOutput(); err != nil {
-		f.t.Fatalf("go build: %v: %s", err, out)
+		t.Fatalf("go build: %v: %s", err, out)
 	}
+	return bin
+}
+
+// command runs the command line against a member, and returns what it said.
+func (f *fleet) command(bin string, peerOf int, words ...string) (string, error) {
+	f.t.Helper()
 	host, port, _ := net.SplitHostPort(f.nodes[peerOf].addr["v1"])
 	number, _ := strconv.Atoi(port)
 	cmd := exec.Command(bin, append(words, "--peer", fmt.Sprintf("%s:%d", host, number+peerOffset))...)
@@ -32,12 +38,13 @@ func (f *fleet) command(peerOf int, words ...string) (string, error) {
 // cluster of the new one bears the death of its leader.
 func TestALivingMemberIsReplaced(t *testing.T) {
 	t.Parallel()
+	bin := buildCommand(t) // first, because a build can outlast the lease or cause an election
 	f := newFleet(t)
 	f.form()
 	leader := f.leader(0, 1, 2)
 	slot, third := (leader+1)%3, (leader+2)%3
 	holder := f.nodes[leader].dial(t, "v1")
-	token := holder.grant(1, 10, 60, "held")
+	token := holder.grant(1, 10, 250, "held")
 
 	var members []string
 	for _, n := range f.nodes {
@@ -51,14 +58,14 @@ func TestALivingMemberIsReplaced(t *testing.T) {
 	old := f.nodes[slot]
 	f.nodes[slot], f.environs[slot] = &child{instance: in}, environ
 	f.begin(slot)
-	if out, err := f.command(leader, "members", "replace", fmt.Sprint(slot), members[slot]); err != nil {
+	if out, err := f.command(bin, leader, "members", "replace", fmt.Sprint(slot), members[slot]); err != nil {
 		t.Fatalf("members replace %d %s: %v: %s", slot, members[slot], err, out)
 	}
 	f.nodes[slot].ready(t, formLimit)
 	if now := f.leader(0, 1, 2); now != leader {
 		t.Errorf("slot %d leads after the replacement, want %d still", now, leader)
 	}
-	if out, err := f.command(leader, "members"); err != nil || !strings.Contains(out, members[slot]) || strings.Contains(out, old.addr["v1"]) {
+	if out, err := f.command(bin, leader, "members"); err != nil || !strings.Contains(out, members[slot]) || strings.Contains(out, old.addr["v1"]) {
 		t.Errorf("members: got %q (%v), want %s and not %s", out, err, members[slot], old.addr["v1"])
 	}
 	eventually(t, formLimit, "the member that moved out is not ready", func() bool {
