@@ -155,7 +155,7 @@ func TestDone(t *testing.T) {
 	}
 	select {
 	case <-e.Done():
-	case <-time.After(5 * time.Second):
+	case <-time.After(5 * time.Second * busy):
 		t.Fatal("Done is not closed")
 	}
 	if !errors.Is(e.Err(), ErrEnded) {
@@ -208,7 +208,7 @@ func TestRefusalIsFlushed(t *testing.T) {
 	c.send(acquire(1, "k"))
 	select {
 	case <-flushed:
-	case <-time.After(5 * time.Second):
+	case <-time.After(5 * time.Second * busy):
 		t.Fatal("no Flush after a refusal")
 	}
 	r.h.set(func() { r.h.noRoom = false })

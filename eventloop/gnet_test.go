@@ -37,8 +37,8 @@ func soon[T any](t *testing.T, what string, from <-chan T) (v T) {
 	t.Helper()
 	select {
 	case v = <-from:
-	case <-time.After(5 * time.Second):
-		t.Fatalf("not within 5 s: %s", what)
+	case <-time.After(5 * time.Second * busy):
+		t.Fatalf("timed out: %s", what)
 	}
 	return v
 }

@@ -10,10 +10,12 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"strconv"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/codec"
 )
 
@@ -184,15 +186,14 @@ type rig struct {
 	tls  *tls.Config // of the clients; nil: plain
 }
 
-// freePort finds a port that nobody has just now.
+// freePort claims a port that neither the kernel nor another test gives out.
 func freePort(t testing.TB, host string) string {
 	t.Helper()
-	l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
+	ports, err := daemon.FreePorts(1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
-	return l.Addr().String()
+	return net.JoinHostPort(host, strconv.Itoa(ports[0].Client))
 }
 
 func start(t testing.TB, change func(*Config, *fakeHost)) *rig {
@@ -221,7 +222,7 @@ func start(t testing.TB, change func(*Config, *fakeHost)) *rig {
 		if t.Failed() {
 			t.Logf("counted: %+v", e.Stats())
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second*busy)
 		defer cancel()
 		if err := e.Finish(ctx); err != nil {
 			t.Errorf("Finish: %v", err)

@@ -103,10 +103,12 @@ func TestTLSKeyUpdateFlood(t *testing.T) {
 		_, err = raw.Write(o.append(b, 23, "\n"))
 		b = b[:0]
 	}
-	if err == nil {
-		t.Errorf("%d new keys were made for a client that reads none", asked)
-	}
+	// The kernel may have buffered all requests before the loop reads them.
 	until(t, "the connection to be closed as slow", 5*time.Second, func() bool { return r.e.Stats().SlowCloses == 1 })
+	until(t, "a write to fail", 5*time.Second, func() bool {
+		_, err := raw.Write(o.append(nil, 23, "\n"))
+		return err != nil
+	})
 	honest := r.dial()
 	honest.send(acquire(1, "k"))
 	honest.granted(1, "k")

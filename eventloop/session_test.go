@@ -99,6 +99,7 @@ func TestPipelined(t *testing.T) {
 			default:
 			}
 		}
+		r.settled() // replies are counted after their write
 		st := r.e.Stats()
 		if st.Requests != n || st.Replies != n {
 			t.Errorf("counted %d requests and %d replies, want %d", st.Requests, st.Replies, n)
@@ -118,6 +119,7 @@ func TestReplyForTheGone(t *testing.T) {
 			gone := r.h.all("acquire")[i].s
 			old.Close()
 			until(t, "Disconnected", 5*time.Second, func() bool { return len(r.h.all("disconnected")) >= 2*i+1 })
+			until(t, "a free place", 5*time.Second, func() bool { return r.e.Stats().Connections == 0 })
 			next := r.dial()
 			next.send([]byte("\n"))
 			reply := codec.Reply{Kind: codec.Granted, ID: uint64(i), Token: 1, Key: []byte("k")}
