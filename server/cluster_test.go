@@ -117,6 +117,14 @@ func leaderOfAll(t *testing.T, nodes []*Server) (leader *Server) {
 	return leader
 }
 
+// awaitLeaderKnown waits until every node knows the leader, which serves as soon as a quorum does.
+func awaitLeaderKnown(t *testing.T, nodes []*Server) {
+	t.Helper()
+	for _, s := range nodes {
+		await(t, "every node knows the leader", func() bool { return s.node.Status().LeaderSlot >= 0 })
+	}
+}
+
 // talker is a client on one wire of a server, authenticated.
 type talker struct {
 	t    *testing.T
@@ -261,6 +269,7 @@ func TestALeaderThatHearsNobodyWritesNoGrant(t *testing.T) {
 		await(t, "all four are read", func() bool { return leader.host.admission.acquires.Load() == int64(len(clients)) })
 		holding.Store(true)
 	}()
+	leader.host.bell.Ring() // whoever had the turn must wake the decider for what came meanwhile
 	select {
 	case <-asked:
 	case <-time.After(clusterLimit):
@@ -365,7 +374,8 @@ func releaseSets(c *talker, tokens []uint64, from, to int) {
 // gets the definite no of its wire; from below 75 %, 49,152, on it is granted again. The limit is the leader's own: all
 // nodes have all keys, and the next leader refuses likewise.
 func TestKeysOfACluster(t *testing.T) {
-	nodes, leader, stop := trio(t)
+	nodes, stop := startTrio(t, "FORM=auto", "ELECTION_MS=3000") // a stall of half this time would fail a grant
+	leader := leaderOfAll(t, nodes)
 	c := talkTo(t, leader, codec.ClientV3, leader.settings.ListenV3)
 	const sets, singles = 3686, 6
 	tokens := acquireSets(c, sets)

@@ -72,6 +72,7 @@ func TestASingleNodeKeepsWhatItGrants(t *testing.T) {
 	}
 	armLeases(k.decider)
 	k.stop()
+	<-k.ended // stop does not wait for a slow disk
 	f = open()
 	if f.First() <= last || f.Grace() < 200*time.Second {
 		t.Errorf("after a restart the first token is %d and the grace %v; %d was issued, and a lease of 200 s runs", f.First(), f.Grace(), last)
@@ -86,6 +87,7 @@ func TestASingleNodeKeepsWhatItGrants(t *testing.T) {
 		t.Errorf("the disk has failed (%v): %d keys are held, want none", err, held())
 	}
 	k.stop()
+	<-k.ended
 }
 
 // While the disk hangs, what it keeps already is granted, and what it does not keep waits in order, with whoever has the turn
@@ -122,6 +124,7 @@ func TestAHungDiskHoldsOnlyWhatNeedsIt(t *testing.T) {
 		t.Errorf("a lease of an hour is granted, and %v kept; stalled for %v", lease, k.stalled(time.Hour))
 	}
 	k.stop()
+	<-k.ended
 }
 
 // An admin page that outlives the server may still take the turn: what it leads to is not granted, and the process ends in peace.
@@ -134,6 +137,7 @@ func TestNothingIsKeptAfterTheStop(t *testing.T) {
 	k.decider.commitBy(k)
 	go k.write() // ends with stop
 	k.stop()
+	<-k.ended
 	k.decider.call(func() { k.propose(0, asksFor(locktable.Proposer{Stint: 1}, time.Hour)) })
 	if held := k.decider.table.Counts().Held; held != 0 {
 		t.Errorf("%d keys are held that no disk keeps", held)
@@ -156,6 +160,7 @@ func TestTokensAreKeptAhead(t *testing.T) {
 	}
 	settle(func() bool { return k.known.token > before })
 	k.stop()
+	<-k.ended
 }
 
 // A single node with a data directory goes on above the tokens that it has issued, and after the longest lease.
@@ -174,6 +179,7 @@ func TestASingleNodeStartsAgain(t *testing.T) {
 		return s
 	}
 	var issued locktable.Token
+	begun := time.Now()
 	s := start()
 	next := func() (next locktable.Token) {
 		s.decider.call(func() { next = s.decider.table.NextToken() })
@@ -187,12 +193,12 @@ func TestASingleNodeStartsAgain(t *testing.T) {
 	})
 	await(t, "the grant", func() bool { issued = next() - 1; return issued > 0 })
 	s.decider.call(func() { armLeases(s.decider) })
-	s.Stop()
+	stopAndUnlock(s)
 	s = start()
-	defer s.Stop()
+	defer stopAndUnlock(s)
 	s.decider.call(func() {
 		next, left := s.decider.table.NextToken(), s.decider.table.GraceLeft(s.decider.now())
-		if next <= issued || left < 99*time.Second {
+		if next <= issued || left < min(99*time.Second, 100*time.Second-time.Since(begun)) {
 			t.Errorf("after a restart the next token is %d and %v are left of the grace; %d was issued, and a lease of 100 s runs", next, left, issued)
 		}
 	})

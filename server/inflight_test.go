@@ -66,6 +66,7 @@ func (v *valve) commitOne(s *Server) (did bool) {
 			r := v.records[0]
 			v.records = v.records[1:]
 			s.decider.table.Commit(s.decider.now(), r)
+			s.decider.propose(s.decider.now()) // updates the in-flight counts, which a job's caller could read too early
 		}
 	})
 	return did
@@ -174,8 +175,10 @@ func TestAcquiresInFlight(t *testing.T) {
 	awaitMetrics(t, s, map[string]float64{`gate_closed{gate="acquires"}`: 0})
 	probe.acquire(id+1, "probe")
 	awaitMetrics(t, s, map[string]float64{`in_flight{kind="acquire"}`: left + 1, `busy_total{reason="in_flight"}`: float64(4*each - in + turnedAway)})
-	for v.commitOne(s) {
-	}
+	await(t, "all commits", func() bool { // the probe is counted before it has a record
+		v.commitOne(s)
+		return s.host.admission.acquires.Load() == 0 && s.host.admission.releases.Load() == 0
+	})
 	probe.want(codec.Granted, id+1)
 	recordsAtOnce(t, s, v)
 	total := map[codec.Kind]int{}

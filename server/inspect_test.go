@@ -54,6 +54,7 @@ func adminOf(t *testing.T, s *Server, method, path string, v any, body ...string
 func leaderWithNames(t *testing.T, nodes []*Server) *Server {
 	t.Helper()
 	leader := leaderOfAll(t, nodes)
+	awaitLeaderKnown(t, nodes)
 	await(t, "names in the log", func() (known bool) {
 		leader.decider.call(func() { known = leader.decider.table.Version() == locktable.RecordVersion })
 		return known
@@ -266,7 +267,11 @@ func TestTheAuditGoesOnUnderAnotherName(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.Stop()
+		stopAndUnlock(s)
+		await(t, "the stop event", func() bool { // Stop does not wait for a slow disk
+			lines := strings.Split(auditOf(t, s), "\n")
+			return len(lines) > 1 && strings.Contains(lines[len(lines)-2], `"event":"stop"`)
+		})
 	}
 	start("one")
 	file := audit.Files(dir)[0]
@@ -290,6 +295,7 @@ func TestTheAuditGoesOnUnderAnotherName(t *testing.T) {
 func TestLiveAtEveryMember(t *testing.T) {
 	nodes, _ := startTrio(t, "FORM=auto", "ADMIN_BIND=127.0.0.1:0")
 	leader := leaderOfAll(t, nodes)
+	awaitLeaderKnown(t, nodes)
 	c := talkTo(t, leader, codec.ClientV1, leader.settings.Bind)
 	c.acquire(1, "sale/1")
 	c.want(codec.Granted, 1)

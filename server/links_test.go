@@ -133,6 +133,7 @@ func TestStarvedLoopIsKicked(t *testing.T) {
 	default:
 	}
 	d.decider.turn.Unlock()
+	d.h.bell.Ring() // whoever had the turn must wake the decider for what came meanwhile
 	if waiting != 1 {
 		t.Fatalf("%d requests not taken by a ring of 4, want 1", waiting)
 	}

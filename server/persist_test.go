@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"io"
 	"io/fs"
@@ -15,6 +16,17 @@ import (
 	"github.com/ticketing-go/ticketing/settings"
 )
 
+// stopAndUnlock stops a server and waits until its data directory is free. Stop alone waits half a second for the disk.
+func stopAndUnlock(s *Server) {
+	s.Stop()
+	if s.node != nil {
+		_ = s.node.Stop(context.Background()) // fails only when its context ends
+	}
+	if s.kept != nil {
+		<-s.kept.ended
+	}
+}
+
 func TestSequenceChangesExactlyWhenTokensCanRepeat(t *testing.T) {
 	sequence := func(env ...string) uint64 {
 		t.Helper()
@@ -26,7 +38,7 @@ func TestSequenceChangesExactlyWhenTokensCanRepeat(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer s.Stop()
+		defer stopAndUnlock(s)
 		h := s.hello()
 		if !h.Leading || h.Addr != "" || h.Volatile != (len(env) == 0) || s.Numbers().Mode != "single" {
 			t.Errorf("%v: hello %+v in mode %s", env, h, s.Numbers().Mode)
@@ -120,7 +132,7 @@ func TestOnlyGraceShortensAGracePeriod(t *testing.T) {
 					t.Errorf("start %d with %q: %v of grace period, want about %v", i+1, next.env, left, next.want)
 				}
 				dir = crashImage(t, dir)
-				s.Stop()
+				stopAndUnlock(s)
 			}
 		})
 	}
@@ -139,7 +151,7 @@ func TestGracePeriodSurvivesARestartOfTheWholeCluster(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer s.Stop()
+			defer stopAndUnlock(s)
 			nodes = append(nodes, s)
 		}
 		if bootstrap {
