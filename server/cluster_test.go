@@ -327,6 +327,7 @@ func handOver(t *testing.T, leader *Server, rest []*Server, stop func(*Server)) 
 	c.want(codec.NotHeld, 0)
 	term := leader.node.Status().Term
 	done := make(chan struct{})
+	began := time.Now()
 	go func() { // ends with Stop
 		stop(leader)
 		close(done)
@@ -334,7 +335,8 @@ func handOver(t *testing.T, leader *Server, rest []*Server, stop func(*Server)) 
 	if r, err := c.reply(); err != nil || r.Kind != codec.NotActive {
 		t.Fatalf("the goodbye is kind %d (%v), want not_active", r.Kind, err)
 	}
-	if a, b := rest[0].node.Status().Term, rest[1].node.Status().Term; max(a, b) == term {
+	mayHaveTimedOut := time.Since(began) >= transferTimeout
+	if a, b := rest[0].node.Status().Term, rest[1].node.Status().Term; max(a, b) == term && !mayHaveTimedOut {
 		t.Error("goodbye before leadership was handed over")
 	}
 	select {
