@@ -33,6 +33,7 @@ func TestRecipes(t *testing.T) {
 	for _, recipe := range []struct{ interpreter, file, probe string }{
 		{"bash", "reserve.sh", "command -v curl && command -v jq"},
 		{"node", "reserve.mjs", "command -v node"},
+		{"java", "Reserve.java", "command -v javac"},
 		{"php", "reserve.php", "php --ri curl"},
 	} {
 		t.Run(recipe.file, func(t *testing.T) {

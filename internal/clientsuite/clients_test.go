@@ -40,4 +40,8 @@ var clients = []client{
 	{name: "recipe-curl", recipe: true, probe: "command -v curl && command -v jq", run: "bash examples/recipes/reserve.sh"},
 	{name: "recipe-node", recipe: true, probe: "command -v node", run: "node examples/recipes/reserve.mjs"},
 	{name: "recipe-php", recipe: true, probe: "php --ri curl", run: "php examples/recipes/reserve.php"},
+	{
+		name: "recipe-java", recipe: true, probe: "command -v javac",
+		build: `javac -d "$BUILD" examples/recipes/Reserve.java`, run: `java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$BUILD" Reserve`,
+	},
 }
