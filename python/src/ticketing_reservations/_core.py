@@ -255,7 +255,7 @@ class BaseReservation:
         try:
             if call.wait:
                 _long_polls.add(key)
-            yield from self._update(call)
+            yield from self._poll(call)
         finally:
             _long_polls.discard(key)
 
