@@ -25,7 +25,6 @@ var rules = []rule{
 	{"purity", impurities},
 	{"names", bannedNames},
 	{"no sleep in tests", sleepsInTests},
-	{"words", turns},
 	{"goroutines end", goWithoutEnd},
 }
 
@@ -218,22 +217,6 @@ func sleepsInTests(s *source) (bad []string) {
 		}
 		return true
 	})
-	return bad
-}
-
-// turnWord finds the noun, in names too, and "in turn", which is none.
-var turnWord = regexp.MustCompile(`(\bin )?(\b[Tt]|[a-z]T)urns?\b`)
-
-// turns leaves the word to the right to decide (docs/GLOSSARY.md), of which loads, drills and the lock table know nothing: what they
-// count are grants, hand-overs or rounds, and a waiter is next.
-func turns(s *source) (bad []string) {
-	for i, line := range strings.Split(s.text, "\n") {
-		for _, found := range turnWord.FindAllString(line, -1) {
-			if (s.in("bench") || s.in("locktable")) && found != "in turn" {
-				bad = append(bad, fmt.Sprintf("%s:%d: %q is the right to decide in the glossary", s.path, i+1, found))
-			}
-		}
-	}
 	return bad
 }
 

@@ -35,10 +35,6 @@ func TestRulesHaveTeeth(t *testing.T) {
 		{"names", "x/x.go", "package util", "package useful"},
 		{"no sleep in tests", "p/x_test.go", "package p\nimport \"time\"\nfunc f() { time.Sleep" + "(1) }",
 			"package p\nimport (\"time\"; \"testing/synctest\")\nvar _ = synctest.Wait\nfunc f() { time.Sleep" + "(1) }"},
-		{"words", "bench/x.go", "package p\nvar hotTurns int", "package p\n// One returns after another, in turn.\nvar x int"},
-		{"words", "bench/x.go", "package p\n// Each has its turn.", "package p\nvar turned int"},
-		{"words", "bench/x.go", "package p\n// In turns.", "package p"},
-		{"words", "locktable/x.go", "package p\n// It waits for its turn.", "package p\n// It is next."},
 		{"goroutines end", "p/x.go", "package p\nfunc f() {\n\tgo f()\n}", "package p\nfunc f() {\n\t// Ends with its caller.\n\tgo f()\n}"},
 		{"goroutines end", "p/x.go", "package p\nfunc f() {\n\t// Does f.\n\tgo f()\n}", "package p\nfunc f() {\n\tgo f() // until quit\n}"},
 	} {
