@@ -1,0 +1,86 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/pflag"
+
+	"github.com/ticketing-go/ticketing/client/reservation"
+	"github.com/ticketing-go/ticketing/internal/gate"
+	"github.com/ticketing-go/ticketing/internal/input"
+)
+
+type gateFlags struct {
+	config                                      gate.Config
+	listen, metrics, template                   string
+	forwardAuth, observe, off                   bool
+	cluster, admin, dataDir, program            string
+	secretFile, clientTokenFile, adminTokenFile string
+	controls                                    reservation.Controls
+}
+
+// define adds the flags to set, in the order in which help lists them.
+func (f *gateFlags) define(set *pflag.FlagSet) {
+	cfg := &f.config
+	set.SortFlags = false
+	set.StringVar(&cfg.Shop, "shop", "", "`URL` of the shop: scheme, host and port")
+	set.BoolVar(&f.forwardAuth, "forward-auth", false, "run without --shop, for a proxy that asks /.gate/check")
+	set.StringVar(&f.listen, "listen", "127.0.0.1:8080", "`host:port` for browsers or the front proxy")
+	set.StringVar(&f.controls.Rate, "rate", "", "`rate` of admission, such as 5/s or 100/m, or unlimited")
+	set.Func("capacity", "most visits at a time, a `number` (default 50000 for a new semaphore)", func(s string) error {
+		f.controls.Capacity = new(int)
+		return input.SetCount(f.controls.Capacity, s)
+	})
+	set.Var((*seconds)(&cfg.Visit), "visit", "how long a permit lasts after the buyer's last request")
+	set.Var((*seconds)(&cfg.MaxVisit), "max-visit", "longest visit, counted from admission (default 1h, or --visit if that is longer)")
+	set.Lookup("max-visit").DefValue = "0" // which help omits
+	set.StringArrayVar(&cfg.Open, "open", nil, "paths that need no admission, a `regexp`; repeatable")
+	set.StringVar(&cfg.Preset, "preset", "", "add the open list of a known `shop`: pretix")
+	set.StringArrayVar(&cfg.Protect, "protect", nil, "restrict the room to these paths, a `regexp`; repeatable")
+	set.StringVar(&cfg.Done, "done", "", "path and query of the thank-you page, which frees the permit, a `regexp`")
+	set.BoolVar(&f.observe, "observe", false, "forward everything, and log what would have been refused; needs no server")
+	set.BoolVar(&f.off, "off", false, "forward everything; needs no server")
+	set.StringVar(&cfg.Title, "title", "", "`text` at the top of the waiting page")
+	set.StringVar(&f.template, "template", "", "Go html/template `file` that replaces the page or some of its blocks")
+	set.StringVar(&f.dataDir, "data-dir", "", "`directory` that keeps the queue and the secret across restarts")
+	set.StringVar(&f.program, "ticketingd", "", "server `program` (default ticketingd in this program's directory, or in PATH)")
+	set.StringVar(&f.cluster, "ticketing", "", "use an existing cluster: its HTTP_BIND addresses, `host:port,...`")
+	set.StringVar(&cfg.Semaphore, "semaphore", "door", "`name` of the room's semaphore")
+	set.StringVar(&f.admin, "admin", "", "with --ticketing: its admin listeners, `host:port,...`, for --rate and --capacity; otherwise where to serve the dashboard")
+	set.StringVar(&f.secretFile, "secret-file", "", "`file` with the secret that signs cookies (or TICKETING_GATE_SECRET)")
+	set.StringVar(&f.clientTokenFile, "client-token-file", "", "with --ticketing: `file` with the client token (or TICKETING_CLIENT_TOKEN)")
+	set.StringVar(&f.adminTokenFile, "admin-token-file", "", "`file` with the admin token (or TICKETING_ADMIN_TOKEN)")
+	set.StringVar(&f.metrics, "metrics", "127.0.0.1:0", "`host:port` for /metrics, /healthz and /readyz; port 0 picks a free one")
+	set.Var(countFlag[int]{&cfg.MaxConnections}, "max-connections", "most connections of browsers at a time")
+}
+
+// complete checks the flags that package gate does not see, and derives the rest of its configuration.
+func (f *gateFlags) complete() error {
+	switch {
+	case f.config.Shop == "" && !f.forwardAuth:
+		return errors.New("give the shop's address, as in --shop http://127.0.0.1:8345, or --forward-auth")
+	case f.config.Shop != "" && f.forwardAuth:
+		return errors.New("use --shop or --forward-auth, not both; a gate with --shop also answers /.gate/check")
+	case f.cluster != "" && f.program != "":
+		return errors.New("use --ticketing or --ticketingd, not both")
+	case f.config.Visit == 0, f.config.MaxConnections == 0:
+		return errors.New("--visit and --max-connections must be above 0")
+	case f.off:
+		f.config.Mode = gate.Off
+	case f.observe:
+		f.config.Mode = gate.Observe
+	}
+	if f.template == "" {
+		return nil
+	}
+	source, err := input.ReadText(input.Path(f.template))
+	if err != nil {
+		return fmt.Errorf("--template: %w", err)
+	}
+	if input.Trim(source) == "" {
+		return fmt.Errorf("--template: %s is empty", f.template)
+	}
+	f.config.Template = source
+	return nil
+}
