@@ -94,7 +94,7 @@ var permitted = map[string][]string{
 	"bench/history":   {"github.com/anishathalye/porcupine"},
 	"bench/ceiling":   {"codec", "bench/frames", "github.com/panjf2000/gnet/v2"},
 	"cmd/ticketingd":  {"server", "settings"},
-	"cli/operator":    {"internal/input", "admin/answer", "audit", "settings", "bench", "golang.org/x/sys/unix"}, // bench in tests alone
+	"cli/operator":    {"internal/input", "admin/answer", "audit", "settings", "bench", "github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/sys/unix"}, // bench in tests alone
 	"cmd/ticketing":   {"cli"},
 	"internal/compat": {"bench", "admin/answer"},
 	"docs/tables":     {},                                                                                                                                                                          // of tests

@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/ticketing-go/ticketing/cli/operator"
 	"github.com/ticketing-go/ticketing/settings"
 )
 
@@ -60,25 +61,20 @@ func usage(format string, args ...any) error { return exit{fmt.Errorf(format, ar
 // does not return: the program ends by SIGINT, so that a shell script that runs it in a loop ends too.
 func Run(ctx context.Context, w *World, args []string) int {
 	started := false
-	root := w.root()
+	root := w.root(byForce(args))
 	root.PersistentPreRun = func(*cobra.Command, []string) { started = true }
-	root.SetArgs(args)
+	root.SetArgs(operator.Normalize(root, args))
 	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
 		plainFlags(root)
 	}
-	var err error
-	if started = byForce(args); started {
-		err = w.operate(ctx, args)
-	} else {
-		err = root.ExecuteContext(ctx)
-	}
+	err := root.ExecuteContext(ctx)
 	var e exit
 	switch {
 	case err == nil:
 		return exitGood
 	case !errors.As(err, &e):
 		e = exit{err, exitBad}
-		if !started { // the command line could not be read
+		if !started || errors.Is(err, operator.ErrUsage) { // the command line could not be read
 			e.code = exitUsage
 		}
 	}
@@ -111,8 +107,8 @@ func (w *World) complain(args []string, why string, code int) {
 // oneLine makes one line of errors that were joined.
 func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
 
-// root is the whole tree of commands.
-func (w *World) root() *cobra.Command {
+// root is the whole tree of commands. forced selects the release command of operators.
+func (w *World) root(forced bool) *cobra.Command {
 	version, commit := settings.Version()
 	root := &cobra.Command{
 		Use:           "ticketing",
@@ -134,7 +130,7 @@ func (w *World) root() *cobra.Command {
 	root.SetErr(w.Errs)
 	root.AddGroup(&cobra.Group{ID: "keys", Title: "Locks:"}, &cobra.Group{ID: "sale", Title: "Monitoring and control:"},
 		&cobra.Group{ID: "cluster", Title: "Servers:"}, &cobra.Group{ID: "load", Title: "Load and fault testing:"})
-	root.AddCommand(w.saleCommands()...)
+	root.AddCommand(w.saleCommands(forced)...)
 	root.AddCommand(w.gateCommand())
 	root.AddCommand(w.lockCommand(), guardCommandOf(w), w.acquireCommand())
 	root.AddCommand(w.initCommand(), w.membersCommand(), w.graceCommand())
@@ -178,7 +174,7 @@ func unknownFlag(c *cobra.Command, err error) error {
 
 // Tree is the tree of commands, for documentation.
 func Tree() *cobra.Command {
-	return (&World{Environ: func(string) (string, bool) { return "", false }}).root()
+	return (&World{Environ: func(string) (string, bool) { return "", false }}).root(false)
 }
 
 // exactly is for commands that take these words.

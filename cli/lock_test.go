@@ -115,7 +115,7 @@ func TestExitCodes(t *testing.T) {
 		{"", "release k --force", exitUsage, "--why"},
 		{"", "release --force --help", 0, "Force-releases a lock"},
 		{"", "keys --nonsense", exitUsage, "-nonsense: see ticketing keys --help"},
-		{"", "top --help", 0, "usage: ticketing top"},
+		{"", "top --help", 0, "ticketing top [flags]"},
 	} {
 		code, out, errs := server(t, c.script).run(strings.Fields(c.args)...)
 		if code != c.code || !strings.Contains(out+errs, c.says) || strings.Contains(out+errs, secret) {

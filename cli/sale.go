@@ -1,9 +1,7 @@
 package cli
 
 import (
-	"context"
 	"crypto/tls"
-	"errors"
 	"slices"
 	"strings"
 
@@ -19,40 +17,20 @@ func (w *World) operators() *operator.World {
 	}}
 }
 
-// operate passes a command line on to package operator, which reads it by itself.
-func (w *World) operate(ctx context.Context, args []string) error {
-	known, err := operator.Run(ctx, w.operators(), args)
-	switch {
-	case !known:
-		return usage("unknown command %q", args[0])
-	case errors.Is(err, operator.ErrUsage):
-		return exit{err, exitUsage}
-	}
-	return err
-}
-
-// saleCommands are those of package operator, but for its release, which is told apart from ours by its flags: see byForce.
-func (w *World) saleCommands() (all []*cobra.Command) {
+// saleCommands returns the commands of package operator. Two commands are called release: forced selects the operator's, and
+// otherwise the holder's lists the flags of both.
+func (w *World) saleCommands(forced bool) (all []*cobra.Command) {
 	for _, c := range operator.Commands(w.operators()) {
-		name, takes, _ := strings.Cut(c.Use, " ")
-		if name == "release" {
-			release := w.releaseCommand()
-			release.Flags().AddGoFlagSet(c.Flags())
-			all = append(all, release)
-			continue
+		command := c.Cobra(w.operators())
+		command.GroupID = "sale"
+		switch {
+		case command.Name() == "status":
+			command.GroupID = "cluster"
+		case command.Name() == "release" && !forced:
+			own := w.releaseCommand()
+			own.Flags().AddFlagSet(command.Flags())
+			command = own
 		}
-		group := "sale"
-		if name == "status" {
-			group = "cluster"
-		}
-		command := &cobra.Command{
-			Use: c.Use, Short: strings.ToUpper(c.Short[:1]) + c.Short[1:], GroupID: group, DisableFlagParsing: true, DisableFlagsInUseLine: true,
-			RunE: func(c *cobra.Command, args []string) error {
-				return w.operate(c.Context(), append([]string{name}, args...))
-			},
-			Long: c.Long(), ValidArgsFunction: w.completeOperator(takes),
-		}
-		command.Flags().AddGoFlagSet(c.Flags()) // for shells and manual pages
 		all = append(all, command)
 	}
 	return append(all, w.semaphoreCommand(), w.reservationCommand())

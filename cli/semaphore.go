@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"strings"
-
 	"github.com/spf13/cobra"
 
 	"github.com/ticketing-go/ticketing/cli/operator"
@@ -34,23 +32,15 @@ func (w *World) reservationCommand() *cobra.Command {
 	}, operator.ReservationCommands(w.operators()))
 }
 
-// operatorGroup completes group with subcommands of package operator, which parse their own flags.
+// operatorGroup completes group with subcommands of package operator.
 func (w *World) operatorGroup(group *cobra.Command, commands []*operator.Command) *cobra.Command {
 	group.GroupID = "sale"
 	group.Args = unknown
 	group.SuggestionsMinimumDistance = 2
 	group.RunE = func(c *cobra.Command, _ []string) error { return exit{c.Help(), exitUsage} }
 	for _, c := range commands {
-		use := strings.TrimPrefix(c.Use, group.Name()+" ")
-		name, takes, _ := strings.Cut(use, " ")
-		sub := &cobra.Command{
-			Use: use, Short: strings.ToUpper(c.Short[:1]) + c.Short[1:], Long: c.Long(), SuggestFor: subcommandSynonyms[group.Name()+" "+name],
-			DisableFlagParsing: true, DisableFlagsInUseLine: true, ValidArgsFunction: w.completeOperator(takes),
-			RunE: func(sub *cobra.Command, args []string) error {
-				return w.operate(sub.Context(), append([]string{group.Name(), name}, args...))
-			},
-		}
-		sub.Flags().AddGoFlagSet(c.Flags()) // for completion and manual pages
+		sub := c.Cobra(w.operators())
+		sub.SuggestFor = subcommandSynonyms[group.Name()+" "+sub.Name()]
 		group.AddCommand(sub)
 	}
 	return group

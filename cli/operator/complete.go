@@ -2,11 +2,13 @@ package operator
 
 import (
 	"context"
-	"flag"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/spf13/cobra"
 
 	"github.com/ticketing-go/ticketing/admin/answer"
 )
@@ -18,11 +20,37 @@ const (
 	maxCompleted = 100
 )
 
-// Flags are those of a command, for its documentation and for shells that complete them.
-func (c *Command) Flags() *flag.FlagSet { return c.flags }
+// completeArgs completes a command's arguments by their name in its usage line.
+func (w *World) completeArgs(takes []string) cobra.CompletionFunc {
+	return func(c *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		switch {
+		case slices.Contains(takes, "FILE..."):
+			return nil, cobra.ShellCompDirectiveDefault
+		case len(args) >= len(takes):
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		switch takes[len(args)] {
+		case "KEY", "PREFIX":
+			return ActiveKeys(c.Context(), w, prefix), cobra.ShellCompDirectiveNoFileComp
+		case "NAME":
+			return SemaphoreNames(c.Context(), w, prefix), cobra.ShellCompDirectiveNoFileComp
+		}
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+}
 
-// Long returns the full description, for manual pages.
-func (c *Command) Long() string { return strings.TrimSpace(c.long) }
+// completeFlags completes the values of a command's flags. None of them names a file.
+func (w *World) completeFlags(c *cobra.Command) {
+	const inOrder = cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveKeepOrder
+	c.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
+	for name, complete := range map[string]cobra.CompletionFunc{
+		"semaphore": w.completeArgs([]string{"NAME"}),
+		"from":      cobra.FixedCompletions([]string{"inside", "waiting", "away"}, inOrder),
+		"sort":      cobra.FixedCompletions([]string{"waiters", "oldest", "held", "stuck"}, inOrder),
+	} {
+		_ = c.RegisterFlagCompletionFunc(name, complete) // fails if the command has no such flag
+	}
+}
 
 // special are characters that a shell reads as more than themselves.
 const special = "\"'`$&;|<>()[]{}*?!#~\\^"

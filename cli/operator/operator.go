@@ -7,7 +7,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -17,7 +16,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ticketing-go/ticketing/internal/input"
 	"github.com/ticketing-go/ticketing/settings"
 )
 
@@ -43,21 +41,6 @@ func usage(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrUsage, fmt.Sprintf(format, args...))
 }
 
-// Command is one command, for one run.
-type Command struct {
-	Use, Short string // "key KEY", and what it does in a line
-	long       string
-	takes      []string // names of its arguments; the last one may end in "..."
-	flags      *flag.FlagSet
-	run        func(ctx context.Context, args []string) error
-}
-
-func newCommand(short, long string, words ...string) *Command {
-	c := &Command{Use: strings.Join(words, " "), Short: short, long: long, takes: words[1:], flags: flag.NewFlagSet(words[0], flag.ContinueOnError)}
-	c.flags.SetOutput(io.Discard)
-	return c
-}
-
 // Commands returns the top-level commands.
 func Commands(w *World) []*Command {
 	return []*Command{w.topCommand(), w.keysCommand(), w.keyCommand(), w.releaseCommand(), w.watchCommand(), w.auditCommand(), w.statusCommand()}
@@ -66,7 +49,7 @@ func Commands(w *World) []*Command {
 // Run carries out the command that args name. known is false if it is none of these. The end of ctx ends it early.
 func Run(ctx context.Context, w *World, args []string) (known bool, err error) {
 	for _, c := range slices.Concat(Commands(w), SemaphoreCommands(w), ReservationCommands(w)) {
-		if name := strings.Fields(c.flags.Name()); len(args) >= len(name) && slices.Equal(name, args[:len(name)]) {
+		if name := strings.Fields(c.name); len(args) >= len(name) && slices.Equal(name, args[:len(name)]) {
 			return true, c.execute(ctx, w, args[len(name):])
 		}
 	}
@@ -81,39 +64,5 @@ func untilInterrupted(ctx context.Context) (context.Context, context.CancelFunc)
 
 // interrupts leave out what this program was started to ignore, as nohup does: that is known only before the first NotifyContext.
 var interrupts = slices.DeleteFunc([]os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGHUP}, signal.Ignored)
-
-// execute reads flags and arguments, which may stand in any order.
-func (c *Command) execute(ctx context.Context, w *World, args []string) error {
-	var given []string
-	for len(args) > 0 {
-		if err := c.flags.Parse(args); errors.Is(err, flag.ErrHelp) {
-			c.help(w.Out)
-			return nil
-		} else if err != nil && len(given) == 0 && slices.Contains(c.takes, "ID") {
-			return usage("%v: put -- before an ID that starts with a dash, or see ticketing %s --help", err, c.flags.Name())
-		} else if err != nil {
-			return usage("%v: see ticketing %s --help", err, c.flags.Name())
-		}
-		if args = c.flags.Args(); len(args) > 0 {
-			given, args = append(given, args[0]), args[1:]
-		}
-	}
-	many := len(c.takes) > 0 && strings.HasSuffix(c.takes[len(c.takes)-1], "...")
-	if len(given) != len(c.takes) && !(many && len(given) > len(c.takes)) {
-		return usage("ticketing %s; got %q", c.Use, given)
-	}
-	return c.run(ctx, given)
-}
-
-// setCount parses a flag as the settings parse numbers. Package flag would read 010 as 8, and reject 1,000.
-func setCount[T int | uint64](value *T) func(string) error {
-	return func(s string) error { return input.SetCount(value, s) }
-}
-
-func (c *Command) help(out io.Writer) {
-	fmt.Fprintf(out, "usage: ticketing %s [flags]\n\n%s\n\n", c.Use, strings.TrimSpace(c.long))
-	c.flags.SetOutput(out)
-	c.flags.PrintDefaults()
-}
 
 func (w *World) setting(name string) string { return settings.Variable(w.Environ, name) }
