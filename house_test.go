@@ -75,7 +75,7 @@ var permitted = map[string][]string{
 	"client/reservation":     {"client/internal/lease", "bench/daemon"}, // bench in tests alone
 	"examples/recipes":       {"client/reservation", "bench/daemon"},
 	"internal/clientsuite": {
-		"client/reservation", "bench/daemon",
+		"client/reservation", "client/clienttest", "bench/daemon",
 	},
 	"examples/shop": { // a module of its own
 		"client/fence", "client/reservation", "bench", "internal/testdb", "internal/webdriver", "github.com/jackc/pgx/v5", "modernc.org/sqlite",

@@ -2,11 +2,12 @@ package clientsuite
 
 // client is a program under test. Its fields are shell commands that run in the repository's root.
 type client struct {
-	name   string
-	probe  string // fails if the language is not installed
-	build  string // runs once; $BUILD is a directory for its output
-	run    string
-	recipe bool
+	name     string
+	probe    string // fails if the language is not installed
+	build    string // runs once; $BUILD is a directory for its output
+	run      string
+	simulate string // plays the timelines, if the client has a simulator
+	recipe   bool
 }
 
 // python returns the client whose driver takes the given argument. Each has a virtual environment of its own, because they are
@@ -14,10 +15,12 @@ type client struct {
 func python(mode string) client {
 	name := "python-" + mode
 	install := `. scripts/tools.sh && python_tools ` + name + ` httpx==0.28.1 && command -v python >"$BUILD/python"`
+	const interpreter = `env PYTHONPATH=python/src "$(cat "$BUILD/python")" -B `
 	return client{
-		name:  name,
-		probe: "command -v python3 && bash -c '" + install + "'",
-		run:   `env PYTHONPATH=python/src "$(cat "$BUILD/python")" -B internal/clientsuite/drivers/python_driver.py ` + mode,
+		name:     name,
+		probe:    "command -v python3 && bash -c '" + install + "'",
+		run:      interpreter + "internal/clientsuite/drivers/python_driver.py " + mode,
+		simulate: interpreter + "internal/clientsuite/drivers/python_simulator.py " + mode,
 	}
 }
 
@@ -32,7 +35,10 @@ const (
 
 var clients = []client{
 	{name: "go", build: `go build -o "$BUILD" ./internal/clientsuite/drivers/godriver`, run: `"$BUILD/godriver"`},
-	{name: "ruby", probe: "command -v ruby", run: "ruby internal/clientsuite/drivers/ruby_driver.rb"},
+	{
+		name: "ruby", probe: "command -v ruby",
+		run: "ruby internal/clientsuite/drivers/ruby_driver.rb", simulate: "ruby internal/clientsuite/drivers/ruby_simulator.rb",
+	},
 	python("sync"),
 	python("asyncio"),
 	{name: "java", build: javaBuild, run: java + ` -XX:SharedArchiveFile="$BUILD/classes.jsa" JavaDriver`},

@@ -57,16 +57,22 @@ func deadlineInQueue(s *stage) {
 	s.await("the waiter to leave", s.gone)
 }
 
-// Requests take effect, but no response arrives.
+// Requests take effect, but no response arrives. The measured time includes the client's, and load only adds to it. So a slow hold
+// is repeated, and a slow client fails in all.
 func deadlineInSilence(s *stage) {
+	const deadline, overtime = time.Second, time.Second // the overtime of H17
 	s.always(anyKind, afterEffect(silence))
-	d := s.run(holdSeat + " deadline=3")
-	began := time.Now()
-	d.done("timeout", "indeterminate")
-	if took := time.Since(began); took > 9*time.Second { // the rule allows 4 s, and waiting out the DELETE takes 10 s
-		s.t.Errorf("a hold with a deadline of 3 s returned after %v", took)
-	}
-	s.await("the creation", func() bool { return len(s.responses(create, http.StatusOK)) > 0 })
+	d := s.open(s.url)
+	s.await("a hold that returns within 1 s of its deadline", func() bool {
+		before := len(s.responses(create, http.StatusOK))
+		began := time.Now()
+		d.send(fmt.Sprint(holdSeat, " deadline=", deadline.Seconds()))
+		d.done("timeout", "indeterminate")
+		took := time.Since(began)
+		s.t.Logf("the hold took %v", took)
+		return took <= deadline+overtime && len(s.responses(create, http.StatusOK)) > before
+	})
+	s.heal()
 	s.awaitFreeSeat()
 }
 

@@ -67,10 +67,9 @@ type rule struct {
 type proxy struct {
 	t           *testing.T
 	url         string
-	upstream    string
+	upstream    string // a URL
 	transport   http.Transport
 	connections atomic.Int64
-	substitute  atomic.Pointer[waiterTimes] // if set, the daemon gets these in place of shortTimes
 
 	mu      sync.Mutex
 	rules   []*rule
@@ -154,31 +153,25 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		return
 	}
-	x := &exchange{proxy: p, w: w, request: r, body: body, record: describe(r)}
+	x := &exchange{proxy: p, upstream: p.upstream, w: w, request: r, body: body, record: describe(r)}
 	p.checkForm(r, x.record.kind)
 	json.Unmarshal(body, &x.record.times)
-	if times := p.substitute.Load(); times != nil && x.record.times == shortTimes {
-		x.body = withTimes(body, *times)
-	}
 	defer x.note(func(r *record) { r.ended = time.Now() })
 	p.admit(x.record)(x)
 }
 
-func withTimes(creation []byte, times waiterTimes) []byte {
-	var fields map[string]any
-	json.Unmarshal(creation, &fields)
-	fields["claim_seconds"] = times.Claim
-	fields["idle_seconds"] = times.Idle
-	changed, _ := json.Marshal(fields)
-	return changed
+// classify returns what a request does, and the ID of its reservation.
+func classify(r *http.Request) (k kind, id string) {
+	id, action, _ := strings.Cut(strings.TrimPrefix(r.URL.EscapedPath(), "/v1/reservations/"), "/")
+	if r.Method == http.MethodPost {
+		return kind(action), id
+	}
+	return kind(r.Method), id
 }
 
 func describe(r *http.Request) *record {
-	id, action, _ := strings.Cut(strings.TrimPrefix(r.URL.EscapedPath(), "/v1/reservations/"), "/")
-	rec := &record{kind: kind(r.Method), target: r.RequestURI, id: id, arrived: time.Now()}
-	if r.Method == http.MethodPost {
-		rec.kind = kind(action)
-	}
+	rec := &record{target: r.RequestURI, arrived: time.Now()}
+	rec.kind, rec.id = classify(r)
 	rec.long = strings.Trim(r.URL.Query().Get("wait"), "0.") != ""
 	rec.connection = r.Context().Value(connectionKey{}).(int64)
 	return rec
@@ -215,11 +208,12 @@ func (p *proxy) admit(r *record) fault {
 
 // exchange is one request on its way through the proxy.
 type exchange struct {
-	proxy   *proxy
-	w       http.ResponseWriter
-	request *http.Request
-	body    []byte
-	record  *record
+	proxy    *proxy
+	upstream string
+	w        http.ResponseWriter
+	request  *http.Request
+	body     []byte
+	record   *record
 }
 
 type response struct {
@@ -239,7 +233,7 @@ func (x *exchange) label(fault string) { x.note(func(r *record) { r.fault = "(" 
 // forward returns the daemon's response, or 502 if ctx ends first.
 func (x *exchange) forward(ctx context.Context) response {
 	failed := response{status: http.StatusBadGateway}
-	req, err := http.NewRequestWithContext(ctx, x.request.Method, "http://"+x.proxy.upstream+x.request.RequestURI, bytes.NewReader(x.body))
+	req, err := http.NewRequestWithContext(ctx, x.request.Method, x.upstream+x.request.RequestURI, bytes.NewReader(x.body))
 	if err != nil {
 		return failed
 	}

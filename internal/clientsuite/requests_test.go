@@ -3,6 +3,8 @@ package clientsuite
 import (
 	"net/http"
 	"net/http/httptest"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/ticketing-go/ticketing/client/reservation"
@@ -25,7 +27,6 @@ func redirectedRelease(s *stage) {
 }
 
 func cutReplies(s *stage) {
-	s.allowForStalls()
 	s.block()
 	s.next(create, truncate(true), truncate(false), afterEffect(cut))
 	s.next(poll, cut, func(x *exchange) {
@@ -38,7 +39,6 @@ func cutReplies(s *stage) {
 
 // The outage of the polls lasts longer than the client retries a call.
 func gatewayErrors(s *stage) {
-	s.allowForStalls()
 	s.block()
 	s.next(create, badGateway)
 	s.next(poll, page(http.StatusGatewayTimeout, ""), page(http.StatusRequestTimeout, ""), page(http.StatusInternalServerError, ""))
@@ -52,8 +52,10 @@ func gatewayErrors(s *stage) {
 	})
 	s.next(release, page(http.StatusServiceUnavailable, ""))
 	s.finishInPlace(s.runImpatient(holdSeat))
-	if n := len(s.seen(poll)); n > 60 {
-		s.t.Errorf("%d polls in 5 s", n)
+	failed := slices.DeleteFunc(s.seen(poll), func(r record) bool { return r.fault == "" })
+	took := failed[len(failed)-1].arrived.Sub(s.seen(create)[0].arrived)
+	if pauses := len(failed) - 1; took < time.Duration(pauses)*shortestPause {
+		s.t.Errorf("%d polls in %v", len(failed), took)
 	}
 }
 
@@ -65,20 +67,18 @@ func deadAddress(s *stage) {
 	s.finishInPlace(d)
 }
 
-// Every open connection goes silent just as the waiter's turn comes.
+// Every open connection goes silent during a poll.
 func silentConnections(s *stage) {
-	s.allowForStalls()
-	s.block()
-	s.next(poll, pass, func(x *exchange) {
-		newest := s.connections.Load()
-		s.always(anyKind, func(x *exchange) {
-			if x.record.connection <= newest {
-				silence(x)
-			}
-			pass(x)
-		})
-		s.unblock()
+	var newestSilent atomic.Int64
+	recovery := s.recoverFrom(func(x *exchange) {
+		newestSilent.Store(s.connections.Load())
 		silence(x)
+	})
+	s.always(anyKind, func(x *exchange) {
+		if x.record.connection <= newestSilent.Load() {
+			silence(x)
+		}
+		recovery(x)
 	})
 	s.finishInPlace(s.run(holdSeat))
 }
@@ -90,7 +90,6 @@ func busyCreation(s *stage) {
 
 // The proxy refuses all long polls, and the first release.
 func rateLimited(s *stage) {
-	s.allowForStalls()
 	s.block()
 	s.always(poll, func(x *exchange) {
 		if x.record.long {

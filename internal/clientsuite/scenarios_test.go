@@ -5,29 +5,30 @@ type scenario struct {
 	name     string
 	play     func(*stage)
 	recipes  bool     // it also applies to the recipes
+	frozen   bool     // the server's clock moves only when the scenario advances it, so a stall costs no waiter its position
 	settings []string // of the daemon
 }
 
 var scenarios = []scenario{
 	{name: "redirect", play: redirect, recipes: true},
 	{name: "redirected-release", play: redirectedRelease},
-	{name: "cut-replies", play: cutReplies, recipes: true},
-	{name: "bad-gateway", play: gatewayErrors, recipes: true},
+	{name: "cut-replies", play: cutReplies, recipes: true, frozen: true},
+	{name: "bad-gateway", play: gatewayErrors, recipes: true, frozen: true},
 	{name: "dead-address", play: deadAddress},
-	{name: "silent-connections", play: silentConnections, recipes: true},
+	{name: "silent-connections", play: silentConnections, recipes: true, frozen: true},
 	{name: "busy-creation", play: busyCreation},
-	{name: "rate-limit", play: rateLimited, recipes: true},
+	{name: "rate-limit", play: rateLimited, recipes: true, frozen: true},
 	{name: "foreign-pages", play: foreignPages},
 
-	{name: "continuous-polls", play: continuousPolls},
-	{name: "long-retry-after", play: longRetryAfter, recipes: true},
-	{name: "slow-replies", play: slowReplies},
+	{name: "continuous-polls", play: continuousPolls, frozen: true},
+	{name: "long-retry-after", play: longRetryAfter, recipes: true, frozen: true},
+	{name: "slow-replies", play: slowReplies, frozen: true},
 	{name: "late-grant", play: lateGrant},
-	{name: "two-requests", play: twoRequests},
+	{name: "two-requests", play: twoRequests, frozen: true},
 	{name: "late-creation-grant", play: lateCreationGrant},
 	{name: "ended-in-creation", play: endedInCreation},
-	{name: "dead-waiters", play: deadWaiters, recipes: true},
-	{name: "low-lease-limit", play: lowLeaseLimit, settings: []string{"MAX_RESERVATION_LEASE=20"}},
+	{name: "dead-waiters", play: deadWaiters, recipes: true, frozen: true},
+	{name: "low-lease-limit", play: lowLeaseLimit, settings: []string{"MAX_RESERVATION_LEASE=2"}},
 	{name: "long-outage", play: longOutage, recipes: true},
 
 	{name: "plain", play: plain},

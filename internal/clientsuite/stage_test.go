@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/client/clienttest"
 	"github.com/ticketing-go/ticketing/client/reservation"
 )
 
 const (
-	// patience bounds each step. It is far below the leases that a leak would have to wait out.
+	// patience bounds each step. It is no rule's limit, and far below the leases that a leak would have to wait out.
 	patience = 40 * time.Second
 	// seat is one of the keys that the recipes ask for.
 	seat = "seat-12"
@@ -24,29 +25,45 @@ const (
 	adminToken = "admin-token-of-the-suite"
 )
 
-// stage is the daemon and the proxy of one scenario.
+// stage is the server and the proxy of one scenario.
 type stage struct {
 	*proxy
 	client  client
 	build   string
-	node    *daemon.Process
+	token   string
+	node    *daemon.Process     // nil in a frozen scenario
+	frozen  *clienttest.Server  // nil in the others
 	direct  *reservation.Client // bypasses the proxy
 	blocker *reservation.Reservation
 	started func() // lets the next scenario start
 }
 
-func newStage(t *testing.T, program, build string, c client, settings []string) *stage {
+func newStage(t *testing.T, program, build string, c client, sc scenario) *stage {
 	starting <- struct{}{}
-	started := sync.OnceFunc(func() { <-starting })
-	t.Cleanup(started)
-	settings = append([]string{"ADMIN_TOKEN=" + adminToken}, settings...)
-	node, err := daemon.StartProduct(daemon.Options{Bin: program, HTTP: true, Token: reservation.NewID(), Env: settings})
+	s := &stage{client: c, build: build, token: reservation.NewID(), started: sync.OnceFunc(func() { <-starting })}
+	t.Cleanup(s.started)
+	url := s.startServer(t, program, sc)
+	var err error
+	s.direct, err = reservation.New(url, reservation.Options{Token: s.token})
 	must(t, err)
-	t.Cleanup(node.Kill)
-	direct, err := reservation.New(node.HTTP, reservation.Options{Token: node.Token})
+	t.Cleanup(s.direct.Close)
+	s.proxy = newProxy(t, url)
+	return s
+}
+
+// startServer returns the server's URL.
+func (s *stage) startServer(t *testing.T, program string, sc scenario) string {
+	if sc.frozen {
+		s.frozen = clienttest.NewServer(t)
+		s.frozen.Freeze()
+		return s.frozen.URL()
+	}
+	settings := append([]string{"ADMIN_TOKEN=" + adminToken}, sc.settings...)
+	var err error
+	s.node, err = daemon.StartProduct(daemon.Options{Bin: program, HTTP: true, Token: s.token, Env: settings})
 	must(t, err)
-	t.Cleanup(direct.Close)
-	return &stage{proxy: newProxy(t, node.HTTP), client: c, build: build, node: node, direct: direct, started: started}
+	t.Cleanup(s.node.Kill)
+	return "http://" + s.node.HTTP
 }
 
 // open starts the scenario's last driver.
@@ -60,7 +77,7 @@ func (s *stage) open(arguments string) *driver {
 func (s *stage) launch(arguments string) *driver {
 	s.t.Helper()
 	cmd := shell("exec "+s.client.run, s.build)
-	cmd.Env = append(cmd.Env, "TICKETING_URL="+s.url, "TICKETING_CLIENT_TOKEN="+s.node.Token, "TICKETING_ADMIN_TOKEN="+adminToken)
+	cmd.Env = append(cmd.Env, "TICKETING_URL="+s.url, "TICKETING_CLIENT_TOKEN="+s.token, "TICKETING_ADMIN_TOKEN="+adminToken)
 	before := len(s.seen(create))
 	d := startDriver(s.t, cmd, s.client.recipe)
 	if d.recipe {
@@ -118,12 +135,6 @@ func (s *stage) unblock() {
 	if err != nil && s.t.Context().Err() == nil {
 		s.t.Error(err)
 	}
-}
-
-// allowForStalls gives a waiter time to keep its position on a loaded machine. An offer then lasts 7 s after a poll is answered,
-// which is still less than the 8 s that a client without the timeouts of H10 spends on a silent poll.
-func (s *stage) allowForStalls() {
-	s.substitute.Store(&waiterTimes{Claim: 6, Idle: 20})
 }
 
 func (s *stage) state(key string) reservation.KeyState {

@@ -56,12 +56,17 @@ func testClient(t *testing.T, program string, c client) {
 		t.Fatalf("%s: %v\n%s", c.build, err, out)
 	}
 	var running sync.WaitGroup
+	if c.name == "go" || c.simulate != "" {
+		running.Go(func() { // ends with the simulator
+			t.Run("timelines", func(t *testing.T) { testTimelines(t, c, build) })
+		})
+	}
 	for _, s := range scenarios {
 		if c.recipe && !s.recipes {
 			continue
 		}
 		running.Go(func() { // ends with the scenario, whose every step has a timeout
-			t.Run(s.name, func(t *testing.T) { s.play(newStage(t, program, build, c, s.settings)) })
+			t.Run(s.name, func(t *testing.T) { s.play(newStage(t, program, build, c, s)) })
 		})
 	}
 	running.Wait()
@@ -83,13 +88,20 @@ func TestRulesAndScenariosMatch(t *testing.T) {
 			named[strings.Trim(name, "`")] = true
 		}
 	}
+	var names []string
 	for _, s := range scenarios {
-		if !named[s.name] {
-			t.Errorf("no rule names the scenario %s", s.name)
+		names = append(names, s.name)
+	}
+	for _, line := range timelines {
+		names = append(names, line.name)
+	}
+	for _, name := range names {
+		if !named[name] {
+			t.Errorf("no rule names the scenario or timeline %s", name)
 		}
-		delete(named, s.name)
+		delete(named, name)
 	}
 	for name := range named {
-		t.Errorf("there is no scenario %s", name)
+		t.Errorf("there is no scenario or timeline %s", name)
 	}
 }

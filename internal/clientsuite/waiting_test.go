@@ -3,14 +3,26 @@ package clientsuite
 import (
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/ticketing-go/ticketing/client/clienttest"
 	"github.com/ticketing-go/ticketing/client/reservation"
+)
+
+const (
+	// shortestPause is that of H3.
+	shortestPause = 100 * time.Millisecond
+	// pollTimeout is that of H10 for shortTimes: a wait of 1 s, and the slack.
+	pollTimeout = 2500 * time.Millisecond
+	// offerTime is how long the server keeps an offer for shortTimes after it has answered a poll: the hint, and the claim time.
+	offerTime = 4 * time.Second
+	// deadWaiterTime is the limit of H12.
+	deadWaiterTime = 10 * time.Second
 )
 
 // Load delays some polls, and a stall turns one into a retry, so the scenario waits for five in a row.
 func continuousPolls(s *stage) {
-	s.allowForStalls()
 	s.block()
 	d := s.run(holdSeat)
 	s.await("five continuous long polls", func() bool {
@@ -28,22 +40,53 @@ func continuous(polls []record) bool {
 		gaps = append(gaps, r.arrived.Sub(polls[i].ended))
 	}
 	anyShort := slices.ContainsFunc(polls, func(r record) bool { return !r.long })
-	return !anyShort && slices.Min(gaps) <= 80*time.Millisecond
+	return !anyShort && slices.Min(gaps) < shortestPause
+}
+
+// recoverFrom blocks the seat, and returns a fault that applies f to a poll. The waiter must be back within offerTime of the
+// response before that poll. The server then lives through that time with the seat on offer.
+//
+// The measured time includes the client's, and load only adds to it. So a slow round is repeated, and a slow client fails in all.
+func (s *stage) recoverFrom(f fault) fault {
+	s.block()
+	var mu sync.Mutex
+	var answered time.Time // before the last response was sent
+	var injected, recovered bool
+	answer := func(x *exchange) {
+		r := x.forward(x.request.Context())
+		mu.Lock()
+		answered, injected = time.Now(), false
+		mu.Unlock()
+		x.reply(r)
+	}
+	choose := func(x *exchange) fault {
+		mu.Lock()
+		defer mu.Unlock()
+		away := time.Since(answered)
+		switch {
+		case recovered || x.record.kind != poll:
+			return pass
+		case injected && away < offerTime:
+			recovered = true
+			s.unblock()
+			s.frozen.Advance(away)
+			return pass
+		case injected || answered.IsZero():
+			return answer
+		}
+		injected = true
+		return f
+	}
+	return func(x *exchange) { choose(x)(x) }
 }
 
 func longRetryAfter(s *stage) {
-	s.allowForStalls()
-	s.block()
-	s.next(poll, func(x *exchange) {
-		s.unblock()
-		rateLimit("60")(x)
-	})
+	s.always(poll, s.recoverFrom(rateLimit("60")))
 	s.finishInPlace(s.run(holdSeat))
 }
 
 // Every response to a poll takes longer than the waiter's first timeout.
 func slowReplies(s *stage) {
-	s.allowForStalls()
 	s.block()
 	s.always(poll, func(x *exchange) {
 		s.unblock()
@@ -66,21 +109,32 @@ func lateGrant(s *stage) {
 	d.done("ok")
 }
 
-// A loaded machine may take longer to free the seat than the creation waits, so one success of many is enough.
+// The seat is freed after the creation has joined the queue, and before the proxy responds to it.
 func twoRequests(s *stage) {
-	d := s.open(s.url)
-	for range 20 {
-		s.block()
-		before := len(s.seen(anyKind))
-		d.send(holdSeat)
-		s.await("a waiter", func() bool { return s.state("seat-13") == reservation.KeyQueued })
+	s.block()
+	s.always(create, func(x *exchange) {
+		joining := *x
+		joining.request = x.request.Clone(s.t.Context())
+		joining.request.RequestURI = x.request.URL.EscapedPath() // without the wait
+		joining.forward(s.t.Context())
 		s.unblock()
-		d.finish("ok")
-		if len(s.seen(anyKind))-before == 2 {
-			return
-		}
+		pass(x)
+	})
+	d := s.open(s.url)
+	began := time.Now()
+	d.send(holdSeat)
+	d.finish("ok")
+	creations := s.seen(create)
+	if !slices.ContainsFunc(creations, func(r record) bool { return r.long }) {
+		s.t.Error("the creation did not wait for the grant")
 	}
-	s.t.Error("every contended hold took more requests than a PUT and a DELETE")
+	if len(s.seen(anyKind)) > len(creations)+len(s.seen(release)) {
+		s.t.Error("the hold sent more than PUT and DELETE")
+	}
+	// Only a timeout justifies a repetition.
+	if n := len(s.seen(anyKind)); n != 2 && time.Since(began) < pollTimeout {
+		s.t.Errorf("%d requests, want 2", n)
+	}
 }
 
 func lateCreationGrant(s *stage) {
@@ -133,12 +187,25 @@ func deadWaiters(s *stage) {
 		d.kill()
 	}
 	s.unblock()
-	s.awaitFreeSeat()
+	s.frozen.Advance(deadWaiterTime)
+	s.expectSeat(reservation.KeyFree)
 }
 
-// A lease below the short claim time would not survive a stall, so the claim time is raised above the daemon's limit instead.
+// The daemon's limit is below the short claim time. A lease that short would not survive a stall, so once the daemon has accepted a
+// creation, a server without that limit takes over.
 func lowLeaseLimit(s *stage) {
-	s.substitute.Store(&waiterTimes{Claim: 30, Idle: 60})
+	unlimited := clienttest.NewServer(s.t).URL()
+	s.always(anyKind, func(x *exchange) {
+		if x.record.kind == create {
+			r := x.forward(x.request.Context())
+			if r.status != http.StatusOK {
+				x.reply(r)
+				return
+			}
+		}
+		x.upstream = unlimited
+		pass(x)
+	})
 	s.run("hold keys=seat-12 queue=true").finish("ok")
 	if len(s.responses(create, http.StatusUnprocessableEntity)) == 0 {
 		s.t.Error("the daemon rejected no creation")

@@ -1,0 +1,191 @@
+package clientsuite
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"net/http"
+	"slices"
+	"testing"
+)
+
+// timeline checks the times of a rule in virtual time, where load has no effect. client/RULES.md says which rule.
+type timeline struct {
+	name   string
+	script script
+	check  func(history)
+}
+
+// span is a range of seconds.
+type span struct{ min, max float64 }
+
+// rounding is the error of a simulator's clock, in seconds.
+const rounding = 0.001
+
+func exactly(s float64) span { return span{s, s} }
+
+// thenPause is a time that the pause of H3 follows.
+func thenPause(s float64) span { return span{s + 0.1, s + 0.2} }
+
+// polled is a time that a background thread notices by looking every 50 ms.
+func polled(s float64) span { return span{s, s + 0.05} }
+
+func granted(after, lease float64) reply {
+	const body = `{"id":"x","serial":"7","state":"held","keys":["a"],"token":"1","expires_in_seconds":%v}`
+	return reply{After: after, Status: http.StatusOK, Body: fmt.Sprintf(body, lease)}
+}
+
+func queued(after, hint float64) reply {
+	const body = `{"id":"x","serial":"7","state":"waiting","poll_after_seconds":%v}`
+	return reply{After: after, Status: http.StatusAccepted, Body: fmt.Sprintf(body, hint)}
+}
+
+func busyFor(seconds string) reply {
+	return reply{Status: http.StatusTooManyRequests, RetryAfter: seconds}
+}
+
+var (
+	grant   = granted(0, 900)
+	deleted = reply{Status: http.StatusNoContent}
+	outage  = reply{Status: http.StatusBadGateway}
+	silent  = reply{After: 3600, Status: http.StatusGatewayTimeout}
+)
+
+// usualReplies apply to the kinds that a script leaves out.
+var usualReplies = replies{create: {grant}, poll: {grant}, renew: {grant}, release: {deleted}}
+
+// waiter returns the script of a hold that is queued with a hint, and whose polls get these replies.
+func waiter(hint float64, polls ...reply) script {
+	return script{Queue: true, Replies: replies{create: {queued(1, hint)}, poll: polls}}
+}
+
+// overdue returns a timeline in which the server falls silent, and the hold has a deadline of 3 s.
+func overdue(name string, r replies) timeline {
+	r[release] = []reply{silent}
+	return timeline{name, script{Queue: true, Deadline: 3, Block: 1, Replies: r}, func(h history) {
+		h.expect("the return", h.first(holdReturned), span{3, 4})
+		h.expect("the release", h.first(release), span{0, h.first(holdReturned)})
+	}}
+}
+
+var timelines = []timeline{
+	{"retry-time", script{Replies: replies{create: {outage}}}, func(h history) {
+		h.expectGaps(create, slices.Repeat([]span{thenPause(0)}, 70)...)
+		h.expect("the return", h.first(holdReturned), exactly(15))
+	}},
+	{"attempt-timeout", script{Replies: replies{create: {silent, grant}}}, func(h history) {
+		h.expectGaps(create, thenPause(7))
+	}},
+	{"retry-after", script{Block: 15, Replies: replies{renew: {busyFor("2"), grant}}}, func(h history) {
+		h.expectGaps(renew, span{2, 2.2})
+	}},
+	{"poll-times", waiter(50, queued(30, 0.2), queued(1, 5), queued(5, 5), grant), func(h history) {
+		h.expectWaits(poll, 30, 1, 5, 5)
+		h.expectGaps(poll, exactly(30), exactly(1), exactly(5))
+	}},
+	{"early-polls", waiter(5, queued(1, 5), queued(1, 2), queued(0, 0.01), grant), func(h history) {
+		h.expectGaps(poll, exactly(5), exactly(3), exactly(0.1))
+	}},
+	{"patient-waiter", waiter(1, append(slices.Repeat([]reply{outage}, 400), grant)...), func(h history) {
+		h.expectWaits(poll, append([]float64{1}, make([]float64, 400)...)...)
+		h.expect("the block", h.first(blockBegan), span{40, 82})
+	}},
+	{"poll-timeouts", waiter(1, silent, silent, silent, grant), func(h history) {
+		h.expectGaps(poll, thenPause(1+1.5), thenPause(3), thenPause(6))
+	}},
+	{"longest-pause", waiter(1, busyFor("60"), grant), func(h history) {
+		h.expectGaps(poll, exactly(1+1.5))
+	}},
+	{"timely-grant", waiter(1, granted(0.89, 9)), func(h history) {
+		h.expectWaits(poll, 1)
+	}},
+	{"tardy-grant", waiter(1, granted(0.91, 9), granted(0, 9)), func(h history) {
+		h.expectWaits(poll, 1, 0)
+	}},
+	{"renewal-times", script{Block: 10, Replies: replies{create: {granted(0, 9)}, renew: {granted(0, 9)}}}, func(h history) {
+		h.expect("the first renewal", h.first(renew), exactly(3))
+		h.expectGaps(renew, exactly(3), exactly(3))
+	}},
+	{"long-lease", script{Block: 25}, func(h history) {
+		h.expect("the first renewal", h.first(renew), exactly(10))
+		h.expectGaps(renew, exactly(10))
+	}},
+	{"renewal-timeout", script{Block: 8, Replies: replies{create: {granted(0, 9)}, renew: {silent, granted(0, 9)}}}, func(h history) {
+		h.expectGaps(renew, thenPause(3))
+	}},
+	{"sweep", script{Linger: 130, Replies: replies{create: {outage, grant}}}, func(h history) {
+		h.expectGaps(release, polled(1), polled(2), polled(4), polled(8), polled(16), polled(32))
+		h.expectWaits(release, make([]float64, 7)...)
+	}},
+	overdue("overdue-creation", replies{create: {silent}}),
+	overdue("overdue-poll", replies{create: {queued(1, 1)}, poll: {silent}}),
+	overdue("overdue-release", replies{}),
+	{"close-time", script{Replies: replies{release: {outage}}}, func(h history) {
+		h.expect("the return", h.first(holdReturned), exactly(15))
+		h.expect("closing", h.first(clientClosed), polled(15+5))
+	}},
+}
+
+func testTimelines(t *testing.T, c client, build string) {
+	var scripts []script
+	for _, line := range timelines {
+		s := line.script
+		s.Replies = maps.Clone(usualReplies)
+		maps.Copy(s.Replies, line.script.Replies)
+		scripts = append(scripts, s)
+	}
+	for i, events := range simulate(t, c, build, scripts) {
+		t.Run(timelines[i].name, func(t *testing.T) {
+			timelines[i].check(history{t, events})
+			if t.Failed() {
+				t.Logf("the first events: %+v", events[:min(len(events), 20)])
+			}
+		})
+	}
+}
+
+// history is what a client did in one timeline.
+type history struct {
+	t      *testing.T
+	events []event
+}
+
+// all returns the events of a kind, of which there must be at least n.
+func (h history) all(k kind, n int) []event {
+	h.t.Helper()
+	found := slices.DeleteFunc(slices.Clone(h.events), func(e event) bool { return e.What != k })
+	if len(found) < n {
+		h.t.Fatalf("%d events of the kind %s, want at least %d: %+v", len(found), k, n, h.events)
+	}
+	return found
+}
+
+func (h history) first(k kind) float64 {
+	h.t.Helper()
+	return h.all(k, 1)[0].At
+}
+
+func (h history) expect(what string, got float64, want span) {
+	h.t.Helper()
+	if got < want.min-rounding || got > want.max+rounding {
+		h.t.Errorf("%s: after %.3f s, want %.3f to %.3f s", what, got, want.min, want.max)
+	}
+}
+
+// expectGaps checks the times between the starts of the first requests of a kind.
+func (h history) expectGaps(k kind, gaps ...span) {
+	h.t.Helper()
+	requests := h.all(k, len(gaps)+1)
+	for i, want := range gaps {
+		h.expect(fmt.Sprintf("%s %d", k, i+2), requests[i+1].At-requests[i].At, want)
+	}
+}
+
+// expectWaits checks the number of requests of a kind, and the wait parameter of each.
+func (h history) expectWaits(k kind, want ...float64) {
+	h.t.Helper()
+	same := func(e event, wait float64) bool { return math.Abs(e.Wait-wait) <= rounding }
+	if requests := h.all(k, 0); !slices.EqualFunc(requests, want, same) {
+		h.t.Errorf("the requests are %+v, want the waits %v", requests, want)
+	}
+}
