@@ -101,9 +101,9 @@ func readSemaphoreChange(body io.Reader, q *locktable.SemaphoreRequest) error {
 		q.Rate = &rate
 	}
 	if given.OpenAt != nil {
-		at, err := parseOpenAt(*given.OpenAt, time.Now())
+		at, err := input.Opening(*given.OpenAt, time.Now())
 		if err != nil {
-			return err
+			return fmt.Errorf("open_at %w", err)
 		}
 		q.OpenAt = &at
 	}
@@ -146,34 +146,4 @@ func parseRate(text string) (locktable.Rate, error) {
 		}
 	}
 	return locktable.Rate{}, fmt.Errorf("rate %.40q must be N/s or N/m with N from 1 to %d, or unlimited", text, locktable.MaxSemaphoreRate)
-}
-
-// maxOpenYears keeps a countdown within the range of time.Duration.
-const maxOpenYears = 100
-
-// parseOpenAt returns the zero time for "now", which opens the semaphore whatever the clock shows.
-func parseOpenAt(text string, now time.Time) (time.Time, error) {
-	text, _, _ = strings.Cut(input.Value(text), " (") // the distance from now, as the CLI prints it
-	if strings.EqualFold(text, "now") {
-		return time.Time{}, nil
-	}
-	at, ok := timeOrDelay(text, now)
-	if !ok {
-		return at, fmt.Errorf("open_at %.40q must be a time with a zone (2027-01-10T10:00+01:00), a delay (+10m) or now", text)
-	}
-	if at.After(now.AddDate(maxOpenYears, 0, 0)) {
-		return at, fmt.Errorf("open_at %.40q is more than %d years ahead", text, maxOpenYears)
-	}
-	return at, nil
-}
-
-func timeOrDelay(text string, now time.Time) (time.Time, bool) {
-	for _, prefix := range []string{"+", "in "} {
-		if rest, found := strings.CutPrefix(text, prefix); found {
-			delay, ok := input.Duration(rest, 0)
-			return now.Add(delay).Truncate(time.Millisecond), ok
-		}
-	}
-	at, err := input.Time(text)
-	return at, err == nil
 }

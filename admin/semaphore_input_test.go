@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/input"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -41,7 +42,7 @@ func TestSemaphoreValuesAsTyped(t *testing.T) {
 		"+1d", "+ 1 day", "in 23 h 60 min", "2027-01-10T10:00+01:00", "2027-01-10 10:00:00 +0100", "2027-01-10t09:00:00.000z",
 		"2027-01-10 04:00-05", "2027-01-10T10:00:00+01:00 (in 24h0m0s)",
 	} {
-		if got, err := parseOpenAt(text, now); err != nil || !got.Equal(now.AddDate(0, 0, 1)) {
+		if got, err := input.Opening(text, now); err != nil || !got.Equal(now.AddDate(0, 0, 1)) {
 			t.Errorf("%s: got %v, %v", text, got, err)
 		}
 	}

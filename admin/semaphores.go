@@ -90,11 +90,22 @@ func (p *pages) changeSemaphore(op locktable.SemaphoreOp) http.HandlerFunc {
 			return
 		}
 		changed := views.Semaphore(&v)
-		if stopsRunningSale(&before, &v, time.Now()) {
-			changed.Warning = `this sale was running, and now admits nobody until the new opening; to undo that, set the opening to now`
-		}
+		changed.Warning = openingWarning(&q, &before, &v, time.Now())
 		writeJSON(w, changed)
 	}
+}
+
+// openingWarning returns what an operator who schedules an opening may not expect, if anything.
+func openingWarning(q *locktable.SemaphoreRequest, before, after *locktable.SemaphoreView, now time.Time) string {
+	var warnings []string
+	if stopsRunningSale(before, after, now) {
+		warnings = append(warnings, "this sale was running, and now admits nobody until the new opening; to undo that, set the opening to now")
+	}
+	schedules := q.OpenAt != nil || q.Shuffle != nil
+	if inside := after.Held + after.Offered; schedules && after.OpenAt.After(now) && inside > 0 {
+		warnings = append(warnings, fmt.Sprintf("those inside (%d) stay inside, ahead of the queue; to end their visits, purge with holders", inside))
+	}
+	return strings.Join(warnings, "; ")
 }
 
 // stopsRunningSale reports whether a change has moved the opening of a semaphore that was open, and has been used, into the future.
