@@ -1,13 +1,15 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
+	"net"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -23,14 +25,21 @@ const (
 	longestVisit = 2 * time.Hour
 	// daemonStartTimeout covers replaying the log of a large queue.
 	daemonStartTimeout = 2 * time.Minute
+	// auditDays bounds the audit log, which shares a disk with the queue.
+	auditDays = 90
+
+	// Default dashboard ports lie below the range from which Linux gives ports to connections.
+	firstDashboardPort, dashboardPorts = 32000, 700
 )
 
 // ownDaemon is the ticketingd that a gate runs without --ticketing. On Linux it dies with the gate, however that ends.
 type ownDaemon struct {
 	api, admin string
+	adminPort  int    // a free one
 	program    string // as given
 	options    daemon.Options
 	buildDir   string
+	scratch    *scratchDir     // nil with --data-dir
 	process    *daemon.Process // nil before the first start
 }
 
@@ -45,24 +54,61 @@ func newOwnDaemon(f *gateFlags, clientToken, adminToken string) (*ownDaemon, err
 		return d, err
 	}
 	d.api = daemon.Loopback(ports[0].HTTP())
-	d.admin = cmp.Or(input.Address(f.admin, -1), daemon.Loopback(ports[0].Admin))
+	d.admin, d.adminPort = input.Address(f.admin, -1), ports[0].Admin
 	d.options.Env = []string{
-		"BIND=off", "HTTP_BIND=" + d.api, "ADMIN_BIND=" + d.admin, "LOG_LEVEL=warn",
+		"BIND=off", "HTTP_BIND=" + d.api, "LOG_LEVEL=warn",
 		"CLIENT_TOKENS=" + clientToken, "ADMIN_TOKEN=" + adminToken,
 		fmt.Sprint("MAX_RESERVATION_LEASE=", math.Ceil(max(f.config.Visit, gate.DefaultVisit).Seconds())),
-	}
-	if f.dataDir != "" {
-		d.options.Env = append(d.options.Env, "PERSIST=all", "DATA_DIR="+filepath.Join(f.dataDir, "server"))
 	}
 	return d, nil
 }
 
+// dashboardPortFor derives a port from that of --listen, so that gates on one host differ. It returns 0 if that is not fixed.
+func dashboardPortFor(listen string) int {
+	_, text, _ := net.SplitHostPort(input.Address(listen, -1))
+	port, _ := strconv.Atoi(text)
+	if port <= 0 {
+		return 0
+	}
+	return firstDashboardPort + port%dashboardPorts
+}
+
+// preferAdminPort puts the admin listener on a loopback port and returns it: wanted, unless that is 0 or stays taken.
+func (d *ownDaemon) preferAdminPort(ctx context.Context, wanted int) int {
+	if wanted != 0 {
+		awaitPredecessor(ctx, func() bool {
+			l, err := net.Listen("tcp", daemon.Loopback(wanted))
+			if err != nil {
+				return false
+			}
+			d.adminPort = wanted
+			return l.Close() == nil
+		})
+	}
+	d.admin = daemon.Loopback(d.adminPort)
+	return d.adminPort
+}
+
+// useDirectory keeps the daemon's state in dataDir or, without one, in a temporary directory. After an error it stays in memory.
+func (d *ownDaemon) useDirectory(dataDir string) (err error) {
+	if dataDir != "" {
+		d.options.Env = append(d.options.Env, "AUDIT_DIR="+filepath.Join(dataDir, gateAuditDir), fmt.Sprint("AUDIT_DAYS=", auditDays))
+	} else {
+		d.scratch, err = newScratchDir()
+		if err != nil {
+			return err
+		}
+		dataDir = d.scratch.Name()
+	}
+	d.options.Env = append(d.options.Env, "PERSIST=all", "DATA_DIR="+filepath.Join(dataDir, gateServerDir))
+	return nil
+}
+
 // start returns once the daemon is ready.
 func (d *ownDaemon) start(ctx context.Context, client *reservation.Client) error {
-	if err := d.find(ctx); err != nil {
-		return err
-	}
-	process, err := daemon.Start(d.options)
+	options := d.options
+	options.Env = slices.Concat(options.Env, []string{"ADMIN_BIND=" + d.admin})
+	process, err := daemon.Start(options)
 	if err != nil {
 		return fmt.Errorf("start ticketingd: %w", err)
 	}
@@ -91,9 +137,6 @@ func (d *ownDaemon) start(ctx context.Context, client *reservation.Client) error
 }
 
 func (d *ownDaemon) find(ctx context.Context) (err error) {
-	if d.options.Bin != "" {
-		return nil
-	}
 	d.buildDir = filepath.Join(os.TempDir(), "ticketing-gate-"+reservation.NewID()) // made only under "go run"
 	d.options.Bin, err = rehearse.Stage{Server: d.program}.Program(ctx, d.buildDir)
 	if err != nil {
@@ -112,6 +155,9 @@ func (d *ownDaemon) failure() error {
 func (d *ownDaemon) stop() {
 	if d.process != nil {
 		_ = d.process.Stop() // which kills it if necessary
+	}
+	if d.scratch != nil {
+		d.scratch.remove()
 	}
 	_ = os.RemoveAll(d.buildDir)
 }

@@ -3,6 +3,9 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"math"
+	"os"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -18,6 +21,12 @@ type gateFlags struct {
 	cluster, admin, dataDir, program            string
 	secretFile, clientTokenFile, adminTokenFile string
 	controls                                    reservation.Controls
+	openAt                                      string // as given
+	shuffle                                     bool
+	dashboardPort                               int
+	stopDelay                                   time.Duration
+	handover, worker                            bool
+	released                                    *os.File // nil unless this is a worker
 }
 
 // define adds the flags to set, in the order in which help lists them.
@@ -32,6 +41,8 @@ func (f *gateFlags) define(set *pflag.FlagSet) {
 		f.controls.Capacity = new(int)
 		return input.SetCount(f.controls.Capacity, s)
 	})
+	set.Func("open-at", "for a new semaphore: admit nobody before this `time`, with a zone, or a delay such as +10m", f.setOpenAt)
+	set.BoolVar(&f.shuffle, "shuffle", false, "with --open-at: admit those who arrive before the opening in random order")
 	set.Var((*seconds)(&cfg.Visit), "visit", "how long a permit lasts after the buyer's last request")
 	set.Var((*seconds)(&cfg.MaxVisit), "max-visit", "longest visit, counted from admission (default 1h, or --visit if that is longer)")
 	set.Lookup("max-visit").DefValue = "0" // which help omits
@@ -43,16 +54,22 @@ func (f *gateFlags) define(set *pflag.FlagSet) {
 	set.BoolVar(&f.off, "off", false, "forward everything; needs no server")
 	set.StringVar(&cfg.Title, "title", "", "`text` at the top of the waiting page")
 	set.StringVar(&f.template, "template", "", "Go html/template `file` that replaces the page or some of its blocks")
-	set.StringVar(&f.dataDir, "data-dir", "", "`directory` that keeps the queue and the secret across restarts")
+	set.StringVar(&f.dataDir, "data-dir", "", "`directory` that keeps the queue, the controls, the secrets and the audit log across restarts")
 	set.StringVar(&f.program, "ticketingd", "", "server `program` (default ticketingd in this program's directory, or in PATH)")
 	set.StringVar(&f.cluster, "ticketing", "", "use an existing cluster: its HTTP_BIND addresses, `host:port,...`")
 	set.StringVar(&cfg.Semaphore, "semaphore", "door", "`name` of the room's semaphore")
-	set.StringVar(&f.admin, "admin", "", "with --ticketing: its admin listeners, `host:port,...`, for --rate and --capacity; otherwise where to serve the dashboard")
+	set.StringVar(&f.admin, "admin", "", "with --ticketing: its admin listeners, `host:port,...`, for the controls; otherwise where to serve the dashboard")
+	set.IntVar(&f.dashboardPort, "dashboard-port", 0, "without --admin: the loopback `port` for the dashboard, if it is free (default: that of the last start)")
 	set.StringVar(&f.secretFile, "secret-file", "", "`file` with the secret that signs cookies (or TICKETING_GATE_SECRET)")
 	set.StringVar(&f.clientTokenFile, "client-token-file", "", "with --ticketing: `file` with the client token (or TICKETING_CLIENT_TOKEN)")
 	set.StringVar(&f.adminTokenFile, "admin-token-file", "", "`file` with the admin token (or TICKETING_ADMIN_TOKEN)")
 	set.StringVar(&f.metrics, "metrics", "127.0.0.1:0", "`host:port` for /metrics, /healthz and /readyz; port 0 picks a free one")
 	set.Var(countFlag[int]{&cfg.MaxConnections}, "max-connections", "most connections of browsers at a time")
+	set.Var((*seconds)(&f.stopDelay), "stop-delay", "how long to keep serving after SIGTERM, while a load balancer removes the gate")
+	set.Lookup("stop-delay").DefValue = "0"
+	set.BoolVar(&f.handover, "handover", false, "for systemd: serve in a child process, and on SIGINT exit while that finishes its requests")
+	set.BoolVar(&f.worker, "worker", false, "be the child process of --handover")
+	set.Lookup("worker").Hidden = true
 }
 
 // complete checks the flags that package gate does not see, and derives the rest of its configuration.
@@ -66,6 +83,12 @@ func (f *gateFlags) complete() error {
 		return errors.New("use --ticketing or --ticketingd, not both")
 	case f.config.Visit == 0, f.config.MaxConnections == 0:
 		return errors.New("--visit and --max-connections must be above 0")
+	case f.shuffle && f.openAt == "":
+		return errors.New("--shuffle needs --open-at")
+	case f.dashboardPort < 0 || f.dashboardPort > math.MaxUint16:
+		return errors.New("--dashboard-port must be 1 to 65535")
+	case f.stopDelay < 0:
+		return errors.New("--stop-delay must not be negative")
 	case f.off:
 		f.config.Mode = gate.Off
 	case f.observe:

@@ -6,23 +6,18 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/client"
 	"github.com/ticketing-go/ticketing/client/reservation"
-	"github.com/ticketing-go/ticketing/internal/input"
 )
 
 const (
-	// defaultGateCapacity is the most that a semaphore allows. The rate is the main control.
-	defaultGateCapacity = 50_000
 	// serverPatience is how long a call retries, and how long a starting gate waits for a cluster before it serves without one.
 	serverPatience = 5 * time.Second
 	// retryInterval separates attempts to reach a cluster, or to restart the gate's own server.
@@ -39,6 +34,7 @@ type gateServer struct {
 	client *reservation.Client
 	admin  *reservation.Admin
 	own    *ownDaemon // nil with --ticketing
+	state  gateState
 
 	generatedAdminToken string
 	temporarySecret     bool
@@ -55,7 +51,7 @@ func (s *gateServer) secret(file, variable string) (string, error) {
 }
 
 // configure reads the secrets and makes the clients. It starts nothing.
-func (s *gateServer) configure() error {
+func (s *gateServer) configure(ctx context.Context) error {
 	f := s.flags
 	secrets, secretErr := s.cookieSecrets()
 	clientToken, clientErr := s.secret(f.clientTokenFile, "TICKETING_CLIENT_TOKEN")
@@ -67,18 +63,29 @@ func (s *gateServer) configure() error {
 		f.config.Secrets = append(f.config.Secrets, strings.TrimSpace(secret))
 	}
 
-	options := reservation.Options{RetryFor: serverPatience}
 	var err error
+	s.state, err = readGateState(f.dataDir)
+	if err != nil {
+		s.world.warnf("--data-dir: the flags of the last start are unknown: %s: %v", gateStateFile, err)
+	}
+	options := reservation.Options{RetryFor: serverPatience}
 	api, admin := f.cluster, cmp.Or(f.admin, defaultAdmin)
 	if f.cluster != "" {
 		options.TLS, err = client.Trust(s.world.setting("TICKETING_TLS"))
 	} else {
 		if adminToken == "" {
-			adminToken = rand.Text()
+			adminToken, err = s.generatedSecret(gateAdminTokenFile)
+			if err != nil {
+				return err
+			}
 			s.generatedAdminToken = adminToken
 		}
 		clientToken = rand.Text()
 		s.own, err = newOwnDaemon(f, clientToken, adminToken)
+		if err != nil {
+			return err
+		}
+		s.placeDashboard(ctx)
 		api, admin = s.own.api, s.own.admin
 	}
 	if err != nil {
@@ -97,43 +104,40 @@ func (s *gateServer) configure() error {
 	return nil
 }
 
-// cookieSecrets returns the configured secrets, or else a generated one, which --data-dir keeps.
+// placeDashboard gives the dashboard the same port at every start, unless --admin names its address or the port is taken.
+func (s *gateServer) placeDashboard(ctx context.Context) {
+	f := s.flags
+	wanted := cmp.Or(f.dashboardPort, s.state.DashboardPort, dashboardPortFor(f.listen))
+	if f.admin != "" {
+		return
+	}
+	port := s.own.preferAdminPort(ctx, wanted)
+	if wanted != 0 && port != wanted {
+		s.world.warnf("port %d is taken, so the dashboard has moved to port %d", wanted, port)
+	}
+	s.state.DashboardPort = port
+}
+
+// cookieSecrets returns the configured secrets, or else a generated one.
 func (s *gateServer) cookieSecrets() (string, error) {
 	given, err := s.secret(s.flags.secretFile, "TICKETING_GATE_SECRET")
 	if given != "" || err != nil {
 		return given, err
 	}
-	if s.flags.dataDir == "" {
-		s.temporarySecret = true
-		return rand.Text(), nil
-	}
-	path := filepath.Join(s.flags.dataDir, "gate-secret")
-	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		if err := createSecret(path); err != nil {
-			return "", fmt.Errorf("--data-dir: %w", err)
-		}
-	}
-	return s.world.tokenFromFile(path)
+	s.temporarySecret = s.flags.dataDir == ""
+	return s.generatedSecret(gateSecretFile)
 }
 
-// createSecret never leaves a partial file, and keeps one that another process has just made.
-func createSecret(path string) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
+// generatedSecret returns a random secret, which --data-dir keeps in the named file.
+func (s *gateServer) generatedSecret(name string) (string, error) {
+	if s.flags.dataDir == "" {
+		return rand.Text(), nil
 	}
-	file, err := os.CreateTemp(filepath.Dir(path), "gate-secret-*")
-	if err != nil {
-		return err
+	path := filepath.Join(s.flags.dataDir, name)
+	if err := ensureSecret(path); err != nil {
+		return "", fmt.Errorf("--data-dir: %w", err)
 	}
-	defer func() { _ = os.Remove(file.Name()) }()
-	_, err = file.WriteString(rand.Text() + "\n")
-	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
-		return err
-	}
-	if err := os.Link(file.Name(), path); !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	return nil
+	return s.world.tokenFromFile(path)
 }
 
 // start returns once the semaphore is ready, or the cluster has failed to respond. A gate must start during an outage too, for the
@@ -142,10 +146,9 @@ func (s *gateServer) start(ctx context.Context) error {
 	var life context.Context // outlasts ctx, since a stopping gate still serves its last requests
 	life, s.cancel = context.WithCancel(context.Background())
 	if s.own != nil {
-		if err := s.own.start(ctx, s.client); err != nil {
+		if err := s.startOwn(ctx); err != nil {
 			return err
 		}
-		s.background.Go(func() { s.supervise(life) }) // until stop
 	}
 	switch err := s.prepare(ctx); {
 	case errors.Is(err, reservation.ErrIndeterminate):
@@ -164,6 +167,7 @@ func (s *gateServer) start(ctx context.Context) error {
 		s.world.warnf("without TICKETING_GATE_SECRET or --data-dir, a restart loses all places and visits, and no other gate accepts them")
 	}
 	if s.own != nil {
+		s.background.Go(func() { s.supervise(life) }) // until stop
 		s.world.printAddress("dashboard", "http://"+s.own.admin+"/")
 	}
 	if s.generatedAdminToken != "" {
@@ -172,14 +176,35 @@ func (s *gateServer) start(ctx context.Context) error {
 	return nil
 }
 
+func (s *gateServer) startOwn(ctx context.Context) (err error) {
+	if err := s.own.find(ctx); err != nil {
+		return err
+	}
+	if err := s.own.useDirectory(s.flags.dataDir); err != nil {
+		s.world.warnf("without a temporary directory, a crash of the server loses the queue and pauses the sale: %v", err)
+	}
+	awaitPredecessor(ctx, func() bool {
+		err = s.own.start(ctx, s.client)
+		return !errors.Is(err, daemon.ErrExited)
+	})
+	return err
+}
+
+// stop ends the gate's own server, if any. The clients stay usable until close.
 func (s *gateServer) stop() {
+	if s.cancel == nil { // never started
+		return
+	}
 	s.cancel()
 	s.background.Wait()
-	s.client.Close()
-	s.admin.Close()
 	if s.own != nil {
 		s.own.stop()
 	}
+}
+
+func (s *gateServer) close() {
+	s.client.Close()
+	s.admin.Close()
 }
 
 // prepare checks that the server can serve the room, and applies the controls that were given.
@@ -199,12 +224,8 @@ func (s *gateServer) prepare(ctx context.Context) error {
 		return fmt.Errorf("--ticketing: %w", err)
 	}
 
-	err = s.setControls(ctx)
-	if e, ok := errors.AsType[*reservation.Error](err); ok && errors.Is(err, reservation.ErrInvalid) {
-		return usage("%s", e.Detail)
-	}
-	if err != nil {
-		return fmt.Errorf("--rate and --capacity need --admin and TICKETING_ADMIN_TOKEN: %w", err)
+	if err := s.setControls(ctx); err != nil {
+		return controlsError(err)
 	}
 	semaphore, err := s.client.Semaphore(ctx, cfg.Semaphore)
 	switch {
@@ -215,54 +236,8 @@ func (s *gateServer) prepare(ctx context.Context) error {
 	case err != nil:
 		return fmt.Errorf("semaphore %q: %w", cfg.Semaphore, err)
 	}
-	if visits := concurrentVisits(s.flags.controls.Rate, cfg.Visit); visits > semaphore.Capacity {
-		s.world.warnf("--rate %s for a --visit of %v makes up to %d visits at a time, but the capacity is %d, and will slow admission",
-			s.flags.controls.Rate, cfg.Visit, visits, semaphore.Capacity)
-	}
+	s.checkCapacity(semaphore.Capacity)
 	return nil
-}
-
-func (s *gateServer) changesControls() bool {
-	return s.own != nil || s.flags.controls != reservation.Controls{}
-}
-
-// setControls gives the default capacity to a new semaphore only.
-func (s *gateServer) setControls(ctx context.Context) error {
-	if !s.changesControls() {
-		return nil
-	}
-	name, controls := s.flags.config.Semaphore, s.flags.controls
-	var err error
-	if controls != (reservation.Controls{}) {
-		err = s.admin.SetSemaphore(ctx, name, controls)
-		if err == nil || controls.Capacity != nil || errors.Is(err, reservation.ErrIndeterminate) {
-			return err
-		}
-	}
-	if _, readErr := s.client.Semaphore(ctx, name); !errors.Is(readErr, reservation.ErrUnknownSemaphore) {
-		return cmp.Or(err, readErr)
-	}
-	if controls.Rate == "" {
-		s.world.warnf("without --rate, buyers are let in as fast as they arrive")
-	}
-	controls.Capacity = new(defaultGateCapacity)
-	return s.admin.SetSemaphore(ctx, name, controls)
-}
-
-var ratePattern = regexp.MustCompile(`^(.+?)(?:/| per ) *([A-Za-z]+)$`)
-
-// concurrentVisits returns how many buyers a rate admits during one visit, or 0 if the rate is unlimited.
-func concurrentVisits(rate string, visit time.Duration) int {
-	parts := ratePattern.FindStringSubmatch(input.Value(rate))
-	if parts == nil {
-		return 0
-	}
-	grants, _ := input.Count(parts[1])
-	per, ok := input.Duration("1"+parts[2], 0)
-	if !ok {
-		return 0
-	}
-	return int(float64(grants) * visit.Seconds() / per.Seconds())
 }
 
 func (s *gateServer) prepareLater(ctx context.Context) {
@@ -290,9 +265,11 @@ func (s *gateServer) supervise(ctx context.Context) {
 		if !pause(ctx, retryInterval) {
 			return
 		}
-		// With --data-dir, the semaphore is back as the operator left it.
-		if err := s.own.start(ctx, s.client); err == nil && s.flags.dataDir == "" {
-			s.prepareLater(ctx)
+		if err := s.own.start(ctx, s.client); err != nil {
+			continue
+		}
+		if err := s.recreatePaused(ctx); err != nil && ctx.Err() == nil {
+			s.log.Error("the room is not ready", "error", err)
 		}
 	}
 }

@@ -49,6 +49,7 @@ func productPath(t *testing.T) string {
 // startGate runs the command as a process, and waits until it serves.
 func startGate(t *testing.T, args string, env ...string) gateProcess {
 	t.Helper()
+	env = append([]string{"TMPDIR=" + t.TempDir()}, env...) // for what a killed gate leaves behind
 	p, err := daemon.Start(daemon.Options{Bin: os.Args[0], Args: strings.Fields("gate --listen 127.0.0.1:0 " + args), Env: append(env, asProgram+"=1")})
 	if err != nil {
 		t.Fatal(err)
@@ -67,6 +68,18 @@ func (g gateProcess) printed(name string) string {
 		return m[1]
 	}
 	return ""
+}
+
+func (g gateProcess) awaitLog(text string) {
+	g.t.Helper()
+	eventually(g.t, "the gate says: "+text, time.Minute, func() bool { return strings.Contains(g.Log(), text) })
+}
+
+// operate runs a command against the gate's own server, with the printed token.
+func (g gateProcess) operate(want, command string) {
+	g.t.Helper()
+	operator := console{"TICKETING_ADMIN_TOKEN": g.printed("admin token")}
+	operator.exits(g.t, exitGood, want, command+" --admin "+strings.TrimSuffix(g.printed("dashboard"), "/"))
 }
 
 func (g gateProcess) browser(cookie string) *gatetest.Browser {
@@ -135,20 +148,17 @@ func TestGateWithItsOwnServer(t *testing.T) {
 	_, shop := standInShop(t)
 	g := startGate(t, "--rate 50/s --shop "+shop+" --ticketingd "+productPath(t))
 	for _, warning := range []string{"a restart loses the queue", "90000 visits at a time, but the capacity is 50000"} {
-		eventually(t, "the gate warns: "+warning, time.Minute, func() bool { return strings.Contains(g.Log(), warning) })
+		g.awaitLog(warning)
 	}
 	inside := g.enter()
 	wantPage(t, inside.Visit("/"), "Shop")
-	operator := console{"TICKETING_ADMIN_TOKEN": g.printed("admin token")}
-	operator.exits(t, exitGood, "paused", "semaphore pause door --admin "+strings.TrimSuffix(g.printed("dashboard"), "/"))
+	g.operate("paused", "semaphore pause door")
 	waiting := g.join()
 	awaitPlace(t, waiting, "paused")
 
-	if runtime.GOOS == "linux" {
-		syscall.Kill(g.serverPID(), syscall.SIGKILL)
-		wantPage(t, inside.Visit("/"), "Shop")
-		awaitPlace(t, waiting, "admitted") // by a new server, with a new semaphore
-	}
+	g.Signal(syscall.SIGHUP)
+	g.awaitLog("SIGHUP is ignored")
+	wantPage(t, inside.Visit("/"), "Shop")
 
 	g.Signal(syscall.SIGTERM)
 	<-g.Exited()
@@ -272,6 +282,8 @@ func TestGateMistakes(t *testing.T) {
 	c.exits(t, exitUsage, "only scheme, host and port", "gate --shop "+shop+"/club/gig")
 	c.exits(t, exitUsage, "the gate's own address", "gate --shop "+free+" --listen "+free)
 	c.exits(t, exitBad, "--listen: listen tcp4", "gate --shop "+free+" --listen "+strings.TrimPrefix(shop, "http://"))
+	c.exits(t, exitUsage, "must be a time with a zone", start+" --open-at 2031-01-10T10:00")
+	c.exits(t, exitUsage, "--shuffle needs --open-at", start+" --shuffle")
 	c.exits(t, exitUsage, "longest lease", start+" --visit 3h")
 	c.exits(t, exitUsage, "must be N/s or N/m", start+" --rate fast")
 	c.exits(t, exitBad, "port in use", start+" --admin "+strings.TrimPrefix(shop, "http://"))

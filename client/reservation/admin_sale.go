@@ -12,8 +12,9 @@ const purgePoll = 50 * time.Millisecond
 // Sale is what an operator sees of a semaphore.
 type Sale struct {
 	Semaphore
-	Away    int // part of Waiting
-	Purging int // reservations that a purge has yet to end
+	Rate    string // such as "50/s" or "600/m"; empty if unlimited
+	Away    int    // part of Waiting
+	Purging int    // reservations that a purge has yet to end
 	Funnel  Funnel
 	Visit   time.Duration // how long permits have recently been held; zero if unknown
 	DrainIn time.Duration // until the last waiter that is not away is admitted; zero if unknown
@@ -35,6 +36,7 @@ type Funnel struct {
 
 type saleBody struct {
 	Semaphore
+	Rate    string  `json:"rate"`
 	Held    int     `json:"held"`
 	Offered int     `json:"offered"`
 	Away    int     `json:"away"`
@@ -46,6 +48,7 @@ type saleBody struct {
 
 func (b *saleBody) sale() Sale {
 	s := Sale{Semaphore: b.Semaphore, Away: b.Away, Purging: b.Purging, Funnel: b.Funnel, Visit: duration(b.Visit), DrainIn: duration(b.Drain)}
+	s.Rate = b.Rate
 	s.Inside = b.Held + b.Offered
 	return s
 }
