@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"net/http"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -55,7 +54,7 @@ func TestBrowserKeepsItsPositionAndBuys(t *testing.T) {
 	p.Text("#countdown .timer", `^[5-9]:\d\d$`)
 	behind := newVisitor(t, second)
 	behind.expect("countdown", "", "join")
-	d.control(http.MethodPatch, "", `{"open_at":"now"}`)
+	must(t, d.operator.SetSemaphore(t.Context(), d.name, reservation.Controls{OpenNow: true}))
 	ahead[3].await("seats", "view")
 
 	p.visit(first)
@@ -113,7 +112,7 @@ func TestBrowserKeepsItsPositionAndBuys(t *testing.T) {
 func TestBrowserShowsWhatTheOperatorDoes(t *testing.T) {
 	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
 	url, _ := d.webServer("-capacity 1 -open-in 0")
-	d.control(http.MethodPost, "/pause", "")
+	must(t, d.operator.PauseSemaphore(t.Context(), d.name))
 	p := openPhone(t, url)
 	p.shows("welcome")
 	p.Click("[data-action=join]")
@@ -123,17 +122,17 @@ func TestBrowserShowsWhatTheOperatorDoes(t *testing.T) {
 	p.Shoot("shop-paused")
 
 	const reason = "<b>Postponed</b> & moved to June"
-	d.control(http.MethodPost, "/close", fmt.Sprintf(`{"reason":%q}`, reason))
+	must(t, d.operator.CloseSemaphore(t.Context(), d.name, reason))
 	p.Text("#reason", "^"+reason+"$")
 	p.shows("closed")
 	if got := newVisitor(t, url).do("join"); got.Stage != "closed" || got.Reason != reason {
 		t.Errorf("a newcomer sees %+v", got)
 	}
 
-	d.control(http.MethodPost, "/resume", "")
+	must(t, d.operator.ResumeSemaphore(t.Context(), d.name))
 	p.visit(url)
 	p.Text("#seats .visit", "^Your visit ends in")
-	d.control(http.MethodPost, "/purge", `{"holders":true}`)
+	must(t, d.operator.PurgeSemaphore(t.Context(), d.name, reservation.Purge{Holders: true}))
 	p.Text("#notice", "^"+string(lostPlace[reservation.CauseRemoved])+"$")
 	p.Shoot("shop-removed")
 	p.Click("[data-action=join]")

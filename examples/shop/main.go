@@ -102,6 +102,12 @@ func serve(ctx context.Context, c config) (err error) {
 	if err != nil {
 		return err
 	}
+	if c.capacity > 0 {
+		s.operator, err = reservation.NewAdmin(c.admin, reservation.Options{Token: c.adminToken})
+		if err != nil {
+			return fmt.Errorf("-admin: %w", err)
+		}
+	}
 	s.store, err = openStore(ctx, c.database, c.name)
 	if err != nil {
 		return fmt.Errorf("open the database: %w", err)

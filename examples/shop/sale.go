@@ -18,6 +18,7 @@ const maxCartSeats = 4
 type sale struct {
 	config
 	reservations *reservation.Client
+	operator     *reservation.Admin // nil if admission is off
 	store        *store
 	stock        atomic.Pointer[stock]
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"net/http"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -23,8 +22,10 @@ func TestOneCommand(t *testing.T) {
 	if printed == nil {
 		t.Fatalf("no dashboard address and admin token in %q", shop.Log())
 	}
-	operator := sale{config: config{name: "concert", capacity: 1, admin: printed[1], adminToken: printed[2]}}
-	must(t, operator.closeDoor(t.Context()))
+	operator, err := reservation.NewAdmin(printed[1], reservation.Options{Token: printed[2]})
+	must(t, err)
+	defer operator.Close()
+	must(t, operator.CloseSemaphore(t.Context(), "concert", "sold out"))
 	must(t, shop.Stop())
 }
 
@@ -112,9 +113,9 @@ func TestABuyerLearnsWhyAPlaceEnded(t *testing.T) {
 		reservation.CauseIdle:    {Semaphore: d.name, Idle: time.Second},
 	} {
 		if cause == reservation.CauseIdle {
-			d.control(http.MethodPost, "/pause", "")
+			must(t, d.operator.PauseSemaphore(t.Context(), d.name))
 		} else {
-			d.control(http.MethodPost, "/resume", "")
+			must(t, d.operator.ResumeSemaphore(t.Context(), d.name))
 		}
 		v := newVisitor(t, url)
 		id := buyerOf(d.name, v.cookie).door()

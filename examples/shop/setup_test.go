@@ -76,6 +76,8 @@ func deploy(t testing.TB, nodes int, database string) *deployment {
 	}
 	d.reservations, err = reservation.New(d.ticketing, reservation.Options{Token: d.cluster.Token, RetryFor: patience})
 	must(t, err)
+	d.operator, err = reservation.NewAdmin(d.admin, reservation.Options{Token: d.adminToken, RetryFor: patience})
+	must(t, err)
 	d.store, err = openStore(ctx, database, d.name)
 	must(t, err)
 	t.Cleanup(func() { d.store.db.Close() })
@@ -86,15 +88,6 @@ func (d *deployment) webServer(flags string) (url string, p *daemon.Process) {
 	d.t.Helper()
 	return startShop(d.t, append(strings.Fields(flags), "-ticketing", d.ticketing, "-admin", d.admin, "-database", d.database),
 		"TICKETING_CLIENT_TOKEN="+d.cluster.Token, "TICKETING_ADMIN_TOKEN="+d.adminToken)
-}
-
-// control acts on the sale's semaphore as its operator.
-func (d *deployment) control(method, action, body string) {
-	d.t.Helper()
-	eventually(d.t, method+" "+action, func() bool {
-		_, err := d.controlDoor(d.t.Context(), method, action, body)
-		return err == nil
-	})
 }
 
 func (d *deployment) killLeader() {
