@@ -43,19 +43,15 @@ func alerts(t *testing.T) (all []alert) {
 // The table of what to alert on is that of the rules, and each rule has a page in the runbook.
 func TestAlertsTable(t *testing.T) {
 	var b strings.Builder
-	b.WriteString("| alert | condition | meaning |\n| --- | --- | --- |\n")
+	b.WriteString("| alert | after | meaning |\n| --- | --- | --- |\n")
 	headings := make(map[string]bool)
 	for _, m := range regexp.MustCompile(`(?m)^##+ (.+)$`).FindAllStringSubmatch(text(t, "../docs/RUNBOOK.md"), -1) {
 		anchor := regexp.MustCompile(`[^a-z0-9 -]`).ReplaceAllString(strings.ToLower(m[1]), "")
 		headings["docs/RUNBOOK.md#"+strings.ReplaceAll(anchor, " ", "-")] = true
 	}
 	for _, a := range alerts(t) {
-		condition := "`" + a.condition + "`"
-		if a.lasts != "" {
-			condition += " for " + a.lasts
-		}
 		fmt.Fprintf(&b, "| [%s](%s) | %s | %s |\n", strings.TrimPrefix(a.name, "Ticketing"), strings.TrimPrefix(a.runbook, "docs/"),
-			condition, a.means)
+			a.lasts, a.means)
 		if !headings[a.runbook] {
 			t.Errorf("%s: there is no %s", a.name, a.runbook)
 		}
