@@ -3,7 +3,8 @@ package locktable
 import "time"
 
 // An absent waiter of a semaphore is passed over, costs nothing, and keeps its rank. The leader alone knows when a waiter is expected.
-// Being away is replicated, or a new leader would offer every permit to those who have gathered at the head.
+// Being away is replicated, and the sweep sets overdue waiters away wherever they stand. Otherwise a new leader, which must assume that
+// everyone else is present, would offer its permits to those who have left.
 
 // mayBeAway reports whether r is passed over when it is absent. Queues of keys and waiting lists keep strict order.
 func (r *reservation) mayBeAway() bool { return r.semaphore != 0 && r.idle.duration() <= MaxAwayIdle }
@@ -40,6 +41,7 @@ func (e *engine) expect(now time.Duration, r *reservation, within time.Duration)
 
 // noteRequest measures the gap before q, once however often q is decided. A hidden tab polls far less often than it is advised to,
 // so its own gap predicts its next request. A waiter whose gap no offer could cover stays overdue, or it would miss offer after offer.
+// So does one that was already away when this leader began, because its gap is unknown.
 func (e *engine) noteRequest(now time.Duration, q *ReservationRequest, r *reservation) {
 	if r.state == ReservationHeld {
 		r.seen = now
@@ -52,47 +54,55 @@ func (e *engine) noteRequest(now time.Duration, q *ReservationRequest, r *reserv
 	if e.epoch.isParked(r) {
 		gap = 0
 	}
-	r.erratic = gap > maxPollAfter+r.claim.duration() && !q.isLongPoll()
+	tooLong := gap > maxPollAfter+r.claim.duration()
 	if r.seen <= e.epoch.trackedSince {
+		tooLong = tooLong || r.away
 		gap = r.longestGap()
 	}
+	r.erratic = tooLong && !q.isLongPoll()
 	q.noted = true
 	q.gap = min(gap, r.longestGap())
 	e.expect(now, r, q.gap)
 }
 
-// overdue reports whether r, which waits, is passed over when it is next.
+// overdue reports whether r, which waits, is to be passed over.
 func (e *engine) overdue(now time.Duration, r *reservation) bool {
-	if !e.tracksPresence(r) || e.epoch.isParked(r) {
+	if !e.tracksPresence(r) {
 		return false
 	}
 	erratic := r.erratic && r.seen > e.epoch.trackedSince
 	late := now > e.expected(r)+r.claim.duration()
-	return erratic || late
+	absent := erratic || late
+	return absent && !e.epoch.isParked(r)
 }
 
-func (e *engine) applyAway(r *reservation) bool {
+func (e *engine) applyAway(r *reservation, micros uint64) bool {
 	if r.away || !r.mayBeAway() {
 		return false
+	}
+	sem := e.sales.byNumber[r.semaphore]
+	sem.pace.observeLeaver(micros, sem.queue.size)
+	if e.sales.isNext(r) {
+		sem.pace.passedAtHead++
 	}
 	e.sales.dequeue(r)
 	r.away = true
 	e.sales.enqueue(r)
 	e.funnelOf(r).PassedOver++
-	e.sales.byNumber[r.semaphore].pace.passed++
 	return true
 }
 
-func (e *engine) applyBack(r *reservation) bool {
+func (e *engine) applyBack(r *reservation, micros uint64) bool {
 	if !r.away {
 		return false
 	}
+	sem := e.sales.byNumber[r.semaphore]
+	sem.pace.observeReturn(micros, sem.queue.size)
 	e.sales.dequeue(r)
 	r.away = false
 	if planting && planted(rankLost, faultEvery-1) {
 		r.promoted, r.lot = true, firstSerialRank+e.sales.lastSerial+1
 	}
 	e.sales.enqueue(r)
-	e.sales.byNumber[r.semaphore].pace.passed--
 	return true
 }

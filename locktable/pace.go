@@ -10,10 +10,6 @@ const (
 	longestEstimate = 365 * 24 * time.Hour
 	// holdSamples is the weight of the past in the mean time that a permit is held.
 	holdSamples = 16
-	// passSamples is the weight of the past in the mean number of waiters that are passed over per grant.
-	passSamples = 64
-	// mostPassedPerGrant caps one sample of that, so that a single run of absent waiters is soon forgotten.
-	mostPassedPerGrant = 100
 	// leavingMemory is the time constant of the rate at which waiters leave.
 	leavingMemory = 2 * time.Minute
 	// leavingEvidence is how many must have left recently for that rate to count.
@@ -26,11 +22,10 @@ type pace struct {
 	hold  time.Duration // mean time for which a permit is taken, missed offers included
 	visit time.Duration // the same, of permits that were claimed
 
-	passed         float64 // waiters set away since the latest grant, less those that came back
-	passedPerGrant float64
+	passedAtHead uint64 // waiters that were set away when they were next
 
 	// Sums that decay with leavingMemory:
-	leavers       float64
+	leavers       float64 // less those that came back
 	waiterSeconds float64
 	summedAt      uint64 // microseconds since 1970
 }
@@ -49,17 +44,16 @@ func movingMean(mean, sample time.Duration) time.Duration {
 	return mean + (sample-mean)/holdSamples
 }
 
-func (p *pace) observeGrant(micros uint64, waiting int) {
-	p.advance(micros, waiting)
-	sample := min(p.passed, mostPassedPerGrant)
-	p.passedPerGrant += (sample - p.passedPerGrant) / passSamples
-	p.passed = 0
-}
-
-// observeLeaver records that a waiter has left from anywhere in the queue.
+// observeLeaver records that a waiter has left, or was set away, from anywhere in the queue.
 func (p *pace) observeLeaver(micros uint64, waiting int) {
 	p.advance(micros, waiting)
 	p.leavers++
+}
+
+// observeReturn records that an away waiter has come back.
+func (p *pace) observeReturn(micros uint64, waiting int) {
+	p.advance(micros, waiting)
+	p.leavers = max(p.leavers-1, 0)
 }
 
 // advance brings the sums up to micros; that many have waited since the last call.
@@ -94,8 +88,7 @@ func (s *semaphore) eta(ahead int) time.Duration {
 	if !moving || !predictable {
 		return 0
 	}
-	grantsAhead := float64(ahead) / (1 + max(p.passedPerGrant, 0))
-	wait := s.timeToGrant(int(math.Round(grantsAhead))+1, p.hold)
+	wait := s.timeToGrant(ahead+1, p.hold)
 	if p.leavers < leavingEvidence || p.waiterSeconds == 0 {
 		return wait
 	}

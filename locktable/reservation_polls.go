@@ -11,11 +11,12 @@ const (
 	maxPollAfter = time.Minute
 )
 
-// Idle waiters are found by a cyclic sweep, which needs neither a timer per reservation nor any work at a leader change.
+// Idle and overdue waiters are found by a cyclic sweep, which needs neither a timer per reservation nor any work at a leader change.
 const (
 	sweepBatch    = 1024                   // reservations per step
 	sweepInterval = 10 * time.Millisecond  // between steps: a million take 10 s
 	sweepRest     = 250 * time.Millisecond // between cycles
+	sweepInFlight = ownEntriesInFlight / 2 // unresolved entries at which it sets nobody away, so that offers find room
 )
 
 // poll decides a put, wait, get or renewal of a waiting reservation.
@@ -71,7 +72,7 @@ func (e *engine) abandoned(now time.Duration, r *reservation) bool {
 	return now-max(r.polled, e.table.born) >= r.idle.duration() && !e.epoch.isParked(r)
 }
 
-// sweepAbandoned drops the abandoned waiters in the next batch of reservations.
+// sweepAbandoned drops the abandoned waiters in the next batch of reservations, and sets the overdue ones away.
 func (e *engine) sweepAbandoned(now time.Duration) {
 	s := e.epoch
 	s.sweepAt = now + sweepInterval
@@ -85,8 +86,16 @@ func (e *engine) sweepAbandoned(now time.Duration) {
 			s.sweepFrom = r.serial
 			return
 		}
-		if r.state == ReservationWaiting && !r.changing && e.abandoned(now, r) {
+		switch {
+		case r.state != ReservationWaiting || r.changing:
+		case e.abandoned(now, r):
 			e.proposeOwn(dropEntry, &saleEntry{target: r, ending: EndedIdle})
+		case r.away || !e.overdue(now, r) || e.sales.isPurged(r):
+		case s.ownEntries >= sweepInFlight:
+			s.sweepFrom = r.serial
+			return
+		default:
+			e.proposeOwn(awayEntry, &saleEntry{target: r})
 		}
 	}
 	s.sweepAt, s.sweepFrom = now+sweepRest, 0

@@ -81,9 +81,9 @@ func (e *engine) applySale(kind EntryKind, entry *saleEntry, micros uint64) bool
 	case cartEntry:
 		return e.applyCart(r, entry.keys, micros)
 	case awayEntry:
-		return e.applyAway(r)
+		return e.applyAway(r, micros)
 	case backEntry:
-		return e.applyBack(r)
+		return e.applyBack(r, micros)
 	case promoteEntry:
 		return e.applyPromotion(r, entry.note, micros)
 	default:
@@ -164,7 +164,7 @@ func (e *engine) grantReservation(r *reservation, state ReservationState, lease 
 	}
 	if sem != nil {
 		sem.granted++
-		sem.pace.observeGrant(micros, sem.queue.size)
+		sem.pace.advance(micros, sem.queue.size)
 	}
 	if e.table.witness != nil {
 		e.table.tellGrant(g.token, &ask, micros, e.ownerOfGrant(r))

@@ -62,6 +62,9 @@ func checkGoldenSale(t *testing.T, format uint8) {
 	g, replica := newGoldenSale(format), newSaleTable(roomy)
 	replica.Lose(0)
 	stored := func(name string, got []byte) []byte {
+		if format == locktable.FormatBuyers {
+			name += "_with_sweep" // the files without the suffix are those of TestReleasedSaleLogApplies
+		}
 		want := goldenBytes(t, goldenFile(format, name), got)
 		if !bytes.Equal(got, want) {
 			t.Fatalf("%s: got\n%x\nwant\n%x", name, got, want)
@@ -90,6 +93,28 @@ func checkGoldenSale(t *testing.T, format uint8) {
 	g.log[0][0] = locktable.FormatResumable
 	if err := locktable.DecodeRecord(g.log[0], &locktable.Record{}); !errors.Is(err, locktable.ErrRecord) {
 		t.Errorf("a semaphore entry in format 2: got %v", err)
+	}
+}
+
+// Release 1.2.0 wrote these files for the golden sale. Its leader set a waiter away only at the head of the queue.
+func TestReleasedSaleLogApplies(t *testing.T) {
+	replica := newSaleTable(roomy)
+	replica.Lose(0)
+	log := hexFile(t, goldenFile(locktable.FormatBuyers, "log"))
+	for start, end := 0, 1; start < len(log); end++ {
+		var r locktable.Record
+		if end < len(log) && locktable.DecodeRecord(log[start:end], &r) != nil { // no part of a record decodes
+			continue
+		}
+		commit(t, replica.Table, log[start:end])
+		start = end
+	}
+	snapshot := hexFile(t, goldenFile(locktable.FormatBuyers, "snapshot"))
+	if got := replica.Snapshot(nil); !bytes.Equal(got, snapshot) {
+		t.Errorf("the log leads to\n%x\nwant\n%x", got, snapshot)
+	}
+	if replica.Restore(0, snapshot) != nil || !bytes.Equal(replica.Snapshot(nil), snapshot) {
+		t.Error("the snapshot does not restore to itself")
 	}
 }
 

@@ -62,6 +62,11 @@ func (m *saleReference) mayBeAway(c *refCart) bool {
 	return m.buyers && c.Semaphore != "" && c.Idle <= time.Hour
 }
 
+func (m *saleReference) isOverdue(c *refCart) bool {
+	late := c.erratic || m.now > c.advised+c.Claim
+	return late && m.mayBeAway(c)
+}
+
 func (m *saleReference) find(id string) *refCart {
 	if i := slices.IndexFunc(m.carts, func(c *refCart) bool { return c.id == id }); i >= 0 {
 		return m.carts[i]
@@ -110,6 +115,8 @@ func (m *saleReference) advance(d time.Duration) {
 		case c.state == locktable.ReservationWaiting:
 			if m.now >= c.polled+c.Idle {
 				m.end(c, locktable.EndedIdle)
+			} else if m.isOverdue(c) {
+				c.away = true
 			}
 		case m.now <= c.expires:
 		case c.state == locktable.ReservationHeld:
@@ -125,12 +132,11 @@ func (m *saleReference) advance(d time.Duration) {
 
 func (m *saleReference) settle() {
 	for _, c := range slices.Clone(m.carts) {
-		overdue := c.erratic || m.now > c.advised+c.Claim
 		switch {
 		case c.state != locktable.ReservationWaiting || c.away || !m.isNext(c):
 		case m.now >= c.polled+c.Idle:
 			m.end(c, locktable.EndedIdle)
-		case m.mayBeAway(c) && overdue:
+		case m.isOverdue(c):
 			c.away = true
 		default:
 			m.grant(c, locktable.ReservationOffered, max(m.now, c.advised)+c.Claim)

@@ -80,7 +80,7 @@ func (e *engine) observe(now time.Duration, sem *semaphore) SemaphoreView {
 	if sem.queue.size > 0 {
 		v.DrainIn = sem.eta(sem.queue.size - 1)
 	}
-	served := sem.granted + sem.funnel.PassedOver
+	served := sem.granted + sem.pace.passedAtHead
 	serving := e.table.leading && now >= e.table.graceOver
 	openingPassed := sem.opened || e.table.micros(now) >= sem.openAt
 	open := sem.mode == SemaphoreOpen && openingPassed && sem.purge.left() == 0

@@ -237,6 +237,29 @@ func TestAbsentWaitersArePassedOverInSteps(t *testing.T) {
 	}
 }
 
+func TestSweepSetsWaitersAwayInSteps(t *testing.T) {
+	const absent = 20_000
+	s := newStepTable(t)
+	s.now += time.Second
+	s.set("door", 0, 0)
+	s.crowd(absent, "door")
+	s.now += 2 * time.Minute
+	for range 10 { // the followers are slow
+		s.now += sweepInterval
+		s.Tick(s.now)
+	}
+	if entries := s.drain(); entries == 0 || entries > sweepInFlight {
+		t.Errorf("%d entries were unresolved, want 1 to %d", entries, sweepInFlight)
+	}
+	for range absent / sweepInFlight {
+		s.now += sweepInterval
+		s.finishWork()
+	}
+	if v, _ := s.Semaphore(s.now, "door"); v.Away != absent || v.Waiting != absent || v.Funnel.PassedOver != absent {
+		t.Errorf("after one cycle: %+v, want all %d away", v, absent)
+	}
+}
+
 func TestPurgeTakesStepsAndSurvivesFailover(t *testing.T) {
 	const old, inside = 20_000, 3_000
 	s := newStepTable(t)

@@ -44,7 +44,7 @@ func (v *reservation) mayHaveEnded(q *Request) bool {
 		})
 		return !seenHeld && !polledRecently
 	case ByMiss:
-		_, lapses := v.presences()
+		_, lapses := v.presences(nil) // a waiter that stays away misses no offer
 		return !seenHeld && (!v.cart.mayBeAway() || lapses+len(v.promotions) >= offersToMiss)
 	}
 	return false

@@ -17,7 +17,8 @@ type presence struct {
 }
 
 // presences returns the spans in which v was certainly present, and how many of its requests may have found it absent.
-func (v *reservation) presences() (spans []presence, lapses int) {
+// changes are the spans in which a new leader may have begun.
+func (v *reservation) presences(changes []Window) (spans []presence, lapses int) {
 	var until time.Duration                 // the end of the latest span
 	quietSince := v.first.Return + lateness // no earlier request, a failed Put included, reached a leader after this instant
 	noticed := v.cart.Since                 // a request reached a leader at or after this instant
@@ -31,9 +32,11 @@ func (v *reservation) presences() (spans []presence, lapses int) {
 		if q.State != Waiting || q.Serial != v.first.Serial {
 			continue
 		}
-		mayStayOverdue := q.Return-noticed+lateness > longestGap+v.cart.Claim
+		longGap := q.Return-noticed+lateness > longestGap+v.cart.Claim
+		mayBeAway := !continues && q.Return > v.cart.Since+v.cart.Claim
+		unknownGap := mayBeAway && slices.ContainsFunc(changes, func(w Window) bool { return w.From <= q.Return && noticed-lateness <= w.To })
 		noticed = max(noticed, q.Call)
-		if mayStayOverdue {
+		if longGap || unknownGap { // it may stay overdue
 			continue
 		}
 		// If a deposed leader answered, then only its successor's assumption of the longest gap protects the waiter.
@@ -52,11 +55,11 @@ func (v *reservation) presences() (spans []presence, lapses int) {
 //
 // An offer that is missed has a token that nobody sees. So v counts as waiting only before a later "waiting" in the same span, or
 // before a token that was issued within that span.
-func checkPresentWaiter(r *Report, v *reservation, grants []*grant) {
+func checkPresentWaiter(r *Report, v *reservation, grants []*grant, changes []Window) {
 	if !v.cart.mayBeAway() {
 		return
 	}
-	spans, _ := v.presences()
+	spans, _ := v.presences(changes)
 	for _, span := range spans {
 		var ownToken uint64
 		if len(v.grants) > 0 && v.grants[0].at.To < span.To {

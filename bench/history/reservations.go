@@ -55,7 +55,7 @@ func checkReservations(r *Report, h *History) {
 		checkEnding(r, v)
 		checkPurges(r, v, h.Purges)
 		checkCart(r, v)
-		checkPresentWaiter(r, v, firstGrants)
+		checkPresentWaiter(r, v, firstGrants, h.Unstable)
 	}
 	checkReservedKeys(r, grants)
 	checkStrictOrder(r, firstGrants)

@@ -65,6 +65,11 @@ func (s *saleScript) overtake() {
 	s.hold(1, 2, "b")
 }
 
+// changeLeader has a new leader begin after that long.
+func (s *saleScript) changeLeader(after time.Duration) {
+	s.Unstable = append(s.Unstable, Window{s.now + after, s.now + after + time.Second})
+}
+
 // comeBack has a waiter return after that long.
 func (s *saleScript) comeBack(after time.Duration) {
 	s.ask(Put, 1, Waiting)
@@ -139,6 +144,14 @@ var saleCases = []struct {
 	{"hidden tab overtaken", RankLost, func(s *saleScript) { s.comeBack(40 * time.Second); s.now += 25 * time.Second; s.overtake() }},
 	{"overdue after a long gap", "", func(s *saleScript) { s.comeBack(2 * time.Minute); s.overtake() }},
 	{"second request after a long gap", RankLost, func(s *saleScript) { s.comeBack(2 * time.Minute); s.ask(Get, 1, Waiting); s.overtake() }},
+	{"first request to a new leader", "", func(s *saleScript) { s.changeLeader(time.Second); s.comeBack(20 * time.Second); s.overtake() }},
+	{"second request to a new leader", RankLost, func(s *saleScript) {
+		s.changeLeader(time.Second)
+		s.comeBack(20 * time.Second)
+		s.ask(Get, 1, Waiting)
+		s.overtake()
+	}},
+	{"present waiter overtaken under a new leader", PassedOverEarly, func(s *saleScript) { s.changeLeader(0); s.comeBack(0); s.overtake() }},
 	{"promotion", "", func(s *saleScript) {
 		s.ask(Put, 1, Waiting)
 		s.ask(Put, 2, Waiting)
