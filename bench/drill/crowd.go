@@ -23,6 +23,9 @@ const (
 	// One rest in longRestEvery is longRest times as long. A new leader expects the longest gap of every waiter, so with default terms
 	// it passes nobody over in its first 90 s.
 	longRestEvery, longRest = 10, 12
+	// collapsedShare is the share of crowdRate below which admission has collapsed. Leaders that last less than 90 s offer a permit
+	// to everyone who has left, so a correct server can fall to about a third.
+	collapsedShare = 0.2
 )
 
 // rest lets the load run before a fault: between from and to, or as long as -crowd says.
@@ -58,8 +61,16 @@ func (d *drill) startCrowd(ctx context.Context, s *sale, seed uint64) {
 	})
 }
 
-// addCrowd reports what became of the crowd. Nobody who came back may have lost the place.
+// addCrowd reports what became of the crowd. Nobody who came back may have lost the place, and admission may not collapse.
 func (r *result) addCrowd(c *crowd.Result) {
+	if busy := c.BusyUntil(); busy > 0 {
+		share := float64(c.Admissions(0, busy)) / busy.Seconds() / crowdRate
+		summary := fmt.Sprintf("crowd: admitted at %.0f%% of the rate for %v", 100*share, busy.Round(time.Second))
+		r.notes = append(r.notes, summary)
+		if share < collapsedShare {
+			r.failures = append(r.failures, fmt.Sprintf("%v: %s", errCollapse, summary))
+		}
+	}
 	for kind, stages := range c.Count() {
 		if stages == [crowd.Stages]int{} {
 			continue

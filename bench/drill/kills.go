@@ -75,7 +75,7 @@ func signalAll(nodes []*fleet.Node, s syscall.Signal) error {
 
 // killLeader kills the leader, waits for the next one, starts the dead node again, and waits until all are ready.
 func killLeader(d *drill) error {
-	return d.rounds(func(leader *fleet.Node) error {
+	return d.rounds(d.probingAdmission(func(leader *fleet.Node) error {
 		volley, err := d.aim(leader)
 		if err != nil {
 			return err
@@ -117,7 +117,7 @@ func killLeader(d *drill) error {
 			time.Sleep(hotWithin - min(hotWithin, d.rec.Now()-from))
 		}
 		return nil
-	})
+	}))
 }
 
 // aim makes a volley ready at the leader: a fault among requests that are under way is the one that loses answers.

@@ -116,12 +116,8 @@ func (s *sale) awaitAdmission() error { return s.awaitAdmissions(s.admitted.Load
 
 // awaitAdmissions waits until the semaphore has admitted n buyers in all.
 func (s *sale) awaitAdmissions(n int64) error {
-	deadline := time.Now().Add(readyWithin)
-	for s.admitted.Load() < n {
-		if time.Now().After(deadline) {
-			return fmt.Errorf("%w: no permit within %v", errStall, readyWithin)
-		}
-		time.Sleep(retryPause)
+	if !eventually(readyWithin, func() bool { return s.admitted.Load() >= n }) {
+		return fmt.Errorf("%w: no permit within %v", errStall, readyWithin)
 	}
 	return nil
 }
