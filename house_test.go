@@ -96,7 +96,7 @@ var permitted = map[string][]string{
 	"cmd/ticketingd":  {"server", "settings"},
 	"cli/operator":    {"internal/input", "admin/answer", "audit", "settings", "bench", "github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/sys/unix"}, // bench in tests alone
 	"cmd/ticketing":   {"cli"},
-	"internal/compat": {"bench", "admin/answer"},
+	"internal/compat": {"bench", "admin/answer", "internal/gate/gatetest"},
 	"docs/tables":     {},                                                                                                                                                                          // of tests
 	"deploy/gate/e2e": {"bench", "internal/gate/gatetest", "internal/webdriver"},                                                                                                                   // of tests
 	"deploy":          {"bench", "settings"},                                                                                                                                                       // of tests

@@ -29,7 +29,7 @@ var errUpgrade = errors.New("upgrade")
 // upgrade forms a cluster of the version before and replaces one node after the other by this version under load, followers
 // first and the leader last, again and again. In every other round the leader dies before it is upgraded, and another member goes back, which is promised
 // until the last one was upgraded. After that a node of the version before must stay outside and say why, if this version writes
-// what it cannot read.
+// what it cannot read. If not, a sale must also survive the rollback of every member.
 func upgrade(d *drill) error {
 	for i := range d.count {
 		if i > 0 {
@@ -67,6 +67,9 @@ func (d *drill) upgradeAll(behind, amid bool) error {
 	if err != nil {
 		return err
 	}
+	if d.reservations && was >= formatWithReservations {
+		d.sale.upgraded.Store(true)
+	}
 	for i := range d.nodes - 1 {
 		step := d.upgradeNext
 		if behind && i == 0 {
@@ -103,10 +106,26 @@ func (d *drill) upgradeAll(behind, amid bool) error {
 	} else {
 		is = min(is, formatWithoutReservations)
 	}
-	if is > was {
+	switch {
+	case is > was:
 		return d.staysOutside()
+	case d.reservations:
+		return d.rollBack()
 	}
 	return d.goBack()
+}
+
+// rollBack returns every member to the version before, which must admit buyers after each step.
+func (d *drill) rollBack() error {
+	for _, n := range d.others(nil) {
+		if err := d.change(n, d.before); err != nil {
+			return fmt.Errorf("rollback: %w", err)
+		}
+		if err := d.sale.awaitAdmission(); err != nil {
+			return fmt.Errorf("rollback: %w", err)
+		}
+	}
+	return nil
 }
 
 // format is the newest version of a record that the members read, once all are known to read the same, and at least a number;

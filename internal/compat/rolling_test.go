@@ -27,7 +27,14 @@ var additions = []struct {
 	{true, http.MethodPost, "/semaphores/rehearsal/purge", ""},
 }
 
-func TestSaleContinuesThroughRollingUpgrade(t *testing.T) {
+// rollingSale is a cluster of the release with waiters, a cart, audit logs, and buyers that use the clients of the release.
+type rollingSale struct {
+	*fleet.Fleet
+	auditDir func(*fleet.Node) string
+	buyers   []*buyer
+}
+
+func startRollingSale(t *testing.T) *rollingSale {
 	audits := t.TempDir()
 	auditDir := func(n *fleet.Node) string { return filepath.Join(audits, fmt.Sprint(n.Slot)) }
 	f := startFleet(t, fleet.Options{
@@ -43,34 +50,70 @@ func TestSaleContinuesThroughRollingUpgrade(t *testing.T) {
 	}
 	buyers := startBuyers(t, f)
 	awaitPurchases(t, buyers)
+	return &rollingSale{Fleet: f, auditDir: auditDir, buyers: buyers}
+}
 
-	// The leader goes second, so that each release leads a mixed cluster whenever the election allows it.
-	order := slices.Clone(f.Members)
-	leader := slices.Index(order, awaitLeader(t, f))
+// order returns the members with the leader second, so that each release leads a mixed cluster whenever the election allows it.
+func (s *rollingSale) order(t *testing.T) []*fleet.Node {
+	order := slices.Clone(s.Members)
+	leader := slices.Index(order, awaitLeader(t, s.Fleet))
 	order[1], order[leader] = order[leader], order[1]
+	return order
+}
+
+// replace restarts n with other programs, and waits for further purchases.
+func (s *rollingSale) replace(t *testing.T, n *fleet.Node, programs string) {
+	t.Helper()
+	must(t, n.Stop())
+	restart(t, s.Fleet, n, programs)
+	awaitPurchases(t, s.buyers)
+}
+
+// finish checks the order of the waiters after useAdditions, and the audit log.
+func (s *rollingSale) finish(t *testing.T) {
+	expectAdmissions(t, s.Fleet, "third", "first", "second")
+	var tokens, dirs []string
+	for _, b := range s.buyers {
+		tokens = append(tokens, b.finish(t)...)
+	}
+	for _, n := range s.Members {
+		dirs = append(dirs, s.auditDir(n))
+	}
+	must(t, s.Stop())
+	expectAudited(t, tokens, dirs...)
+}
+
+func TestSaleContinuesThroughRollingUpgrade(t *testing.T) {
+	s := startRollingSale(t)
+	order := s.order(t)
 	for i, n := range order {
 		for _, upgraded := range order[:i] {
-			expectUpgrading(t, f, upgraded)
+			expectUpgrading(t, s.Fleet, upgraded)
 		}
-		must(t, n.Stop())
-		restart(t, f, n, *current)
-		awaitPurchases(t, buyers)
+		s.replace(t, n, *current)
 	}
-	useAdditions(t, f)
-	awaitPurchases(t, buyers)
+	useAdditions(t, s.Fleet)
+	awaitPurchases(t, s.buyers)
 
 	must(t, order[0].Stop())
 	expectRefusal(t, order[0])
-	restart(t, f, order[0], *current)
-	awaitPurchases(t, buyers)
+	restart(t, s.Fleet, order[0], *current)
+	awaitPurchases(t, s.buyers)
+	s.finish(t)
+}
 
-	expectAdmissions(t, f, "third", "first", "second")
-	var tokens []string
-	for _, b := range buyers {
-		tokens = append(tokens, b.finish(t)...)
+func TestFormat4SaleContinuesThroughUpgradeAndRollback(t *testing.T) {
+	s := startRollingSale(t)
+	for i, n := range s.order(t) {
+		s.replace(t, n, *current)
+		if i == 0 {
+			useAdditions(t, s.Fleet)
+		}
 	}
-	must(t, f.Stop())
-	expectAudited(t, tokens, auditDir(order[0]), auditDir(order[1]), auditDir(order[2]))
+	for _, n := range s.order(t) {
+		s.replace(t, n, *released)
+	}
+	s.finish(t)
 }
 
 func awaitLeader(t *testing.T, f *fleet.Fleet) (leader *fleet.Node) {

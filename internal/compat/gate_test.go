@@ -1,0 +1,78 @@
+//go:build compat
+
+package compat
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+)
+
+var printedRoom = regexp.MustCompile(`(?m)^room  +(\S+)\n`)
+
+// startGate runs a gate with its own server, and returns the address of its room.
+func startGate(t *testing.T, programs string, flags ...string) (gate *daemon.Process, room string) {
+	t.Helper()
+	args := append([]string{"gate", "--listen", "127.0.0.1:0", "--ticketingd", filepath.Join(programs, "ticketingd")}, flags...)
+	gate, err := daemon.Start(daemon.Options{Bin: filepath.Join(programs, "ticketing"), Args: args})
+	must(t, err)
+	t.Cleanup(gate.Kill)
+	await(t, "the gate in "+programs, func() bool { return printedRoom.MatchString(gate.Log()) || !gate.Alive() })
+	if !gate.Alive() {
+		t.Fatal(gate.Log())
+	}
+	return gate, printedRoom.FindStringSubmatch(gate.Log())[1]
+}
+
+func awaitPlace(t *testing.T, b *gatetest.Browser, state string) (place gatetest.Place) {
+	t.Helper()
+	await(t, "a buyer who is "+state, func() bool {
+		place = b.Poll()
+		return place.State == state
+	})
+	return place
+}
+
+// Both releases open the same directory alternately. Under each, one buyer joins, and one who joined under the other is admitted.
+func TestGateKeepsItsQueueAndCookies(t *testing.T) {
+	shop := httptest.NewServer(gatetest.NewShop())
+	defer shop.Close()
+	flags := []string{"--shop", shop.URL, "--data-dir", t.TempDir(), "--capacity", "1", "--done", gatetest.Done}
+	gate, room := startGate(t, *released, flags...)
+	var buyers []*gatetest.Browser // the first is inside
+	ids := map[*gatetest.Browser]string{}
+	join := func(state string) {
+		b := &gatetest.Browser{T: t, URL: room}
+		await(t, "a place", func() bool { return b.Visit("/").Place().State != "outage" })
+		ids[b] = awaitPlace(t, b, state).ID
+		buyers = append(buyers, b)
+	}
+	join("admitted")
+	join("waiting")
+
+	for _, programs := range []string{*current, *released, *current} {
+		must(t, gate.Stop())
+		gate, room = startGate(t, programs, flags...)
+		for _, b := range buyers {
+			b.URL = room
+		}
+		inside, next := buyers[0], buyers[1]
+		if r := inside.Send(http.MethodPost, "/order"); !strings.Contains(r.Header.Get("Location"), "/thanks") {
+			t.Fatalf("with the gate in %s, the order of the admitted buyer got %d %v", programs, r.Status, r.Header)
+		}
+		if place := awaitPlace(t, next, "waiting"); place.ID != ids[next] {
+			t.Fatalf("with the gate in %s, the place %s has become %+v", programs, ids[next], place)
+		}
+		join("waiting")
+		inside.Visit("/thanks?order=1")
+		awaitPlace(t, next, "admitted")
+		buyers = buyers[1:]
+	}
+	must(t, gate.Stop())
+}
