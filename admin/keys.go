@@ -73,6 +73,7 @@ func (f *first) offer(v *locktable.KeyView) {
 	if len(f.keys) < cap(f.keys) {
 		f.keys = append(f.keys, *v)
 		f.keys[len(f.keys)-1].Key = bytes.Clone(v.Key)
+		f.keys[len(f.keys)-1].ReservationID = bytes.Clone(v.ReservationID)
 		if len(f.keys) == cap(f.keys) {
 			heap.Init(f)
 		}
@@ -83,8 +84,9 @@ func (f *first) offer(v *locktable.KeyView) {
 		return
 	}
 	name := append(last.Key[:0], v.Key...)
+	id := append(last.ReservationID[:0], v.ReservationID...)
 	*last = *v
-	last.Key = name
+	last.Key, last.ReservationID = name, id
 	heap.Fix(f, 0)
 }
 
@@ -154,7 +156,7 @@ func (ss *surveys) of(prefix string, limit int) (s *survey, ok bool) {
 func answerOf(k string, v *locktable.KeyView, age time.Duration, who Connection) answer.Key {
 	a := answer.Key{Key: k, Token: uint64(v.Token), Waiters: v.Waiters, Reserved: v.Reserved, Reservations: v.Reservations}
 	if v.Token != 0 {
-		a.Holder, a.Address = v.Client, who.Address
+		a.Holder, a.Address, a.ReservationID = v.Client, who.Address, string(v.ReservationID)
 		a.Held, a.LeaseLeft = (v.Held + age).Seconds(), max(0, v.LeaseLeft-age).Seconds()
 	}
 	if v.Waiters > 0 {

@@ -52,6 +52,7 @@ type Table struct {
 		end   EndEvent
 	}
 	shown   KeyView                          // scratch of View
+	shownID idBuffer                         // the same
 	witness Witness                          // nil: nobody
 	changed func(key []byte, state KeyState) // nil: nobody
 }

@@ -1,6 +1,9 @@
 package locktable
 
-import "time"
+import (
+	"bytes"
+	"time"
+)
 
 // Shards is into how many parts View divides the keys. With a million keys a part has some 250: to look at one takes
 // less than 0.1 ms, and between two of them the table can decide.
@@ -22,6 +25,8 @@ type KeyView struct {
 
 	Reserved     bool // the holder is a reservation, so a long hold is expected
 	Reservations int  // that wait for it; they are in neither Waiters nor OldestWait
+
+	ReservationID []byte // of the holder, if it is a reservation; borrowed like Key
 }
 
 // View shows the active keys of one shard, 0 to Shards-1, in no order that means anything. show must not call the table.
@@ -38,7 +43,7 @@ func (t *Table) View(now time.Duration, shard int, show func(*KeyView)) {
 func (t *Table) ViewKey(now time.Duration, name []byte) (v KeyView, ok bool) {
 	if k := t.active(name); k != nil {
 		t.view(k, now, &v)
-		v.Key = nil
+		v.Key, v.ReservationID = nil, bytes.Clone(v.ReservationID)
 		return v, true
 	}
 	return v, false
@@ -68,6 +73,9 @@ func (t *Table) view(k *key, now time.Duration, v *KeyView) {
 	*v = KeyView{Key: k.name[1:], Waiters: int(k.waiting), Reservations: t.engine.sales.waitingFor(k.name, maxSerial)}
 	if g := k.holder; g != nil {
 		v.Token, v.Client, v.Reserved = g.token, t.clients.names[g.client], g.reserved
+		if g.reserved {
+			v.ReservationID = t.engine.sales.byToken[g.token].readID(&t.shownID)
+		}
 		if t.leading {
 			t.inherit(g)
 			v.Held, v.Session = now-g.granted, g.session

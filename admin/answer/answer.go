@@ -21,6 +21,8 @@ type Key struct {
 
 	Reserved     bool `json:"reserved,omitempty"`             // the holder is a reservation, which has no address
 	Reservations int  `json:"reservations_waiting,omitempty"` // not included in Waiters, OldestWait or the queue
+
+	ReservationID string `json:"reservation_id,omitempty"` // of the holder, if it is a reservation; a leader before 1.3.0 omits it
 }
 
 // KeyWithQueue answers GET /keys/KEY.

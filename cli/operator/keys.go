@@ -56,7 +56,7 @@ func printKeys(out io.Writer, keys []answer.Key) error {
 		k := &keys[i]
 		held, left, token, holder, address := "-", "-", "-", "free", "-"
 		if k.Token != 0 {
-			held, left, token, holder, address = span(k.Held), span(k.LeaseLeft), fmt.Sprint(k.Token), k.Holder, holderAddress(k)
+			held, left, token, holder, address = span(k.Held), span(k.LeaseLeft), fmt.Sprint(k.Token), holderName(k), holderAddress(k)
 		}
 		oldest := "-"
 		if k.Waiters > 0 {
@@ -65,6 +65,25 @@ func printKeys(out io.Writer, keys []answer.Key) error {
 		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\t%s\t%s\t  %s\n", k.Waiters+k.Reservations, oldest, held, left, token, holder, address, printable(k.Key))
 	}
 	return t.Flush()
+}
+
+// holderName is the holder's client name, its reservation ID, or both as CLIENT/ID.
+func holderName(k *answer.Key) string {
+	switch {
+	case k.ReservationID == "":
+		return k.Holder
+	case k.Holder == "-":
+		return printable(k.ReservationID)
+	}
+	return k.Holder + "/" + printable(k.ReservationID)
+}
+
+// holderDetail is holderAddress with the ID of a reservation.
+func holderDetail(k *answer.Key) string {
+	if k.ReservationID == "" {
+		return holderAddress(k)
+	}
+	return "reservation " + printable(k.ReservationID)
 }
 
 // holderAddress distinguishes a reservation, which never has a connection, from a holder that lost its own.
@@ -154,7 +173,7 @@ func printKey(out io.Writer, k *answer.KeyWithQueue) error {
 	if k.Token == 0 {
 		fmt.Fprintln(out, "holder   none")
 	} else {
-		fmt.Fprintf(out, "holder   %s (%s)\ntoken    %d\nheld     for %s, lease expires in %s\n", k.Holder, holderAddress(&k.Key), k.Token, span(k.Held), span(k.LeaseLeft))
+		fmt.Fprintf(out, "holder   %s (%s)\ntoken    %d\nheld     for %s, lease expires in %s\n", k.Holder, holderDetail(&k.Key), k.Token, span(k.Held), span(k.LeaseLeft))
 	}
 	if k.Reservations > 0 {
 		fmt.Fprintln(out, "waiting reservations", k.Reservations)
@@ -209,7 +228,7 @@ func (w *World) releaseByForce(ctx context.Context, p *pages, f *force, name str
 			token = k.Token
 		}
 		fmt.Fprintf(w.Errs, "%s is held by %s (%s) for %s, token %d; waiters: %d.\nType the key again to release it: ", printable(name), k.Holder,
-			holderAddress(&k.Key), span(k.Held), k.Token, k.Waiters+k.Reservations)
+			holderDetail(&k.Key), span(k.Held), k.Token, k.Waiters+k.Reservations)
 		typed, err := bufio.NewReader(w.In).ReadString('\n')
 		if strings.TrimRight(typed, "\r\n") != name {
 			if err != nil {

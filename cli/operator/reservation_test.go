@@ -49,7 +49,9 @@ func TestReservationsInKeysTopStatusAndAudit(t *testing.T) {
 			}
 			_ = response.Body.Close()
 		}
-		printsOnce("keys", "reservation seat")
+		printsOnce("keys", "first reservation seat")
+		printsOnce("key seat", "holder - (reservation first)")
+		printsOnce("key seat --json", `"reservation_id": "first"`)
 		printsOnce("key seat", "waiting reservations 1")
 		printsOnce("top", "1 waiting, 0 offered, 1 held; semaphores: 1")
 		printsOnce("status", "1 waiting, 0 offered, 1 held; semaphores: 1")

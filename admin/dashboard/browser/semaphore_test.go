@@ -210,9 +210,15 @@ func TestAReservationIsNotStuck(t *testing.T) {
 	}
 	p := openPage(t, "http://"+node.Admin+"/")
 	p.Look(1280, 800, "light")
-	p.Text("#keys tr:first-child", fmt.Sprintf(`^seat\s+2\s+%s\s+reservation`, clients[0]))
+	p.Text("#keys tr:first-child", fmt.Sprintf(`^seat\s+2\s+%s\s+reservation cart\s`, clients[0]))
 	p.Text("#keys tr:first-child .held", `^([7-9]|\d\d)|min`) // long enough for STALLED too
 	p.Text("#state", "^QUEUEING$")
 	p.Await("document.querySelector('#trouble').hidden && !document.querySelector('.stuck')")
 	wantMetrics(t, node, map[string]float64{"waiters": 1, "longest_hold_seconds": 0, "oldest_wait_seconds": 0})
+
+	p.Click("#keys tr:first-child button")
+	p.Text("#panel .reservation", "^cart$")
+	p.Click("#panel .look-up")
+	p.Text("#buyer h2", "^cart$")
+	p.Text("#buyer li", "seat")
 }

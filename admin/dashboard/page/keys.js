@@ -88,7 +88,8 @@ function fill(row, entry, most) {
   write(waiters, number(waiting(entry)))
   waitBar.firstChild.style.width = `${100 * waiting(entry) / most}%`
   write(holder, free ? 'free' : entry.holder ?? '-')
-  write(address, free ? '' : entry.reserved ? 'reservation' : entry.address?.replace(/:\d+$/, '') ?? 'disconnected') // its connection: a holder that died looks like that
+  write(address, free ? '' : entry.reserved ? `reservation ${entry.reservation_id ?? ''}` : entry.address?.replace(/:\d+$/, '') ?? 'disconnected') // its connection: a holder that died looks like that
+  address.title = entry.reservation_id ?? ''
   write(held, free ? '' : duration(entry.held_seconds))
   leaseBar.firstChild.style.width = `${free ? 0 : 100 * Math.min(1, entry.lease_left_seconds / Math.max(1, entry.held_seconds + entry.lease_left_seconds))}%`
   write(lease, free ? '' : duration(Math.ceil(entry.lease_left_seconds)).replace(/min .*/, 'min'))

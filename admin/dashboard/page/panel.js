@@ -1,5 +1,6 @@
 // The side panel: one key with its holder and who waits, and the form that releases it by force.
 import {hasAdminToken, holds, key as fetchKey, release, setAdminToken} from './api.js'
+import {openBuyer} from './buyer.js'
 import {clock, duration, element, number, write} from './format.js'
 import {isStuck} from './health.js'
 
@@ -92,6 +93,7 @@ function show(entry, trouble) {
       fact('Lease', '', element('b', '', `${duration(Math.ceil(entry.lease_left_seconds))} left`)),
       fact('Token', 'token', element('b', '', `${entry.token}`)),
     ] : [fact('Holder', '', element('b', '', 'none'))]
+    if (entry.reservation_id) facts.push(fact('Reservation', 'reservation', element('b', '', entry.reservation_id)))
     if (entry.reservations_waiting) facts.push(fact('Waiting reservations', '', element('b', '', number(entry.reservations_waiting))))
     const queue = entry.queue.map((waiter, i) => element('li', '', element('span', 'place', `${i + 1}`), element('span', '', waiter.client),
       element('span', 'address', (waiter.address ?? '').replace(/:\d+$/, '')), element('span', 'number', duration(waiter.waited_seconds))))
@@ -101,6 +103,9 @@ function show(entry, trouble) {
   const footer = panel.querySelector('footer')
   if (!footer.firstChild && entry?.token) footer.append(button('Release…', 'release', askToRelease))
   if (footer.querySelector('.release') && !entry?.token) footer.replaceChildren()
+  const lookUp = footer.querySelector('.look-up')
+  if (!entry?.reservation_id) lookUp?.remove()
+  else if (!lookUp && footer.querySelector('.release')) footer.append(button('Show reservation', 'look-up', () => openBuyer(opened.entry.reservation_id)))
 }
 
 function field(label, name, type = 'text') {
