@@ -43,6 +43,8 @@ type API struct {
 	serving  context.Context // ends with Stop
 	stop     context.CancelFunc
 
+	negotiate func(accept string) (contentType string, _ error)
+
 	credentials atomic.Pointer[credentials]
 	penalties   *penalty.Book
 	started     time.Time
@@ -132,6 +134,16 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	who, rejected := a.authenticate(r)
+	r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
+	if rejected == nil && who != nil && a.servePlain(w, r) {
+		return
+	}
+	a.serveGeneral(w, r, rejected)
+}
+
+// serveGeneral screens a request and hands it to its route, unless it has been rejected already.
+func (a *API) serveGeneral(w http.ResponseWriter, r *http.Request, rejected *problem) {
+	who := callerOf(r.Context())
 	if rejected == nil {
 		rejected = screenQuery(r.URL)
 	}
@@ -139,7 +151,6 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 	if escaped := r.URL.EscapedPath(); rejected == nil && path.Clean(escaped) != escaped { // the mux would redirect an empty ID to another route
 		rejected = errUnknownRoute
 	}
-	r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
 	if rejected == nil && who != nil && r.ContentLength != 0 {
 		var taken slots
 		taken, rejected = a.bufferBody(r)

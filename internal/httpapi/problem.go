@@ -157,9 +157,13 @@ func (p *problem) GetHeaders() http.Header {
 	return nil
 }
 
-func (p *problem) write(w http.ResponseWriter) {
+func (p *problem) writeHeader(w http.ResponseWriter) {
 	maps.Copy(w.Header(), p.GetHeaders())
 	w.Header().Set("Content-Type", problemType)
 	w.WriteHeader(p.Status)
+}
+
+func (p *problem) write(w http.ResponseWriter) {
+	p.writeHeader(w)
 	_ = json.NewEncoder(w).Encode(p) // fails only if the client has gone
 }

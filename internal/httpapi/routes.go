@@ -22,8 +22,11 @@ const (
 	readinessPath   = "/readyz"
 	semaphoresPath  = "/v1/semaphores/"
 	semaphorePath   = semaphoresPath + "{name}"
-	reservationPath = "/v1/reservations/{id}"
-	waitPath        = reservationPath + "/wait"
+
+	reservationsPath = "/v1/reservations/"
+	reservationPath  = reservationsPath + "{id}"
+	waitSuffix       = "/wait"
+	waitPath         = reservationPath + waitSuffix
 )
 
 // configureHuma sets the options that huma takes only as package variables. It is no init function, because importing package
@@ -90,6 +93,7 @@ func (a *API) routes() *http.ServeMux {
 	})
 	setLimits(spec.Components.Schemas, a.cfg.MaxLease)
 	a.schemas = newOperationSchemas(spec)
+	a.negotiate = t.api.Negotiate
 	describeBatch(spec, a.schemas)
 	description := describe(spec)
 	mux.HandleFunc("GET "+descriptionPath, func(w http.ResponseWriter, _ *http.Request) {
