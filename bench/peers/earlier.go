@@ -14,7 +14,7 @@ type earlier struct{ peer }
 func (e earlier) name() string    { return e.peer.name() + ", earlier release" }
 func (e earlier) version() string { return "given by --old" }
 
-// releases pairs this tree with an earlier release, under the single-threaded generator and under the multi-threaded Go client.
+// releases pairs this tree with an earlier release, under the single-threaded generator, the multi-threaded Go client and HTTP.
 func releases(server, old string) (peers []peer) {
 	for _, setup := range []ours{{nodes: 1}, {nodes: 1, library: true}, {nodes: 3}} {
 		now := setup
@@ -23,7 +23,7 @@ func releases(server, old string) (peers []peer) {
 		before.bin = old
 		peers = append(peers, &now, earlier{&before})
 	}
-	return peers
+	return append(peers, &httpLocks{ours{bin: server, nodes: 1}}, earlier{&httpLocks{ours{bin: old, nodes: 1}}})
 }
 
 // fewClients is the load between one client and many, on which busy polling could lose.

@@ -20,6 +20,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ticketing-go/ticketing/bench/internal/marks"
 	"github.com/ticketing-go/ticketing/bench/load"
 	"github.com/ticketing-go/ticketing/bench/paper"
 )
@@ -27,6 +28,7 @@ import (
 // The places of the tables in a document.
 const (
 	placeOfPeers   = "peers: written by scripts/peers"
+	placeOfMethod  = "method: written by scripts/peers"
 	placeOfClients = "clients: written by scripts/peers"
 )
 
@@ -85,7 +87,8 @@ func main() {
 	libraries := flag.Bool("clients", false, "compare clients for Go, with many callers on each")
 	overHTTP := flag.Bool("http", false, "compare creating reservations with etcd's HTTP put")
 	old := flag.String("old", "", "compare with the ticketingd `BIN` of an earlier release")
-	write := flag.String("write", "", "put the table into its place in `FILE`, instead of printing it")
+	idleWait := flag.Duration("idle-wait", 10*time.Second, "longest wait for an idle machine before each measurement; 0: do not wait")
+	write := flag.String("write", "", "put the tables between their marks in `FILE`, instead of printing them")
 	picture := flag.String("picture", "", "draw the main figures to `FILE`, as SVG")
 	flag.Parse()
 	if *programs == "" || *server == "" || *runs < 1 {
@@ -105,24 +108,42 @@ func main() {
 	if *old != "" {
 		peers, columns, place = releases(*server, *old), append(columns, fewClients()), placeOfEarlier
 	}
-	t, err := compare(ctx, peers, columns, *only, *runs, *length)
+	t := &table{peers: chosen(peers, *only), measures: columns, idleWait: *idleWait, paired: *old != ""}
+	var err error
+	if *write != "" {
+		err = marks.Check(*write, place)
+	}
+	if err == nil {
+		err = t.compare(ctx, *runs, *length)
+	}
 	if err == nil && *picture != "" {
 		err = os.WriteFile(*picture, []byte(paper.Bars(t.bars())), 0o644)
 	}
 	if err == nil {
-		fmt.Fprintln(os.Stderr, "\n"+t.details())
-		text := paper.Caption(strings.Join(append([]string{"scripts/peers"}, os.Args[5:]...), " "), began, t.runs) + t.markdown()
-		if *write != "" {
-			err = paper.Replace(*write, place, text)
-		} else {
-			fmt.Print(text)
-		}
+		command := strings.Join(append([]string{"scripts/peers"}, os.Args[5:]...), " ")
+		err = t.publish(*write, place, paper.Caption(command, began, t.runs))
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "peers:", err)
 		stop()
 		os.Exit(1)
 	}
+}
+
+// publish prints the results, or writes them to their place in file. The recipes of the main comparison go to the place of the method,
+// if file has one.
+func (t *table) publish(file, place, caption string) error {
+	fmt.Fprint(os.Stderr, "\n", t.details(), "\n", t.method(), "\n")
+	if file == "" {
+		fmt.Print(caption, t.markdown())
+		return nil
+	}
+	if place == placeOfPeers && marks.Check(file, placeOfMethod) == nil {
+		if err := paper.Replace(file, placeOfMethod, t.method()); err != nil {
+			return err
+		}
+	}
+	return paper.Replace(file, place, caption+t.markdown())
 }
 
 // all are the peers, Ticketing first: the others are divided by it.
@@ -149,56 +170,91 @@ func exists(file string) bool {
 }
 
 // compare measures all peers: in each run every one once, and the next run begins with another.
-func compare(ctx context.Context, peers []peer, all []measure, only string, runs int, length time.Duration) (*table, error) {
+func (t *table) compare(ctx context.Context, runs int, length time.Duration) error {
 	var started []peer
 	defer func() {
 		for _, p := range started {
 			p.stop()
 		}
 	}()
-	for _, p := range chosen(peers, only) {
+	for _, p := range t.peers {
 		started = append(started, p)
 		for try := 1; ; try++ { // a free port may be taken before its server listens
 			dir, err := os.MkdirTemp(dataHome(p), "ticketing-peer-")
 			if err != nil {
-				return nil, err
+				return err
 			}
 			defer os.RemoveAll(dir)
 			if err = p.start(ctx, dir); err == nil {
 				break
 			}
 			if try == tries || ctx.Err() != nil {
-				return nil, fmt.Errorf("%s: %w", p.name(), err)
+				return fmt.Errorf("%s: %w", p.name(), err)
 			}
 			fmt.Fprintf(os.Stderr, "start %d of %d: %s: %v\n", try, tries, p.name(), err)
 			p.stop()
 		}
 		fmt.Fprintln(os.Stderr, "started:", p.name())
 	}
-	t := &table{peers: started, measures: all, results: map[string]map[string][]load.Result{}}
-	t.run(ctx, 0, length/3) // warms everybody up, and does not count
+	t.results = map[string]map[string][]load.Result{}
+	t.notOffered = map[[2]string]bool{}
+	fmt.Fprintln(os.Stderr, "warming up")
+	if err := t.run(ctx, 0, length/3); err != nil {
+		return err
+	}
 	clear(t.results)
-	for run, begun := 1, time.Now(); run <= runs && ctx.Err() == nil; run++ {
-		if done, taken := run-1, time.Since(begun); done > 0 && taken+taken/time.Duration(done) > longest {
-			fmt.Fprintf(os.Stderr, "%d runs took %v: skipping the rest\n", done, taken.Round(time.Second))
-			break
+	for run, begun := 1, time.Now(); run <= runs; run++ {
+		done, taken := time.Duration(run-1), time.Since(begun)
+		estimate := ""
+		if done > 0 {
+			if taken+taken/done > longest {
+				fmt.Fprintf(os.Stderr, "%d runs took %v: skipping the rest\n", done, taken.Round(time.Second))
+				break
+			}
+			left := min(taken/done*time.Duration(runs), longest) - taken
+			estimate = fmt.Sprintf(", about %v left", left.Round(time.Second))
 		}
-		t.run(ctx, run, length)
+		fmt.Fprintf(os.Stderr, "run %d of %d%s\n", run, runs, estimate)
+		if err := t.run(ctx, run, length); err != nil {
+			return err
+		}
 		t.runs++
 	}
-	return t, ctx.Err()
+	return nil
 }
 
-// run measures everything once.
-func (t *table) run(ctx context.Context, number int, length time.Duration) {
+// run measures everything once. Run 0 warms the peers up, and finds out what they do not offer.
+func (t *table) run(ctx context.Context, number int, length time.Duration) error {
 	for _, m := range t.measures {
 		for i := range t.peers {
 			p := t.peers[(i+number)%len(t.peers)]
+			if t.notOffered[[2]string{p.name(), m.name}] {
+				continue
+			}
+			if number > 0 {
+				if err := t.settle(ctx); err != nil {
+					return err
+				}
+			}
 			if r := t.take(ctx, p, m, length); r.Grants > 0 {
 				fmt.Fprintf(os.Stderr, "%d  %-20s %-26s %8.0f  cores: server %.2f, client %.2f\n", number, p.name(), m.name, r.GrantsPerSecond, r.ServerCores, r.GeneratorCores)
 			}
 		}
 	}
+	return ctx.Err()
+}
+
+// settle waits for an idle machine, and counts a measurement that has to begin without.
+func (t *table) settle(ctx context.Context) error {
+	if t.idleWait <= 0 {
+		return nil
+	}
+	idle, err := awaitIdle(ctx, t.idleWait, readTicks)
+	if !idle && err == nil {
+		t.disturbed++
+		fmt.Fprintf(os.Stderr, "the machine is still busy after %v; measuring anyway\n", t.idleWait)
+	}
+	return err
 }
 
 // chosen are the peers whose name contains one of the words, each with what it is held against.

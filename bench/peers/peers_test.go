@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
@@ -129,6 +131,41 @@ func TestRatio(t *testing.T) {
 		all := table{peers: []peer{own, other}, results: map[string]map[string][]load.Result{own.name(): {m.name: c.own}, other.name(): {m.name: c.other}}}
 		if got := all.ratio(other, m); got != c.want {
 			t.Errorf("%v / %v: %q, want %q", c.own, c.other, got, c.want)
+		}
+	}
+}
+
+func TestPublishWritesRatesCPUAndMethod(t *testing.T) {
+	own := &ours{nodes: 1}
+	before := earlier{&ours{nodes: 1}}
+	m := measure{name: "pairs/s"}
+	result := func(rate, cores float64) map[string][]load.Result {
+		return map[string][]load.Result{m.name: {{Grants: 1, GrantsPerSecond: rate, ServerCores: cores}}}
+	}
+	all := table{
+		peers: []peer{own, before}, measures: []measure{m}, paired: true, disturbed: 3,
+		results: map[string]map[string][]load.Result{own.name(): result(95_000, 0.38), before.name(): result(100_000, 0.8)},
+	}
+	file := filepath.Join(t.TempDir(), "BENCHMARKS.md")
+	empty := func(place string) string { return "<!-- " + place + " -->\n<!-- end of " + place + " -->\n" }
+	if err := os.WriteFile(file, []byte(empty(placeOfMethod)+empty(placeOfPeers)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := all.publish(file, placeOfPeers, ""); err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{
+		"| Ticketing | this tree | " + own.how() + " |\n<!-- end of " + placeOfMethod,
+		"| 100 k<br>0.95 (0.95–0.95) |",
+		"| Ticketing | 4 |\n| Ticketing, earlier release | 8<br>0.50 (0.50–0.50) |",
+		"on a busy machine: 3.",
+	} {
+		if !strings.Contains(string(text), want) {
+			t.Errorf("no %q in\n%s", want, text)
 		}
 	}
 }

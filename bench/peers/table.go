@@ -17,8 +17,13 @@ import (
 type table struct {
 	peers    []peer
 	measures []measure
-	runs     int // completed
-	results  map[string]map[string][]load.Result
+	idleWait time.Duration // before each measurement, at most
+	paired   bool          // with an earlier release
+
+	runs       int // completed
+	results    map[string]map[string][]load.Result
+	notOffered map[[2]string]bool // by the names of peer and measure
+	disturbed  int                // measurements that began on a busy machine
 }
 
 // take measures once, and again if it came to nothing: a leader has changed, or the machine stood still. What a peer does not offer has no
@@ -27,6 +32,7 @@ func (t *table) take(ctx context.Context, p peer, m measure, length time.Duratio
 	for try := 0; try < tries && r.Grants == 0 && ctx.Err() == nil; try++ {
 		var err error
 		if r, err = m.run(p, length); errors.Is(err, errNot) {
+			t.notOffered[[2]string{p.name(), m.name}] = true
 			return r
 		}
 		if err != nil {
@@ -70,7 +76,12 @@ func (t *table) of(p peer, m measure, value func(load.Result) float64) (values [
 
 func perSecond(r load.Result) float64 { return r.GrantsPerSecond }
 
-// markdown returns the table to publish. Each cell has a rate and, below it, Ticketing's rate divided by that rate within a run.
+func serverMicros(r load.Result) float64 { return 1e6 * r.ServerCores / r.GrantsPerSecond }
+
+func clientMicros(r load.Result) float64 { return 1e6 * r.GeneratorCores / r.GrantsPerSecond }
+
+// markdown returns the tables to publish. In the first, each cell has a rate and, below it, Ticketing's rate divided by that rate within a
+// run. The second has the CPU time of all of a service's processes, which varies less than the rate.
 func (t *table) markdown() string {
 	var b strings.Builder
 	t.rows(&b, "service: rate<br>Ticketing ÷ service", func(p peer, m measure) string {
@@ -83,28 +94,52 @@ func (t *table) markdown() string {
 		}
 		return rate(values) + "<br>" + t.ratio(p, m)
 	})
+	b.WriteByte('\n')
+	t.rows(&b, "server CPU per grant, µs", func(p peer, m measure) string {
+		cell := t.median(p, m, serverMicros)
+		if t.paired && t.reference(p) != p {
+			ratios, _ := t.ratios(p, m, serverMicros)
+			cell += "<br>" + spread(ratios)
+		}
+		return cell
+	})
+	if t.disturbed > 0 {
+		fmt.Fprintf(&b, "\nMeasurements that began on a busy machine: %d.\n", t.disturbed)
+	}
 	return b.String()
 }
 
-// details returns the CPU cost, fairness, version and lock recipe of each service.
+// method returns the table of each service's version and lock recipe. A cluster of a service that is listed has no row of its own.
+func (t *table) method() string {
+	var b strings.Builder
+	b.WriteString("| service | version | lock |\n| --- | --- | --- |\n")
+	listed := map[string]bool{}
+	for _, p := range t.peers {
+		if !listed[p.how()] {
+			listed[p.how()] = true
+			fmt.Fprintf(&b, "| %s | %s | %s |\n", p.name(), p.version(), p.how())
+		}
+	}
+	return b.String()
+}
+
+// details returns the CPU cost of the clients, and the fairness of each service.
 func (t *table) details() string {
 	var b strings.Builder
-	t.rows(&b, "CPU per grant in µs, server + client", func(p peer, m measure) string {
-		server, _ := t.of(p, m, func(r load.Result) float64 { return 1e6 * r.ServerCores / r.GrantsPerSecond })
-		client, _ := t.of(p, m, func(r load.Result) float64 { return 1e6 * r.GeneratorCores / r.GrantsPerSecond })
-		if len(server) == 0 {
-			return "–"
-		}
-		return digits(paper.Median(server)) + " + " + digits(paper.Median(client))
-	})
+	t.rows(&b, "client CPU per grant, µs", func(p peer, m measure) string { return t.median(p, m, clientMicros) })
 	if queues := t.waits(); queues != "" {
 		b.WriteString("\nFairness on a hot key (max ÷ p50 of the wait, in grants and in time; 1 is even): " + queues + "\n")
 	}
-	fmt.Fprintf(&b, "\nA ratio is invalid if the service took more than %v to grant each client its first lock.\n\n", settling)
-	for _, p := range t.peers {
-		fmt.Fprintf(&b, "- %s (%s): %s.\n", p.name(), p.version(), p.how())
-	}
+	fmt.Fprintf(&b, "\nA ratio is invalid if the service took more than %v to grant each client its first lock.\n", settling)
 	return b.String()
+}
+
+func (t *table) median(p peer, m measure, value func(load.Result) float64) string {
+	values, _ := t.of(p, m, value)
+	if len(values) == 0 {
+		return "–"
+	}
+	return digits(paper.Median(values))
 }
 
 // rows write a table with a row for each peer.
@@ -196,8 +231,18 @@ func rate(values []float64) string {
 func (t *table) ratio(p peer, m measure) string {
 	_, limited := t.of(p, m, perSecond)
 	_, more := t.of(t.reference(p), m, perSecond)
-	var ratios []float64
-	void := 0
+	ratios, void := t.ratios(p, m, perSecond)
+	if limited || void > len(ratios) {
+		return "invalid"
+	}
+	if more && len(ratios) > 0 {
+		return "≥ " + spread(ratios)
+	}
+	return spread(ratios)
+}
+
+// ratios divides Ticketing's value by that of p within each run, and counts the runs that are void.
+func (t *table) ratios(p peer, m measure, value func(load.Result) float64) (ratios []float64, void int) {
 	for run, r := range t.results[p.name()][m.name] {
 		own := t.results[t.reference(p).name()][m.name][run]
 		switch {
@@ -205,14 +250,16 @@ func (t *table) ratio(p peer, m measure) string {
 		case own.Void+r.Void != "":
 			void++
 		default:
-			ratios = append(ratios, own.GrantsPerSecond/r.GrantsPerSecond)
+			ratios = append(ratios, value(own)/value(r))
 		}
 	}
-	if limited || void > len(ratios) {
-		return "invalid"
-	}
-	if more && len(ratios) > 0 {
-		return "≥ " + paper.Spread(ratios, 1)
+	return ratios, void
+}
+
+// spread gives a close result a second decimal: 0.95 must not read as 1.0.
+func spread(ratios []float64) string {
+	if len(ratios) > 0 && paper.Median(ratios) < 2 {
+		return paper.Spread(ratios, 2)
 	}
 	return paper.Spread(ratios, 1)
 }

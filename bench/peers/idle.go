@@ -1,0 +1,60 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"runtime"
+	"strings"
+	"time"
+)
+
+// A cell leaves work behind: PostgreSQL's thousand backends take seconds to exit. The next cell waits until that is done.
+const (
+	idleSample = 100 * time.Millisecond // ten ticks of each core in /proc/stat
+	idleCores  = 0.35                   // in use at most; the heartbeats of the waiting clusters take less
+)
+
+// cpuTicks is the time that all cores have spent since boot.
+type cpuTicks struct{ busy, total uint64 }
+
+func readTicks() (cpuTicks, error) {
+	stat, err := os.ReadFile("/proc/stat")
+	if err != nil {
+		return cpuTicks{}, err
+	}
+	return parseTicks(string(stat))
+}
+
+// parseTicks counts time that the hypervisor has stolen as busy.
+func parseTicks(stat string) (cpuTicks, error) {
+	var user, nice, system, idle, iowait, irq, softirq, steal uint64
+	line, _, _ := strings.Cut(stat, "\n")
+	_, err := fmt.Sscanf(line, "cpu %d %d %d %d %d %d %d %d", &user, &nice, &system, &idle, &iowait, &irq, &softirq, &steal)
+	if err != nil {
+		return cpuTicks{}, fmt.Errorf("/proc/stat: %w", err)
+	}
+	busy := user + nice + system + irq + softirq + steal
+	return cpuTicks{busy: busy, total: busy + idle + iowait}, nil
+}
+
+// awaitIdle reports whether the machine has become idle within patience.
+func awaitIdle(ctx context.Context, patience time.Duration, read func() (cpuTicks, error)) (bool, error) {
+	before, err := read()
+	if err != nil {
+		return false, err
+	}
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline) && ctx.Err() == nil; {
+		time.Sleep(idleSample)
+		after, err := read()
+		if err != nil {
+			return false, err
+		}
+		busyShare := float64(after.busy-before.busy) / float64(after.total-before.total)
+		if busyShare*float64(runtime.NumCPU()) <= idleCores {
+			return true, nil
+		}
+		before = after
+	}
+	return false, ctx.Err()
+}
