@@ -91,7 +91,10 @@ func (s *sale) fillWith(h *load.HTTP, count int) error {
 		return err
 	}
 	defer func() { _ = talk.Close() }()
-	return h.Advance(4*patience, func(answered int) bool { return answered == h.Count })
+	return h.Advance(4*patience, func(answered int) bool {
+		filled.Store(int64(answered) * batchSize)
+		return answered == h.Count
+	})
 }
 
 // throughput is what a saturating load achieves.

@@ -11,7 +11,7 @@ var (
 	crowdPollStall = &definition{load: crowdPollCPU.load, figure: "a lock client's longest acquire, ms", absolute: true}
 	crowdFillRate  = &definition{load: "filling in batches", figure: "creations/s", absolute: true}
 	crowdFillStall = &definition{load: crowdFillRate.load, figure: crowdPollStall.figure, absolute: true}
-	crowdMemory    = &definition{load: "both", figure: "peak RSS per waiter, bytes", absolute: true}
+	crowdMemory    = &definition{load: "filling and polls", figure: "peak RSS per waiter, bytes", absolute: true}
 )
 
 // crowd fills a standalone node with waiters, and compares its polls with those of a node that has a tenth of them.

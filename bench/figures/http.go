@@ -127,7 +127,10 @@ func (s *sale) enqueue(count int) error {
 		return err
 	}
 	defer func() { _ = talk.Close() }()
-	return h.Advance(patience, func(answered int) bool { return answered == count })
+	return h.Advance(patience, func(answered int) bool {
+		filled.Store(int64(answered))
+		return answered == count
+	})
 }
 
 // httpAPI measures polls against a handler that returns constant JSON, and the fan-out of close.

@@ -10,7 +10,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -23,6 +22,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/bench/internal/marks"
 	"github.com/ticketing-go/ticketing/bench/paper"
 )
 
@@ -37,6 +37,18 @@ var ownPlaces = map[string]string{
 	"growth": growthPlace, "commit": commitPlace, "places": placesPlace, "operator": operatorPlace, "http": httpPlace, "reservations": reservationsPlace,
 	"absent": absentPlace, "batches": batchesPlace, "crowd": crowdPlace, "gate": gatePlace, "routes": routesPlace,
 	"waiters": "waiters: written by scripts/bench", "waiters-10x": "waiters-10x: written by scripts/bench", "waiters-return": "waiters-return: written by scripts/bench",
+	"leader-kill": "leader-kill: written by scripts/bench",
+}
+
+// placeOf returns the place of a part or section, or "" if there is none of that name.
+func placeOf(name string) string {
+	switch {
+	case sections[name] != nil:
+		return name + ": written by scripts/bench"
+	case slices.Contains([]string{"", "loads", onlyShallow, "ballast", "memory", "cluster"}, name):
+		return place
+	}
+	return ownPlaces[name]
 }
 
 // scale is how large and long a measurement is.
@@ -84,7 +96,8 @@ func main() {
 	flag.StringVar(&c.ceiling, "ceiling", "", "no-op baseline server, `BIN`; built from this tree if not given")
 	flag.IntVar(&c.runs, "runs", 5, "runs of each measurement")
 	flag.IntVar(&c.readBuffer, "read-buffer", 64<<10, "read buffer of the no-op baseline in `bytes`; the default matches ticketingd")
-	flag.StringVar(&c.only, "only", "", "only `PART`: loads, 64x1, waiters, waiters-10x, waiters-return, ballast, memory, cluster, commit, growth, http, reservations, absent, batches, crowd, gate, routes, places or operator")
+	flag.StringVar(&c.only, "only", "", "only these `PARTS`, with commas: the tables of BENCHMARKS.md, which are capacity, waiting-room and failover; or "+
+		"loads, 64x1, waiters, waiters-10x, waiters-return, ballast, memory, cluster, commit, growth, http, reservations, absent, batches, crowd, gate, routes, leader-kill, places or operator")
 	flag.StringVar(&c.write, "write", "", "put the table between the marks in `FILE`, instead of printing it")
 	waiting := flag.Int("waiting", 0, "waiting reservations in the parts absent, batches and crowd; 0: 1,000,000, and 10,000,000 in crowd")
 	flag.Parse()
@@ -107,11 +120,47 @@ func (c *command) run(ctx context.Context) error {
 	if c.runs < 1 {
 		return fmt.Errorf("--runs is %d: must be at least 1", c.runs)
 	}
+	names := strings.Split(c.only, ",")
+	for _, name := range names {
+		if err := c.check(name); err != nil {
+			return err
+		}
+	}
 	dir, err := os.MkdirTemp("", "ticketing-figures-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
+	for i, name := range names {
+		if i > 0 && c.write == "" {
+			fmt.Println()
+		}
+		if err := c.show(ctx, dir, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// check finds what would otherwise fail only after the measurement.
+func (c *command) check(name string) error {
+	switch {
+	case placeOf(name) == "":
+		return fmt.Errorf("--only: unknown part %q; --help lists the parts", name)
+	case sections[name] != nil && c.old != "":
+		return fmt.Errorf("--only %s does not take --old", name)
+	case c.write != "":
+		return marks.Check(c.write, placeOf(name))
+	}
+	return nil
+}
+
+// show measures one part or section, and writes its table.
+func (c *command) show(ctx context.Context, dir, name string) error {
+	if sections[name] != nil {
+		return c.showSection(ctx, dir, name)
+	}
+	c.only = name
 	if err := c.build(ctx, dir); err != nil {
 		return err
 	}
@@ -119,11 +168,11 @@ func (c *command) run(ctx context.Context) error {
 	if c.only == "growth" {
 		return c.showGrowth(ctx, started)
 	}
-	report, err := c.measure(ctx)
+	report, err := c.measure(ctx, c.runs)
 	if err != nil {
 		return err
 	}
-	return c.say(cmp.Or(ownPlaces[c.only], place), started, report.runs(), report.markdown())
+	return c.say(placeOf(name), started, report.runs(), report.markdown())
 }
 
 // say writes a table with its head into its place in a document, or prints it.
@@ -142,7 +191,8 @@ func (c *command) showGrowth(ctx context.Context, started time.Time) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := c.growth(points, run); err != nil {
+		step := fmt.Sprintf("growth, run %d of %d", run+1, c.runs)
+		if err := withProgress(os.Stderr, step, func() error { return c.growth(points, run) }); err != nil {
 			return err
 		}
 	}
@@ -160,6 +210,7 @@ func (c *command) inRounds(n int) *command {
 // build compiles the programs that were not given into dir.
 func (c *command) build(ctx context.Context, dir string) (err error) {
 	if c.server == "" {
+		fmt.Fprintln(os.Stderr, "building")
 		if c.server, err = daemon.Build(ctx, daemon.Product, dir); err != nil {
 			return err
 		}
@@ -181,18 +232,18 @@ func (c *command) build(ctx context.Context, dir string) (err error) {
 }
 
 // measure runs all parts that were asked for.
-func (c *command) measure(ctx context.Context) (*report, error) {
+func (c *command) measure(ctx context.Context, runs int) (*report, error) {
 	r, only := newReport(c.old != ""), c.only
 	if only == onlyShallow {
 		only = "loads"
 	}
-	for i := range c.runs {
+	for i := range runs {
 		for _, part := range []struct {
 			name string
 			run  func(*report, int) error
 		}{{"loads", c.loads}, {"ballast", c.ballast}, {"memory", c.memory}, {"cluster", c.cluster}, {"commit", c.commit}, {"places", c.places}, {"operator", c.operator},
 			{"http", c.httpAPI}, {"reservations", c.reservations}, {"absent", c.absent}, {"batches", c.batches}, {"crowd", c.crowd}, {"gate", c.gate}, {"routes", c.routes},
-			{"waiters", c.waiters}, {"waiters-10x", c.tenfold}, {"waiters-return", c.waitersReturn}} {
+			{"waiters", c.waiters}, {"waiters-10x", c.tenfold}, {"waiters-return", c.waitersReturn}, {"leader-kill", c.leaderKill}} {
 			byDefault := c.only == "" && ownPlaces[part.name] == ""
 			asked := only == part.name || byDefault
 			possible := c.old == "" || slices.Contains([]string{"loads", "cluster", "commit", "routes"}, part.name)
@@ -202,8 +253,9 @@ func (c *command) measure(ctx context.Context) (*report, error) {
 			if err := ctx.Err(); err != nil {
 				return nil, err
 			}
-			if err := part.run(r, i); err != nil {
-				return nil, fmt.Errorf("run %d, %s: %w", i+1, part.name, err)
+			step := fmt.Sprintf("%s, run %d of %d", part.name, i+1, runs)
+			if err := withProgress(os.Stderr, step, func() error { return part.run(r, i) }); err != nil {
+				return nil, fmt.Errorf("%s: %w", step, err)
 			}
 		}
 	}

@@ -56,11 +56,13 @@ type report struct {
 	voids  int // runs that were void and repeated
 }
 
+const productSide = "Ticketing"
+
 func newReport(paired bool) *report {
 	if paired {
 		return &report{paired: true, sides: [2]string{"new", "old"}}
 	}
-	return &report{sides: [2]string{"Ticketing", "baseline"}}
+	return &report{sides: [2]string{productSide, "baseline"}}
 }
 
 // add takes one run's values. reference is not used for an absolute figure.
@@ -118,10 +120,14 @@ func (r *report) markdown() string {
 		}
 		line(o.load, o.figure, paper.Spread(o.products, o.digits), compared, paper.Spread(o.ratios, 2))
 	}
-	if r.voids > 0 {
-		fmt.Fprintf(&b, "\nInvalid measurements repeated: %d.\n", r.voids)
+	return b.String() + voidsNote(r.voids)
+}
+
+func voidsNote(voids int) string {
+	if voids == 0 {
+		return ""
 	}
-	return b.String()
+	return fmt.Sprintf("\nInvalid measurements repeated: %d.\n", voids)
 }
 
 func (r *report) runs() int {

@@ -83,9 +83,13 @@ func kernel() string {
 }
 
 func commit() string {
-	out, err := exec.Command("git", "describe", "--always", "--dirty", "--abbrev=12").Output()
+	out, err := exec.Command("git", "describe", "--always", "--abbrev=12").Output()
 	if err != nil {
 		return "unknown"
+	}
+	// The tables and pictures of one measurement must not make the next one's commit dirty.
+	if exec.Command("git", "diff", "--quiet", "HEAD", "--", ":/", ":(top,exclude)*.md", ":(top,exclude)docs/*.svg").Run() != nil {
+		return string(bytes.TrimSpace(out)) + "-dirty"
 	}
 	return string(bytes.TrimSpace(out))
 }
