@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
@@ -41,6 +41,7 @@ type ownDaemon struct {
 	buildDir   string
 	scratch    *scratchDir     // nil with --data-dir
 	process    *daemon.Process // nil before the first start
+	log        *daemonLog      // of process
 }
 
 // newOwnDaemon chooses the addresses and settings. Tokens are passed in the environment.
@@ -104,10 +105,12 @@ func (d *ownDaemon) useDirectory(dataDir string) (err error) {
 	return nil
 }
 
-// start returns once the daemon is ready.
-func (d *ownDaemon) start(ctx context.Context, client *reservation.Client) error {
+// start returns once the daemon is ready, and then copies its log to errs.
+func (d *ownDaemon) start(ctx context.Context, client *reservation.Client, errs io.Writer) error {
 	options := d.options
 	options.Env = slices.Concat(options.Env, []string{"ADMIN_BIND=" + d.admin})
+	d.log = new(daemonLog)
+	options.Log = d.log
 	process, err := daemon.Start(options)
 	if err != nil {
 		return fmt.Errorf("start ticketingd: %w", err)
@@ -133,6 +136,7 @@ func (d *ownDaemon) start(ctx context.Context, client *reservation.Client) error
 	case err != nil:
 		return fmt.Errorf("ticketingd is not ready: %w", err)
 	}
+	d.log.forward(errs)
 	return nil
 }
 
@@ -147,9 +151,7 @@ func (d *ownDaemon) find(ctx context.Context) (err error) {
 
 // failure describes why the daemon exited, with the last line of its log.
 func (d *ownDaemon) failure() error {
-	log := strings.TrimSpace(d.process.Log())
-	lastLine := log[strings.LastIndexByte(log, '\n')+1:]
-	return errors.Join(d.process.EndedByItself(), errors.New(lastLine))
+	return errors.Join(d.process.EndedByItself(), errors.New(d.log.lastLine()))
 }
 
 func (d *ownDaemon) stop() {

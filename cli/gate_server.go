@@ -184,7 +184,7 @@ func (s *gateServer) startOwn(ctx context.Context) (err error) {
 		s.world.warnf("without a temporary directory, a crash of the server loses the queue and pauses the sale: %v", err)
 	}
 	awaitPredecessor(ctx, func() bool {
-		err = s.own.start(ctx, s.client)
+		err = s.own.start(ctx, s.client, s.world.Errs)
 		return !errors.Is(err, daemon.ErrExited)
 	})
 	return err
@@ -265,7 +265,7 @@ func (s *gateServer) supervise(ctx context.Context) {
 		if !pause(ctx, retryInterval) {
 			return
 		}
-		if err := s.own.start(ctx, s.client); err != nil {
+		if err := s.own.start(ctx, s.client, s.world.Errs); err != nil {
 			continue
 		}
 		if err := s.recreatePaused(ctx); err != nil && ctx.Err() == nil {

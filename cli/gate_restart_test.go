@@ -1,0 +1,241 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/client/reservation"
+)
+
+func ownServerArgs(t *testing.T) string {
+	_, shop := standInShop(t)
+	return "--shop " + shop + " --ticketingd " + productPath(t)
+}
+
+func (g gateProcess) stop() {
+	g.t.Helper()
+	if err := g.Stop(); err != nil {
+		g.t.Fatalf("%v: %s", err, g.Log())
+	}
+}
+
+// sale reads the semaphore from the gate's own server, and waits for one that is restarting.
+func (g gateProcess) sale() (sale reservation.Sale) {
+	g.t.Helper()
+	admin, err := reservation.NewAdmin(strings.TrimSuffix(g.printed("dashboard"), "/"), reservation.Options{Token: g.printed("admin token")})
+	if err != nil {
+		g.t.Fatal(err)
+	}
+	defer admin.Close()
+	eventually(g.t, "the server has the semaphore", time.Minute, func() bool {
+		sale, err = admin.Semaphore(g.t.Context(), "door")
+		return err == nil
+	})
+	return sale
+}
+
+func (g gateProcess) wantControls(rate string, capacity int) {
+	g.t.Helper()
+	if sale := g.sale(); sale.Rate != rate || sale.Capacity != capacity {
+		g.t.Errorf("rate %q and capacity %d, want %q and %d: %s", sale.Rate, sale.Capacity, rate, capacity, g.Log())
+	}
+}
+
+func (g gateProcess) crashServer() {
+	g.t.Helper()
+	const restarting = "ticketingd has exited"
+	before := strings.Count(g.Log(), restarting)
+	syscall.Kill(g.serverPID(), syscall.SIGKILL)
+	eventually(g.t, "the gate notices the crash", time.Minute, func() bool { return strings.Count(g.Log(), restarting) > before })
+}
+
+func needLinux(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("finds the gate's child in /proc")
+	}
+}
+
+func TestGateRestartAppliesOnlyChangedFlags(t *testing.T) {
+	dir := t.TempDir()
+	args := ownServerArgs(t) + " --data-dir " + dir
+	first := startGate(t, args+" --rate 5/s --capacity 100")
+	buyer := awaitPlace(t, first.join(), "admitted")
+	first.operate("30/m", "semaphore set door --rate 30/m --capacity 7")
+	first.stop()
+	console{}.exits(t, exitGood, buyer.ID, "audit "+filepath.Join(dir, gateAuditDir))
+
+	startGate(t, args+" --off").stop()
+	g := startGate(t, args+" --rate 5/s --capacity 100")
+	g.wantControls("30/m", 7)
+	g.awaitLog("the rate stays at 30/m")
+	for _, name := range []string{"dashboard", "admin token"} {
+		if g.printed(name) != first.printed(name) {
+			t.Errorf("the %s was %s, and is %s", name, first.printed(name), g.printed(name))
+		}
+	}
+	g.stop()
+
+	g = startGate(t, args+" --rate 5/s --capacity 200")
+	g.wantControls("30/m", 200)
+	g.awaitLog("--capacity 200 replaced the semaphore's capacity of 7")
+	g.stop()
+
+	// Release 1.2.0 left no record of its flags.
+	if err := os.Remove(filepath.Join(dir, gateStateFile)); err != nil {
+		t.Fatal(err)
+	}
+	g = startGate(t, args+" --rate 5/s")
+	g.wantControls("5/s", 200)
+	g.awaitLog("--rate 5/s replaced the semaphore's rate of 30/m")
+	g.stop()
+}
+
+func TestGateSchedulesOnlyANewSemaphore(t *testing.T) {
+	args := ownServerArgs(t) + " --shuffle --data-dir " + t.TempDir()
+	g := startGate(t, args+" --open-at +1h")
+	awaitPlace(t, g.join(), "countdown")
+	g.operate(`"shuffle": true`, "semaphore show door --json")
+	opening := g.sale().OpenAt
+	g.stop()
+
+	for _, at := range []string{"+1h", "2020-01-10T10:00Z", "now", "+2h"} {
+		g = startGate(t, args+" --open-at "+at)
+		if got := g.sale().OpenAt; !got.Equal(opening) {
+			t.Errorf("--open-at %s moved the opening from %v to %v", at, opening, got)
+		}
+		g.stop()
+	}
+	g.awaitLog("--open-at and --shuffle are ignored")
+
+	g = startGate(t, ownServerArgs(t)+" --shuffle --open-at 2020-01-10T10:00Z")
+	g.awaitLog("has passed")
+	g.enter()
+	g.operate("those inside (1) stay inside", "semaphore set door --open-at +1h --shuffle")
+}
+
+func TestServerCrashKeepsTheControls(t *testing.T) {
+	needLinux(t)
+	temporary := t.TempDir()
+	args := ownServerArgs(t) + " --rate 5/s"
+	g := startGate(t, args, "TMPDIR="+temporary)
+	g.operate("not_open", "semaphore set door --open-at +1h --rate 30/m")
+	waiting := g.join()
+	before := awaitPlace(t, waiting, "countdown")
+	g.operate("closed", "semaphore close door")
+	g.crashServer()
+	awaitPlace(t, waiting, "closed")
+	g.wantControls("30/m", defaultGateCapacity)
+	g.operate("not_open", "semaphore resume door")
+	if after := awaitPlace(t, waiting, "countdown"); after.ID != before.ID {
+		t.Errorf("the place was %+v, and is %+v", before, after)
+	}
+
+	left := func() int {
+		dirs, _ := filepath.Glob(filepath.Join(temporary, scratchPattern))
+		return len(dirs)
+	}
+	other := startGate(t, args, "TMPDIR="+temporary)
+	if left() != 2 {
+		t.Errorf("two gates have %d directories", left())
+	}
+	other.stop()
+	g.Kill()
+	g.awaitNoServer()
+	startGate(t, args, "TMPDIR="+temporary).stop()
+	if left() != 0 {
+		t.Errorf("%d directories are left behind", left())
+	}
+}
+
+func TestServerThatLostItsStateAdmitsNobody(t *testing.T) {
+	needLinux(t)
+	g := startGate(t, ownServerArgs(t), "TMPDIR="+filepath.Join(t.TempDir(), "missing"))
+	g.operate("paused", "semaphore pause door")
+	waiting := g.join()
+	g.crashServer()
+	awaitPlace(t, waiting, "paused")
+	eventually(t, "the capacity is back", time.Minute, func() bool { return g.sale().Capacity == defaultGateCapacity })
+	if admitted := g.sale().Funnel.Admitted; admitted != 0 {
+		t.Errorf("%d were admitted", admitted)
+	}
+	g.operate("open", "semaphore resume door")
+	awaitPlace(t, waiting, "admitted")
+}
+
+func TestSuccessorServesWhileAPaymentFinishes(t *testing.T) {
+	arrived, paid := make(chan struct{}), make(chan struct{})
+	shop := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			close(arrived)
+			<-paid
+		}
+		fmt.Fprint(w, "Shop")
+	}))
+	defer shop.Close()
+	pay := sync.OnceFunc(func() { close(paid) })
+	defer pay()
+	at := freeNodePorts(t, 1)[0]
+	args := fmt.Sprintf("--handover --shop %s --open /pay --ticketingd %s --data-dir %s --listen %s --metrics %s",
+		shop.URL, productPath(t), t.TempDir(), daemon.Loopback(at.Client), daemon.Loopback(at.Admin))
+	old := startGate(t, args)
+	buyer := old.enter()
+	receipt := make(chan string, 1) // for the one payment
+	go func() {                     // ends with the payment
+		defer close(receipt)
+		response, err := http.Post(old.printed("room")+"/pay", "text/plain", strings.NewReader("1"))
+		if err != nil {
+			return
+		}
+		defer response.Body.Close()
+		body, _ := io.ReadAll(response.Body)
+		receipt <- string(body)
+	}()
+	<-arrived
+
+	old.Signal(os.Interrupt)
+	eventually(t, "the main process has exited", time.Minute, func() bool { return !runs(old.PID) })
+	successor := startGate(t, args)
+	wantPage(t, buyer.Visit("/"), "Shop")
+	successor.enter()
+	pay()
+	if got := <-receipt; got != "Shop" {
+		t.Errorf("the payment got %q: %s", got, old.Log())
+	}
+	<-old.Exited() // once the worker has closed its output too
+	if successor.printed("dashboard") != old.printed("dashboard") {
+		t.Errorf("the dashboard has moved: %s", successor.Log())
+	}
+	successor.stop()
+}
+
+func TestGateServesDuringItsStopDelay(t *testing.T) {
+	g := startGate(t, ownServerArgs(t)+" --stop-delay 1h")
+	g.Signal(syscall.SIGTERM)
+	g.awaitLog("stopping after a delay")
+	wantPage(t, g.enter().Visit("/"), "Shop")
+	g.Signal(syscall.SIGTERM)
+	eventually(t, "a second signal has ended the gate", time.Minute, func() bool { return !g.Alive() })
+}
+
+// systemd does not restart after exitUsage, which is also the exit code of a Go program that crashes.
+func TestGateCrashIsNoUsageError(t *testing.T) {
+	for _, flags := range []string{"", " --handover"} {
+		g := startGate(t, "--off --forward-auth"+flags)
+		g.Signal(syscall.SIGABRT)
+		<-g.Exited()
+		if err := g.EndedByItself(); err == nil || !strings.Contains(err.Error(), "signal: abort") {
+			t.Errorf("%q: %v", flags, err)
+		}
+	}
+}
