@@ -53,11 +53,14 @@ services:
     command:
       - --shop=${SHOP:-http://127.0.0.1:8345}
       - --rate=${RATE:-5/s}
+      - --data-dir=/data
       - --metrics=127.0.0.1:5380
       - --ticketing=127.0.0.1:5290,127.0.0.1:5291,127.0.0.1:5292
       - --admin=127.0.0.1:5280,127.0.0.1:5281,127.0.0.1:5282
       - --client-token-file=/run/secrets/client-tokens
       - --secret-file=/run/secrets/gate-secret
+    # The gate remembers its --rate here, so that a restart keeps the rate that an operator has set.
+    volumes: ["gate:/data"]
     secrets: [client-tokens, gate-secret]
     environment: {TICKETING_ADMIN_TOKEN: "${ADMIN_TOKEN:-}"}
     # The image's check is for a node.
@@ -69,4 +72,4 @@ secrets:
   peer-token: {file: ../secrets/peer-token}
   gate-secret: {file: ../secrets/gate-secret}
 
-volumes: {one: , two: , three: }
+volumes: {one: , two: , three: , gate: }

@@ -121,6 +121,7 @@ func TestGateOfTheManifests(t *testing.T) {
 			flags = append(flags, m[1])
 		}
 		here := []string{"--listen", address, "--metrics", daemon.Loopback(0), "--ticketing", server.HTTP, "--admin", server.Admin}
+		here = append(here, "--data-dir", t.TempDir(), "--stop-delay", "0")
 		gate := exec.Command(cli, slices.Concat([]string{"gate"}, flags, here)...)
 		gate.Env = []string{"TICKETING_ADMIN_TOKEN=admin-" + token}
 		tryGate(t, gate, address, func() {})
@@ -131,5 +132,15 @@ func TestGateIsOffUntilConfigured(t *testing.T) {
 	onlyMatch(t, "compose.yaml", `^  gate:\n.*\n    (profiles): \[gate\]$`)
 	if got := onlyMatch(t, "kubernetes.yaml", `^kind: Deployment\n(?:.*\n)+?  replicas: (\d+)$`); got != "0" {
 		t.Errorf("kubernetes.yaml: %s gates, whose secret does not exist yet", got)
+	}
+}
+
+// Kubernetes routes connections to a pod for a while after SIGTERM, and kills it at the end of the grace period.
+func TestGateOutlastsItsEndpoint(t *testing.T) {
+	const drain = 27 * time.Second
+	delay, delayErr := time.ParseDuration(onlyMatch(t, "kubernetes.yaml", `^ +- --stop-delay=(.*)$`))
+	grace, graceErr := time.ParseDuration(onlyMatch(t, "kubernetes.yaml", `^kind: Deployment\n(?:.*\n)+? +terminationGracePeriodSeconds: (\d+)$`) + "s")
+	if err := errors.Join(delayErr, graceErr); err != nil || delay == 0 || grace <= delay+drain {
+		t.Errorf("a delay of %v and a grace period of %v: %v", delay, grace, err)
 	}
 }

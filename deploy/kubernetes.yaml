@@ -149,12 +149,14 @@ metadata:
 spec:
   replicas: 0
   selector: {matchLabels: {app: ticketing-gate}}
+  # An old gate stops only once its replacement is ready.
+  strategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 0, maxSurge: 1}}
   template:
     metadata:
       labels: {app: ticketing-gate}
     spec:
-      # A stopping gate finishes its requests for up to 25 s.
-      terminationGracePeriodSeconds: 35
+      # After --stop-delay, a stopping gate finishes its requests for up to 25 s.
+      terminationGracePeriodSeconds: 45
       automountServiceAccountToken: false
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
       topologySpreadConstraints:
@@ -168,6 +170,8 @@ spec:
             - --shop=http://shop:8345
             - --listen=0.0.0.0:8080
             - --metrics=0.0.0.0:5380
+            # Kubernetes sends SIGTERM while connections are still routed to the pod. Raise this for a slower load balancer.
+            - --stop-delay=10s
             - --ticketing=ticketing-http:5290
             - --client-token-file=/secrets/client-token
             - --secret-file=/secrets/gate-secret
