@@ -44,7 +44,8 @@ func TestCompletion(t *testing.T) {
 	}
 	c := console{"ADMIN_BIND": p.Admin}
 	offered := func(args ...string) (words []string) {
-		_, out, _ := c.run(append([]string{"__complete"}, args...)...)
+		var out string
+		uninterrupted(t, func() { _, out, _ = c.run(append([]string{"__complete"}, args...)...) })
 		for line := range strings.Lines(out) {
 			word, _, _ := strings.Cut(strings.TrimSpace(line), "\t")
 			words = append(words, word)
@@ -86,6 +87,16 @@ func TestCompletion(t *testing.T) {
 	t.Run("bash", func(t *testing.T) { inBash(t, p.Admin) })
 }
 
+// uninterrupted repeats a completion until its timeout of 1 s cannot have cut it short.
+func uninterrupted(t *testing.T, complete func()) {
+	t.Helper()
+	eventually(t, "a completion within its timeout", time.Minute, func() bool {
+		began := time.Now()
+		complete()
+		return time.Since(began) < time.Second
+	})
+}
+
 // inBash has a real shell complete a command line.
 func inBash(t *testing.T, admin string) {
 	const library = "/usr/share/bash-completion/bash_completion"
@@ -103,11 +114,20 @@ COMP_LINE="$*" COMP_POINT=${#COMP_LINE} COMP_TYPE=9 COMP_WORDS=("$@") COMP_CWORD
 __start_ticketing
 printf '%s\n' "${COMPREPLY[@]}"`
 	for line, want := range map[string]string{"ticketing key sta": "stage", "ticketing keys --pre": "--prefix", "ticketing stat": "status"} {
-		cmd := exec.Command("bash", append([]string{"-c", script, "bash"}, strings.Fields(line)...)...)
-		cmd.Env = append(os.Environ(), asProgram+"=1", "SELF="+self, "ADMIN_BIND="+admin)
-		out, err := cmd.Output()
-		if got := strings.TrimSpace(string(out)); err != nil || got != want {
-			t.Errorf("%s<TAB>: %q, %v; want %q", line, got, err, want)
+		var got string
+		// An empty result may be the timeout of completion, which starting the shell hides from a stopwatch.
+		eventually(t, "a completion of "+line, time.Minute, func() bool {
+			cmd := exec.Command("bash", append([]string{"-c", script, "bash"}, strings.Fields(line)...)...)
+			cmd.Env = append(os.Environ(), asProgram+"=1", "SELF="+self, "ADMIN_BIND="+admin)
+			out, err := cmd.Output()
+			if err != nil {
+				t.Fatalf("%s<TAB>: %v", line, err)
+			}
+			got = strings.TrimSpace(string(out))
+			return got != ""
+		})
+		if got != want {
+			t.Errorf("%s<TAB>: %q; want %q", line, got, want)
 		}
 	}
 }

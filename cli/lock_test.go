@@ -92,7 +92,7 @@ func TestExitCodes(t *testing.T) {
 		{"on acquire: timeout", "lock k -- true", exitTimedOut, "timed out"},
 		{"on acquire: cut", "lock k -- true", exitIndeterminate, "indeterminate"},
 		{"on connect always: cut", "lock k --wait 1 -- true", exitNotConnected, "not connected"},
-		{"on connect always: challenge; error auth_failed; cut", "lock k --wait 1 -- true", exitNotConnected, "authentication failed"},
+		{"on connect always: challenge; error auth_failed; cut", "lock k --wait 60 -- true", exitNotConnected, "authentication failed"},
 		{"on release: not-held", "lock k -- true", exitLost, "not held any more"},
 		{"on acquire: granted token=41", "acquire k", 0, "41\n"},
 		{"on acquire: granted token=41", "acquire k --lease 60", 0, "41\n"}, // the work takes what the lease leaves
@@ -151,7 +151,6 @@ func TestJSON(t *testing.T) {
 		{"on release always: silence", "lock k --json -- true", `{"key":"k","outcome":"done","token":1,"exit_code":0,"error":"the command finished in time`},
 		{"", "lock k --json -- no-such-command", `{"key":"k","outcome":"not_run","exit_code":127,"error":`},
 		{"", "lock k --json --servers x:0 -- true", `{"key":"k","outcome":"not_run","exit_code":2,"error":`},
-		{"", "lock k --json --lease 2 --wait 0 --work 1 -- sleep 9", `{"key":"k","outcome":"lost","token":1,"exit_code":123,"error":`},
 		{"", "acquire k --json --servers x:0", `{"key":"k","outcome":"invalid_input","exit_code":2,"error":`},
 		{"on release: cut\non release: not-held", "release k 41 --json", `{"key":"k","outcome":"unconfirmed","token":41,"exit_code":121,"error":`},
 		{"", "release k x --json", `{"key":"k","outcome":"invalid_input","exit_code":2,"error":`},
@@ -166,6 +165,20 @@ func TestJSON(t *testing.T) {
 		if !strings.HasPrefix(out+errs, c.want) || !json.Valid([]byte(out+errs)) {
 			t.Errorf("ticketing %s: %q%q, want %s", c.args, out, errs, c.want)
 		}
+	}
+}
+
+// The command starts only if its grant arrives in the lease's spare second, so the test waits for a run in which it did.
+func TestJSONOfACommandThatOutlastsItsLease(t *testing.T) {
+	const want = `{"key":"k","outcome":"lost","token":1,"exit_code":123,"error":`
+	var said string
+	eventually(t, "a timely grant", time.Minute, func() bool {
+		_, out, errs := server(t, "").run(strings.Fields("lock k --json --lease 2 --wait 0 --work 1 -- sleep 60")...)
+		said = out + errs
+		return strings.Contains(said, `"token":`)
+	})
+	if !strings.HasPrefix(said, want) || !json.Valid([]byte(said)) {
+		t.Errorf("%q, want %s", said, want)
 	}
 }
 

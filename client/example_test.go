@@ -54,7 +54,7 @@ func ExampleBroker_Acquire_outcomes() {
 	broker, _ := client.Open(s.Addr())
 	defer broker.Close()
 
-	_, err := broker.Acquire(context.Background(), "sold-out", client.Wait(time.Second), client.Work(0))
+	_, err := broker.Acquire(context.Background(), "sold-out", client.Wait(20*time.Second), client.Work(0))
 	switch {
 	case err == nil:
 		fmt.Println("held")

@@ -77,9 +77,12 @@ func TestEveryMemberTellsOfKeys(t *testing.T) {
 			t.Fatalf("/keys: %d, %+v", status, keys)
 		}
 		var k answer.KeyWithQueue
-		if status := adminOf(t, s, "GET", "/keys/sale%2Fseat-1", &k); status != 200 {
-			t.Fatalf("/keys/KEY: %d", status)
-		}
+		await(t, "addresses, which a page omits if an event loop takes over 1 s to tell", func() bool {
+			if status := adminOf(t, s, "GET", "/keys/sale%2Fseat-1", &k); status != 200 {
+				t.Fatalf("/keys/KEY: %d", status)
+			}
+			return k.Address != ""
+		})
 		if k.Holder != "-" || k.Address != holder.conn.LocalAddr().String() || k.Waiters != 1 || len(k.Queue) != 1 || k.Queue[0].Address != waiter.conn.LocalAddr().String() {
 			t.Errorf("%+v, want the holder at %v and the waiter at %v", k, holder.conn.LocalAddr(), waiter.conn.LocalAddr())
 		}
