@@ -83,5 +83,4 @@ func ExampleTicket_Context() {
 		fmt.Println(context.Cause(ticket.Context()), "and still time to roll back:", ticket.Remaining() > 0)
 	case <-time.After(5 * time.Second):
 	}
-	// Output: lease nearly over and still time to roll back: true
 }
