@@ -9,15 +9,17 @@ import (
 // When many connections each have a few requests, it is cheaper to read them all and then decide and answer them together. gnet does
 // not say how many are ready, but it runs tasks after them. So the loop tries gathering, and pauses when that does not pay.
 const (
-	gatherBytes = 512 // a longer read is a batch by itself
-	gatherMost  = 64  // reads in one batch
-	gatherLeast = 3   // reads that make the task worth its cost
-	gatherPause = 64  // reads that are answered singly after a smaller batch
+	gatherBytes = 4 << 10  // a longer read is a batch by itself
+	batchBytes  = 16 << 10 // end a batch, so that its clients can work while the loop handles the next
+	gatherMost  = 64       // reads in one batch
+	gatherLeast = 3        // reads that make the task worth its cost
+	gatherPause = 64       // reads that are answered singly after a smaller batch
 )
 
 type gathering struct {
 	task   gnet.Runnable // runs endGathering
 	reads  int           // since task was queued; 0: it is not
+	bytes  int           // of the reads that have not been answered
 	singly int           // reads left in the pause
 }
 
@@ -29,6 +31,7 @@ func (l *loop) leaveRead(bytes int) {
 		l.leave()
 		return
 	}
+	g.bytes += bytes
 	l.leaveGathering()
 }
 
@@ -48,7 +51,8 @@ func (l *loop) leaveGathering() {
 	if g.reads == 1 {
 		_ = l.el.Execute(context.Background(), g.task)
 	}
-	if g.reads%gatherMost == 0 {
+	if g.reads%gatherMost == 0 || g.bytes >= batchBytes {
+		g.bytes = 0
 		l.leave()
 		return
 	}
@@ -63,4 +67,5 @@ func (l *loop) endGathering() {
 		g.singly = gatherPause
 	}
 	g.reads = 0
+	g.bytes = 0
 }
