@@ -1,10 +1,14 @@
 package eventloop
 
 import (
+	"bytes"
 	"net"
+	"runtime"
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/codec"
 )
 
 // step is one read: whose it is, how long after the previous reply it comes, and how many replies it produces.
@@ -82,6 +86,76 @@ func TestMissedPollsCostLittle(t *testing.T) {
 	}
 }
 
+// handoffs plays the holders of a hot key, each of whom releases after a time, for a minute. It returns the share of the handoffs that
+// were followed by a poll, and the share of the time that was spent on polls that missed.
+func handoffs(hold func(i int) time.Duration, stranger func(i int) bool) (polls, wasted float64) {
+	const holders = 64
+	var k lockstep
+	var now, lost time.Duration
+	i := 0
+	for ; now < time.Minute; i++ {
+		if stranger(i) {
+			k.grantee = 0
+			k.observe(holders+1, 1, now, now)
+		}
+		k.grantee = SessionID(1 + (i+1)%holders)
+		if k.observe(SessionID(1+i%holders), 3, now, now) { // released, queued and granted
+			polls++
+			if hold(i) > busyPollWindow {
+				lost += busyPollWindow
+				k.missed(now + busyPollWindow)
+			} else {
+				k.hit()
+			}
+		}
+		now += hold(i)
+	}
+	return polls / float64(i), float64(lost) / float64(now)
+}
+
+func TestOnlyPromptHoldersArePolled(t *testing.T) {
+	const quick = 50 * time.Microsecond
+	slowEvery := func(n int) func(int) time.Duration {
+		return func(i int) time.Duration {
+			if i%n == 0 {
+				return busyPollWindow + time.Microsecond
+			}
+			return quick
+		}
+	}
+	prompt := func(int) time.Duration { return quick }
+	alone := func(int) bool { return false }
+	if polls, _ := handoffs(prompt, alone); polls < 0.99 {
+		t.Errorf("prompt holders were polled after %.3f of the handoffs, want nearly all", polls)
+	}
+	if polls, _ := handoffs(prompt, func(i int) bool { return i%10 == 0 }); polls != 0 {
+		t.Errorf("beside another client, holders were polled after %.3f of the handoffs, want never", polls)
+	}
+	for n := 1; n <= lockstepReads; n++ {
+		if polls, _ := handoffs(slowEvery(n), alone); polls != 0 {
+			t.Errorf("one holder in %d is slow: polled after %.3f of the handoffs, want never", n, polls)
+		}
+	}
+	for _, n := range []int{17, 20, 33, 100, 1000} {
+		if _, wasted := handoffs(slowEvery(n), alone); wasted > 1.0/missPenalty {
+			t.Errorf("one holder in %d is slow: missed polls took %.3f of the time", n, wasted)
+		}
+	}
+}
+
+func TestARarePreemptionDoesNotPausePolling(t *testing.T) {
+	const timeSlice = 3 * time.Millisecond
+	var k lockstep
+	for now := time.Second; now < time.Minute; now += 100 * time.Millisecond {
+		k.hit()
+		k.answered = now
+		k.missed(now + timeSlice)
+		if pause := k.resumeAt - now - timeSlice; pause > 0 {
+			t.Fatalf("at %v, polling pauses for %v", now, pause)
+		}
+	}
+}
+
 func polling(t *testing.T) *rig {
 	return start(t, func(c *Config, _ *fakeHost) {
 		c.Loops = 1
@@ -114,6 +188,113 @@ func TestBusyPollingStarvesNobody(t *testing.T) {
 	slices.Sort(overtaken)
 	if overtaken[rounds/2] > mostOvertaken {
 		t.Errorf("requests of the lone client that overtook one of the other: %v", overtaken)
+	}
+}
+
+// relayed returns clients among which a key circulates. An acquire of "hot" stands for a release, and its owner names the next holder.
+func relayed(t *testing.T, clients int) (*rig, []*client) {
+	r := polling(t)
+	var ring []*client
+	for i := range clients {
+		ring = append(ring, r.dial())
+		ring[i].lockstep(1)
+	}
+	sessions := r.h.all("acquire")
+	r.h.set(func() {
+		r.h.onAcquire = func(s SessionID, a *codec.Request) *codec.Reply {
+			r.h.token++
+			reply := codec.Reply{Kind: codec.Granted, ID: a.ID, Token: r.h.token, Key: bytes.Clone(a.Key)}
+			if string(a.Key) != "hot" {
+				return &reply
+			}
+			next := sessions[a.ID].s
+			r.h.replies[0] = append(r.h.replies[0], queued{s, codec.Reply{Kind: codec.Released, Key: reply.Key}}, queued{next, reply})
+			return nil
+		}
+	})
+	return r, ring
+}
+
+// relay hands the key on for so many laps, and returns the last token.
+func relay(ring []*client, laps int) (token uint64) {
+	for i := range laps * len(ring) {
+		holder := ring[i%len(ring)]
+		next := uint64((i + 1) % len(ring))
+		holder.send(acquire(next, "hot"))
+		token = ring[next].granted(next, "hot")
+		holder.wantFrame("R\x00\x00\x00\x00\x00\x00\x00\x00hot")
+	}
+	return token
+}
+
+func TestPollingHoldersStarvesNobody(t *testing.T) {
+	const holders, rounds, mostOvertaken = 4, 21, 100
+	r, ring := relayed(t, holders)
+	other := r.dial()
+	var overtaken []uint64
+	for round := range uint64(rounds) {
+		before := relay(ring, lockstepReads)
+		other.send(acquire(round, "other"))
+		relay(ring, 2*mostOvertaken/holders)
+		overtaken = append(overtaken, other.granted(round, "other")-before-1)
+	}
+	slices.Sort(overtaken)
+	if overtaken[rounds/2] > mostOvertaken {
+		t.Errorf("handoffs that overtook a request of another client: %v", overtaken)
+	}
+}
+
+// The test occupies the loop, so only a poll can read. It sets the loop's clock, so no delay of its own makes a request late.
+func TestAPollReadsOnlyAHolderThatIsNotPaused(t *testing.T) {
+	for name, c := range map[string]struct {
+		pause    func(s *session, on bool)
+		overtime bool // directReadTime has passed
+		reads    bool
+	}{
+		"a prompt holder":            {pause: func(*session, bool) {}, reads: true},
+		"after directReadTime":       {pause: func(*session, bool) {}, overtime: true},
+		"the host has no room":       {pause: func(s *session, on bool) { s.blocked = on }},
+		"it does not read replies":   {pause: func(s *session, on bool) { s.slow = on }},
+		"it has used up its share":   {pause: func(s *session, on bool) { s.deferred = on }},
+		"its grant is not written":   {pause: func(s *session, on bool) { s.stall = map[bool]*stall{true: {}}[on] }},
+		"it has sent a faulty frame": {pause: func(s *session, on bool) { s.state = map[bool]state{true: faulted, false: authenticated}[on] }},
+	} {
+		r, ring := relayed(t, 2)
+		sessions := r.h.all("acquire")
+		occupied := make(chan struct{})
+		sent := make(chan struct{})
+		read := make(chan bool, 1) // the loop must not wait for a test that has failed
+		r.settled()
+		r.e.onLoops(func(l *loop) {
+			releaser, holder := l.find(sessions[0].s), l.find(sessions[1].s)
+			close(occupied)
+			<-sent
+			for !readable(holder.c.Fd()) {
+				yieldCore()
+			}
+			now, before := l.now, l.n.bytesIn.Load()
+			l.now += time.Hour
+			if c.overtime {
+				l.now = now - time.Hour
+			}
+			l.lockstep = lockstep{expected: releaser.id, grantee: holder.id, answered: l.now, reads: lockstepReads}
+			l.turns.replies = 2
+			c.pause(holder, true)
+			l.busyPoll(releaser)
+			c.pause(holder, false)
+			l.now = now
+			read <- l.n.bytesIn.Load() > before
+		})
+		<-occupied
+		_, err := ring[1].Write(acquire(7, "next"))
+		close(sent)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := <-read; got != (c.reads && runtime.GOOS == "linux" && r.e.cfg.BusyPoll) {
+			t.Errorf("%s: read by the poll: %v", name, got)
+		}
+		ring[1].granted(7, "next")
 	}
 }
 

@@ -48,8 +48,8 @@ type Config struct {
 	MaxConnections int
 	// ReadBufferBytes is the most that is read from one connection at a time; 0: 64 KiB.
 	ReadBufferBytes int
-	// BusyPoll lets a loop poll briefly for the next request of a lone, fast client instead of sleeping. It has no effect on one
-	// core, or outside Linux.
+	// BusyPoll lets a loop poll briefly for the next request of a lone, fast client, or of a hot key's next holder, instead of
+	// sleeping. It has no effect on one core, or outside Linux.
 	BusyPoll bool
 	// Clients are those who may connect; none: an open server. See SetClients.
 	Clients []Client
