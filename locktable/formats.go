@@ -14,10 +14,13 @@ const (
 	// FormatBuyers adds away waiters, the causes of endings, cart changes, direct grants, long IDs, promotions and purges. It is
 	// written from the first use of a reservation after every member reads it. Until then the rules of FormatReservations apply.
 	FormatBuyers = 4
+	// FormatMessages adds the message of a semaphore, and no rule. It is written from the first message on, which is rejected until
+	// every member reads it.
+	FormatMessages = 5
 )
 
 // LatestFormat returns the newest format that this build reads.
-func LatestFormat() uint8 { return FormatBuyers }
+func LatestFormat() uint8 { return FormatMessages }
 
 // WritableFormat returns the newest format that every member reads, whether or not it has been written yet.
 func (t *Table) WritableFormat() uint8 { return t.engine.writableFormat() }
@@ -27,10 +30,13 @@ func (e *engine) writableFormat() uint8 {
 	return min(max(e.table.readable, e.table.rep.version), LatestFormat())
 }
 
+// rulesFormat returns the newest writable format that has rules of its own. Entries are decided by those, and written in that format.
+func (e *engine) rulesFormat() uint8 { return min(e.writableFormat(), FormatBuyers) }
+
 // appliesBuyers reports whether the log has reached FormatBuyers, whose rules then apply to every entry.
 func (e *engine) appliesBuyers() bool { return e.table.rep.version >= FormatBuyers }
 
-// errNeedsBuyers is the ErrUpgrading of a request that needs FormatBuyers.
+// errNeedsBuyers is the ErrUpgrading of a request that needs FormatBuyers or a later format.
 var errNeedsBuyers error = needsBuyersError{}
 
 type needsBuyersError struct{}

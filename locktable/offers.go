@@ -21,6 +21,9 @@ type semaphoreEpoch struct {
 
 	stallSince  time.Duration // when a view first found it able to grant; 0 if the latest view did not
 	stallServed uint64        // how many it had granted or passed over at that time
+
+	load  loadLog
+	brake brake
 }
 
 type semaphoreTimer struct {
@@ -182,6 +185,7 @@ func (e *engine) serveSemaphore(now time.Duration, sem *semaphore) (visited int)
 		return 0
 	}
 	e.openIfDue(now, sem)
+	e.runBrake(now, sem)
 	if sem.purge.left() > 0 {
 		return e.servePurge(now, sem)
 	}

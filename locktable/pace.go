@@ -70,8 +70,8 @@ func (p *pace) advance(micros uint64, waiting int) {
 func (s *semaphore) timeToGrant(n int, held time.Duration) time.Duration {
 	free := max(s.capacity-s.holders.size, 0)
 	wait := estimate(n-free, held/time.Duration(max(s.capacity, 1)))
-	if s.rate.Grants > 0 {
-		wait = max(wait, estimate(n, s.rate.Per/time.Duration(s.rate.Grants)))
+	if rate := s.expectedRate(); rate.Grants > 0 {
+		wait = max(wait, estimate(n, rate.Per/time.Duration(rate.Grants)))
 	}
 	return wait
 }

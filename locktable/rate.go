@@ -18,7 +18,7 @@ func (s *semaphore) rateAllows(now time.Duration) bool {
 	if s.rate.Grants == 0 {
 		return true
 	}
-	group, interval, _ := s.rate.spacing()
+	group, interval, _ := s.grantRate().spacing()
 	due := now >= s.nextGrant()
 	groupFull := s.unproposed >= group
 	pipelineFull := s.granting >= group*max(1, int(ratePipeline/interval))
@@ -31,7 +31,7 @@ func (s *semaphore) nextGrant() time.Duration {
 	if s.rate.Grants == 0 || noneYet {
 		return 0
 	}
-	_, interval, slack := s.rate.spacing()
+	_, interval, slack := s.grantRate().spacing()
 	return s.lastGrant + interval - min(s.late, slack)
 }
 

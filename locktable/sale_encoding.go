@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// The bytes that FormatReservations and FormatBuyers add to records and snapshots. Numbers are uvarints, and texts follow their length.
+// The bytes that FormatReservations and later formats add to records and snapshots. Numbers are uvarints, and texts follow their length.
 
 func (out *writer) flag(set bool) {
 	if set {
@@ -207,6 +207,9 @@ func (out *writer) semaphoreConfig(c *semaphoreConfig) {
 	out.flag(c.shuffle)
 	out.uvarint(uint64(c.mode))
 	out.text(c.reason)
+	if out.format >= FormatMessages {
+		out.text(c.message)
+	}
 }
 
 func (in *reader) semaphoreConfig() semaphoreConfig {
@@ -219,6 +222,9 @@ func (in *reader) semaphoreConfig() semaphoreConfig {
 		shuffle:  in.flag(),
 		mode:     SemaphoreState(in.between(0, uint64(SemaphoreClosed))),
 		reason:   string(in.text()),
+	}
+	if in.format >= FormatMessages {
+		c.message = string(in.text())
 	}
 	in.require(c.mode != SemaphoreNotOpen && c.validate() == nil)
 	return c

@@ -76,7 +76,7 @@ type keyPlan struct {
 // beginEpoch makes the leader-only state. It visits the semaphores, but no reservation.
 func (e *engine) beginEpoch() {
 	e.epoch = &salesEpoch{
-		format:       e.writableFormat(),
+		format:       e.rulesFormat(),
 		trackedSince: e.table.born,
 		answeredUpTo: e.sales.lastSerial,
 		polls:        map[*reservation][]*ReservationRequest{},
@@ -129,7 +129,7 @@ func (e *engine) serveSales(now time.Duration) {
 // followFormat adopts the rules of the newest writable format. The requests before FormatBuyers say too little about presence, so
 // its start counts like a new leader.
 func (e *engine) followFormat(now time.Duration) {
-	format := max(e.writableFormat(), e.epoch.formatUsed)
+	format := max(e.rulesFormat(), e.epoch.formatUsed)
 	if format >= FormatBuyers && e.epoch.format < FormatBuyers {
 		e.epoch.trackedSince = now
 	}

@@ -17,7 +17,10 @@ func (e *engine) propose(kind EntryKind, entry *saleEntry) {
 	if kind == semaphoreEntry && entry.op != PurgeSemaphore { // no reason yet to end rollback
 		entry.format = FormatReservations
 	}
-	e.epoch.formatUsed = max(e.epoch.formatUsed, entry.format)
+	if kind == semaphoreEntry && entry.config.message != "" {
+		entry.format = FormatMessages
+	}
+	e.epoch.formatUsed = max(e.epoch.formatUsed, min(entry.format, FormatBuyers))
 	f := e.table.nextFlight()
 	f.record.Entries = append(f.record.Entries, Entry{Kind: kind, Rest: &Rest{sale: entry}})
 	f.items = append(f.items, item{})

@@ -77,6 +77,10 @@ func (t *Table) Semaphore(now time.Duration, name string) (SemaphoreView, bool) 
 func (e *engine) observe(now time.Duration, sem *semaphore) SemaphoreView {
 	v := sem.view()
 	v.Visit = sem.pace.visit
+	if e.epoch != nil {
+		v.Shop = sem.load.view(now)
+		v.Brake = sem.viewBrake(now)
+	}
 	if sem.queue.size > 0 {
 		v.DrainIn = sem.eta(sem.queue.size - 1)
 	}
@@ -105,6 +109,7 @@ func (s *semaphore) view() SemaphoreView {
 		OpenAt:       s.openTime(),
 		Shuffle:      s.shuffle,
 		Reason:       s.reason,
+		Message:      s.message,
 		Held:         s.holders.size - s.offered,
 		Offered:      s.offered,
 		Waiting:      s.waiting(),

@@ -13,6 +13,9 @@ const (
 	MaxSemaphoreRate      = 1_000_000 // largest Rate.Grants
 	MaxSemaphoreTextBytes = 256       // of a reason or a note
 
+	// MaxSemaphoreMessageBytes fits a few sentences in any script.
+	MaxSemaphoreMessageBytes = 1024
+
 	// MaxOpenAtAge is how far in the past SemaphoreRequest.OpenAt may be if it would open a semaphore at which someone waits.
 	// The zero time is always accepted.
 	MaxOpenAtAge = time.Minute
@@ -67,6 +70,7 @@ type SemaphoreRequest struct {
 	Rate     *Rate      // SetSemaphore
 	OpenAt   *time.Time // SetSemaphore; a past or zero time opens it immediately, but see MaxOpenAtAge
 	Shuffle  *bool      // SetSemaphore
+	Message  *string    // SetSemaphore: shown to waiters in every state; "" removes it; any other needs FormatMessages
 	Reason   string     // CloseSemaphore: shown to buyers
 	Holders  bool       // PurgeSemaphore: end the holders too
 	Note     string     // who made the change, for the audit log
@@ -96,7 +100,7 @@ func (s SemaphoreState) String() string {
 	return [...]string{"open", "not_open", "paused", "closed"}[s]
 }
 
-// SemaphoreView is the committed state of a semaphore. Every member has it, except for Stalled.
+// SemaphoreView is the committed state of a semaphore. Every member has it, except for Stalled, Shop and Brake.
 type SemaphoreView struct {
 	Name     string
 	State    SemaphoreState
@@ -105,6 +109,7 @@ type SemaphoreView struct {
 	OpenAt   time.Time // zero if none was set
 	Shuffle  bool
 	Reason   string // while closed
+	Message  string
 
 	Held, Offered, Waiting int
 	Away                   int    // part of Waiting
@@ -118,6 +123,9 @@ type SemaphoreView struct {
 
 	// Stalled reports that views of the leader at least 5 s apart found it able to grant to a waiter, with no grant in between.
 	Stalled bool
+
+	Shop  ShopView
+	Brake BrakeView
 }
 
 // Funnel counts what became of a semaphore's reservations, since its creation or the start of FormatBuyers, whichever is later.

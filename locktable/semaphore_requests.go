@@ -20,6 +20,10 @@ func (t *Table) SubmitSemaphore(now time.Duration, q *SemaphoreRequest) {
 
 func (q *SemaphoreRequest) fail(err error) { q.Done(SemaphoreView{}, err) }
 
+func (q *SemaphoreRequest) setsMessage() bool {
+	return q.Op == SetSemaphore && q.Message != nil && *q.Message != ""
+}
+
 func (q *SemaphoreRequest) decide(e *engine, now time.Duration) {
 	switch {
 	case q.done:
@@ -28,6 +32,8 @@ func (q *SemaphoreRequest) decide(e *engine, now time.Duration) {
 	case e.epoch.format < FormatReservations:
 		q.fail(ErrUpgrading)
 	case e.epoch.format < FormatBuyers && q.Op == PurgeSemaphore:
+		q.fail(errNeedsBuyers)
+	case q.setsMessage() && e.writableFormat() < FormatMessages:
 		q.fail(errNeedsBuyers)
 	case e.epoch.changing[q.Name]:
 		e.await(q)
@@ -89,6 +95,7 @@ func (q *SemaphoreRequest) change(c semaphoreConfig, micros uint64) semaphoreCon
 		override(&c.capacity, q.Capacity)
 		override(&c.rate, q.Rate)
 		override(&c.shuffle, q.Shuffle)
+		override(&c.message, q.Message)
 		// Repeating the same instant at a leader with a slower clock must not undo the opening.
 		if q.OpenAt != nil && q.OpenAt.UnixMicro() != int64(c.openAt) {
 			c.openAt = uint64(max(q.OpenAt.UnixMicro(), 0))

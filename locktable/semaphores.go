@@ -47,6 +47,7 @@ type semaphoreConfig struct {
 	shuffle  bool
 	mode     SemaphoreState // never SemaphoreNotOpen
 	reason   string
+	message  string
 }
 
 func (c *semaphoreConfig) state() SemaphoreState {
@@ -82,6 +83,8 @@ func (c *semaphoreConfig) validate() error {
 		return invalidf("open-at must be before the year 10000")
 	case !validText(c.reason, 0, MaxSemaphoreTextBytes):
 		return invalidf("reason must be at most %d bytes of UTF-8", MaxSemaphoreTextBytes)
+	case !validText(c.message, 0, MaxSemaphoreMessageBytes):
+		return invalidf("message must be at most %d bytes of UTF-8", MaxSemaphoreMessageBytes)
 	}
 	return nil
 }
