@@ -20,6 +20,7 @@ type SemaphoreChange struct {
 	OpenAt   time.Time `json:"open_at,omitzero"`
 	Shuffle  bool      `json:"shuffle,omitempty"`
 	Reason   string    `json:"reason,omitempty"`
+	Message  string    `json:"message,omitempty"`
 
 	PurgedWaiters int `json:"purged_waiters,omitempty"` // with unclaimed offers
 	PurgedHolders int `json:"purged_holders,omitempty"`
@@ -32,7 +33,8 @@ func (l *Log) SemaphoreChanged(e *locktable.SemaphoreEvent) {
 	v := &e.Semaphore
 	change, err := json.Marshal(SemaphoreChange{
 		Name: v.Name, Change: e.Op.String(), State: v.State.String(), Capacity: v.Capacity, Rate: v.Rate.String(),
-		OpenAt: v.OpenAt.UTC(), Shuffle: v.Shuffle, Reason: v.Reason, PurgedWaiters: e.PurgedWaiters, PurgedHolders: e.PurgedHolders,
+		OpenAt: v.OpenAt.UTC(), Shuffle: v.Shuffle, Reason: v.Reason, Message: v.Message,
+		PurgedWaiters: e.PurgedWaiters, PurgedHolders: e.PurgedHolders,
 	})
 	if err != nil { // an opening after the year 9999, which the admin API rejects
 		change = []byte("null")

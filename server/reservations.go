@@ -39,7 +39,7 @@ func (b *reservations) Execute(ctx context.Context, r *httpapi.Request) httpapi.
 	if r.Op == httpapi.Batch {
 		return b.executeBatch(ctx, r)
 	}
-	if r.Op == httpapi.Lookup || r.Op == httpapi.ReadSemaphore {
+	if r.Op == httpapi.Lookup || r.Op == httpapi.ReadSemaphore || r.Op == httpapi.ReportLoad {
 		result := httpapi.Result{Outcome: httpapi.NotLeader}
 		d.call(func() { result = b.inspect(r) })
 		return result
@@ -149,6 +149,8 @@ func (b *reservations) inspect(r *httpapi.Request) httpapi.Result {
 		return httpapi.Result{Outcome: httpapi.NotLeader}
 	case r.Op == httpapi.Lookup:
 		return httpapi.LookUp(r.Keys, d.table.LookupKey)
+	case r.Op == httpapi.ReportLoad:
+		return httpapi.LoadResult(d.table.ReportLoad(d.now(), r.Semaphore, r.Load))
 	case d.table.WritableFormat() < locktable.FormatBuyers:
 		return httpapi.ResultOf(&locktable.Reservation{}, d.unlessProbing(locktable.ErrUpgrading))
 	}

@@ -36,4 +36,8 @@ func (t *lockTable) Semaphore(time.Duration, string) (locktable.SemaphoreView, b
 	return locktable.SemaphoreView{}, false
 }
 
+func (t *lockTable) ReportLoad(time.Duration, string, *locktable.LoadReport) (locktable.SemaphoreView, error) {
+	return locktable.SemaphoreView{}, locktable.ErrNoSemaphore
+}
+
 func (t *lockTable) WritableFormat() uint8 { return locktable.LatestFormat() }

@@ -63,6 +63,7 @@ func readControls(body io.Reader, q *locktable.SemaphoreRequest) error {
 	var given struct {
 		Capacity     *int
 		Shuffle      *bool
+		Message      *string
 		Holders      bool
 		Rate, Reason string
 		OpenAt       string `json:"open_at"`
@@ -72,6 +73,7 @@ func readControls(body io.Reader, q *locktable.SemaphoreRequest) error {
 	}
 	q.Capacity, q.Shuffle, q.Reason = given.Capacity, given.Shuffle, given.Reason
 	q.Holders = given.Holders
+	q.Message = given.Message
 	if given.OpenAt != "" {
 		at, _ := time.Parse(time.RFC3339Nano, given.OpenAt) // "now" gives the zero time, which opens at once
 		q.OpenAt = &at

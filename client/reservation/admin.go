@@ -36,18 +36,21 @@ type Controls struct {
 	OpenNow bool
 	// Shuffle serves those who arrive before the opening in random order.
 	Shuffle *bool
+	// Message is shown to those who wait, in every state. new("") removes it. The first message prevents a rollback to release 1.2.
+	Message *string
 }
 
 type controlsBody struct {
-	Capacity *int   `json:"capacity,omitempty"`
-	Rate     string `json:"rate,omitempty"`
-	OpenAt   string `json:"open_at,omitempty"`
-	Shuffle  *bool  `json:"shuffle,omitempty"`
+	Capacity *int    `json:"capacity,omitempty"`
+	Rate     string  `json:"rate,omitempty"`
+	OpenAt   string  `json:"open_at,omitempty"`
+	Shuffle  *bool   `json:"shuffle,omitempty"`
+	Message  *string `json:"message,omitempty"`
 }
 
 // SetSemaphore creates a semaphore, or changes the given controls.
 func (a *Admin) SetSemaphore(ctx context.Context, name string, c Controls) error {
-	body := controlsBody{Capacity: c.Capacity, Rate: c.Rate, Shuffle: c.Shuffle}
+	body := controlsBody{Capacity: c.Capacity, Rate: c.Rate, Shuffle: c.Shuffle, Message: c.Message}
 	switch {
 	case c.OpenNow:
 		body.OpenAt = "now"

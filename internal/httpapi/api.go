@@ -147,7 +147,7 @@ func (a *API) serveGeneral(w http.ResponseWriter, r *http.Request, rejected *pro
 	if rejected == nil {
 		rejected = screenQuery(r.URL)
 	}
-	escapeSemaphoreName(r.URL)
+	escapeSemaphoreName(r.Method, r.URL)
 	if escaped := r.URL.EscapedPath(); rejected == nil && path.Clean(escaped) != escaped { // the mux would redirect an empty ID to another route
 		rejected = errUnknownRoute
 	}
@@ -169,10 +169,18 @@ func (a *API) serveGeneral(w http.ResponseWriter, r *http.Request, rejected *pro
 }
 
 // escapeSemaphoreName makes one path segment of a name such as shop/door, whether or not the caller has escaped it.
-func escapeSemaphoreName(u *url.URL) {
-	if name, ok := strings.CutPrefix(u.Path, semaphoresPath); ok {
-		u.RawPath = semaphoresPath + strings.ReplaceAll(url.PathEscape(name), ".", "%2E")
+func escapeSemaphoreName(method string, u *url.URL) {
+	name, ok := strings.CutPrefix(u.Path, semaphoresPath)
+	if !ok {
+		return
 	}
+	suffix := ""
+	reads := method == http.MethodGet || method == http.MethodHead // a name may end in /load
+	if !reads && strings.HasSuffix(name, loadSuffix) && strings.HasSuffix(u.EscapedPath(), loadSuffix) {
+		name = strings.TrimSuffix(name, loadSuffix)
+		suffix = loadSuffix
+	}
+	u.RawPath = semaphoresPath + strings.ReplaceAll(url.PathEscape(name), ".", "%2E") + suffix
 }
 
 func (a *API) serveReadiness(w http.ResponseWriter, r *http.Request) {

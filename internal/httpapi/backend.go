@@ -36,6 +36,7 @@ const (
 	Change
 	ReadSemaphore
 	Batch
+	ReportLoad
 )
 
 // Writes reports whether op creates, changes or deletes a reservation. Such a request is not sent again when its outcome is
@@ -67,6 +68,8 @@ type Request struct {
 	Batch []*Request
 
 	Patient bool // Create: a long poll follows if the reservation waits
+
+	Load *locktable.LoadReport // ReportLoad
 }
 
 // Operation returns the request at index i of a batch, as it is to be executed.
@@ -104,8 +107,16 @@ func (r *Request) MayUse(keys []string, semaphore string) bool {
 // firstIDs matches the IDs that a leader of forwarding version 1 may be given. It does not check them itself.
 var firstIDs = regexp.MustCompile(fmt.Sprintf(`^[A-Za-z0-9_-]{0,%d}$`, locktable.MaxReservationIDBytes))
 
-// fitsFirstVersion reports whether a leader of forwarding version 1 understands r.
-func (r *Request) fitsFirstVersion() bool { return r.Op <= Lookup && firstIDs.MatchString(r.ID) }
+// fits reports whether a leader of that forwarding version understands r.
+func (r *Request) fits(leaderVersion int32) bool {
+	switch leaderVersion {
+	case firstVersion:
+		return r.Op <= Lookup && firstIDs.MatchString(r.ID)
+	case batchVersion:
+		return r.Op <= Batch
+	}
+	return true
+}
 
 // Outcome classifies a Result.
 type Outcome uint8
@@ -114,7 +125,7 @@ type Outcome uint8
 const (
 	Unknown   Outcome = iota // it may have taken effect, or may yet
 	NotLeader                // it had no effect
-	Done                     // Delete, Lookup, ReadSemaphore and Batch
+	Done                     // Delete, Lookup, ReadSemaphore, Batch and ReportLoad
 	Waiting
 	Offered
 	Held
@@ -151,6 +162,7 @@ type Result struct {
 	Semaphore string           // that the reservation is for
 	Ended     string           // NotFound and Delete: why it is gone; empty if unknown
 	Status    *SemaphoreStatus // ReadSemaphore
+	Admission *Admission       // ReportLoad
 
 	Clock time.Duration // when the leader responded; 0: unknown
 

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"runtime"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,9 +25,15 @@ const ForwardPath = "/reservations/v1"
 const (
 	upgradeHeaders = "Connection: Upgrade\r\nUpgrade: ticketing-reservations\r\n\r\n"
 	versionHeader  = "Ticketing-Forwarding" // in the leader's response to the upgrade; absent in version 1
-	version        = "2"                    // adds Change, ReadSemaphore, Batch and long IDs
 	sendQueue      = 1024                   // messages that wait for a connection's writer; further senders block
 	sendBuffer     = 32 << 10
+)
+
+// The forwarding versions. A leader announces the latest that it knows.
+const (
+	firstVersion = 1
+	batchVersion = 2 // adds Change, ReadSemaphore, Batch and long IDs
+	version      = 3 // adds ReportLoad
 )
 
 type call struct {
@@ -52,7 +59,7 @@ type link struct {
 	pending pending[chan Result]
 	clock   leaderClock
 
-	firstVersion atomic.Bool // of the leader; set before ready is closed
+	leaderVersion atomic.Int32 // 0 until it is set, before ready is closed
 }
 
 func openLink(ctx context.Context, backend Backend) *link {
@@ -102,7 +109,8 @@ func (l *link) upgrade(out io.Writer, in *bufio.Reader) error {
 	defer response.Body.Close()
 	switch response.StatusCode {
 	case http.StatusSwitchingProtocols:
-		l.firstVersion.Store(response.Header.Get(versionHeader) == "")
+		announced, _ := strconv.ParseInt(response.Header.Get(versionHeader), 10, 32) // 0 if absent
+		l.leaderVersion.Store(max(int32(announced), firstVersion))
 		return nil
 	case http.StatusNotFound:
 		return errOldLeader
@@ -117,10 +125,10 @@ func (l *link) execute(ctx context.Context, r *Request) Result {
 	case <-l.ctx.Done():
 	case <-ctx.Done():
 	}
-	if r.Op == Batch && l.firstVersion.Load() {
+	if r.Op == Batch && l.leaderVersion.Load() == firstVersion {
 		return l.executeSingly(ctx, r)
 	}
-	tooNew := l.firstVersion.Load() && !r.fitsFirstVersion()
+	tooNew := !r.fits(l.leaderVersion.Load())
 	if tooNew || errors.Is(context.Cause(l.ctx), errOldLeader) {
 		return Result{Outcome: Upgrading}
 	}
@@ -179,7 +187,7 @@ func (a *API) ServeMember(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer conn.Close()
-	if _, err := io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\n"+versionHeader+": "+version+"\r\n"+upgradeHeaders); err != nil {
+	if _, err := io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\n"+versionHeader+": "+strconv.Itoa(version)+"\r\n"+upgradeHeaders); err != nil {
 		return
 	}
 	connected, disconnect := context.WithCancel(r.Context())

@@ -150,9 +150,17 @@ func (a *API) delete(ctx context.Context, in *targetInput) (*deleteOutput, error
 }
 
 func (a *API) readSemaphore(ctx context.Context, in *semaphoreInput) (*semaphoreOutput, error) {
-	r := newRequest(ctx, ReadSemaphore, "", "")
-	r.Semaphore = string(in.Name)
-	if p := in.Name.checkBytes("path.name", locktable.MaxSemaphoreNameBytes); p != nil {
+	result, p := a.executeOnSemaphore(ctx, newRequest(ctx, ReadSemaphore, "", ""), in.Name)
+	if p != nil {
+		return nil, p
+	}
+	return &semaphoreOutput{result.Status}, nil
+}
+
+// executeOnSemaphore executes r for the semaphore that the path names.
+func (a *API) executeOnSemaphore(ctx context.Context, r *Request, name key) (*Result, *problem) {
+	r.Semaphore = string(name)
+	if p := name.checkBytes("path.name", locktable.MaxSemaphoreNameBytes); p != nil {
 		return nil, p
 	}
 	if !r.MayUse(nil, r.Semaphore) {
@@ -162,7 +170,7 @@ func (a *API) readSemaphore(ctx context.Context, in *semaphoreInput) (*semaphore
 	if result.Outcome != Done {
 		return nil, problemOf(&result)
 	}
-	return &semaphoreOutput{result.Status}, nil
+	return &result, nil
 }
 
 func (a *API) lookup(ctx context.Context, in *lookupInput) (*lookupOutput, error) {

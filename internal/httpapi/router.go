@@ -90,7 +90,7 @@ func (r *router) execute(ctx context.Context, req *Request) Result {
 
 func retryable(op Op, outcome Outcome) bool {
 	if outcome == Unknown {
-		return !op.Writes()
+		return !op.Writes() && op != ReportLoad // a repeated report would count twice
 	}
 	return outcome == NotLeader || outcome == Overtaken
 }

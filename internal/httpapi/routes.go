@@ -22,6 +22,7 @@ const (
 	readinessPath   = "/readyz"
 	semaphoresPath  = "/v1/semaphores/"
 	semaphorePath   = semaphoresPath + "{name}"
+	loadSuffix      = "/load"
 
 	reservationsPath = "/v1/reservations/"
 	reservationPath  = reservationsPath + "{id}"
@@ -86,11 +87,16 @@ func (a *API) routes() *http.ServeMux {
 		Method: http.MethodGet, Path: semaphorePath, OperationID: "getSemaphore", Summary: "Read a semaphore",
 		Description: "The result may be stale.",
 	})
+	route(t, a.reportLoad, huma.Operation{
+		Method: http.MethodPost, Path: semaphorePath + loadSuffix, OperationID: "reportLoad", Summary: "Report the health of the shop behind a semaphore",
+		Description: "Send it once a second, and do not repeat it after a failure. The brake is released after 60 s without slow_seconds.",
+	})
 	route(t, a.batch, huma.Operation{
 		Method: http.MethodPost, Path: batchPath, OperationID: "runBatch", Summary: "Run many operations in one request",
 		Description:      "Each operation succeeds or fails alone, as on its single route without wait. Those with the same id run in order; the others in any order.",
 		SkipValidateBody: true, // one bad operation must not fail the others
 	})
+	setLoadLimits(spec.Components.Schemas)
 	setLimits(spec.Components.Schemas, a.cfg.MaxLease)
 	a.schemas = newOperationSchemas(spec)
 	a.negotiate = t.api.Negotiate
@@ -144,7 +150,9 @@ func describe(spec *huma.OpenAPI) []byte {
 	create.Extensions = map[string]any{"if": with("keys", huma.TypeArray), "then": &huma.Schema{Not: withSemaphore}, "else": withSemaphore}
 	describeNewKeys(create.Properties["keys"])
 	describeNewKeys(spec.Components.Schemas.Schema(reflect.TypeFor[cartChange](), false, "").Properties["keys"])
-	spec.Paths[semaphorePath].Get.Parameters[0].Schema.Extensions = map[string]any{"maxLength": locktable.MaxSemaphoreNameBytes}
+	for _, op := range []*huma.Operation{spec.Paths[semaphorePath].Get, spec.Paths[semaphorePath+loadSuffix].Post} {
+		op.Parameters[0].Schema.Extensions = map[string]any{"maxLength": locktable.MaxSemaphoreNameBytes}
+	}
 	spec.Paths[readinessPath] = describeReadiness()
 
 	description, _ := json.Marshal(spec) // holds only plain values

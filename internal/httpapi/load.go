@@ -1,0 +1,90 @@
+package httpapi
+
+import (
+	"context"
+	"math"
+	"reflect"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/ticketing-go/ticketing/locktable"
+)
+
+type loadInput struct {
+	Name key `path:"name" example:"door"`
+	Body loadReport
+}
+
+type loadReport struct {
+	Responses wholeNumber `json:"responses" doc:"Requests of admitted buyers that have ended since the previous report, failures included."`
+	Seconds   float64     `json:"seconds" minimum:"0" doc:"Total response time of those that did not fail."`
+	Failures  wholeNumber `json:"failures" doc:"Server errors, lost connections, and requests older than ten times slow_seconds."`
+	Slow      float64     `json:"slow_seconds,omitempty" minimum:"0" doc:"Admit fewer while the mean response takes longer. The lowest of all reporters applies. Without it, admission does not change."`
+	Base      float64     `json:"base,omitempty" minimum:"0" doc:"The base of the previous response, from which a new leader continues."`
+
+	CountedResponses *wholeNumber `json:"counted_responses,omitempty" doc:"If given, the brake goes by the counted fields instead. A gate leaves its costliest visit out of them."`
+	CountedSeconds   float64      `json:"counted_seconds,omitempty" minimum:"0"`
+	CountedFailures  wholeNumber  `json:"counted_failures,omitempty"`
+}
+
+type loadOutput struct{ Body *Admission }
+
+// Admission is the response to a load report. It is also part of Result, so its fields may only be appended.
+type Admission struct {
+	Limit   float64 `json:"limit" doc:"Grants per second that are allowed now; 0 if the semaphore has no rate, which the brake needs."`
+	Base    float64 `json:"base" doc:"To be sent with the next report; 0 without the brake."`
+	Braking bool    `json:"braking,omitempty" doc:"The brake is holding admissions below the rate."`
+	Starved bool    `json:"starved,omitempty" doc:"The shop has been slow for five minutes although few are admitted: slow_seconds may be too low."`
+}
+
+// wholeNumber is a count of responses. It is a float for the same reason as seconds.
+type wholeNumber float64
+
+func (wholeNumber) Schema(huma.Registry) *huma.Schema {
+	return &huma.Schema{Type: huma.TypeInteger, Minimum: new(0.0), Maximum: new(float64(locktable.MaxLoadResponses))}
+}
+
+// setLoadLimits is setLimits for the route of load reports.
+func setLoadLimits(schemas huma.Registry) {
+	report := schemas.Schema(reflect.TypeFor[loadReport](), false, "")
+	report.Properties["slow_seconds"].Maximum = new(locktable.MaxLoadSlow.Seconds())
+	report.Properties["seconds"].Maximum = new(locktable.MaxLoadSeconds)
+	report.Properties["counted_seconds"].Maximum = new(locktable.MaxLoadSeconds)
+	schemas.Schema(reflect.TypeFor[Admission](), false, "").AdditionalProperties = nil // later releases may add fields
+}
+
+func (a *API) reportLoad(ctx context.Context, in *loadInput) (*loadOutput, error) {
+	body := &in.Body
+	r := newRequest(ctx, ReportLoad, "", "")
+	all := locktable.Load{Responses: int64(body.Responses), Failures: int64(body.Failures), Seconds: body.Seconds}
+	r.Load = &locktable.LoadReport{
+		All:     all,
+		Counted: all,
+		Slow:    time.Duration(math.Ceil(body.Slow * float64(time.Second))),
+		Base:    body.Base,
+	}
+	switch {
+	case body.CountedResponses != nil:
+		r.Load.Counted = locktable.Load{Responses: int64(*body.CountedResponses), Failures: int64(body.CountedFailures), Seconds: body.CountedSeconds}
+	case body.CountedFailures > 0 || body.CountedSeconds > 0:
+		return nil, invalid("body.counted_responses", "expected with the other counted fields")
+	}
+	result, p := a.executeOnSemaphore(ctx, r, in.Name)
+	if p != nil {
+		return nil, p
+	}
+	return &loadOutput{result.Admission}, nil
+}
+
+// LoadResult answers a ReportLoad with the results of locktable.Table.ReportLoad.
+func LoadResult(v locktable.SemaphoreView, err error) Result {
+	if err != nil {
+		return ResultOf(&locktable.Reservation{}, err)
+	}
+	admission := &Admission{Limit: v.Rate.PerSecond(), Base: v.Brake.Base, Braking: v.Brake.Acting, Starved: v.Brake.Starved}
+	if v.Brake.Slow > 0 {
+		admission.Limit = v.Brake.Limit
+	}
+	return Result{Outcome: Done, Admission: admission}
+}
