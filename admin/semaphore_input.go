@@ -70,6 +70,7 @@ type typedChange struct {
 	Rate     *string     `json:"rate"`
 	OpenAt   *string     `json:"open_at"`
 	Shuffle  *typedValue `json:"shuffle"`
+	Message  *string     `json:"message"`
 }
 
 func readSemaphoreChange(body io.Reader, q *locktable.SemaphoreRequest) error {
@@ -78,7 +79,7 @@ func readSemaphoreChange(body io.Reader, q *locktable.SemaphoreRequest) error {
 		return err
 	}
 	if given == (typedChange{}) {
-		return errors.New("body must name capacity, rate, open_at or shuffle")
+		return errors.New("body must name capacity, rate, open_at, shuffle or message")
 	}
 	if given.Capacity != nil {
 		q.Capacity = new(int)
@@ -106,6 +107,12 @@ func readSemaphoreChange(body io.Reader, q *locktable.SemaphoreRequest) error {
 			return fmt.Errorf("open_at %w", err)
 		}
 		q.OpenAt = &at
+	}
+	if given.Message != nil {
+		q.Message = new(strings.TrimSpace(*given.Message))
+		if strings.ContainsFunc(*q.Message, unicode.IsControl) {
+			return errors.New("message must be one line without control characters")
+		}
 	}
 	return nil
 }

@@ -143,6 +143,9 @@ func semaphoreMark(q *locktable.SemaphoreRequest, v *locktable.SemaphoreView) da
 	if q.Op == locktable.SetSemaphore {
 		m.More, m.Chart = fmt.Sprintf("capacity %d, rate %s", v.Capacity, cmp.Or(v.Rate.String(), "unlimited")), ""
 	}
+	if q.Message != nil {
+		m.More += ", message " + cmp.Or(v.Message, "removed")
+	}
 	return m
 }
 

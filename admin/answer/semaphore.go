@@ -17,6 +17,7 @@ type Semaphore struct {
 	OpenAt   time.Time `json:"open_at,omitzero"`
 	Shuffle  bool      `json:"shuffle"`
 	Reason   string    `json:"reason,omitempty"`  // why it is closed
+	Message  string    `json:"message,omitempty"` // for those who wait, in every state
 	Stalled  bool      `json:"stalled,omitempty"` // it could grant a permit and does not
 
 	Held    int `json:"held"`
@@ -32,7 +33,27 @@ type Semaphore struct {
 	Visit  float64 `json:"visit_seconds,omitempty"` // how long permits have recently been held; 0 if unknown
 	Drain  float64 `json:"drain_seconds,omitempty"` // until the last waiter that is not away is admitted; 0 if unknown
 
+	Shop    *Shop  `json:"shop,omitempty"`    // nil unless its load has been reported in the last minute
+	Brake   *Brake `json:"brake,omitempty"`   // nil unless there is a rate, and a reporter asks for the brake
+	Braking bool   `json:"braking,omitempty"` // the brake is holding admissions below the rate
+
 	Warning string `json:"warning,omitempty"` // a consequence of this change that the operator may not expect
+}
+
+// Shop is the health of the shop behind a semaphore in the last 10 s, through all gates.
+type Shop struct {
+	PerSecond float64 `json:"responses_per_second"` // failures included
+	Mean      float64 `json:"response_seconds"`     // of those that did not fail
+	Failures  float64 `json:"failure_ratio"`
+	Failing   bool    `json:"failing"` // a tenth or more fail, and not just those of one visit among healthy ones
+}
+
+// Brake is the state of the control that lowers the rate while the shop is slow.
+type Brake struct {
+	Slow    float64 `json:"slow_seconds"`      // the setting
+	Mean    float64 `json:"mean_seconds"`      // what is compared with it; a failure counts as ten times Slow
+	Limit   float64 `json:"limit_per_second"`  // the rate that applies now
+	Starved bool    `json:"starved,omitempty"` // the shop has been slow for five minutes although few are admitted
 }
 
 // Funnel counts what became of a semaphore's reservations. A purge does not reset it.
@@ -61,6 +82,7 @@ type SemaphoreChange struct {
 	Rate     *string `json:"rate,omitempty"`    // 50/s, 600/m or off
 	OpenAt   *string `json:"open_at,omitempty"` // RFC 3339 with a zone, +10m or now, by the leader's clock
 	Shuffle  *bool   `json:"shuffle,omitempty"`
+	Message  *string `json:"message,omitempty"` // empty removes it
 }
 
 // SemaphoreClose is the optional body of POST /semaphores/NAME/close.

@@ -47,8 +47,10 @@ export class Chart {
   // cutPeaks: a brief peak leaves the scale instead of flattening the rest}; the last three may be missing.
   // time: (seconds, exact) => string. caption: what stands on the right while no moment is read.
   // gap: seconds without a sample after which a line is broken; without it never.
-  constructor(figure, {lines, time, caption = '', gap = Infinity}) {
-    Object.assign(this, {figure, lines, time, caption, gap, data: null, reading: null})
+  // oneScale: both lines are drawn to the scale on the left.
+  constructor(figure, {lines, time, caption = '', gap = Infinity, oneScale = false}) {
+    Object.assign(this, {figure, lines, time, caption, gap, oneScale, data: null, reading: null})
+    this.scaled = oneScale ? lines.slice(0, 1) : lines
     figure.classList.add('chart')
     this.legend = html('figcaption', 'chart-legend')
     this.figures = lines.map(({name}) => {
@@ -103,7 +105,7 @@ export class Chart {
     const {clientWidth: width, clientHeight: height} = this.plot
     if (!this.data || width < 50 || height < 30) return
     const em = parseFloat(getComputedStyle(this.plot).fontSize)
-    const area = {left: 4 * em, top: 0.5 * em, width: width - (this.lines[1] ? 8 : 5) * em, height: height - 2 * em}
+    const area = {left: 4 * em, top: 0.5 * em, width: width - (this.scaled[1] ? 8 : 5) * em, height: height - 2 * em}
     this.area = area
     this.em = em
     const {from, to} = this.data
@@ -126,10 +128,11 @@ export class Chart {
     const {from, to} = this.data
     const shapes = []
     this.tops = this.lines.map((_, index) => this.top(index))
+    if (this.oneScale) this.tops.fill(Math.max(...this.tops))
     for (const share of [0, 0.5, 1]) {
       const y = area.top + area.height * (1 - share)
       shapes.push(svg('path', {class: 'chart-grid', d: `M${area.left} ${Math.round(y) + 0.5}h${area.width}`}))
-      this.lines.forEach((line, index) => shapes.push(svg('text', {
+      this.scaled.forEach((line, index) => shapes.push(svg('text', {
         class: `chart-scale chart-scale-${index}`, y: y + 0.35 * em, 'text-anchor': index ? 'start' : 'end',
         x: index ? area.left + area.width + 0.6 * em : area.left - 0.6 * em,
       }, (line.scale ?? line.text)(this.tops[index] * share))))

@@ -50,7 +50,7 @@ minute in the past is rejected if it would admit waiters; use "now" for that. On
     ticketing semaphore set door --capacity 500 --rate 50/s --open-at +10m --shuffle`,
 		func(ctx context.Context, p *pages, args []string) error {
 			if change == (answer.SemaphoreChange{}) {
-				return usage("nothing to set: give --capacity, --rate, --open-at or --shuffle")
+				return usage("nothing to set: give --capacity, --rate, --open-at, --shuffle or --message")
 			}
 			return p.semaphore(ctx, http.MethodPatch, args[0], "", change)
 		}, "semaphore set", "NAME")
@@ -73,6 +73,10 @@ minute in the past is rejected if it would admit waiters; use "now" for that. On
 		}
 		change.Shuffle = &on
 		return err
+	})
+	c.flags.Func("message", "one line of `text` for everyone who waits; \"\" removes it; the first one ends rollback to 1.2", func(s string) error {
+		change.Message = &s
+		return nil
 	})
 	return c
 }
@@ -158,8 +162,12 @@ func (d *details) semaphore(s *answer.Semaphore) {
 	if s.Reason != "" {
 		d.add("reason", printable(s.Reason))
 	}
+	if s.Message != "" {
+		d.add("message", printable(s.Message))
+	}
 	d.add("capacity", s.Capacity)
 	d.add("rate", cmp.Or(s.Rate, "unlimited"))
+	d.shop(s)
 	if !s.OpenAt.IsZero() {
 		d.add("open at", moment(s.OpenAt, time.Now()))
 		d.add("shuffle", s.Shuffle)
@@ -174,6 +182,40 @@ func (d *details) semaphore(s *answer.Semaphore) {
 	d.add("granted", s.Granted)
 	d.add("missed offers", s.MissedOffers)
 	d.funnel(s)
+}
+
+func (d *details) shop(s *answer.Semaphore) {
+	if s.Shop == nil {
+		return
+	}
+	if s.Shop.Failing {
+		d.add("shop", "FAILING")
+	}
+	d.add("shop requests", fmt.Sprintf("%.1f/s", s.Shop.PerSecond))
+	if s.Shop.PerSecond > 0 && s.Shop.Failures < 1 {
+		d.add("shop response time", responseTime(s.Shop.Mean))
+	}
+	d.add("shop failures", fmt.Sprintf("%.1f %%", 100*s.Shop.Failures))
+	d.add("brake", describeBrake(s))
+}
+
+func describeBrake(s *answer.Semaphore) string {
+	b := s.Brake
+	switch {
+	case b == nil:
+		return "off"
+	case !s.Braking:
+		return "ready; acts above a mean response of " + responseTime(b.Slow)
+	case b.Starved:
+		return fmt.Sprintf("limit %.2f/s; slower than %s for 5 min although few are admitted: is --slow too low?", b.Limit, responseTime(b.Slow))
+	case b.Mean > b.Slow:
+		return fmt.Sprintf("limit %.2f/s; the mean response, with a penalty for failures, is %s and so above %s", b.Limit, responseTime(b.Mean), responseTime(b.Slow))
+	}
+	return fmt.Sprintf("limit %.2f/s, and rising; the shop keeps up again", b.Limit)
+}
+
+func responseTime(seconds float64) string {
+	return fromSeconds(seconds).Round(time.Millisecond).String()
 }
 
 func (d *details) funnel(s *answer.Semaphore) {

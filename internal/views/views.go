@@ -15,7 +15,22 @@ func Semaphore(v *locktable.SemaphoreView) answer.Semaphore {
 		Reason: v.Reason, Held: v.Held, Offered: v.Offered, Waiting: v.Waiting, Granted: v.Granted, MissedOffers: v.MissedOffers,
 		Stalled: v.Stalled, Away: v.Away, Purging: v.Purging,
 		Funnel: answer.Funnel(v.Funnel), Visit: roundedSeconds(v.Visit), Drain: roundedSeconds(v.DrainIn),
+		Message: v.Message, Braking: v.Brake.Acting, Shop: shop(&v.Shop), Brake: brake(&v.Brake),
 	}
+}
+
+func shop(v *locktable.ShopView) *answer.Shop {
+	if !v.Reported {
+		return nil
+	}
+	return &answer.Shop{PerSecond: v.PerSecond, Mean: roundedSeconds(v.Mean), Failures: v.Failures, Failing: v.Failing}
+}
+
+func brake(v *locktable.BrakeView) *answer.Brake {
+	if v.Slow == 0 {
+		return nil
+	}
+	return &answer.Brake{Slow: roundedSeconds(v.Slow), Mean: roundedSeconds(v.Mean), Limit: v.Limit, Starved: v.Starved}
 }
 
 // Reservation returns the response that describes v. It omits the key of a permit.

@@ -3,10 +3,12 @@ import {ask} from './api.js'
 
 /**
  * @typedef {{arrived: number, admitted: number, left: number, idled_out: number, missed_out: number, removed: number}} Funnel
+ * @typedef {{responses_per_second: number, response_seconds: number, failure_ratio: number, failing: boolean}} Shop
+ * @typedef {{slow_seconds: number, mean_seconds: number, limit_per_second: number, starved?: boolean}} Brake
  * @typedef {{name: string, state: 'open' | 'not_open' | 'paused' | 'closed', stalled?: boolean, reason?: string, open_at?: string,
  *   shuffle: boolean, capacity: number, rate?: string, held: number, offered: number, waiting: number, away?: number,
  *   purging?: number, granted: number, missed_offers: number, visit_seconds?: number, drain_seconds?: number, funnel?: Funnel,
- *   warning?: string}} Semaphore
+ *   message?: string, shop?: Shop, brake?: Brake, braking?: boolean, warning?: string}} Semaphore
  * @typedef {{id: string, client: string, serial: number, state: 'waiting' | 'offered' | 'held' | 'ended', created: string,
  *   semaphore?: string, keys?: string[], last_request?: string, promoted?: boolean, missed_offers?: number, ahead?: number,
  *   eta_seconds?: number, away?: boolean, overdue?: boolean, expires_in_seconds?: number, ended?: string, ended_at?: string,

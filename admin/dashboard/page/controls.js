@@ -22,7 +22,7 @@ async function apply(method, name, action, body) {
 const enteredRate = () => field('rate').value.trim() || 'off'
 const enteredOpening = () => field('opening').value ? fromLocalInput(field('opening').value) : undefined
 
-/** @type {Record<string, (s: Semaphore) => Omit<Change, 'subject'>>} */
+/** @type {Record<string, (s: Semaphore) => Omit<Change, 'subject'> & {subject?: string}>} */
 const controls = {
   pause: s => ({
     verb: 'Pause', effect: 'Stops admission. Waiters keep their positions.',
@@ -46,6 +46,11 @@ const controls = {
     verb: 'Limit', effect: 'Sets how fast buyers are admitted. Leave it empty for no limit.',
     fields: {rate: s.rate ?? ''},
     send: () => apply('PATCH', s.name, '', {rate: enteredRate()}),
+  }),
+  message: s => ({
+    verb: 'Post', subject: `a message to ${s.name}`, effect: 'Shows a line to everyone who waits. Leave it empty to remove it.',
+    fields: {message: s.message ?? ''},
+    send: () => apply('PATCH', s.name, '', {message: field('message').value}),
   }),
   opening: schedule,
   purge,

@@ -1,10 +1,12 @@
 // Judges a sale by the buyers that it admits, not by the permits that it offers. It touches no element of the page.
-import {number, rate} from './format.js'
+import {duration, number, rate} from './format.js'
 import {recentFlow} from './history.js'
 import {relative} from './times.js'
 
 /**
  * @typedef {import('./api-sale.js').Semaphore} Semaphore
+ * @typedef {import('./api-sale.js').Brake} Brake
+ * @typedef {import('./api-sale.js').Shop} Shop
  * @typedef {import('./history.js').Row} Row
  * @typedef {{word: string, why: string, loud?: boolean, reverse?: boolean}} Verdict
  */
@@ -24,6 +26,32 @@ export function judgeOffers(missed, claimed) {
   return {word: 'OFFERS MISSED', why: `${number(missed)} of ${number(missed + claimed)} in the last minute`, loud: true}
 }
 
+/** @type {(ratio: number) => string} never 0 for more than nothing */
+export const percent = ratio => ratio > 0 && ratio < 0.01 ? '<1' : number(100 * ratio)
+
+/** @type {(perSecond: number) => string} per minute where a second's would round to little or nothing */
+export const slowRate = perSecond => perSecond < 0.5 ? rate(60 * perSecond).replace('/s', '/min') : rate(perSecond)
+
+/** @type {(brake: Brake, shop?: Shop) => string} why the brake acts */
+export function explainBrake(brake, shop) {
+  const slow = duration(brake.slow_seconds)
+  if (brake.starved) return `the shop has been slower than ${slow} for 5 min although few are admitted; is --slow too low?`
+  if (brake.mean_seconds <= brake.slow_seconds) return 'the shop keeps up again, and the limit is rising slowly'
+  const penalty = shop?.failure_ratio ? ', with a penalty for failures' : ''
+  return `responses take ${duration(brake.mean_seconds)}${penalty}; slow is ${slow}`
+}
+
+/** @type {(s: Semaphore) => Verdict | null} */
+function judgeShop({shop, brake, braking}) {
+  const limit = brake && braking ? `limit ${slowRate(brake.limit_per_second)}` : ''
+  if (shop?.failing) {
+    const failures = `${percent(shop.failure_ratio)} % of requests fail`
+    return {word: 'SHOP FAILING', why: limit ? `${failures}; braked, ${limit}` : failures, loud: true}
+  }
+  if (!brake || !braking) return null
+  return {word: 'BRAKING', why: `${limit}; ${explainBrake(brake, shop)}`, loud: brake.starved, reverse: !brake.starved}
+}
+
 /** @type {(s: Semaphore, rows: Row[]) => Verdict} */
 export function judgeSale(s, rows) {
   if (s.purging) return {word: 'PURGING', why: `${number(s.purging)} left to end`, reverse: true}
@@ -32,7 +60,9 @@ export function judgeSale(s, rows) {
   if (s.state === 'not_open') return {word: 'NOT OPEN', why: s.open_at ? `opens ${relative(s.open_at)}` : 'opens soon'}
   if (s.stalled) return {word: 'STALLED', why: 'not granting its free permits', loud: true}
   const minute = recentFlow(rows, s.name, missedSeconds)
-  return judgeOffers(minute?.missed ?? 0, minute?.admitted ?? 0) ?? judgeOpenSale(s, rows)
+  const shop = judgeShop(s)
+  if (shop?.loud) return shop
+  return judgeOffers(minute?.missed ?? 0, minute?.admitted ?? 0) ?? shop ?? judgeOpenSale(s, rows)
 }
 
 /** @type {(s: Semaphore, rows: Row[]) => Verdict} */

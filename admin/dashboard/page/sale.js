@@ -1,9 +1,9 @@
 // The first screen during a sale: one semaphore's settings, figures, funnel and charts.
 import {showBuyers} from './buyers.js'
 import {find} from './dom.js'
-import {number, parts, rate, write, writeParts} from './format.js'
+import {duration, number, parts, rate, write, writeParts} from './format.js'
 import {flow, recentFlow, sampleOf} from './history.js'
-import {rateSeconds} from './sale-health.js'
+import {explainBrake, percent, rateSeconds, slowRate} from './sale-health.js'
 import {sales} from './semaphores.js'
 import {inFull, secondsUntil} from './times.js'
 
@@ -15,6 +15,7 @@ import {inFull, secondsUntil} from './times.js'
 
 const states = {open: 'Open', not_open: 'Not open', paused: 'Paused', closed: 'Closed'}
 const unknown = [['–', '']]
+const shortestSeconds = 0.001 // the API rounds a shorter time to 0
 
 const section = find('#sale')
 
@@ -31,6 +32,7 @@ export function showSale(rows, draw) {
   if (!shown || document.hidden) return
   showSettings(shown)
   showFigures(shown, rows)
+  showShop(shown)
   showFunnel(shown)
   showCharts(shown.name, rows, draw)
   showBuyers(shown)
@@ -42,6 +44,7 @@ function showSettings(s) {
   const state = s.reason ? `${states[s.state]}: ${s.reason}` : states[s.state]
   const facts = [state, scheduled && `opens ${inFull(s.open_at ?? '')}`, scheduled && s.shuffle && 'shuffled']
   write(find('#sale-state'), facts.filter(Boolean).join(' · '))
+  write(find('#sale-posted'), s.message ? `Everyone who waits sees: “${s.message}”` : '')
 
   const stopped = s.state === 'paused' || s.state === 'closed'
   const toggle = find('#toggle')
@@ -64,11 +67,34 @@ function showFigures(s, rows) {
   const present = s.waiting - (s.away ?? 0)
   figure('waiting', [[number(s.waiting), '']], s.away ? `${number(s.away)} of them away` : '')
   figure('inside', [[number(s.held + s.offered), `of ${number(s.capacity)}`]], s.offered ? `${number(s.offered)} not yet claimed` : '')
-  figure('admissions', perSecond(recent?.admitted, recent?.seconds), s.rate ? `limit ${s.rate}` : 'no limit')
+  figure('admissions', perSecond(recent?.admitted, recent?.seconds), describeLimit(s))
   figure('arrivals', perSecond(recent?.arrived, recent?.seconds), `over ${rateSeconds} s`)
   figure('visit', s.visit_seconds ? parts(s.visit_seconds) : unknown, s.visit_seconds ? 'recent average' : 'not measured yet')
   if (s.drain_seconds) figure('drain', parts(Math.ceil(s.drain_seconds)), 'without new arrivals')
   else figure('drain', unknown, present ? 'no estimate' : 'nobody to admit')
+}
+
+/** @type {(s: Semaphore) => string} */
+function describeLimit(s) {
+  if (!s.rate) return 'no limit'
+  return s.braking ? `limit ${s.rate}, braked` : `limit ${s.rate}`
+}
+
+/** @type {(s: Semaphore) => void} */
+function showShop(s) {
+  const {shop, brake} = s
+  section.classList.toggle('reported', Boolean(shop))
+  if (!shop) return
+  const any = shop.responses_per_second > 0
+  const anySucceeded = any && shop.failure_ratio < 1
+  const response = parts(Math.max(shop.response_seconds, shortestSeconds))
+  figure('requests', perSecond(shop.responses_per_second), 'of admitted buyers')
+  figure('response', anySucceeded ? response : unknown, brake ? `slow above ${duration(brake.slow_seconds)}` : `mean over ${rateSeconds} s`)
+  figure('failures', any ? [[percent(shop.failure_ratio), '%']] : unknown, '5xx or no response')
+  find('#sale-failures').classList.toggle('alarming', shop.failing)
+  if (!brake) figure('brake', [['Off', '']], s.rate ? 'start the gate with --slow to use it' : 'needs a rate, and a gate with --slow')
+  else if (s.braking) figure('brake', [slowRate(brake.limit_per_second).split(/\s(?=\/)/)], explainBrake(brake, shop))
+  else figure('brake', [['Ready', '']], `admits fewer if the mean response exceeds ${duration(brake.slow_seconds)}`)
 }
 
 /** @type {(s: Semaphore) => void} */
