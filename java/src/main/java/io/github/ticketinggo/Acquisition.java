@@ -84,6 +84,9 @@ final class Acquisition {
             }
             return new Granted(reservation, creation.inDoubt);
         } catch (InterruptedException e) {
+            if (creation.inDoubt && reservation.serial().isEmpty()) {
+                releases.awaitStrayPut(reservation, Deadline.after(Waiter.GRACE));
+            }
             abandon(reservation, creation, Duration.ZERO);
             throw e;
         } catch (RuntimeException e) {

@@ -27,7 +27,7 @@ final class Call {
     Duration maxPause = Deadline.FOREVER;
     /** No retry starts after this. */
     Deadline deadline = Deadline.never();
-    /** How long an attempt may outlive the deadline or an interrupt. */
+    /** How long an attempt may outlive the deadline. */
     Duration grace = Duration.ZERO;
 
     /** Set by the transport if an attempt may have taken effect without a response, or may still do so. */

@@ -1,51 +1,167 @@
 package io.github.ticketinggo;
 
-import java.net.http.HttpClient;
-import javax.net.ssl.SSLContext;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.nio.channels.AsynchronousCloseException;
+import java.nio.channels.SocketChannel;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Deque;
+import java.util.List;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.FutureTask;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The current connection pool. JDK 17 can neither close an {@link HttpClient} nor its idle connections, so a pool is discarded by
- * dropping it. It ends once its last exchange has ended and it has been collected.
+ * The connections to one endpoint. There is no limit, so no request waits for another's. If the host has several IP addresses, all
+ * requests go to one of them until it fails.
  */
 final class Connections {
-    private final @Nullable SSLContext tls;
-    private @Nullable HttpClient pool;
+    /** A connection is closed after being idle for one to two times this. */
+    private static final Duration IDLE_TIME = Duration.ofSeconds(15);
+    /** The least time that an IP address gets to accept a connection, however many share the attempt's time. */
+    private static final Duration MIN_CONNECT_TIME = Duration.ofMillis(250);
+
+    private record Idle(Connection connection, Deadline expiry) {}
+
+    final Endpoint endpoint;
+    private final LeaseClock clock;
+
+    // Guarded by this.
+    /** The most recently used comes first, so that the surplus of a burst expires. */
+    private final Deque<Idle> idle = new ArrayDeque<>();
+    /** The result of the last lookup, starting with the address in use. */
+    private final List<InetAddress> peers = new ArrayList<>();
+    private boolean sweeping;
     private boolean closed;
 
-    Connections(@Nullable SSLContext tls) {
-        this.tls = tls;
-        this.pool = newPool();
+    Connections(Endpoint endpoint, LeaseClock clock) {
+        this.endpoint = endpoint;
+        this.clock = clock;
     }
 
-    synchronized HttpClient current() {
+    /** Returns an idle connection or a new one, which an abort of the attempt closes. */
+    Connection take(Attempt attempt) throws IOException, InterruptedException {
+        for (Idle next = nextIdle(); next != null; next = nextIdle()) {
+            Connection connection = next.connection();
+            if (isCurrent(connection.peer()) && connection.isQuiet()) {
+                attempt.unblockWith(connection::close);
+                return connection;
+            }
+            connection.close();
+        }
+        return open(attempt);
+    }
+
+    synchronized void keep(Connection connection) {
         if (closed) {
-            throw Transport.closedError();
+            connection.close();
+            return;
         }
-        if (pool == null) {
-            pool = newPool();
+        idle.addFirst(new Idle(connection, Deadline.after(IDLE_TIME)));
+        if (!sweeping) {
+            sweeping = true;
+            clock.schedule(IDLE_TIME, this::sweep);
         }
-        return pool;
     }
 
-    /** Many exchanges may time out together. Only the first replaces the pool. */
-    synchronized void discard(HttpClient failed) {
-        if (failed.equals(pool)) {
-            pool = null;
+    /** Moves on to the host's next IP address. Many requests may fail together, and only the first has an effect. */
+    synchronized void avoid(InetAddress peer) {
+        if (isCurrent(peer)) {
+            Collections.rotate(peers, -1);
         }
+    }
+
+    synchronized void discardIdle() {
+        idle.forEach(entry -> entry.connection().close());
+        idle.clear();
     }
 
     synchronized void close() {
         closed = true;
-        pool = null;
+        discardIdle();
     }
 
-    private HttpClient newPool() {
-        // HTTP/2 would keep using a silent connection, and a redirect can turn a DELETE into a GET that succeeds.
-        HttpClient.Builder builder = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).followRedirects(HttpClient.Redirect.NEVER);
-        if (tls != null) {
-            builder.sslContext(tls);
+    private synchronized @Nullable Idle nextIdle() {
+        return idle.pollFirst();
+    }
+
+    private synchronized boolean isCurrent(InetAddress peer) {
+        return peers.indexOf(peer) == 0;
+    }
+
+    private synchronized void sweep() {
+        while (!idle.isEmpty() && idle.getLast().expiry().passed()) {
+            idle.removeLast().connection().close();
         }
-        return builder.build();
+        sweeping = !idle.isEmpty();
+        if (sweeping) {
+            clock.schedule(IDLE_TIME, this::sweep);
+        }
+    }
+
+    /** Tries each IP address. If all fail, a rejected certificate explains more than a refused connection does. */
+    private Connection open(Attempt attempt) throws IOException, InterruptedException {
+        InetSocketAddress hop = endpoint.firstHop();
+        List<InetAddress> candidates = adopt(resolve(hop.getHostString(), attempt));
+        IOException failure = new IOException("the host has no address");
+        for (int i = 0; i < candidates.size(); i++) {
+            InetAddress peer = candidates.get(i);
+            Duration share = Durations.max(attempt.deadline.left().dividedBy(candidates.size() - i), MIN_CONNECT_TIME);
+            try {
+                return connect(new InetSocketAddress(peer, hop.getPort()), share, attempt);
+            } catch (IOException e) {
+                if (Thread.currentThread().isInterrupted()) {
+                    throw e;
+                }
+                avoid(peer);
+                if (attempt.isAborted()) {
+                    throw e;
+                }
+                failure = UntrustedServerException.explains(failure) ? failure : e;
+            }
+        }
+        throw failure;
+    }
+
+    private Connection connect(InetSocketAddress address, Duration timeout, Attempt attempt) throws IOException {
+        SocketChannel channel = SocketChannel.open();
+        try {
+            attempt.unblockWith(() -> Connection.close(channel));
+            channel.socket().connect(address, (int) Math.min(timeout.toMillis(), Integer.MAX_VALUE));
+            return endpoint.establish(channel);
+        } catch (IOException | RuntimeException e) {
+            Connection.close(channel);
+            throw e instanceof IOException failure ? failure : new IOException(e); // such as an IPv6 address without IPv6
+        }
+    }
+
+    /** A lookup heeds neither timeouts nor interrupts, so it runs on one of the client's threads. */
+    private List<InetAddress> resolve(String host, Attempt attempt) throws IOException, InterruptedException {
+        FutureTask<InetAddress[]> lookup = new FutureTask<>(() -> InetAddress.getAllByName(host));
+        attempt.unblockWith(() -> lookup.cancel(false));
+        clock.schedule(Duration.ZERO, lookup);
+        try {
+            return List.of(lookup.get());
+        } catch (CancellationException e) {
+            throw new AsynchronousCloseException();
+        } catch (ExecutionException e) {
+            throw e.getCause() instanceof IOException failure ? failure : new IOException(e.getCause());
+        }
+    }
+
+    /** Keeps the order of known addresses, because DNS servers shuffle theirs. */
+    private synchronized List<InetAddress> adopt(List<InetAddress> resolved) {
+        peers.retainAll(resolved);
+        for (InetAddress peer : resolved) {
+            if (!peers.contains(peer)) {
+                peers.add(peer);
+            }
+        }
+        return List.copyOf(peers);
     }
 }

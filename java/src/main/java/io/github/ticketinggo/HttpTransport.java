@@ -1,22 +1,17 @@
 package io.github.ticketinggo;
 
+import static java.nio.charset.StandardCharsets.US_ASCII;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.io.IOException;
-import java.net.ConnectException;
-import java.net.URI;
 import java.net.URLEncoder;
-import java.net.http.HttpClient;
-import java.net.http.HttpRequest;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.StringJoiner;
-import java.util.concurrent.CancellationException;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ExecutionException;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -25,26 +20,28 @@ import java.util.function.Predicate;
 import javax.net.ssl.SSLContext;
 import org.jspecify.annotations.Nullable;
 
-/** Sends a call to one of several addresses, and moves to the next when an attempt gets no answer. */
+/**
+ * Sends a call to one of several addresses, and moves to the next when an attempt gets no answer. The caller's thread does all I/O,
+ * and runs nothing else meanwhile. Only the loop in {@link #exchange} ever repeats a request.
+ */
 final class HttpTransport implements Transport {
     /** The shortest pause after every address has failed. Jitter adds up to as much again. */
     static final Duration RETRY_PAUSE = Duration.ofMillis(100);
 
-    private final List<String> addresses;
+    private final SystemClock clock = new SystemClock("ticketing-timeout");
+    private final List<Connections> addresses;
     private final String token;
     private final Duration retryFor;
-    private final Connections connections;
     /** An index into the addresses, modulo their number. */
     private final AtomicInteger current = new AtomicInteger();
-    /** What each call is blocked on, so that closing can wake it. */
-    private final Map<Call, CompletableFuture<?>> blocked = new ConcurrentHashMap<>();
+    /** What wakes each blocked call, for closing. */
+    private final Map<Call, Runnable> blocked = new ConcurrentHashMap<>();
     private volatile Predicate<Call> accepted = call -> true;
 
     HttpTransport(List<String> addresses, String token, @Nullable SSLContext tls, Duration retryFor) {
-        this.addresses = List.copyOf(addresses);
+        this.addresses = addresses.stream().map(address -> new Connections(new Endpoint(address, tls), clock)).toList();
         this.token = token;
         this.retryFor = Durations.min(retryFor, Deadline.FOREVER);
-        this.connections = new Connections(tls);
     }
 
     /** Returns the pause before a retry. */
@@ -95,95 +92,133 @@ final class HttpTransport implements Transport {
     @Override
     public void close() {
         accept(call -> false);
-        connections.close();
+        addresses.forEach(Connections::close);
+        clock.close();
     }
 
     private void accept(Predicate<Call> calls) {
         accepted = calls;
-        blocked.forEach((call, future) -> {
+        blocked.forEach((call, wake) -> {
             if (!calls.test(call)) {
-                future.cancel(false);
+                wake.run();
             }
         });
     }
 
-    private Reply attempt(String address, Call call, boolean retried) throws InterruptedException {
-        if (Thread.interrupted()) {
-            throw new InterruptedException();
-        }
+    private void requireAccepted(Call call) {
         if (!accepted.test(call)) {
             throw Transport.closedError();
         }
-        boolean earlierDoubt = call.inDoubt;
-        call.inDoubt = true;
-        HttpClient pool = connections.current();
+    }
+
+    private Reply attempt(Connections address, Call call, boolean retried) throws InterruptedException {
+        if (Thread.interrupted()) {
+            throw new InterruptedException();
+        }
+        Duration timeout = Durations.min(call.longPoll.plus(call.slack), call.deadline.left().plus(call.grace));
+        Attempt attempt = new Attempt(Deadline.after(timeout));
         LeaseClock.Moment sent = SystemClock.read();
-        Exchange exchange = new Exchange(pool, request(address, call));
         try {
-            Response response = receive(exchange, call);
-            call.inDoubt = earlierDoubt || response.leavesDoubt(call.operation);
+            Response response = send(address, call, attempt);
             return new Reply(response.result(call.operation), response.ended(), sent, SystemClock.read().since(sent), retried);
-        } catch (TimeoutException e) {
-            connections.discard(pool); // what silenced one connection has probably silenced them all
-            call.slack = Durations.min(call.slack.multipliedBy(2), Call.ATTEMPT_TIMEOUT);
-            throw IndeterminateException.unanswered(new TimeoutException(address + " did not respond in time"));
-        } catch (ExecutionException e) {
-            Throwable cause = Objects.requireNonNullElse(e.getCause(), e);
-            boolean untrusted = UntrustedServerException.explains(cause);
-            boolean unsent = untrusted || cause instanceof ConnectException;
-            call.inDoubt = earlierDoubt || !unsent;
-            if (untrusted) {
-                throw new UntrustedServerException(address, cause);
+        } catch (IOException e) {
+            if (Thread.interrupted()) {
+                throw new InterruptedException();
             }
-            throw IndeterminateException.unanswered(new IOException(address + ": " + cause, cause));
-        } finally {
-            exchange.abandonIfUnanswered();
+            requireAccepted(call);
+            avoid(address, attempt);
+            throw explain(e, address.endpoint, call, attempt);
+        } catch (IndeterminateException e) {
+            avoid(address, attempt);
+            throw e;
         }
     }
 
-    /** After an interrupt, the attempt gets its grace to finish. An abandoned PUT could arrive after its DELETE. */
-    private Response receive(Exchange exchange, Call call) throws InterruptedException, ExecutionException, TimeoutException {
-        Duration timeout = Durations.min(call.longPoll.plus(call.slack), call.deadline.left().plus(call.grace));
+    private Response send(Connections address, Call call, Attempt attempt) throws IOException, InterruptedException {
+        byte[] request = request(address.endpoint, call);
+        blocked.put(call, attempt::abort);
+        LeaseClock.Scheduled timeout = clock.schedule(attempt.deadline.left(), attempt::abort);
+        boolean answered = false;
         try {
-            return block(call, exchange.response(), timeout);
-        } catch (InterruptedException interrupt) {
-            if (call.operation != Operation.CREATE) {
-                throw interrupt;
-            }
-            try {
-                Response response = block(call, exchange.response(), call.grace);
-                Thread.currentThread().interrupt();
-                return response;
-            } catch (ExecutionException | TimeoutException e) {
-                throw interrupt;
-            }
+            requireAccepted(call); // after the put, so that accept cannot miss this call
+            Connection connection = address.take(attempt);
+            attempt.connection = connection;
+            boolean earlierDoubt = call.inDoubt;
+            call.inDoubt = true;
+            Response response = connection.send(request);
+            answered = true;
+            call.inDoubt = earlierDoubt || response.leavesDoubt(call.operation);
+            return response;
+        } finally {
+            timeout.cancel();
+            blocked.remove(call);
+            putAway(address, attempt, answered);
         }
+    }
+
+    /** Closing an unanswered connection also tells the server that the caller has left. */
+    private static void putAway(Connections address, Attempt attempt, boolean answered) {
+        boolean intact = attempt.finish();
+        Connection connection = attempt.connection;
+        if (connection == null) {
+            return;
+        }
+        if (answered && intact && connection.reusable()) {
+            address.keep(connection);
+        } else {
+            connection.close();
+        }
+    }
+
+    private static void avoid(Connections address, Attempt attempt) {
+        if (attempt.connection != null) {
+            address.avoid(attempt.connection.peer());
+        }
+    }
+
+    private TicketingException explain(IOException failure, Endpoint endpoint, Call call, Attempt attempt) {
+        if (attempt.isAborted() || attempt.deadline.passed()) {
+            addresses.forEach(Connections::discardIdle); // what silenced one connection has probably silenced them all
+            call.slack = Durations.min(call.slack.multipliedBy(2), Call.ATTEMPT_TIMEOUT);
+            return IndeterminateException.unanswered(new TimeoutException(endpoint + " did not respond in time"));
+        }
+        if (attempt.connection == null && UntrustedServerException.explains(failure)) {
+            return new UntrustedServerException(endpoint.toString(), failure);
+        }
+        return IndeterminateException.unanswered(new IOException(endpoint + ": " + failure, failure));
     }
 
     private void pause(Call call, Duration length) throws InterruptedException {
+        CountDownLatch closing = new CountDownLatch(1);
+        blocked.put(call, closing::countDown);
         try {
-            block(call, new CompletableFuture<Response>(), length);
-        } catch (ExecutionException | TimeoutException expected) {
-            // Nobody completes this future.
-        }
-    }
-
-    private Response block(Call call, CompletableFuture<Response> future, Duration timeout)
-            throws InterruptedException, ExecutionException, TimeoutException {
-        blocked.put(call, future);
-        try {
-            if (!accepted.test(call)) { // after the put, so that accept cannot miss this call
+            requireAccepted(call); // after the put, as in send
+            boolean closed = closing.await(length.toNanos(), TimeUnit.NANOSECONDS);
+            if (closed) {
                 throw Transport.closedError();
             }
-            return future.get(timeout.toNanos(), TimeUnit.NANOSECONDS);
-        } catch (CancellationException e) {
-            throw Transport.closedError();
         } finally {
             blocked.remove(call);
         }
     }
 
-    private HttpRequest request(String address, Call call) {
+    /** Every part is ASCII without line breaks: names are percent-encoded, JSON is escaped, and the builder checks the token. */
+    private byte[] request(Endpoint endpoint, Call call) {
+        String method = call.operation.method();
+        boolean hasBody = !call.body.isEmpty() || call.operation == Operation.SET_SEMAPHORE;
+        String body = hasBody ? Json.write(call.body) : "";
+        StringBuilder request = new StringBuilder(endpoint.requestStart(method, call.operation.target(call.name) + query(call)));
+        request.append("User-Agent: ticketing-java\r\nContent-Type: application/json\r\n");
+        if (!token.isEmpty()) {
+            request.append("Authorization: Bearer ").append(token).append("\r\n");
+        }
+        if (!method.equals("GET")) {
+            request.append("Content-Length: ").append(body.length()).append("\r\n");
+        }
+        return request.append("\r\n").append(body).toString().getBytes(US_ASCII);
+    }
+
+    private static String query(Call call) {
         StringJoiner query = new StringJoiner("&", "?", "").setEmptyValue("");
         if (!call.serial.isEmpty()) {
             query.add("serial=" + URLEncoder.encode(call.serial, UTF_8));
@@ -191,13 +226,6 @@ final class HttpTransport implements Transport {
         if (!call.longPoll.isZero()) {
             query.add("wait=" + (call.longPoll.plusMillis(1).minusNanos(1).toMillis() / 1000.0));
         }
-        HttpRequest.Builder request = HttpRequest.newBuilder(URI.create(address + call.operation.target(call.name) + query));
-        if (!token.isEmpty()) {
-            request.header("Authorization", "Bearer " + token);
-        }
-        boolean hasBody = !call.body.isEmpty() || call.operation == Operation.SET_SEMAPHORE;
-        HttpRequest.BodyPublisher body =
-                hasBody ? HttpRequest.BodyPublishers.ofString(Json.write(call.body)) : HttpRequest.BodyPublishers.noBody();
-        return request.header("Content-Type", "application/json").method(call.operation.method(), body).build();
+        return query.toString();
     }
 }

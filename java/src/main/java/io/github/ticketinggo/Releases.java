@@ -57,6 +57,22 @@ final class Releases {
         }
     }
 
+    /**
+     * An interrupt closes the connection of a PUT, which a DELETE can then overtake. Unless a DELETE finds the reservation, this
+     * gives the PUT time to arrive before the release. The program may exit before the first sweep.
+     */
+    void awaitStrayPut(Reservation reservation, Deadline deadline) {
+        delete(reservation, deadline);
+        if (reservation.ended().isPresent()) {
+            return;
+        }
+        try {
+            TimeUnit.NANOSECONDS.sleep(deadline.left().toNanos());
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
     void releaseInBackground(Reservation reservation, boolean strayPut) {
         startRetrying(reservation, Duration.ZERO);
         if (strayPut) {

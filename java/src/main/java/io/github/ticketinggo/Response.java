@@ -1,6 +1,5 @@
 package io.github.ticketinggo;
 
-import java.net.http.HttpHeaders;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
@@ -24,12 +23,13 @@ final class Response {
             421, "unknown_host");
 
     private final int status;
-    private final HttpHeaders headers;
+    /** By name, in lower case. */
+    private final Map<String, String> headers;
     private final String text;
     /** Absent if the text is not a JSON object. */
     private final Optional<Fields> json;
 
-    Response(int status, HttpHeaders headers, String text) {
+    Response(int status, Map<String, String> headers, String text) {
         this.status = status;
         this.headers = headers;
         this.text = text;
@@ -37,7 +37,7 @@ final class Response {
     }
 
     @Nullable String ended() {
-        return headers.firstValue("Ticketing-Ended").orElse(null);
+        return headers.get("ticketing-ended");
     }
 
     /** Reports whether the request may have taken effect although this response does not say so. */
@@ -80,11 +80,11 @@ final class Response {
     }
 
     private boolean hasContentType(String part) {
-        return headers.firstValue("Content-Type").orElse("").contains(part);
+        return headers.getOrDefault("content-type", "").contains(part);
     }
 
     private @Nullable Duration retryAfter() {
-        String seconds = headers.firstValue("Retry-After").orElse("");
+        String seconds = headers.getOrDefault("retry-after", "");
         return seconds.matches("[0-9]{1,9}") ? Duration.ofSeconds(Long.parseLong(seconds)) : null;
     }
 

@@ -8,13 +8,17 @@ import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 
 /** Real time, with daemon threads that no application task can occupy. Idle threads end by themselves. */
 final class SystemClock implements LeaseClock {
     private static final long IDLE_THREAD_SECONDS = 60;
+    /** Tasks with a longer delay than this are scheduled without waking the timer's thread. */
+    private static final long TICK_MILLIS = 500;
 
     private final ScheduledThreadPoolExecutor timer;
     private final ExecutorService workers;
+    private volatile @Nullable Future<?> tick;
 
     SystemClock(String threadName) {
         ThreadFactory threads = task -> {
@@ -40,6 +44,7 @@ final class SystemClock implements LeaseClock {
 
     @Override
     public Scheduled schedule(Duration delay, Runnable task) {
+        keepTicking();
         Future<?> due = timer.schedule(() -> workers.execute(task), delay.toNanos(), TimeUnit.NANOSECONDS);
         return () -> due.cancel(false);
     }
@@ -48,5 +53,13 @@ final class SystemClock implements LeaseClock {
     public void close() {
         timer.shutdownNow();
         workers.shutdown();
+    }
+
+    /** The timer's thread wakes for each task that becomes its earliest. An empty task ahead of them saves that switch per request. */
+    private void keepTicking() {
+        Future<?> last = tick;
+        if (last == null || last.isDone()) {
+            tick = timer.schedule(() -> {}, TICK_MILLIS, TimeUnit.MILLISECONDS);
+        }
     }
 }

@@ -14,7 +14,7 @@ public final class UntrustedServerException extends TicketingException {
     /** A handshake can also fail because its connection broke, which a retry may cure. */
     static boolean explains(Throwable failure) {
         for (Throwable cause = failure; cause != null; cause = cause.getCause()) {
-            boolean plaintext = cause instanceof SSLException && String.valueOf(cause.getMessage()).contains("plaintext connection");
+            boolean plaintext = cause instanceof SSLException && String.valueOf(cause.getMessage()).contains("unrecognized SSL message");
             if (plaintext || cause instanceof CertificateException) {
                 return true;
             }

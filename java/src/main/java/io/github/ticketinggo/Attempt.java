@@ -1,0 +1,53 @@
+package io.github.ticketinggo;
+
+import java.nio.channels.AsynchronousCloseException;
+import org.jspecify.annotations.Nullable;
+
+/** One try of a call, which runs on the caller's thread. Another thread can abort it, whatever it is blocked on. */
+final class Attempt {
+    private static final Runnable NOTHING = () -> {};
+
+    final Deadline deadline;
+
+    // Guarded by this.
+    private Runnable unblock = NOTHING;
+    private boolean aborted;
+
+    /** The connection, once there is one. Only the caller's thread uses it. */
+    @Nullable Connection connection;
+
+    Attempt(Deadline deadline) {
+        this.deadline = deadline;
+    }
+
+    /** Sets the action that ends the next blocking step. If the attempt is already aborted, this runs it and fails. */
+    void unblockWith(Runnable action) throws AsynchronousCloseException {
+        synchronized (this) {
+            if (!aborted) {
+                unblock = action;
+                return;
+            }
+        }
+        action.run();
+        throw new AsynchronousCloseException();
+    }
+
+    void abort() {
+        Runnable action;
+        synchronized (this) {
+            aborted = true;
+            action = unblock;
+        }
+        action.run();
+    }
+
+    synchronized boolean isAborted() {
+        return aborted;
+    }
+
+    /** Returns whether the connection is intact. If so, no later abort touches it, and it can serve another attempt. */
+    synchronized boolean finish() {
+        unblock = NOTHING;
+        return !aborted;
+    }
+}
