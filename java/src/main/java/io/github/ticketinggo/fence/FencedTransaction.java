@@ -15,8 +15,12 @@ final class FencedTransaction implements AutoCloseable {
     private boolean sessionLimited;
 
     FencedTransaction(Fence fence, Connection connection) {
+        this(fence, new Sql(connection));
+    }
+
+    FencedTransaction(Fence fence, Sql sql) {
         this.fence = fence;
-        this.sql = new Sql(connection);
+        this.sql = sql;
     }
 
     void guard(Holder holder) throws SQLException {

@@ -6,10 +6,15 @@ import jakarta.persistence.EntityManager;
 import jakarta.persistence.EntityNotFoundException;
 import java.util.Map;
 import org.hibernate.FlushMode;
+import org.hibernate.LockMode;
 import org.hibernate.Session;
 import org.hibernate.UnresolvableObjectException;
+import org.hibernate.engine.spi.EntityEntry;
 import org.hibernate.engine.spi.SessionImplementor;
+import org.hibernate.engine.spi.Status;
+import org.hibernate.persister.entity.EntityPersister;
 import org.hibernate.resource.jdbc.spi.PhysicalConnectionHandlingMode;
+import org.jspecify.annotations.Nullable;
 
 /** The fence for Hibernate without Spring's transactions. With those, use {@link SpringFence}. */
 public final class HibernateFence {
@@ -29,6 +34,7 @@ public final class HibernateFence {
         }
         Session session = entityManager.unwrap(Session.class);
         try {
+            rejectManualFlush(entityManager);
             rejectPendingChanges(entityManager);
             session.doWork(connection -> Fence.of(connection).guardManaged(connection, holder));
             reload(entityManager);
@@ -47,14 +53,43 @@ public final class HibernateFence {
         return entityManager.unwrap(Session.class).getTransaction().isActive();
     }
 
-    static void rejectPendingChanges(EntityManager entityManager) {
-        Session session = entityManager.unwrap(Session.class);
-        if (session.getHibernateFlushMode() == FlushMode.MANUAL) {
+    static void rejectManualFlush(EntityManager entityManager) {
+        if (entityManager.unwrap(Session.class).getHibernateFlushMode() == FlushMode.MANUAL) {
             throw new UnsafeFenceException("with FlushMode.MANUAL, writes could reach a later transaction; use AUTO or COMMIT");
         }
-        if (session.isDirty()) {
+    }
+
+    static void rejectPendingChanges(EntityManager entityManager) {
+        if (entityManager.unwrap(Session.class).isDirty()) {
             throw new UnsafeFenceException("entities were changed before the fence, on data that may be outdated; call guard first");
         }
+    }
+
+    /** Fails if an entity has a pending update or deletion, and its row is no longer as it was loaded. */
+    static void rejectOutdatedChanges(EntityManager entityManager) {
+        SessionImplementor session = entityManager.unwrap(SessionImplementor.class);
+        try (CurrentRows rows = new CurrentRows(session)) {
+            for (Map.Entry<Object, EntityEntry> cached : session.getPersistenceContext().reentrantSafeEntityEntries()) {
+                EntityEntry entry = cached.getValue();
+                if (!hasUnlockedChange(cached.getKey(), entry, session)) {
+                    continue;
+                }
+                @Nullable Object[] row = rows.values(entry.getPersister(), entry.getId());
+                if (row == null || !CurrentRows.same(entry.getPersister(), entry.getLoadedState(), row)) {
+                    throw new OutdatedSnapshotException("a " + cached.getKey().getClass().getName()
+                            + " was changed before the fence, and so was its row; roll back, and retry with the fence first");
+                }
+            }
+        }
+    }
+
+    /** A row that this transaction has written is locked, so nobody else can have changed it. */
+    private static boolean hasUnlockedChange(Object entity, EntityEntry entry, SessionImplementor session) {
+        if (!entry.isExistsInDatabase() || entry.getLoadedState() == null || entry.getLockMode() == LockMode.WRITE) {
+            return false;
+        }
+        EntityPersister persister = entry.getPersister();
+        return entry.getStatus() == Status.DELETED || persister.findDirty(persister.getValues(entity), entry.getLoadedState(), entity, session) != null;
     }
 
     /**

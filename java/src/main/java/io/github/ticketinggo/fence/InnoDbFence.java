@@ -53,7 +53,7 @@ final class InnoDbFence {
         if (sql.number(SNAPSHOT_ISOLATION) == 0) {
             return sql;
         }
-        return new Sql(sql.connection(), "SET STATEMENT innodb_snapshot_isolation = OFF FOR ");
+        return new Sql(sql.connection(), "innodb_snapshot_isolation = OFF", sql.timeoutSeconds());
     }
 
     /** Keys are UTF-8, so none starts with 0xFF. */

@@ -1,8 +1,10 @@
 package io.github.ticketinggo.fence;
 
 import jakarta.persistence.EntityManager;
+import java.util.List;
 import java.util.Optional;
 import javax.sql.DataSource;
+import org.hibernate.engine.spi.SessionImplementor;
 import org.jspecify.annotations.Nullable;
 import org.springframework.dao.DataAccessException;
 import org.springframework.orm.jpa.EntityManagerFactoryInfo;
@@ -36,6 +38,22 @@ record JpaCache(EntityManager entityManager, @Nullable JpaDialect dialect) imple
     @Override
     public void rejectPendingChanges() {
         HibernateFence.rejectPendingChanges(entityManager);
+    }
+
+    @Override
+    public void rejectManualFlush() {
+        HibernateFence.rejectManualFlush(entityManager);
+    }
+
+    @Override
+    public void flushIfCurrent() {
+        HibernateFence.rejectOutdatedChanges(entityManager);
+        flush();
+    }
+
+    @Override
+    public void watchDetached(List<Object> objects) {
+        OutdatedEntity.watch(entityManager.unwrap(SessionImplementor.class), objects);
     }
 
     @Override

@@ -3,8 +3,8 @@ package io.github.ticketinggo.fence;
 import io.github.ticketinggo.TicketingException;
 
 /**
- * What the transaction read before the fence hides a later commit: a snapshot of MySQL or MariaDB, or a cached entity that has been
- * deleted. The token is still valid, so roll back and retry.
+ * What the transaction read before the fence hides a later commit: a snapshot of MySQL or MariaDB, a cached entity that has been
+ * deleted, or an outdated entity that was changed or passed in detached. The token is still valid, so roll back and retry.
  */
 public final class OutdatedSnapshotException extends TicketingException {
     private static final long serialVersionUID = 1L;

@@ -7,8 +7,17 @@ import org.springframework.transaction.support.TransactionSynchronizationManager
 
 /** What a persistence framework keeps in memory during a Spring transaction. */
 interface SessionCache {
+    /** Fails if writes could outlast the transaction. */
+    default void rejectManualFlush() {}
+
     /** Fails if writes were decided before the fence and have not been sent. */
     default void rejectPendingChanges() {}
+
+    /** Sends the writes from before the fence, unless they would overwrite a later commit. */
+    default void flushIfCurrent() {}
+
+    /** Keeps the transaction from acting on those of the objects that are outdated entities beyond the reach of {@link #reload}. */
+    default void watchDetached(List<Object> objects) {}
 
     /** Discards or reloads cached rows. */
     void reload();

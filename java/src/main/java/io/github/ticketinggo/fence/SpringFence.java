@@ -15,16 +15,11 @@ import org.springframework.jdbc.support.SQLExceptionSubclassTranslator;
 /**
  * The fence for Spring's transactions, with JDBC, Hibernate or MyBatis. Spring Boot provides one for the application's data source.
  *
- * <pre>
- * &#64;Locked(keys = "#seatId", prefix = "seat-")
- * &#64;Transactional
- * public void sell(long seatId, String buyer) {
- *     fence.guard();
- *     ...
- * }</pre>
+ * <p>{@code @Locked(fenced = true)} calls it for you. Otherwise call {@link #guard()} first in the transaction.
  *
  * <p>The transaction then commits only if the fence has passed and still stands, even if the caller catches its exception. It is
- * aborted once it has been idle for the lease that remained at the fence. Cached entities are reloaded.
+ * aborted once it has been idle for the lease that remained at the fence. Cached entities are reloaded. If the keys of a
+ * {@code @Locked} method come from a detached entity that differs from its row, the method must load it again and use only that copy.
  */
 public final class SpringFence {
     private final DataSource dataSource;
@@ -56,9 +51,10 @@ public final class SpringFence {
      * in one transaction costs nothing.
      *
      * @throws StaleTokenException if a later holder has passed, or if no lease is left
-     * @throws OutdatedSnapshotException if an earlier read hides the last fenced commit
-     * @throws UnsafeFenceException without a writable transaction on the data source, or if entities were changed before the call
-     * @throws DataAccessException if the database fails, for example with a serialization failure
+     * @throws OutdatedSnapshotException if an earlier read hides the last fenced commit, or a pending change would overwrite one
+     * @throws UnsafeFenceException without a writable transaction on the data source, or if entities were changed before the call,
+     *     other than in the caller's transaction of a {@code @Locked} method or after another fence
+     * @throws DataAccessException if the database fails, for example with a serialization failure or at the transaction's timeout
      */
     public void guard(Holder holder) {
         SpringTransaction transaction = SpringTransaction.join(dataSource);

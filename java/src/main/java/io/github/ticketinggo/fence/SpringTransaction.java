@@ -1,13 +1,17 @@
 package io.github.ticketinggo.fence;
 
 import io.github.ticketinggo.Holder;
+import io.github.ticketinggo.internal.LockedCall;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
+import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.stream.Stream;
 import javax.sql.DataSource;
 import org.jspecify.annotations.Nullable;
@@ -22,17 +26,21 @@ final class SpringTransaction implements TransactionSynchronization {
     private static final ThreadLocal<List<SpringTransaction>> SUSPENDED = new ThreadLocal<>();
 
     private final DataSource dataSource;
+    private final ConnectionHolder bound;
     private final Connection connection;
     /** The token with which each key has passed. */
     private final Map<String, Long> passed = new HashMap<>();
+    /** A key source is checked only once, because the transaction may change it afterwards. */
+    private final Set<Object> checkedSources = Collections.newSetFromMap(new IdentityHashMap<>());
     private @Nullable FencedTransaction fenced;
     private @Nullable RuntimeException failure;
     private boolean keepsConnection = true;
     private boolean completing;
 
-    private SpringTransaction(DataSource dataSource, Connection connection) {
+    private SpringTransaction(DataSource dataSource, ConnectionHolder bound) {
         this.dataSource = dataSource;
-        this.connection = connection;
+        this.bound = bound;
+        this.connection = bound.getConnection();
     }
 
     /** Returns the instance of the current transaction, and registers it on first use. */
@@ -48,7 +56,7 @@ final class SpringTransaction implements TransactionSynchronization {
         if (!(TransactionSynchronizationManager.getResource(dataSource) instanceof ConnectionHolder holder)) {
             throw wrongDataSource();
         }
-        SpringTransaction joined = new SpringTransaction(dataSource, holder.getConnection());
+        SpringTransaction joined = new SpringTransaction(dataSource, holder);
         TransactionSynchronizationManager.registerSynchronization(joined);
         return joined;
     }
@@ -71,19 +79,53 @@ final class SpringTransaction implements TransactionSynchronization {
         long token = holder.token();
         List<String> keys = holder.serverKeys();
         boolean repeated = !keys.isEmpty() && keys.stream().allMatch(key -> Objects.equals(passed.get(key), token));
-        if (repeated && !(holder instanceof Claim.Once)) {
-            return;
+        List<LockedCall> calls = LockedCall.under(holder);
+        if (!repeated || holder instanceof Claim.Once) {
+            boolean hasEarlierWork = !passed.isEmpty() || calls.stream().anyMatch(call -> call.joinsTransaction);
+            pass(holder, hasEarlierWork);
         }
+        for (LockedCall call : calls) {
+            call.markFenced();
+            checkKeySources(call);
+        }
+    }
+
+    /** Pending changes mean that the fence comes too late, unless they can belong to the caller or to an earlier fence. */
+    private void pass(Holder holder, boolean hasEarlierWork) throws SQLException {
+        long token = holder.token();
+        List<String> keys = holder.serverKeys();
         rejectWaitForSuspended(keys);
         List<SessionCache> caches = SessionCache.of(dataSource);
-        caches.forEach(SessionCache::rejectPendingChanges);
+        caches.forEach(SessionCache::rejectManualFlush);
+        if (!hasEarlierWork) {
+            caches.forEach(SessionCache::rejectPendingChanges);
+        }
         keepsConnection = caches.stream().allMatch(SessionCache::keepsConnection);
         if (fenced == null) {
-            fenced = new FencedTransaction(Fence.of(connection), connection);
+            fenced = new FencedTransaction(Fence.of(connection), new Sql(connection, "", this::timeoutSeconds));
         }
         fenced.guard(holder);
         keys.forEach(key -> passed.put(key, token));
+        if (hasEarlierWork) {
+            caches.forEach(SessionCache::flushIfCurrent);
+        }
         caches.forEach(SessionCache::reload);
+    }
+
+    private void checkKeySources(LockedCall call) {
+        List<Object> unchecked = new ArrayList<>();
+        for (Object source : call.keySources) {
+            boolean first = checkedSources.add(source);
+            if (first) {
+                unchecked.add(source);
+            }
+        }
+        SessionCache.of(dataSource).forEach(cache -> cache.watchDetached(unchecked));
+    }
+
+    /** Throws Spring's own exception once the time is up. */
+    private int timeoutSeconds() {
+        return bound.hasTimeout() ? bound.getTimeToLiveInSeconds() : 0;
     }
 
     /** Runs after the other callbacks, which may still write. */

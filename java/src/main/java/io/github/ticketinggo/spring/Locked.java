@@ -14,7 +14,8 @@ import java.lang.annotation.Target;
  * Runs a bean's method under a lock, which is renewed until the method ends.
  *
  * <p>The lock is taken before the method's transaction begins, and released after it has ended. If the caller already has a
- * transaction, the lock is kept until that one ends. Call {@link SpringFence#guard()} first in the transaction.
+ * transaction, the lock is kept until that one ends. Set {@link #fenced} if the method writes to the database: a
+ * commit without a fence logs a warning, once per method.
  *
  * <p>The call fails with {@link UnavailableException} if there is no grant in time, and with {@link LeaseLostException} after the
  * method if the lease was lost. A loss that is known when the method returns rolls its transaction back.
@@ -43,4 +44,10 @@ public @interface Locked {
 
     /** How long the keys stay blocked if this process dies. The default is the server's, 30 s. It may be a {@code ${property}}. */
     String lease() default "";
+
+    /**
+     * Whether to call {@link SpringFence#guard()} before the method runs. The call then fails without a transaction, and the
+     * application does not start if the method's own class calls it on {@code this}.
+     */
+    boolean fenced() default false;
 }

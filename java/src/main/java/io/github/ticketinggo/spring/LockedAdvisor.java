@@ -4,16 +4,20 @@ import io.github.ticketinggo.CurrentHolds;
 import io.github.ticketinggo.Hold;
 import io.github.ticketinggo.LeaseLostException;
 import io.github.ticketinggo.LockKeys;
+import io.github.ticketinggo.Request;
 import io.github.ticketinggo.Ticketing;
 import io.github.ticketinggo.TicketingException;
-import java.lang.System.Logger.Level;
+import io.github.ticketinggo.internal.LockedCall;
 import java.lang.reflect.Method;
+import java.sql.SQLException;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
 import org.aopalliance.aop.Advice;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
@@ -24,9 +28,6 @@ import org.springframework.aop.support.AopUtils;
 import org.springframework.aop.support.annotation.AnnotationMatchingPointcut;
 import org.springframework.core.Ordered;
 import org.springframework.core.annotation.AnnotatedElementUtils;
-import org.springframework.transaction.support.TransactionSynchronization;
-import org.springframework.transaction.support.TransactionSynchronizationManager;
-import org.springframework.util.ClassUtils;
 import org.springframework.util.function.SingletonSupplier;
 
 /** Applies {@link Locked}. */
@@ -35,7 +36,8 @@ final class LockedAdvisor implements PointcutAdvisor, Ordered {
 
     /** Inside method security, and outside transactions, which have the lowest precedence by default. */
     private static final int ORDER = Ordered.LOWEST_PRECEDENCE - 100;
-    private static final System.Logger LOG = System.getLogger(Locked.class.getName());
+    /** Bounds the search of an exception's causes, which may form a cycle. */
+    private static final int MAX_CAUSES = 32;
 
     private final SingletonSupplier<Ticketing> ticketing;
     private final SingletonSupplier<LockKeys> lockKeys;
@@ -65,27 +67,53 @@ final class LockedAdvisor implements PointcutAdvisor, Ordered {
     }
 
     private @Nullable Object invoke(MethodInvocation invocation) throws Throwable {
-        Hold hold = lock(invocation);
+        Object target = Objects.requireNonNull(invocation.getThis());
+        Method method = AopUtils.getMostSpecificMethod(invocation.getMethod(), AopUtils.getTargetClass(target));
+        LockedMethod locked = methods.computeIfAbsent(method, this::parse);
+        KeySources sources = new KeySources();
+        Hold hold = lock(invocation, locked.request(target, invocation.getArguments(), lockKeys.obtain(), sources), locked.waitFor());
+        boolean joins = RunningTransaction.exists();
         CurrentHolds.add(hold);
-        try (AutoCloseable release = releaseAfterTransaction(hold)) {
-            return invocation.proceed();
+        try (AutoCloseable release = joins ? releaseAfterTransaction(hold) : hold;
+                LockedCall call = LockedCall.enter(method, hold, sources.objects(), joins)) {
+            return proceed(invocation, hold);
         } finally {
             CurrentHolds.remove(hold);
         }
     }
 
-    private Hold lock(MethodInvocation invocation) throws InterruptedException {
-        Object target = Objects.requireNonNull(invocation.getThis());
-        Method method = AopUtils.getMostSpecificMethod(invocation.getMethod(), AopUtils.getTargetClass(target));
-        LockedMethod locked = methods.computeIfAbsent(method, this::parse);
+    /** The database ends a frozen holder's connection. Its errors would hide why. */
+    private static @Nullable Object proceed(MethodInvocation invocation, Hold hold) throws Throwable {
         try {
-            return ticketing.obtain().lock(locked.request(target, invocation.getArguments(), lockKeys.obtain()), locked.waitFor());
+            return invocation.proceed();
+        } catch (RuntimeException failure) {
+            Stream<Throwable> causes = Stream.<Throwable>iterate(failure, Objects::nonNull, Throwable::getCause).limit(MAX_CAUSES);
+            if (causes.anyMatch(SQLException.class::isInstance)) {
+                checkLease(hold, failure);
+            }
+            throw failure;
+        }
+    }
+
+    private static void checkLease(Hold hold, RuntimeException failure) {
+        try {
+            hold.check();
+        } catch (LeaseLostException loss) {
+            loss.addSuppressed(failure);
+            throw loss;
+        }
+    }
+
+    private Hold lock(MethodInvocation invocation, Request request, Duration waitFor) throws InterruptedException {
+        OpenInView.releaseConnections();
+        try {
+            return ticketing.obtain().lock(request, waitFor);
         } catch (InterruptedException e) {
             if (Arrays.asList(invocation.getMethod().getExceptionTypes()).contains(InterruptedException.class)) {
                 throw e;
             }
             Thread.currentThread().interrupt();
-            throw new TicketingException("interrupted while waiting for the lock of " + method.getName(), e);
+            throw new TicketingException("interrupted while waiting for the lock of " + invocation.getMethod().getName(), e);
         }
     }
 
@@ -93,42 +121,9 @@ final class LockedAdvisor implements PointcutAdvisor, Ordered {
         return new LockedMethod(method, Objects.requireNonNull(AnnotatedElementUtils.findMergedAnnotation(method, Locked.class)), placeholders);
     }
 
-    /** Returns what to close when the method ends. A release before the caller's commit would show the next holder the old rows. */
+    /** Returns what to close when the method ends. */
     private static AutoCloseable releaseAfterTransaction(Hold hold) {
-        if (!RunningTransaction.AVAILABLE || !RunningTransaction.exists()) {
-            return hold;
-        }
-        Deferred.register(hold);
+        DeferredRelease.register(hold);
         return () -> {};
-    }
-
-    /** Spring's transaction support is optional. */
-    private static final class RunningTransaction {
-        static final boolean AVAILABLE = ClassUtils.isPresent(
-                "org.springframework.transaction.support.TransactionSynchronizationManager", LockedAdvisor.class.getClassLoader());
-
-        static boolean exists() {
-            return TransactionSynchronizationManager.isActualTransactionActive() && TransactionSynchronizationManager.isSynchronizationActive();
-        }
-    }
-
-    private record Deferred(Hold hold) implements TransactionSynchronization {
-        static void register(Hold hold) {
-            TransactionSynchronizationManager.registerSynchronization(new Deferred(hold));
-        }
-
-        @Override
-        public void beforeCommit(boolean readOnly) {
-            hold.check();
-        }
-
-        @Override
-        public void afterCompletion(int status) {
-            try {
-                hold.close();
-            } catch (LeaseLostException e) {
-                LOG.log(Level.WARNING, "a lock was lost before its transaction ended", e);
-            }
-        }
     }
 }

@@ -67,7 +67,7 @@ final class LockedMethod {
         return waitFor;
     }
 
-    Request request(Object target, @Nullable Object[] arguments, LockKeys lockKeys) {
+    Request request(Object target, @Nullable Object[] arguments, LockKeys lockKeys, KeySources sources) {
         StandardEvaluationContext context = new MethodBasedEvaluationContext(target, method, arguments, PARAMETER_NAMES) {
             /** SpEL reads an unknown variable as null, so 'seat-' + #typo would put all calls under the key seat-null. */
             @Override
@@ -80,6 +80,7 @@ final class LockedMethod {
             }
         };
         context.setTypeConverter(names);
+        sources.observe(context);
         Collection<?> values = elements(keys.getValue(context));
         if (values.isEmpty()) {
             throw names.invalid("there are no keys");

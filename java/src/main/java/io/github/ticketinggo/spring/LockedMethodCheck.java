@@ -1,6 +1,7 @@
 package io.github.ticketinggo.spring;
 
 import java.lang.reflect.Method;
+import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.UnaryOperator;
@@ -23,16 +24,22 @@ final class LockedMethodCheck implements BeanPostProcessor {
     public Object postProcessBeforeInitialization(Object bean, String beanName) {
         Class<?> type = ClassUtils.getUserClass(bean);
         if (!checked.contains(type) && AnnotationUtils.isCandidateClass(type, Locked.class)) {
-            ReflectionUtils.doWithMethods(type, this::check, ReflectionUtils.USER_DECLARED_METHODS);
+            ReflectionUtils.doWithMethods(type, method -> check(method, type), ReflectionUtils.USER_DECLARED_METHODS);
             checked.add(type);
         }
         return bean;
     }
 
-    private void check(Method method) {
+    private void check(Method method, Class<?> bean) {
         Locked locked = AnnotatedElementUtils.findMergedAnnotation(method, Locked.class);
-        if (locked != null) {
-            LockedMethod unused = new LockedMethod(method, locked, placeholders);
+        if (locked == null) {
+            return;
+        }
+        LockedMethod unused = new LockedMethod(method, locked, placeholders);
+        List<String> callers = locked.fenced() ? DirectCalls.of(method, bean) : List.of();
+        if (!callers.isEmpty()) {
+            throw new IllegalStateException("cannot apply @Locked to " + method + ": " + String.join(", ", callers)
+                    + " calls it directly, which takes no lock and sets no fence; call it through its bean");
         }
     }
 }

@@ -7,6 +7,7 @@ import io.github.ticketinggo.fence.SpringFence;
 import javax.sql.DataSource;
 import org.springframework.aop.Advisor;
 import org.springframework.aop.config.AopConfigUtils;
+import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.config.BeanDefinition;
 import org.springframework.beans.factory.config.BeanPostProcessor;
@@ -27,6 +28,7 @@ import org.springframework.core.type.AnnotationMetadata;
 import org.springframework.integration.support.locks.LockRegistry;
 import org.springframework.integration.support.locks.RenewableLockRegistry;
 import org.springframework.jdbc.datasource.ConnectionHolder;
+import org.springframework.transaction.TransactionExecutionListener;
 
 /**
  * Provides {@link Ticketing}, {@link LockKeys} and {@link Locked}, a {@link SpringFence} if there is one data source, and a
@@ -73,8 +75,8 @@ public final class TicketingAutoConfiguration {
 
     @Bean
     @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
-    static Advisor ticketingLeaseCheckAdvisor() {
-        return new LeaseCheckAdvisor();
+    static Advisor ticketingLeaseCheckAdvisor(BeanFactory beans) {
+        return new LeaseCheckAdvisor(beans);
     }
 
     @Bean
@@ -99,6 +101,16 @@ public final class TicketingAutoConfiguration {
         @ConditionalOnMissingBean
         SpringFence ticketingFence(DataSource dataSource) {
             return new SpringFence(dataSource);
+        }
+    }
+
+    /** Spring Boot adds such listeners to the transaction manager that it creates. */
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnClass(TransactionExecutionListener.class)
+    static final class Transactions {
+        @Bean
+        TransactionExecutionListener ticketingTransactionObserver() {
+            return new TransactionObserver();
         }
     }
 

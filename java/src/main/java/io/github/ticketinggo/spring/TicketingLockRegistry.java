@@ -132,6 +132,7 @@ public final class TicketingLockRegistry implements RenewableLockRegistry {
         }
 
         private boolean acquire(Duration waitFor) throws InterruptedException {
+            OpenInView.releaseConnections();
             Optional<Hold> granted = ticketing.tryLock(request, waitFor);
             granted.ifPresent(hold -> {
                 held.computeIfAbsent(new Owned(Thread.currentThread(), key), owned -> new ArrayDeque<>()).addFirst(hold);

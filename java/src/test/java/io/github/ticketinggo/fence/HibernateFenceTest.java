@@ -44,7 +44,7 @@ class HibernateFenceTest {
     private SpringFence fence;
     private long seat;
 
-    private static EntityManagerFactory newFactory(DataSource dataSource, Map<String, ?> properties) {
+    static EntityManagerFactory newFactory(DataSource dataSource, Map<String, ?> properties) {
         LocalContainerEntityManagerFactoryBean bean = new LocalContainerEntityManagerFactoryBean();
         bean.setDataSource(dataSource);
         bean.setJpaVendorAdapter(new HibernateJpaVendorAdapter());
@@ -205,7 +205,6 @@ class HibernateFenceTest {
     @Test
     void aCollectionCachedEarlierInTheRequestIsReloaded() {
         use(Database.POSTGRESQL);
-        database.jdbc().execute("CREATE TABLE shows (id bigint PRIMARY KEY); CREATE TABLE tickets (id bigint PRIMARY KEY, show_id bigint)");
         database.jdbc().execute("INSERT INTO shows VALUES (1); INSERT INTO tickets VALUES (1, 1)");
         openInView(() -> {
             Show show = entities.find(Show.class, 1L);
@@ -217,7 +216,7 @@ class HibernateFenceTest {
                 show.tickets.add(new Ticket(3, show));
             });
         });
-        assertThat(database.jdbc().queryForList("SELECT id FROM tickets", Long.class)).containsExactlyInAnyOrder(1L, 2L, 3L);
+        assertThat(database.jdbc().queryForList("SELECT id FROM tickets WHERE show_id = 1", Long.class)).containsExactlyInAnyOrder(1L, 2L, 3L);
     }
 
     @Test

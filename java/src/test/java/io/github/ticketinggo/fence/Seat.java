@@ -8,7 +8,11 @@ import jakarta.persistence.Table;
 @Table(name = "seats")
 class Seat {
     @Id
-    long id;
+    public long id;
     String buyer;
     String code;
+
+    public long id() {
+        return id;
+    }
 }

@@ -11,7 +11,7 @@ import java.util.List;
 @Table(name = "shows")
 class Show {
     @Id
-    long id;
+    public long id;
     @OneToMany(mappedBy = "show", cascade = CascadeType.ALL, orphanRemoval = true)
     List<Ticket> tickets;
 }

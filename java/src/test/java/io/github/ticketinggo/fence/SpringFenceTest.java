@@ -8,6 +8,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.zaxxer.hikari.HikariDataSource;
 import java.sql.Connection;
+import java.sql.SQLException;
 import java.util.List;
 import java.util.function.Supplier;
 import javax.sql.DataSource;
@@ -18,11 +19,13 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.mybatis.spring.SqlSessionFactoryBean;
 import org.mybatis.spring.SqlSessionTemplate;
+import org.springframework.dao.DataAccessException;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
 import org.springframework.jdbc.datasource.DataSourceUtils;
 import org.springframework.jdbc.datasource.LazyConnectionDataSourceProxy;
 import org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy;
+import org.springframework.transaction.TransactionTimedOutException;
 import org.springframework.transaction.UnexpectedRollbackException;
 import org.springframework.transaction.annotation.Propagation;
 import org.springframework.transaction.support.TransactionTemplate;
@@ -221,6 +224,27 @@ class SpringFenceTest {
                     }
                 });
                 assertThat(limit.get()).isEqualTo(before);
+            }
+        }
+    }
+
+    @ParameterizedTest
+    @MethodSource(SERVERS)
+    void theWaitForAStalledHolderEndsAtTheTransactionsTimeout(Database chosen) throws SQLException {
+        use(chosen);
+        try (HikariDataSource pool = database.newPool(1); Connection stalled = database.pool().getConnection()) {
+            stalled.setAutoCommit(false);
+            database.fence().guard(stalled, FixedHolder.of(seat, 1));
+            TransactionTemplate timed = new TransactionTemplate(new DataSourceTransactionManager(pool));
+            timed.setTimeout(1);
+            SpringFence successor = new SpringFence(pool);
+            Runnable waitBehind = () -> assertThatThrownBy(() -> timed.executeWithoutResult(status -> successor.guard(FixedHolder.of(seat, 2))))
+                    .isInstanceOfAny(DataAccessException.class, TransactionTimedOutException.class)
+                    .hasMessageNotContaining("Lock wait timeout");
+            waitBehind.run();
+            if (chosen == Database.MARIADB) {
+                new JdbcTemplate(pool).execute("SET innodb_snapshot_isolation = ON");
+                waitBehind.run();
             }
         }
     }

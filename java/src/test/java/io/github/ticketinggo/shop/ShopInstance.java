@@ -4,7 +4,6 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.github.ticketinggo.TicketingException;
 import io.github.ticketinggo.Waits;
-import io.github.ticketinggo.fence.SpringFence;
 import io.github.ticketinggo.spring.Locked;
 import java.io.BufferedReader;
 import java.io.IOException;
@@ -43,18 +42,15 @@ class ShopInstance {
 
     /** The table has no constraint, so only the lock and the fence prevent a second sale. */
     static class BoxOffice {
-        private final SpringFence fence;
         private final JdbcTemplate jdbc;
 
-        BoxOffice(SpringFence fence, JdbcTemplate jdbc) {
-            this.fence = fence;
+        BoxOffice(JdbcTemplate jdbc) {
             this.jdbc = jdbc;
         }
 
-        @Locked(keys = "#seat", prefix = "seat-", lease = "3s")
+        @Locked(keys = "#seat", prefix = "seat-", lease = "3s", fenced = true)
         @Transactional
         public boolean sell(int seat, String buyer, Runnable beforeWrite) {
-            fence.guard();
             if (jdbc.queryForObject("SELECT COUNT(*) FROM sales WHERE seat = ?", Integer.class, seat) > 0) {
                 return false;
             }

@@ -29,6 +29,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
+import java.util.logging.Logger;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -37,6 +38,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.mockito.Mockito;
+import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
@@ -45,6 +47,7 @@ import org.springframework.context.annotation.AnnotationConfigApplicationContext
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.context.annotation.Import;
+import org.springframework.context.annotation.Lazy;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.transaction.annotation.Transactional;
 import org.springframework.transaction.support.TransactionSynchronization;
@@ -89,6 +92,56 @@ class LockedTest {
         }
     }
 
+    static class Office {
+        @Autowired
+        @Lazy
+        Office self;
+
+        @Locked(keys = "#seat", prefix = "seat-", fenced = true)
+        @Transactional
+        public void sell(String seat, Runnable work) {
+            work.run();
+        }
+
+        public void sellThroughItsBean(List<String> seats) {
+            seats.forEach(seat -> self.sell(seat, () -> {}));
+        }
+
+        @Locked(keys = "'office'", fenced = true)
+        public void withoutTransaction() {}
+
+        @Locked(keys = "'office'")
+        @Transactional
+        public void forgetful(Runnable work) {
+            work.run();
+        }
+
+        @Locked(keys = "'office'")
+        public void withTransactionInside(Runnable work) {
+            transaction(work);
+        }
+
+        @Locked(keys = "'office'")
+        public void withoutWrites() {}
+    }
+
+    static class Fenced {
+        @Locked(keys = "#seat", fenced = true)
+        public void sell(String seat) {}
+    }
+
+    static class CallsItself extends Fenced {
+        public void sellAll(List<String> seats) {
+            seats.forEach(seat -> sell(seat.strip()));
+        }
+    }
+
+    static class RefersToItself extends Fenced {
+        public void sellAll(List<String> seats) {
+            seats.forEach(this::sell);
+        }
+    }
+
     static class Counter<T> {
         @Locked(keys = "#p0")
         @Transactional
@@ -120,7 +173,7 @@ class LockedTest {
 
     @Configuration(proxyBeanMethods = false)
     @EnableAutoConfiguration
-    @Import({Shop.class, SeatCounter.class})
+    @Import({Shop.class, Office.class, SeatCounter.class})
     static class Application {
         @Bean
         Kiosk spiedKiosk() {
@@ -268,6 +321,40 @@ class LockedTest {
     }
 
     @Test
+    void aFencedMethodRunsOnlyAfterItsFence() {
+        Office office = context.getBean(Office.class);
+        JdbcTemplate jdbc = context.getBean(JdbcTemplate.class);
+        office.sellThroughItsBean(List.of(seat));
+        assertThat(jdbc.update("UPDATE ticketing_fence SET token = token + 1000 WHERE CAST(name AS TEXT) = ?", key)).isOne();
+        AtomicBoolean ran = new AtomicBoolean();
+        assertThatThrownBy(() -> office.sell(seat, () -> ran.set(true))).isInstanceOf(StaleTokenException.class);
+        assertThat(ran).isFalse();
+        assertThatThrownBy(office::withoutTransaction).isInstanceOf(UnsafeFenceException.class).hasMessageContaining("@Transactional");
+    }
+
+    @Test
+    void aCommitWithoutAFenceWarnsOncePerMethod() {
+        Office office = context.getBean(Office.class);
+        List<Object> warned = new ArrayList<>();
+        Logger log = Logger.getLogger(Locked.class.getName());
+        log.setFilter(warning -> warned.add(warning.getParameters()[1]));
+        try {
+            office.sell(seat, () -> {});
+            office.forgetful(LockedTest::guard);
+            office.withTransactionInside(LockedTest::guard);
+            office.withoutWrites();
+            assertThat(warned).isEmpty();
+            for (int i = 0; i < 2; i++) {
+                office.forgetful(() -> {});
+                office.withTransactionInside(() -> {});
+            }
+            assertThat(warned).containsExactly("forgetful", "withTransactionInside");
+        } finally {
+            log.setFilter(null);
+        }
+    }
+
+    @Test
     void aSelfInvokedMethodCannotPassTheFenceWithItsCallersKeys() {
         assertThatThrownBy(() -> shop.checkOut(itself -> itself.sell(order, LockedTest::guard)))
                 .isInstanceOf(UnsafeFenceException.class)
@@ -336,7 +423,8 @@ class LockedTest {
 
     @ParameterizedTest
     @ValueSource(classes = {
-        ReturnsFuture.class, ReturnsPublisher.class, ReturnsCallable.class, ReturnsDeferredResult.class, FinalMethod.class, WaitWithoutUnit.class
+        ReturnsFuture.class, ReturnsPublisher.class, ReturnsCallable.class, ReturnsDeferredResult.class, FinalMethod.class, WaitWithoutUnit.class,
+        CallsItself.class, RefersToItself.class
     })
     void aMethodThatWouldNotBeProtectedFailsTheStart(Class<?> bean) {
         new ApplicationContextRunner()
