@@ -1,5 +1,6 @@
 """The fence in Django's transactions."""
 
+import importlib
 from contextlib import suppress
 from urllib.parse import urlsplit
 
@@ -10,6 +11,7 @@ import pytest
 from databases import DIALECTS, address, execute, holder, idle_limit_query, mysql_options, on, run
 from django.conf import settings
 from django.db import IntegrityError, connections, models, transaction
+from django.db.models.functions import Upper
 
 from ticketing_reservations import InvalidError, fence
 
@@ -23,6 +25,7 @@ settings.configure(
     }
 )
 django.setup()
+importlib.reload(fence)  # a project imports it after Django
 pytestmark = on("postgresql18", "mariadb", "sqlite")
 
 
@@ -117,3 +120,47 @@ def test_idle_limit_is_restored_on_the_connection_that_a_health_check_opens(kind
     with DIALECTS[kind].transaction(connection, holder(1)):
         pass
     assert run(connection, query) == limit
+
+
+@pytest.mark.parametrize("update_fields", [None, ["buyer"]])
+def test_outdated_instance_is_not_saved(kind, connection, update_fields):
+    seat = Seat.objects.using(kind).get(id=1)
+    execute(kind, "UPDATE seats SET buyer = 'ada'")
+    seat.buyer = "bob"
+    with pytest.raises(fence.SnapshotError, match="Seat"), DIALECTS[kind].transaction(connection, holder(1)):
+        seat.save(update_fields=update_fields)
+    with pytest.raises(fence.SnapshotError), transaction.atomic(kind):
+        DIALECTS[kind].guard(connection, holder(1))
+        with suppress(KeyError), transaction.atomic(kind):
+            raise KeyError
+        seat.save(update_fields=update_fields)
+    assert execute(kind, "SELECT buyer FROM seats") == "ada"
+    with transaction.atomic(kind):  # without a fence
+        seat.save(update_fields=update_fields)
+    assert execute(kind, "SELECT buyer FROM seats") == "bob"
+
+
+def test_expression_depends_on_nothing_loaded(kind, connection):
+    seat = Seat.objects.using(kind).get(id=1)
+    execute(kind, "UPDATE seats SET buyer = 'ada'")
+    with DIALECTS[kind].transaction(connection, holder(1)):
+        seat.buyer = Upper("buyer")
+        seat.save()
+    assert execute(kind, "SELECT buyer FROM seats") == "ADA"
+
+
+def test_current_instance_is_saved(kind, connection):
+    seats = Seat.objects.using(kind)
+    seat = seats.get(id=1)
+    for fields in None, ["buyer"]:
+        seats.update(buyer=f"elsewhere, {fields}")
+        seat.refresh_from_db(fields=fields)
+        for buyer in "ada", "bob":
+            with DIALECTS[kind].transaction(connection, holder(1)):
+                seat.buyer = buyer
+                seat.save()
+    with DIALECTS[kind].transaction(connection, holder(1)):
+        loaded_inside = seats.get(id=1)
+        seats.update(buyer="cat")
+        loaded_inside.save()
+    assert execute(kind, "SELECT buyer FROM seats") == "bob"

@@ -237,3 +237,58 @@ def test_asyncio(kind, driver):
 
     asyncio.run(main())
     assert (execute(kind, SALES), execute(kind, BUYER)) == (3, "ada")
+
+
+def detached_seat(engine):
+    with orm.Session(engine) as other:
+        return other.get(Seat, 1)
+
+
+@on_all
+@pytest.mark.parametrize("method", ["add", "merge"])
+@pytest.mark.parametrize("changed_first", [False, True])
+def test_outdated_detached_object_is_not_written(kind, engine, session, method, changed_first):
+    def sell(seat, buyer):
+        with DIALECTS[kind].transaction(session, holder(1)):
+            if changed_first:
+                seat.buyer = buyer
+            attached = getattr(session, method)(seat) or seat
+            attached.buyer = buyer
+
+    first, second = detached_seat(engine), detached_seat(engine)
+    sell(first, "ada")
+    session.close()
+    with pytest.raises(fence.SnapshotError, match="Seat"):
+        sell(second, "bob")
+    assert execute(kind, BUYER) == "ada"
+
+
+@on_all
+def test_detached_object_works_once_refreshed_or_without_a_fence(kind, engine, session):
+    first, second = detached_seat(engine), detached_seat(engine)
+    execute(kind, "UPDATE seats SET buyer = 'ada'")
+    with DIALECTS[kind].transaction(session, holder(1)):
+        session.add(first)
+        session.refresh(first)
+        first.buyer += " and bob"
+    assert execute(kind, BUYER) == "ada and bob"
+    session.merge(second)
+    session.commit()
+    assert execute(kind, BUYER) is None
+
+
+@on("sqlite")
+def test_outdated_detached_object_with_asyncio(kind, engine):
+    async def sell(seat):
+        async_engine = create_async_engine(url(kind, "aiosqlite"))
+        try:
+            async with AsyncSession(async_engine) as session, DIALECTS[kind].async_transaction(session, holder(1)):
+                session.add(seat)
+                seat.buyer = "bob"
+        finally:
+            await async_engine.dispose()
+
+    seat = detached_seat(engine)
+    execute(kind, "UPDATE seats SET buyer = 'ada'")
+    with pytest.raises(fence.SnapshotError):
+        asyncio.run(sell(seat))

@@ -97,6 +97,32 @@ module Fencing
     end
   end
 
+  def test_an_outdated_record_overwrites_no_sale
+    outdated = Array.new(2) { @seats.find(@seat.id) }
+    assert buy(holder(1), "first")
+    outdated.zip(%i[update! update_columns]) do |seat, write|
+      assert_raises(Fence::OutdatedSnapshot) do
+        @seats.transaction do
+          guard(holder(2))
+          seat.public_send(write, sold_to: "second")
+        end
+      end
+    end
+    assert_equal "first", @seat.reload.sold_to
+  end
+
+  def test_a_record_is_saved_if_current_or_loaded_after_the_fence_or_unfenced
+    @seats.transaction do
+      guard(holder(1))
+      %w[first second].each { |buyer| @seat.update!(sold_to: buyer) }
+      inside = @seats.find(@seat.id)
+      sell
+      inside.update!(sold_to: "third")
+    end
+    @seat.update!(sold_to: "last")
+    assert_equal "last", @seat.reload.sold_to
+  end
+
   # Statements that end or fail a transaction without ActiveRecord's knowledge.
   def endings
     return ["COMMIT", "ROLLBACK", "SELECT 1 / 0"] if postgresql?

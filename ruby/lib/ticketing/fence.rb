@@ -26,7 +26,8 @@ module Ticketing
     class Repeated < Stale; end
     # The holder has no lease left.
     class Expired < Stale; end
-    # No records were given, and the transaction's snapshot hides the last fenced commit. Retry the outermost transaction.
+    # The transaction's snapshot hides the last fenced commit, or a record that the fence was not given would overwrite a newer
+    # value. Retry the outermost transaction, with fresh records.
     class OutdatedSnapshot < Error; end
     # The fenced transaction ended or failed before its commit, for example through DDL, a rescued error or a lost connection.
     class TransactionLost < Error; end
@@ -67,6 +68,7 @@ module Ticketing
         table.without_snapshot_isolation do
           connection.uncached { record_token(table, holder, once: once, check_snapshot: records.empty?) }
           scope.mark
+          CurrentRecord.watch(connection)
           connection.clear_query_cache
           records.each { |record| record.reload(lock: true) }
         end
@@ -126,6 +128,7 @@ module Ticketing
   end
 end
 
+require_relative "fence/current_record"
 require_relative "fence/no_reconnect"
 require_relative "fence/scope"
 require_relative "fence/table"

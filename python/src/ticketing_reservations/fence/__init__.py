@@ -9,10 +9,15 @@ The fence takes a Django connection, a SQLAlchemy session or connection (sync or
 It shares its table and rules with the other clients; see docs/FENCING.md.
 """
 
+import sys
+
 from ._databases import MYSQL, POSTGRESQL, SQLITE
 from ._dbapi import Connection
 from ._dialect import Dialect, Holder
 from ._errors import ExpiredError, RepeatedError, SnapshotError, StaleError, TransactionLostError
+
+if "django" in sys.modules:  # now, because instances are loaded before the first fence
+    from . import _django_models  # noqa: F401
 
 __all__ = [
     "MYSQL",

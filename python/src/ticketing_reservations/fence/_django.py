@@ -8,6 +8,7 @@ from django.conf import settings
 from django.db import connections, transaction
 
 from .._errors import InvalidError
+from ._django_models import watch
 from ._target import Target, clean_up, run
 
 
@@ -29,6 +30,9 @@ class DjangoTarget(Target):
 
     def run(self, statement: str) -> Any:
         return run(self._connection, statement)
+
+    def expire(self) -> None:
+        watch(self._connection)
 
     @contextmanager
     def transaction(self, cleanup: str | None) -> Iterator[None]:

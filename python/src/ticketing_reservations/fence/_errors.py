@@ -16,7 +16,7 @@ class ExpiredError(StaleError):
 
 
 class SnapshotError(TicketingError):
-    """On MySQL and MariaDB, the transaction's snapshot hides a fenced commit. Roll back and retry."""
+    """An InnoDB snapshot, or an object that was loaded before the fence, hides a commit. Roll back and retry."""
 
 
 class TransactionLostError(TicketingError):

@@ -10,6 +10,7 @@ from sqlalchemy.orm.session import _sessions
 
 from .._errors import InvalidError
 from ._errors import TransactionLostError
+from ._sqlalchemy_detached import watch
 from ._target import Target, clean_up
 
 _CLEANUP = "ticketing_fence_cleanup"  # a key in the info of a pooled connection
@@ -119,6 +120,7 @@ class _SessionTarget(_ConnectionTarget):
 
     def expire(self) -> None:
         self._session.expire_all()
+        watch(self._session)
 
     def flush(self) -> None:
         self._session.flush()

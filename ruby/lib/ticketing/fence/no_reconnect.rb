@@ -36,6 +36,7 @@ module Ticketing
       end
 
       attr_writer :ticketing_fenced
+      attr_accessor :ticketing_fence_id
 
       def ticketing_fenced? = @ticketing_fenced && transaction_open?
 

@@ -38,6 +38,9 @@ module Ticketing
       # Whether the snapshot hides a commit on the locked key, in a database that does not fail in #lock then.
       def outdated?(_key) = false
 
+      # Whether only a locking read is sure to see the last commit.
+      def snapshot_reads? = false
+
       # Makes the database abort the transaction after so many idle seconds, unless a stricter limit applies.
       def limit(_seconds); end
 
@@ -113,6 +116,7 @@ module Ticketing
       end
 
       def repeat(key) = insert(revision(key), "ON DUPLICATE KEY UPDATE token = token + 1")
+      def snapshot_reads? = true
       def outdated?(key) = [key, revision(key)].any? { |name| read(name) != read(name, "FOR UPDATE") }
 
       # Also turns autocommit off, so that writes which follow a deadlock or an implicit commit can still be rolled back.
