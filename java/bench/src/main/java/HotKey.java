@@ -20,7 +20,8 @@ import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.Lock;
-import java.util.function.Function;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.redisson.Redisson;
 import org.redisson.api.RedissonClient;
 import org.redisson.config.Config;
@@ -100,16 +101,28 @@ public final class HotKey {
         for (int round = -WARM_UP_ROUNDS; round < rounds; round++) {
             for (Map.Entry<String, List<Locker>> contestant : contestants.entrySet()) {
                 Round result = run(contestant.getValue(), length);
-                System.err.printf(Locale.ROOT, "%s, round %d: %s%n", contestant.getKey(), round, result);
+                String stage = round < 0 ? "warm-up " + (round + WARM_UP_ROUNDS + 1) + "/" + WARM_UP_ROUNDS : "round " + (round + 1) + "/" + rounds;
+                System.err.printf(Locale.ROOT, "%s: %s, %,.0f handoffs/s%n", stage, contestant.getKey(), result.handoffsPerSecond());
                 if (round >= 0) {
                     results.computeIfAbsent(contestant.getKey(), name -> new ArrayList<>()).add(result);
                 }
             }
         }
-        System.out.println("| lock | handoffs/s | p99 wait | longest wait | grants out of order |\n| --- | --- | --- | --- | --- |");
-        results.forEach((name, all) -> System.out.printf(Locale.ROOT, "| %s | %,.0f | %,.0f ms | %,.0f ms | %.2f%% |%n", name,
-                median(all, Round::handoffsPerSecond), median(all, Round::p99Millis),
-                median(all, Round::maxMillis), median(all, Round::outOfOrderPercent)));
+        print(results);
+    }
+
+    /** Each cell is the median of the rounds, and their range. A ratio is taken within a round. */
+    private static void print(Map<String, List<Round>> results) {
+        System.out.println("| lock | handoffs/s | Ticketing's ratio | p99 wait, ms | longest wait, ms | grants out of order, % |");
+        System.out.println("| --- | --- | --- | --- | --- | --- |");
+        List<Round> ours = results.get("Ticketing");
+        results.forEach((name, all) -> System.out.println("| " + String.join(" | ",
+                name,
+                cell("%,.0f", all.stream().map(Round::handoffsPerSecond)),
+                cell("%.2f", IntStream.range(0, all.size()).mapToObj(i -> ours.get(i).handoffsPerSecond() / all.get(i).handoffsPerSecond())),
+                cell("%,.0f", all.stream().map(Round::p99Millis)),
+                cell("%,.0f", all.stream().map(Round::maxMillis)),
+                cell("%.2f", all.stream().map(Round::outOfOrderPercent))) + " |"));
     }
 
     private static Round run(List<Locker> clients, Duration length) throws InterruptedException, ExecutionException {
@@ -162,7 +175,8 @@ public final class HotKey {
                 sorted[sorted.length - 1] / 1e6, 100.0 * outOfOrder / sorted.length);
     }
 
-    private static double median(List<Round> rounds, Function<Round, Double> figure) {
-        return rounds.stream().map(figure).sorted().toList().get(rounds.size() / 2);
+    private static String cell(String format, Stream<Double> figures) {
+        List<String> sorted = figures.sorted().map(figure -> String.format(Locale.ROOT, format, figure)).toList();
+        return sorted.get(sorted.size() / 2) + " (" + sorted.get(0) + " to " + sorted.get(sorted.size() - 1) + ")";
     }
 }
