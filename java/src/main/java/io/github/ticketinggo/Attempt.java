@@ -5,12 +5,10 @@ import org.jspecify.annotations.Nullable;
 
 /** One try of a call, which runs on the caller's thread. Another thread can abort it, whatever it is blocked on. */
 final class Attempt {
-    private static final Runnable NOTHING = () -> {};
-
     final Deadline deadline;
 
     // Guarded by this.
-    private Runnable unblock = NOTHING;
+    private Runnable unblock = () -> {};
     private boolean aborted;
 
     /** The connection, once there is one. Only the caller's thread uses it. */
@@ -47,7 +45,7 @@ final class Attempt {
 
     /** Returns whether the connection is intact. If so, no later abort touches it, and it can serve another attempt. */
     synchronized boolean finish() {
-        unblock = NOTHING;
+        unblock = () -> {};
         return !aborted;
     }
 }

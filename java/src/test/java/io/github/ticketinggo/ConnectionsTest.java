@@ -114,14 +114,15 @@ class ConnectionsTest {
         ForkJoinPool pool = new ForkJoinPool(1);
         opened.add(pool::shutdownNow);
         AtomicBoolean calling = new AtomicBoolean();
-        CompletableFuture<Boolean> ranInsideTheCall = CompletableFuture.supplyAsync(() -> {
+        CompletableFuture<Boolean> ranInsideTheCall = new CompletableFuture<>();
+        pool.execute(() -> {
             Thread caller = Thread.currentThread();
-            CompletableFuture<Boolean> other = CompletableFuture.supplyAsync(() -> calling.get() && caller.equals(Thread.currentThread()), pool);
+            Runnable other = () -> ranInsideTheCall.complete(calling.get() && caller.equals(Thread.currentThread()));
+            Future<?> unused = CompletableFuture.runAsync(other, pool);
             calling.set(true);
             ticketing.get("a");
             calling.set(false);
-            return other;
-        }, pool).thenCompose(other -> other);
+        });
         Peer peer = accept(server);
         peer.request();
         peer.respond(RESPONSE);

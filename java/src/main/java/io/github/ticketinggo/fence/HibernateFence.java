@@ -89,7 +89,8 @@ public final class HibernateFence {
             return false;
         }
         EntityPersister persister = entry.getPersister();
-        return entry.getStatus() == Status.DELETED || persister.findDirty(persister.getValues(entity), entry.getLoadedState(), entity, session) != null;
+        return entry.getStatus() == Status.DELETED
+                || persister.findDirty(persister.getValues(entity), entry.getLoadedState(), entity, session) != null;
     }
 
     /**

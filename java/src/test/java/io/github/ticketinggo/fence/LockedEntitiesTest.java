@@ -211,7 +211,9 @@ class LockedEntitiesTest {
     void anOutdatedCollectionOfADetachedEntityDecidesNothing(Database chosen) {
         use(chosen);
         database.jdbc().update("INSERT INTO shows VALUES (?)", -seat);
-        Show show = entities.createQuery("FROM Show s LEFT JOIN FETCH s.tickets WHERE s.id = ?1", Show.class).setParameter(1, -seat).getSingleResult();
+        Show show = entities.createQuery("FROM Show s LEFT JOIN FETCH s.tickets WHERE s.id = ?1", Show.class)
+                .setParameter(1, -seat)
+                .getSingleResult();
         sales.byShow(show, () -> entities.persist(new Ticket(-seat, show)));
         assertThatThrownBy(() -> sales.byShow(show, () -> entities.persist(new Ticket(-database.newSeat(), show))))
                 .isInstanceOf(OutdatedSnapshotException.class);
