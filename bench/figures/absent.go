@@ -13,11 +13,10 @@ import (
 const (
 	absentPlace = "absent: written by scripts/bench"
 
-	// At absentCapacity, leases this short keep the hint to 2 s for a million waiters. With the claim time, all are overdue after
-	// absentFor. Default terms would only make that take 90 s.
+	// At absentCapacity, leases this short keep the hint to 2 s for a million waiters. With the claim time, each is overdue after
+	// 3 s. Default terms would only make that take 90 s.
 	absentFields   = waitFields + `,"lease_seconds":1,"claim_seconds":1`
 	absentCapacity = 50_000 // permits
-	absentFor      = 4 * time.Second
 
 	doorInterval = 20 * time.Millisecond // between two looks at the semaphore
 )
@@ -30,7 +29,8 @@ var (
 	absentElections = &definition{load: "both", figure: "elections", absolute: true}
 )
 
-// absent opens a semaphore whose waiters are all overdue, and then purges it. It fails if one of them is granted a permit.
+// absent measures how long after the last arrival all absent waiters are away. It then opens their semaphore and purges it, and fails
+// if one of them is granted a permit.
 func (c *command) absent(r *report, _ int) error {
 	return c.withSale(func(s *sale) error {
 		count, err := s.fillAbsent(c.scale.reservations)
@@ -38,7 +38,10 @@ func (c *command) absent(r *report, _ int) error {
 			return err
 		}
 		allAway := func(door answer.Semaphore) bool { return door.Away == count }
-		if err := s.probeAction(r, "door/resume", allAway, passOverTime, passOverP99); err != nil {
+		if err := s.probeAction(r, "door/pause", allAway, passOverTime, passOverP99); err != nil {
+			return err
+		}
+		if err := s.control(http.MethodPost, "door/resume", ""); err != nil {
 			return err
 		}
 		early, err := s.elections()
@@ -55,7 +58,7 @@ func (c *command) absent(r *report, _ int) error {
 	})
 }
 
-// fillAbsent pauses the semaphore, queues at least count waiters, and returns their number once all are overdue.
+// fillAbsent pauses the semaphore, queues at least count waiters, and returns their number.
 func (s *sale) fillAbsent(count int) (int, error) {
 	paused := s.control(http.MethodPost, "door/pause", "")
 	widened := s.control(http.MethodPatch, "door", fmt.Sprintf(`{"capacity":%d}`, absentCapacity))
@@ -68,12 +71,7 @@ func (s *sale) fillAbsent(count int) (int, error) {
 	if err := s.fillWith(h, count); err != nil {
 		return 0, err
 	}
-	time.Sleep(absentFor)
-	elections, err := s.elections()
-	if elections > 0 {
-		time.Sleep(time.Minute) // a new leader expects the longest gap of every waiter
-	}
-	return h.Count * batchSize, err
+	return h.Count * batchSize, nil
 }
 
 // probeAction reports how long an action on the semaphore takes to finish, and the p99 of a lock client meanwhile.
