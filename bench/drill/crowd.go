@@ -26,6 +26,8 @@ const (
 	// collapsedShare is the share of crowdRate below which admission has collapsed. Leaders that last less than 90 s offer a permit
 	// to everyone who has left, so a correct server can fall to about a third.
 	collapsedShare = 0.2
+	// judgedAfter is how long the crowd must wait for that share to count. The first offers mostly go to buyers who have just left.
+	judgedAfter = 2 * time.Minute
 )
 
 // rest lets the load run before a fault: between from and to, or as long as -crowd says.
@@ -67,7 +69,7 @@ func (r *result) addCrowd(c *crowd.Result) {
 		share := float64(c.Admissions(0, busy)) / busy.Seconds() / crowdRate
 		summary := fmt.Sprintf("crowd: admitted at %.0f%% of the rate for %v", 100*share, busy.Round(time.Second))
 		r.notes = append(r.notes, summary)
-		if share < collapsedShare {
+		if share < collapsedShare && busy >= judgedAfter {
 			r.failures = append(r.failures, fmt.Sprintf("%v: %s", errCollapse, summary))
 		}
 	}
