@@ -3,7 +3,9 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -136,18 +138,59 @@ func (w *World) membersCommand() *cobra.Command {
 			}
 			return change(func(a peers.Admin) error { return a.Replace(slot, input.Address(args[1], input.DefaultPort)) })
 		},
-	}, &cobra.Command{
-		Use: "remove SLOT", Args: exactly("SLOT"),
-		Short: "Remove the member in a slot",
-		RunE: func(_ *cobra.Command, args []string) error {
+	}, w.removeMemberCommand(change))
+	return c
+}
+
+// removeMemberCommand runs its removal through change, which finds the cluster and lists its members afterwards.
+func (w *World) removeMemberCommand(change func(func(peers.Admin) error) error) *cobra.Command {
+	return &cobra.Command{
+		Use: "remove SLOT [MEMBER]", Short: "Remove the member in a slot",
+		Long: "Removes the member that has had SLOT longest, and succeeds if the slot is empty. With MEMBER, a client address or an\n" +
+			"incarnation, it removes only that one. Name the incarnation to repeat the command when a successor may have joined.\n" + peerHelp,
+		RunE: func(c *cobra.Command, args []string) error {
+			if len(args) != 1 && len(args) != 2 {
+				return usage("%s takes SLOT and optionally MEMBER; %d given", c.CommandPath(), len(args))
+			}
 			slot, err := readSlot(args[0])
 			if err != nil {
 				return err
 			}
-			return change(func(a peers.Admin) error { return a.Remove(slot) })
+			name, err := readMemberName(args[1:])
+			if err != nil {
+				return err
+			}
+			return change(func(a peers.Admin) error {
+				removed, err := a.RemoveMember(slot, name)
+				if err == nil && removed == nil {
+					fmt.Fprintf(w.Errs, "ticketing: slot %d has no member%s; nothing was changed\n", slot, strings.TrimRight(" "+name, " "))
+				}
+				return err
+			})
 		},
-	})
-	return c
+	}
+}
+
+// hexDigits matches an incarnation or a part of one, which is no likely host name.
+var hexDigits = regexp.MustCompile(`^[0-9a-fA-F]{8,}$`)
+
+// readMemberName returns an incarnation or a client address as the cluster lists it, or "" without an argument.
+func readMemberName(args []string) (string, error) {
+	if len(args) == 0 {
+		return "", nil
+	}
+	name := strings.TrimSpace(args[0])
+	if name == "" {
+		return "", usage("MEMBER is empty: give a client address or an incarnation")
+	}
+	if !hexDigits.MatchString(name) {
+		return input.Address(name, input.DefaultPort), nil
+	}
+	var inc peers.Incarnation
+	if inc.UnmarshalText([]byte(name)) != nil {
+		return "", usage("MEMBER %q: an incarnation has 32 hex digits", name)
+	}
+	return inc.String(), nil
 }
 
 func readSlot(s string) (int, error) {

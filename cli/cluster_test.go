@@ -66,6 +66,7 @@ func TestUsage(t *testing.T) {
 		{nil, "init --peer-token x", exitUsage, "peer-token"},
 		{nil, "members replace 9 a:1 --peer a:1", exitUsage, "0..4"},
 		{nil, "members remove --peer a:1", exitUsage, "SLOT"},
+		{nil, "members remove 1 0123456789ab --peer a:1", exitUsage, "32 hex digits"},
 		{console{"PEER_TOKEN": secret, "PEER_TOKEN_FILE": "/x"}, "members --peer a:1", exitUsage, "both"},
 		{console{"PEER_TOKEN_FILE": "/does/not/exist"}, "members --peer a:1", exitUsage, "PEER_TOKEN_FILE"},
 		{console{"PEER_TLS_CA": "/does/not/exist"}, "members --peer a:1", exitUsage, "PEER_TLS_CA"},
@@ -161,7 +162,9 @@ func TestClusterCommands(t *testing.T) {
 		{"init", "already", exitBad},
 		{"init --abandon", "part of cluster", exitBad},
 		{"members remove 4", "slot 4 is empty", exitBad},
-		{"members remove 1 --json", members[2], exitGood},
+		{"members remove 1 " + members[2], "slot 1 has no member " + members[2], exitGood},
+		{"members remove 1 " + members[1] + " --json", members[2], exitGood},
+		{"members remove 1", "slot 1 has no member;", exitGood},
 		{"grace 0 --json", `{"ends_within_seconds":0}`, exitGood},
 		{"members remove 2", "too few", exitBad},
 	} {

@@ -1,9 +1,12 @@
 package peers
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -45,62 +48,116 @@ func (a Admin) Abandon() error {
 	return err
 }
 
-// Members is what the leader, or where none is known the node, knows of the cluster.
+// Members is what the leader knows of the cluster. It asks the named peers, and the leaders and members that they list, until it
+// finds one that leads. If it finds none, it returns the view of the best informed.
 func (a Admin) Members() (Status, error) {
-	q := &Question{Op: OpMembers}
-	r, err := a.ask(a.Peer, q, AskTimeout)
-	for _, p := range a.Others {
-		if err == nil && r.Status != nil && r.Status.Formed {
-			break
+	named := append([]string{a.Peer}, a.Others...)
+	var best *Status
+	var firstErr error
+	asked := map[string]bool{}
+	for queue := slices.Clone(named); len(queue) > 0; {
+		peer := queue[0]
+		queue = queue[1:]
+		if asked[peer] {
+			continue
 		}
-		if other, e := a.ask(p, q, AskTimeout); e == nil && other.Status != nil && (other.Status.Formed || err != nil) {
-			r, err = other, nil
+		asked[peer] = true
+		r, err := a.ask(peer, &Question{Op: OpMembers}, AskTimeout)
+		if err != nil || r.Status == nil {
+			firstErr = cmp.Or(firstErr, err, errNoStatus)
+			continue
+		}
+		s := r.Status
+		if !slices.Contains(named, peer) && s.Cluster != best.Cluster { // another cluster has taken over the address
+			continue
+		}
+		if s.Role == "leader" {
+			return *s, nil
+		}
+		if best == nil || s.informed() > best.informed() {
+			best = s
+		}
+		if r.Leader != "" {
+			queue = slices.Insert(queue, 0, r.Leader)
+		}
+		for _, m := range s.Members {
+			queue = append(queue, m.Peer)
 		}
 	}
-	if err != nil {
-		return Status{}, err
+	if best == nil {
+		return Status{}, firstErr
 	}
-	if r.Leader != "" && r.Leader != a.Peer {
-		if l, err := a.ask(r.Leader, q, AskTimeout); err == nil {
-			r = l
-		}
+	return *best, nil
+}
+
+// informed ranks the views of nodes that do not lead.
+func (s *Status) informed() int {
+	switch {
+	case !s.Formed:
+		return 0
+	case s.Role == "removed":
+		return 1
+	case s.LeaderSlot < 0:
+		return 2
 	}
-	if r.Status == nil {
-		return Status{}, errNoStatus
-	}
-	return *r.Status, nil
+	return 3
 }
 
 var errNoStatus = errors.New("peers: the response has no status")
 
 // Replace gives a slot to the node with this client address, which must be running, and waits until it is a voter.
 func (a Admin) Replace(slot int, address string) error {
-	return a.atLeader(&Question{Op: OpReplace, Slot: slot, Address: address})
-}
-
-// Remove takes the member in a slot out of the cluster.
-func (a Admin) Remove(slot int) error {
-	return a.atLeader(&Question{Op: OpRemove, Slot: slot})
+	return a.atLeader(func(peer string) (*Reply, error) {
+		return a.ask(peer, &Question{Op: OpReplace, Slot: slot, Address: address}, AdminTimeout)
+	})
 }
 
 // ShortenGrace has the grace of a cluster end in that many seconds, and returns when the members have agreed on it.
 func (a Admin) ShortenGrace(seconds uint64) error {
-	return a.atLeader(&Question{Op: OpGrace, Grace: &seconds})
+	unanswered := false
+	return a.atLeader(func(peer string) (*Reply, error) {
+		r, err := a.ask(peer, &Question{Op: OpGrace, Grace: &seconds}, AdminTimeout)
+		if unanswered && r != nil && strings.HasPrefix(r.Error, graceEndsSooner) {
+			return r, nil
+		}
+		unanswered = unanswered || outcomeUnknown(err)
+		return r, err
+	})
 }
 
-// atLeader asks whoever leads, and again for up to two AdminTimeouts while the answer says that this may help. A peer that
+// Parts of two refusals, which released members mark in no other way.
+const (
+	graceEndsSooner = "nothing to shorten"
+	knowsNoLeader   = " has no leader"
+)
+
+// atLeader is untilSettled, and says so if a failed command may have taken effect.
+func (a Admin) atLeader(attempt func(peer string) (*Reply, error)) error {
+	unanswered := false
+	err := a.untilSettled(func(peer string) (*Reply, error) {
+		r, err := attempt(peer)
+		unanswered = unanswered || outcomeUnknown(err)
+		return r, err
+	})
+	if err != nil && unanswered {
+		return fmt.Errorf("%w (an attempt had no reply and may have taken effect: check `ticketing members`)", err)
+	}
+	return err
+}
+
+// untilSettled asks whoever leads, and again for up to two AdminTimeouts while the answer says that this may help. A peer that
 // is down, or part of no cluster, says nothing about the cluster: another one is asked, and only where all are so it is
-// given up at once. The other members are asked only when none of the named peers responds as a member, because their
+// given up at once. The other members are asked only when none of the named peers knows a leader, because their
 // addresses may not be reachable from here.
-func (a Admin) atLeader(q *Question) error {
+func (a Admin) untilSettled(attempt func(peer string) (*Reply, error)) error {
 	peers := append([]string{a.Peer}, a.Others...)
 	reserve := a.membersExcept(peers) // read first: the change may stop the only named peer
 	found := false                    // one that is part of the cluster
-	responded := false                // a peer of the list, in this round
+	responded := false                // a peer of the list that knows a leader, in this round
 	var outside error
 	peer := a.Peer
 	for end, next := time.Now().Add(2*AdminTimeout), 0; ; {
-		r, err := a.ask(peer, q, AdminTimeout)
+		r, err := attempt(peer)
 		var no *Refused
 		switch {
 		case err == nil:
@@ -112,7 +169,8 @@ func (a Admin) atLeader(q *Question) error {
 			return err
 		default:
 			found = true
-			responded = responded || peer == peers[next]
+			leaderless := no != nil && strings.Contains(no.Text, knowsNoLeader)
+			responded = responded || (peer == peers[next] && !leaderless)
 		}
 		if time.Now().After(end) {
 			return err

@@ -194,7 +194,7 @@ func (p *Port) begin(raw net.Conn) {
 	switch {
 	case pre.Kind == KindAsk:
 		defer pc.Close()
-		serveAsk(pc, p.Answer)
+		serveAsk(pc, &pre, p.Answer)
 	case pre.Kind == KindRaft:
 		p.Raft(pc)
 	case pre.Kind == KindAppend && p.Append != nil:

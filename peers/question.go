@@ -24,6 +24,9 @@ type Question struct {
 	Reads      uint8       `json:"reads,omitempty"` // the newest version of a record that the asker reads, or with OpPing all members; 0: 1
 	FirstToken uint64      `json:"first_token,omitempty"`
 	Grace      *uint64     `json:"grace_seconds,omitempty"` // nil: the default of OpInit
+
+	// FromOperator is set by the receiving Port if the asker is no node.
+	FromOperator bool `json:"-"`
 }
 
 // The questions.
@@ -60,6 +63,9 @@ type Reply struct {
 	Appends bool      `json:"appends,omitempty"` // the peer accepts KindAppend
 	Yes     bool      `json:"yes,omitempty"`
 	Status  *Status   `json:"status,omitempty"`
+
+	// RemovesByIncarnation, in a reply to OpMembers, says that the peer heeds Question.Inc in OpRemove.
+	RemovesByIncarnation bool `json:"removes_by_inc,omitempty"`
 }
 
 // Terms are what forming fixes for the life of a cluster.
@@ -165,12 +171,13 @@ func (cl Dialer) Ask(address string, p Preface, q *Question, timeout time.Durati
 }
 
 // serveAsk answers the one question of an accepted connection.
-func serveAsk(c net.Conn, answer func(*Question) *Reply) {
+func serveAsk(c net.Conn, from *Preface, answer func(*Question) *Reply) {
 	c.SetDeadline(time.Now().Add(AskTimeout))
 	var q Question
 	if readMessage(c, &q) != nil {
 		return
 	}
+	q.FromOperator = from.Own == Incarnation{}
 	r := answer(&q)
 	c.SetDeadline(time.Now().Add(AskTimeout))
 	// Nobody is left to tell if the asker is gone.

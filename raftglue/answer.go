@@ -49,8 +49,11 @@ func (n *Node) answer(q *peers.Question) *peers.Reply {
 	case peers.OpAbandon:
 		return errorReply(n.abandon())
 	case peers.OpMembers:
+		if q.FromOperator {
+			n.membership.noteListing()
+		}
 		s := n.Status()
-		return &peers.Reply{Status: &s.Status, Leader: n.leaderPeer()}
+		return &peers.Reply{Status: &s.Status, Leader: n.leaderPeer(), RemovesByIncarnation: true}
 	case peers.OpGrace:
 		return n.answerGrace(q)
 	case peers.OpReplace:
@@ -403,46 +406,4 @@ func (n *Node) transferHangs(c *consensus) bool {
 		}
 	}
 	return true
-}
-
-// answerRemove takes a slot's member out of the cluster.
-func (n *Node) answerRemove(q *peers.Question) *peers.Reply {
-	c, no := n.leading()
-	if no != nil {
-		return no
-	}
-	n.membership.changing.Lock()
-	defer n.membership.changing.Unlock()
-	v, err := n.probe(c)
-	if err != nil || !v.agreed() {
-		return &peers.Reply{Error: "a membership change is pending: retry", Retry: true}
-	}
-	found, voterGone := false, false
-	for _, s := range v.seats {
-		if s.Slot != q.Slot {
-			continue
-		}
-		found = true
-		if s.voter && voterGone { // what is known of the members is from before that removal
-			return &peers.Reply{Error: "one of two voters in that slot was removed: retry", Retry: true}
-		}
-		if s.voter && v.liveVoters(serverID(s.Member)) < majority(v.size) {
-			return &peers.Reply{Error: fmt.Sprintf("removing slot %d would leave %d live voters of %d members, too few for a quorum; "+
-				"restore another member first", q.Slot, v.liveVoters(serverID(s.Member)), v.size)}
-		}
-		if serverID(s.Member) == v.self {
-			if err := n.handOver(c); err != nil {
-				return &peers.Reply{Error: err.Error() + ": retry"}
-			}
-			return &peers.Reply{Error: "transferring leadership first; retry", Retry: true}
-		}
-		if err := n.change(c, change{kind: removeMember, id: serverID(s.Member)}); err != nil {
-			return &peers.Reply{Error: err.Error() + ": retry", Retry: true}
-		}
-		voterGone = voterGone || s.voter
-	}
-	if !found {
-		return &peers.Reply{Error: fmt.Sprintf("slot %d is empty (see `ticketing members`)", q.Slot)}
-	}
-	return &peers.Reply{}
 }

@@ -165,8 +165,7 @@ func TestALeaderThatWasReplacedHandsOver(t *testing.T) {
 	})
 }
 
-// `members remove` of a slot that has two voters takes out one of them: whether without the other too enough would live,
-// nobody has looked since.
+// `members remove` of a slot that has two voters takes out the older one, and spares its successor.
 func TestRemovingASlotWithTwoVoters(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		w := formedWorld(t, 3)
@@ -190,8 +189,8 @@ func TestRemovingASlotWithTwoVoters(t *testing.T) {
 			r = l.answer(&peers.Question{Op: peers.OpRemove, Slot: slot})
 			return !strings.Contains(r.Error, "pending")
 		})
-		if !r.Retry || !strings.Contains(r.Error, "one of two voters") {
-			t.Errorf("remove: %q, again %v; want to be told that one of two was removed", r.Error, r.Retry)
+		if r.Error != "" {
+			t.Errorf("remove: %q", r.Error)
 		}
 		if _, in := c.seat(old.raftID()); in {
 			t.Error("the one that was replaced is still a member")

@@ -198,7 +198,7 @@ func (c *memberChange) order(words ...string) error {
 	}
 	for {
 		s := <-said
-		if took := time.Since(c.calm); s.Err == nil || c.done(s) {
+		if took := time.Since(c.calm); s.Err == nil {
 			c.ops.took = append(c.ops.took, time.Since(began))
 			if took > commandWithin {
 				return c.broken(fmt.Errorf("%s: took until %v after all ran, want %v", s.Command.Words, took, commandWithin))
@@ -235,11 +235,6 @@ func (c *memberChange) running() *fleet.Node {
 			return n
 		}
 	}
-}
-
-// done says whether a refusal shows that an earlier command had its effect before its answer was lost.
-func (c *memberChange) done(s fleet.Said) bool {
-	return c.kind == takeOut && c.victim != "" && strings.Contains(s.Errors, "is empty")
 }
 
 // advice is what a refusal must have: what to do.

@@ -139,24 +139,36 @@ func (p *pages) ask(ctx context.Context, path string, body any) (io.ReadCloser, 
 	return p.send(ctx, http.MethodPost, path, body)
 }
 
-// send is ask with an explicit method.
+// send is ask with an explicit method. It also passes over a member that cannot reach the leader, which has changed nothing.
 func (p *pages) send(ctx context.Context, method, path string, body any) (io.ReadCloser, error) {
-	var absent error // why the first of them was not there
+	var absent, cutOff error // of the first node that was not there, and of the first without a leader
 	for i, node := range p.nodes {
 		base, err := p.baseOf(ctx, node)
+		sent := err == nil
 		var answer io.ReadCloser
-		if err == nil {
+		if sent {
 			p.nodes[i] = base
 			answer, err = p.askNode(ctx, base, method, path, body)
 		}
-		dial, ok := notSent(err)
-		if !ok {
+		dial, unreached := notSent(err)
+		denied := statusOf(err) == http.StatusUnauthorized || statusOf(err) == http.StatusForbidden
+		switch {
+		case unreached:
+			absent = cmp.Or(absent, error(dial))
+		case lacksLeader(err):
+			cutOff = cmp.Or(cutOff, err)
+		case cutOff != nil && (!sent || denied):
+		default:
 			p.nodes = slices.Concat(p.nodes[i:], p.nodes[:i])
 			return answer, err
 		}
-		absent = cmp.Or(absent, error(dial))
 	}
-	return nil, absent
+	return nil, cmp.Or(cutOff, absent)
+}
+
+// lacksLeader recognizes the 503 of a member that knows no leader or cannot reach it.
+func lacksLeader(err error) bool {
+	return statusOf(err) == http.StatusServiceUnavailable && strings.HasPrefix(err.Error(), "cannot reach the leader")
 }
 
 // baseOf finds out whether a node speaks TLS, if it is not known, before anybody sends the admin token there.
