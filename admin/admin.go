@@ -47,6 +47,8 @@ type Config struct {
 	AuditDir   string        // what GET /audit reads; empty: there is none
 	StuckAfter time.Duration // how long a key that is waited for may be held before the dashboard calls it stuck; 0: it never does
 
+	Settled func() (ok bool, reason string) // answers /readyz?of=self; nil: Source.Ready does
+
 	Semaphores   Semaphores                  // nil: no semaphore routes
 	Reservations Reservations                // nil: no reservation routes
 	MemberRoutes map[string]http.HandlerFunc // further routes that the leader serves to other members, by pattern
@@ -163,6 +165,7 @@ type pages struct {
 	leader   *leaderProxy
 	ended    context.Context // done when the server stops
 
+	settled      func() (ok bool, reason string)
 	semaphores   Semaphores
 	reservations Reservations
 	memberRoutes map[string]http.HandlerFunc
@@ -174,7 +177,7 @@ func newPages(ended context.Context, source Source, cfg Config) *pages {
 	p := &pages{
 		source: source, log: cfg.Log, auditDir: cfg.AuditDir, surveys: surveys{source: source}, watch: newWatch(source), ended: ended,
 		streams: make(chan struct{}, maxStreams), requests: make(chan struct{}, maxRequests),
-		semaphores: cfg.Semaphores, reservations: cfg.Reservations, memberRoutes: cfg.MemberRoutes,
+		settled: cfg.Settled, semaphores: cfg.Semaphores, reservations: cfg.Reservations, memberRoutes: cfg.MemberRoutes,
 	}
 	p.leader = newLeaderProxy(source, debugLog(cfg.Log))
 	p.feed = dashboard.NewFeed(source.Numbers().Node, cfg.StuckAfter, liveSource{source, p.leader})
@@ -296,8 +299,12 @@ func (p *pages) stream(h http.Handler) http.Handler {
 	})
 }
 
-func (p *pages) readyz(w http.ResponseWriter, _ *http.Request) {
-	if ok, reason := p.source.Ready(); !ok {
+func (p *pages) readyz(w http.ResponseWriter, r *http.Request) {
+	check := p.source.Ready
+	if r.URL.Query().Get("of") == "self" && p.settled != nil {
+		check = p.settled
+	}
+	if ok, reason := check(); !ok {
 		http.Error(w, reason, http.StatusServiceUnavailable)
 		return
 	}

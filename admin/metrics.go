@@ -65,6 +65,8 @@ type Numbers struct {
 
 	// CertificateNotAfter is the expiry of the client listeners' server certificate; zero: no TLS.
 	CertificateNotAfter time.Time
+	Certificates        []Certificate
+	Disks               []Disk
 
 	Table locktable.Counts
 	Waits locktable.Histogram // from acquire to grant, of those that queued
@@ -118,6 +120,7 @@ const metricPrefix = "ticketing_"
 
 // Labels that several metrics have.
 var (
+	bySetting   = []string{"setting"}
 	byReason    = []string{"reason"}
 	bySemaphore = []string{"semaphore"}
 	bySlot      = []string{"slot"}
@@ -129,6 +132,9 @@ var metrics = []metric{
 	{"ready", nil, "1 if /readyz is 200."},
 	{"grace_remaining_seconds", nil, "Time left in the grace period."},
 	{"tls_certificate_not_after_timestamp_seconds", nil, "Expiry of the client listeners' server certificate; absent without TLS."},
+	{"certificate_not_after_timestamp_seconds", bySetting, "Earliest expiry in the chain of TLS_CERT or PEER_TLS_CERT; for PEER_TLS_CA, that of the chain's issuer."},
+	{"disk_free_bytes", bySetting, "Available space for DATA_DIR or AUDIT_DIR."},
+	{"disk_size_bytes", bySetting, "Size of that file system."},
 
 	{"grants_total", nil, "Grants, including those to reservations."},
 	{"releases_total", nil, "Successful releases."},

@@ -44,6 +44,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	ready, _ := c.source.Ready()
 	p := page{c.descs, ch}
 	p.node(&s, ready)
+	p.resources(&s)
 	p.table(&s)
 	p.reservations(&s)
 	p.semaphores(s.Semaphores)

@@ -208,9 +208,28 @@ groups:
           runbook: docs/RUNBOOK.md#high-latency
 
       - alert: TicketingCertificateEnds
-        expr: ticketing_tls_certificate_not_after_timestamp_seconds - time() < 604800
+        expr: >-
+          (ticketing_certificate_not_after_timestamp_seconds
+          or on (job, instance) ticketing_tls_certificate_not_after_timestamp_seconds) - time() < 604800
         labels: {severity: warn}
         annotations:
-          summary: the TLS certificate expires within a week
+          summary: a certificate expires within a week
           action: renew it; the daemon reloads the files automatically
           runbook: docs/RUNBOOK.md#the-certificate-expires
+
+      - alert: TicketingCertificateExpired
+        expr: ticketing_certificate_not_after_timestamp_seconds < time()
+        labels: {severity: page}
+        annotations:
+          summary: a certificate has expired, and new connections fail
+          action: renew it, and restart no member before that; the next election would fail
+          runbook: docs/RUNBOOK.md#the-certificate-expires
+
+      - alert: TicketingDiskLow
+        expr: ticketing_disk_free_bytes < clamp(ticketing_disk_size_bytes / 10, 256 * 2^20, 5 * 2^30)
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: a disk is almost full
+          action: make room; a node that cannot write to `DATA_DIR` exits
+          runbook: docs/RUNBOOK.md#the-disk-is-full

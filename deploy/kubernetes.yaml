@@ -107,7 +107,8 @@ spec:
             # Keep this about 10% below the memory limit, which is sized for the default waiter and reservation budgets.
             - {name: GOMEMLIMIT, value: 1800MiB}
           # Both probes work over plain HTTP even when TLS_CERT is set.
-          readinessProbe: {httpGet: {path: /readyz, port: admin}, periodSeconds: 2, failureThreshold: 2}
+          # of=self holds a rollout until this pod counts toward the quorum, and keeps the others in ticketing-http while it joins.
+          readinessProbe: {httpGet: {path: "/readyz?of=self", port: admin}, periodSeconds: 2, failureThreshold: 2}
           # Liveness ignores quorum: a restart would not restore it.
           livenessProbe: {httpGet: {path: /healthz, port: admin}, periodSeconds: 10, failureThreshold: 6}
           resources:

@@ -69,3 +69,14 @@ func TestUnitReloadsWithoutProcps(t *testing.T) {
 		t.Error("no SIGHUP arrived")
 	}
 }
+
+// The probe selects the pods of ticketing-http, so it must not fail on all while one joins. Only the members' Service may ignore it.
+func TestServicesSurviveAJoiningMember(t *testing.T) {
+	if path := onlyMatch(t, "kubernetes.yaml", `readinessProbe: \{httpGet: \{path: (.*), port: admin\}`); path != `"/readyz?of=self"` {
+		t.Errorf("the readiness probe asks for %s", path)
+	}
+	const service = `^kind: Service\nmetadata:\n  name: (.*)\n(?:(?: |spec:).*\n)*  publishNotReadyAddresses: true`
+	if name := onlyMatch(t, "kubernetes.yaml", service); name != "ticketing" {
+		t.Errorf("the Service %s publishes pods that are not ready", name)
+	}
+}

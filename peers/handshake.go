@@ -151,7 +151,7 @@ func proof(token []byte, role string, parts ...[]byte) []byte {
 // brokenOff is why an acceptor said no more. Who closes does not know the token; who is silent hangs, or has too much to do; and who
 // dies leaves a reset.
 func brokenOff(err error) error {
-	if errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, syscall.ECONNRESET) {
+	if errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, syscall.ECONNRESET) || RejectedCertificate(err) {
 		return err
 	}
 	return fmt.Errorf("%w (%w)", ErrPeerToken, err)

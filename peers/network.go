@@ -3,7 +3,9 @@ package peers
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
+	"strings"
 	"time"
 )
 
@@ -49,6 +51,16 @@ func tlsDial(ctx context.Context, c net.Conn, cfg *tls.Config, address string) (
 	}
 	tc := tls.Client(c, cfg)
 	return tc, tc.HandshakeContext(ctx)
+}
+
+// RejectedCertificate reports whether a connection failed because either side did not accept the other's certificate.
+func RejectedCertificate(err error) bool {
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return true
+	}
+	// Package tls does not export the type of an alert that it receives.
+	alert, ok := errors.AsType[*net.OpError](err)
+	return ok && alert.Op == "remote error" && strings.Contains(alert.Error(), "certificate")
 }
 
 // orTCP is the network given; nil: TCP.

@@ -1,7 +1,6 @@
 package raftglue
 
 import (
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"slices"
@@ -46,8 +45,7 @@ func (n *Node) askSlot(slot int, q *peers.Question, timeout time.Duration) (*pee
 }
 
 func isStranger(err error) bool {
-	var bad *tls.CertificateVerificationError
-	return errors.Is(err, peers.ErrPeerToken) || errors.As(err, &bad)
+	return errors.Is(err, peers.ErrPeerToken) || peers.RejectedCertificate(err)
 }
 
 func (n *Node) helloAll(timeout time.Duration) (out []*peers.Hello, stranger error) {

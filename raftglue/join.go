@@ -16,6 +16,8 @@ type readiness struct {
 	why    atomic.Pointer[string] // nil: nothing found
 	agreed atomic.Uint64          // the configuration of which the leader says that all live voters know it
 	voted  atomic.Bool            // this incarnation has been a voter
+	// settled is set once Ready has succeeded.
+	settled atomic.Bool
 	// caughtUp is set while this node keeps up with the leader's log; lag is by how long it trails, in nanoseconds.
 	caughtUp atomic.Bool
 	lag      atomic.Int64
@@ -111,6 +113,7 @@ func (n *Node) keepPlace(c *consensus, leader string, voter bool) {
 	case voter && n.ready.agreed.Load() == configHash(c.configuration()):
 		n.ready.why.Store(nil)
 		c.forgetFormer()
+		n.Ready() // sets settled, whether or not anybody probes
 	case voter:
 		if c.leading.Load() {
 			if now := n.membership.agreed.Load(); now != 0 {
@@ -242,6 +245,7 @@ func (n *Node) joinAt(leader string) {
 // diagnose finds out why a member that has a vote has known no leader for a while.
 func (n *Node) diagnose(c *consensus) {
 	lost, voters, highest := 0, 0, uint64(0)
+	advice := "start the members that are down"
 	cfg := c.configuration()
 	for _, s := range cfg.Servers {
 		m, err := parseMember(s)
@@ -253,6 +257,9 @@ func (n *Node) diagnose(c *consensus) {
 			continue
 		}
 		r, err := n.ask(m.Peer, peers.Incarnation{}, &peers.Question{Op: peers.OpHello}, max(2*n.cfg.Election, 300*time.Millisecond))
+		if peers.RejectedCertificate(err) {
+			advice = "a peer certificate was rejected: renew it, or correct PEER_TLS_CA"
+		}
 		if err != nil || r.Hello == nil {
 			continue
 		}
@@ -273,7 +280,7 @@ func (n *Node) diagnose(c *consensus) {
 			"To bootstrap a new one, %s", lost, voters, n.adviceNew(highest)))
 		return
 	}
-	n.say("no leader: a quorum is unreachable: start the members that are down")
+	n.say("no leader: a quorum is unreachable: " + advice)
 }
 
 // agreed says whether every live voter is known to have applied a configuration: this leader has seen to it, or an
@@ -281,52 +288,4 @@ func (n *Node) diagnose(c *consensus) {
 func (n *Node) agreed(c *consensus, cfg raft.Configuration) bool {
 	p := configHash(cfg)
 	return n.ready.agreed.Load() == p || c.leading.Load() && n.membership.agreed.Load() == p
-}
-
-// Ready says whether this node is a voter under its own incarnation, knows a leader, keeps up with its log, and knows of no
-// pending change of members; if not, why. A rolling restart that waits for it loses no majority.
-func (n *Node) Ready() (bool, string) {
-	if err := n.failure.Load(); err != nil {
-		return false, (*err).Error()
-	}
-	why := ""
-	if p := n.ready.why.Load(); p != nil {
-		why = *p
-	}
-	or := func(reason string) string {
-		if why != "" {
-			return why
-		}
-		return reason
-	}
-	c := n.consensus.Load()
-	if c == nil {
-		return false, or("not part of a cluster: " + adviceInit)
-	}
-	if n.standalone {
-		return c.standaloneReady()
-	}
-	if c.removed.Load() {
-		return false, or("removed from the cluster")
-	}
-	cfg := c.configuration()
-	learners, voter := 0, false
-	for _, s := range cfg.Servers {
-		if s.Suffrage != raft.Voter {
-			learners++
-		} else if s.ID == n.raftID() {
-			voter = true
-		}
-	}
-	switch {
-	case !voter:
-		return false, or("joining: not yet a voter")
-	case n.leaderPeer() == "":
-		return false, or("no leader known")
-	case learners > 0 || !n.agreed(c, cfg):
-		return false, "a membership change is pending"
-	case !n.ready.caughtUp.Load():
-		return false, n.lagReason()
-	}
-	return true, ""
 }

@@ -23,7 +23,7 @@ type membership struct {
 	replacing map[int]string // slot: client address of who shall have it, as the operator said
 	sights    map[raft.ServerID]sight
 	probed    time.Time
-	changing  sync.Mutex    // held round a change of members
+	changing  changeLock    // held round a change of members
 	wake      chan struct{} // room for one
 	// hash is of the configuration last known to be committed, index a commit index that includes it; for who holds
 	// changing. 0: not known.
@@ -36,6 +36,15 @@ type membership struct {
 	// removedUnlisted is when a removal that named no incarnation emptied each slot, unless an operator has listed the members since.
 	removedUnlisted [maxSlots]time.Time
 }
+
+// changeLock is a mutex whose waiters let virtual time pass: its holder waits for the network.
+type changeLock chan struct{}
+
+// Lock implements sync.Locker.
+func (l changeLock) Lock() { l <- struct{}{} }
+
+// Unlock implements sync.Locker.
+func (l changeLock) Unlock() { <-l }
 
 type joiner struct {
 	peers.Member
@@ -57,6 +66,7 @@ type sight struct {
 }
 
 func (ms *membership) init() {
+	ms.changing = make(changeLock, 1) // room for the holder
 	ms.joiners, ms.replacing = map[int]joiner{}, map[int]string{}
 	ms.sights, ms.wake = map[raft.ServerID]sight{}, make(chan struct{}, 1)
 }

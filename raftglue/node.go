@@ -34,6 +34,8 @@ type Config struct {
 	PeerToken      []byte      // may be empty on loopback
 	PeerTLSServer  *tls.Config // both nil: no TLS between peers
 	PeerTLSClient  *tls.Config
+	// GetPeerTLSClient, if not nil, is called for each connection and overrides PeerTLSClient.
+	GetPeerTLSClient func() *tls.Config
 	// Election is Raft's heartbeat and election timeout; the leader lease (HeardMajority) is half of it. At least 10 ms.
 	Election time.Duration
 	DataDir  string // empty: all state is in memory
@@ -74,6 +76,8 @@ type Node struct {
 	seen        *seenStarts
 	port        *peers.Port
 	wrongProofs wrongProofs
+
+	certificateFaults certificateFaults
 
 	mu        sync.Mutex
 	formation formation
@@ -270,7 +274,11 @@ func (n *Node) self() peers.Member {
 func (n *Node) raftID() raft.ServerID { return serverID(n.self()) }
 
 func (n *Node) caller() peers.Dialer {
-	return peers.Dialer{Network: n.net, Token: n.peerToken(), TLS: n.cfg.PeerTLSClient, Authenticated: n.disclose}
+	d := peers.Dialer{Network: n.net, Token: n.peerToken(), TLS: n.cfg.PeerTLSClient, Authenticated: n.disclose}
+	if n.cfg.GetPeerTLSClient != nil {
+		d.TLS = n.cfg.GetPeerTLSClient()
+	}
+	return d
 }
 
 func (n *Node) preface(meant peers.Incarnation) peers.Preface {
@@ -282,6 +290,7 @@ func (n *Node) preface(meant peers.Incarnation) peers.Preface {
 func (n *Node) ask(peer string, meant peers.Incarnation, q *peers.Question, timeout time.Duration) (*peers.Reply, error) {
 	r, err := n.caller().Ask(peer, n.preface(meant), q, timeout)
 	n.heed(err)
+	n.heedCertificate(peer, err)
 	return r, err
 }
 

@@ -92,6 +92,7 @@ func (n *Node) dial(kind byte, peer string, inc peers.Incarnation, timeout time.
 	c, v, err := n.caller().Dial(peer, p, timeout)
 	if err != nil {
 		n.heed(err)
+		n.heedCertificate(peer, err)
 		return nil, err
 	}
 	if !n.seen.check(v.Own, v.Start) {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -261,6 +262,7 @@ func (s *Server) join() error {
 		certs.Watch(s.workers.ShouldStop())
 		s.peerCerts = certs
 		cfg.PeerTLSServer, cfg.PeerTLSClient = certs.ServerConfig(), certs.ClientConfig("")
+		cfg.GetPeerTLSClient = func() *tls.Config { return certs.ClientConfig("") }
 	}
 	if mayFollowOnOneCore(&s.settings) {
 		m.procs.enable()

@@ -62,6 +62,7 @@ type Server struct {
 	started  time.Time
 	overview overview
 	looks    looks
+	disks    []*diskWatch
 	audit    *audit.Log   // nil: none
 	notes    *admin.Notes // of keys that change; nil: nobody watches. With the turn
 	failing  chan error   // has room for one: the first failure counts
@@ -195,6 +196,7 @@ func Start(cfg settings.Settings, log *slog.Logger) (_ *Server, err error) {
 			return nil, err
 		}
 	}
+	s.watchDisks()
 	s.admin.Serve(s, s.adminConfig())
 	s.api.Serve()
 	s.watchRefusals()
@@ -323,7 +325,7 @@ func (s *Server) domain() string {
 func (s *Server) adminConfig() admin.Config {
 	cfg := admin.Config{
 		Token: s.settings.AdminToken.Bytes(), Names: []string{s.settings.NodeName}, Log: s.log,
-		AuditDir: s.settings.AuditDir, StuckAfter: s.settings.StuckAfter,
+		AuditDir: s.settings.AuditDir, StuckAfter: s.settings.StuckAfter, Settled: s.settled,
 		Semaphores: semaphores{s}, Reservations: operatorReservations{s},
 		MemberRoutes: map[string]http.HandlerFunc{"GET " + httpapi.ForwardPath: s.api.ServeMember},
 	}

@@ -21,6 +21,7 @@ func (s *Server) Numbers() admin.Numbers {
 	if s.certs != nil {
 		n.CertificateNotAfter = s.certs.NotAfter()
 	}
+	s.reportResources(&n)
 	s.decider.call(func() { s.decider.report(&n) })
 	s.lookOver(&n)
 	if s.api != nil {
@@ -53,28 +54,19 @@ func (d *decider) report(n *admin.Numbers) {
 	n.TurnBusy, n.BusyInFlight = d.busy, d.turnedAway
 }
 
-// Ready is admin.Source's: a node that starts, stops, waits for a grace or is no voter of its cluster is not.
-func (s *Server) Ready() (ok bool, reason string) {
-	var leading, stopping bool
-	var left, stalled time.Duration
-	if !s.decider.call(func() {
-		stalled = s.kept.stalled(s.decider.now())
-		leading, stopping, left = s.decider.table.Leading(), s.decider.stopping, s.decider.table.GraceLeft(s.decider.now())
-	}) || stopping {
-		return false, "stopping"
-	}
-	if s.node != nil {
-		if ok, reason := s.node.Ready(); !ok {
-			return false, reason
+// reportResources fills in what runs out: certificates and disk space.
+func (s *Server) reportResources(n *admin.Numbers) {
+	for _, certs := range []*settings.Certificates{s.certs, s.peerCerts} {
+		if certs == nil {
+			continue
 		}
-	} else if !leading {
-		return false, "not serving: the data directory cannot be written"
+		for _, e := range certs.Expiries() {
+			n.Certificates = append(n.Certificates, admin.Certificate{Setting: e.Setting, NotAfter: e.NotAfter})
+		}
 	}
-	if stalled > diskPatience {
-		return false, diskReason(stalled)
+	for _, d := range s.disks {
+		if disk := d.latest.Load(); disk != nil {
+			n.Disks = append(n.Disks, *disk)
+		}
 	}
-	if left > 0 {
-		return false, admin.GraceReason(left)
-	}
-	return true, ""
 }

@@ -42,6 +42,8 @@ func (f CertificateFiles) Given() bool { return f.Cert != "" }
 type identity struct {
 	pair *tls.Certificate
 	pool *x509.CertPool // nil without CA
+
+	expiries []Expiry
 }
 
 // load reads the files. Its errors name files and never what they hold.
@@ -64,7 +66,7 @@ func (f CertificateFiles) load() (*identity, error) {
 	if err != nil {
 		return nil, &Error{Setting: f.setting + "_CERT", Value: f.Cert, Allowed: fmt.Sprintf("does not form a key pair with %s: %v", f.Key, err)}
 	}
-	id := &identity{pair: &pair}
+	id := &identity{pair: &pair, expiries: f.expiries(&pair, pem[2])}
 	if f.CA != "" {
 		id.pool = x509.NewCertPool()
 		if !id.pool.AppendCertsFromPEM(pem[2]) {
@@ -111,6 +113,8 @@ type Certificates struct {
 		sync.Mutex
 		seen  stamp // at the last look
 		tried stamp // when the files were last read, with or without success
+
+		warned map[string]time.Time // by setting: the last log line about its expiry
 	}
 }
 
@@ -154,6 +158,7 @@ func (c *Certificates) poll() {
 	if unchanged && !p.equal(c.mu.tried) {
 		c.reloadLocked(p)
 	}
+	c.warnOfExpiry(time.Now())
 }
 
 // Reload reads the files now (SIGHUP). A bad pair is logged and refused, and the old one stays.
@@ -176,9 +181,8 @@ func (c *Certificates) reloadLocked(p stamp) {
 
 func (c *Certificates) take(id *identity) {
 	c.now.Store(id)
-	if left := time.Until(id.pair.Leaf.NotAfter); left < 0 {
-		c.log.Warn("certificate has expired", "file", c.files.Cert, "not_after", id.pair.Leaf.NotAfter)
-	}
+	c.mu.warned = map[string]time.Time{}
+	c.warnOfExpiry(time.Now())
 }
 
 // NotAfter is the end of the present certificate's validity.

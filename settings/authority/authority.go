@@ -20,23 +20,36 @@ type Authority struct {
 }
 
 // New makes an authority that nobody trusts yet.
-func New() *Authority {
+func New() *Authority { return NewUntil(time.Now().Add(time.Hour)) }
+
+// NewUntil is New for an authority that expires at notAfter.
+func NewUntil(notAfter time.Time) *Authority {
 	return &Authority{sign(&x509.Certificate{
 		Subject: pkix.Name{CommonName: "authority"}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
+		NotAfter: notAfter,
 	}, nil)}
 }
 
 // Pair is a new certificate with its key, for a server and for a client, whose common name is name.
 func (a *Authority) Pair(name string) tls.Certificate {
+	return a.pairUntil(name, time.Now().Add(time.Hour))
+}
+
+func (a *Authority) pairUntil(name string, notAfter time.Time) tls.Certificate {
 	return sign(&x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}, NotAfter: notAfter,
 	}, &a.own)
 }
 
 // Files is Pair as the contents of two files.
 func (a *Authority) Files(name string) (cert, key []byte) {
-	pair := a.Pair(name)
+	return a.FilesUntil(name, time.Now().Add(time.Hour))
+}
+
+// FilesUntil is Files for a certificate that expires at notAfter.
+func (a *Authority) FilesUntil(name string, notAfter time.Time) (cert, key []byte) {
+	pair := a.pairUntil(name, notAfter)
 	pkcs8, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
 	if err != nil {
 		panic(err) // a key of a kind that it does not know
@@ -61,7 +74,7 @@ func sign(c *x509.Certificate, by *tls.Certificate) tls.Certificate {
 		panic(err) // no randomness
 	}
 	c.SerialNumber = big.NewInt(time.Now().UnixNano())
-	c.NotBefore, c.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
+	c.NotBefore = time.Now().Add(-time.Hour)
 	parent, signer := c, key
 	if by != nil {
 		parent, signer = by.Leaf, by.PrivateKey.(*ecdsa.PrivateKey)

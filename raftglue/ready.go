@@ -1,0 +1,82 @@
+package raftglue
+
+import (
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/ticketing-go/ticketing/peers"
+)
+
+// Serving reports whether this node can serve requests now, as the leader or by forwarding them; if not, why. Unlike Ready, it
+// ignores membership changes and a follower's lag, so it suits a load balancer and not a rolling restart.
+func (n *Node) Serving() (bool, string) {
+	c, ok, reason := n.votes()
+	if c != nil && c.leading.Load() && time.Duration(n.ready.lag.Load()) >= peers.MaxLag {
+		return false, n.lagReason()
+	}
+	return ok, reason
+}
+
+// Ready says whether this node is a voter under its own incarnation, knows a leader, keeps up with its log, and knows of no
+// pending change of members; if not, why. A rolling restart that waits for it loses no majority.
+func (n *Node) Ready() (bool, string) { return n.counts(false) }
+
+// Settled is Ready, but ignores the membership changes that began after this node was first ready. A rolling restart that waits
+// for it on all members loses no majority either, because the member that such a change adds is not settled.
+func (n *Node) Settled() (bool, string) { return n.counts(n.ready.settled.Load()) }
+
+// counts reports whether the quorum can rely on this node.
+func (n *Node) counts(ignoreChanges bool) (bool, string) {
+	c, ok, reason := n.votes()
+	if c == nil {
+		return ok, reason
+	}
+	cfg := c.configuration()
+	hasLearner := slices.ContainsFunc(cfg.Servers, func(s raft.Server) bool { return s.Suffrage != raft.Voter })
+	pending := hasLearner || !n.agreed(c, cfg)
+	switch {
+	case pending && !ignoreChanges:
+		return false, "a membership change is pending"
+	case !n.ready.caughtUp.Load():
+		return false, n.lagReason()
+	}
+	if !pending {
+		n.ready.settled.Store(true)
+	}
+	return true, ""
+}
+
+// votes returns the consensus of a voter that knows a leader. For any other node it returns nil and the final verdict.
+func (n *Node) votes() (c *consensus, ok bool, reason string) {
+	if err := n.failure.Load(); err != nil {
+		return nil, false, (*err).Error()
+	}
+	c = n.consensus.Load()
+	if c == nil {
+		return nil, false, n.ready.whyOr("not part of a cluster: " + adviceInit)
+	}
+	if n.standalone {
+		ok, reason = c.standaloneReady()
+		return nil, ok, reason
+	}
+	seat, in := c.seat(n.raftID())
+	switch {
+	case c.removed.Load():
+		return nil, false, n.ready.whyOr("removed from the cluster")
+	case !in || seat.Suffrage != raft.Voter:
+		return nil, false, n.ready.whyOr("joining: not yet a voter")
+	case n.leaderPeer() == "":
+		return nil, false, n.ready.whyOr("no leader known")
+	}
+	return c, true, ""
+}
+
+// whyOr prefers the joiner's finding to a general reason.
+func (r *readiness) whyOr(general string) string {
+	if why := r.why.Load(); why != nil && *why != "" {
+		return *why
+	}
+	return general
+}
