@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"crypto/subtle"
 	"net"
@@ -42,20 +43,48 @@ func bearerToken(r *http.Request) (token string, ok bool) {
 	return strings.TrimSpace(token), ok && strings.EqualFold(scheme, "Bearer")
 }
 
+// presentedToken also accepts Basic credentials, but only for reads: a browser adds them to the requests of other sites too.
+func presentedToken(r *http.Request) (token string, ok bool) {
+	user, password, basic := r.BasicAuth()
+	if basic && isRead(r) {
+		return strings.TrimSpace(cmp.Or(password, user)), true
+	}
+	return bearerToken(r)
+}
+
+func isRead(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
+
+// opensPage reports whether a browser is navigating, and so can ask its user for the token.
+func opensPage(r *http.Request) bool {
+	return isRead(r) && strings.Contains(r.Header.Get("Accept"), "text/html")
+}
+
+// challenge answers 401. It offers a browser only Basic, because some browsers prompt for nothing after a scheme that they lack.
+func challenge(w http.ResponseWriter, r *http.Request, bearer, text string) {
+	if opensPage(r) {
+		w.Header().Set("WWW-Authenticate", `Basic realm="Ticketing: enter the admin token as the password", charset="UTF-8"`)
+		http.Error(w, "reload this page, and enter the admin token as the password, with any user name", http.StatusUnauthorized)
+		return
+	}
+	w.Header().Set("WWW-Authenticate", bearer)
+	http.Error(w, text, http.StatusUnauthorized)
+}
+
 // public are the pages that health checks of other machines may ask for.
 var public = []string{"/healthz", "/readyz"}
 
 // permit answers a request that may not go on, and says whether it may.
 func (a *access) permit(w http.ResponseWriter, r *http.Request) bool {
 	if !a.knows(r.Host) {
-		if _, ok := bearerToken(r); ok && a.given { // a DNS rebinding page does not have the token
+		_, presented := presentedToken(r)
+		if a.given && (presented || opensPage(r)) { // a DNS rebinding page does not have the token
 			return a.prove(w, r)
 		}
 		// A page of somebody else's whose name was made to mean this address must not read what its reader may.
 		http.Error(w, "unknown Host: use an IP address, localhost or the node's name, or send the admin token", http.StatusMisdirectedRequest)
 		return false
 	}
-	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	reads := isRead(r)
 	switch {
 	case reads && (slices.Contains(public, r.URL.Path) || onLoopback(r)):
 		return true
@@ -71,10 +100,9 @@ func (a *access) permit(w http.ResponseWriter, r *http.Request) bool {
 
 // prove checks the admin token. An address that has been wrong too often has to wait before its next try is looked at.
 func (a *access) prove(w http.ResponseWriter, r *http.Request) bool {
-	token, ok := bearerToken(r)
+	token, ok := presentedToken(r)
 	if !ok {
-		w.Header().Set("WWW-Authenticate", `Bearer realm="ticketing"`)
-		http.Error(w, "the admin token is missing; send Authorization: Bearer TOKEN", http.StatusUnauthorized)
+		challenge(w, r, `Bearer realm="ticketing"`, "the admin token is missing; send Authorization: Bearer TOKEN")
 		return false
 	}
 	from, _ := netip.ParseAddrPort(r.RemoteAddr)
@@ -89,8 +117,7 @@ func (a *access) prove(w http.ResponseWriter, r *http.Request) bool {
 		return true
 	}
 	a.book.Failed(from.Addr(), now)
-	w.Header().Set("WWW-Authenticate", `Bearer realm="ticketing", error="invalid_token"`)
-	http.Error(w, "invalid admin token", http.StatusUnauthorized)
+	challenge(w, r, `Bearer realm="ticketing", error="invalid_token"`, "invalid admin token")
 	return false
 }
 
