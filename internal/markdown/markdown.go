@@ -15,9 +15,11 @@ import (
 
 // Page is a parsed Markdown file.
 type Page struct {
-	Blocks  []Block // in document order
-	links   []string
-	anchors map[string]bool
+	Blocks   []Block   // in document order
+	Snippets []Snippet // in document order
+	heading  string    // the latest, while parsing
+	links    []string
+	anchors  map[string]bool
 }
 
 // Block is a fenced code block.
@@ -25,6 +27,13 @@ type Block struct {
 	Language string
 	Options  map[string]string // the words after the language, each "name" or "name=value"
 	Code     string
+}
+
+// Snippet is an indented code block or inline code.
+type Snippet struct {
+	Heading string // of its section
+	Code    string
+	Inline  bool
 }
 
 var (
@@ -64,7 +73,12 @@ func (p *Page) add(node ast.Node, source []byte) {
 	case *ast.RawHTML:
 		p.addHTML(n.Segments.Value(source))
 	case *ast.Heading:
-		p.addAnchor(plainText(n, source))
+		p.heading = plainText(n, source)
+		p.addAnchor(p.heading)
+	case *ast.CodeBlock:
+		p.Snippets = append(p.Snippets, Snippet{Heading: p.heading, Code: string(n.Lines().Value(source))})
+	case *ast.CodeSpan:
+		p.Snippets = append(p.Snippets, Snippet{Heading: p.heading, Code: plainText(n, source), Inline: true})
 	case *ast.FencedCodeBlock:
 		b := Block{Language: string(n.Language(source)), Options: map[string]string{}, Code: string(n.Lines().Value(source))}
 		if n.Info != nil {
