@@ -87,7 +87,7 @@ func checkSemaphore(c client, n *fleet.Node) {
 	c.do("PUT in"+enter).want(200, `"semaphore":"door"`)
 	c.do("PUT next"+enter).want(202, `"semaphore":"door"`)
 	c.do(`PATCH in {"keys":["s9"]}`).want(409, `"conflict"`)
-	c.do("GET /v1/semaphores/door").want(200, `{"name":"door","state":"open","capacity":1,"inside":1,"waiting":1}`)
+	c.do("GET /v1/semaphores/door").want(200, `{"name":"door","state":"open","capacity":1,"inside":1,"waiting":1,"away":0}`)
 	control(c.t, n, "POST", "door/close", `{"reason":"sold out"}`)
 	c.do("GET /v1/semaphores/door").want(200, `"state":"closed"`, `"reason":"sold out"`)
 
@@ -129,7 +129,7 @@ func TestAnAbsentWaiterKeepsItsRankThroughAFailover(t *testing.T) {
 	(<-present).want(200)
 	c.do("GET last").want(202, `"ahead":0`)
 	must(t, leader.Signal(syscall.SIGKILL))
-	c.retrying("GET /v1/semaphores/door").want(200, `"inside":1`, `"waiting":2`)
+	c.retrying("GET /v1/semaphores/door").want(200, `"inside":1`, `"waiting":2`, `"away":1`)
 	c.retrying("GET absent").want(202, `"waiting"`, `"ahead":0`, `"serial":"`+absent.Serial)
 	c.retrying("GET last").want(202, `"ahead":1`)
 
