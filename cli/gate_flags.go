@@ -33,7 +33,8 @@ type gateFlags struct {
 func (f *gateFlags) define(set *pflag.FlagSet) {
 	cfg := &f.config
 	set.SortFlags = false
-	set.StringVar(&cfg.Shop, "shop", "", "`URL` of the shop: scheme, host and port")
+	set.StringVar(&cfg.Shop, "shop", "", "`URL` of the shop: scheme, host and port, or unix:PATH")
+	set.StringVar(&cfg.ShopHost, "shop-host", "", "`name` to send to the shop as Host and in TLS (default: the buyer's Host, and the host of --shop)")
 	set.BoolVar(&f.forwardAuth, "forward-auth", false, "run without --shop, for a proxy that asks /.gate/check")
 	set.StringVar(&f.listen, "listen", "127.0.0.1:8080", "`host:port` for browsers or the front proxy")
 	set.StringVar(&f.controls.Rate, "rate", "", "`rate` of admission, such as 5/s or 100/m, or unlimited")
@@ -50,7 +51,16 @@ func (f *gateFlags) define(set *pflag.FlagSet) {
 	set.StringVar(&cfg.Preset, "preset", "", "add the open list of a known `shop`: pretix")
 	set.StringArrayVar(&cfg.Protect, "protect", nil, "restrict the room to these paths, a `regexp`; repeatable")
 	set.StringVar(&cfg.Done, "done", "", "path and query of the thank-you page, which frees the permit, a `regexp`")
-	set.BoolVar(&f.observe, "observe", false, "forward everything, and log what would have been refused; needs no server")
+	set.StringVar(&cfg.CookieDomain, "cookie-domain", "", "share each place among the hosts of this `domain`")
+	set.StringArrayVar(&cfg.Storefronts, "storefront", nil, "`origin` of a site whose scripts call the shop; repeatable")
+	set.Func("trusted-proxies", "public addresses of front proxies, `CIDR,...`; loopback and private ones are always trusted", func(s string) error {
+		cfg.TrustedProxies = append(cfg.TrustedProxies, input.List(s)...)
+		return nil
+	})
+	set.Func("places-per-address", "most waiters from one address or IPv6 /64 at this gate, a `number` (default no limit)", func(s string) error {
+		return input.SetCount(&cfg.PlacesPerAddress, s)
+	})
+	set.BoolVar(&f.observe, "observe", false, "forward everything, and log what a queue would refuse or break; needs no server")
 	set.BoolVar(&f.off, "off", false, "forward everything; needs no server")
 	set.StringVar(&cfg.Title, "title", "", "`text` at the top of the waiting page")
 	set.StringVar(&f.template, "template", "", "Go html/template `file` that replaces the page or some of its blocks")

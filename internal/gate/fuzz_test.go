@@ -1,6 +1,9 @@
 package gate
 
 import (
+	"cmp"
+	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"path"
 	"strings"
@@ -14,15 +17,17 @@ func FuzzCookie(f *testing.F) {
 	f.Add("a=b; "+cookieName+"="+valid, uint64(1), uint64(2), int64(3), uint8(0), byte('B'))
 	f.Add(cookieName+"="+valid[:50]+"\r\n\r\n", uint64(0), uint64(0), int64(-1), uint8(53), byte('\n'))
 	f.Fuzz(func(t *testing.T, header string, id, serial uint64, admitted int64, at uint8, replacement byte) {
-		if v, state := s.read([]string{header}); state == validCookie {
-			equal(t, "the header holds the cookie that was read", strings.Contains(header, s.cookie(v, false).Value), true)
+		found := s.read([]string{header})
+		if found.valid {
+			equal(t, "the header holds the cookie that was read", strings.Contains(header, s.cookie(found.visitor, false).Value), true)
 		}
+		must(t, (&http.Cookie{Name: s.nameFor(found)}).Valid())
 
 		v := visitor{id, serial, admitted}
 		value := []byte(s.cookie(v, false).Value)
-		got, state := s.read([]string{cookieName + "=" + string(value), header})
-		equal(t, "state", state, validCookie)
-		equal(t, "visitor", got, v)
+		got := s.read([]string{s.names[1] + "=" + string(value), header})
+		equal(t, "valid", got.valid, true)
+		equal(t, "visitor", got.visitor == v || found.valid, true)
 
 		i := int(at) % len(value)
 		unchanged := value[i] == replacement
@@ -37,6 +42,7 @@ func FuzzPaths(f *testing.F) {
 	for _, target := range []string{
 		"/static/a.css", "/static/", "/static/../gig/", "/static/%2e%2e/gig/", "/static/%252e%252e/gig/", "/static/..%2fgig/", `/static/..\gig/`,
 		"/static/..;x/gig/", "//gig/", "/./gig/", "/;x/gig/", "/gig;x/", "/gig%252f", "/static/%00", "/x?/static/", "http://host/static/", "/\t/host", "*",
+		"/static%2Fx", "/gig%2fx", "/?wc-api=1", "/%3Fwc-api=", "/gig/?a.css",
 	} {
 		f.Add(target)
 	}
@@ -44,7 +50,10 @@ func FuzzPaths(f *testing.F) {
 	must(f, err)
 	protect, err := compilePaths(&Config{Protect: []string{"/gig/"}})
 	must(f, err)
+	query, err := compilePaths(&Config{Open: []string{`/(\?wc-api=|.*\.css$)`}})
+	must(f, err)
 	f.Fuzz(func(t *testing.T, target string) {
+		equal(t, "fits in a header", fitsInHeader(via(enterRoute, target)) && fitsInHeader(shorten(target, localURI)), true)
 		local := localURI(target)
 		asBrowsersRead := strings.NewReplacer(`\`, "/", "\t", "", "\r", "", "\n", "").Replace(local)
 		equal(t, "is local: "+local, strings.HasPrefix(asBrowsersRead, "/") && !strings.HasPrefix(asBrowsersRead, "//"), true)
@@ -53,11 +62,16 @@ func FuzzPaths(f *testing.F) {
 		if err != nil || !wellFormed(target, u) {
 			return
 		}
-		for _, reading := range readings(u.Path) {
-			if open.isOpen(u.Path) && !strings.HasPrefix(reading, "/static/") {
+		isWebhook := u.Path == "/" && strings.HasPrefix(u.RawQuery, "wc-api=")
+		if !query.closes(target) && !isWebhook && !strings.HasSuffix(u.Path, ".css") {
+			t.Fatalf("%q is open by its query", target)
+		}
+		segmented, _ := url.PathUnescape(keepSlashes.Replace(cmp.Or(u.RawPath, u.EscapedPath())))
+		for _, reading := range append(readings(u.Path), segmented) {
+			if !open.closes(target) && !strings.HasPrefix(reading, "/static/") {
 				t.Fatalf("%q is open, but can mean %q", target, reading)
 			}
-			if protect.isOpen(u.Path) && strings.HasPrefix(reading, "/gig/") {
+			if !protect.closes(target) && strings.HasPrefix(reading, "/gig/") {
 				t.Fatalf("%q is unprotected, but can mean %q", target, reading)
 			}
 		}
@@ -83,6 +97,18 @@ func readings(decoded string) []string {
 	return all
 }
 
+// FuzzClientNetwork checks that nothing which a client puts before its proxy's entry changes its address.
+func FuzzClientNetwork(f *testing.F) {
+	f.Add("10.0.0.1, [::1]:80,,unknown")
+	g := &Gate{}
+	f.Fuzz(func(t *testing.T, forged string) {
+		r := httptest.NewRequest("GET", "/", nil)
+		r.RemoteAddr = "10.0.0.2:1"
+		r.Header.Set("X-Forwarded-For", forged+", 203.0.113.9")
+		equal(t, "network", (&request{gate: g, r: r}).clientNetwork().String(), "203.0.113.9/32")
+	})
+}
+
 func TestPretixPreset(t *testing.T) {
 	p, err := compilePaths(&Config{Preset: "pretix"})
 	must(t, err)
@@ -97,7 +123,7 @@ func TestPretixPreset(t *testing.T) {
 			/order/gig/cart/add /ticket/gig/checkout/confirm/ /controlroom/gig/ /apiary/gig/ /club/stripe/`,
 	} {
 		for _, path := range strings.Fields(list) {
-			if p.isOpen(path) != open {
+			if p.closes(path) == open {
 				t.Errorf("%s: open is %t", path, !open)
 			}
 		}

@@ -17,6 +17,7 @@ type metrics struct {
 
 	open, admitted, crawler, observed          prometheus.Counter // requests that pass
 	navigation, unsent, refused, poll, invalid prometheus.Counter // requests that the gate answers
+	health, preflight                          prometheus.Counter
 
 	joins, admissions, overloaded, serverErrors, shopErrors prometheus.Counter
 	serverUp, waiting, inside                               prometheus.Gauge
@@ -44,6 +45,8 @@ func newMetrics() *metrics {
 		refused:      requests.WithLabelValues("refused"),
 		poll:         requests.WithLabelValues("poll"),
 		invalid:      requests.WithLabelValues("invalid"),
+		health:       requests.WithLabelValues("health"),
+		preflight:    requests.WithLabelValues("preflight"),
 		joins:        counter("joins_total", "Successful requests to join the queue."),
 		admissions:   counter("admissions_total", "Cookies that this gate has marked as admitted."),
 		overloaded:   counter("overloaded_total", "Requests that were not forwarded because too many were in progress."),
@@ -72,7 +75,7 @@ func (g *Gate) monitoring() http.Handler {
 	mux.Handle("GET /metrics", promhttp.HandlerFor(g.metrics.registry, promhttp.HandlerOpts{}))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
-		if g.room.draining.Err() != nil {
+		if g.draining.Err() != nil {
 			http.Error(w, "stopping", http.StatusServiceUnavailable)
 			return
 		}

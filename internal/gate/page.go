@@ -153,6 +153,8 @@ func (p *pages) write(q *request, status int, content view) {
 		q.w.Header().Set("Content-Security-Policy", contentPolicy)
 	}
 	q.w.Header().Set("Content-Language", v.Language)
-	q.setRetryAfter(cmp.Or(v.Place.PollAfter, wholeSeconds(retryAfter)))
-	q.write(status, v.Place.State, "text/html; charset=utf-8", body.Bytes())
+	if status == http.StatusTooManyRequests {
+		q.setRetryAfter(cmp.Or(v.Place.PollAfter, wholeSeconds(retryAfter)))
+	}
+	q.write(status, v.Place.State, htmlType, body.Bytes())
 }

@@ -13,58 +13,12 @@ import (
 	"unicode"
 )
 
-// patterns is a list of regular expressions, each anchored at the start.
-type patterns []*regexp.Regexp
-
-func compilePatterns(flag string, sources ...string) (patterns, error) {
-	var list patterns
-	for _, source := range sources {
-		if source == "" {
-			return nil, fmt.Errorf("%s is empty, which would match every path", flag)
-		}
-		// Compiling the source alone first rejects a)|(b, which would escape the anchor.
-		alone, err := regexp.Compile(source)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", flag, err)
-		}
-		anchored, err := regexp.Compile(`^(?:` + source + `)`)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", flag, err)
-		}
-		// A pattern that can never match would silently block a webhook, or leave a sale unprotected.
-		if prefix, _ := alone.LiteralPrefix(); prefix != "" && prefix[0] != '/' {
-			return nil, fmt.Errorf("%s %q can never match: patterns match a path from its leading /", flag, source)
-		}
-		list = append(list, anchored)
-	}
-	return list, nil
-}
-
-// compileProtect matches each pattern in any letter case too, because Express, ASP.NET and others route /Tickets like /tickets. The
-// pattern as written stays in the list, since ignoring case narrows a class such as [^a-z].
-func compileProtect(sources []string) (patterns, error) {
-	list, err := compilePatterns("--protect", sources...)
-	if err != nil {
-		return nil, err
-	}
-	for _, source := range sources {
-		anyCase, err := compilePatterns("--protect", "(?i)"+source)
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, anyCase...)
-	}
-	return list, nil
-}
-
-func (p patterns) match(s string) bool {
-	for _, pattern := range p {
-		if pattern.MatchString(s) {
-			return true
-		}
-	}
-	return false
-}
+// Numbers of the open paths that no pattern lists. Those of patterns follow.
+const (
+	unprotectedPattern = 1 + iota
+	robotsPattern
+	firstPattern
+)
 
 // paths holds the rules that depend on the URL alone.
 type paths struct {
@@ -89,33 +43,60 @@ func compilePaths(cfg *Config) (paths, error) {
 	return p, errors.Join(openErr, presetErr, exceptErr, protectErr, doneErr)
 }
 
-// isOpen reports whether a decoded path needs no admission.
-func (p *paths) isOpen(decoded string) bool {
-	unprotected := len(p.protect) > 0 && !p.protect.match(decoded)
-	inPreset := p.presetOpen.match(decoded) && !p.presetExcept.match(decoded)
-	return (unprotected || inPreset || p.open.match(decoded)) && isClean(decoded)
+// opening returns the number of the pattern by which u needs no admission. Some servers route an encoded slash as a slash and others
+// as part of a segment, so both readings must be open.
+func (p *paths) opening(u *url.URL) (pattern int, open bool) {
+	pattern = p.find(u.Path, u.RawQuery)
+	if pattern == 0 || !isClean(u.Path) {
+		return 0, false
+	}
+	if strings.Contains(u.RawPath, "%2F") || strings.Contains(u.RawPath, "%2f") {
+		segmented, err := url.PathUnescape(keepSlashes.Replace(u.RawPath))
+		return pattern, err == nil && p.find(segmented, u.RawQuery) != 0
+	}
+	return pattern, true
 }
 
-// opensOverrides reports whether a request stays on the open list if the shop routes it by a header in place of its URL. Front proxies
-// send some of these headers themselves, and a forward-auth check cannot remove them.
-func (p *paths) opensOverrides(header http.Header) bool {
+var keepSlashes = strings.NewReplacer("%2F", "%252F", "%2f", "%252f")
+
+// find returns the number of the first pattern that opens a decoded path, or 0.
+func (p *paths) find(decoded, query string) int {
+	if i := p.open.index(decoded, query); i >= 0 {
+		return firstPattern + i
+	}
+	if i := p.presetOpen.index(decoded, query); i >= 0 && !p.presetExcept.match(decoded, query) {
+		return firstPattern + len(p.open) + i
+	}
+	if len(p.protect) > 0 && !p.protect.match(decoded, query) {
+		return unprotectedPattern
+	}
+	return 0
+}
+
+// closingHeader returns the name of a header by which a shop may route a request off the open list, or "". Front proxies send some of
+// these headers themselves, and a forward-auth check cannot remove them.
+func (p *paths) closingHeader(header http.Header) string {
 	for name, values := range header {
 		switch cgiName(name) {
 		case "script-name", "x-script-name": // gunicorn and others cut this prefix from the path
-			return false
+			return name
 		case "x-original-url", "x-original-uri", "x-rewrite-url", "path-info":
 			if slices.ContainsFunc(values, p.closes) {
-				return false
+				return name
 			}
 		}
 	}
-	return true
+	return ""
 }
 
 // closes reports whether a request target is malformed or needs admission.
 func (p *paths) closes(target string) bool {
 	u, err := url.ParseRequestURI(target)
-	return err != nil || !wellFormed(target, u) || !p.isOpen(u.Path)
+	if err != nil || !wellFormed(target, u) {
+		return true
+	}
+	_, open := p.opening(u)
+	return !open
 }
 
 // isDone reports whether u is the URL that ends a visit.
@@ -127,7 +108,7 @@ func (p *paths) isDone(u *url.URL) bool {
 	if u.RawQuery != "" {
 		subject += "?" + u.RawQuery
 	}
-	return p.done.match(subject) && isClean(u.Path)
+	return p.done[0].MatchString(subject) && isClean(u.Path)
 }
 
 var percentEscape = regexp.MustCompile(`%[[:xdigit:]]{2}`)
@@ -149,13 +130,4 @@ func isClean(decoded string) bool {
 // wellFormed reports whether a request target, as sent and as parsed, names a path. Servers disagree on where a path with a # ends.
 func wellFormed(target string, u *url.URL) bool {
 	return strings.HasPrefix(u.Path, "/") && !strings.Contains(target, "#")
-}
-
-// localURI returns uri in a form that no browser resolves to another site. Browsers read a backslash as a slash, and skip tabs
-// and line breaks.
-func localURI(uri string) string {
-	if !strings.HasPrefix(uri, "/") || strings.ContainsFunc(uri, unicode.IsControl) {
-		return "/"
-	}
-	return "/" + strings.TrimLeft(uri, `/\`)
 }

@@ -15,8 +15,11 @@ const (
 var presets = map[string]preset{
 	"pretix": {
 		open: []string{
-			// Assets, staff pages and their exports, the API of door scanners, and the payment providers' callbacks.
-			`/(static|media|jsi18n|js_helpers|control|download|api|_stripe|_paypal|\.well-known)/`,
+			// Each pattern has its own allowance: assets, staff pages and their exports, door scanners, and payment providers.
+			`/(static|media|jsi18n|js_helpers|\.well-known)/`,
+			`/(control|download)/`,
+			`/api/`,
+			`/(_stripe|_paypal)/`,
 			`/(robots\.txt|site\.webmanifest|healthcheck|metrics|csp_report|agpl_source|control|redirect|locale/set)/?$`,
 			pretixEvent + `/(favicon\.ico/?|theme\.css|widget/v\d+(\.css|\.[\w-]+\.js))$`,
 			// Existing orders and their payment, which buyers reach from an e-mail or from their bank. Order codes are in upper case,

@@ -42,14 +42,29 @@ func (c *rawConn) response() gatetest.Response {
 	return gatetest.Response{Status: r.StatusCode, Header: r.Header, Body: string(body)}
 }
 
+func headerLines(n int) (lines string) {
+	for i := range n {
+		lines += fmt.Sprintf("X%d:\n", i)
+	}
+	return lines
+}
+
+func TestLinesOfABodyAreNoHeaders(t *testing.T) {
+	c := newSite(t, 0).gate(func(c *Config) { c.Open = []string{"/upload"} }).dial("")
+	for range 3 {
+		fmt.Fprint(c, "POST /upload HTTP/1.1\r\nHost: shop\r\nContent-Length: 9000\r\n\r\n", strings.Repeat("\n", 9000))
+		want(t, c.response(), 200, "9000")
+	}
+}
+
 func TestBadRequestsReachNothing(t *testing.T) {
 	s := newSite(t, 10)
 	g := s.gate()
-	b := g.browser()
-	b.Send("GET", "/", navigate)
-	rest := " HTTP/1.1\nHost: shop\n" + navigate + "\nCookie: " + b.Cookie + "\n"
+	s.pause()
+	rest := " HTTP/1.1\nHost: shop\n" + navigate + "\n"
 	cases := map[string]int{
 		"GET /" + rest + "X: " + strings.Repeat("x", 2*maxHeaderBytes) + "\n\n": 431,
+		"GET /" + rest + headerLines(maxHeaderLines) + "\n":                     431,
 		"GET /%zz" + rest + "\n":                                    400,
 		"GET /gig#/static/" + rest + "\n":                           400,
 		"GET mailto:x" + rest + "\n":                                400,
@@ -61,6 +76,7 @@ func TestBadRequestsReachNothing(t *testing.T) {
 		"GET /%2egate/../static/" + rest + "\n":                     404,
 
 		// These never send the rest.
+		"GET /" + rest + headerLines(maxHeaderLines): 431,
 		"GET /" + rest:                                               408,
 		"GET /" + rest + "Content-Length: 9\n\n":                     429,
 		"POST /order" + rest + "Transfer-Encoding: chunked\n\n":      303,
@@ -76,71 +92,6 @@ func TestBadRequestsReachNothing(t *testing.T) {
 	s.wantRoom(0, 0)
 	s.wantShopUntouched()
 	want(t, g.dial("POST /static/x"+rest+"Transfer-Encoding: chunked\n\nzz\n").response(), 400)
-}
-
-func TestUploadsAndWebSocketsHaveNoDeadline(t *testing.T) {
-	s := newSite(t, 1)
-	g := s.gate()
-	rest := " HTTP/1.1\nHost: shop\nCookie: " + g.admitted().Cookie + "\n"
-
-	// Each connection first gets a response of the gate's own, whose deadlines must not stay.
-	poll := "POST " + pollRoute + rest + "\n"
-	const size = 8 << 20
-	upload := g.dial(poll + fmt.Sprint("POST /upload", rest, "Content-Length: ", size+1, "\n\nx"))
-	socket := g.dial(poll + "GET /socket" + rest + "Connection: Upgrade\nUpgrade: websocket\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\n\n")
-	want(t, upload.response(), 200)
-	want(t, socket.response(), 200)
-	want(t, socket.response(), 101, "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=")
-	eventually(t, "both requests are forwarded", func() bool { return g.admittedRequests.used.Load() == 2 })
-
-	// Two slow requests in a row outlast every timeout of the gate, and the visit ends too.
-	for waited := time.Duration(0); waited < writeTimeout && !testing.Short(); waited += headerTimeout {
-		want(t, g.dial("GET / HTTP/1.1\n").response(), 408)
-	}
-	s.advance(2 * DefaultMaxVisit)
-
-	upload.Write(make([]byte, size))
-	want(t, upload.response(), 200, fmt.Sprint(size+1))
-	socket.Write([]byte("\x81\x82\x00\x00\x00\x00hi"))
-	echo := make([]byte, 4)
-	io.ReadFull(socket.in, echo)
-	equal(t, "echo", string(echo), "\x81\x02hi")
-}
-
-func TestStrangersCannotTakeEveryConnection(t *testing.T) {
-	s := newSite(t, 1)
-	g := s.gate(func(c *Config) { c.MaxConnections, c.Open = 16, []string{"/socket"} })
-	b := g.admitted()
-	const socket = "GET /socket HTTP/1.1\nHost: shop\nConnection: Upgrade\nUpgrade: websocket\n\n"
-	for range g.openRequests.limit {
-		want(t, g.dial(socket).response(), 101)
-	}
-	want(t, g.dial(socket).response(), 429)
-
-	oldest := g.dial("")
-	for range 16 {
-		g.dial("")
-	}
-	_, err := oldest.in.ReadByte()
-	equal(t, "read on an evicted connection", err, io.EOF)
-	want(t, g.dial("GET / HTTP/1.1\nHost: shop\nCookie: "+b.Cookie+"\n\n").response(), 200)
-}
-
-func TestSlowUploadsGiveWayToAWebhook(t *testing.T) {
-	s := newSite(t, 0)
-	g := s.gate(func(c *Config) { c.MaxConnections, c.Open = 16, []string{"/upload", "/webhook"} })
-	var uploads []*rawConn
-	for range g.openRequests.limit {
-		uploads = append(uploads, g.dial("POST /upload HTTP/1.1\nHost: shop\nContent-Length: 2\n\nx"))
-		eventually(t, "the upload has begun", func() bool { return len(s.shop.Requests()) == len(uploads) })
-	}
-	want(t, g.dial("POST /webhook HTTP/1.1\nHost: shop\nContent-Length: 6\n\npaid=1").response(), 204)
-	want(t, uploads[0].response(), 400)
-	for _, spared := range uploads[1:] {
-		spared.Write([]byte("x"))
-		want(t, spared.response(), 200, "\r\n2")
-	}
-	eventually(t, "the allowance is free", func() bool { return g.openRequests.used.Load() == 0 })
 }
 
 func TestShopRespondsBeforeTheBodyArrives(t *testing.T) {
@@ -159,17 +110,17 @@ func TestShopRespondsBeforeTheBodyArrives(t *testing.T) {
 }
 
 func TestCompleteUploadIgnoresItsClosing(t *testing.T) {
-	body := &upload{ReadCloser: io.NopCloser(strings.NewReader("paid=1"))}
+	body := &upload{source: io.NopCloser(strings.NewReader("paid=1")), conn: http.NewResponseController(httptest.NewRecorder())}
 	_, err := io.ReadAll(body)
 	must(t, err)
-	body.ReadCloser = io.NopCloser(iotest.ErrReader(http.ErrBodyReadAfterClose))
+	body.source = io.NopCloser(iotest.ErrReader(http.ErrBodyReadAfterClose))
 	_, err = body.Read(make([]byte, 1))
 	equal(t, "read after the end", err, io.EOF)
 }
 
 func TestForwardedHeaders(t *testing.T) {
 	s := newSite(t, 0)
-	g := s.gate(func(c *Config) { c.Open = []string{"/echo"} })
+	g := s.gate(func(c *Config) { c.Open, c.TrustedProxies = []string{"/echo"}, []string{"192.0.2.0/24", "2001:db8::1"} })
 	const uri = "/echo?a=1;b=%zz"
 	send := func(peer, uri string) *httptest.ResponseRecorder {
 		r := httptest.NewRequest("GET", uri, nil)
@@ -183,7 +134,10 @@ func TestForwardedHeaders(t *testing.T) {
 		return w
 	}
 	const kept = "198.51.100.7 https 443 x"
-	for peer, headers := range map[string]string{"127.0.0.1:1": kept, "10.1.2.3:1": kept, "[fd00::1]:1": kept, "203.0.113.9:1": "203.0.113.9 http  "} {
+	for peer, headers := range map[string]string{
+		"127.0.0.1:1": kept, "10.1.2.3:1": kept, "[fd00::1]:1": kept, "192.0.2.7:1": kept, "[2001:db8::1]:1": kept,
+		"203.0.113.9:1": "203.0.113.9 http  ",
+	} {
 		var got gatetest.Request
 		must(t, json.NewDecoder(send(peer, uri).Body).Decode(&got))
 		h := got.Header.Get
@@ -202,9 +156,14 @@ func TestMarkPrivate(t *testing.T) {
 		`private="Set-Cookie", no-cache`:  "private, no-cache",
 	} {
 		r := &http.Response{Header: http.Header{"Cache-Control": {given}, "Surrogate-Control": {"max-age=60"}}}
-		markPrivate(r)
+		(&exchange{request: &request{}, verdict: passAdmitted}).markPrivate(r)
 		equal(t, given, fmt.Sprint(r.Header), "map[Cache-Control:["+marked+"]]")
 	}
+
+	page := &request{r: &http.Request{Header: http.Header{"Accept": {"text/html"}}}}
+	unchanged := &http.Response{StatusCode: http.StatusNotModified, Header: http.Header{"Cache-Control": {"max-age=60"}}}
+	(&exchange{request: page, verdict: passAdmitted}).markPrivate(unchanged)
+	equal(t, "a revalidated page", unchanged.Header.Get("Cache-Control"), "private, max-age=60, no-cache")
 }
 
 func TestShopDown(t *testing.T) {
@@ -215,6 +174,7 @@ func TestShopDown(t *testing.T) {
 	want(t, b.Visit("/gig"), 502, "The shop is not responding", `href="/gig"`)
 	form := b.Navigate("POST", "/order")
 	want(t, form, 502, "check whether it went through", `href="/"`)
+	equal(t, "Retry-After", form.Header.Get("Retry-After"), "")
 	equal(t, "the page reloads itself", form.Place().PollAfter != 0, false)
 	want(t, b.Send("GET", "/", fetch), 502, "application/json")
 	equal(t, "warnings", strings.Count(s.log.String(), "the shop does not respond"), 1)
@@ -227,7 +187,7 @@ func TestStoppingFinishesRequests(t *testing.T) {
 	upload := g.dial("POST /upload HTTP/1.1\nHost: shop\nContent-Length: 2\nCookie: " + g.admitted().Cookie + "\n\nx")
 	eventually(t, "the upload has begun", func() bool { return len(s.shop.Requests()) == 2 })
 	go g.stop()
-	<-g.room.draining.Done()
+	<-g.draining.Done()
 	monitoring := &gatetest.Browser{T: t, URL: g.monitoring}
 	want(t, monitoring.Send("GET", "/readyz"), 503)
 	want(t, monitoring.Send("GET", "/healthz"), 200)
@@ -247,20 +207,28 @@ func TestMetrics(t *testing.T) {
 		"ticketing_gate_joins_total 2", "ticketing_gate_admissions_total 1")
 }
 
-func TestObserverIsBounded(t *testing.T) {
-	var o observer
+func TestRequestLogIsBounded(t *testing.T) {
+	var l requestLog
 	now := time.Now()
-	for i := range 2 * maxObserved {
-		equal(t, "reported", o.isNew(now, fmt.Sprint(i)), i < maxObserved)
+	for i := range 2 * maxRequestLines {
+		equal(t, "reported", l.isNew(now, "common", fmt.Sprint(i)), i < maxRequestLines)
 	}
-	equal(t, "remembered", len(o.seen), maxObserved)
-	equal(t, "reported in the next window", o.isNew(now.Add(observeWindow), "0"), true)
+	equal(t, "remembered", len(l.seen["common"]), maxRequestLines)
+	equal(t, "another message is reported", l.isNew(now, "rare", "0"), true)
+	equal(t, "reported in the next window", l.isNew(now.Add(requestLogWindow), "common", "0"), true)
 }
 
 func TestBadConfigurations(t *testing.T) {
 	for says, change := range map[string]func(*Config){
 		"http or https URL":      func(c *Config) { c.Shop = "ftp://user:hush@shop" },
 		"only scheme, host":      func(c *Config) { c.Shop = "http://user:hush@shop/gig" },
+		"the socket's path":      func(c *Config) { c.Shop = "unix:" },
+		"--shop-host needs":      func(c *Config) { c.ShopHost = "shop.example" },
+		"--shop-host must":       func(c *Config) { c.Shop, c.ShopHost = "shop", "https://shop.example" },
+		"--trusted-proxies":      func(c *Config) { c.TrustedProxies = []string{"cdn.example"} },
+		"--cookie-domain":        func(c *Config) { c.CookieDomain = "https://shop.example" },
+		"must be one origin":     func(c *Config) { c.Storefronts = []string{"www.shop.example"} },
+		"must be an origin":      func(c *Config) { c.Storefronts = []string{"https://user:hush@shop.example"} },
 		"at least 16 bytes":      func(c *Config) { c.Secrets = []string{"hush"} },
 		"or two":                 func(c *Config) { c.Secrets = []string{secret, secret, secret} },
 		"--open is empty":        func(c *Config) { c.Open = []string{""} },

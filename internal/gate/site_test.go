@@ -99,7 +99,7 @@ func (s *site) gate(changes ...func(*Config)) *testGate {
 	s.t.Helper()
 	cfg := Config{
 		Shop: s.shopURL, Semaphore: "door", Secrets: []string{secret}, Open: []string{gatetest.Open}, Done: gatetest.Done,
-		Now: s.server.Now, Log: slog.New(slog.NewTextHandler(&s.log, nil)), callTimeout: time.Minute,
+		Now: s.server.Now, Log: slog.New(slog.NewTextHandler(&s.log, nil)), timeouts: timeouts{call: time.Minute, hold: time.Minute},
 	}
 	for _, change := range changes {
 		change(&cfg)
@@ -136,6 +136,8 @@ func (s *site) settle() {
 	}
 }
 
+func (s *site) pause() { must(s.t, s.server.Admin().PauseSemaphore(s.t.Context(), "door")) }
+
 func (s *site) advance(d time.Duration) {
 	s.settle()
 	s.server.Advance(d)
@@ -158,11 +160,23 @@ func (s *site) wantShopUntouched() {
 	}
 }
 
+func (s *site) wantLog(text string, count int) {
+	s.t.Helper()
+	equal(s.t, "occurrences of "+text+" in:\n"+s.log.String(), strings.Count(s.log.String(), text), count)
+}
+
 func (g *testGate) browser() *gatetest.Browser { return &gatetest.Browser{T: g.site.t, URL: g.url} }
 
 // as returns a browser at this gate with a copy of b's cookie.
 func (g *testGate) as(b *gatetest.Browser) *gatetest.Browser {
 	return &gatetest.Browser{T: b.T, URL: g.url, Cookie: b.Cookie}
+}
+
+// ticketed returns a browser that has a ticket, and no place yet.
+func (g *testGate) ticketed() *gatetest.Browser {
+	b := g.browser()
+	want(g.site.t, b.Send("GET", "/", navigate), 302, "Set-Cookie: ")
+	return b
 }
 
 func (g *testGate) admitted() *gatetest.Browser {
@@ -182,6 +196,12 @@ func (g *testGate) waiter() *gatetest.Browser {
 func passes(b *gatetest.Browser) bool {
 	b.T.Helper()
 	return b.Send("POST", "/echo", fetch).Status == 200
+}
+
+func (a *allowance) inUse() int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.used
 }
 
 func must(t testing.TB, err error) {

@@ -1,36 +1,45 @@
 package gate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ticketing-go/ticketing/client/reservation"
 )
 
 const (
-	// renewInterval is the least time between two renewals of a permit, unless the visit is shorter than two of them.
+	// renewInterval is the least time between two renewals of a permit, unless the visit is shorter than two of them. The gate
+	// confirms the permit of a silent buyer as often, so that it knows of the end before the buyer returns.
 	renewInterval = 30 * time.Second
 	// gracePeriod is how long requests still pass after a visit has ended, so that a buyer sees the result of a checkout.
 	gracePeriod = 2 * time.Minute
 	// maxVisits bounds the visits that one gate remembers. Forgetting one costs a renewal, which finds out again whether it has ended.
 	maxVisits = 1 << 18
+	// maxConfirmations bounds the confirmations in progress. They travel in batches.
+	maxConfirmations = 512
 	// releaseAttempts bounds the calls that free one permit. Each lasts the client's RetryFor, which an election can exceed.
 	releaseAttempts = 12
 )
 
 type permit struct{ id, serial uint64 }
 
-// visit is what this gate knows beyond the cookie.
+// visit is what this gate knows beyond the ticket.
 type visit struct {
-	admitted time.Time
+	holder   visitor
 	renewAt  time.Time
-	end      time.Time         // at the latest
+	heldAt   time.Time         // the last moment at which this gate knew that the permit was held
+	leaseEnd time.Time         // as last seen; another gate may have renewed it since
+	end      time.Time         // at the latest; the grace period counts from it
 	ended    reservation.Cause // set once this gate has seen the permit end
 }
 
-// visits tracks admitted buyers. No method waits for the server.
+func (v *visit) isRunning(now time.Time) bool { return v.ended == "" && now.Before(v.end) }
+
+// visits tracks admitted buyers. Only sweep waits for the server.
 type visits struct {
 	cfg      *Config
 	client   *reservation.Client
@@ -49,29 +58,54 @@ func (s *visits) lookup(v visitor) *visit {
 	if known, ok := s.known[key]; ok {
 		return known
 	}
+	admitted := time.UnixMilli(v.admitted)
+	created := &visit{
+		holder: v, renewAt: admitted.Add(s.renewInterval()), heldAt: admitted,
+		leaseEnd: admitted.Add(s.cfg.Visit), end: admitted.Add(s.cfg.MaxVisit),
+	}
+	s.remember(key, created)
+	return created
+}
+
+// remember needs mu.
+func (s *visits) remember(key permit, record *visit) {
 	if len(s.known) >= maxVisits {
 		for arbitrary := range s.known {
 			delete(s.known, arbitrary)
 			break
 		}
 	}
-	admitted := time.UnixMilli(v.admitted)
-	created := &visit{admitted: admitted, renewAt: admitted.Add(s.renewInterval()), end: admitted.Add(s.cfg.MaxVisit)}
-	s.known[key] = created
-	return created
+	s.known[key] = record
 }
 
-// begin admits a visitor whose permit is held for the remaining time. A replayed cookie keeps its first time of admission.
-func (s *visits) begin(v visitor, remaining time.Duration) visitor {
+// begin admits a visitor whose reservation has this serial and is held for the remaining time. A replayed ticket keeps its first time
+// of admission.
+func (s *visits) begin(v visitor, serial uint64, remaining time.Duration) visitor {
 	now := s.cfg.Now()
-	v.admitted = now.UnixMilli()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	visit := s.lookup(v)
+	visit := s.lookup(visitor{id: v.id, serial: serial, admitted: now.UnixMilli()})
+	if v.serial != serial {
+		s.remember(permit{v.id, v.serial}, visit)
+	}
+	visit.heldAt, visit.leaseEnd = now, now.Add(remaining)
 	if remaining < visit.renewAt.Sub(now) { // the grant was claimed long ago, and that response was lost
 		visit.renewAt = now
 	}
-	v.admitted = visit.admitted.UnixMilli()
+	return visit.holder
+}
+
+// recall returns the admitted form of an earlier ticket, if this gate has seen the admission. Some clients never replace a ticket,
+// and some front proxies drop the new one.
+func (s *visits) recall(v visitor) visitor {
+	if v.wasAdmitted() {
+		return v
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if known, ok := s.known[permit{v.id, v.serial}]; ok {
+		return known.holder
+	}
 	return v
 }
 
@@ -83,34 +117,77 @@ func (s *visits) use(v visitor) (admitted bool, ended reservation.Cause) {
 	visit := s.lookup(v)
 	left := visit.end.Sub(now)
 	if left <= -gracePeriod {
-		if visit.ended == "" {
-			return false, reservation.CauseExpired
-		}
-		return false, visit.ended
+		return false, cmp.Or(visit.ended, reservation.CauseExpired)
 	}
-	if left > 0 && visit.ended == "" && !now.Before(visit.renewAt) {
+	if visit.isRunning(now) && !now.Before(visit.renewAt) {
 		visit.renewAt = now.Add(s.renewInterval())
 		s.calls.Go(func() { s.renew(v, min(s.cfg.Visit, left)) }) // ends within the client's RetryFor
 	}
 	return true, ""
 }
 
-// renew ends the visit only if the server says why the permit is gone. A server that has lost its state cannot, and that is an outage.
 func (s *visits) renew(v visitor, lease time.Duration) {
-	err := s.client.Ref(v.reference(), v.serialText()).Renew(context.Background(), lease)
-	if e, ok := errors.AsType[*reservation.Error](err); ok && e.Ended != "" {
-		s.markEnded(v, e.Ended)
-	}
+	sent := s.cfg.Now()
+	res := s.client.Ref(v.reference(), v.serialText())
+	s.learn(v, sent, res, res.Renew(context.Background(), lease))
 }
 
-// finish frees the permit in the background. If that fails, its lease runs out.
+// confirm asks whether the permit is still held, without renewing it. It reports whether the server responded.
+func (s *visits) confirm(ctx context.Context, v visitor) bool {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.timeouts.call)
+	defer cancel()
+	sent := s.cfg.Now()
+	res := s.client.Ref(v.reference(), v.serialText())
+	err := res.Poll(ctx)
+	s.learn(v, sent, res, err)
+	return err == nil || errors.Is(err, reservation.ErrNotFound)
+}
+
+// learn ends the visit only if the server says why the permit is gone. A server that has lost its state cannot, and that is an outage.
+func (s *visits) learn(v visitor, sent time.Time, res *reservation.Reservation, err error) {
+	now, cause := s.cfg.Now(), res.Status().Ended
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	visit := s.lookup(v)
+	if err == nil && sent.After(visit.heldAt) {
+		visit.heldAt, visit.leaseEnd = sent, sent.Add(res.Remaining())
+	}
+	var end time.Time
+	switch cause {
+	case "":
+		return
+	case reservation.CauseRemoved:
+		end = now.Add(-gracePeriod)
+	case reservation.CauseExpired:
+		end = earlier(visit.leaseEnd, now)
+	default:
+		end = visit.heldAt
+	}
+	visit.end, visit.ended = earlier(visit.end, end), cause
+}
+
+func earlier(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return a
+	}
+	return b
+}
+
+// finish starts the grace period, and frees the permit in the background. If that fails, its lease runs out.
 func (s *visits) finish(v visitor) {
-	if s.markEnded(v, reservation.CauseReleased) {
+	now := s.cfg.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	visit := s.lookup(v)
+	if visit.isRunning(now) {
+		visit.end, visit.ended = now, reservation.CauseReleased
 		s.calls.Go(func() { s.release(v) }) // ends after releaseAttempts, or when the gate stops
 	}
 }
 
+// release confirms first, because a release cannot tell itself from an earlier one, and an old ticket must get no new grace period.
 func (s *visits) release(v visitor) {
+	s.confirm(s.draining, v)
 	for range releaseAttempts {
 		err := s.client.Ref(v.reference(), v.serialText()).End(context.Background())
 		transient := errors.Is(err, reservation.ErrIndeterminate) || errors.Is(err, reservation.ErrBusy)
@@ -120,27 +197,42 @@ func (s *visits) release(v visitor) {
 	}
 }
 
-// markEnded starts the grace period, and reports whether the visit was still running.
-func (s *visits) markEnded(v visitor, cause reservation.Cause) bool {
-	now := s.cfg.Now()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	visit := s.lookup(v)
-	if visit.ended != "" || !now.Before(visit.end) {
-		return false
+// sweep confirms the visits that are due. It gives up at an outage, and the next sweep tries again.
+func (s *visits) sweep(ctx context.Context) {
+	var outage atomic.Bool
+	due := make(chan visitor)
+	visitors := s.prune()
+	var workers sync.WaitGroup
+	for range min(len(visitors), maxConfirmations) {
+		workers.Go(func() { // until due is closed
+			for v := range due {
+				if !outage.Load() && !s.confirm(ctx, v) {
+					outage.Store(true)
+				}
+			}
+		})
 	}
-	visit.end, visit.ended = now, cause
-	return true
+	for _, v := range visitors {
+		due <- v
+	}
+	close(due)
+	workers.Wait()
 }
 
-// sweep forgets the visits that their cookies alone no longer admit.
-func (s *visits) sweep() {
-	oldest := s.cfg.Now().Add(-s.cfg.MaxVisit - gracePeriod)
+// prune forgets the visits that their tickets alone no longer admit, and returns those that are due for a confirmation.
+func (s *visits) prune() (due []visitor) {
+	now := s.cfg.Now()
+	oldest := now.Add(-s.cfg.MaxVisit - gracePeriod).UnixMilli()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for key, visit := range s.known {
-		if visit.admitted.Before(oldest) {
+		isAlias := key.serial != visit.holder.serial
+		switch {
+		case visit.holder.admitted < oldest:
 			delete(s.known, key)
+		case !isAlias && visit.isRunning(now) && now.Sub(visit.heldAt) >= renewInterval:
+			due = append(due, visit.holder)
 		}
 	}
+	return due
 }

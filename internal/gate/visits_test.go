@@ -14,7 +14,7 @@ import (
 func (s *site) wantLease(b *gatetest.Browser, lease time.Duration) {
 	s.t.Helper()
 	s.settle()
-	v, _ := s.gates[0].cookies.read([]string{b.Cookie})
+	v := s.gates[0].cookies.read([]string{b.Cookie}).visitor
 	sent := time.Now()
 	r, err := s.server.Reservations().Get(s.t.Context(), v.reference())
 	must(s.t, err)
@@ -59,33 +59,81 @@ func TestVisitEndsAtMaxVisit(t *testing.T) {
 	equal(t, "passes in the grace period", passes(b), true)
 	s.wantRoom(0, 0)
 	s.advance(time.Second)
-	equal(t, "passes after it", passes(b), false)
+	g.admitted()
+	equal(t, "passes after it", passes(g.as(b)), false)
 	equal(t, "passes at a new gate", passes(s.gate().as(b)), false)
 
 	s.advance(time.Second)
-	g.room.visits.sweep()
+	g.sweep(t.Context())
 	g.room.visits.mu.Lock()
-	equal(t, "visits remembered", len(g.room.visits.known), 0)
+	equal(t, "visits remembered", len(g.room.visits.known), 2) // the second buyer's, by each of its tickets
 	g.room.visits.mu.Unlock()
 
-	g.admitted()
 	want(t, b.Navigate("POST", "/order"), 429, "Nothing was sent", "Your time in the shop ran out", `"state":"waiting"`)
 	equal(t, "orders", len(s.shop.Orders()), 0)
 }
 
 func TestCheckoutOutlivesItsPermit(t *testing.T) {
 	s := newSite(t, 1)
-	b := s.gate(func(c *Config) { c.Done = "" }).admitted()
+	g := s.gate(func(c *Config) { c.Done = "" })
+	b := g.admitted()
 	s.advance(DefaultVisit + time.Minute)
 	s.wantRoom(0, 0)
+	s.pause()
 	want(t, b.Navigate("POST", "/order"), 200, "Thank you")
-	s.advance(gracePeriod - time.Second)
+	s.advance(gracePeriod - time.Minute - 10*time.Second)
 	equal(t, "passes in the grace period", passes(b), true)
-	s.advance(time.Second)
+	s.advance(10 * time.Second)
+	equal(t, "cause after it", b.Poll().Ended, "expired")
+	s.wantRoom(0, 0)
 	equal(t, "passes after it", passes(b), false)
-	equal(t, "cause", b.Poll().Ended, "expired")
-	want(t, b.Visit("/"), 200)
-	s.wantRoom(1, 0)
+	s.wantRoom(0, 1)
+}
+
+func TestOldTicketSkipsNoQueue(t *testing.T) {
+	s := newSite(t, 1)
+	g := s.gate()
+	b := g.admitted()
+	s.advance(DefaultVisit + gracePeriod)
+	s.wantRoom(0, 0)
+	s.pause()
+	g.sweep(t.Context())
+	equal(t, "passes at the gate that admitted it", passes(g.as(b)), false)
+
+	// A gate that has never seen the ticket lets it pass only until the server responds.
+	for _, uri := range []string{"/", "/thanks?order=1"} {
+		stranger := s.gate().as(b)
+		want(t, stranger.Send("GET", uri, navigate), 200)
+		s.settle()
+		equal(t, "passes after "+uri, passes(stranger), false)
+	}
+}
+
+func TestRemovedVisitorGetsNoGrace(t *testing.T) {
+	s := newSite(t, 2)
+	g := s.gate()
+	active, silent := g.admitted(), g.admitted()
+	s.pause()
+	for _, b := range []*gatetest.Browser{active, silent} {
+		_, err := s.server.Admin().Remove(t.Context(), reservation.Target{ID: b.Poll().ID}, "bot")
+		must(t, err)
+	}
+	s.advance(renewInterval)
+	passes(active)
+	s.settle()
+	equal(t, "an active visitor passes", passes(active), false)
+	g.sweep(t.Context())
+	equal(t, "a silent visitor's cause", silent.Poll().Ended, "removed")
+	equal(t, "a silent visitor passes", passes(silent), false)
+}
+
+func TestConfirmingRenewsNothing(t *testing.T) {
+	s := newSite(t, 1)
+	g := s.gate()
+	b := g.admitted()
+	s.advance(10 * time.Minute)
+	g.sweep(t.Context())
+	s.wantLease(b, DefaultVisit-10*time.Minute)
 }
 
 func TestDone(t *testing.T) {
@@ -105,11 +153,14 @@ func TestDone(t *testing.T) {
 	s.advance(time.Second)
 	for _, visitor := range []*gatetest.Browser{b, g.browser()} {
 		want(t, visitor.Visit("/thanks?order=1"), 429, "Your visit has ended")
+		s.pause()
 		want(t, visitor.Navigate("POST", "/thanks?order=1"), 429, "Your visit has ended", "Nothing was sent")
 	}
-	s.wantRoom(0, 0)
-	s.advance(gracePeriod)
+	must(t, s.server.Admin().ResumeSemaphore(t.Context(), "door"))
 	equal(t, "passes at the other gate", passes(other.as(b)), false)
+	equal(t, "a script of the thank-you page passes", passes(b), false)
+	s.wantRoom(0, 0)
+	want(t, b.Visit("/"), 200)
 }
 
 func TestDoneIsMatchedBeforeTheOpenList(t *testing.T) {
@@ -172,7 +223,7 @@ func TestSilentServerDelaysNoAdmittedBuyer(t *testing.T) {
 	want(t, b.Visit("/checkout"), 200)
 	want(t, b.Navigate("POST", "/order"), 200, "Thank you")
 
-	impatient := s.gate(func(c *Config) { c.callTimeout = 10 * time.Millisecond }).as(waiting)
+	impatient := s.gate(func(c *Config) { c.timeouts.call = 10 * time.Millisecond }).as(waiting)
 	equal(t, "state", impatient.Poll().State, stateOutage)
 	equal(t, "state in a long poll", impatient.Send("POST", pollRoute+"?wait").Place().State, stateOutage)
 }
@@ -248,7 +299,7 @@ func TestLongPoll(t *testing.T) {
 func TestRememberedVisitsAreBounded(t *testing.T) {
 	s := visits{cfg: &Config{Visit: time.Hour, MaxVisit: time.Hour, Now: time.Now}, known: map[permit]*visit{}}
 	for id := range uint64(maxVisits + 10) {
-		s.begin(visitor{id: id, serial: 1}, time.Hour)
+		s.begin(visitor{id: id}, 1, time.Hour)
 	}
 	equal(t, "visits", len(s.known), maxVisits)
 }

@@ -18,11 +18,11 @@ const (
 // transport keeps no connection. With http.DefaultTransport, any httptest.Server that closes can break a request of a parallel test.
 var transport = &http.Transport{DisableKeepAlives: true}
 
-// Browser sends the requests of a browser with one cookie. Any failure of a request ends the test.
+// Browser sends the requests of a browser that keeps cookies. Any failure of a request ends the test.
 type Browser struct {
 	T      testing.TB
 	URL    string // of the gate or its front proxy; change it to move the browser to another gate
-	Cookie string // NAME=VALUE, as last set
+	Cookie string // as in a Cookie header
 }
 
 // Response is a response with its body.
@@ -81,9 +81,19 @@ func (b *Browser) Send(method, uri string, headers ...string) Response {
 		b.T.Fatal(err)
 	}
 	for _, cookie := range response.Cookies() {
-		b.Cookie = cookie.Name + "=" + cookie.Value
+		b.keep(cookie)
 	}
 	return Response{response.StatusCode, response.Header, string(body)}
+}
+
+func (b *Browser) keep(cookie *http.Cookie) {
+	var pairs []string
+	for pair := range strings.SplitSeq(b.Cookie, "; ") {
+		if pair != "" && !strings.HasPrefix(pair, cookie.Name+"=") {
+			pairs = append(pairs, pair)
+		}
+	}
+	b.Cookie = strings.Join(append(pairs, cookie.Name+"="+cookie.Value), "; ")
 }
 
 // Navigate sends a navigation, and follows its redirects with GET.

@@ -1,0 +1,117 @@
+package gate
+
+import (
+	"math"
+	"sync"
+	"sync/atomic"
+	"syscall"
+)
+
+const (
+	// spareDescriptors are kept for listeners, monitoring and idle connections.
+	spareDescriptors = 256
+	// maxRequestsPerVisit is the most streams that a browser opens to an HTTP/2 front proxy.
+	maxRequestsPerVisit = 256
+)
+
+// connectionLimit lowers wanted to what the process can open. A browser's connection may need a second, to the shop or the server.
+func connectionLimit(wanted int) int {
+	var files syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
+		return wanted
+	}
+	descriptors := int(min(files.Cur, math.MaxInt32))
+	usable := max(descriptors-spareDescriptors, spareDescriptors)
+	return min(wanted, usable/2)
+}
+
+func fraction(connections, divisor int) int { return max(1, connections/divisor) }
+
+// allowances divide the connections among the kinds of request that can last long, so that none can take them all. The room's long
+// polls have an eighth.
+type allowances struct{ admitted, open, held, guests allowance }
+
+func (a *allowances) divide(connections int) {
+	a.admitted.limit, a.admitted.perOwner = fraction(connections, 2), maxRequestsPerVisit
+	a.open.limit, a.open.perOwner = fraction(connections, 4), connections
+	a.held.limit, a.held.perOwner = fraction(connections, 16), maxRequestsPerVisit
+	a.guests.limit = fraction(connections, 32)
+}
+
+// enter takes a share for a request that is about to be forwarded.
+func (a *allowances) enter(q *request, v verdict) (share, bool) {
+	switch {
+	case q.gate.cfg.Mode != Enforce:
+		return a.admitted.enter(owner{})
+	case q.admitted:
+		return a.admitted.enter(owner{visit: q.visitor.id})
+	case v == passGuest:
+		return a.guests.enter(owner{})
+	}
+	return a.open.enter(owner{pattern: q.pattern, unsafe: !q.isSafe()})
+}
+
+// owner is a visit, or the reads or the writes of an open pattern. The zero owner stands for anyone, and has no limit of its own.
+type owner struct {
+	visit   uint64
+	pattern int
+	unsafe  bool
+}
+
+// allowance bounds how many requests of one kind are in progress. An owner never has more of them than are left for the others.
+type allowance struct {
+	limit, perOwner int
+
+	mu    sync.Mutex
+	used  int
+	owned map[owner]int
+}
+
+// share is one request's part of an allowance.
+type share struct {
+	from  *allowance
+	owner owner
+}
+
+func (a *allowance) enter(o owner) (share, bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	left := a.limit - a.used
+	greedy := o != owner{} && a.owned[o] >= min(left, a.perOwner)
+	if left == 0 || greedy {
+		return share{}, false
+	}
+	if a.owned == nil {
+		a.owned = map[owner]int{}
+	}
+	a.used++
+	a.owned[o]++
+	return share{a, o}, true
+}
+
+func (s share) release() {
+	a := s.from
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.used--
+	a.owned[s.owner]--
+	if a.owned[s.owner] == 0 {
+		delete(a.owned, s.owner)
+	}
+}
+
+// quota bounds calls that have no owner, without a lock.
+type quota struct {
+	limit int64
+	used  atomic.Int64
+}
+
+func (q *quota) take() bool {
+	if q.used.Add(1) > q.limit {
+		q.release()
+		return false
+	}
+	return true
+}
+
+func (q *quota) release() { q.used.Add(-1) }

@@ -1,0 +1,185 @@
+package gate
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+)
+
+const copyBufferBytes = 16 << 10
+
+var (
+	copyBuffers bufferPool
+	// silence replaces ReverseProxy's log, which would have each download that a client abandons.
+	silence = log.New(io.Discard, "", 0)
+)
+
+// exchange is a request that is being forwarded. The shop may act on it, so no response of the gate may now invite a repeat or blame
+// the sender, and the connection may not close without a response, on which browsers repeat a POST.
+type exchange struct {
+	*request
+	verdict verdict
+	cancel  context.CancelFunc
+	stopCut func() bool // nil until cutAtStop
+}
+
+func (g *Gate) forward(q *request, v verdict) {
+	conn := http.NewResponseController(q.w)
+	if errors.Is(conn.SetWriteDeadline(time.Time{}), net.ErrClosed) {
+		return // the connection was evicted as idle while its header arrived, so the client will retry
+	}
+	ctx, cancel := context.WithCancel(q.r.Context())
+	defer cancel()
+	r := q.r.WithContext(ctx)
+	body := q.body()
+	if body != nil {
+		body.readAhead(1)
+		if body.failed.Load() {
+			q.reject(http.StatusBadRequest, errUpload.Error())
+			return
+		}
+		r.Body = body
+	}
+
+	x := &exchange{request: q, verdict: v, cancel: cancel}
+	if q.isSafe() && q.kind() != pageLoad {
+		x.cutAtStop()
+	}
+	aborted := true
+	defer func() {
+		if x.stopCut != nil {
+			x.stopCut()
+		}
+		if body != nil && !body.complete.Load() {
+			body.discard()
+			_ = body.Close()
+		}
+		if aborted { // ReverseProxy has panicked on a broken response, whose start net/http would drop
+			_ = conn.Flush()
+		}
+	}()
+	proxy := httputil.ReverseProxy{
+		Rewrite: x.rewrite, ModifyResponse: x.receive, ErrorHandler: x.fail,
+		Transport: g.shop.transport, BufferPool: &copyBuffers, ErrorLog: silence,
+	}
+	proxy.ServeHTTP(q.w, r)
+	aborted = false
+}
+
+// cutAtStop ends the exchange soon after the gate begins to stop.
+func (x *exchange) cutAtStop() {
+	if x.stopCut == nil {
+		x.stopCut = context.AfterFunc(x.gate.draining, func() { time.AfterFunc(streamGrace, x.cancel) })
+	}
+}
+
+// rewrite leaves path and query as the client sent them.
+func (x *exchange) rewrite(p *httputil.ProxyRequest) {
+	shop, header := x.gate.shop, p.Out.Header
+	p.Out.URL.Scheme, p.Out.URL.Host = shop.scheme, shop.authority
+	p.Out.URL.RawQuery = p.In.URL.RawQuery // ReverseProxy drops parameters that Go cannot parse
+	if shop.host != "" {
+		p.Out.Host = shop.host
+	}
+	delete(header, ticketHeader)
+	x.gate.proxies.describeClient(p)
+
+	// The transport resends a POST without a body if it finds one of these keys. Header names ignore case, but its lookup does not.
+	for _, name := range []string{"Idempotency-Key", "X-Idempotency-Key"} {
+		if values, ok := header[name]; ok {
+			delete(header, name)
+			header[strings.ToLower(name)] = values
+		}
+	}
+}
+
+// receive adapts the shop's response.
+func (x *exchange) receive(response *http.Response) error {
+	if !x.isSafe() && response.ContentLength > 0 {
+		if err := awaitBody(response); err != nil {
+			return err
+		}
+	}
+	header := response.Header
+	if x.isSafe() || strings.HasPrefix(header.Get("Content-Type"), "text/event-stream") {
+		x.cutAtStop()
+	}
+	x.w.Header()["Content-Type"] = nil // otherwise net/http guesses one where the shop sent none
+	delete(header, stateHeader)
+	if response.StatusCode/100 == 3 {
+		x.noteRedirect(header.Get("Location"))
+	}
+	if x.verdict != passOpen {
+		x.markPrivate(response)
+		x.addTicket(header)
+	}
+	return nil
+}
+
+// awaitBody fails if a response breaks before its body, while the gate can still tell the buyer what has happened.
+func awaitBody(response *http.Response) error {
+	body := bufio.NewReaderSize(response.Body, 1)
+	_, err := body.Peek(1)
+	response.Body = struct {
+		io.Reader
+		io.Closer
+	}{body, response.Body}
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
+}
+
+func (x *exchange) noteRedirect(location string) {
+	target, err := url.Parse(location)
+	if location == "" || err != nil {
+		return
+	}
+	target = x.url.ResolveReference(target)
+	if x.verdict == passGuest && !x.isSafe() {
+		x.gate.guests.expectResult(x.request, target.RequestURI(), x.gate.cfg.Now())
+	}
+	if x.verdict == passAdmitted || x.gate.cfg.Mode == Observe {
+		x.gate.warnOfSibling(x.request, strings.ToLower(target.Hostname()))
+	}
+}
+
+// fail responds when the shop did not. The page never reloads itself, which could repeat a POST.
+func (x *exchange) fail(_ http.ResponseWriter, r *http.Request, err error) {
+	g := x.gate
+	if !errors.Is(err, errUpload) && r.Context().Err() == nil {
+		g.metrics.shopErrors.Inc()
+		g.shopFaults.warn(&g.cfg, "the shop does not respond", err)
+	}
+	switch x.kind() {
+	case pageLoad:
+		g.pages.write(x.request, http.StatusBadGateway, view{Place: place{State: stateShopDown}, Next: x.url.RequestURI()})
+	case formSubmission:
+		g.pages.write(x.request, http.StatusBadGateway, view{Place: place{State: stateShopDown}, Next: x.referringPage()})
+	default:
+		x.allowReading()
+		x.writeProblem(http.StatusBadGateway, stateShopDown, "the shop does not respond, but may have acted on the request")
+	}
+}
+
+type bufferPool struct{ pool sync.Pool }
+
+// Get implements httputil.BufferPool.
+func (p *bufferPool) Get() []byte {
+	if buffer, ok := p.pool.Get().(*[copyBufferBytes]byte); ok {
+		return buffer[:]
+	}
+	return make([]byte, copyBufferBytes)
+}
+
+// Put implements httputil.BufferPool.
+func (p *bufferPool) Put(buffer []byte) { p.pool.Put((*[copyBufferBytes]byte)(buffer)) }

@@ -1,0 +1,76 @@
+package gate
+
+import (
+	"net/http"
+	"net/url"
+	"strings"
+)
+
+// preflightHeader marks a passed check whose request the front proxy should send to the gate instead of the shop.
+const preflightHeader = "Ticketing-Preflight"
+
+// What a passed check reports.
+const (
+	stateOpen    = "open"
+	statePrivate = "private"
+)
+
+func isForwardAuth(path string) bool { return path == checkRoute || path == refuseRoute }
+
+// serveCheck answers a front proxy. nginx can relay no refusal but a bare 401, and fetches the response from refuseRoute.
+func (g *Gate) serveCheck(q *request) {
+	statusOnly := q.url.RawQuery == "nginx"
+	problem := q.becomeForwarded()
+	preflight := q.isStorefrontPreflight()
+	verdict := refuse
+	if problem == "" && !preflight {
+		verdict = g.decide(q)
+	}
+	switch {
+	case verdict == passOpen:
+		q.write(http.StatusOK, stateOpen, "", nil)
+	case verdict != refuse:
+		q.write(http.StatusOK, statePrivate, "", nil)
+	case statusOnly:
+		q.write(http.StatusUnauthorized, stateRefused, "", nil)
+	case problem != "":
+		q.reject(http.StatusBadRequest, problem)
+	case preflight: // other proxies relay no successful response
+		q.w.Header().Set(preflightHeader, "true")
+		q.write(http.StatusOK, statePrivate, "", nil)
+	default:
+		g.refuse(q)
+	}
+}
+
+// serveRefusal does not decide again, because nginx would show the empty response of a pass to the buyer.
+func (g *Gate) serveRefusal(q *request) {
+	problem := q.becomeForwarded()
+	switch {
+	case problem != "":
+		q.reject(http.StatusBadRequest, problem)
+	case q.isStorefrontPreflight():
+		q.allowPreflight()
+	case g.cfg.Mode != Enforce:
+		q.tooMany("try again")
+	default:
+		g.refuse(q)
+	}
+}
+
+// becomeForwarded makes q stand for the request that a front proxy asks about, or says why it cannot.
+func (q *request) becomeForwarded() (problem string) {
+	method, uri := q.r.Header.Get("X-Forwarded-Method"), q.r.Header.Get("X-Forwarded-Uri")
+	if method == "" || uri == "" {
+		return "the front proxy must send X-Forwarded-Method and X-Forwarded-Uri"
+	}
+	u, err := url.ParseRequestURI(uri)
+	if err != nil || !wellFormed(uri, u) {
+		return "malformed request target"
+	}
+	if strings.HasPrefix(u.Path, ownPrefix) {
+		return "the front proxy must send " + ownPrefix + " to the gate, without a check"
+	}
+	q.method, q.url, q.forwarded = method, u, true
+	return ""
+}

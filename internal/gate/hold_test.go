@@ -1,0 +1,94 @@
+package gate
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// heldSite has a gate whose next grant is 10 s away, and a client with a ticket.
+type heldSite struct {
+	*site
+	gate   *testGate
+	cookie string
+}
+
+func newHeldSite(t *testing.T, changes ...func(*Config)) heldSite {
+	s := newSite(t, 10)
+	g := s.gate(changes...)
+	s.slowDoor(g, "6/m")
+	return heldSite{s, g, g.ticketed().Cookie}
+}
+
+func (s heldSite) order(name string) *rawConn {
+	body := "name=" + name
+	return s.gate.dial(fmt.Sprintf("POST /order HTTP/1.1\nHost: shop\nCookie: %s\nContent-Type: application/x-www-form-urlencoded\nContent-Length: %d\n\n%s",
+		s.cookie, len(body), body))
+}
+
+func (s heldSite) awaitHolds(n int) {
+	eventually(s.t, fmt.Sprint(n, " unsafe requests are held"), func() bool {
+		s.gate.holds.mu.Lock()
+		defer s.gate.holds.mu.Unlock()
+		return len(s.gate.holds.latest) == n
+	})
+}
+
+func TestRequestsAreHeldForANearTurn(t *testing.T) {
+	s := newHeldSite(t)
+	order := s.order("first")
+	s.awaitHolds(1)
+	asset := s.gate.dial("GET /image HTTP/1.1\nHost: shop\nCookie: " + s.cookie + "\n\n")
+	eventually(t, "both are held", func() bool { return s.gate.allowances.held.inUse() == 2 })
+	equal(t, "requests at the shop", len(s.shop.Requests()), 1)
+	want(t, s.gate.ticketed().Send("GET", "/image"), 429, `"ahead":1`) // 20 s away
+
+	s.advance(10 * time.Second)
+	want(t, order.response(), 303, "Set-Cookie: ")
+	want(t, asset.response(), 200)
+	equal(t, "orders", fmt.Sprint(s.shop.Orders()), "[first]")
+}
+
+func TestDoubleClickIsOneOrder(t *testing.T) {
+	s := newHeldSite(t)
+	first := s.order("first")
+	s.awaitHolds(1)
+	second := s.order("second")
+	want(t, first.response(), 429)
+	s.awaitHolds(1)
+	s.advance(10 * time.Second)
+	want(t, second.response(), 303)
+	equal(t, "orders", fmt.Sprint(s.shop.Orders()), "[second]")
+}
+
+func TestAbandonedOrderIsDropped(t *testing.T) {
+	s := newHeldSite(t)
+	abandoned := s.order("first")
+	s.awaitHolds(1)
+	abandoned.Close()
+	s.awaitHolds(0)
+	s.advance(10 * time.Second)
+	want(t, s.order("retry").response(), 303)
+	equal(t, "orders", fmt.Sprint(s.shop.Orders()), "[retry]")
+}
+
+func TestWhatCannotBeHeldIsRefused(t *testing.T) {
+	s := newHeldSite(t)
+	large := strings.Repeat("x", maxHeldBodyBytes)
+	want(t, s.order(large).response(), 429, `"eta_seconds"`)
+	rest := " HTTP/1.1\nHost: shop\nCookie: " + s.cookie + "\n"
+	want(t, s.gate.dial(fmt.Sprintf("POST /order%sTransfer-Encoding: chunked\n\n%x\nx%s\n0\n\n", rest, len(large)+1, large)).response(), 429)
+	want(t, s.gate.dial("GET "+checkRoute+rest+"X-Forwarded-Method: POST\nX-Forwarded-Uri: /order\n\n").response(), 429)
+	equal(t, "orders", len(s.shop.Orders()), 0)
+
+	s.advance(10 * time.Second)
+	want(t, s.gate.dial(fmt.Sprintf("POST /upload%sTransfer-Encoding: chunked\n\n%x\n%s\n0\n\n", rest, 2*len(large), large+large)).response(),
+		200, fmt.Sprint(2*len(large)))
+}
+
+func TestHoldEnds(t *testing.T) {
+	s := newHeldSite(t, func(c *Config) { c.timeouts.hold = time.Millisecond })
+	want(t, s.order("first").response(), 429, `"ahead":0`)
+	s.wantRoom(1, 1)
+}

@@ -1,0 +1,121 @@
+package gate
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// A request that waits in the gate has its body read first, up to this size and for this time.
+	maxHeldBodyBytes = 64 << 10
+	heldBodyTimeout  = 5 * time.Second
+)
+
+var errUpload = errors.New("malformed or incomplete request body")
+
+// upload is a request's body. It times out a stalled sender, and tells a client's faults from the shop's.
+type upload struct {
+	source io.ReadCloser
+	conn   *http.ResponseController
+	stall  time.Duration
+	ahead  bytes.Buffer // read from source, but not yet passed on
+
+	complete, failed atomic.Bool
+
+	mu       sync.Mutex
+	deadline time.Time // if set, it replaces the stall timeout
+}
+
+// body returns nil for a request without one.
+func (q *request) body() *upload {
+	if q.upload == nil && q.hasBody() {
+		q.upload = &upload{source: q.r.Body, conn: http.NewResponseController(q.w), stall: q.gate.cfg.timeouts.stall}
+	}
+	return q.upload
+}
+
+// watchSender reports whether the request's context will end if its sender leaves, so that it can be delayed safely. net/http
+// watches a connection only after the body, and so do front proxies, whose checks have none.
+func (q *request) watchSender() bool {
+	body := q.body()
+	switch {
+	case q.forwarded:
+		return q.isSafe()
+	case body == nil:
+		return true
+	case q.r.ContentLength > maxHeldBodyBytes:
+		return false
+	}
+	body.setDeadline(time.Now().Add(heldBodyTimeout))
+	defer body.setDeadline(time.Time{})
+	body.readAhead(maxHeldBodyBytes + 1)
+	return body.complete.Load() && body.ahead.Len() <= maxHeldBodyBytes
+}
+
+// readAhead buffers the first bytes of the body.
+func (u *upload) readAhead(size int) {
+	_, _ = u.ahead.ReadFrom(io.LimitReader(readerFunc(u.readSource), int64(size-u.ahead.Len()))) // readSource records a failure
+}
+
+type readerFunc func([]byte) (int, error)
+
+// Read implements io.Reader.
+func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
+
+// Read implements io.Reader.
+func (u *upload) Read(b []byte) (int, error) {
+	if u.ahead.Len() > 0 {
+		return u.ahead.Read(b)
+	}
+	return u.readSource(b)
+}
+
+func (u *upload) readSource(b []byte) (int, error) {
+	// The transport reads once more after the last byte. By then net/http may have closed the body to send the shop's response, which
+	// an error would cut short.
+	if u.complete.Load() {
+		return 0, io.EOF
+	}
+	if u.failed.Load() {
+		return 0, errUpload
+	}
+	u.extendDeadline() // net/http clears it at the end of the body
+	n, err := u.source.Read(b)
+	switch {
+	case errors.Is(err, io.EOF):
+		u.complete.Store(true)
+	case err != nil:
+		u.failed.Store(true)
+		return n, errUpload
+	}
+	return n, err
+}
+
+func (u *upload) extendDeadline() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.deadline.IsZero() {
+		_ = u.conn.SetReadDeadline(time.Now().Add(u.stall)) // the read reports a closed connection
+	}
+}
+
+// setDeadline also affects a read in progress. It leaves a complete body alone, because a timeout would cancel the request.
+func (u *upload) setDeadline(t time.Time) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.deadline = t
+	if !t.IsZero() && !u.complete.Load() {
+		_ = u.conn.SetReadDeadline(t) // the read reports a closed connection
+	}
+}
+
+// discard bounds the time for which net/http reads the rest of the body, so that the client sees the response.
+func (u *upload) discard() { u.setDeadline(time.Now().Add(discardTimeout)) }
+
+// Close implements io.Closer.
+func (u *upload) Close() error { return u.source.Close() }
