@@ -67,7 +67,7 @@ class HibernateFenceTest {
     }
 
     /** Keeps one entity manager across transactions, as Spring Boot does for a web request. */
-    private void openInView(Runnable body) {
+    static void openInView(EntityManagerFactory factory, Runnable body) {
         try (EntityManager manager = factory.createEntityManager()) {
             TransactionSynchronizationManager.bindResource(factory, new EntityManagerHolder(manager));
             body.run();
@@ -110,7 +110,7 @@ class HibernateFenceTest {
     @MethodSource(ALL)
     void aSeatCachedEarlierInTheRequestIsNotSoldTwice(Database chosen) {
         use(chosen);
-        openInView(() -> {
+        openInView(factory, () -> {
             transaction(() -> assertThat(load().buyer).isNull());
             database.sellElsewhere(FixedHolder.of(seat, 1), seat, "first");
             transaction(() -> {
@@ -167,7 +167,7 @@ class HibernateFenceTest {
     @MethodSource(ALL)
     void aCachedEntityThatWasDeletedAsksForARetry(Database chosen) {
         use(chosen);
-        openInView(() -> {
+        openInView(factory, () -> {
             transaction(this::load);
             database.jdbc().update("DELETE FROM seats WHERE id = ?", seat);
             assertThatThrownBy(() -> transaction(() -> guard(1))).isInstanceOf(OutdatedSnapshotException.class);
@@ -206,7 +206,7 @@ class HibernateFenceTest {
     void aCollectionCachedEarlierInTheRequestIsReloaded() {
         use(Database.POSTGRESQL);
         database.jdbc().execute("INSERT INTO shows VALUES (1); INSERT INTO tickets VALUES (1, 1)");
-        openInView(() -> {
+        openInView(factory, () -> {
             Show show = entities.find(Show.class, 1L);
             assertThat(show.tickets).hasSize(1);
             database.jdbc().execute("INSERT INTO tickets VALUES (2, 1)");
@@ -230,7 +230,7 @@ class HibernateFenceTest {
             guard(1);
         })).hasMessageContaining("FlushMode.MANUAL");
         TransactionTemplate jdbcOnly = new TransactionTemplate(new DataSourceTransactionManager(database.pool()));
-        openInView(() -> assertThatThrownBy(() -> jdbcOnly.executeWithoutResult(status -> guard(1)))
+        openInView(factory, () -> assertThatThrownBy(() -> jdbcOnly.executeWithoutResult(status -> guard(1)))
                 .hasMessageContaining("JpaTransactionManager"));
     }
 

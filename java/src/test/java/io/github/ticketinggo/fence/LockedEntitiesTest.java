@@ -1,6 +1,7 @@
 package io.github.ticketinggo.fence;
 
 import static io.github.ticketinggo.fence.FenceTest.SERVERS;
+import static io.github.ticketinggo.fence.HibernateFenceTest.openInView;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -27,13 +28,11 @@ import org.junit.jupiter.params.provider.MethodSource;
 import org.springframework.context.annotation.AnnotationConfigApplicationContext;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.jdbc.core.JdbcTemplate;
-import org.springframework.orm.jpa.EntityManagerHolder;
 import org.springframework.orm.jpa.JpaTransactionManager;
 import org.springframework.orm.jpa.SharedEntityManagerCreator;
 import org.springframework.transaction.TransactionExecutionListener;
 import org.springframework.transaction.annotation.EnableTransactionManagement;
 import org.springframework.transaction.annotation.Transactional;
-import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.transaction.support.TransactionTemplate;
 
 /** Fenced {@code @Locked} methods with Hibernate, in the forms that applications give them. */
@@ -114,15 +113,6 @@ class LockedEntitiesTest {
         new TransactionTemplate(context.getBean(JpaTransactionManager.class)).executeWithoutResult(status -> body.run());
     }
 
-    private void openInView(Runnable body) {
-        try (EntityManager manager = factory.createEntityManager()) {
-            TransactionSynchronizationManager.bindResource(factory, new EntityManagerHolder(manager));
-            body.run();
-        } finally {
-            TransactionSynchronizationManager.unbindResource(factory);
-        }
-    }
-
     /** Outside a transaction or a view, the result is detached. */
     private Seat load(long id) {
         return entities.find(Seat.class, id);
@@ -173,7 +163,7 @@ class LockedEntitiesTest {
     @MethodSource(SERVERS)
     void aSeatThatARollbackDetachedIsNotSoldAgain(Database chosen) {
         use(chosen);
-        openInView(() -> {
+        openInView(factory, () -> {
             Seat second = load(seat);
             assertThatThrownBy(() -> sales.byId(database.newSeat(), () -> {
                 throw new IllegalStateException("sold");
@@ -261,7 +251,7 @@ class LockedEntitiesTest {
         use(chosen);
         Reservation first = ticketing.create("first", Request.keys("seat-" + seat));
         Future<Object> waiter = Waits.inThread(() -> {
-            openInView(() -> {
+            openInView(factory, () -> {
                 Seat loaded = load(seat);
                 sales.byId(seat, () -> sellIfFree(loaded, "waiter"));
             });
