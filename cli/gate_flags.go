@@ -38,6 +38,8 @@ func (f *gateFlags) define(set *pflag.FlagSet) {
 	set.BoolVar(&f.forwardAuth, "forward-auth", false, "run without --shop, for a proxy that asks /.gate/check")
 	set.StringVar(&f.listen, "listen", "127.0.0.1:8080", "`host:port` for browsers or the front proxy")
 	set.StringVar(&f.controls.Rate, "rate", "", "`rate` of admission, such as 5/s or 100/m, or unlimited")
+	set.Var((*seconds)(&cfg.Slow), "slow", "admit fewer than --rate while the shop's mean response takes longer than this, such as 1s")
+	set.Lookup("slow").DefValue = "0"
 	set.Func("capacity", "most visits at a time, a `number` (default 50000 for a new semaphore)", func(s string) error {
 		f.controls.Capacity = new(int)
 		return input.SetCount(f.controls.Capacity, s)

@@ -186,5 +186,5 @@ func (g *Gate) locate(q *request, how inquiry) place {
 	if p.State == stateAdmitted {
 		g.useVisit(q)
 	}
-	return p
+	return g.room.announce(p)
 }

@@ -69,7 +69,7 @@ func (g *Gate) forward(q *request, v verdict) {
 	}()
 	proxy := httputil.ReverseProxy{
 		Rewrite: x.rewrite, ModifyResponse: x.receive, ErrorHandler: x.fail,
-		Transport: g.shop.transport, BufferPool: &copyBuffers, ErrorLog: silence,
+		Transport: g.transport(q, v), BufferPool: &copyBuffers, ErrorLog: silence,
 	}
 	proxy.ServeHTTP(q.w, r)
 	aborted = false

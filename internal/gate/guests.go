@@ -138,5 +138,5 @@ func (r *room) awaitQuiet(ctx context.Context, patience time.Duration) bool {
 }
 
 func takesGuests(s reservation.Semaphore) bool {
-	return s.State == reservation.SemaphoreOpen && s.Inside < s.Capacity
+	return s.State == reservation.SemaphoreOpen && s.Inside < s.Capacity && !s.Braking
 }

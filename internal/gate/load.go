@@ -42,7 +42,7 @@ type visitLoad struct {
 
 // timing is one request to the shop.
 type timing struct {
-	visit uint64
+	visit  uint64
 	sentAt time.Time // zero while the buyer is sending the body
 }
 

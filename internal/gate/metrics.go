@@ -20,6 +20,7 @@ type metrics struct {
 	health, preflight                          prometheus.Counter
 
 	joins, admissions, overloaded, serverErrors, shopErrors prometheus.Counter
+	shopResponses, shopFailures, shopSeconds                prometheus.Counter
 	serverUp, waiting, inside                               prometheus.Gauge
 }
 
@@ -35,26 +36,29 @@ func newMetrics() *metrics {
 	}
 	requests := factory.NewCounterVec(prometheus.CounterOpts{Name: "requests_total", Help: "Requests, by outcome."}, []string{"outcome"})
 	return &metrics{
-		registry:     registry,
-		open:         requests.WithLabelValues("open"),
-		admitted:     requests.WithLabelValues("admitted"),
-		crawler:      requests.WithLabelValues("crawler"),
-		observed:     requests.WithLabelValues("observed"),
-		navigation:   requests.WithLabelValues("navigation"),
-		unsent:       requests.WithLabelValues("unsent"),
-		refused:      requests.WithLabelValues("refused"),
-		poll:         requests.WithLabelValues("poll"),
-		invalid:      requests.WithLabelValues("invalid"),
-		health:       requests.WithLabelValues("health"),
-		preflight:    requests.WithLabelValues("preflight"),
-		joins:        counter("joins_total", "Successful requests to join the queue."),
-		admissions:   counter("admissions_total", "Cookies that this gate has marked as admitted."),
-		overloaded:   counter("overloaded_total", "Requests that were not forwarded because too many were in progress."),
-		serverErrors: counter("server_errors_total", "Joins and polls that the Ticketing server did not serve."),
-		shopErrors:   counter("shop_errors_total", "Forwarded requests to which the shop did not respond."),
-		serverUp:     gauge("server_up", "Whether the last read of the semaphore succeeded."),
-		waiting:      gauge("waiting", "Waiters of the semaphore, through all gates."),
-		inside:       gauge("inside", "Held and offered permits of the semaphore, through all gates."),
+		registry:      registry,
+		open:          requests.WithLabelValues("open"),
+		admitted:      requests.WithLabelValues("admitted"),
+		crawler:       requests.WithLabelValues("crawler"),
+		observed:      requests.WithLabelValues("observed"),
+		navigation:    requests.WithLabelValues("navigation"),
+		unsent:        requests.WithLabelValues("unsent"),
+		refused:       requests.WithLabelValues("refused"),
+		poll:          requests.WithLabelValues("poll"),
+		invalid:       requests.WithLabelValues("invalid"),
+		health:        requests.WithLabelValues("health"),
+		preflight:     requests.WithLabelValues("preflight"),
+		joins:         counter("joins_total", "Successful requests to join the queue."),
+		admissions:    counter("admissions_total", "Cookies that this gate has marked as admitted."),
+		overloaded:    counter("overloaded_total", "Requests that were not forwarded because too many were in progress."),
+		serverErrors:  counter("server_errors_total", "Joins and polls that the Ticketing server did not serve."),
+		shopErrors:    counter("shop_errors_total", "Forwarded requests to which the shop did not respond."),
+		shopResponses: counter("shop_responses_total", "Requests of admitted buyers that have ended, without assets and open paths."),
+		shopFailures:  counter("shop_failures_total", "Of those: server errors, lost connections and requests that took too long."),
+		shopSeconds:   counter("shop_response_seconds_total", "Response time of those that did not fail."),
+		serverUp:      gauge("server_up", "Whether the last read of the semaphore succeeded."),
+		waiting:       gauge("waiting", "Waiters of the semaphore, through all gates."),
+		inside:        gauge("inside", "Held and offered permits of the semaphore, through all gates."),
 	}
 }
 

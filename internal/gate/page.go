@@ -66,6 +66,14 @@ func (v view) Countdown() string {
 	return v.duration(v.Place.OpensIn)
 }
 
+// Opening returns the time of the opening in UTC, or "". The page's script replaces it with the browser's local time.
+func (v view) Opening() string {
+	if v.Place.OpensAt.IsZero() {
+		return ""
+	}
+	return v.Place.OpensAt.UTC().Format("2006-01-02 15:04 UTC")
+}
+
 func (v view) duration(seconds int) string {
 	minutes := (seconds + 30) / 60
 	switch {

@@ -68,6 +68,9 @@ func (g *Gate) Serve(ctx context.Context, l Listeners) error {
 		running.Go(func() { every(ctx, watchInterval, g.watchSemaphore) }) // until ctx ends
 		running.Go(func() { every(ctx, sweepInterval, g.sweep) })          // until ctx ends
 	}
+	if g.cfg.Mode == Enforce && g.shop != nil {
+		running.Go(func() { every(ctx, reportInterval, g.load.report) }) // until ctx ends
+	}
 	var err error
 	select {
 	case <-ctx.Done():

@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// watchInterval is how often the gate reads its semaphore, for the metrics.
+	// watchInterval is how often the gate reads its semaphore, for the metrics and the notice.
 	watchInterval = time.Second
 	// sweepInterval is how often it looks for visits to confirm, and for records to forget.
 	sweepInterval = 5 * time.Second
@@ -29,6 +29,7 @@ func (g *Gate) watchSemaphore(ctx context.Context) {
 	defer cancel()
 	s, err := g.room.client.Semaphore(ctx, g.cfg.Semaphore)
 	g.metrics.observeSemaphore(s, err)
+	g.room.notice.update(s, err)
 }
 
 func (g *Gate) sweep(ctx context.Context) {
