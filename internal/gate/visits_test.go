@@ -206,8 +206,9 @@ func TestOutage(t *testing.T) {
 	equal(t, "state at the server's limit", late.Poll().State, stateFull)
 
 	s.connect(s.server)
-	equal(t, "ahead of the late buyer, who joins by polling", *late.Poll().Ahead, 1)
+	equal(t, "state of the late buyer, who joins by polling", late.Poll().State, stateWaiting)
 	equal(t, "ahead of the waiter", *waiting.Poll().Ahead, 0)
+	equal(t, "ahead of the late buyer", *late.Poll().Ahead, 1)
 }
 
 func TestSilentServerDelaysNoAdmittedBuyer(t *testing.T) {
