@@ -16,7 +16,7 @@ func TestDashboardBehindTheBrowsersPrompt(t *testing.T) {
 	p.Text("#state", "^(IDLE|SELLING)$")
 	p.Text("#keys tr:first-child", stuckKey)
 
-	p.keepsFailing("421")
+	p.keepsFailing("421", "favicon.ico") // only the icon, opened as a page, asks for the latter
 	p.Eval("void fetch('semaphores/door', {method: 'PATCH', body: '{\"capacity\": 1}'}).then(r => { window.changed = r.status })", nil)
 	p.Await("window.changed === 421")
 }
