@@ -1,0 +1,137 @@
+package docs_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/markdown"
+)
+
+// runbookCommand matches the inline code that the runbook means to be run.
+var runbookCommand = regexp.MustCompile(`^(ticketing|curl|du|systemctl|journalctl) `)
+
+// TestGuideThenRunbook follows "Three hosts, step by step" on hosts in network namespaces, and then runs every command of the
+// runbook on one of them. Commands and configuration come from the pages. testdata/hosts.sh stands in for machines and systemd.
+func TestGuideThenRunbook(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds the programs and runs a cluster")
+	}
+	probe := slices.Concat(isolated[1:], []string{"ip", "link", "add", "probe", "type", "veth"})
+	if out, err := exec.CommandContext(t.Context(), isolated[0], probe...).CombinedOutput(); err != nil {
+		t.Skipf("needs Linux namespaces and ip: %v: %s", err, out)
+	}
+	dir := t.TempDir()
+	for _, program := range []string{daemon.Product, daemon.CLI} {
+		if _, err := daemon.Build(t.Context(), program, dir); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s := scenario{t: t, dir: dir}
+	s.add("PATH=%s:$PATH; source docs/testdata/hosts.sh", dir)
+	s.followGuide(snippets(t, "OPERATIONS.md"))
+	s.followRunbook(snippets(t, "RUNBOOK.md"))
+	// The audit log is written in the background, so the runbook's own reads may precede these events.
+	s.add("await audited forced")
+	s.add("await audited 'user:42.*removed'")
+	out := bash(t, isolated, strings.Join(s.lines, "\n"))
+	for _, want := range []string{
+		"\nmine\n", "released: seat-4711", "id cart", "waiting, promoted", "ticketing_busy_total{", "msg=listening",
+	} {
+		if !strings.Contains(out, want) {
+			t.Errorf("no command printed %q", want)
+		}
+	}
+	t.Log(out)
+}
+
+func snippets(t *testing.T, path string) []markdown.Snippet {
+	t.Helper()
+	page, err := markdown.Read(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return page.Snippets
+}
+
+// scenario collects the lines of a script for testdata/hosts.sh.
+type scenario struct {
+	t     *testing.T
+	dir   string
+	lines []string
+}
+
+func (s *scenario) add(format string, args ...any) {
+	s.lines = append(s.lines, fmt.Sprintf(format, args...))
+}
+
+// file saves text from a page, which therefore needs no quoting, and returns the path.
+func (s *scenario) file(text string) string {
+	path := filepath.Join(s.dir, fmt.Sprint("snippet-", len(s.lines)))
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		s.t.Fatal(err)
+	}
+	return path
+}
+
+func (s *scenario) followGuide(all []markdown.Snippet) {
+	var blocks []string
+	var start, dashboard string
+	for _, snippet := range all {
+		switch {
+		case snippet.Heading != "Three hosts, step by step":
+		case !snippet.Inline:
+			blocks = append(blocks, snippet.Code)
+		case strings.HasPrefix(snippet.Code, "systemctl start"):
+			start = snippet.Code
+		case strings.HasPrefix(snippet.Code, "http://"):
+			dashboard = snippet.Code
+		}
+	}
+	if len(blocks) != 4 || start == "" || dashboard == "" {
+		s.t.Fatalf("want secrets, configuration, bootstrap and checks, a start and the dashboard's URL; got %q, %q, %q", blocks, start, dashboard)
+	}
+	secrets, config, bootstrap, checks := blocks[0], blocks[1], blocks[2], blocks[3]
+	s.add("run 1 %s", s.file(secrets))
+	s.add("copy_secrets")
+	for host := 1; host <= 3; host++ {
+		lines := strings.SplitAfterN(config, "\n", 3)
+		own := strings.ReplaceAll(lines[0]+lines[1], "10.0.0.1", fmt.Sprint("10.0.0.", host))
+		s.add("on %d cp %s /etc/ticketing/ticketing.conf", host, s.file(own+lines[2]))
+		s.add("run %d %s", host, s.file(start))
+	}
+	s.add("run 1 %s", s.file(bootstrap+"await_cluster\n"+checks))
+	s.add("browse %s", dashboard)
+	s.add("fail_over")
+}
+
+// followRunbook runs each procedure in a new shell that has run the introduction's commands, on a host that the guide did not use.
+func (s *scenario) followRunbook(all []markdown.Snippet) {
+	var headings []string
+	commands := map[string]string{}
+	for _, snippet := range all {
+		code := strings.ReplaceAll(strings.TrimSpace(snippet.Code), " ID", " user:42")
+		switch {
+		case code == "ticketing init": // the page warns against it
+			continue
+		case snippet.Inline && (snippet.Heading == "Runbook" || !runbookCommand.MatchString(code)):
+			continue
+		case commands[snippet.Heading] == "":
+			headings = append(headings, snippet.Heading)
+		}
+		commands[snippet.Heading] += code + "\n"
+	}
+	if len(headings) < 12 {
+		s.t.Fatalf("found commands only under %q", headings)
+	}
+	for _, heading := range headings[1:] {
+		s.add("echo '## %s'; stage_sale", heading)
+		s.add("run 2 %s <<<seat-4711", s.file(commands["Runbook"]+commands[heading]))
+	}
+}
