@@ -133,7 +133,7 @@ func (p *pages) semaphore(ctx context.Context, method, name, action string, body
 	}
 	var s answer.Semaphore
 	if err := p.exchange(ctx, method, path+action, body, &s); err != nil {
-		return err
+		return p.orGate(err)
 	}
 	if s.Warning != "" {
 		if _, err := fmt.Fprintln(p.errs, "ticketing: warning:", s.Warning); err != nil {
@@ -146,6 +146,14 @@ func (p *pages) semaphore(ctx context.Context, method, name, action string, body
 	var out details
 	out.semaphore(&s)
 	return out.print(p.out)
+}
+
+// orGate adds a hint to the error of a server that lacks a semaphore, because a host with a gate may run two servers.
+func (p *pages) orGate(err error) error {
+	if says := err.Error(); !strings.Contains(says, "no such semaphore") && !strings.Contains(says, "required to create") {
+		return err
+	}
+	return fmt.Errorf("%w (at %s; for a gate's own server, pass its dashboard's address as --admin)", err, p.nodes[0])
 }
 
 // semaphorePath also escapes dots, because the names . and .. would be removed from a path.

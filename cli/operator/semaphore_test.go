@@ -17,6 +17,8 @@ func TestSemaphoreCommands(t *testing.T) {
 	run(exitBad, "TICKETING_ADMIN_TOKEN", "set", "door", "--capacity", "5")
 	env["TICKETING_ADMIN_TOKEN"] = "the-admin-token-of-it"
 	run(exitBad, "no such semaphore", "pause", "door")
+	run(exitBad, "for a gate's own server", "pause", "door")
+	run(exitUsage, "for a gate's own server", "set", "door", "--rate", "30/m")
 	run(exitGood, "state not_open capacity 5 rate 50/s", "set", "door", "--capacity", "5", "--rate", "50/s", "--open-at", "+10m", "--shuffle")
 	run(exitGood, "shuffle true", "set", "door", "--rate", "600/m")
 	run(exitGood, "state open capacity 0 rate 600/m", "set", "door", "--capacity", "0", "--open-at", "now")
