@@ -70,7 +70,7 @@ func TestDeployedMetricsExist(t *testing.T) {
 	for _, file := range []string{alertsFile, "../deploy/alerts_test.yml", "../deploy/grafana.json"} {
 		names := regexp.MustCompile(`\bticketing_[a-z0-9_]+`).FindAllString(text(t, file), -1)
 		for _, name := range names {
-			if !known[name] {
+			if !known[name] && !strings.HasPrefix(name, "ticketing_gate_") { // package cli checks those against a running gate
 				t.Errorf("%s: %s is no metric", file, name)
 			}
 		}
@@ -109,7 +109,7 @@ func TestGrafanaQueries(t *testing.T) {
 			}
 		case map[string]any:
 			if query, ok := v["expr"].(string); ok {
-				query = strings.NewReplacer("$__rate_interval", "1m", "$job", "ticketing").Replace(query)
+				query = strings.NewReplacer("$__rate_interval", "1m", "$job", "ticketing", "$gate", "gate").Replace(query)
 				fmt.Fprintf(&rules, "  - {record: 'query:%d', expr: %q}\n", n, query)
 				n++
 			}

@@ -296,6 +296,24 @@ func TestGateMistakes(t *testing.T) {
 	}
 }
 
+func TestDeployedGateMetricsExist(t *testing.T) {
+	g := startGate(t, ownServerArgs(t))
+	monitoring := &gatetest.Browser{T: t, URL: strings.TrimSuffix(g.printed("metrics"), "/metrics")}
+	exposed := monitoring.Send("GET", "/metrics").Body
+	for _, file := range []string{"../deploy/alerts.yml", "../deploy/alerts_test.yml", "../deploy/grafana.json"} {
+		content, err := os.ReadFile(file)
+		names := regexp.MustCompile(`\bticketing_gate_\w+`).FindAllString(string(content), -1)
+		if len(names) == 0 {
+			t.Errorf("%s uses no metric of the gate: %v", file, err)
+		}
+		for _, name := range names {
+			if !regexp.MustCompile(`(?m)^` + name + `[ {]`).MatchString(exposed) {
+				t.Errorf("%s: the gate has no metric %s", file, name)
+			}
+		}
+	}
+}
+
 func TestGateTemplateEncodings(t *testing.T) {
 	const block = `{{define "logo"}}é{{end}}`
 	var utf16 []byte

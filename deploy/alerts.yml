@@ -233,3 +233,42 @@ groups:
           summary: a disk is almost full
           action: make room; a node that cannot write to `DATA_DIR` exits
           runbook: docs/RUNBOOK.md#the-disk-is-full
+
+  # Scrape the --metrics address of every gate, with one job per waiting room.
+  - name: ticketing-gate
+    rules:
+      - alert: TicketingGateAbsent
+        expr: count by (job) (last_over_time(ticketing_gate_server_up[1d])) unless count by (job) (ticketing_gate_server_up)
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: no gate responds to scrapes, so the shop may be unreachable
+          action: read the gate's log, and start it, with `--off` if necessary
+          runbook: docs/RUNBOOK.md#a-gate-fails
+
+      - alert: TicketingGateCannotQueue
+        expr: rate(ticketing_gate_server_errors_total[1m]) > 0.1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: buyers cannot join or poll through a gate
+          action: the gate's log gives the cause; admitted buyers still pass
+          runbook: docs/RUNBOOK.md#a-gate-fails
+
+      - alert: TicketingGateHasNoRoom
+        expr: ticketing_gate_server_up == 0
+        for: 2m
+        labels: {severity: warn}
+        annotations:
+          summary: a gate cannot read its semaphore, or runs with `--off` or `--observe`
+          action: check its flags, its client token and the server
+          runbook: docs/RUNBOOK.md#a-gate-fails
+
+      - alert: TicketingGateOverloaded
+        expr: rate(ticketing_gate_overloaded_total[1m]) > 0.1
+        for: 1m
+        labels: {severity: warn}
+        annotations:
+          summary: a gate rejects requests because too many are in progress
+          action: check whether the shop is slow; otherwise raise `--max-connections`, or add a gate
+          runbook: docs/RUNBOOK.md#a-gate-fails

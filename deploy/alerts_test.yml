@@ -246,3 +246,24 @@ tests:
           - {labels: '{alertname="TicketingSemaphoreStalled", semaphore="door"}', value: 1}
           - {labels: '{alertname="TicketingWaitersFull"}', value: 1}
           - {labels: '{alertname="TicketingWrongTokens"}', value: 1}
+
+  - name: gates that are healthy, replaced, gone, cut off and overloaded
+    interval: 15s
+    input_series:
+      - {series: 'ticketing_build_info{job="t", instance="a"}', values: '1x40'}
+      - {series: 'ticketing_gate_server_up{job="healthy", instance="replaced"}', values: '1x10 stale'}
+      - {series: 'ticketing_gate_server_up{job="healthy", instance="g"}', values: '1x38 0 0'}
+      - {series: 'ticketing_gate_server_errors_total{job="healthy", instance="g"}', values: '0x37 50x2'}
+      - {series: 'ticketing_gate_overloaded_total{job="healthy", instance="g"}', values: '7x40'}
+      - {series: 'ticketing_gate_server_up{job="gone", instance="g"}', values: '1x10 stale'}
+      - {series: 'ticketing_gate_server_up{job="cut", instance="g"}', values: '0x40'}
+      - {series: 'ticketing_gate_server_errors_total{job="cut", instance="g"}', values: '0+30x40'}
+      - {series: 'ticketing_gate_overloaded_total{job="busy", instance="g"}', values: '0+30x40'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="TicketingGateAbsent", job="gone"}', value: 1}
+          - {labels: '{alertname="TicketingGateCannotQueue", job="cut"}', value: 1}
+          - {labels: '{alertname="TicketingGateHasNoRoom", job="cut"}', value: 1}
+          - {labels: '{alertname="TicketingGateOverloaded", job="busy"}', value: 1}
