@@ -79,18 +79,44 @@ func (silence) Printf(string, ...any) {}
 
 func (z *zookeeper) clients(n int) ([]*zk.Conn, error) {
 	for len(z.conns) < n {
-		c, events, err := zk.Connect([]string{z.addr}, 30*time.Second, zk.WithLogger(silence{}), zk.WithLogInfo(false))
+		c, err := z.connect()
 		if err != nil {
 			return nil, err
-		}
-		for e := range events {
-			if e.State == zk.StateHasSession {
-				break
-			}
 		}
 		z.conns = append(z.conns, c)
 	}
 	return z.conns[:n], nil
+}
+
+const sessionWithin = 5 * time.Second
+
+// connect gives up on a handshake long before the client would, after 200 s: a server that is still starting may never answer it.
+func (z *zookeeper) connect() (*zk.Conn, error) {
+	for range tries {
+		c, events, err := zk.Connect([]string{z.addr}, 30*time.Second, zk.WithLogger(silence{}), zk.WithLogInfo(false))
+		if err != nil {
+			return nil, err
+		}
+		if awaitSession(events) {
+			return c, nil
+		}
+		c.Close()
+	}
+	return nil, fmt.Errorf("no session within %v, %d times", sessionWithin, tries)
+}
+
+func awaitSession(events <-chan zk.Event) bool {
+	timeout := time.After(sessionWithin)
+	for {
+		select {
+		case e := <-events:
+			if e.State == zk.StateHasSession {
+				return true
+			}
+		case <-timeout:
+			return false
+		}
+	}
 }
 
 // pairs has as many callers as locks are under way; depth of them share a connection.
