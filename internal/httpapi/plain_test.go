@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"reflect"
@@ -122,6 +123,26 @@ func TestPlainRequestsAreServedAsOnTheGeneralRoute(t *testing.T) {
 		if routes.compare(t, request, "") {
 			t.Errorf("%s: plain", request)
 		}
+	}
+}
+
+func TestMutatedPlainRequestsAreServedAsOnTheGeneralRoute(t *testing.T) {
+	const alphabet = "0159.eE-+_xa \t\n\"\\/%?&=;#:,[]{}\x7f\xff"
+	routes := newTwoRoutes(t)
+	routes.outcome = Held
+	random := rand.New(rand.NewPCG(1, 2))
+	plain := 0
+	for range 10_000 {
+		request := plainRequests[random.IntN(len(plainRequests))]
+		at := random.IntN(len(request))
+		inserted := []byte{alphabet[random.IntN(len(alphabet))]}[:random.IntN(2)]
+		mutated := request[:at] + string(inserted) + request[at+random.IntN(2):]
+		if routes.compare(t, mutated, "") && mutated != request {
+			plain++
+		}
+	}
+	if plain < 1000 {
+		t.Errorf("only %d mutated requests were plain", plain)
 	}
 }
 
