@@ -1,8 +1,7 @@
-// Package webdriver drives headless Chromium through chromedriver, for the tests of the dashboard and the example shop.
+// Package webdriver drives headless Chromium and Firefox, for the tests of the dashboard, the gate and the example shop.
 package webdriver
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
@@ -10,15 +9,11 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/ticketing-go/ticketing/bench/daemon"
 )
 
 // patience is how long a test waits for the page to reach a state.
@@ -30,66 +25,13 @@ const elementKey = "element-6066-11e4-a52e-4f735466cecf"
 // Page is one tab. Use it from the test's goroutine: any failure ends the test.
 type Page struct {
 	t       *testing.T
-	session string // URL at chromedriver
+	session string // URL at the driver
 }
 
-// Open starts a browser that ends with the test, and loads url. It skips the test if Chromium is not installed.
-func Open(t *testing.T, url string) *Page {
-	t.Helper()
-	var binary string
-	for _, name := range []string{"chromium", "google-chrome"} {
-		if found, err := exec.LookPath(name); err == nil {
-			binary = found
-			break
-		}
-	}
-	driver, err := exec.LookPath("chromedriver")
-	if err != nil || binary == "" {
-		t.Skip("needs chromium and chromedriver")
-	}
-	cmd := exec.Command(driver, "--port=0")
-	cmd.SysProcAttr = daemon.DieWithUs()
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})
-	lines, port := bufio.NewScanner(out), ""
-	for port == "" && lines.Scan() {
-		if m := regexp.MustCompile(`successfully on port (\d+)`).FindStringSubmatch(lines.Text()); m != nil {
-			port = m[1]
-		}
-	}
-	if port == "" {
-		t.Fatal("chromedriver did not start")
-	}
-	p := &Page{t: t, session: "http://127.0.0.1:" + port}
-	args := []string{"--headless=new", "--disable-gpu", "--disable-dev-shm-usage", "--disable-background-networking", "--disable-component-update"}
-	if os.Geteuid() == 0 {
-		args = append(args, "--no-sandbox") // Chromium does not start as root otherwise
-	}
-	var made struct{ SessionID string }
-	p.Ask("/session", map[string]any{"capabilities": map[string]any{"alwaysMatch": map[string]any{
-		"goog:chromeOptions": map[string]any{"binary": binary, "args": args},
-		"goog:loggingPrefs":  map[string]any{"browser": "WARNING"},
-	}}}, &made)
-	p.session += "/session/" + made.SessionID
-	t.Cleanup(func() {
-		r, err := http.NewRequest(http.MethodDelete, p.session, nil)
-		if err == nil {
-			if resp, err := http.DefaultClient.Do(r); err == nil {
-				resp.Body.Close()
-			}
-		}
-	})
+// Load navigates to url.
+func (p *Page) Load(url string) {
+	p.t.Helper()
 	p.Ask("/url", map[string]any{"url": url}, nil)
-	return p
 }
 
 // For returns the same tab for a subtest, so that subtests can share a browser.
