@@ -51,9 +51,10 @@ python_tools() {
   PATH=$venv/bin:$PATH
 }
 
-# node_tools PACKAGE@VERSION... installs npm packages once, and puts them on PATH and NODE_PATH.
+# node_tools NAME PACKAGE@VERSION... installs npm packages into the directory NAME once, and puts them on PATH and NODE_PATH.
 node_tools() {
-  local prefix=$tools/node
+  local prefix=$tools/$1
+  shift
   if [ "$(cat "$prefix/installed" 2>/dev/null)" != "$*" ]; then
     install_missing node:nodejs npm:npm && mkdir -p "$prefix" &&
       npm install --prefix "$prefix" --loglevel error --no-audit --no-fund "$@" >/dev/null && echo "$*" >"$prefix/installed" || return
