@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -26,6 +27,10 @@ type room struct {
 	server *clienttest.Server
 	shop   *gatetest.Shop
 
+	routes    *http.ServeMux // of the shop, to which a test can add
+	elsewhere string         // another site with the same routes and no gate, which is a --storefront
+	queued    bool           // a buyer without a visit will have to wait
+
 	dropCookies, unreachable, shopDown atomic.Bool
 }
 
@@ -33,16 +38,23 @@ func newRoom(t *testing.T, page *webdriver.Page) *room {
 	r := &room{Page: page.For(t), t: t, server: clienttest.NewServer(t), shop: gatetest.NewShop()}
 	r.server.Freeze()
 	r.server.SetSemaphore("door", 0)
+	r.routes = http.NewServeMux()
+	r.routes.Handle("/", r.shop)
+	elsewhere := httptest.NewServer(r.routes)
+	t.Cleanup(elsewhere.Close)
+	r.elsewhere = strings.Replace(elsewhere.URL, "127.0.0.1", "localhost", 1)
 	shop := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		if r.shopDown.Load() { // a closed port could go to another process
 			panic(http.ErrAbortHandler)
 		}
-		r.shop.ServeHTTP(w, req)
+		w.Header().Set("Access-Control-Allow-Origin", r.elsewhere)
+		r.routes.ServeHTTP(w, req)
 	}))
 	t.Cleanup(shop.Close)
 	g, err := gate.New(gate.Config{
 		Shop: shop.URL, Semaphore: "door", Secrets: []string{"a-secret-for-tests-only"}, Title: "Summer Festival",
 		Open: []string{gatetest.Open}, Done: gatetest.Done, Now: r.server.Now, Log: slog.New(slog.DiscardHandler),
+		Storefronts: []string{r.elsewhere},
 	}, r.server.Reservations())
 	r.must(err)
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
@@ -57,7 +69,7 @@ func newRoom(t *testing.T, page *webdriver.Page) *room {
 	}))
 	r.url = front.URL
 	t.Cleanup(func() {
-		r.load("about:blank")
+		r.Load("about:blank")
 		front.CloseClientConnections()
 		front.Close()
 	})
@@ -72,11 +84,9 @@ func (r *room) must(err error) {
 	}
 }
 
-func (r *room) load(url string) { r.Ask("/url", map[string]any{"url": url}, nil) }
-
 // join loads a page of the shop, and returns the reference of the place.
 func (r *room) join(uri string) string {
-	r.load(r.url + uri)
+	r.Load(r.url + uri)
 	r.Text("h1", "You are in the queue")
 	return r.Text("#reference", `^\w{4}-`)
 }
@@ -160,9 +170,14 @@ func fourTabs(r *room) {
 func (r *room) awaitRequest(uri string) {
 	r.t.Helper()
 	matches := func(q gatetest.Request) bool { return q.URI == uri }
-	for deadline := time.Now().Add(time.Minute); !slices.ContainsFunc(r.shop.Requests(), matches); <-time.After(20 * time.Millisecond) {
+	r.eventually(uri+" in the shop", func() bool { return slices.ContainsFunc(r.shop.Requests(), matches) })
+}
+
+func (r *room) eventually(what string, done func() bool) {
+	r.t.Helper()
+	for deadline := time.Now().Add(time.Minute); !done(); <-time.After(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			r.t.Fatalf("%s did not reach the shop", uri)
+			r.t.Fatalf("not within a minute: %s", what)
 		}
 	}
 }
@@ -187,7 +202,7 @@ func frozenTab(r *room) {
 func noCookies(r *room) {
 	r.server.SetSemaphore("door", 1)
 	r.dropCookies.Store(true)
-	r.load(r.url + "/gig")
+	r.Load(r.url + "/gig")
 	r.shows("cookies", "Cookies are needed")
 	r.wantRoom(0, 0)
 	r.dropCookies.Store(false)
@@ -198,7 +213,7 @@ func noCookies(r *room) {
 func noScripts(r *room) {
 	r.Command("Emulation.setScriptExecutionDisabled", map[string]any{"value": true})
 	defer r.Command("Emulation.setScriptExecutionDisabled", map[string]any{"value": false})
-	r.load(r.url + "/gig")
+	r.Load(r.url + "/gig")
 	r.wantRoom(0, 1)
 	r.Shoot("gate-noscript")
 	r.server.SetSemaphore("door", 5)
@@ -208,7 +223,7 @@ func noScripts(r *room) {
 
 func lateForm(r *room) {
 	r.server.SetSemaphore("door", 1)
-	r.load(r.url)
+	r.Load(r.url)
 	r.Click("#add")
 	r.Text("h1", "Checkout")
 	r.server.SetSemaphore("door", 0)
@@ -224,11 +239,13 @@ func lateForm(r *room) {
 		r.t.Fatalf("the form was replayed: %q", orders)
 	}
 
-	r.server.Advance(2 * time.Hour)
-	r.Click("#pay")
+	r.Load(r.url + "/.gate/unsent?to=/checkout")
 	r.shows("unsent-admitted", "It is your turn")
 	r.Click("#next")
 	r.Text("h1", "Checkout")
+
+	// In an empty room, a late form gets a new permit and passes.
+	r.server.Advance(2 * time.Hour)
 	r.Click("#pay")
 	r.Text("h1", "Thank you")
 	if orders := r.shop.Orders(); len(orders) != 1 {
@@ -249,7 +266,7 @@ func states(r *room) {
 	admin, ctx := r.server.Admin(), r.t.Context()
 	r.must(admin.SetSemaphore(ctx, "door", reservation.Controls{Capacity: new(5000), Rate: "1/s", OpenAt: r.server.Now().Add(10 * time.Minute)}))
 	r.enqueue(400)
-	r.load(r.url)
+	r.Load(r.url)
 	r.shows("countdown", "has not started yet")
 	r.Text("#countdown", `^00:0\d:\d\d$`)
 
@@ -306,7 +323,7 @@ func languages(r *room) {
 	r.enqueue(30)
 	for language, heading := range map[string]string{"de": "Warteschlange", "es": "cola", "fr": "file d’attente", "ko": "대기", "ja": "順番"} {
 		r.Command("Emulation.setUserAgentOverride", map[string]any{"userAgent": "test", "acceptLanguage": language})
-		r.load(r.url)
+		r.Load(r.url)
 		r.shows(language, heading)
 	}
 }

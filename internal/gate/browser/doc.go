@@ -1,2 +1,3 @@
-// Package browser tests the gate's page in Chromium. With SCREENSHOTS=DIR, the tests save a picture of every state.
+// Package browser tests the gate's page, its script and the ways in which shops load pages, in Chromium.
+// With SCREENSHOTS=DIR, the tests save a picture of every state.
 package browser
