@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -21,6 +22,7 @@ type sale struct {
 	standIn         *gatetest.Shop
 	inside, waiting gatetest.Browser
 	place           string // the ID of the buyer who waits
+	admitted        string // the cookie of a client without a jar
 }
 
 func TestForwardAuth(t *testing.T) {
@@ -39,8 +41,14 @@ func TestForwardAuth(t *testing.T) {
 		{"without a gate nothing passes", (*sale).loseBothGates},
 		{"an order admits the next buyer", (*sale).order},
 	}
+	fronts := maps.Clone(forwardAuthFronts)
 	for name, f := range forwardAuthFronts {
+		f.release = "3d3a095"
+		fronts[name+" as configured for 1.2.0"] = f
+	}
+	for name, f := range fronts {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			s := &sale{standIn: gatetest.NewShop()}
 			shop := httptest.NewServer(s.standIn)
 			t.Cleanup(shop.Close)

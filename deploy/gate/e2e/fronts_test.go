@@ -2,10 +2,12 @@ package e2e
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -15,19 +17,31 @@ import (
 type addresses struct {
 	front, shop string
 	gates       [2]string
+	release     string // the commit whose configuration files are used; empty for the working tree
 }
 
 // front is a proxy between the browsers and the gates.
 type front struct {
 	program      string
 	start        func(t *testing.T, program string, a addresses) *daemon.Process
-	balancesOnly bool // the gates forward to the shop
+	balancesOnly bool   // the gates forward to the shop
+	release      string // as in addresses
 }
 
 var forwardAuthFronts = map[string]front{
 	"nginx":   {program: "nginx", start: startNginx},
 	"traefik": {program: "traefik", start: startTraefik},
 	"caddy":   {program: "caddy", start: startCaddy},
+}
+
+// balancer is the Caddy of docs/GATE.md.
+var balancer = front{program: "caddy", balancesOnly: true, start: startBalancer}
+
+// allFronts returns the forward-auth proxies, and the balancer as "proxy".
+func allFronts() map[string]front {
+	fronts := maps.Clone(forwardAuthFronts)
+	fronts["proxy"] = balancer
+	return fronts
 }
 
 func lookPath(t *testing.T, name string) string {
@@ -42,12 +56,20 @@ func lookPath(t *testing.T, name string) string {
 // shipped returns a file of deploy/gate with other addresses, and with the further pairs of old and new text replaced.
 func shipped(t *testing.T, name string, a addresses, further ...string) string {
 	t.Helper()
+	if a.release != "" {
+		return readdress(t, string(output(t, nil, "git", "show", a.release+":deploy/gate/"+name)), a, further...)
+	}
 	text, err := os.ReadFile(filepath.Join("..", name))
 	check(t, err)
+	return readdress(t, string(text), a, further...)
+}
+
+func readdress(t *testing.T, text string, a addresses, further ...string) string {
+	t.Helper()
 	_, port, err := net.SplitHostPort(a.front)
 	check(t, err)
 	pairs := []string{":8000", ":" + port, "127.0.0.1:8080", a.gates[0], "127.0.0.1:8081", a.gates[1], "127.0.0.1:8345", a.shop}
-	return strings.NewReplacer(append(pairs, further...)...).Replace(string(text))
+	return strings.NewReplacer(append(pairs, further...)...).Replace(text)
 }
 
 func write(t *testing.T, dir, name, text string) string {
@@ -87,6 +109,18 @@ func startTraefik(t *testing.T, program string, a addresses) *daemon.Process {
 func startCaddy(t *testing.T, program string, a addresses) *daemon.Process {
 	t.Helper()
 	return runCaddy(t, program, shipped(t, "Caddyfile", a))
+}
+
+// startBalancer takes the Caddyfile from the manual, and turns off TLS.
+func startBalancer(t *testing.T, program string, a addresses) *daemon.Process {
+	t.Helper()
+	manual, err := os.ReadFile("../../../docs/GATE.md")
+	check(t, err)
+	site := regexp.MustCompile("(?s)```caddyfile\n\\S+ {\n(.*?)```").FindSubmatch(manual)
+	if site == nil {
+		t.Fatal("docs/GATE.md has no Caddyfile")
+	}
+	return runCaddy(t, program, readdress(t, "http://:8000 {\nbind 127.0.0.1\n"+string(site[1]), a))
 }
 
 // runCaddy turns off the admin endpoint, which has a fixed port.

@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -11,26 +10,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/internal/webdriver"
 )
 
-// startBalancer starts the Caddy of docs/GATE.md, without TLS.
-func startBalancer(t *testing.T, program string, a addresses) *daemon.Process {
-	t.Helper()
-	return runCaddy(t, program, fmt.Sprintf(`http://%s {
-		bind 127.0.0.1
-		reverse_proxy %s %s {
-			lb_retries 3
-			fail_duration 2s
-		}
-	}`, strings.TrimPrefix(a.front, "127.0.0.1"), a.gates[0], a.gates[1]))
-}
-
 func TestPretixSale(t *testing.T) {
 	shop := startPretix(t)
-	fronts := maps.Clone(forwardAuthFronts)
-	fronts["proxy"] = front{program: "caddy", balancesOnly: true, start: startBalancer}
+	fronts := allFronts()
 	for _, name := range slices.Sorted(maps.Keys(fronts)) {
 		t.Run(name, func(t *testing.T) {
 			sell(t, shop, startSite(t, fronts[name], 3, shop.address, "--preset", "pretix", "--done", pretixDone), name)
@@ -94,15 +79,6 @@ func browse(t *testing.T, url string) *webdriver.Page {
 	}`})
 	p.Ask("/url", map[string]any{"url": url}, nil)
 	return p
-}
-
-func loaded(p *webdriver.Page, selector string) {
-	p.Await(fmt.Sprintf("document.readyState === 'complete' && document.querySelector(%q)", selector))
-}
-
-func fill(p *webdriver.Page, selector, value string) {
-	loaded(p, selector)
-	p.Eval(fmt.Sprintf("(e => { e.value = %q; e.dispatchEvent(new Event('change', {bubbles: true})) })(document.querySelector(%q))", value, selector), nil)
 }
 
 // reachConfirmation waits for admission, and goes through the checkout up to its last click.

@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"bufio"
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -14,7 +13,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
@@ -47,18 +45,6 @@ func pretixEnv(t *testing.T) []string {
 	}
 }
 
-func output(t *testing.T, env []string, name string, args ...string) []byte {
-	t.Helper()
-	var stderr bytes.Buffer
-	cmd := exec.CommandContext(t.Context(), name, args...)
-	cmd.Env, cmd.Stderr = append(cmd.Environ(), env...), &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("%s %q: %v\n%s", name, args, err, &stderr)
-	}
-	return out
-}
-
 // startDatabase returns the URL of a migrated database.
 func startDatabase(t *testing.T) *url.URL {
 	t.Helper()
@@ -79,14 +65,6 @@ func startDatabase(t *testing.T) *url.URL {
 	check(t, err)
 	output(t, nil, "psql", "--quiet", "--single-transaction", "--set=ON_ERROR_STOP=1", "--file", os.Getenv("PRETIX_MIGRATED"), database.String())
 	return database
-}
-
-// startWorkers starts a process that forks, and kills its whole group at the end.
-func startWorkers(t *testing.T, env []string, name string, args ...string) *daemon.Process {
-	t.Helper()
-	p := start(t, daemon.Options{Bin: name, Args: args, Env: env})
-	t.Cleanup(func() { _ = syscall.Kill(-p.PID, syscall.SIGKILL) }) // it may have ended
-	return p
 }
 
 func startPretix(t *testing.T) *pretix {

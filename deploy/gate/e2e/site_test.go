@@ -1,13 +1,15 @@
-// Package e2e tests the proxy configurations of deploy/gate with real proxies, gates and servers. With the build tag pretix, which
-// scripts/pretix sets, it also puts them in front of a real shop.
+// Package e2e tests the proxy configurations of deploy/gate with real proxies, gates and servers. With the build tags that
+// scripts/pretix and scripts/shops set, it also puts them in front of real shops.
 package e2e
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net/http"
 	"net/netip"
 	"os"
+	"os/exec"
 	"regexp"
 	"strings"
 	"sync"
@@ -73,6 +75,18 @@ func freeAddress(t *testing.T) string {
 	return daemon.Loopback(ports[0].Client)
 }
 
+func output(t *testing.T, env []string, name string, args ...string) []byte {
+	t.Helper()
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), name, args...)
+	cmd.Env, cmd.Stderr = append(cmd.Environ(), env...), &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s %q: %v\n%s", name, args, err, &stderr)
+	}
+	return out
+}
+
 // start runs a process until the test ends, and shows its log after a failure.
 func start(t *testing.T, o daemon.Options) *daemon.Process {
 	t.Helper()
@@ -113,6 +127,7 @@ func awaitGate(t *testing.T, p *daemon.Process, address string) {
 type site struct {
 	addresses
 	t         *testing.T
+	proxy     front
 	servers   *fleet.Fleet
 	gateFlags []string
 	processes [2]*daemon.Process // of the gates
@@ -122,6 +137,7 @@ func startSite(t *testing.T, f front, nodes int, shop string, gateFlags ...strin
 	t.Helper()
 	proxy := lookPath(t, f.program)
 	s := &site{t: t, addresses: addresses{front: freeAddress(t), shop: shop, gates: [2]string{freeAddress(t), freeAddress(t)}}}
+	s.proxy, s.release = f, f.release
 	var err error
 	s.servers, err = fleet.New(fleet.Options{
 		Bin: program(t, buildServer), Nodes: nodes, Dir: t.TempDir(), HTTP: true, Env: []string{"ADMIN_TOKEN=" + adminToken},
@@ -169,6 +185,21 @@ func (s *site) killGate(i int) {
 	await(s.t, "no connection to the killed gate", func() bool {
 		sockets, _ := os.ReadFile("/proc/net/tcp") // Linux only
 		return !connected.Match(sockets)
+	})
+}
+
+// control changes the semaphore.
+func (s *site) control(controls string) {
+	s.t.Helper()
+	_, err := s.leader().Semaphore(http.MethodPatch, "door", controls)
+	check(s.t, err)
+}
+
+func (s *site) wantRoom(inside, waiting int) {
+	s.t.Helper()
+	await(s.t, fmt.Sprint(inside, " inside and ", waiting, " waiting"), func() bool {
+		door, err := s.leader().Semaphore(http.MethodGet, "door", "")
+		return err == nil && door.Held+door.Offered == inside && door.Waiting == waiting
 	})
 }
 
