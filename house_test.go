@@ -32,7 +32,9 @@ var permitted = map[string][]string{
 	"penalty":            {},
 	"internal/input":     {},
 	"internal/connlimit": {},
-	"internal/crowd":     {},
+	"internal/crowd":     {"internal/visitor"},
+	"internal/visitor":   {},
+	"internal/launch":    {"bench/daemon"},
 	"internal/views":     {"admin/answer", "locktable"},
 	"internal/httpapi":   {"bench", "internal/connlimit", "internal/keylimit", "locktable", "penalty", "github.com/danielgtaylor/huma/v2", "golang.org/x/sys/unix"}, // bench in tests alone
 	"eventloop": {
@@ -84,7 +86,7 @@ var permitted = map[string][]string{
 	"client/metrics": {"client", "github.com/prometheus/client_golang"},                                                                                // a module of its own
 	"client/tracing": {"client", "go.opentelemetry.io/otel"},                                                                                           // likewise
 	"bench": {
-		"bench", "client", "codec", "internal/crowd", "admin/answer", "admin/chart", // a report draws with it
+		"bench", "client", "codec", "internal/crowd", "internal/launch", "internal/visitor", "admin/answer", "admin/chart", // a report draws with it
 		"github.com/HdrHistogram/hdrhistogram-go", "github.com/vbauerster/mpb/v8", "golang.org/x/sys/unix",
 	},
 	"bench/drill": {"audit", "bench", "client/reservation", "codec", "internal/crowd", "golang.org/x/sys/unix"},
@@ -106,7 +108,7 @@ var permitted = map[string][]string{
 
 // permittedInTests is what test files may import besides.
 var permittedInTests = []string{
-	"bench/daemon", "bench/late", "docs/tables", "internal/markdown", "settings/authority",
+	"bench/daemon", "bench/late", "docs/tables", "internal/launch", "internal/markdown", "internal/visitor", "settings/authority",
 	"github.com/lni/goutils/leaktest", "github.com/anishathalye/porcupine", "github.com/prometheus/client_golang/prometheus/testutil",
 	"github.com/prometheus/common", "github.com/prometheus/client_model", "golang.org/x/sys/unix",
 }

@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"net/http/cookiejar"
 	"net/http/httptest"
 	"os"
 	"os/exec"
@@ -19,6 +17,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/visitor"
 )
 
 // tryGate runs a gate in front of a shop of the test's own, takes a browser through it, calls meanwhile, and stops it.
@@ -44,21 +43,14 @@ func tryGate(t *testing.T, gate *exec.Cmd, address string, meanwhile func()) {
 
 // enter reloads a page until it is the shop's.
 func enter(url string) error {
-	jar, _ := cookiejar.New(nil) // cannot fail
-	browser := http.Client{Jar: jar, Timeout: time.Minute}
+	browser := visitor.Browser{Client: &http.Client{Timeout: time.Minute}}
 	request, err := http.NewRequest(http.MethodGet, url, http.NoBody)
 	if err != nil {
 		return err
 	}
-	request.Header.Set("Sec-Fetch-Mode", "navigate")
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); <-time.After(50 * time.Millisecond) {
-		response, err := browser.Do(request.Clone(request.Context()))
-		if err != nil {
-			continue
-		}
-		page, _ := io.ReadAll(response.Body) // a short page does not match
-		response.Body.Close()
-		if string(page) == "the shop" && response.Header.Get("Cache-Control") == "private" {
+		page, err := browser.Navigate(request.Clone(request.Context()))
+		if err == nil && page.Body == "the shop" && page.Header.Get("Cache-Control") == "private" {
 			return nil
 		}
 	}

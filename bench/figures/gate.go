@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
+	"path/filepath"
 	"sync"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/load"
+	"github.com/ticketing-go/ticketing/internal/launch"
+	"github.com/ticketing-go/ticketing/internal/visitor"
 )
 
 const (
@@ -28,32 +30,53 @@ var (
 	gateFewPolls = &definition{load: "waiting buyers, 64 connections", figure: "polls/s", reference: "constant net/http handler"}
 )
 
+// gateLoad is one side of a row: requests with rotating cookies, and the status that each must get.
+type gateLoad struct {
+	addr, method, path string
+	status             int
+	cookies            []string
+}
+
+// at returns the same requests for a baseline that leads to the constant handler.
+func (l gateLoad) at(addr string) gateLoad {
+	l.addr, l.status = addr, http.StatusAccepted
+	return l
+}
+
 // gate measures `ticketing gate` with the pretix preset and a standalone node. The shop is the constant handler.
+// With --old, the baseline is the gate of the `ticketing` beside that server.
 func (c *command) gate(r *report, _ int) error {
-	return withSaleOf(c.server, 1, func(s *sale) error {
-		cli, err := daemon.Build(context.Background(), daemon.CLI, s.Dir)
-		if err != nil {
-			return err
+	constant, err := c.startCeiling("-http")
+	if err != nil {
+		return err
+	}
+	defer constant.Kill()
+	return c.withGate(c.cli, c.server, constant.Addr, func(admitted, waiting gateLoad) error {
+		if c.old != "" {
+			return c.gateAgainstOld(r, admitted, waiting, constant.Addr)
 		}
-		constant, err := c.startCeiling("-http")
-		if err != nil {
-			return err
-		}
-		defer constant.Kill()
 		proxy, err := c.startCeiling("-proxy", constant.Addr)
 		if err != nil {
 			return err
 		}
 		defer proxy.Kill()
-		if err := s.control(http.MethodPatch, "door", fmt.Sprintf(`{"capacity":%d}`, gateAdmitted)); err != nil {
+		if err := c.compareLoads(r, gateForwards, pollConns, admitted, admitted.at(proxy.Addr)); err != nil {
 			return err
 		}
-		gate, err := startGate(cli, s, constant.Addr)
-		if err != nil {
+		if err := c.compareLoads(r, gatePolls, crowdConns, waiting, waiting.at(constant.Addr)); err != nil {
 			return err
 		}
-		defer gate.Kill()
-		return c.measureGate(r, gate, proxy.Addr, constant.Addr)
+		return c.compareLoads(r, gateFewPolls, pollConns, waiting, waiting.at(constant.Addr))
+	})
+}
+
+func (c *command) gateAgainstOld(r *report, admitted, waiting gateLoad, shop string) error {
+	oldCLI := filepath.Join(filepath.Dir(c.old), "ticketing")
+	return c.withGate(oldCLI, c.old, shop, func(oldAdmitted, oldWaiting gateLoad) error {
+		if err := c.compareLoads(r, gateForwards, pollConns, admitted, oldAdmitted); err != nil {
+			return err
+		}
+		return c.compareLoads(r, gatePolls, crowdConns, waiting, oldWaiting)
 	})
 }
 
@@ -63,74 +86,73 @@ func (c *command) startCeiling(args ...string) (*daemon.Process, error) {
 	})
 }
 
-func startGate(cli string, s *sale, shop string) (*daemon.Process, error) {
-	ports, err := daemon.FreePorts(1)
-	if err != nil {
-		return nil, err
-	}
-	metrics := daemon.Loopback(ports[0].Admin)
-	gate, err := startListener(func(addr string) (daemon.Options, error) {
-		return daemon.Options{
+// withGate runs a gate and its server, fills the room and the queue, and passes the loads of both kinds of buyer to measure.
+func (c *command) withGate(cli, server, shop string, measure func(admitted, waiting gateLoad) error) error {
+	return withSaleOf(server, 1, func(s *sale) error {
+		if err := s.control(http.MethodPatch, "door", fmt.Sprintf(`{"capacity":%d}`, gateAdmitted)); err != nil {
+			return err
+		}
+		gate, err := launch.Gate(context.Background(), daemon.Options{
 			Bin:  cli,
-			Args: []string{"gate", "--listen", addr, "--metrics", metrics, "--shop", shop, "--preset", "pretix", "--ticketing", s.leader.HTTP},
+			Args: []string{"--metrics", daemon.Loopback(0), "--shop", shop, "--preset", "pretix", "--ticketing", s.leader.HTTP},
 			Env:  []string{"TICKETING_GATE_SECRET=" + token, "TICKETING_CLIENT_TOKEN=" + s.Token},
-		}, nil
-	})
-	if err == nil {
-		gate.Admin = metrics
-	}
-	return gate, err
-}
-
-func (c *command) measureGate(r *report, gate *daemon.Process, proxy, constant string) error {
-	admitted, err := joinGate(gate.Addr, gateAdmitted)
-	if err != nil {
-		return err
-	}
-	waiting, err := joinGate(gate.Addr, c.scale.pollers)
-	if err != nil {
-		return err
-	}
-	rounds := min(gateRounds, c.scale.rounds)
-	round := c.inRounds(rounds).scale
-	for _, row := range []struct {
-		*definition
-		baseline, method, path string
-		status, conns          int
-		cookies                []string
-	}{
-		{gateForwards, proxy, http.MethodGet, gatePage, http.StatusAccepted, pollConns, admitted},
-		{gatePolls, constant, http.MethodPost, "/.gate/poll", http.StatusOK, crowdConns, waiting},
-		{gateFewPolls, constant, http.MethodPost, "/.gate/poll", http.StatusOK, pollConns, waiting},
-	} {
-		addrs, statuses := [2]string{gate.Addr, row.baseline}, [2]int{row.status, http.StatusAccepted}
-		err := r.middle(rounds, func(r *report, n int) error {
-			var rates [2]float64
-			for i := range rates {
-				side := (i + n) % len(rates)
-				h := &load.HTTP{
-					Status:  statuses[side],
-					Request: func(int) (string, string, string) { return row.method, row.path, "" },
-					Cookie:  func(n int) string { return row.cookies[n%len(row.cookies)] },
-				}
-				talk, err := h.Connect(load.Target{Addr: addrs[side]}, row.conns)
-				if err != nil {
-					return err
-				}
-				result, err := talk.Run(nil, round.warm, round.measure)
-				if err := errors.Join(err, talk.Close()); err != nil {
-					return err
-				}
-				rates[side] = result.GrantsPerSecond
-			}
-			r.add(row.definition, rates[0], rates[1])
-			return nil
 		})
 		if err != nil {
 			return err
 		}
+		defer gate.Kill()
+		admitted := gateLoad{addr: gate.Addr, method: http.MethodGet, path: gatePage, status: http.StatusAccepted}
+		admitted.cookies, err = joinGate(gate.Addr, gateAdmitted, "admitted")
+		if err != nil {
+			return err
+		}
+		waiting := gateLoad{addr: gate.Addr, method: http.MethodPost, path: "/.gate/poll", status: http.StatusOK}
+		waiting.cookies, err = joinGate(gate.Addr, c.scale.pollers, "waiting")
+		if err != nil {
+			return err
+		}
+		if err := measure(admitted, waiting); err != nil {
+			return err
+		}
+		return checkEveryPollServed(gate)
+	})
+}
+
+// compareLoads adds a row from rounds in which the two sides alternate.
+func (c *command) compareLoads(r *report, row *definition, conns int, sides ...gateLoad) error {
+	rounds := min(gateRounds, c.scale.rounds)
+	round := c.inRounds(rounds).scale
+	return r.middle(rounds, func(r *report, n int) error {
+		var rates [2]float64
+		for i := range rates {
+			side := (i + n) % len(rates)
+			var err error
+			rates[side], err = sides[side].rate(conns, round)
+			if err != nil {
+				return err
+			}
+		}
+		r.add(row, rates[0], rates[1])
+		return nil
+	})
+}
+
+// rate returns the responses per second.
+func (l gateLoad) rate(conns int, round scale) (float64, error) {
+	h := &load.HTTP{
+		Status:  l.status,
+		Request: func(int) (string, string, string) { return l.method, l.path, "" },
+		Cookie:  func(n int) string { return l.cookies[n%len(l.cookies)] },
 	}
-	return checkEveryPollServed(gate)
+	talk, err := h.Connect(load.Target{Addr: l.addr}, conns)
+	if err != nil {
+		return 0, err
+	}
+	result, err := talk.Run(nil, round.warm, round.measure)
+	if err := errors.Join(err, talk.Close()); err != nil {
+		return 0, err
+	}
+	return result.GrantsPerSecond, nil
 }
 
 // checkEveryPollServed is needed because a poll also gets 200 when it reports an outage.
@@ -146,19 +168,16 @@ func checkEveryPollServed(gate *daemon.Process) error {
 	return err
 }
 
-// joinGate returns the cookies of count new buyers, each of whom has a permit or a place.
-func joinGate(addr string, count int) ([]string, error) {
-	transport := &http.Transport{MaxIdleConnsPerHost: pollConns}
-	defer transport.CloseIdleConnections()
+// joinGate returns the cookies of count new buyers, each of whom must reach the state.
+func joinGate(addr string, count int, state string) ([]string, error) {
+	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: pollConns}}
+	defer client.CloseIdleConnections()
 	cookies, errs := make([]string, count), make([]error, pollConns)
 	var buyers sync.WaitGroup
 	for first := range pollConns {
 		buyers.Go(func() { // ends with its share
 			for i := first; i < count && errs[first] == nil; i += pollConns {
-				cookies[i], errs[first] = nextCookie(transport, addr, "")
-				if errs[first] == nil {
-					cookies[i], errs[first] = nextCookie(transport, addr, cookies[i])
-				}
+				cookies[i], errs[first] = joinOnce(client, addr, state)
 			}
 		})
 	}
@@ -166,22 +185,22 @@ func joinGate(addr string, count int) ([]string, error) {
 	return cookies, errors.Join(errs...)
 }
 
-// nextCookie loads a page, and returns the cookie that the gate sets.
-func nextCookie(transport http.RoundTripper, addr, cookie string) (string, error) {
+func joinOnce(client *http.Client, addr, state string) (cookie string, err error) {
 	request, err := http.NewRequest(http.MethodGet, "http://"+addr+gatePage, http.NoBody)
 	if err != nil {
 		return "", err
 	}
-	request.Header = http.Header{"Sec-Fetch-Mode": {"navigate"}, "Cookie": {cookie}}
-	response, err := transport.RoundTrip(request)
+	browser := visitor.Browser{Client: client}
+	response, admitted, err := browser.Join(request)
 	if err != nil {
 		return "", err
 	}
-	defer func() { _ = response.Body.Close() }()
-	set := response.Cookies()
-	if len(set) == 0 {
-		return "", fmt.Errorf("the gate set no cookie: %s %v", response.Status, response.Header)
+	got := response.Place().State
+	if admitted {
+		got = "admitted"
 	}
-	_, err = io.Copy(io.Discard, response.Body)
-	return set[0].Name + "=" + set[0].Value, err
+	if got != state {
+		return "", fmt.Errorf("a new buyer got status %d and the state %q, want %q", response.Status, got, state)
+	}
+	return browser.Cookie, nil
 }

@@ -79,6 +79,7 @@ var (
 // command is what the flags have asked for.
 type command struct {
 	server, old, ceiling string // programs; empty: built here, but old, which is then not part of it
+	cli                  string // `ticketing`; built here
 	noLocks              string // the product without lock logic; built here
 	runs                 int
 	readBuffer           int
@@ -92,7 +93,7 @@ func main() {
 	var c command
 	short := flag.Bool("quick", false, "smoke test: one short run, at smaller sizes than the row labels state")
 	flag.StringVar(&c.server, "server", "", "ticketingd to measure, `BIN`; built from this tree if not given")
-	flag.StringVar(&c.old, "old", "", "older ticketingd to compare with, `BIN`, instead of the no-op baseline")
+	flag.StringVar(&c.old, "old", "", "older ticketingd to compare with, `BIN`, instead of the no-op baseline; the part gate also takes the ticketing beside it")
 	flag.StringVar(&c.ceiling, "ceiling", "", "no-op baseline server, `BIN`; built from this tree if not given")
 	flag.IntVar(&c.runs, "runs", 5, "runs of each measurement")
 	flag.IntVar(&c.readBuffer, "read-buffer", 64<<10, "read buffer of the no-op baseline in `bytes`; the default matches ticketingd")
@@ -215,6 +216,12 @@ func (c *command) build(ctx context.Context, dir string) (err error) {
 			return err
 		}
 	}
+	if c.only == "gate" {
+		c.cli, err = daemon.Build(ctx, daemon.CLI, dir)
+		if err != nil {
+			return err
+		}
+	}
 	if (c.only == "http" || c.only == "gate") && c.ceiling == "" {
 		c.ceiling, err = daemon.Build(ctx, daemon.Ceiling, dir)
 		return err
@@ -246,7 +253,7 @@ func (c *command) measure(ctx context.Context, runs int) (*report, error) {
 			{"waiters", c.waiters}, {"waiters-10x", c.tenfold}, {"waiters-return", c.waitersReturn}, {"leader-kill", c.leaderKill}} {
 			byDefault := c.only == "" && ownPlaces[part.name] == ""
 			asked := only == part.name || byDefault
-			possible := c.old == "" || slices.Contains([]string{"loads", "cluster", "commit", "routes"}, part.name)
+			possible := c.old == "" || slices.Contains([]string{"loads", "cluster", "commit", "routes", "gate"}, part.name)
 			if !asked || !possible {
 				continue
 			}

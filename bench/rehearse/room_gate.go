@@ -12,10 +12,10 @@ import (
 	"os"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/internal/crowd"
+	"github.com/ticketing-go/ticketing/internal/launch"
 )
 
 const productionWarning = `Warning: never aim this drill at production. Its browsers take real places in the queue, and keep real buyers out.
@@ -144,25 +144,11 @@ func (d *roomDrill) startGate(ctx context.Context, ports daemon.Ports, secret st
 		}
 		program = self
 	}
-	address := daemon.Loopback(ports.Client)
-	gate, err := daemon.Start(daemon.Options{Bin: program,
-		Args: append([]string{"gate", "--listen", address, "--metrics", daemon.Loopback(ports.Admin),
-			"--ticketing", strings.Join(d.Servers, ","), "--done", standInDone}, args...),
-		Env: []string{"TICKETING_GATE_SECRET=" + secret, "TICKETING_CLIENT_TOKEN=" + d.Token}})
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, startWithin)
-	defer cancel()
-	for gate.Alive() && pause(ctx, 20*time.Millisecond) {
-		if conn, err := net.DialTimeout("tcp", address, time.Second); err == nil {
-			conn.Close()
-			return gate, nil
-		}
-	}
-	err = errors.Join(ctx.Err(), gate.EndedByItself())
-	gate.Kill()
-	return nil, fmt.Errorf("cannot start a gate: %w: %s", err, gate.Log())
+	flags := []string{"--listen", daemon.Loopback(ports.Client), "--metrics", daemon.Loopback(ports.Admin),
+		"--ticketing", strings.Join(d.Servers, ","), "--done", standInDone}
+	return launch.Gate(ctx, daemon.Options{
+		Bin: program, Args: append(flags, args...), Env: []string{"TICKETING_GATE_SECRET=" + secret, "TICKETING_CLIENT_TOKEN=" + d.Token},
+	})
 }
 
 // failed returns what has gone wrong with a temporary node or gate.

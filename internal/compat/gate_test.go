@@ -6,28 +6,22 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+	"github.com/ticketing-go/ticketing/internal/launch"
 )
-
-var printedRoom = regexp.MustCompile(`(?m)^room  +(\S+)\n`)
 
 // startGate runs a gate with its own server, and returns the address of its room.
 func startGate(t *testing.T, programs string, flags ...string) (gate *daemon.Process, room string) {
 	t.Helper()
-	args := append([]string{"gate", "--listen", "127.0.0.1:0", "--ticketingd", filepath.Join(programs, "ticketingd")}, flags...)
-	gate, err := daemon.Start(daemon.Options{Bin: filepath.Join(programs, "ticketing"), Args: args})
+	args := append([]string{"--ticketingd", filepath.Join(programs, "ticketingd")}, flags...)
+	gate, err := launch.Gate(t.Context(), daemon.Options{Bin: filepath.Join(programs, "ticketing"), Args: args})
 	must(t, err)
 	t.Cleanup(gate.Kill)
-	await(t, "the gate in "+programs, func() bool { return printedRoom.MatchString(gate.Log()) || !gate.Alive() })
-	if !gate.Alive() {
-		t.Fatal(gate.Log())
-	}
-	return gate, printedRoom.FindStringSubmatch(gate.Log())[1]
+	return gate, "http://" + gate.Addr
 }
 
 func awaitPlace(t *testing.T, b *gatetest.Browser, state string) (place gatetest.Place) {

@@ -1,29 +1,24 @@
 package crowd
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
+
+	"github.com/ticketing-go/ticketing/internal/visitor"
 )
 
 const (
-	gateHeader  = "Ticketing-Gate" // marks the gate's own responses
-	gateRoutes  = "/.gate/"
-	placeMarker = `id="place">` // precedes the JSON in the waiting page
+	pollRoute   = "/.gate/poll"
 	agentPrefix = "ticketing-drill buyer/"
 
-	maxRedirects = 4
-	maxCookies   = 16 // per browser
-	reloadOneIn  = 16 // polls is a reload of the page, which asks for the shop's URL
+	reloadOneIn = 16 // polls is a reload of the page, which asks for the shop's URL
 )
 
 // ErrNoGate means that a browser that was not admitted got a response that is not the gate's.
@@ -35,7 +30,6 @@ type Browsers struct {
 	Enter bool       // an admitted browser loads the page from the shop
 	Done  *url.URL   // what a Release requests, relative to the page; nil only if Options.Visit is 0
 
-	client          *http.Client
 	browsers        []browser
 	sent            atomic.Uint64
 	entered, failed atomic.Int64
@@ -43,27 +37,31 @@ type Browsers struct {
 }
 
 type browser struct {
-	cookies  []string // NAME=VALUE
+	visitor.Browser
 	admitted atomic.Bool
 }
 
-// NewBrowsers returns a browser for each buyer; set Pages before using them. The client must not follow redirects, and its timeout
-// must exceed the gate's long poll.
+// NewBrowsers returns a browser for each buyer; set Pages before using them. The client's timeout must exceed
+// the gate's long poll.
 func NewBrowsers(client *http.Client, buyers int) *Browsers {
-	return &Browsers{client: client, browsers: make([]browser, buyers)}
+	browsers := make([]browser, buyers)
+	for i := range browsers {
+		browsers[i].Client = client
+	}
+	return &Browsers{browsers: browsers}
 }
 
 // Probe fails with ErrNoGate unless a gate protects every page. It joins no queue.
 func (b *Browsers) Probe(ctx context.Context) error {
 	for _, page := range b.Pages {
-		response, _, err := b.request(ctx, 0, http.MethodGet, page)
+		response, err := b.load(ctx, 0, page)
 		if err != nil {
 			return err
 		}
-		if response.Header.Get(gateHeader) == "" {
-			return fmt.Errorf("%w: %s responds with status %d", ErrNoGate, page, response.StatusCode)
+		if !response.FromGate() {
+			return fmt.Errorf("%w: %s responds with status %d", ErrNoGate, page, response.Status)
 		}
-		b.browsers[0].cookies = nil
+		b.browsers[0].Cookie = ""
 	}
 	return nil
 }
@@ -86,7 +84,7 @@ func (b *Browsers) Ask(ctx context.Context, q Request) (reply Reply, err error) 
 	reloads := q.Verb == Poll && rand.IntN(reloadOneIn) == 0
 	switch {
 	case q.Verb == Release:
-		if _, _, err := b.request(ctx, q.Buyer, http.MethodGet, page.ResolveReference(b.Done)); err != nil {
+		if _, err := b.load(ctx, q.Buyer, page.ResolveReference(b.Done)); err != nil {
 			return Reply{Problem: err.Error()}, nil
 		}
 		return Reply{State: Gone}, nil
@@ -103,45 +101,36 @@ func (b *Browsers) Ask(ctx context.Context, q Request) (reply Reply, err error) 
 
 // navigate loads the page, and follows the gate's redirects as far as the waiting page or the admission.
 func (b *Browsers) navigate(ctx context.Context, buyer int, page *url.URL) (Reply, error) {
-	target := page
-	for range maxRedirects {
-		response, body, err := b.request(ctx, buyer, http.MethodGet, target)
-		if err != nil {
-			return Reply{Problem: err.Error()}, nil
-		}
-		if response.Header.Get(gateHeader) == "" {
-			return foreign(response.StatusCode)
-		}
-		if response.StatusCode != http.StatusFound {
-			_, place, _ := bytes.Cut(body, []byte(placeMarker))
-			return b.readPlace(response.StatusCode, place)
-		}
-		next, err := response.Location()
-		if err != nil || next.Host != page.Host {
-			return Reply{}, fmt.Errorf("%w: the gate redirects to %.200q", ErrRefused, response.Header.Get("Location"))
-		}
-		toItself := !strings.HasPrefix(target.Path, gateRoutes) && !strings.HasPrefix(next.Path, gateRoutes)
-		if toItself {
-			return admission, nil
-		}
-		target = next
+	request, err := newRequest(ctx, buyer, http.MethodGet, page)
+	if err != nil {
+		return Reply{}, err
 	}
-	return Reply{}, fmt.Errorf("%w: too many redirects", ErrRefused)
+	response, admitted, err := b.browsers[buyer].Join(request)
+	switch {
+	case admitted:
+		return admission, nil
+	case errors.Is(err, visitor.ErrBadRedirect):
+		return Reply{}, fmt.Errorf("%w: %w", ErrRefused, err)
+	case err != nil:
+		return Reply{Problem: err.Error()}, nil
+	}
+	return b.readPlace(response)
 }
 
 func (b *Browsers) poll(ctx context.Context, q Request, page *url.URL) (Reply, error) {
-	route := &url.URL{Scheme: page.Scheme, Host: page.Host, Path: gateRoutes + "poll"}
+	route := &url.URL{Scheme: page.Scheme, Host: page.Host, Path: pollRoute}
 	if q.Verb == LongPoll {
 		route.RawQuery = "wait"
 	}
-	response, body, err := b.request(ctx, q.Buyer, http.MethodPost, route)
+	request, err := newRequest(ctx, q.Buyer, http.MethodPost, route)
+	if err != nil {
+		return Reply{}, err
+	}
+	response, err := b.browsers[q.Buyer].Send(request)
 	if err != nil {
 		return Reply{Problem: err.Error()}, nil
 	}
-	if response.Header.Get(gateHeader) == "" {
-		return foreign(response.StatusCode)
-	}
-	return b.readPlace(response.StatusCode, body)
+	return b.readPlace(response)
 }
 
 // foreign interprets a response that is not the gate's. An error status may be that of a proxy in front of it.
@@ -158,29 +147,28 @@ func foreign(status int) (Reply, error) {
 // admission is the reply that admits. A gate does not tell how long a visit lasts, so it is taken to last until the Release.
 var admission = Reply{State: Held, ExpiresIn: longestWait}
 
-// readPlace interprets the JSON at the start of text.
-func (b *Browsers) readPlace(status int, text []byte) (Reply, error) {
-	var place struct {
-		State, Ended, Reason string
-
-		Long      bool
-		ETA       float64 `json:"eta_seconds"`
-		PollAfter float64 `json:"poll_after_seconds"`
+// readPlace interprets a waiting page, or the response to a poll.
+func (b *Browsers) readPlace(response visitor.Response) (Reply, error) {
+	if !response.FromGate() {
+		return foreign(response.Status)
 	}
-	if err := json.NewDecoder(bytes.NewReader(text)).Decode(&place); err != nil {
-		return Reply{}, fmt.Errorf("%w: status %d without a place in the queue", ErrRefused, status)
+	place := response.Place()
+	if place.State == "" {
+		return Reply{}, fmt.Errorf("%w: status %d without a place in the queue", ErrRefused, response.Status)
 	}
-	pollAfter := seconds(place.PollAfter * (0.7 + 0.3*rand.Float64())) // the page's jitter
+	pollAfter := seconds(float64(place.PollAfter) * (0.7 + 0.3*rand.Float64())) // the page's jitter
 	if place.State == "countdown" {
 		b.countdown.Store(true)
 	}
 	switch {
-	case status == http.StatusForbidden:
+	case response.Status == http.StatusForbidden:
 		return Reply{}, fmt.Errorf("%w: a gate rejects the cookie; all gates need the same secret", ErrRefused)
 	case place.State == "lost", place.Ended != "": // a reload joins again, and tells why
 		return Reply{State: Gone, Ended: place.Ended}, nil
 	case place.State == "admitted":
 		return admission, nil
+	case place.State == "full":
+		return Reply{}, fmt.Errorf("%w: the queue is full, or the gate has --places-per-address, which all these browsers share", ErrRefused)
 	case place.State == "outage":
 		return Reply{PollAfter: pollAfter, Problem: "the gate reported an outage"}, nil
 	case place.State == "waiting", place.State == "paused", place.State == "countdown":
@@ -194,20 +182,29 @@ func (b *Browsers) admit(ctx context.Context, buyer int, page *url.URL) {
 	if !b.Enter {
 		return
 	}
-	response, _, err := b.request(ctx, buyer, http.MethodGet, page)
+	response, err := b.load(ctx, buyer, page)
 	switch {
-	case err == nil && response.Header.Get(gateHeader) == "" && response.StatusCode < http.StatusBadRequest:
+	case err == nil && !response.FromGate() && response.Status < http.StatusBadRequest:
 		b.entered.Add(1)
 	case ctx.Err() == nil:
 		b.failed.Add(1)
 	}
 }
 
-// request sends a navigation (GET) or a script's fetch (POST) with the buyer's cookies, and stores those of the response.
-func (b *Browsers) request(ctx context.Context, buyer int, method string, target *url.URL) (*http.Response, []byte, error) {
+// load sends one page load, which a gate never lets pass as a guest.
+func (b *Browsers) load(ctx context.Context, buyer int, page *url.URL) (visitor.Response, error) {
+	request, err := newRequest(ctx, buyer, http.MethodGet, page)
+	if err != nil {
+		return visitor.Response{}, err
+	}
+	return b.browsers[buyer].Send(request)
+}
+
+// newRequest returns a navigation (GET) or a script's fetch (POST).
+func newRequest(ctx context.Context, buyer int, method string, target *url.URL) (*http.Request, error) {
 	request, err := http.NewRequestWithContext(ctx, method, target.String(), nil)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	mode, destination, accept := "navigate", "document", "text/html,application/xhtml+xml,*/*;q=0.8"
 	if method == http.MethodPost {
@@ -215,23 +212,5 @@ func (b *Browsers) request(ctx context.Context, buyer int, method string, target
 	}
 	request.Header = http.Header{"User-Agent": {agentPrefix + strconv.Itoa(buyer)}, "Accept": {accept}, "Accept-Language": {"en"},
 		"Sec-Fetch-Mode": {mode}, "Sec-Fetch-Dest": {destination}}
-	tab := &b.browsers[buyer]
-	if len(tab.cookies) > 0 {
-		request.Header.Set("Cookie", strings.Join(tab.cookies, "; "))
-	}
-	response, body, err := send(b.client, request)
-	if response != nil {
-		tab.store(response.Cookies())
-	}
-	return response, body, err
-}
-
-func (b *browser) store(cookies []*http.Cookie) {
-	for _, c := range cookies {
-		prefix := c.Name + "="
-		b.cookies = slices.DeleteFunc(b.cookies, func(old string) bool { return strings.HasPrefix(old, prefix) })
-		if c.MaxAge >= 0 && len(b.cookies) < maxCookies {
-			b.cookies = append(b.cookies, prefix+c.Value)
-		}
-	}
+	return request, nil
 }

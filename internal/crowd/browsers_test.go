@@ -10,6 +10,8 @@ import (
 	"testing"
 )
 
+const gateHeader = "Ticketing-Gate"
+
 // fakeGate sets a cookie as a gate does, and leaves browsers that have one to withCookie.
 func fakeGate(t *testing.T, withCookie http.HandlerFunc) *Browsers {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -28,9 +30,7 @@ func fakeGate(t *testing.T, withCookie http.HandlerFunc) *Browsers {
 	}))
 	t.Cleanup(server.Close)
 	page, _ := url.Parse(server.URL + "/tickets")
-	client := server.Client()
-	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	b := NewBrowsers(client, 1)
+	b := NewBrowsers(server.Client(), 1)
 	b.Pages = []*url.URL{page}
 	if err := b.Probe(t.Context()); err != nil {
 		t.Fatal(err)
@@ -90,7 +90,7 @@ func TestResponsesOfAGate(t *testing.T) {
 			w.WriteHeader(tc.status)
 			_, _ = io.WriteString(w, tc.body)
 		})
-		b.browsers[0].cookies = []string{"gate=new"}
+		b.browsers[0].Cookie = "gate=new"
 		if reply, err := b.Ask(t.Context(), Request{Verb: tc.verb}); reply.State != tc.want || !errors.Is(err, tc.err) {
 			t.Errorf("%+v: %+v, %v", tc, reply, err)
 		}

@@ -8,10 +8,8 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net/http"
-	"net/http/cookiejar"
 	"net/url"
 	"regexp"
 	"slices"
@@ -22,7 +20,8 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+	"github.com/ticketing-go/ticketing/internal/launch"
+	"github.com/ticketing-go/ticketing/internal/visitor"
 )
 
 var (
@@ -53,12 +52,11 @@ func TestOverload(t *testing.T) {
 				r.lastOrder.Seconds(), len(r.latencies), r.percentile(50).Seconds(), r.percentile(99).Seconds(), r.errors)
 			t.Logf("%d buyers, gate %s: last error: %v", buyers, label, r.lastError)
 		}
-		address := freeAddress(t)
-		gate := start(t, daemon.Options{Bin: program(t, buildCLI), Args: []string{
-			"gate", "--listen", address, "--shop", shop.address, "--preset", "pretix", "--rate", *rate, "--ticketingd", program(t, buildServer),
+		gate, err := launch.Gate(t.Context(), daemon.Options{Bin: program(t, buildCLI), Args: []string{
+			"--shop", shop.address, "--preset", "pretix", "--rate", *rate, "--ticketingd", program(t, buildServer),
 		}})
-		awaitGate(t, gate, address)
-		measure(address, *rate, "gated-"+size+"-")
+		check(t, err)
+		measure(gate.Addr, *rate, "gated-"+size+"-")
 		gate.Kill()
 		measure(shop.address, "none", "direct-"+size+"-")
 	}
@@ -95,13 +93,10 @@ func runCrowd(home, prefix string, buyers int, limit time.Duration) *tally {
 	result, began := &tally{}, time.Now()
 	var crowd sync.WaitGroup
 	for i := range buyers {
-		jar, _ := cookiejar.New(nil) // cannot fail
-		b := buyer{home: home, email: fmt.Sprint(prefix, i, "@example.com"), tally: result, client: http.Client{
-			Jar: jar, Transport: &http.Transport{}, Timeout: requestTimeout,
-			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		}}
+		b := buyer{home: home, email: fmt.Sprint(prefix, i, "@example.com"), tally: result}
+		b.browser.Client = &http.Client{Transport: &http.Transport{}, Timeout: requestTimeout}
 		crowd.Go(func() { // ends with ctx
-			defer b.client.CloseIdleConnections()
+			defer b.browser.Client.CloseIdleConnections()
 			pause(ctx, arrivalTime*time.Duration(i)/time.Duration(buyers))
 			b.persist(ctx, began)
 		})
@@ -120,7 +115,7 @@ func pause(ctx context.Context, d time.Duration) {
 // buyer orders one ticket as fast as the shop allows. It loads no assets, and runs only the waiting page's script.
 type buyer struct {
 	home, email string
-	client      http.Client
+	browser     visitor.Browser
 	tally       *tally
 	csrfToken   string
 }
@@ -202,7 +197,7 @@ func (b *buyer) navigate(ctx context.Context, uri string, form url.Values) (stri
 	}
 }
 
-func (b *buyer) wait(ctx context.Context, place gatetest.Place) error {
+func (b *buyer) wait(ctx context.Context, place visitor.Place) error {
 	for place.State != "admitted" {
 		if place.PollAfter == 0 {
 			return errors.New("the place is " + place.State)
@@ -216,7 +211,7 @@ func (b *buyer) wait(ctx context.Context, place gatetest.Place) error {
 		if err != nil {
 			return err
 		}
-		place = gatetest.Place{}
+		place = visitor.Place{}
 		if err := json.Unmarshal([]byte(r.Body), &place); err != nil {
 			return err
 		}
@@ -225,7 +220,7 @@ func (b *buyer) wait(ctx context.Context, place gatetest.Place) error {
 }
 
 // send makes a GET, or with a form a POST.
-func (b *buyer) send(ctx context.Context, uri string, form url.Values) (r gatetest.Response, err error) {
+func (b *buyer) send(ctx context.Context, uri string, form url.Values) (r visitor.Response, err error) {
 	toShop := !strings.HasPrefix(uri, "/.gate/")
 	method := http.MethodGet
 	if form != nil {
@@ -242,15 +237,9 @@ func (b *buyer) send(ctx context.Context, uri string, form url.Values) (r gatete
 	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	began := time.Now()
 	defer func() {
-		if toShop && r.Header.Get("Ticketing-Gate") == "" && ctx.Err() == nil {
+		if toShop && !r.FromGate() && ctx.Err() == nil {
 			b.tally.update(func() { b.tally.latencies = append(b.tally.latencies, time.Since(began)) })
 		}
 	}()
-	response, err := b.client.Do(request)
-	if err != nil {
-		return r, err
-	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
-	return gatetest.Response{Status: response.StatusCode, Header: response.Header, Body: string(body)}, err
+	return b.browser.Send(request)
 }

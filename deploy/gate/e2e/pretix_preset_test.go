@@ -11,6 +11,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+	"github.com/ticketing-go/ticketing/internal/launch"
 )
 
 func views(names ...string) *regexp.Regexp {
@@ -39,11 +40,12 @@ func TestPretixPreset(t *testing.T) {
 		Disguised          bool
 	}
 	check(t, json.Unmarshal(output(t, pretixEnv(t), "python", "testdata/routes.py"), &routes))
-	address := freeAddress(t)
-	awaitGate(t, start(t, daemon.Options{Bin: program(t, buildCLI), Args: []string{
-		"gate", "--listen", address, "--forward-auth", "--preset", "pretix", "--ticketingd", program(t, buildServer),
-	}}), address)
-	proxy := gatetest.Browser{T: t, URL: "http://" + address}
+	gate, err := launch.Gate(t.Context(), daemon.Options{
+		Bin: program(t, buildCLI), Args: []string{"--forward-auth", "--preset", "pretix", "--ticketingd", program(t, buildServer)},
+	})
+	check(t, err)
+	defer gate.Kill()
+	proxy := gatetest.Browser{T: t, URL: "http://" + gate.Addr}
 
 	counts := map[string]int{}
 	for _, r := range routes {
