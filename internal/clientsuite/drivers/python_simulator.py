@@ -16,7 +16,6 @@ from unittest.mock import patch
 
 import httpcore  # noqa: F401 (httpx would import it once per timeline)
 import httpx
-
 import ticketing_reservations as tr
 
 

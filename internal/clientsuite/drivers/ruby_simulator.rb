@@ -15,7 +15,7 @@ module VirtualTime
   @alarms = []
 
   class << self
-    attr_reader :now #: Float
+    attr_reader :now
 
     # @rbs (Numeric) -> Alarm
     def alarm(seconds)
