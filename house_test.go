@@ -67,7 +67,7 @@ var permitted = map[string][]string{
 	"client":                 {"client", "codec", "internal/input"},
 	"client/clienttest":      {"client", "codec", "locktable", "admin/answer", "internal/httpapi", "internal/views"},
 	"internal/gate":          {"internal/gate/gatetest", "client/reservation", "client/clienttest", "internal/connlimit", "locktable", "github.com/prometheus/client_golang"}, // the doubles and the table in tests alone
-	"internal/gate/gatetest": {},
+	"internal/gate/gatetest": {"internal/visitor"},
 	"internal/gate/browser":  {"internal/gate", "client/reservation", "client/clienttest", "internal/webdriver"}, // of tests
 	"internal/testdb":        {},
 	"internal/markdown":      {"github.com/yuin/goldmark"},
