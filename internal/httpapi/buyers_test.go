@@ -130,8 +130,10 @@ func TestAnAbsentWaiterKeepsItsRankThroughAFailover(t *testing.T) {
 	c.do("GET last").want(202, `"ahead":0`)
 	must(t, leader.Signal(syscall.SIGKILL))
 	c.retrying("GET /v1/semaphores/door").want(200, `"inside":1`, `"waiting":2`, `"away":1`)
-	c.retrying("GET absent").want(202, `"waiting"`, `"ahead":0`, `"serial":"`+absent.Serial)
-	c.retrying("GET last").want(202, `"ahead":1`)
+	eventually(t, "the returned waiter counts as ahead", func() bool { // it does so only until its claim time makes it overdue again
+		c.retrying("GET absent").want(202, `"waiting"`, `"ahead":0`, `"serial":"`+absent.Serial)
+		return strings.Contains(c.retrying("GET last").want(202).text, `"ahead":1`)
+	})
 
 	// The poll comes first, because an offer would last only for the claim time.
 	returned := c.start("POST absent/wait?wait=30")
