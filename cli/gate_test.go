@@ -18,6 +18,7 @@ import (
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+	"github.com/ticketing-go/ticketing/internal/launch"
 )
 
 const (
@@ -50,25 +51,15 @@ func productPath(t *testing.T) string {
 func startGate(t *testing.T, args string, env ...string) gateProcess {
 	t.Helper()
 	env = append([]string{"TMPDIR=" + t.TempDir()}, env...) // for what a killed gate leaves behind
-	p, err := daemon.Start(daemon.Options{Bin: os.Args[0], Args: strings.Fields("gate --listen 127.0.0.1:0 " + args), Env: append(env, asProgram+"=1")})
+	p, err := launch.Gate(t.Context(), daemon.Options{Bin: os.Args[0], Args: strings.Fields(args), Env: append(env, asProgram+"=1")})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(p.Kill)
-	g := gateProcess{p, t}
-	eventually(t, "the gate serves", time.Minute, func() bool { return g.printed("room") != "" || !p.Alive() })
-	if !p.Alive() {
-		t.Fatal(p.Log())
-	}
-	return g
+	return gateProcess{p, t}
 }
 
-func (g gateProcess) printed(name string) string {
-	if m := regexp.MustCompile(`(?m)^` + name + `  +(\S+)\n`).FindStringSubmatch(g.Log()); m != nil {
-		return m[1]
-	}
-	return ""
-}
+func (g gateProcess) printed(name string) string { return launch.Printed(g.Process, name) }
 
 func (g gateProcess) awaitLog(text string) {
 	g.t.Helper()
