@@ -64,6 +64,8 @@ type brake struct {
 
 func (b *brake) engaged() bool { return b.slow > 0 }
 
+func (b *brake) nextStep() time.Duration { return b.steppedAt + brakeStep }
+
 func (b *brake) base() float64 {
 	return max(brakeClimb*b.recent, brakeLowestBase*b.ceiling.PerSecond())
 }
@@ -89,7 +91,7 @@ func (r Rate) below(limit float64) Rate {
 
 // grantRate returns the rate at which grants are spaced now.
 func (s *semaphore) grantRate() Rate {
-	if s.brake.engaged() {
+	if s.brake.engaged() && s.brake.ceiling == s.rate { // a new rate applies even before runBrake has seen it
 		return s.brake.rate
 	}
 	return s.rate
@@ -133,27 +135,26 @@ func (s *semaphore) restartBrake(now time.Duration) {
 	b.granted = s.granted
 }
 
-// runBrake brings the limit of sem up to date. It has sem served again when the next step is due.
-func (e *engine) runBrake(now time.Duration, sem *semaphore) {
-	b := &sem.brake
+// runBrake brings the limit up to date. While the brake is engaged, it must be called again by nextStep.
+func (s *semaphore) runBrake(now time.Duration) {
+	b := &s.brake
 	if !b.engaged() {
 		return
 	}
-	if now-b.slowSeenAt >= loadLapse || sem.rate.Grants == 0 {
+	if now-b.slowSeenAt >= loadLapse || s.rate.Grants == 0 {
 		*b = brake{}
 		return
 	}
-	stepDue := now-b.steppedAt >= brakeStep
+	stepDue := now >= b.nextStep()
 	switch {
-	case b.ceiling != sem.rate:
-		sem.restartBrake(now)
+	case b.ceiling != s.rate:
+		s.restartBrake(now)
 		b.adopted = true // the echoes are of the old rate
-		sem.setLimit(now)
+		s.setLimit(now)
 	case stepDue:
-		sem.followGrants(now)
-		sem.setLimit(now)
+		s.followGrants(now)
+		s.setLimit(now)
 	}
-	e.epoch.reviewAt(sem, b.steppedAt+brakeStep)
 }
 
 // followGrants updates recent. Time in which nobody could be granted says nothing about the shop, and is skipped.

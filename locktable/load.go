@@ -75,7 +75,7 @@ func (t *Table) ReportLoad(now time.Duration, name string, r *LoadReport) (Semap
 	}
 	sem.load.record(now, r)
 	sem.engageBrake(now, r)
-	e.runBrake(now, sem)
+	sem.runBrake(now)
 	if sem.brake.engaged() {
 		sem.setLimit(now)
 		e.epoch.review(sem) // a higher limit brings the next grant forward

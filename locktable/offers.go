@@ -185,7 +185,7 @@ func (e *engine) serveSemaphore(now time.Duration, sem *semaphore) (visited int)
 		return 0
 	}
 	e.openIfDue(now, sem)
-	e.runBrake(now, sem)
+	sem.runBrake(now)
 	if sem.purge.left() > 0 {
 		return e.servePurge(now, sem)
 	}
@@ -205,6 +205,9 @@ func (e *engine) serveSemaphore(now time.Duration, sem *semaphore) (visited int)
 	}
 	if at := sem.nextGrant(); at > now && sem.queue.size > 0 {
 		e.epoch.reviewAt(sem, at)
+	}
+	if sem.brake.engaged() { // last, or each grant would leave a superseded timer behind
+		e.epoch.reviewAt(sem, sem.brake.nextStep())
 	}
 	return visited
 }
