@@ -135,6 +135,7 @@ func TestPage(t *testing.T) {
 		run  func(*room)
 	}{
 		{"no cookies", noCookies}, {"no scripts", noScripts}, {"late form", lateForm}, {"states", states}, {"languages", languages},
+		{"notices", notices},
 		{"four tabs and a reload", fourTabs}, {"frozen tab", frozenTab}, // last, because they leave the tab hidden
 	} {
 		t.Run(scenario.name, func(t *testing.T) {
