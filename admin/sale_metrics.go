@@ -67,7 +67,25 @@ func (p page) semaphores(all []locktable.SemaphoreView) {
 		p.counter("semaphore_missed_offers_total", float64(s.MissedOffers), s.Name)
 		p.flag("semaphore_stalled", s.Stalled, s.Name)
 		p.funnel(s)
+		p.shop(s)
 	}
+}
+
+// shop adds nothing for a semaphore about which this node has no reports.
+func (p page) shop(s *locktable.SemaphoreView) {
+	if !s.Shop.Reported {
+		return
+	}
+	p.counter("semaphore_shop_responses_total", float64(s.Shop.Total.Responses), s.Name)
+	p.counter("semaphore_shop_failures_total", float64(s.Shop.Total.Failures), s.Name)
+	p.counter("semaphore_shop_response_seconds_total", s.Shop.Total.Seconds, s.Name)
+	p.flag("semaphore_shop_failing", s.Shop.Failing, s.Name)
+	if s.Brake.Slow == 0 {
+		return
+	}
+	p.gauge("semaphore_brake_limit", s.Brake.Limit, s.Name)
+	p.flag("semaphore_braking", s.Brake.Acting, s.Name)
+	p.flag("semaphore_brake_starved", s.Brake.Starved, s.Name)
 }
 
 func (p page) funnel(s *locktable.SemaphoreView) {

@@ -18,14 +18,16 @@ func manySemaphores() (all []locktable.SemaphoreView) {
 		Name: `z"`, Waiting: 1, Offered: 2, Held: 3, Capacity: 9, Granted: 8, MissedOffers: 4, Stalled: true,
 		Away: 1, Purging: 5, Visit: time.Minute, DrainIn: time.Hour,
 		Funnel: locktable.Funnel{Arrived: 70, Admitted: 11, Left: 12, IdledOut: 13, MissedOut: 14, Removed: 15, PassedOver: 16},
+		Shop:   locktable.ShopView{Reported: true, Failing: true, Total: locktable.Load{Responses: 30, Failures: 20, Seconds: 1.5}},
+		Brake:  locktable.BrakeView{Slow: time.Second, Limit: 2.5, Acting: true},
 	})
 }
 
 func TestSemaphoreSeriesAreBoundedAndIncludeStalledOnes(t *testing.T) {
 	_, url := startPages(t)
 	_, body := get(t, url+"/metrics")
-	if n := strings.Count(body, `{semaphore="`); n != 15*maxLabeledSemaphores {
-		t.Errorf("%d series have a semaphore label, want 15 for each of %d", n, maxLabeledSemaphores)
+	if n := strings.Count(body, `{semaphore="`); n != 15*maxLabeledSemaphores+7 {
+		t.Errorf("%d series have a semaphore label, want 15 for each of %d, and 7 for the one with a shop", n, maxLabeledSemaphores)
 	}
 	for _, line := range []string{
 		"semaphores 201", `semaphore_stalled{semaphore="z\""} 1`, `semaphore_capacity{semaphore="z\""} 9`,
@@ -34,6 +36,9 @@ func TestSemaphoreSeriesAreBoundedAndIncludeStalledOnes(t *testing.T) {
 		`semaphore_reservations{semaphore="door199",state="waiting"} 201`,
 		`semaphore_away{semaphore="z\""} 1`, `semaphore_purging{semaphore="z\""} 5`, `semaphore_passed_over_total{semaphore="z\""} 16`,
 		`semaphore_arrivals_total{semaphore="z\""} 70`, `semaphore_admissions_total{semaphore="z\""} 11`,
+		`semaphore_shop_responses_total{semaphore="z\""} 30`, `semaphore_shop_failures_total{semaphore="z\""} 20`,
+		`semaphore_shop_response_seconds_total{semaphore="z\""} 1.5`, `semaphore_shop_failing{semaphore="z\""} 1`,
+		`semaphore_brake_limit{semaphore="z\""} 2.5`, `semaphore_braking{semaphore="z\""} 1`, `semaphore_brake_starved{semaphore="z\""} 0`,
 		`semaphore_visit_seconds{semaphore="z\""} 60`, `semaphore_drain_seconds{semaphore="z\""} 3600`,
 		`semaphore_waiters_ended_total{cause="released",semaphore="z\""} 12`, `semaphore_waiters_ended_total{cause="idle",semaphore="z\""} 13`,
 		`semaphore_waiters_ended_total{cause="missed",semaphore="z\""} 14`, `semaphore_waiters_ended_total{cause="removed",semaphore="z\""} 15`,

@@ -112,6 +112,22 @@ groups:
           action: check commit latency; otherwise save `/status` and the log, and restart the leader
           runbook: docs/RUNBOOK.md#a-semaphore-is-stalled
 
+      - alert: TicketingShopFailing
+        expr: max by (job, semaphore) (avg_over_time(ticketing_semaphore_shop_failing[1m])) > 0.3
+        labels: {severity: page}
+        annotations:
+          summary: a tenth or more of the shop's responses to admitted buyers fail
+          action: lower the rate or pause the semaphore, and check the shop
+          runbook: docs/RUNBOOK.md#the-shop-is-slow-or-failing
+
+      - alert: TicketingBrakeStarvesSale
+        expr: max by (job, semaphore) (ticketing_semaphore_brake_starved) == 1
+        labels: {severity: warn}
+        annotations:
+          summary: the shop has been slow for five minutes although few are admitted
+          action: if the shop is healthy, raise `--slow`
+          runbook: docs/RUNBOOK.md#the-shop-is-slow-or-failing
+
       - alert: TicketingOffersMissed
         expr: >-
           max by (job, semaphore) (rate(ticketing_semaphore_missed_offers_total[5m]))

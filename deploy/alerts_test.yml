@@ -223,6 +223,23 @@ tests:
         exp_samples:
           - {labels: '{alertname="TicketingOffersMissed", semaphore="broken"}', value: 1}
 
+  - name: a shop that is down, one that the brake keeps trying, one with a hiccup, and a starved sale
+    interval: 15s
+    input_series:
+      - {series: 'ticketing_build_info{job="t", instance="a"}', values: '1x8'}
+      - {series: 'ticketing_semaphore_shop_failing{job="t", instance="a", semaphore="down"}', values: '1x8'}
+      - {series: 'ticketing_semaphore_shop_failing{job="t", instance="a", semaphore="braked"}', values: '1 0 1 0 1 0 1 0 1'}
+      - {series: 'ticketing_semaphore_shop_failing{job="t", instance="a", semaphore="hiccup"}', values: '0x7 1'}
+      - {series: 'ticketing_semaphore_brake_starved{job="t", instance="a", semaphore="braked"}', values: '0x8'}
+      - {series: 'ticketing_semaphore_brake_starved{job="t", instance="a", semaphore="starved"}', values: '1x8'}
+    promql_expr_test:
+      - expr: count by (alertname, semaphore) (ALERTS{alertstate="firing"})
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{alertname="TicketingBrakeStarvesSale", semaphore="starved"}', value: 1}
+          - {labels: '{alertname="TicketingShopFailing", semaphore="braked"}', value: 1}
+          - {labels: '{alertname="TicketingShopFailing", semaphore="down"}', value: 1}
+
   - name: a stalled semaphore, full budgets, expiring locks and invalid HTTP tokens
     interval: 15s
     input_series:
