@@ -39,23 +39,22 @@ const (
 // TestOverload prints a table. It is a benchmark, and fails only if it cannot run.
 func TestOverload(t *testing.T) {
 	shop := startPretix(t)
-	if warmUp := runCrowd(origin(shop.address), "warm", 4, patience); warmUp.orders != 4 {
-		t.Fatalf("%d of 4 orders without load: %v", warmUp.orders, warmUp.lastError)
+	awaitIdle(t, shop, "warm-")
+	if *compareBrake {
+		compareBrakes(t, shop)
+		return
 	}
 	table := "| buyers | gate | orders confirmed | orders stored | last order | responses | p50 | p99 | errors |\n" + strings.Repeat("| --- ", 9) + "|\n"
 	for size := range strings.SplitSeq(*crowdSizes, ",") {
 		buyers, err := strconv.Atoi(size)
 		check(t, err)
 		measure := func(address, label, prefix string) {
-			r := runCrowd(origin(address), prefix, buyers, *window)
+			r := crowd{home: origin(address), prefix: prefix, buyers: buyers, limit: *window}.run()
 			table += fmt.Sprintf("| %d | %s | %d | %d | %.0f s | %d | %.2f s | %.2f s | %d |\n", buyers, label, r.orders, len(shop.orders(t, prefix)),
 				r.lastOrder.Seconds(), len(r.latencies), r.percentile(50).Seconds(), r.percentile(99).Seconds(), r.errors)
 			t.Logf("%d buyers, gate %s: last error: %v", buyers, label, r.lastError)
 		}
-		gate, err := launch.Gate(t.Context(), daemon.Options{Bin: program(t, buildCLI), Args: []string{
-			"--shop", shop.address, "--preset", "pretix", "--rate", *rate, "--ticketingd", program(t, buildServer),
-		}})
-		check(t, err)
+		gate := startGateFor(t, shop, "--rate", *rate)
 		measure(gate.Addr, *rate, "gated-"+size+"-")
 		gate.Kill()
 		measure(shop.address, "none", "direct-"+size+"-")
@@ -63,10 +62,19 @@ func TestOverload(t *testing.T) {
 	fmt.Print(table)
 }
 
+func startGateFor(t *testing.T, shop *pretix, flags ...string) *daemon.Process {
+	args := []string{"--shop", shop.address, "--preset", "pretix", "--ticketingd", program(t, buildServer)}
+	gate, err := launch.Gate(t.Context(), daemon.Options{Bin: program(t, buildCLI), Args: append(args, flags...)})
+	check(t, err)
+	t.Cleanup(gate.Kill)
+	return gate
+}
+
 // tally is what a crowd has seen of the shop. The gate's own responses count only if they are errors.
 type tally struct {
 	mu             sync.Mutex
 	orders, errors int
+	admitted       int // buyers with at least one of the latencies
 	lastOrder      time.Duration
 	lastError      error
 	latencies      []time.Duration // a request that timed out counts with its timeout
@@ -86,22 +94,28 @@ func (r *tally) percentile(p int) time.Duration {
 	return r.latencies[len(r.latencies)*p/100]
 }
 
-// runCrowd returns when every buyer has ordered, or at the limit.
-func runCrowd(home, prefix string, buyers int, limit time.Duration) *tally {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+type crowd struct {
+	home, prefix string // of the shop's URLs, and of the e-mail addresses
+	buyers       int
+	limit, think time.Duration
+}
+
+// run returns when every buyer has ordered, or at the limit.
+func (c crowd) run() *tally {
+	ctx, cancel := context.WithTimeout(context.Background(), c.limit)
 	defer cancel()
 	result, began := &tally{}, time.Now()
-	var crowd sync.WaitGroup
-	for i := range buyers {
-		b := buyer{home: home, email: fmt.Sprint(prefix, i, "@example.com"), tally: result}
+	var all sync.WaitGroup
+	for i := range c.buyers {
+		b := buyer{home: c.home, email: fmt.Sprint(c.prefix, i, "@example.com"), think: c.think, tally: result}
 		b.browser.Client = &http.Client{Transport: &http.Transport{}, Timeout: requestTimeout}
-		crowd.Go(func() { // ends with ctx
+		all.Go(func() { // ends with ctx
 			defer b.browser.Client.CloseIdleConnections()
-			pause(ctx, arrivalTime*time.Duration(i)/time.Duration(buyers))
+			pause(ctx, arrivalTime*time.Duration(i)/time.Duration(c.buyers))
 			b.persist(ctx, began)
 		})
 	}
-	crowd.Wait()
+	all.Wait()
 	return result
 }
 
@@ -112,12 +126,14 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// buyer orders one ticket as fast as the shop allows. It loads no assets, and runs only the waiting page's script.
+// buyer orders one ticket. It loads no assets, and runs only the waiting page's script.
 type buyer struct {
 	home, email string
 	browser     visitor.Browser
 	tally       *tally
 	csrfToken   string
+	think       time.Duration // mean pause between two steps
+	admitted    bool
 }
 
 func (b *buyer) persist(ctx context.Context, began time.Time) {
@@ -142,7 +158,7 @@ func (b *buyer) persist(ctx context.Context, began time.Time) {
 }
 
 func (b *buyer) order(ctx context.Context) error {
-	for _, step := range []struct {
+	for i, step := range []struct {
 		path    string
 		form    url.Values
 		leadsTo string
@@ -153,6 +169,9 @@ func (b *buyer) order(ctx context.Context) error {
 		{"checkout/questions/", url.Values{"email": {b.email}}, "/checkout/confirm/"},
 		{"checkout/confirm/", url.Values{}, "thanks="},
 	} {
+		if i > 0 {
+			pause(ctx, time.Duration((0.5+rand.Float64())*float64(b.think)))
+		}
 		reached, err := b.navigate(ctx, eventPath+step.path, step.form)
 		if err != nil {
 			return err
@@ -219,6 +238,16 @@ func (b *buyer) wait(ctx context.Context, place visitor.Place) error {
 	return nil
 }
 
+func (b *buyer) record(latency time.Duration) {
+	b.tally.update(func() {
+		b.tally.latencies = append(b.tally.latencies, latency)
+		if !b.admitted {
+			b.tally.admitted++
+		}
+	})
+	b.admitted = true
+}
+
 // send makes a GET, or with a form a POST.
 func (b *buyer) send(ctx context.Context, uri string, form url.Values) (r visitor.Response, err error) {
 	toShop := !strings.HasPrefix(uri, "/.gate/")
@@ -238,7 +267,7 @@ func (b *buyer) send(ctx context.Context, uri string, form url.Values) (r visito
 	began := time.Now()
 	defer func() {
 		if toShop && !r.FromGate() && ctx.Err() == nil {
-			b.tally.update(func() { b.tally.latencies = append(b.tally.latencies, time.Since(began)) })
+			b.record(time.Since(began))
 		}
 	}()
 	return b.browser.Send(request)
