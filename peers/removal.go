@@ -15,6 +15,7 @@ func (a Admin) Remove(slot int) error {
 
 // RemoveMember takes at most one member out of a slot: the one whose client address or incarnation is name or, if name is empty,
 // the one that has had the slot longest. Retries never reach a successor. It returns the member, or nil if the slot had none such.
+// It is an error if the named member has another slot.
 func (a Admin) RemoveMember(slot int, name string) (*MemberStatus, error) {
 	r := removal{admin: a, slot: slot, name: name}
 	err := a.atLeader(r.attempt)
@@ -49,13 +50,13 @@ func (r *removal) attempt(peer string) (*Reply, error) {
 	if reply.Status == nil || reply.Status.Role != "leader" {
 		return reply, &Refused{Text: "the leader has changed: retry", Retry: true}
 	}
-	inSlot := slices.DeleteFunc(reply.Status.Members, func(m MemberStatus) bool { return m.Slot != r.slot })
 	if r.member == nil {
-		err = r.choose(inSlot, reply.Status.Size)
+		err = r.choose(reply.Status)
 		if err != nil || r.member == nil {
 			return reply, err
 		}
 	}
+	inSlot := slices.DeleteFunc(reply.Status.Members, func(m MemberStatus) bool { return m.Slot != r.slot })
 	alone := len(inSlot) == 1 && inSlot[0].Incarnation == r.member.Incarnation
 	if !reply.RemovesByIncarnation && (!alone || time.Now().Before(r.quietUntil)) {
 		text := fmt.Sprintf("slot %d is changing, and the leader's release could remove the wrong member: wait, or upgrade it", r.slot)
@@ -79,18 +80,24 @@ func (r *removal) read(peer string, q *Question) (*Reply, error) {
 }
 
 // choose sets r.member, unless the slot has nobody to remove. A slot's members are listed in the order in which they were added.
-func (r *removal) choose(inSlot []MemberStatus, size int) error {
-	if r.slot < 0 || r.slot >= size {
-		return &Refused{Text: fmt.Sprintf("slot %d is empty: this cluster has slots 0..%d", r.slot, size-1)}
+func (r *removal) choose(s *Status) error {
+	if r.slot < 0 || r.slot >= s.Size {
+		return &Refused{Text: fmt.Sprintf("slot %d is empty: this cluster has slots 0..%d", r.slot, s.Size-1)}
 	}
-	i := slices.IndexFunc(inSlot, func(m MemberStatus) bool { return r.name == "" || r.name == m.Client || r.name == m.Incarnation })
+	named := func(m MemberStatus) bool { return r.name != "" && (r.name == m.Client || r.name == m.Incarnation) }
+	i := slices.IndexFunc(s.Members, func(m MemberStatus) bool { return m.Slot == r.slot && (r.name == "" || named(m)) })
 	if i < 0 {
+		if other := slices.IndexFunc(s.Members, named); other >= 0 {
+			text := fmt.Sprintf("%s has slot %d, not %d: check `ticketing members`; nothing was changed", r.name, s.Members[other].Slot, r.slot)
+			return &Refused{Text: text}
+		}
 		return nil
 	}
-	if err := r.inc.UnmarshalText([]byte(inSlot[i].Incarnation)); err != nil {
+	member := s.Members[i]
+	if err := r.inc.UnmarshalText([]byte(member.Incarnation)); err != nil {
 		return &Refused{Text: "the leader's member list is malformed: " + err.Error()}
 	}
-	r.member = &inSlot[i]
+	r.member = &member
 	return nil
 }
 

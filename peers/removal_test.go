@@ -86,6 +86,24 @@ func TestReleasedLeaderGetsNoRemovalForASharedSlot(t *testing.T) {
 	})
 }
 
+func TestRemovalOfAMemberFromTheWrongSlotFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, admin := startReleasedLeader(t, incumbent)
+		_, err := admin.RemoveMember(2, incumbent.String())
+		if err == nil || !strings.Contains(err.Error(), "has slot 1, not 2") {
+			t.Errorf("a member of another slot: %v", err)
+		}
+		for _, name := range []string{"", successor.String()} {
+			if removed, err := admin.RemoveMember(2, name); removed != nil || err != nil {
+				t.Errorf("%q in an empty slot: removed %+v, %v", name, removed, err)
+			}
+		}
+		if l.removals != 0 {
+			t.Errorf("%d removals", l.removals)
+		}
+	})
+}
+
 func TestShortenGraceSurvivesALostReply(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, admin := startReleasedLeader(t, incumbent)
