@@ -144,6 +144,9 @@ func changeInWords(e *audit.Event) string {
 	if s.Reason != "" {
 		text += fmt.Sprintf(", reason %q", s.Reason)
 	}
+	if s.Message != "" {
+		text += fmt.Sprintf(", message %q", s.Message)
+	}
 	if s.Change == "purge" {
 		text += fmt.Sprintf(", ends %d waiters and %d holders", s.PurgedWaiters, s.PurgedHolders)
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/admin/answer"
+	"github.com/ticketing-go/ticketing/audit"
 )
 
 func TestShopHealthIsPrinted(t *testing.T) {
@@ -13,7 +14,7 @@ func TestShopHealthIsPrinted(t *testing.T) {
 		"rate unlimited held 0": {},
 		"shop FAILING shop requests 3.0/s shop failures 100.0 % brake off": {Shop: &answer.Shop{PerSecond: 3, Failures: 1, Failing: true}},
 		"shop response time 1.5s shop failures 2.0 % brake ready":          {Shop: slow, Brake: &answer.Brake{Slow: 2}},
-		"brake limit 2.50/s; the mean response":                          {Shop: slow, Brake: &answer.Brake{Slow: 1, Mean: 1.7, Limit: 2.5}, Braking: true},
+		"brake limit 2.50/s; the mean response":                            {Shop: slow, Brake: &answer.Brake{Slow: 1, Mean: 1.7, Limit: 2.5}, Braking: true},
 		"brake limit 2.50/s, and rising":                                   {Shop: slow, Brake: &answer.Brake{Slow: 2, Mean: 1.7, Limit: 2.5}, Braking: true},
 		"is --slow too low?":                                               {Shop: slow, Brake: &answer.Brake{Slow: 1, Mean: 1.7, Starved: true}, Braking: true},
 	} {
@@ -23,5 +24,13 @@ func TestShopHealthIsPrinted(t *testing.T) {
 		if err := d.print(&out); err != nil || !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
 			t.Errorf("want %q, got %v:\n%s", want, err, &out)
 		}
+	}
+}
+
+func TestAuditShowsTheMessageAsText(t *testing.T) {
+	change := &audit.SemaphoreChange{Name: "door", Change: "set", Message: "Sold out\x1b[2J"}
+	got := changeInWords(&audit.Event{Event: audit.Semaphore, Semaphore: change})
+	if want := `, message "Sold out\x1b[2J"`; !strings.Contains(got, want) {
+		t.Errorf("got %q, want %s", got, want)
 	}
 }
