@@ -23,12 +23,16 @@ type Expiry struct {
 // Expiries returns the expiry of the certificate chain in use, and that of the CA if there is one. The caller must not change it.
 func (c *Certificates) Expiries() []Expiry { return c.now.Load().expiries }
 
-// expiries takes the earliest expiry in the chain. Of the CA file it takes the authority that issued the chain, because during a
-// rotation the file also lists one that is no longer needed, or not yet.
+// expiries takes the earliest expiry in the chain, up to the first certificate that the CA file vouches for; a cross-signed one beyond
+// it is never used. Of the CA file it takes the authority that issued the chain, because during a rotation the file also lists one
+// that is no longer needed, or not yet.
 func (f CertificateFiles) expiries(pair *tls.Certificate, authorities []byte) []Expiry {
 	top := pair.Leaf
 	chain := Expiry{f.setting + "_CERT", f.Cert, top.NotAfter}
 	for _, der := range pair.Certificate[1:] {
+		if _, trusted := issuerExpiry(top, authorities); trusted {
+			break
+		}
 		cert, err := x509.ParseCertificate(der)
 		if err != nil {
 			continue // handshakes report it
@@ -41,11 +45,12 @@ func (f CertificateFiles) expiries(pair *tls.Certificate, authorities []byte) []
 	if f.CA == "" {
 		return []Expiry{chain}
 	}
-	return []Expiry{chain, {f.setting + "_CA", f.CA, issuerExpiry(top, authorities)}}
+	ofCA, _ := issuerExpiry(top, authorities)
+	return []Expiry{chain, {f.setting + "_CA", f.CA, ofCA}}
 }
 
 // issuerExpiry returns the latest expiry among the authorities that issued cert or, if none did, among all.
-func issuerExpiry(cert *x509.Certificate, authorities []byte) time.Time {
+func issuerExpiry(cert *x509.Certificate, authorities []byte) (_ time.Time, found bool) {
 	var ofIssuers, ofAll time.Time
 	for block, rest := pem.Decode(authorities); block != nil; block, rest = pem.Decode(rest) {
 		ca, err := x509.ParseCertificate(block.Bytes)
@@ -61,9 +66,9 @@ func issuerExpiry(cert *x509.Certificate, authorities []byte) time.Time {
 		}
 	}
 	if ofIssuers.IsZero() {
-		return ofAll
+		return ofAll, false
 	}
-	return ofIssuers
+	return ofIssuers, true
 }
 
 // warnOfExpiry logs each file that expires soon or has expired: when it is loaded, when it expires, and every expiryRepeat.

@@ -37,7 +37,8 @@ func TestExpiriesAreThoseThatMatter(t *testing.T) {
 		ofChain, ofCA      time.Duration
 	}{
 		"a rotation":        {leaf, slices.Concat(retired.File(), issuer.File(), next.File()), 30 * oneDay, 20 * oneDay},
-		"a shorter issuer":  {slices.Concat(leaf, issuer.File()), issuer.File(), 20 * oneDay, 20 * oneDay},
+		"a shorter issuer":  {slices.Concat(leaf, issuer.File()), next.File(), 20 * oneDay, 900 * oneDay},
+		"an unused tail":    {slices.Concat(leaf, retired.File()), issuer.File(), 30 * oneDay, 20 * oneDay},
 		"other authorities": {leaf, slices.Concat(next.File(), retired.File()), 30 * oneDay, 900 * oneDay},
 	} {
 		certs, log := loadPeerCertificates(t, c.chain, key, c.authorities)
