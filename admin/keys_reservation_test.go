@@ -16,7 +16,7 @@ func TestKeysNameTheirReservations(t *testing.T) {
 	for i := range 3 * keysKept {
 		seat := fmt.Sprintf("seat-%03d", i)
 		terms := locktable.Terms{Keys: append([]byte{byte(len(seat))}, seat...), Lease: time.Minute, Idle: time.Minute, Claim: time.Minute}
-		src.tableSource.run(func(table *locktable.Table) {
+		src.run(func(table *locktable.Table) {
 			table.SubmitReservation(0, &locktable.ReservationRequest{
 				Op: locktable.PutReservation, ID: cartOf(seat), Terms: terms, Done: func(locktable.Reservation, error) {},
 			})

@@ -108,7 +108,7 @@ func (w *World) runWorker(f *gateFlags, stops <-chan os.Signal) error {
 	if err != nil {
 		return err
 	}
-	defer released.Close()
+	defer func() { _ = released.Close() }()
 	worker := exec.Command(program, slices.Concat(os.Args[1:], []string{"--worker"})...)
 	worker.Stdout, worker.Stderr, worker.ExtraFiles = w.Out, w.Errs, []*os.File{workerEnd}
 	dismiss, err := worker.StdinPipe()

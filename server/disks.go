@@ -59,7 +59,7 @@ func (d *diskWatch) measure() {
 		return
 	}
 	block := blockBytes(&fs)
-	available := uint64(max(fs.Bavail, 0)) // negative on FreeBSD once root's reserve is in use
+	available := uint64(max(fs.Bavail, 0)) //nolint:unconvert // signed on FreeBSD, and negative once root's reserve is in use
 	d.record(time.Now(), admin.Disk{Setting: d.setting, Free: available * block, Size: fs.Blocks * block})
 }
 
