@@ -114,7 +114,7 @@ func (p *Page) awaitText(expression string) string {
 		if time.Now().After(deadline) {
 			p.Shoot("failed")
 			var body string
-			p.Eval("document.body.innerText", &body)
+			p.Eval("document.documentElement.innerText", &body)
 			p.t.Fatalf("not within %v: %s (error: %v)\nthe page says:\n%.1500s", patience, expression, err, body)
 		}
 	}
