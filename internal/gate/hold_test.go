@@ -62,6 +62,19 @@ func TestDoubleClickIsOneOrder(t *testing.T) {
 	equal(t, "orders", fmt.Sprint(s.shop.Orders()), "[second]")
 }
 
+func TestSlowOrderDoesNotDisplaceItsRetry(t *testing.T) {
+	s := newHeldSite(t)
+	slow := s.gate.dial("POST /order HTTP/1.1\nHost: shop\nCookie: " + s.cookie + "\nContent-Length: 2\n\nx")
+	eventually(t, "its body is being read", func() bool { return s.gate.allowances.held.inUse() == 1 })
+	retry := s.order("retry")
+	s.awaitHolds(1)
+	fmt.Fprint(slow, "x")
+	want(t, slow.response(), 429)
+	s.advance(10 * time.Second)
+	want(t, retry.response(), 303)
+	equal(t, "orders", fmt.Sprint(s.shop.Orders()), "[retry]")
+}
+
 func TestAbandonedOrderIsDropped(t *testing.T) {
 	s := newHeldSite(t)
 	abandoned := s.order("first")
