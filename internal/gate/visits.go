@@ -32,6 +32,7 @@ type visit struct {
 	holder   visitor
 	renewAt  time.Time
 	heldAt   time.Time         // the last moment at which this gate knew that the permit was held
+	askedAt  time.Time         // of the last call to which the server responded
 	leaseEnd time.Time         // as last seen; another gate may have renewed it since
 	end      time.Time         // at the latest; the grace period counts from it
 	ended    reservation.Cause // set once this gate has seen the permit end
@@ -60,7 +61,7 @@ func (s *visits) lookup(v visitor) *visit {
 	}
 	admitted := time.UnixMilli(v.admitted)
 	created := &visit{
-		holder: v, renewAt: admitted.Add(s.renewInterval()), heldAt: admitted,
+		holder: v, renewAt: admitted.Add(s.renewInterval()), heldAt: admitted, askedAt: admitted,
 		leaseEnd: admitted.Add(s.cfg.Visit), end: admitted.Add(s.cfg.MaxVisit),
 	}
 	s.remember(key, created)
@@ -149,6 +150,9 @@ func (s *visits) learn(v visitor, sent time.Time, res *reservation.Reservation, 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	visit := s.lookup(v)
+	if err == nil || errors.Is(err, reservation.ErrNotFound) {
+		visit.askedAt = sent
+	}
 	if err == nil && sent.After(visit.heldAt) {
 		visit.heldAt, visit.leaseEnd = sent, sent.Add(res.Remaining())
 	}
@@ -230,7 +234,7 @@ func (s *visits) prune() (due []visitor) {
 		switch {
 		case visit.holder.admitted < oldest:
 			delete(s.known, key)
-		case !isAlias && visit.isRunning(now) && now.Sub(visit.heldAt) >= renewInterval:
+		case !isAlias && visit.isRunning(now) && now.Sub(visit.askedAt) >= renewInterval:
 			due = append(due, visit.holder)
 		}
 	}

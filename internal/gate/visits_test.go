@@ -245,6 +245,8 @@ func TestLostServerStateEndsNoVisit(t *testing.T) {
 		s.advance(10 * time.Minute)
 		equal(t, "passes", passes(inside), true)
 	}
+	s.settle()
+	equal(t, "visits that the next sweep asks about again", len(g.room.visits.prune()), 0)
 	equal(t, "state once there is one", waiting.Poll().State, stateAdmitted)
 }
 
