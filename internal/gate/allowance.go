@@ -34,6 +34,7 @@ type allowances struct{ admitted, open, held, guests allowance }
 func (a *allowances) divide(connections int) {
 	a.admitted.limit, a.admitted.perOwner = fraction(connections, 2), maxRequestsPerVisit
 	a.open.limit, a.open.perOwner = fraction(connections, 4), connections
+	a.open.assured = fraction(connections, 1024)
 	a.held.limit, a.held.perOwner = fraction(connections, 16), maxRequestsPerVisit
 	a.guests.limit = fraction(connections, 32)
 }
@@ -61,6 +62,9 @@ type owner struct {
 // allowance bounds how many requests of one kind are in progress. An owner never has more of them than are left for the others.
 type allowance struct {
 	limit, perOwner int
+	// assured is what an owner may have beyond those rules, since a dozen owners that each take half leave nothing. It is only for
+	// an allowance with few possible owners.
+	assured int
 
 	mu    sync.Mutex
 	used  int
@@ -78,7 +82,7 @@ func (a *allowance) enter(o owner) (share, bool) {
 	defer a.mu.Unlock()
 	left := a.limit - a.used
 	greedy := o != owner{} && a.owned[o] >= min(left, a.perOwner)
-	if left == 0 || greedy {
+	if (left <= 0 || greedy) && a.owned[o] >= a.assured {
 		return share{}, false
 	}
 	if a.owned == nil {

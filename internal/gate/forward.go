@@ -37,7 +37,7 @@ func (g *Gate) forward(q *request, v verdict) {
 	if errors.Is(conn.SetWriteDeadline(time.Time{}), net.ErrClosed) {
 		return // the connection was evicted as idle while its header arrived, so the client will retry
 	}
-	ctx, cancel := context.WithCancel(q.r.Context())
+	ctx, cancel := context.WithCancel(context.WithValue(q.r.Context(), attemptsKey{}, new(int)))
 	defer cancel()
 	r := q.r.WithContext(ctx)
 	body := q.body()

@@ -87,6 +87,25 @@ func TestDyingShopInvitesNoRepeat(t *testing.T) {
 	}
 }
 
+func TestFatalRequestDoesNotReachEveryWorker(t *testing.T) {
+	const workers = 3 * maxAttempts
+	var crashes atomic.Int32
+	arrived, release := make(chan struct{}, workers), make(chan struct{})
+	g := newSite(t, 0).extend(map[string]http.HandlerFunc{"/static/busy": blocked(arrived, release), "/static/fatal": dieAfter("", &crashes)})
+	g.shop.transport.IdleConnTimeout = time.Hour
+	var busy []*rawConn
+	for range workers {
+		busy = append(busy, g.dial("GET /static/busy HTTP/1.1\nHost: shop\n\n"))
+		<-arrived
+	}
+	close(release)
+	for _, c := range busy {
+		want(t, c.response(), 200)
+	}
+	want(t, g.browser().Send("GET", "/static/fatal"), 502)
+	equal(t, "crashes", crashes.Load(), maxAttempts)
+}
+
 func TestSenderIsNotBlamedOnceTheShopHasTheRequest(t *testing.T) {
 	s := newSite(t, 0)
 	arrived := make(chan struct{}, 1)
@@ -164,6 +183,25 @@ func TestNoClientShutsOutTheOthers(t *testing.T) {
 	_, err := oldest.in.ReadByte()
 	equal(t, "read on an evicted connection", err, io.EOF)
 	want(t, buyer.Visit("/checkout"), 200)
+}
+
+func TestFullPatternsLeaveAShareForAnother(t *testing.T) {
+	var a allowances
+	a.divide(DefaultMaxConnections)
+	fill := func(o owner) (taken int) {
+		for ; taken < DefaultMaxConnections; taken++ {
+			if _, ok := a.open.enter(o); !ok {
+				break
+			}
+		}
+		return taken
+	}
+	for pattern := range firstPattern + len(presets["pretix"].open) {
+		for _, unsafe := range []bool{false, true} {
+			equal(t, fmt.Sprint("pattern ", pattern+1, " has a share"), fill(owner{pattern: pattern + 1, unsafe: unsafe}) >= 16, true)
+		}
+	}
+	equal(t, "open paths have under a third of the connections", a.open.inUse() < DefaultMaxConnections/3, true)
 }
 
 func TestOnlyWebSocketsAreUpgraded(t *testing.T) {
