@@ -39,7 +39,7 @@ func (s *gateServer) changesControls() bool {
 // setControls creates the semaphore, or applies the flags that have changed since the last start. It then remembers the flags.
 func (s *gateServer) setControls(ctx context.Context) error {
 	if s.changesControls() {
-		sale, err := s.admin.Semaphore(ctx, s.flags.config.Semaphore)
+		sale, err := s.readSale(ctx)
 		switch {
 		case errors.Is(err, reservation.ErrUnknownSemaphore):
 			err = s.createSemaphore(ctx)
@@ -55,6 +55,33 @@ func (s *gateServer) setControls(ctx context.Context) error {
 		s.world.warnf("--data-dir: the next start may undo changes to the rate and the capacity: %v", err)
 	}
 	return nil
+}
+
+// readSale returns ErrUnknownSemaphore only if the leader agrees. A member that is still replaying its log knows no semaphore, and
+// creating one would replace the controls of a running sale.
+func (s *gateServer) readSale(ctx context.Context) (reservation.Sale, error) {
+	name := s.flags.config.Semaphore
+	sale, err := s.admin.Semaphore(ctx, name)
+	if !errors.Is(err, reservation.ErrUnknownSemaphore) || s.own != nil || s.leaderLacksSemaphore(ctx) {
+		return sale, err
+	}
+	for errors.Is(err, reservation.ErrUnknownSemaphore) {
+		if !pause(ctx, retryInterval) {
+			return sale, fmt.Errorf("%w: the member at --admin does not know the semaphore %q yet", reservation.ErrIndeterminate, name)
+		}
+		sale, err = s.admin.Semaphore(ctx, name)
+	}
+	return sale, err
+}
+
+// leaderLacksSemaphore asks by joining, because members answer reads from their own state.
+func (s *gateServer) leaderLacksSemaphore(ctx context.Context) bool {
+	cfg := &s.flags.config
+	probe, err := s.client.Create(ctx, reservation.NewID(), reservation.Request{Semaphore: cfg.Semaphore, Lease: cfg.Visit})
+	if err == nil {
+		_ = probe.End(ctx) // otherwise it expires
+	}
+	return errors.Is(err, reservation.ErrUnknownSemaphore)
 }
 
 func (s *gateServer) createSemaphore(ctx context.Context) error {

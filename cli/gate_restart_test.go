@@ -5,11 +5,14 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path/filepath"
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -122,6 +125,32 @@ func TestGateSchedulesOnlyANewSemaphore(t *testing.T) {
 	g.awaitLog("has passed")
 	g.enter()
 	g.operate("those inside (1) stay inside", "semaphore set door --open-at +1h --shuffle")
+}
+
+func TestLaggingMemberDoesNotResetASale(t *testing.T) {
+	_, shop := standInShop(t)
+	at := freeNodePorts(t, 1)[0]
+	lockServer(t, at, "HTTP_BIND="+daemon.Loopback(at.HTTP()), "ADMIN_TOKEN="+gateAdminToken)
+	operator, admin := console{"TICKETING_ADMIN_TOKEN": gateAdminToken}, daemon.Loopback(at.Admin)
+	eventually(t, "the sale is scheduled", time.Minute, func() bool {
+		code, _, _ := operator.run(strings.Fields("semaphore set door --capacity 7 --open-at +1h --admin " + admin)...)
+		return code == exitGood
+	})
+
+	var caughtUp atomic.Bool
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: admin})
+	member := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !caughtUp.Swap(true) {
+			r.URL.RawQuery = "name=missing"
+		}
+		proxy.ServeHTTP(w, r)
+	}))
+	defer member.Close()
+	args := fmt.Sprintf("--shop %s --ticketing %s --admin %s", shop, daemon.Loopback(at.HTTP()), member.Listener.Addr())
+	g := startGate(t, args+" --rate 5/s --open-at 2020-01-10T10:00Z", "TICKETING_ADMIN_TOKEN="+gateAdminToken)
+	g.awaitLog("--rate 5/s replaced")
+	operator.exits(t, exitGood, `"capacity": 7,`, "semaphore show door --json --admin "+admin)
+	awaitPlace(t, g.join(), "countdown")
 }
 
 func TestServerCrashKeepsTheControls(t *testing.T) {
