@@ -12,10 +12,11 @@ const (
 	// FailureWeight is how many times LoadReport.Slow a failure counts for in the brake's mean.
 	FailureWeight = 10
 
-	MaxLoadResponses = 100_000_000      // of one Load
-	MaxLoadSeconds   = 1e10             // of one Load
-	MinLoadSlow      = time.Millisecond // lowest LoadReport.Slow
-	MaxLoadSlow      = time.Hour        // highest LoadReport.Slow
+	MaxLoadResponses = 100_000_000                   // of one Load
+	MaxLoadSeconds   = 1e10                          // of one Load
+	MaxLoadBase      = brakeClimb * MaxSemaphoreRate // highest LoadReport.Base
+	MinLoadSlow      = time.Millisecond              // lowest LoadReport.Slow
+	MaxLoadSlow      = time.Hour                     // highest LoadReport.Slow
 )
 
 const (
@@ -86,7 +87,7 @@ func (t *Table) ReportLoad(now time.Duration, name string, r *LoadReport) (Semap
 
 func (r *LoadReport) validate() error {
 	slowInRange := r.Slow >= MinLoadSlow && r.Slow <= MaxLoadSlow
-	baseInRange := r.Base >= 0 && r.Base <= brakeClimb*MaxSemaphoreRate // false for NaN
+	baseInRange := r.Base >= 0 && r.Base <= MaxLoadBase // false for NaN
 	switch {
 	case !r.All.valid() || !r.Counted.valid():
 		return invalidf("responses must be 0 to %d and include the failures, and seconds must be 0 to %g", MaxLoadResponses, MaxLoadSeconds)

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"math"
 	"reflect"
 	"time"
 
@@ -19,13 +18,13 @@ type loadInput struct {
 type loadReport struct {
 	Responses wholeNumber `json:"responses" doc:"Requests of admitted buyers that have ended since the previous report, failures included."`
 	Seconds   float64     `json:"seconds" minimum:"0" doc:"Total response time of those that did not fail."`
-	Failures  wholeNumber `json:"failures" doc:"Server errors, lost connections, and requests older than ten times slow_seconds."`
-	Slow      float64     `json:"slow_seconds,omitempty" minimum:"0" doc:"Admit fewer while the mean response takes longer. The lowest of all reporters applies. Without it, admission does not change."`
-	Base      float64     `json:"base,omitempty" minimum:"0" doc:"The base of the previous response, from which a new leader continues."`
+	Failures  wholeNumber `json:"failures" doc:"Server errors, lost connections, and requests older than ten times slow_seconds. At most responses."`
+	Slow      float64     `json:"slow_seconds,omitempty" nullable:"true" minimum:"0" doc:"Admit fewer while the mean response takes longer; rounded up to 0.001. The lowest reported applies."`
+	Base      float64     `json:"base,omitempty" nullable:"true" minimum:"0" doc:"The base of the previous response, from which a new leader continues."`
 
-	CountedResponses *wholeNumber `json:"counted_responses,omitempty" doc:"If given, the brake goes by the counted fields instead. A gate leaves its costliest visit out of them."`
-	CountedSeconds   float64      `json:"counted_seconds,omitempty" minimum:"0"`
-	CountedFailures  wholeNumber  `json:"counted_failures,omitempty"`
+	CountedResponses *wholeNumber `json:"counted_responses,omitempty" nullable:"true" doc:"Only if this is given, the brake goes by the counted fields instead. A gate leaves its costliest visit out of them."`
+	CountedSeconds   float64      `json:"counted_seconds,omitempty" nullable:"true" minimum:"0"`
+	CountedFailures  wholeNumber  `json:"counted_failures,omitempty" nullable:"true"`
 }
 
 type loadOutput struct{ Body *Admission }
@@ -49,6 +48,7 @@ func (wholeNumber) Schema(huma.Registry) *huma.Schema {
 func setLoadLimits(schemas huma.Registry) {
 	report := schemas.Schema(reflect.TypeFor[loadReport](), false, "")
 	report.Properties["slow_seconds"].Maximum = new(locktable.MaxLoadSlow.Seconds())
+	report.Properties["base"].Maximum = new(locktable.MaxLoadBase)
 	report.Properties["seconds"].Maximum = new(locktable.MaxLoadSeconds)
 	report.Properties["counted_seconds"].Maximum = new(locktable.MaxLoadSeconds)
 	schemas.Schema(reflect.TypeFor[Admission](), false, "").AdditionalProperties = nil // later releases may add fields
@@ -61,14 +61,13 @@ func (a *API) reportLoad(ctx context.Context, in *loadInput) (*loadOutput, error
 	r.Load = &locktable.LoadReport{
 		All:     all,
 		Counted: all,
-		Slow:    time.Duration(math.Ceil(body.Slow * float64(time.Second))),
 		Base:    body.Base,
 	}
-	switch {
-	case body.CountedResponses != nil:
+	if body.Slow > 0 {
+		r.Load.Slow = max(time.Duration(body.Slow*float64(time.Second)), locktable.MinLoadSlow)
+	}
+	if body.CountedResponses != nil {
 		r.Load.Counted = locktable.Load{Responses: int64(*body.CountedResponses), Failures: int64(body.CountedFailures), Seconds: body.CountedSeconds}
-	case body.CountedFailures > 0 || body.CountedSeconds > 0:
-		return nil, invalid("body.counted_responses", "expected with the other counted fields")
 	}
 	result, p := a.executeOnSemaphore(ctx, r, in.Name)
 	if p != nil {

@@ -27,7 +27,7 @@ func TestLoadReportsBrakeThroughAnyMember(t *testing.T) {
 	c.do(`POST /v1/semaphores/shop0%2Fload {}`).want(405)
 	for _, body := range []string{
 		`{}`, `{"responses":1,"seconds":0,"failures":2}`, `{"responses":-1,"seconds":0,"failures":0}`, `{"responses":1e30,"seconds":0,"failures":0}`,
-		`{"responses":1,"seconds":1e300,"failures":0}`, `{"responses":1,"seconds":0,"failures":0,"slow_seconds":1e-12}`,
+		`{"responses":1,"seconds":1e300,"failures":0}`, `{"responses":1,"seconds":0,"failures":0,"counted_responses":0,"counted_failures":1}`,
 		`{"responses":1,"seconds":0,"failures":0,"slow_seconds":1e300}`, `{"responses":1,"seconds":0,"failures":0,"base":1e300}`,
 	} {
 		c.do("POST /v1/semaphores/shop0/load/load "+body).want(422, `"invalid"`)

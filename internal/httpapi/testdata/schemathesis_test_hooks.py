@@ -13,6 +13,11 @@ def fit(text, limit):
     return text
 
 
+def is_count(value):
+    """Reports whether value is a valid count of a load report. JSON Schema cannot state that one count includes another."""
+    return type(value) in (int, float) and 0 <= value <= 100_000_000 and value == int(value)
+
+
 @schemathesis.hook
 def before_call(_context, case, _kwargs):
     path, query, body = case.path_parameters or {}, case.query or {}, case.body
@@ -24,6 +29,9 @@ def before_call(_context, case, _kwargs):
         query["wait"] = 0.01
     if not isinstance(body, dict):
         return
+    for total, part in ("responses", "failures"), ("counted_responses", "counted_failures"):
+        if is_count(body.get(total)) and is_count(body.get(part)):
+            body[part] = min(body[part], body[total])
     if isinstance(body.get("keys"), list):
         body["keys"] = [fit(key, 128) for key in body["keys"]]
     if isinstance(name := body.get("semaphore"), str):
