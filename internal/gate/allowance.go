@@ -2,6 +2,8 @@ package gate
 
 import (
 	"math"
+	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -49,7 +51,7 @@ func (a *allowances) enter(q *request, v verdict) (share, bool) {
 	case v == passGuest:
 		return a.guests.enter(owner{})
 	}
-	return a.open.enter(owner{pattern: q.pattern, unsafe: !q.isSafe()})
+	return a.open.enter(owner{pattern: q.pattern, unsafe: !q.isSafe(), client: q.clientNetwork()})
 }
 
 // owner is a visit, or the reads or the writes of an open pattern. The zero owner stands for anyone, and has no limit of its own.
@@ -57,9 +59,17 @@ type owner struct {
 	visit   uint64
 	pattern int
 	unsafe  bool
+	client  netip.Prefix // if set, the owner is this client's part of the pattern
 }
 
-// allowance bounds how many requests of one kind are in progress. An owner never has more of them than are left for the others.
+// whole returns the owner of which o is a part, or o.
+func (o owner) whole() owner {
+	o.client = netip.Prefix{}
+	return o
+}
+
+// allowance bounds how many requests of one kind are in progress. An owner never has more of them than are left for the others,
+// and the same holds among the clients of a pattern.
 type allowance struct {
 	limit, perOwner int
 	// assured is what an owner may have beyond those rules, since a dozen owners that each take half leave nothing. It is only for
@@ -80,27 +90,36 @@ type share struct {
 func (a *allowance) enter(o owner) (share, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	left := a.limit - a.used
-	greedy := o != owner{} && a.owned[o] >= min(left, a.perOwner)
-	if (left <= 0 || greedy) && a.owned[o] >= a.assured {
+	left, whole := a.limit-a.used, o.whole()
+	greedy := whole != owner{} && a.owned[whole] >= min(left, a.perOwner)
+	if (left <= 0 || greedy) && a.owned[whole] >= a.assured {
 		return share{}, false
 	}
-	if a.owned == nil {
-		a.owned = map[owner]int{}
+	leftForWhole := max((left-a.owned[whole])/2, a.assured-a.owned[whole], 1)
+	if o != whole && a.owned[o] >= leftForWhole {
+		return share{}, false
 	}
-	a.used++
-	a.owned[o]++
+	a.count(o, 1)
 	return share{a, o}, true
 }
 
 func (s share) release() {
-	a := s.from
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.used--
-	a.owned[s.owner]--
-	if a.owned[s.owner] == 0 {
-		delete(a.owned, s.owner)
+	s.from.mu.Lock()
+	defer s.from.mu.Unlock()
+	s.from.count(s.owner, -1)
+}
+
+// count needs mu.
+func (a *allowance) count(o owner, change int) {
+	if a.owned == nil {
+		a.owned = map[owner]int{}
+	}
+	a.used += change
+	for _, counted := range slices.Compact([]owner{o, o.whole()}) {
+		a.owned[counted] += change
+		if a.owned[counted] == 0 {
+			delete(a.owned, counted)
+		}
 	}
 }
 

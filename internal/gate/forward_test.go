@@ -171,7 +171,11 @@ func TestNoClientShutsOutTheOthers(t *testing.T) {
 	eventually(t, "the page loads have ended", func() bool { return g.allowances.admitted.inUse() == 0 })
 	const socket = "GET /socket HTTP/1.1\nHost: shop\n"
 	equal(t, "sockets of one visit", fill(socket+"Cookie: "+greedy.Cookie+"\n"+socketHeaders, &g.allowances.admitted), 16)
-	equal(t, "sockets of one pattern", fill(socket+socketHeaders, &g.allowances.open), 8)
+	var taken []int
+	for client := range 5 {
+		taken = append(taken, fill(fmt.Sprintf("%sX-Forwarded-For: 203.0.113.%d\n%s", socket, client, socketHeaders), &g.allowances.open))
+	}
+	equal(t, "sockets of the clients of one pattern", fmt.Sprint(taken), "[4 2 1 1 0]")
 	want(t, buyer.Visit("/checkout"), 200)
 	want(t, g.browser().Send("POST", "/webhook"), 204)
 	want(t, g.browser().Send("GET", "/static/shop.css"), 200)
