@@ -34,6 +34,7 @@ type visit struct {
 	heldAt   time.Time         // the last moment at which this gate knew that the permit was held
 	askedAt  time.Time         // of the last call to which the server responded
 	leaseEnd time.Time         // as last seen; another gate may have renewed it since
+	inUse    time.Time         // until when the requests that this gate has seen would have kept the lease
 	end      time.Time         // at the latest; the grace period counts from it
 	ended    reservation.Cause // set once this gate has seen the permit end
 }
@@ -62,7 +63,7 @@ func (s *visits) lookup(v visitor) *visit {
 	admitted := time.UnixMilli(v.admitted)
 	created := &visit{
 		holder: v, renewAt: admitted.Add(s.renewInterval()), heldAt: admitted, askedAt: admitted,
-		leaseEnd: admitted.Add(s.cfg.Visit), end: admitted.Add(s.cfg.MaxVisit),
+		leaseEnd: admitted.Add(s.cfg.Visit), inUse: admitted.Add(s.cfg.Visit), end: admitted.Add(s.cfg.MaxVisit),
 	}
 	s.remember(key, created)
 	return created
@@ -120,6 +121,9 @@ func (s *visits) use(v visitor) (admitted bool, ended reservation.Cause) {
 	if left <= -gracePeriod {
 		return false, cmp.Or(visit.ended, reservation.CauseExpired)
 	}
+	if now.Before(visit.inUse) {
+		visit.inUse = now.Add(s.cfg.Visit)
+	}
 	if visit.isRunning(now) && !now.Before(visit.renewAt) {
 		visit.renewAt = now.Add(s.renewInterval())
 		s.calls.Go(func() { s.renew(v, min(s.cfg.Visit, left)) }) // ends within the client's RetryFor
@@ -144,7 +148,8 @@ func (s *visits) confirm(ctx context.Context, v visitor) bool {
 	return err == nil || errors.Is(err, reservation.ErrNotFound)
 }
 
-// learn ends the visit only if the server says why the permit is gone. A server that has lost its state cannot, and that is an outage.
+// learn ends the visit if the server says why the permit is gone. One that has lost its state cannot, and that is an outage. But one
+// that has forgotten the cause cannot either, so the visit then ends as its lease would have.
 func (s *visits) learn(v visitor, sent time.Time, res *reservation.Reservation, err error) {
 	now, cause := s.cfg.Now(), res.Status().Ended
 	s.mu.Lock()
@@ -155,6 +160,12 @@ func (s *visits) learn(v visitor, sent time.Time, res *reservation.Reservation, 
 	}
 	if err == nil && sent.After(visit.heldAt) {
 		visit.heldAt, visit.leaseEnd = sent, sent.Add(res.Remaining())
+	}
+	if visit.leaseEnd.After(visit.inUse) {
+		visit.inUse = visit.leaseEnd
+	}
+	if cause == "" && errors.Is(err, reservation.ErrNotFound) && !now.Before(visit.inUse) {
+		cause, visit.leaseEnd = reservation.CauseExpired, visit.inUse
 	}
 	var end time.Time
 	switch cause {

@@ -109,6 +109,20 @@ func TestOldTicketSkipsNoQueue(t *testing.T) {
 	}
 }
 
+func TestForgottenEndingRevivesNoExpiredVisit(t *testing.T) {
+	s := newSite(t, 1)
+	forgetful := clienttest.NewServer(t)
+	forgetful.URL() // listens until the gates have stopped
+	forgetful.SetSemaphore("door", 0)
+	b := s.gate().admitted()
+	s.advance(DefaultVisit + gracePeriod)
+	s.connect(forgetful)
+	restarted := s.gate().as(b)
+	passes(restarted)
+	s.settle()
+	equal(t, "passes once the server has responded", passes(restarted), false)
+}
+
 func TestRemovedVisitorGetsNoGrace(t *testing.T) {
 	s := newSite(t, 2)
 	g := s.gate()
