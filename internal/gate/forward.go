@@ -110,8 +110,13 @@ func (x *exchange) receive(response *http.Response) error {
 		}
 	}
 	header := response.Header
-	if x.isSafe() || strings.HasPrefix(header.Get("Content-Type"), "text/event-stream") {
+	isStream := response.StatusCode == http.StatusSwitchingProtocols || strings.HasPrefix(header.Get("Content-Type"), "text/event-stream")
+	if x.isSafe() || isStream {
 		x.cutAtStop()
+	}
+	if isStream && x.verdict == passAdmitted {
+		stop := context.AfterFunc(x.gate.room.visits.removal(x.visitor), x.cancel)
+		context.AfterFunc(response.Request.Context(), func() { stop() })
 	}
 	x.w.Header()["Content-Type"] = nil // otherwise net/http guesses one where the shop sent none
 	delete(header, stateHeader)

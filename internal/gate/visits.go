@@ -37,9 +37,18 @@ type visit struct {
 	inUse    time.Time         // until when the requests that this gate has seen would have kept the lease
 	end      time.Time         // at the latest; the grace period counts from it
 	ended    reservation.Cause // set once this gate has seen the permit end
+
+	removed context.Context // ends at a removal; nil until a stream needs it
+	remove  context.CancelFunc
 }
 
 func (v *visit) isRunning(now time.Time) bool { return v.ended == "" && now.Before(v.end) }
+
+func (v *visit) watchRemoval() {
+	if v.removed == nil {
+		v.removed, v.remove = context.WithCancel(context.Background())
+	}
+}
 
 // visits tracks admitted buyers. Only sweep waits for the server.
 type visits struct {
@@ -131,6 +140,15 @@ func (s *visits) use(v visitor) (admitted bool, ended reservation.Cause) {
 	return true, ""
 }
 
+// removal returns a context that ends when this gate learns that an operator has removed the visitor.
+func (s *visits) removal(v visitor) context.Context {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	visit := s.lookup(v)
+	visit.watchRemoval()
+	return visit.removed
+}
+
 func (s *visits) renew(v visitor, lease time.Duration) {
 	sent := s.cfg.Now()
 	res := s.client.Ref(v.reference(), v.serialText())
@@ -173,6 +191,8 @@ func (s *visits) learn(v visitor, sent time.Time, res *reservation.Reservation, 
 		return
 	case reservation.CauseRemoved:
 		end = now.Add(-gracePeriod)
+		visit.watchRemoval()
+		visit.remove()
 	case reservation.CauseExpired:
 		end = earlier(visit.leaseEnd, now)
 	default:

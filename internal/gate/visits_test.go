@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"io"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -127,6 +128,8 @@ func TestRemovedVisitorGetsNoGrace(t *testing.T) {
 	s := newSite(t, 2)
 	g := s.gate()
 	active, silent := g.admitted(), g.admitted()
+	socket := g.dial("GET /socket HTTP/1.1\nHost: shop\nCookie: " + silent.Cookie + "\n" + socketHeaders)
+	want(t, socket.response(), 101)
 	s.pause()
 	for _, b := range []*gatetest.Browser{active, silent} {
 		_, err := s.server.Admin().Remove(t.Context(), reservation.Target{ID: b.Poll().ID}, "bot")
@@ -139,6 +142,8 @@ func TestRemovedVisitorGetsNoGrace(t *testing.T) {
 	g.sweep(t.Context())
 	equal(t, "a silent visitor's cause", silent.Poll().Ended, "removed")
 	equal(t, "a silent visitor passes", passes(silent), false)
+	_, err := socket.in.ReadByte()
+	equal(t, "read on its WebSocket", err, io.EOF)
 }
 
 func TestConfirmingRenewsNothing(t *testing.T) {
