@@ -52,8 +52,8 @@ record JpaCache(EntityManager entityManager, @Nullable JpaDialect dialect) imple
     }
 
     @Override
-    public void watchDetached(List<Object> objects) {
-        OutdatedEntity.watch(entityManager.unwrap(SessionImplementor.class), objects);
+    public void watchDetached(List<Object> objects, OutdatedUse use) {
+        OutdatedEntity.watch(entityManager.unwrap(SessionImplementor.class), objects, use);
     }
 
     @Override

@@ -1,5 +1,6 @@
 package io.github.ticketinggo.fence;
 
+import java.lang.System.Logger.Level;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.List;
@@ -7,6 +8,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.WeakHashMap;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Stream;
 import org.hibernate.Hibernate;
 import org.hibernate.engine.spi.EntityKey;
@@ -20,13 +22,14 @@ import org.hibernate.event.spi.MergeEventListener;
 import org.hibernate.event.spi.PostLoadEvent;
 import org.hibernate.event.spi.PostLoadEventListener;
 import org.hibernate.persister.entity.EntityPersister;
+import org.hibernate.type.Type;
 import org.jspecify.annotations.Nullable;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 
 /**
- * A detached entity that names a lock and differs from its row. The transaction commits only if it loads the entity again, and
- * neither changes nor saves this copy.
+ * A detached entity that was passed to a locked method and differs from its row. The transaction commits only if it does not change
+ * this copy. {@link OutdatedUse} decides about other uses.
  *
  * <p>The copy is not refreshed, because its difference may be an edit, as in a request body, and that would silently be lost.
  */
@@ -34,28 +37,34 @@ final class OutdatedEntity implements TransactionSynchronization {
     /** Those of the thread's transactions. Unset if there are none. */
     private static final ThreadLocal<List<OutdatedEntity>> WATCHED = new ThreadLocal<>();
     private static final Set<SessionFactoryImplementor> OBSERVED = Collections.newSetFromMap(new WeakHashMap<>());
+    private static final System.Logger LOG = System.getLogger(SpringFence.class.getName());
+    private static final Set<String> WARNED = ConcurrentHashMap.newKeySet();
 
     private final SessionImplementor session;
     private final EntityPersister persister;
     private final Object entity;
     private final EntityKey key;
+    private final OutdatedUse use;
     private final @Nullable Object[] valuesAtFence;
+    private final List<Integer> sizesAtFence;
     private boolean awaitsReload;
     private boolean merged;
 
-    private OutdatedEntity(SessionImplementor session, EntityPersister persister, Object entity, Object id) {
+    private OutdatedEntity(SessionImplementor session, EntityPersister persister, Object entity, Object id, OutdatedUse use) {
         this.session = session;
         this.persister = persister;
         this.entity = entity;
         this.key = session.generateEntityKey(id, persister);
-        this.valuesAtFence = persister.getValues(entity);
+        this.use = use;
+        this.valuesAtFence = copyValues(persister, entity);
+        this.sizesAtFence = collectionSizes();
     }
 
     /** Watches the objects that are outdated entities, and the outdated elements of their loaded collections. */
-    static void watch(SessionImplementor session, List<Object> objects) {
+    static void watch(SessionImplementor session, List<Object> objects, OutdatedUse use) {
         try (CurrentRows rows = new CurrentRows(session)) {
             for (Object object : objects) {
-                OutdatedEntity candidate = ifDetached(session, object);
+                OutdatedEntity candidate = ifDetached(session, object, use);
                 if (candidate != null && candidate.isOutdatedWithElements(rows)) {
                     candidate.awaitsReload = !candidate.isLoaded();
                     candidate.register();
@@ -66,8 +75,12 @@ final class OutdatedEntity implements TransactionSynchronization {
 
     @Override
     public void beforeCommit(boolean readOnly) {
-        if (awaitsReload || merged || session.contains(entity) || !CurrentRows.same(persister, valuesAtFence, persister.getValues(entity))) {
+        boolean used = awaitsReload || merged || session.contains(entity);
+        if (isChanged() || (used && use == OutdatedUse.REJECT)) {
             throw rejection();
+        }
+        if (used && use == OutdatedUse.WARN && WARNED.add(persister.getEntityName())) {
+            LOG.log(Level.WARNING, "{0}; @Locked(fenced = true) would reject this transaction", rejection().getMessage());
         }
     }
 
@@ -81,7 +94,7 @@ final class OutdatedEntity implements TransactionSynchronization {
         }
     }
 
-    private static @Nullable OutdatedEntity ifDetached(SessionImplementor session, @Nullable Object object) {
+    private static @Nullable OutdatedEntity ifDetached(SessionImplementor session, @Nullable Object object, OutdatedUse use) {
         if (object == null || !Hibernate.isInitialized(object)) { // an uninitialized proxy has no state that could be old
             return null;
         }
@@ -91,7 +104,28 @@ final class OutdatedEntity implements TransactionSynchronization {
             return null;
         }
         Object id = persister.getIdentifier(entity, session);
-        return id == null ? null : new OutdatedEntity(session, persister, entity, id);
+        return id == null ? null : new OutdatedEntity(session, persister, entity, id, use);
+    }
+
+    /** An embedded value can be changed in place. */
+    private static @Nullable Object[] copyValues(EntityPersister persister, Object entity) {
+        @Nullable Object[] values = persister.getValues(entity);
+        Type[] types = persister.getPropertyTypes();
+        for (int i = 0; i < values.length; i++) {
+            if (types[i].isComponentType() && types[i].getReturnedClass().isInstance(values[i])) {
+                values[i] = types[i].deepCopy(values[i], persister.getFactory());
+            }
+        }
+        return values;
+    }
+
+    /** A collection that is not loaded counts as empty. */
+    private List<Integer> collectionSizes() {
+        return Stream.of(persister.getValues(entity)).map(value -> Hibernate.isInitialized(value) ? elements(value).size() : 0).toList();
+    }
+
+    private boolean isChanged() {
+        return !CurrentRows.same(persister, valuesAtFence, persister.getValues(entity)) || !sizesAtFence.equals(collectionSizes());
     }
 
     private boolean isOutdatedWithElements(CurrentRows rows) {
@@ -112,7 +146,7 @@ final class OutdatedEntity implements TransactionSynchronization {
     private boolean watchElements(Collection<?> old, Collection<?> current, CurrentRows rows) {
         boolean outdated = old.size() != current.size();
         for (Object object : old) {
-            OutdatedEntity element = ifDetached(session, object);
+            OutdatedEntity element = ifDetached(session, object, use);
             if (element == null) {
                 continue;
             }
@@ -184,7 +218,8 @@ final class OutdatedEntity implements TransactionSynchronization {
             for (OutdatedEntity outdated : watched()) {
                 if (Hibernate.isInitialized(original) && Hibernate.unproxy(original) == outdated.entity) {
                     outdated.merged = true;
-                    if (!outdated.persister.isVersioned()) { // otherwise callers expect Hibernate's own exception
+                    boolean rejected = outdated.use == OutdatedUse.REJECT || outdated.isChanged();
+                    if (rejected && !outdated.persister.isVersioned()) { // with a version, callers expect Hibernate's own exception
                         throw outdated.rejection();
                     }
                 }

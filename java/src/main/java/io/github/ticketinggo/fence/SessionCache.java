@@ -17,7 +17,7 @@ interface SessionCache {
     default void flushIfCurrent() {}
 
     /** Keeps the transaction from acting on those of the objects that are outdated entities beyond the reach of {@link #reload}. */
-    default void watchDetached(List<Object> objects) {}
+    default void watchDetached(List<Object> objects, OutdatedUse use) {}
 
     /** Discards or reloads cached rows. */
     void reload();

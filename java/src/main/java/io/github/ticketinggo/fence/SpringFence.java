@@ -19,7 +19,7 @@ import org.springframework.jdbc.support.SQLExceptionSubclassTranslator;
  *
  * <p>The transaction then commits only if the fence has passed and still stands, even if the caller catches its exception. It is
  * aborted once it has been idle for the lease that remained at the fence. Cached entities are reloaded. If the keys of a
- * {@code @Locked} method come from a detached entity that differs from its row, the method must load it again and use only that copy.
+ * {@code @Locked} method come from a detached entity that differs from its row, the method must not change it.
  */
 public final class SpringFence {
     private final DataSource dataSource;

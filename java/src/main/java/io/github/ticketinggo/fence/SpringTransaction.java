@@ -30,8 +30,8 @@ final class SpringTransaction implements TransactionSynchronization {
     private final Connection connection;
     /** The token with which each key has passed. */
     private final Map<String, Long> passed = new HashMap<>();
-    /** A key source is checked only once, because the transaction may change it afterwards. */
-    private final Set<Object> checkedSources = Collections.newSetFromMap(new IdentityHashMap<>());
+    /** An object is checked only once, because the transaction may change it afterwards. */
+    private final Set<Object> checked = Collections.newSetFromMap(new IdentityHashMap<>());
     private @Nullable FencedTransaction fenced;
     private @Nullable RuntimeException failure;
     private boolean keepsConnection = true;
@@ -86,7 +86,12 @@ final class SpringTransaction implements TransactionSynchronization {
         }
         for (LockedCall call : calls) {
             call.markFenced();
-            checkKeySources(call);
+            if (call.fencedByAnnotation) {
+                watchDetached(call.keySources, OutdatedUse.REJECT);
+                watchDetached(call.arguments, OutdatedUse.ALLOW);
+            } else {
+                watchDetached(call.keySources, OutdatedUse.WARN); // correct methods that call guard() must keep working
+            }
         }
     }
 
@@ -112,15 +117,15 @@ final class SpringTransaction implements TransactionSynchronization {
         caches.forEach(SessionCache::reload);
     }
 
-    private void checkKeySources(LockedCall call) {
+    private void watchDetached(List<Object> objects, OutdatedUse use) {
         List<Object> unchecked = new ArrayList<>();
-        for (Object source : call.keySources) {
-            boolean first = checkedSources.add(source);
+        for (Object object : objects) {
+            boolean first = checked.add(object);
             if (first) {
-                unchecked.add(source);
+                unchecked.add(object);
             }
         }
-        SessionCache.of(dataSource).forEach(cache -> cache.watchDetached(unchecked));
+        SessionCache.of(dataSource).forEach(cache -> cache.watchDetached(unchecked, use));
     }
 
     /** Throws Spring's own exception once the time is up. */
@@ -186,8 +191,9 @@ final class SpringTransaction implements TransactionSynchronization {
         if (TransactionSynchronizationManager.isCurrentTransactionReadOnly()) {
             throw new UnsafeFenceException("the transaction is read-only; call guard in one without readOnly");
         }
-        if (connection.getAutoCommit()) { // a JdbcTemplate has bound it during the transaction of another data source
-            throw wrongDataSource();
+        if (connection.getAutoCommit()) { // a JdbcTemplate has bound it during the transaction of another data source, or after a commit
+            throw new UnsafeFenceException("the transaction is not on this fence's data source, or has already committed; "
+                    + "use new SpringFence(itsDataSource), or REQUIRES_NEW in a listener that runs after the commit");
         }
     }
 

@@ -17,23 +17,31 @@ public final class LockedCall implements AutoCloseable {
     public final Hold hold;
     /** The objects from which the keys were read, such as the seat of {@code #seat.id}. */
     public final List<Object> keySources;
+    /** With {@code fenced = true}, the arguments that are not null, and the elements of those that are collections. */
+    public final List<Object> arguments;
+    /** Whether the method has {@code fenced = true}. */
+    public final boolean fencedByAnnotation;
     /** Whether the caller already had a transaction. */
     public final boolean joinsTransaction;
 
     private final @Nullable LockedCall outer = INNERMOST.get();
     private boolean fenced;
 
-    private LockedCall(Method method, Hold hold, List<Object> keySources, boolean joinsTransaction) {
+    private LockedCall(Method method, Hold hold, List<Object> keySources, List<Object> arguments, boolean fencedByAnnotation,
+            boolean joinsTransaction) {
         this.method = method;
         this.hold = hold;
         this.keySources = keySources;
+        this.arguments = arguments;
+        this.fencedByAnnotation = fencedByAnnotation;
         this.joinsTransaction = joinsTransaction;
         this.fenced = under(hold).stream().anyMatch(LockedCall::isFenced);
     }
 
     /** Makes a call the thread's innermost until it is closed. */
-    public static LockedCall enter(Method method, Hold hold, List<Object> keySources, boolean joinsTransaction) {
-        LockedCall call = new LockedCall(method, hold, keySources, joinsTransaction);
+    public static LockedCall enter(Method method, Hold hold, List<Object> keySources, List<Object> arguments, boolean fencedByAnnotation,
+            boolean joinsTransaction) {
+        LockedCall call = new LockedCall(method, hold, keySources, arguments, fencedByAnnotation, joinsTransaction);
         INNERMOST.set(call);
         return call;
     }

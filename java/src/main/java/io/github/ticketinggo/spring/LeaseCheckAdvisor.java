@@ -4,9 +4,7 @@ import io.github.ticketinggo.fence.SpringFence;
 import io.github.ticketinggo.fence.UnsafeFenceException;
 import io.github.ticketinggo.internal.LockedCall;
 import java.lang.reflect.Method;
-import java.util.Map;
 import java.util.Objects;
-import java.util.concurrent.ConcurrentHashMap;
 import org.aopalliance.aop.Advice;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
@@ -15,7 +13,6 @@ import org.springframework.aop.Pointcut;
 import org.springframework.aop.PointcutAdvisor;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.core.Ordered;
-import org.springframework.core.annotation.AnnotatedElementUtils;
 
 /**
  * The part of {@link Locked} that runs inside the method's transaction: it fences that, and reports a lost lease, which rolls it
@@ -23,7 +20,6 @@ import org.springframework.core.annotation.AnnotatedElementUtils;
  */
 final class LeaseCheckAdvisor implements PointcutAdvisor, Ordered {
     private final BeanFactory beans;
-    private final Map<Method, Boolean> fenced = new ConcurrentHashMap<>();
 
     LeaseCheckAdvisor(BeanFactory beans) {
         this.beans = beans;
@@ -47,8 +43,7 @@ final class LeaseCheckAdvisor implements PointcutAdvisor, Ordered {
 
     private @Nullable Object invoke(MethodInvocation invocation) throws Throwable {
         LockedCall call = Objects.requireNonNull(LockedCall.innermost());
-        boolean guards = fenced.computeIfAbsent(call.method, LeaseCheckAdvisor::isFenced);
-        if (guards) {
+        if (call.fencedByAnnotation) {
             guard(call.method);
         } else if (RunningTransaction.exists()) {
             UnfencedCommit.watch(call);
@@ -56,10 +51,6 @@ final class LeaseCheckAdvisor implements PointcutAdvisor, Ordered {
         Object result = invocation.proceed();
         call.hold.check();
         return result;
-    }
-
-    private static boolean isFenced(Method method) {
-        return Objects.requireNonNull(AnnotatedElementUtils.findMergedAnnotation(method, Locked.class)).fenced();
     }
 
     private void guard(Method method) {

@@ -12,6 +12,7 @@ import java.lang.reflect.Method;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.Arrays;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
@@ -71,11 +72,12 @@ final class LockedAdvisor implements PointcutAdvisor, Ordered {
         Method method = AopUtils.getMostSpecificMethod(invocation.getMethod(), AopUtils.getTargetClass(target));
         LockedMethod locked = methods.computeIfAbsent(method, this::parse);
         KeySources sources = new KeySources();
+        List<Object> arguments = locked.watchedArguments(invocation.getArguments());
         Hold hold = lock(invocation, locked.request(target, invocation.getArguments(), lockKeys.obtain(), sources), locked.waitFor());
         boolean joins = RunningTransaction.exists();
         CurrentHolds.add(hold);
         try (AutoCloseable release = joins ? releaseAfterTransaction(hold) : hold;
-                LockedCall call = LockedCall.enter(method, hold, sources.objects(), joins)) {
+                LockedCall call = LockedCall.enter(method, hold, sources.objects(), arguments, locked.fenced(), joins)) {
             return proceed(invocation, hold);
         } finally {
             CurrentHolds.remove(hold);

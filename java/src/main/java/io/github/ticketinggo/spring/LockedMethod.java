@@ -5,6 +5,7 @@ import io.github.ticketinggo.Request;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collection;
 import java.util.Collections;
@@ -46,12 +47,14 @@ final class LockedMethod {
     private final String prefix;
     private final LockNames names;
     private final Expression keys;
+    private final boolean fenced;
     private final Duration waitFor;
     private final @Nullable Duration lease;
 
     LockedMethod(Method method, Locked locked, UnaryOperator<String> placeholders) {
         this.method = method;
         this.prefix = locked.prefix();
+        this.fenced = locked.fenced();
         this.names = new LockNames("@Locked(keys = \"" + locked.keys() + "\") on " + method.getName());
         try {
             rejectUnsupported(method);
@@ -65,6 +68,26 @@ final class LockedMethod {
 
     Duration waitFor() {
         return waitFor;
+    }
+
+    boolean fenced() {
+        return fenced;
+    }
+
+    /** Returns the arguments in which the fence looks for detached entities. */
+    List<Object> watchedArguments(@Nullable Object[] arguments) {
+        List<Object> watched = new ArrayList<>();
+        if (!fenced) {
+            return watched;
+        }
+        for (Object argument : arguments) {
+            if (argument instanceof Collection<?> elements && elements.getClass().getName().startsWith("java.")) { // others may be lazy
+                elements.stream().filter(Objects::nonNull).forEach(watched::add);
+            } else if (argument != null) {
+                watched.add(argument);
+            }
+        }
+        return watched;
     }
 
     Request request(Object target, @Nullable Object[] arguments, LockKeys lockKeys, KeySources sources) {

@@ -59,6 +59,19 @@ class LockedEntitiesTest {
             order.seats().forEach(work);
         }
 
+        @Locked(keys = "#id", prefix = "seat-", fenced = true)
+        @Transactional
+        public void withArgument(long id, Object argument, Runnable work) {
+            work.run();
+        }
+
+        @Locked(keys = "#entity.id", prefix = "seat-")
+        @Transactional
+        public void guarded(Object entity, SpringFence fence, Runnable work) {
+            fence.guard();
+            work.run();
+        }
+
         @Locked(keys = "#show.id", prefix = "show-", fenced = true)
         @Transactional
         public void byShow(Show show, Runnable work) {
@@ -161,6 +174,38 @@ class LockedEntitiesTest {
 
     @ParameterizedTest
     @MethodSource(SERVERS)
+    void anOutdatedSeatBesideItsIdIsNotSoldAgain(Database chosen) {
+        use(chosen);
+        Seat single = load(seat);
+        Seat listed = load(seat);
+        Seat unused = load(seat);
+        sell(seat, "first");
+        assertThatThrownBy(() -> sales.withArgument(seat, single, () -> sellAndSave(single))).isInstanceOf(OutdatedSnapshotException.class);
+        assertThatThrownBy(() -> sales.withArgument(seat, List.of(listed), () -> sellAndSave(listed))).isInstanceOf(OutdatedSnapshotException.class);
+        sales.withArgument(seat, unused, () -> {});
+        assertThat(database.buyer(seat)).isEqualTo("first");
+    }
+
+    @ParameterizedTest
+    @MethodSource(SERVERS)
+    void aMethodThatCallsGuardMaySaveAnEditOrUseOnlyTheIdButNotSellAgain(Database chosen) {
+        use(chosen);
+        SpringFence fence = context.getBean(SpringFence.class);
+        Seat outdated = load(seat);
+        Seat edited = load(seat);
+        edited.buyer = "edit";
+        sales.guarded(edited, fence, () -> entities.merge(edited));
+        assertThat(database.buyer(seat)).isEqualTo("edit");
+
+        sales.guarded(outdated, fence, () -> entities.createQuery("UPDATE Seat SET buyer = 'first' WHERE id = ?1")
+                .setParameter(1, outdated.id)
+                .executeUpdate());
+        assertThatThrownBy(() -> sales.guarded(outdated, fence, () -> sellAndSave(outdated))).isInstanceOf(OutdatedSnapshotException.class);
+        assertThat(database.buyer(seat)).isEqualTo("first");
+    }
+
+    @ParameterizedTest
+    @MethodSource(SERVERS)
     void aSeatThatARollbackDetachedIsNotSoldAgain(Database chosen) {
         use(chosen);
         openInView(factory, () -> {
@@ -207,6 +252,11 @@ class LockedEntitiesTest {
         sales.byShow(show, () -> entities.persist(new Ticket(-seat, show)));
         assertThatThrownBy(() -> sales.byShow(show, () -> entities.persist(new Ticket(-database.newSeat(), show))))
                 .isInstanceOf(OutdatedSnapshotException.class);
+        Runnable addAndSave = () -> {
+            show.tickets.add(new Ticket(-database.newSeat(), show));
+            entities.merge(show);
+        };
+        assertThatThrownBy(() -> sales.guarded(show, context.getBean(SpringFence.class), addAndSave)).isInstanceOf(OutdatedSnapshotException.class);
         assertThat(database.jdbc().queryForList("SELECT id FROM tickets WHERE show_id = ?", Long.class, -seat)).containsExactly(-seat);
     }
 
