@@ -164,3 +164,27 @@ def test_current_instance_is_saved(kind, connection):
         seats.update(buyer="cat")
         loaded_inside.save()
     assert execute(kind, "SELECT buyer FROM seats") == "bob"
+
+
+def test_save_is_retried_after_a_rollback(kind, connection):
+    seat = Seat.objects.using(kind).get(id=1)
+    seat.buyer = "ada"
+    with suppress(KeyError), DIALECTS[kind].transaction(connection, holder(1)):
+        seat.save()
+        raise KeyError
+    with DIALECTS[kind].transaction(connection, holder(1)):
+        seat.save()
+    assert execute(kind, "SELECT buyer FROM seats") == "ada"
+    execute(kind, "UPDATE seats SET buyer = NULL")  # a refund, which the instance has not seen
+    with pytest.raises(fence.SnapshotError), DIALECTS[kind].transaction(connection, holder(1)):
+        seat.save()
+
+
+def test_own_update_does_not_outdate_an_instance(kind, connection):
+    seats = Seat.objects.using(kind)
+    seat = seats.get(id=1)
+    with DIALECTS[kind].transaction(connection, holder(1)):
+        assert seats.filter(buyer=None).update(buyer="held") == 1
+        seat.buyer = "ada"
+        seat.save()
+    assert execute(kind, "SELECT buyer FROM seats") == "ada"

@@ -26,6 +26,13 @@ class Seat(Base):
     buyer = sa.Column(sa.Text)
 
 
+class Show(Base):
+    __tablename__ = "shows"
+    id = sa.Column(sa.Integer, primary_key=True)
+    title = sa.Column(sa.Text)
+    sold = sa.Column(sa.Integer)
+
+
 def url(kind, driver):
     if kind == "sqlite":
         return f"sqlite+{driver}:///{address(kind)}"
@@ -292,3 +299,41 @@ def test_outdated_detached_object_with_asyncio(kind, engine):
     execute(kind, "UPDATE seats SET buyer = 'ada'")
     with pytest.raises(fence.SnapshotError):
         asyncio.run(sell(seat))
+
+
+@on_all
+@pytest.mark.parametrize("reload", ["refresh", "expire", "populate_existing"])
+@pytest.mark.parametrize("load", [True, False])
+def test_outdated_object_is_merged_and_then_reloaded(kind, engine, session, reload, load):
+    seat = detached_seat(engine)
+    execute(kind, "UPDATE seats SET buyer = 'ada'")
+    with DIALECTS[kind].transaction(session, holder(1)):
+        merged = session.merge(seat, load=load)
+        if reload == "populate_existing":
+            with session.no_autoflush:
+                session.get(Seat, 1, populate_existing=True)
+        else:
+            getattr(session, reload)(merged)
+        merged.buyer += " and bob"
+    assert execute(kind, BUYER) == "ada and bob"
+
+
+@on_all
+def test_outdated_merge_is_rejected_even_if_the_sale_equals_the_row(kind, engine, session):
+    seat = detached_seat(engine)
+    execute(kind, "UPDATE seats SET buyer = 'ada'")
+    with pytest.raises(fence.SnapshotError), DIALECTS[kind].transaction(session, holder(1)):
+        session.merge(seat).buyer = "ada"
+
+
+@on("sqlite")
+def test_added_object_is_written_if_only_other_columns_have_changed(kind, engine, session):
+    Show.__table__.create(engine)
+    execute(kind, "INSERT INTO shows VALUES (1, 'old', 0)")
+    with orm.Session(engine) as other:
+        show = other.get(Show, 1)
+    execute(kind, "UPDATE shows SET sold = 1")
+    with DIALECTS[kind].transaction(session, holder(1)):
+        session.add(show)
+        show.title = "new"
+    assert execute(kind, "SELECT title || sold FROM shows") == "new1"

@@ -11,39 +11,46 @@ from functools import wraps
 from typing import Any
 
 from django.db import connections
-from django.db.models import Model, signals
+from django.db.models import Model, QuerySet, signals
 
+from ._errors import SnapshotError
 from ._outdated import comparable, reject_if_outdated
 
 # Attributes of an instance's _state: its values as last read or written, and the fence that preceded its loading.
 _LOADED = "ticketing_loaded"
 _FENCE = "ticketing_fence"
+# Its values before a fenced save that is not known to have committed. After a rollback, the row has these again.
+_UNSAVED = "ticketing_unsaved"
 
 _thread = threading.local()
 _from_db = vars(Model)["from_db"].__func__
 _refresh_from_db = Model.refresh_from_db
+_update_rows = QuerySet.update
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, eq=False)
 class _Mark:
-    """An on_commit hook that does nothing. Django drops it exactly when the fence ends, even with a savepoint."""
+    """An on_commit hook, which Django drops exactly when the fence ends, even with a savepoint."""
 
     fence: str
+    saved: list[Any]  # the _state of each instance that was saved under it
+    updated: set[Any]  # the fields that a queryset has written under it, in which a difference proves nothing
 
     def __call__(self) -> None:
-        return
+        for state in self.saved:
+            vars(state).pop(_UNSAVED, None)
 
 
 def watch(connection: Any) -> None:
     """Check the saves of the connection's current atomic block."""
     if connection.in_atomic_block:
         _thread.fence = secrets.token_hex(8)
-        connection.on_commit(_Mark(_thread.fence))
+        connection.on_commit(_Mark(_thread.fence, [], set()))
 
 
-def _current_fence(alias: str) -> str | None:
+def _current_mark(alias: str) -> _Mark | None:
     connection: Any = connections[alias]
-    return next((hook[1].fence for hook in reversed(connection.run_on_commit) if isinstance(hook[1], _Mark)), None)
+    return next((hook[1] for hook in reversed(connection.run_on_commit) if isinstance(hook[1], _Mark)), None)
 
 
 def _fields(instance: Any, names: Iterable[str] | None) -> list[Any]:
@@ -71,6 +78,7 @@ def _has_plain_value(instance: Any, field: Any) -> bool:
 
 def _note_load(instance: Any) -> None:
     _remember(instance, None)
+    vars(instance._state).pop(_UNSAVED, None)
     setattr(instance._state, _FENCE, getattr(_thread, "fence", None))
 
 
@@ -90,31 +98,53 @@ def _refresh(instance: Any, using: Any = None, fields: Any = None, *arguments: A
         _remember(instance, fields)
 
 
-def _after_save(instance: Any, created: bool, update_fields: Iterable[str] | None, **_: Any) -> None:
+@wraps(_update_rows)
+def _update(queryset: Any, /, **values: Any) -> int:
+    count = _update_rows(queryset, **values)
+    mark = _current_mark(queryset.db)
+    if mark is not None and count > 0:
+        mark.updated.update(_fields(queryset.model, values))
+    return count
+
+
+def _after_save(instance: Any, created: bool, using: str, update_fields: Iterable[str] | None, **_: Any) -> None:
     if created:
         _note_load(instance)
+        return
+    mark = _current_mark(using)
+    if mark is None:
+        vars(instance._state).pop(_UNSAVED, None)
     else:
-        _remember(instance, update_fields)
+        vars(instance._state).setdefault(_UNSAVED, getattr(instance._state, _LOADED, {}))
+        mark.saved.append(instance._state)
+    _remember(instance, update_fields)
 
 
 def _before_save(instance: Any, using: str, update_fields: Iterable[str] | None, **_: Any) -> None:
-    fence = _current_fence(using)
+    mark = _current_mark(using)
     loaded = getattr(instance._state, _LOADED, {})
     same_row = instance._state.db == using and comparable(instance.pk) == loaded.get(instance._meta.pk.attname)
-    if fence is None or getattr(instance._state, _FENCE, None) == fence or not same_row or instance.pk is None:
+    if mark is None or getattr(instance._state, _FENCE, None) == mark.fence or not same_row or instance.pk is None:
         return
     overwritten = {
         field.attname: loaded[field.attname]
         for field in _fields(instance, update_fields)
-        if field.attname in loaded and _has_plain_value(instance, field)
+        if field.attname in loaded and field not in mark.updated and _has_plain_value(instance, field)
     }
-    if overwritten:
-        row = instance._meta.base_manager.using(using).filter(pk=instance.pk).values_list(*overwritten).first()
+    if not overwritten:
+        return
+    row = instance._meta.base_manager.using(using).filter(pk=instance.pk).values_list(*overwritten).first()
+    unsaved = getattr(instance._state, _UNSAVED, {})
+    try:
         reject_if_outdated(instance, overwritten, row)
+    except SnapshotError:
+        reject_if_outdated(instance, {name: unsaved.get(name, value) for name, value in overwritten.items()}, row)
 
 
 _model: Any = Model
 _model.from_db = classmethod(_load)
 _model.refresh_from_db = _refresh
+_queryset: Any = QuerySet
+_queryset.update = _update
 signals.pre_save.connect(_before_save)
 signals.post_save.connect(_after_save)

@@ -1,15 +1,19 @@
 """Rejects the write of an outdated object that a session adds or merges after the fence, which could not expire it."""
 
+from collections.abc import Iterable
 from typing import Any
 from weakref import WeakKeyDictionary, WeakSet, ref
 
 from sqlalchemy import Column, event, inspect, select
-from sqlalchemy.orm import InstanceState, Session, SessionTransaction
+from sqlalchemy.orm import InstanceState, Mapper, Session, SessionTransaction
 
+from ._errors import SnapshotError
 from ._outdated import reject_if_outdated
 
 # The objects that each fenced transaction has attached and not yet checked.
 _attached: WeakKeyDictionary[SessionTransaction, WeakSet[InstanceState[Any]]] = WeakKeyDictionary()
+# The objects into which an outdated one was merged, until they are refreshed or expired, and the message for each.
+_outdated_merges: WeakKeyDictionary[InstanceState[Any], str] = WeakKeyDictionary()
 
 
 def watch(session: Session) -> None:
@@ -36,12 +40,18 @@ def _note_attached(session: Session, instance: Any) -> None:
 
 
 def _check_attached(session: Session, *_: object) -> None:
-    unchecked = _unchecked(session) or WeakSet()
-    for state in list(unchecked):
-        instance = state.obj()
-        if instance is not None and session.is_modified(instance, include_collections=False):
-            _check(session, state)
-            unchecked.discard(state)
+    unchecked = _unchecked(session)
+    if unchecked is None:
+        return
+    for instance in session.dirty:
+        state = inspect(instance)
+        if state in _outdated_merges:
+            raise SnapshotError(_outdated_merges[state])
+        if state in unchecked:
+            changed = [column for column in state.mapper.column_attrs if state.attrs[column.key].history.added]
+            _check(session, state, changed)
+            if changed:  # from here on, the transaction itself may change the row
+                unchecked.discard(state)
 
 
 def _check_merges(session: Session) -> None:
@@ -50,19 +60,35 @@ def _check_merges(session: Session) -> None:
 
     def merge(state: InstanceState[Any], *arguments: Any, **options: Any) -> Any:
         current: Any = owner()
+        rejection = None
         if state.has_identity and state.session is not current and _unchecked(current) is not None:
-            _check(current, state)
-        return type(current)._merge(current, state, *arguments, **options)
+            try:
+                _check(current, state, state.mapper.column_attrs)
+            except SnapshotError as error:
+                rejection = str(error)  # raised by the flush, because a refresh may still follow
+        merged = type(current)._merge(current, state, *arguments, **options)
+        if rejection is not None:
+            _outdated_merges[inspect(merged)] = rejection
+        return merged
 
     vars(session)["_merge"] = merge
 
 
-def _check(session: Session, state: InstanceState[Any]) -> None:
+def _note_expiry(state: InstanceState[Any], names: object) -> None:
+    if names is None:
+        _outdated_merges.pop(state, None)
+
+
+def _note_refresh(state: InstanceState[Any], _context: object, names: object) -> None:
+    _note_expiry(state, names)
+
+
+def _check(session: Session, state: InstanceState[Any], attributes: Iterable[Any]) -> None:
     mapper = state.mapper
     if mapper.version_id_col is not None:  # SQLAlchemy checks these itself
         return
     loaded = {}
-    for attribute in mapper.column_attrs:
+    for attribute in attributes:
         history = state.attrs[attribute.key].history
         originals = [*history.unchanged, *history.deleted]
         if originals and isinstance(attribute.columns[0], Column):
@@ -73,3 +99,7 @@ def _check(session: Session, state: InstanceState[Any]) -> None:
     query = select(*(getattr(mapper.class_, key) for key in loaded)).where(*same_row)
     with session.no_autoflush:
         reject_if_outdated(state.obj(), loaded, session.execute(query).first())
+
+
+event.listen(Mapper, "expire", _note_expiry, raw=True)
+event.listen(Mapper, "refresh", _note_refresh, raw=True)
