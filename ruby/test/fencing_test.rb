@@ -123,6 +123,24 @@ module Fencing
     assert_equal "last", @seat.reload.sold_to
   end
 
+  def test_an_attribute_that_was_not_selected_can_be_written
+    seat = @seats.select(:id).find(@seat.id)
+    @seats.transaction do
+      guard(holder(1))
+      seat.update!(sold_to: "first")
+    end
+    assert_equal "first", @seat.reload.sold_to
+  end
+
+  def test_an_update_of_its_own_outdates_no_record
+    @seats.transaction do
+      guard(holder(1))
+      assert_equal 1, @seats.where(id: @seat.id, sold_to: nil).update_all(sold_to: "held")
+      @seat.update!(sold_to: "first")
+    end
+    assert_equal "first", @seat.reload.sold_to
+  end
+
   # Statements that end or fail a transaction without ActiveRecord's knowledge.
   def endings
     return ["COMMIT", "ROLLBACK", "SELECT 1 / 0"] if postgresql?

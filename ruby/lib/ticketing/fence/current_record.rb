@@ -10,11 +10,34 @@ module Ticketing
       # The types that survive a round trip. Of other values, only the presence is compared.
       EXACT_TYPES = [String, Integer, TrueClass, FalseClass].freeze
 
+      # Extends relations. If the transaction has written a column itself, a difference in it proves nothing.
+      module OwnUpdates
+        def update_all(updates)
+          count = super
+          connection = CurrentRecord.fenced_connection(klass)
+          return count unless connection && count.positive?
+
+          names = updates.is_a?(Hash) ? updates.keys.map(&:to_s) : klass.column_names
+          connection.ticketing_updated[klass.table_name] |= names
+          count
+        end
+      end
+
       # Makes the records that this fiber loads from now on count as current.
       def self.watch(connection)
         ActiveRecord::Base.prepend(self)
+        ActiveRecord::Relation.prepend(OwnUpdates)
+        connection.ticketing_updated.clear
         connection.ticketing_fence_id = SecureRandom.hex(8)
         Thread.current[:ticketing_fence_id] = connection.ticketing_fence_id
+      end
+
+      # Returns the model's connection if it is in a fenced transaction.
+      def self.fenced_connection(model)
+        return unless Thread.current[:ticketing_fence_id]
+
+        connection = model.connection
+        connection if connection.is_a?(NoReconnect) && connection.ticketing_fenced?
       end
 
       # Raises OutdatedSnapshot if the row differs from what the record has loaded of these attributes.
@@ -32,6 +55,7 @@ module Ticketing
       end
 
       def self.differ?(old, new)
+        return false if old.instance_of?(Object) # ActiveRecord's placeholder for an attribute that was not selected
         return !old.equal?(new) if old.nil? || new.nil?
 
         old != new && [old, new].all? { |value| EXACT_TYPES.include?(value.class) }
@@ -63,12 +87,10 @@ module Ticketing
       end
 
       def ticketing_check(names)
-        return unless Thread.current[:ticketing_fence_id]
+        connection = CurrentRecord.fenced_connection(self.class)
+        return if connection.nil? || @ticketing_fence_id == connection.ticketing_fence_id
 
-        connection = self.class.connection
-        return unless connection.is_a?(NoReconnect) && connection.ticketing_fenced?
-
-        CurrentRecord.check(self, names) unless @ticketing_fence_id == connection.ticketing_fence_id
+        CurrentRecord.check(self, names - connection.ticketing_updated[self.class.table_name])
       end
     end
   end
