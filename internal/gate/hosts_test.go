@@ -54,6 +54,14 @@ func TestRoomsOnOneHostKeepTheirPlaces(t *testing.T) {
 	s.wantRoom(0, 3)
 }
 
+func TestQuotedCookie(t *testing.T) {
+	b := newSite(t, 0).gate().waiter()
+	id := b.Poll().ID
+	name, value, _ := strings.Cut(b.Cookie, "=")
+	b.Cookie = fmt.Sprintf(`$Version="1"; %s="%s";$Path="/";$Domain="shop.example"`, name, value)
+	equal(t, "place", b.Poll().ID, id)
+}
+
 func TestStorefront(t *testing.T) {
 	s := newSite(t, 0)
 	const origin, allowed = "Origin: https://front.example", "Access-Control-Allow-Origin: https://front.example\r\n"
