@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/client/reservation"
 	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
 )
 
@@ -114,4 +115,28 @@ func TestPlacesPerAddress(t *testing.T) {
 	s.advance(idleTimeout + time.Second)
 	g.sweep(t.Context())
 	equal(t, "after the others have left", from(script[4], network) == stateFull, false)
+}
+
+func TestPlacesThatAreGoneBlockNobody(t *testing.T) {
+	for name, leave := range map[string]func(*site){
+		"purged": func(s *site) { must(s.t, s.server.Admin().PurgeSemaphore(s.t.Context(), "door", reservation.Purge{})) },
+		"away": func(s *site) {
+			must(s.t, s.server.Admin().ResumeSemaphore(s.t.Context(), "door"))
+			for range 5 {
+				s.advance(time.Minute)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, 1)
+			s.pause()
+			g := s.gate(func(c *Config) { c.PlacesPerAddress = 1 })
+			equal(t, "the first", g.ticketed().Poll().State, statePaused)
+			neighbor := g.ticketed()
+			g.watchSemaphore(t.Context())
+			equal(t, "beside it", neighbor.Poll().State, stateFull)
+			leave(s)
+			eventually(t, "the neighbor has joined", func() bool { return neighbor.Poll().State != stateFull })
+		})
+	}
 }

@@ -1,9 +1,12 @@
 package gate
 
 import (
+	"math"
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/ticketing-go/ticketing/client/reservation"
 )
 
 // maxPlaces bounds the waiters that one gate counts. Further ones join without being counted.
@@ -17,12 +20,16 @@ type places struct {
 	mu      sync.Mutex
 	waiters map[uint64]countedPlace // by visitor
 	counts  map[netip.Prefix]int
+	reads   int // of the semaphore, that have begun
 }
 
 type countedPlace struct {
 	from  netip.Prefix
 	until time.Time
+	seen  int // places.reads when the server last confirmed the place; notSeen before that
 }
+
+const notSeen = math.MaxInt
 
 // placesNetwork is zero unless places are limited.
 func (q *request) placesNetwork() netip.Prefix {
@@ -46,7 +53,7 @@ func (s *places) enter(v visitor, from netip.Prefix) bool {
 		return false
 	}
 	if len(s.waiters) < maxPlaces {
-		s.waiters[v.id] = countedPlace{from, s.cfg.Now().Add(idleTimeout)}
+		s.waiters[v.id] = countedPlace{from, s.cfg.Now().Add(idleTimeout), notSeen}
 		s.counts[from]++
 	}
 	return true
@@ -74,7 +81,34 @@ func (s *places) update(v visitor, p place) {
 		wait = min(wait, time.Duration(*p.ETA)*time.Second+nearETA)
 	}
 	counted.until = s.cfg.Now().Add(wait)
+	if v.serial != 0 {
+		counted.seen = s.reads
+	}
 	s.waiters[v.id] = counted
+}
+
+// beginRead numbers a read of the semaphore, for endRead.
+func (s *places) beginRead() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.reads++
+	return s.reads
+}
+
+// endRead forgets the earlier places if they are all gone or have had their turn, as after a purge. Otherwise closed tabs would keep
+// their neighbors out of an empty room.
+func (s *places) endRead(read int, room reservation.Semaphore) {
+	passedOver := room.State == reservation.SemaphoreOpen && room.Waiting == room.Away
+	if room.Waiting > 0 && !passedOver {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, counted := range s.waiters {
+		if counted.seen < read {
+			s.forget(id)
+		}
+	}
 }
 
 // forget needs mu.

@@ -27,7 +27,11 @@ func every(ctx context.Context, interval time.Duration, f func(context.Context))
 func (g *Gate) watchSemaphore(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, g.cfg.timeouts.call)
 	defer cancel()
+	read := g.room.places.beginRead()
 	s, err := g.room.client.Semaphore(ctx, g.cfg.Semaphore)
+	if err == nil {
+		g.room.places.endRead(read, s)
+	}
 	g.metrics.observeSemaphore(s, err)
 	g.room.notice.update(s, err)
 }
