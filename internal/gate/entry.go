@@ -124,7 +124,7 @@ func (g *Gate) refuseProgram(q *request) {
 		q.place = place{State: stateWaiting}
 	case !q.hasTicket():
 		g.issueNew(q)
-		q.place = unjoined
+		q.place = g.room.notice.newcomer()
 	default: // nginx asks a second time, for the response
 		q.place = g.locate(q, g.inquiryOf(q))
 	}

@@ -49,3 +49,21 @@ func (r *room) announce(p place) place {
 	p.Drawn = s.Shuffle && (p.State == stateCountdown || pausedEarly)
 	return p
 }
+
+// newcomer returns the place of a new ticket, from the latest reading.
+func (n *notice) newcomer() place {
+	p, s := unjoined, n.latest.Load()
+	if s == nil {
+		return p
+	}
+	p.Message = s.Message
+	switch s.State {
+	case reservation.SemaphoreClosed:
+		p.State, p.Reason, p.PollAfter, p.Long = stateClosed, s.Reason, wholeSeconds(closedPoll), false
+	case reservation.SemaphorePaused:
+		p.State = statePaused
+	case reservation.SemaphoreNotOpen:
+		p.State = stateCountdown
+	}
+	return p
+}
