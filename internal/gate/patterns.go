@@ -101,9 +101,12 @@ func (list patterns) match(decoded, query string) bool { return list.index(decod
 // unescapedQuery finds a ? that was meant to start a query, but is a quantifier.
 var unescapedQuery = regexp.MustCompile(`[^\\(\[]\?[\w-]+=`)
 
-// warnOfQueries logs the patterns that match more or less than they seem to.
-func warnOfQueries(cfg *Config) {
+// warnOfPatterns logs the valid patterns that match more or less than they seem to.
+func warnOfPatterns(cfg *Config) {
 	for _, source := range cfg.Open {
+		if source == "/" || source == "/.*" || source == ".*" {
+			cfg.Log.Warn("--open matches every path, so nobody waits; write /$ for the home page alone", "pattern", source)
+		}
 		if namesQuery(source) {
 			cfg.Log.Warn("--open matches a query; further parameters pass too, and the shop may act on them", "pattern", source)
 		}
@@ -114,6 +117,9 @@ func warnOfQueries(cfg *Config) {
 		}
 	}
 	for _, source := range slices.Concat(cfg.Open, cfg.Protect, []string{cfg.Done}) {
+		if strings.Contains(source, ",/") || strings.Contains(source, `\|`) {
+			cfg.Log.Warn(`a comma or \| in a pattern matches that character; repeat the flag, or write |`, "pattern", source)
+		}
 		if !namesQuery(source) && unescapedQuery.MatchString(source) {
 			cfg.Log.Warn(`in --open, --protect and --done, ? makes the character before it optional; write \? to match a query`, "pattern", source)
 		}
