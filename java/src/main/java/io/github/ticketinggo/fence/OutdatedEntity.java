@@ -75,11 +75,12 @@ final class OutdatedEntity implements TransactionSynchronization {
 
     @Override
     public void beforeCommit(boolean readOnly) {
-        boolean used = awaitsReload || merged || session.contains(entity);
-        if (isChanged() || (used && use == OutdatedUse.REJECT)) {
+        boolean saved = merged || session.contains(entity);
+        boolean rejected = saved ? use == OutdatedUse.REJECT : awaitsReload && use != OutdatedUse.ALLOW;
+        if (isChanged() || rejected) {
             throw rejection();
         }
-        if (used && use == OutdatedUse.WARN && WARNED.add(persister.getEntityName())) {
+        if (saved && use == OutdatedUse.WARN && WARNED.add(persister.getEntityName())) {
             LOG.log(Level.WARNING, "{0}; @Locked(fenced = true) would reject this transaction", rejection().getMessage());
         }
     }

@@ -1,9 +1,11 @@
 package io.github.ticketinggo.fence;
 
-/**
- * What follows if a transaction saves an outdated detached entity unchanged, or never loads it again. It may have decided on old
- * values, but it may as well have saved an edit or used only the ID. Changing the entity after the fence is always rejected.
- */
+/** Which uses of an outdated detached entity fail a transaction. Changing the entity after the fence always does. */
 enum OutdatedUse {
-    REJECT, WARN, ALLOW
+    /** Saving it unchanged, and never loading it again, because the method may have decided on old values. */
+    REJECT,
+    /** Never loading it again. Saving it only warns, because it may carry an edit. */
+    WARN,
+    /** No other. */
+    ALLOW
 }

@@ -90,7 +90,7 @@ final class SpringTransaction implements TransactionSynchronization {
                 watchDetached(call.keySources, OutdatedUse.REJECT);
                 watchDetached(call.arguments, OutdatedUse.ALLOW);
             } else {
-                watchDetached(call.keySources, OutdatedUse.WARN); // correct methods that call guard() must keep working
+                watchDetached(call.keySources, OutdatedUse.WARN); // methods that call guard() and save an edit must keep working
             }
         }
     }

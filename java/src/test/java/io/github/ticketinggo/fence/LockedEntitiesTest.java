@@ -188,7 +188,7 @@ class LockedEntitiesTest {
 
     @ParameterizedTest
     @MethodSource(SERVERS)
-    void aMethodThatCallsGuardMaySaveAnEditOrUseOnlyTheIdButNotSellAgain(Database chosen) {
+    void aMethodThatCallsGuardMaySaveAnEditButNotSellAgain(Database chosen) {
         use(chosen);
         SpringFence fence = context.getBean(SpringFence.class);
         Seat outdated = load(seat);
@@ -197,11 +197,12 @@ class LockedEntitiesTest {
         sales.guarded(edited, fence, () -> entities.merge(edited));
         assertThat(database.buyer(seat)).isEqualTo("edit");
 
-        sales.guarded(outdated, fence, () -> entities.createQuery("UPDATE Seat SET buyer = 'first' WHERE id = ?1")
+        Runnable sellByQuery = () -> entities.createQuery("UPDATE Seat SET buyer = 'second' WHERE id = ?1")
                 .setParameter(1, outdated.id)
-                .executeUpdate());
+                .executeUpdate();
+        assertThatThrownBy(() -> sales.guarded(outdated, fence, sellByQuery)).isInstanceOf(OutdatedSnapshotException.class);
         assertThatThrownBy(() -> sales.guarded(outdated, fence, () -> sellAndSave(outdated))).isInstanceOf(OutdatedSnapshotException.class);
-        assertThat(database.buyer(seat)).isEqualTo("first");
+        assertThat(database.buyer(seat)).isEqualTo("edit");
     }
 
     @ParameterizedTest
