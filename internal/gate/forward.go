@@ -15,7 +15,11 @@ import (
 	"time"
 )
 
-const copyBufferBytes = 16 << 10
+const (
+	copyBufferBytes = 16 << 10
+	// awaitedBodyBytes exceeds what Caddy and Traefik buffer of a response, and drop in silence if the rest breaks.
+	awaitedBodyBytes = 8 << 10
+)
 
 var (
 	copyBuffers bufferPool
@@ -104,15 +108,12 @@ func (x *exchange) rewrite(p *httputil.ProxyRequest) {
 
 // receive adapts the shop's response.
 func (x *exchange) receive(response *http.Response) error {
-	if !x.isSafe() && response.ContentLength > 0 {
-		if err := awaitBody(response); err != nil {
-			return err
-		}
-	}
 	header := response.Header
 	isStream := response.StatusCode == http.StatusSwitchingProtocols || strings.HasPrefix(header.Get("Content-Type"), "text/event-stream")
 	if x.isSafe() || isStream {
 		x.cutAtStop()
+	} else if err := awaitBody(response); err != nil {
+		return err
 	}
 	if isStream && x.verdict == passAdmitted {
 		stop := context.AfterFunc(x.gate.room.visits.removal(x.visitor), x.cancel)
@@ -130,10 +131,15 @@ func (x *exchange) receive(response *http.Response) error {
 	return nil
 }
 
-// awaitBody fails if a response breaks before its body, while the gate can still tell the buyer what has happened.
+// awaitBody fails if a response breaks early, while the gate can still tell the buyer what has happened. One of unknown length may
+// report progress, and proxies flush each part of it, so its first byte is enough.
 func awaitBody(response *http.Response) error {
-	body := bufio.NewReaderSize(response.Body, 1)
-	_, err := body.Peek(1)
+	if response.ContentLength == 0 {
+		return nil
+	}
+	size := int(max(1, min(response.ContentLength, awaitedBodyBytes)))
+	body := bufio.NewReaderSize(response.Body, size)
+	_, err := body.Peek(size)
 	response.Body = struct {
 		io.Reader
 		io.Closer

@@ -65,13 +65,14 @@ func blocked(arrived chan<- struct{}, release <-chan struct{}) http.HandlerFunc 
 func TestDyingShopInvitesNoRepeat(t *testing.T) {
 	s := newSite(t, 1)
 	var orders atomic.Int32
-	const head = "HTTP/1.1 200 OK\r\nContent-Length: 5000\r\n\r\n"
+	const head, chunked = "HTTP/1.1 200 OK\r\nContent-Length: 50000\r\n\r\n", "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
 	g := s.extend(map[string]http.HandlerFunc{
 		"/silent": dieAfter("", &orders), "/head": dieAfter(head, &orders), "/part": dieAfter(head+"thank", &orders),
-		"/chunk": dieAfter("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n", &orders),
+		"/much":    dieAfter(head+strings.Repeat("x", awaitedBodyBytes), &orders),
+		"/chunked": dieAfter(chunked, &orders), "/chunk": dieAfter(chunked+"1\r\nx\r\n", &orders),
 	})
 	b := g.admitted()
-	for path, status := range map[string]int{"/silent": 502, "/head": 502, "/part": 200, "/chunk": 200} {
+	for path, status := range map[string]int{"/silent": 502, "/head": 502, "/part": 502, "/much": 200, "/chunked": 502, "/chunk": 200} {
 		for _, rest := range []string{"Content-Length: 1\n\nx", "Idempotency-Key: 1\n\n"} {
 			want(t, b.Visit("/"), 200) // the transport resends only on a connection that it has used before
 			orders.Store(0)

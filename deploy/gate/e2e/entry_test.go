@@ -154,8 +154,8 @@ func (s *sale) ordersOf(name string) int {
 func (s *sale) checkCutResponses(t *testing.T) {
 	const head = "HTTP/1.1+200+OK%0D%0AContent-Length:+99%0D%0A%0D%0A"
 	// Traefik and Caddy drop a cut response that they have not flushed. Flushing at once would cut healthy ones.
-	buffers := s.proxy.program != "nginx"
-	mayDrop := map[string]bool{"head": buffers && !s.proxy.balancesOnly, "part": buffers}
+	buffers := s.proxy.program != "nginx" && !s.proxy.balancesOnly
+	mayDrop := map[string]bool{"head": buffers, "part": buffers}
 	for name, sent := range map[string]string{"nothing": "", "head": head, "part": head + "Thank"} {
 		const tries = 8
 		for range tries {
