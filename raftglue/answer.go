@@ -249,7 +249,7 @@ func (n *Node) answerReplace(q *peers.Question) *peers.Reply {
 		}
 	}
 	before := c.table()
-	comes, err := n.mayCome(c, q.Address, peer)
+	comes, err := n.mayCome(c, q.Slot, q.Address, peer)
 	if err != nil {
 		return errorReply(err)
 	}
@@ -307,7 +307,7 @@ var errNoHello = errors.New("its response has no identity")
 
 // mayCome asks a node that is to take a slot whether it is there and may. Before that nothing is changed, and no leadership
 // handed over. It returns which life of that node has answered.
-func (n *Node) mayCome(c *consensus, client, peer string) (who peers.Incarnation, err error) {
+func (n *Node) mayCome(c *consensus, slot int, client, peer string) (who peers.Incarnation, err error) {
 	r, err := n.whoIs(peer)
 	switch reads := n.formatInUse(c); {
 	case err != nil:
@@ -325,8 +325,19 @@ func (n *Node) mayCome(c *consensus, client, peer string) (who peers.Incarnation
 	}):
 		return who, fmt.Errorf("CLUSTER of the node at %s names no member of this cluster, so it cannot join: correct "+
 			"it, restart that node, and retry; nothing was changed", client)
+	case r.Hello.Slot != slot && n.wouldEvict(slot, client):
+		return who, fmt.Errorf("CLUSTER of the node at %s lists it in slot %d, but the command would evict the live member of slot %d: "+
+			"name slot %[2]d, or correct its CLUSTER and restart it; nothing was changed", client, r.Hello.Slot, slot)
 	}
 	return r.Hello.Inc, nil
+}
+
+// wouldEvict reports whether slot has a member at another address than client that is not known to be down.
+func (n *Node) wouldEvict(slot int, client string) bool {
+	return slices.ContainsFunc(n.Status().Members, func(m peers.MemberStatus) bool {
+		down := m.Seen && !m.Live
+		return m.Slot == slot && m.Client != client && !down
+	})
 }
 
 func (ms *membership) hasAgreed(c *consensus) bool {

@@ -127,7 +127,10 @@ func TestRefusalsOfReplace(t *testing.T) {
 		next := (l.slotNow() + 1) % 3
 		dead := (next + 1) % 3
 		w.kill(dead)
-		inVain := func(c *Config) { c.Members[1] = w.members[dead] } // it asks nobody else to be taken in
+		inVain := func(c *Config) { // it asks nobody else to be taken in
+			c.Members[1] = w.members[dead]
+			c.Members[0], c.Members[next] = c.Members[next], c.Members[0]
+		}
 		defer w.stranger("10.0.1.8:5225", inVain)()
 		for _, c := range []struct {
 			slot         int
