@@ -30,8 +30,12 @@ type pages struct {
 	errs   io.Writer
 }
 
-// dialTime is how long a node may take for a connection before the next one is tried: a packet may be lost, which takes a second.
+// dialTime is how long a node may take for a connection and a health check before the next one is tried: a packet may be lost,
+// which takes a second.
 const dialTime = 2 * time.Second
+
+// errSilent is the error of a node that did not answer its health check. Like a failed dial, it means that no request was sent.
+var errSilent = &net.OpError{Op: "dial", Err: fmt.Errorf("no response within %v", dialTime)}
 
 // operatorHelp stands at the end of the help of each command that asks the admin pages.
 const operatorHelp = `
@@ -65,7 +69,9 @@ func (w *World) anyPages(at string, asJSON bool) (*pages, error) {
 			if err != nil {
 				return nil, err
 			}
-			p.nodes = append(p.nodes, admin)
+			if !slices.Contains(p.nodes, admin) {
+				p.nodes = append(p.nodes, admin)
+			}
 		}
 	}
 	return p, nil
@@ -143,7 +149,7 @@ func (p *pages) ask(ctx context.Context, path string, body any) (io.ReadCloser, 
 func (p *pages) send(ctx context.Context, method, path string, body any) (io.ReadCloser, error) {
 	var absent, cutOff error // of the first node that was not there, and of the first without a leader
 	for i, node := range p.nodes {
-		base, err := p.baseOf(ctx, node)
+		base, err := p.reach(ctx, node)
 		sent := err == nil
 		var answer io.ReadCloser
 		if sent {
@@ -169,6 +175,36 @@ func (p *pages) send(ctx context.Context, method, path string, body any) (io.Rea
 // lacksLeader recognizes the 503 of a member that knows no leader or cannot reach it.
 func lacksLeader(err error) bool {
 	return statusOf(err) == http.StatusServiceUnavailable && strings.HasPrefix(err.Error(), "cannot reach the leader")
+}
+
+// reach is baseOf, and returns errSilent for a node that is silent while there are others to ask. A frozen node still accepts
+// connections, and would apply a request when it resumes, so it must be passed over before the request is sent.
+func (p *pages) reach(ctx context.Context, node string) (string, error) {
+	if len(p.nodes) == 1 {
+		return p.baseOf(ctx, node)
+	}
+	brief, cancel := context.WithTimeout(ctx, dialTime)
+	defer cancel()
+	base, err := p.baseOf(brief, node)
+	if base == node { // its scheme was known, so baseOf has not asked it
+		err = p.checkHealth(brief, base)
+	}
+	if err != nil && brief.Err() != nil && ctx.Err() == nil {
+		return "", errSilent
+	}
+	return base, err
+}
+
+// checkHealth returns nil once the node has responded, with any status.
+func (p *pages) checkHealth(ctx context.Context, base string) error {
+	body, err := p.askNode(ctx, base, http.MethodGet, "/healthz", nil)
+	switch {
+	case err == nil:
+		return body.Close()
+	case statusOf(err) != 0:
+		return nil
+	}
+	return err
 }
 
 // baseOf finds out whether a node speaks TLS, if it is not known, before anybody sends the admin token there.
