@@ -109,13 +109,25 @@ func TestBrakeLapsesWithoutReports(t *testing.T) {
 	}
 }
 
+func TestDrainIsEstimatedOnlyWhileTheShopKeepsUp(t *testing.T) {
+	s := newBrakedDoor(5000)
+	s.keepReporting(taking(3*time.Second), 2*time.Minute)
+	if v := s.door(); v.DrainIn != 0 {
+		t.Errorf("%d waiters drain in %v at %v/s", v.Waiting, v.DrainIn, v.Brake.Limit)
+	}
+	fast := taking(0)
+	fast.Counted.Responses = 1e6
+	s.report(fast)
+	v := s.door()
+	wantNear(t, "the time to drain", v.DrainIn.Seconds(), float64(v.Waiting)/v.Brake.Base)
+}
+
 func TestBrakeBaseSurvivesAFailoverButNotANewRate(t *testing.T) {
 	s := newBrakedDoor(5000)
 	s.keepReporting(taking(3*time.Second), 2*time.Minute)
 	echo := taking(0)
 	echo.Base = s.door().Brake.Base
 	wantNear(t, "the base after 2 minutes without grants", echo.Base, 10*math.Exp(-120.0/300))
-	wantNear(t, "the time to drain", s.door().DrainIn.Seconds(), float64(s.door().Waiting)/echo.Base)
 
 	s.Lose(s.now)
 	if _, err := s.ReportLoad(s.now, "door", &echo); !errors.Is(err, locktable.ErrNotLeader) {

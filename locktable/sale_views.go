@@ -81,7 +81,8 @@ func (e *engine) observe(now time.Duration, sem *semaphore) SemaphoreView {
 		v.Shop = sem.load.view(now)
 		v.Brake = sem.viewBrake(now)
 	}
-	if sem.queue.size > 0 {
+	easing := v.Brake.Acting && v.Brake.Mean > v.Brake.Slow // eta assumes a shop that keeps up
+	if sem.queue.size > 0 && !easing {
 		v.DrainIn = sem.eta(sem.queue.size - 1)
 	}
 	served := sem.granted + sem.pace.passedAtHead
