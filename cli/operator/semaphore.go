@@ -3,6 +3,7 @@ package operator
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+	"unicode/utf8"
 
 	"github.com/ticketing-go/ticketing/admin/answer"
 	"github.com/ticketing-go/ticketing/internal/input"
@@ -52,7 +54,11 @@ minute in the past is rejected if it would admit waiters; use "now" for that. On
 			if change == (answer.SemaphoreChange{}) {
 				return usage("nothing to set: give --capacity, --rate, --open-at, --shuffle or --message")
 			}
-			return p.semaphore(ctx, http.MethodPatch, args[0], "", change)
+			err := p.semaphore(ctx, http.MethodPatch, args[0], "", change)
+			if err != nil && strings.Contains(err.Error(), `unknown field "message"`) {
+				return errors.New("the leader runs a release without --message: finish upgrading every member, then retry; nothing was changed")
+			}
+			return err
 		}, "semaphore set", "NAME")
 	c.flags.Func("capacity", "`number` of permits; lowering it evicts no holder", func(s string) error {
 		change.Capacity = new(int)
@@ -75,6 +81,9 @@ minute in the past is rejected if it would admit waiters; use "now" for that. On
 		return err
 	})
 	c.flags.Func("message", "one line of `text` for everyone who waits; \"\" removes it; the first one ends rollback to 1.2", func(s string) error {
+		if !utf8.ValidString(s) { // JSON would turn the bytes into replacement characters
+			return errors.New("must be valid UTF-8; check the terminal's encoding")
+		}
 		change.Message = &s
 		return nil
 	})
