@@ -150,12 +150,11 @@ func (a Admin) atLeader(attempt func(peer string) (*Reply, error)) error {
 // given up at once. The other members are asked only when none of the named peers knows a leader, because their
 // addresses may not be reachable from here.
 func (a Admin) untilSettled(attempt func(peer string) (*Reply, error)) error {
-	peers := append([]string{a.Peer}, a.Others...)
-	reserve := a.membersExcept(peers) // read first: the change may stop the only named peer
-	found := false                    // one that is part of the cluster
-	responded := false                // a peer of the list that knows a leader, in this round
+	peers, reserve := a.survey() // read first: the change may stop the only named peer
+	found := false               // one that is part of the cluster
+	responded := false           // a peer of the list that knows a leader, in this round
 	var outside error
-	peer := a.Peer
+	peer := peers[0]
 	for end, next := time.Now().Add(2*AdminTimeout), 0; ; {
 		r, err := attempt(peer)
 		var no *Refused
@@ -197,17 +196,22 @@ func (a Admin) untilSettled(attempt func(peer string) (*Reply, error)) error {
 	}
 }
 
-// membersExcept returns the peer addresses of the members that are not in named, or nil if the members cannot be listed.
-func (a Admin) membersExcept(named []string) []string {
+// survey returns the named peers, and the peer addresses of the other members if they can be listed. The named ones start at the
+// member that gave the list, so that a silent one before it is not waited for again.
+func (a Admin) survey() (named, others []string) {
+	named = append([]string{a.Peer}, a.Others...)
 	status, err := a.Members()
 	if err != nil {
-		return nil
+		return named, nil
 	}
-	var others []string
 	for _, member := range status.Members {
-		if !slices.Contains(named, member.Peer) {
+		i := slices.Index(named, member.Peer)
+		switch {
+		case i < 0:
 			others = append(others, member.Peer)
+		case member.Self:
+			named = slices.Concat(named[i:], named[:i])
 		}
 	}
-	return others
+	return named, others
 }
