@@ -63,6 +63,7 @@ func Run(ctx context.Context, w *World, args []string) int {
 	started := false
 	root := w.root(byForce(args))
 	root.PersistentPreRun = func(*cobra.Command, []string) { started = true }
+	root.SetFlagErrorFunc(flagErrors(args))
 	root.SetArgs(operator.Normalize(root, args))
 	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
 		plainFlags(root)
@@ -124,7 +125,7 @@ func (w *World) root(forced bool) *cobra.Command {
 	}
 	root.SuggestionsMinimumDistance = 2                 // letters that may be wrong
 	root.SetVersionTemplate("{{.Name}} {{.Version}}\n") // as ticketingd has it
-	root.SetFlagErrorFunc(unknownFlag)
+	root.SetFlagErrorFunc(flagErrors(nil))
 	root.SetIn(w.In)
 	root.SetOut(w.Out)
 	root.SetErr(w.Errs)
@@ -149,8 +150,13 @@ func unknown(c *cobra.Command, args []string) error {
 	return usage("unknown command %q: see %s --help", args[0], c.CommandPath())
 }
 
+// flagErrors explains the flag errors of the command line args.
+func flagErrors(args []string) func(*cobra.Command, error) error {
+	return func(c *cobra.Command, err error) error { return unknownFlag(c, err, args) }
+}
+
 // unknownFlag is for what is no flag, and suggests one.
-func unknownFlag(c *cobra.Command, err error) error {
+func unknownFlag(c *cobra.Command, err error, args []string) error {
 	var no *pflag.NotExistError
 	if !errors.As(err, &no) {
 		return err
@@ -160,7 +166,8 @@ func unknownFlag(c *cobra.Command, err error) error {
 	}
 	name, given := no.GetSpecifiedName(), "--"+no.GetSpecifiedName()
 	if short := no.GetSpecifiedShortnames(); short != "" { // -wait, which would be five short ones
-		name, given = short, "-"+short
+		given = asTyped(short, args)
+		name = given[1:]
 	}
 	known := &cobra.Command{SuggestionsMinimumDistance: 2}
 	c.Flags().VisitAll(func(f *pflag.Flag) {
@@ -170,6 +177,17 @@ func unknownFlag(c *cobra.Command, err error) error {
 		return usage("unknown flag %s: did you mean --%s?", given, strings.Join(like, " or --"))
 	}
 	return usage("unknown flag %s: see %s --help", given, c.CommandPath())
+}
+
+// asTyped returns the word with one dash that ends in rest. Package pflag has taken the v of -version for a flag of its own.
+func asTyped(rest string, args []string) string {
+	for _, word := range args {
+		oneDash := strings.HasPrefix(word, "-") && !strings.HasPrefix(word, "--")
+		if oneDash && strings.HasSuffix(word, rest) {
+			return word
+		}
+	}
+	return "-" + rest
 }
 
 // Tree is the tree of commands, for documentation.
