@@ -85,7 +85,11 @@ func (w *World) atPeers(peer string, do func(peers.Admin) error) error {
 	if err == nil || errors.As(err, &no) {
 		return err
 	}
-	return fmt.Errorf("%w (tried %s); check that the node is running and retry", err, strings.Join(at, ", "))
+	advice := "check that the node is running and retry"
+	if peers.RejectedCertificate(err) {
+		advice = "a peer certificate was rejected: check PEER_TLS_CERT and PEER_TLS_CA, here and on the node"
+	}
+	return fmt.Errorf("%w (tried %s); %s", err, strings.Join(at, ", "), advice)
 }
 
 func (w *World) peers() (out []string, err error) {

@@ -15,11 +15,14 @@ func Check(cfg *settings.Settings) (notes []string, err error) {
 			return nil, err
 		}
 	}
-	if cfg.DataDir == "" {
-		return nil, nil
-	}
 	cfg = new(*cfg) // the caller's settings stay unchanged
 	notes = keepShortPodNames(cfg)
+	if err := cfg.CheckPeerCertificate(); err != nil {
+		notes = append(notes, err.Error())
+	}
+	if cfg.DataDir == "" {
+		return notes, nil
+	}
 	switch {
 	case cfg.Clustered():
 		err = store.Check(cfg.DataDir, cfg.Advertise)

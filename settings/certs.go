@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -23,16 +24,18 @@ type CertificateFiles struct {
 	setting       string // the setting of Cert; those of Key and CA follow from it
 	Cert, Key, CA string // PEM files; CA may be empty
 	MinVersion    uint16
+	peerHost      string // what other members dial; empty unless the certificate is for peers
 }
 
 // ClientCertificates are the files for client connections; Given says whether there are any.
 func (s *Settings) ClientCertificates() CertificateFiles {
-	return CertificateFiles{"TLS", s.TLSCert, s.TLSKey, "", s.TLSMinVersion}
+	return CertificateFiles{"TLS", s.TLSCert, s.TLSKey, "", s.TLSMinVersion, ""}
 }
 
 // PeerCertificates are the files for connections between members; Given says whether there are any.
 func (s *Settings) PeerCertificates() CertificateFiles {
-	return CertificateFiles{"PEER_TLS", s.PeerTLSCert, s.PeerTLSKey, s.PeerTLSCA, s.TLSMinVersion}
+	host, _, _ := net.SplitHostPort(s.Advertise) // Load has checked a member's address
+	return CertificateFiles{"PEER_TLS", s.PeerTLSCert, s.PeerTLSKey, s.PeerTLSCA, s.TLSMinVersion, host}
 }
 
 // Given says whether there are files: without them there is no TLS.
@@ -114,6 +117,8 @@ type Certificates struct {
 		seen  stamp // at the last look
 		tried stamp // when the files were last read, with or without success
 
+		retryAt time.Time // when a rejected certificate becomes valid; zero if there is none
+
 		warned map[string]time.Time // by setting: the last log line about its expiry
 	}
 }
@@ -155,7 +160,8 @@ func (c *Certificates) poll() {
 	p := c.files.look()
 	unchanged := p.equal(c.mu.seen)
 	c.mu.seen = p
-	if unchanged && !p.equal(c.mu.tried) {
+	becameValid := !c.mu.retryAt.IsZero() && time.Now().After(c.mu.retryAt)
+	if unchanged && (becameValid || !p.equal(c.mu.tried)) {
 		c.reloadLocked(p)
 	}
 	c.warnOfExpiry(time.Now())
@@ -170,9 +176,19 @@ func (c *Certificates) Reload() {
 
 func (c *Certificates) reloadLocked(p stamp) {
 	c.mu.tried = p
+	c.mu.retryAt = time.Time{}
 	id, err := c.files.load()
 	if err != nil {
 		c.log.Error("cannot reload certificate; keeping the current one", "error", err.Error())
+		return
+	}
+	now := time.Now()
+	fault := c.files.peerFault(id.pair.Leaf, now)
+	if fault != nil && c.files.peerFault(c.now.Load().pair.Leaf, now) == nil {
+		c.log.Warn("the new peer certificate cannot work; keeping the current one", "file", c.files.Cert, "error", fault.Error())
+		if now.Before(id.pair.Leaf.NotBefore) {
+			c.mu.retryAt = id.pair.Leaf.NotBefore
+		}
 		return
 	}
 	c.take(id)
@@ -183,6 +199,9 @@ func (c *Certificates) take(id *identity) {
 	c.now.Store(id)
 	c.mu.warned = map[string]time.Time{}
 	c.warnOfExpiry(time.Now())
+	if fault := c.files.peerFault(id.pair.Leaf, time.Now()); fault != nil {
+		c.log.Warn("the peer certificate cannot work", "file", c.files.Cert, "error", fault.Error())
+	}
 }
 
 // NotAfter is the end of the present certificate's validity.

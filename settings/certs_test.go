@@ -162,7 +162,7 @@ func TestCertificateWatch(t *testing.T) {
 	ca := authority.New()
 	dir := t.TempDir()
 	certFile, keyFile := writePair(t, ca, dir, "first")
-	c, err := NewCertificates(CertificateFiles{"TLS", certFile, keyFile, "", tls.VersionTLS13}, slog.New(slog.DiscardHandler))
+	c, err := NewCertificates(CertificateFiles{"TLS", certFile, keyFile, "", tls.VersionTLS13, ""}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -211,7 +211,7 @@ func TestMutualTLSOfMembers(t *testing.T) {
 		put(t, filepath.Join(dir, "cert"), cert)
 		put(t, filepath.Join(dir, "key"), key)
 		put(t, filepath.Join(dir, "ca"), trust.File())
-		c, err := NewCertificates(CertificateFiles{"PEER_TLS", filepath.Join(dir, "cert"), filepath.Join(dir, "key"), filepath.Join(dir, "ca"), tls.VersionTLS13}, slog.New(slog.DiscardHandler))
+		c, err := NewCertificates(CertificateFiles{"PEER_TLS", filepath.Join(dir, "cert"), filepath.Join(dir, "key"), filepath.Join(dir, "ca"), tls.VersionTLS13, ""}, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -45,12 +45,17 @@ func TestPeerCertificatesAreWatched(t *testing.T) {
 		for _, n := range f.nodes {
 			n.signal(t, syscall.SIGHUP)
 		}
-		awaitExpiry("PEER_TLS_CERT", until)
 	}
 	awaitExpiry("PEER_TLS_CERT", now.Add(time.Hour))
 	awaitExpiry("PEER_TLS_CA", now.Add(2*time.Hour))
 
-	issue(first, now.Add(-time.Minute))
+	// A node takes no certificate that has already expired, so a slow one is offered longer lives.
+	for life, taken := 2*time.Second, false; !taken; life *= 2 {
+		until := time.Now().Add(life).Truncate(time.Second)
+		issue(first, until)
+		eventually(t, formLimit, "the expiry of a short-lived certificate", func() bool { return time.Now().After(until) })
+		taken = follower.metric(t, `ticketing_certificate_not_after_timestamp_seconds{setting="PEER_TLS_CERT"}`) == float64(until.Unix())
+	}
 	if code, text := follower.page("/readyz"); code != http.StatusServiceUnavailable || !strings.Contains(text, "PEER_TLS_CERT expired") {
 		t.Errorf("/readyz with an expired certificate: %d %s", code, text)
 	}
@@ -58,6 +63,7 @@ func TestPeerCertificatesAreWatched(t *testing.T) {
 
 	write("ca", slices.Concat(first.File(), second.File()))
 	issue(second, now.Add(3*time.Hour))
+	awaitExpiry("PEER_TLS_CERT", now.Add(3*time.Hour))
 	awaitExpiry("PEER_TLS_CA", now.Add(4*time.Hour))
 	eventually(t, formLimit, "a new connection to the leader", func() bool {
 		code, _ := follower.page("/status?of=leader")
