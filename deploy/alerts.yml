@@ -67,6 +67,15 @@ groups:
           action: restart the member; it rejoins automatically
           runbook: docs/RUNBOOK.md#a-member-is-down
 
+      - alert: TicketingTwoVoters
+        expr: count by (job, instance) (ticketing_raft_member_info{state="voter"}) == 2 and on (job, instance) ticketing_raft_role{role="leader"} == 1
+        for: 1m
+        labels: {severity: warn}
+        annotations:
+          summary: only two voters are left, so any failure costs quorum
+          action: add the removed member back
+          runbook: docs/RUNBOOK.md#a-member-is-down
+
       - alert: TicketingMemberLagging
         expr: max by (job, slot) (ticketing_raft_member_lag_seconds) >= 3
         for: 30s

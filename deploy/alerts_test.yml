@@ -89,6 +89,23 @@ tests:
       - {expr: 'count(ALERTS{alertname="TicketingNoLeader", alertstate="firing"})', eval_time: 90s, exp_samples: [{labels: '{}', value: 1}]}
       - {expr: 'count(ALERTS{alertname="TicketingMemberDown", alertstate="firing"})', eval_time: 90s, exp_samples: [{labels: '{}', value: 1}]}
 
+  - name: a member is removed, returns as a learner and votes again, while a stale node still lists two
+    interval: 15s
+    input_series:
+      - {series: 'ticketing_raft_role{job="t", instance="a", role="leader"}', values: '1x40'}
+      - {series: 'ticketing_raft_member_info{job="t", instance="a", slot="0", state="voter"}', values: '1x40'}
+      - {series: 'ticketing_raft_member_info{job="t", instance="a", slot="1", state="voter"}', values: '1x7 stale _x15 1x16'}
+      - {series: 'ticketing_raft_member_info{job="t", instance="a", slot="1", state="learner"}', values: '_x16 1x7 stale'}
+      - {series: 'ticketing_raft_member_info{job="t", instance="a", slot="2", state="voter"}', values: '1x40'}
+      - {series: 'ticketing_raft_role{job="t", instance="b", role="leader"}', values: '0x40'}
+      - {series: 'ticketing_raft_member_info{job="t", instance="b", slot="0", state="voter"}', values: '1x40'}
+      - {series: 'ticketing_raft_member_info{job="t", instance="b", slot="2", state="voter"}', values: '1x40'}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="TicketingTwoVoters"}) or vector(0)', eval_time: 90s, exp_samples: [{labels: '{}', value: 0}]}
+      - {expr: 'count(ALERTS{alertname="TicketingTwoVoters", alertstate="firing"})', eval_time: 210s, exp_samples: [{labels: '{}', value: 1}]}
+      - {expr: 'count(ALERTS{alertname="TicketingTwoVoters", alertstate="firing"})', eval_time: 5m, exp_samples: [{labels: '{}', value: 1}]}
+      - {expr: 'count(ALERTS{alertname="TicketingTwoVoters"}) or vector(0)', eval_time: 7m, exp_samples: [{labels: '{}', value: 0}]}
+
   - name: the leader does not answer one scrape
     interval: 20s
     input_series:
