@@ -162,7 +162,7 @@ func TestClusterCommands(t *testing.T) {
 		{"init", "already", exitBad},
 		{"init --abandon", "part of cluster", exitBad},
 		{"members remove 4", "slot 4 is empty", exitBad},
-		{"members remove 1 " + members[2], "slot 1 has no member " + members[2], exitGood},
+		{"members remove 1 " + members[2], "has slot 2, not 1", exitBad},
 		{"members remove 1 " + members[1] + " --json", members[2], exitGood},
 		{"members remove 1", "slot 1 has no member;", exitGood},
 		{"grace 0 --json", `{"ends_within_seconds":0}`, exitGood},
