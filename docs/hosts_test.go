@@ -120,6 +120,8 @@ func (s *scenario) followRunbook(all []markdown.Snippet) {
 		switch {
 		case code == "ticketing init": // the page warns against it
 			continue
+		case strings.Contains(code, "UNIT=ticketing-gate"): // the test of the units in deploy runs it
+			continue
 		case snippet.Inline && (snippet.Heading == "Runbook" || !runbookCommand.MatchString(code)):
 			continue
 		case commands[snippet.Heading] == "":
