@@ -22,7 +22,10 @@ await() {
 await_cluster() {
   local host
   for host in 1 2 3; do
-    await curl -fsS "http://10.0.0.$host:5280/readyz"
+    if ! await curl -fsS "http://10.0.0.$host:5280/readyz"; then
+      on "$host" tail /var/log/journal
+      return 1
+    fi
   done
 }
 
@@ -41,7 +44,8 @@ systemctl() {
   [ "$2" = ticketingd ] || return 1
   case $1 in
   start)
-    $exec_start >>/var/log/journal 2>&1 </dev/null &
+    # shellcheck disable=SC2086 # a command line. Like systemd, this passes on none of the caller's settings.
+    env -i "PATH=$PATH" $exec_start >>/var/log/journal 2>&1 </dev/null &
     echo $! >daemon.pid
     ;;
   stop)
