@@ -120,7 +120,7 @@ func (s *scenario) followRunbook(all []markdown.Snippet) {
 		switch {
 		case code == "ticketing init": // the page warns against it
 			continue
-		case strings.Contains(code, "UNIT=ticketing-gate"): // the test of the units in deploy runs it
+		case strings.Contains(code, "ticketing-gate"): // these hosts have no gate; the test of the units in deploy has one
 			continue
 		case snippet.Inline && (snippet.Heading == "Runbook" || !runbookCommand.MatchString(code)):
 			continue
