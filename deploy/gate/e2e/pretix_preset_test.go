@@ -61,7 +61,8 @@ func TestPretixPreset(t *testing.T) {
 			kind = "needed" // some samples of those two trees have values that reach no view
 		}
 		counts[kind]++
-		open := proxy.Send(http.MethodGet, "/.gate/check", "X-Forwarded-Method: POST", "X-Forwarded-Uri: "+r.Path).Status == http.StatusOK
+		verdict := proxy.Send(http.MethodGet, "/.gate/check", "X-Forwarded-Method: POST", "X-Forwarded-Uri: "+r.Path)
+		open := verdict.Header.Get("Ticketing-Gate") == "open" // in an empty room, the others pass as private
 		if kind == "unclassified" || open != (kind == "needed") {
 			t.Errorf("%s %s (%s) is %s, and open is %t", r.Domain, r.Path, r.View, kind, open)
 		}
