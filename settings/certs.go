@@ -119,7 +119,7 @@ type Certificates struct {
 
 		retryAt time.Time // when a rejected certificate becomes valid; zero if there is none
 
-		warned map[string]time.Time // by setting: the last log line about its expiry
+		warned [2]time.Time // for the chain and the CA: the last log line about its expiry
 	}
 }
 
@@ -197,7 +197,7 @@ func (c *Certificates) reloadLocked(p stamp) {
 
 func (c *Certificates) take(id *identity) {
 	c.now.Store(id)
-	c.mu.warned = map[string]time.Time{}
+	clear(c.mu.warned[:])
 	c.warnOfExpiry(time.Now())
 	if fault := c.files.peerFault(id.pair.Leaf, time.Now()); fault != nil {
 		c.log.Warn("the peer certificate cannot work", "file", c.files.Cert, "error", fault.Error())

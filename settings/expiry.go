@@ -74,15 +74,15 @@ func issuerExpiry(cert *x509.Certificate, authorities []byte) (_ time.Time, foun
 // warnOfExpiry logs each file that expires soon or has expired: when it is loaded, when it expires, and every expiryRepeat.
 // It requires c.mu.
 func (c *Certificates) warnOfExpiry(now time.Time) {
-	for _, e := range c.Expiries() {
-		last := c.mu.warned[e.Setting]
+	for i, e := range c.Expiries() {
+		last := c.mu.warned[i]
 		expired := now.After(e.NotAfter)
 		justExpired := expired && !last.After(e.NotAfter)
 		due := justExpired || now.Sub(last) >= expiryRepeat
 		if !due || e.NotAfter.Sub(now) > expiryNotice {
 			continue
 		}
-		c.mu.warned[e.Setting] = now
+		c.mu.warned[i] = now
 		message := "certificate expires soon"
 		if expired {
 			message = "certificate has expired"
