@@ -180,11 +180,13 @@ def test_save_is_retried_after_a_rollback(kind, connection):
         seat.save()
 
 
-def test_own_update_does_not_outdate_an_instance(kind, connection):
+def test_update_of_another_row_excuses_no_instance(kind, connection):
     seats = Seat.objects.using(kind)
     seat = seats.get(id=1)
-    with DIALECTS[kind].transaction(connection, holder(1)):
-        assert seats.filter(buyer=None).update(buyer="held") == 1
+    execute(kind, "UPDATE seats SET buyer = 'bob'")
+    seats.create(id=2, buyer="ada")
+    with pytest.raises(fence.SnapshotError), DIALECTS[kind].transaction(connection, holder(1)):
+        assert seats.filter(buyer="ada").update(buyer=None) == 1
         seat.buyer = "ada"
         seat.save()
-    assert execute(kind, "SELECT buyer FROM seats") == "ada"
+    assert execute(kind, "SELECT buyer FROM seats WHERE id = 1") == "bob"

@@ -132,13 +132,17 @@ module Fencing
     assert_equal "first", @seat.reload.sold_to
   end
 
-  def test_an_update_of_its_own_outdates_no_record
-    @seats.transaction do
-      guard(holder(1))
-      assert_equal 1, @seats.where(id: @seat.id, sold_to: nil).update_all(sold_to: "held")
-      @seat.update!(sold_to: "first")
+  def test_an_update_of_another_row_excuses_no_record
+    other = @seats.create!(sold_to: "swapper")
+    sell
+    assert_raises(Ticketing::Fence::OutdatedSnapshot) do
+      @seats.transaction do
+        guard(holder(1))
+        @seats.where(id: other.id).update_all(sold_to: nil)
+        @seat.update!(sold_to: "swapper")
+      end
     end
-    assert_equal "first", @seat.reload.sold_to
+    assert_equal "unfenced", @seat.reload.sold_to
   end
 
   # Statements that end or fail a transaction without ActiveRecord's knowledge.

@@ -11,7 +11,7 @@ from functools import wraps
 from typing import Any
 
 from django.db import connections
-from django.db.models import Model, QuerySet, signals
+from django.db.models import Model, signals
 
 from ._errors import SnapshotError
 from ._outdated import comparable, reject_if_outdated
@@ -25,7 +25,6 @@ _UNSAVED = "ticketing_unsaved"
 _thread = threading.local()
 _from_db = vars(Model)["from_db"].__func__
 _refresh_from_db = Model.refresh_from_db
-_update_rows = QuerySet.update
 
 
 @dataclass(frozen=True, eq=False)
@@ -34,7 +33,6 @@ class _Mark:
 
     fence: str
     saved: list[Any]  # the _state of each instance that was saved under it
-    updated: set[Any]  # the fields that a queryset has written under it, in which a difference proves nothing
 
     def __call__(self) -> None:
         for state in self.saved:
@@ -45,7 +43,7 @@ def watch(connection: Any) -> None:
     """Check the saves of the connection's current atomic block."""
     if connection.in_atomic_block:
         _thread.fence = secrets.token_hex(8)
-        connection.on_commit(_Mark(_thread.fence, [], set()))
+        connection.on_commit(_Mark(_thread.fence, []))
 
 
 def _current_mark(alias: str) -> _Mark | None:
@@ -98,15 +96,6 @@ def _refresh(instance: Any, using: Any = None, fields: Any = None, *arguments: A
         _remember(instance, fields)
 
 
-@wraps(_update_rows)
-def _update(queryset: Any, /, **values: Any) -> int:
-    count = _update_rows(queryset, **values)
-    mark = _current_mark(queryset.db)
-    if mark is not None and count > 0:
-        mark.updated.update(_fields(queryset.model, values))
-    return count
-
-
 def _after_save(instance: Any, created: bool, using: str, update_fields: Iterable[str] | None, **_: Any) -> None:
     if created:
         _note_load(instance)
@@ -129,7 +118,7 @@ def _before_save(instance: Any, using: str, update_fields: Iterable[str] | None,
     overwritten = {
         field.attname: loaded[field.attname]
         for field in _fields(instance, update_fields)
-        if field.attname in loaded and field not in mark.updated and _has_plain_value(instance, field)
+        if field.attname in loaded and _has_plain_value(instance, field)
     }
     if not overwritten:
         return
@@ -144,7 +133,5 @@ def _before_save(instance: Any, using: str, update_fields: Iterable[str] | None,
 _model: Any = Model
 _model.from_db = classmethod(_load)
 _model.refresh_from_db = _refresh
-_queryset: Any = QuerySet
-_queryset.update = _update
 signals.pre_save.connect(_before_save)
 signals.post_save.connect(_after_save)

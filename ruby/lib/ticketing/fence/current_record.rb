@@ -10,24 +10,9 @@ module Ticketing
       # The types that survive a round trip. Of other values, only the presence is compared.
       EXACT_TYPES = [String, Integer, TrueClass, FalseClass].freeze
 
-      # Extends relations. If the transaction has written a column itself, a difference in it proves nothing.
-      module OwnUpdates
-        def update_all(updates)
-          count = super
-          connection = CurrentRecord.fenced_connection(klass)
-          return count unless connection && count.positive?
-
-          names = updates.is_a?(Hash) ? updates.keys.map(&:to_s) : klass.column_names
-          connection.ticketing_updated[klass.table_name] |= names
-          count
-        end
-      end
-
       # Makes the records that this fiber loads from now on count as current.
       def self.watch(connection)
         ActiveRecord::Base.prepend(self)
-        ActiveRecord::Relation.prepend(OwnUpdates)
-        connection.ticketing_updated.clear
         connection.ticketing_fence_id = SecureRandom.hex(8)
         Thread.current[:ticketing_fence_id] = connection.ticketing_fence_id
       end
@@ -90,7 +75,7 @@ module Ticketing
         connection = CurrentRecord.fenced_connection(self.class)
         return if connection.nil? || @ticketing_fence_id == connection.ticketing_fence_id
 
-        CurrentRecord.check(self, names - connection.ticketing_updated[self.class.table_name])
+        CurrentRecord.check(self, names)
       end
     end
   end

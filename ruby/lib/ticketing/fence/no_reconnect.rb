@@ -38,9 +38,6 @@ module Ticketing
       attr_writer :ticketing_fenced
       attr_accessor :ticketing_fence_id
 
-      # The columns of each table that +update_all+ has written since the fence.
-      def ticketing_updated = @ticketing_updated ||= Hash.new([].freeze)
-
       def ticketing_fenced? = @ticketing_fenced && transaction_open?
 
       def reconnect!(...)
