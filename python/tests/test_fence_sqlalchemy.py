@@ -337,3 +337,17 @@ def test_added_object_is_written_if_only_other_columns_have_changed(kind, engine
         session.add(show)
         show.title = "new"
     assert execute(kind, "SELECT title || sold FROM shows") == "new1"
+
+
+@on("sqlite")
+def test_added_object_is_checked_at_every_flush(kind, engine, session):
+    Show.__table__.create(engine)
+    execute(kind, "INSERT INTO shows VALUES (1, 'old', 0)")
+    with orm.Session(engine) as other:
+        show = other.get(Show, 1)
+    execute(kind, "UPDATE shows SET sold = 1")
+    with pytest.raises(fence.SnapshotError), DIALECTS[kind].transaction(session, holder(1)):
+        session.add(show)
+        show.title = "new"
+        session.flush()
+        show.sold += 1

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 from typing import Any
-from weakref import WeakKeyDictionary, WeakSet, ref
+from weakref import WeakKeyDictionary, ref
 
 from sqlalchemy import Column, event, inspect, select
 from sqlalchemy.orm import InstanceState, Mapper, Session, SessionTransaction
@@ -10,8 +10,8 @@ from sqlalchemy.orm import InstanceState, Mapper, Session, SessionTransaction
 from ._errors import SnapshotError
 from ._outdated import reject_if_outdated
 
-# The objects that each fenced transaction has attached and not yet checked.
-_attached: WeakKeyDictionary[SessionTransaction, WeakSet[InstanceState[Any]]] = WeakKeyDictionary()
+# The objects that each fenced transaction has attached, and the columns of each that it has checked, and may have changed since.
+_attached: WeakKeyDictionary[SessionTransaction, WeakKeyDictionary[InstanceState[Any], set[str]]] = WeakKeyDictionary()
 # The objects into which an outdated one was merged, until they are refreshed or expired, and the message for each.
 _outdated_merges: WeakKeyDictionary[InstanceState[Any], str] = WeakKeyDictionary()
 
@@ -20,38 +20,38 @@ def watch(session: Session) -> None:
     """Check the objects that enter the session's current transaction."""
     transaction = session.get_transaction()
     if transaction is not None:
-        _attached.setdefault(transaction, WeakSet())
+        _attached.setdefault(transaction, WeakKeyDictionary())
     if "_merge" not in vars(session):
         event.listen(session, "detached_to_persistent", _note_attached)
         event.listen(session, "before_flush", _check_attached)
         _check_merges(session)
 
 
-def _unchecked(session: Session) -> WeakSet[InstanceState[Any]] | None:
+def _attached_in(session: Session) -> WeakKeyDictionary[InstanceState[Any], set[str]] | None:
     transaction = session.get_transaction()
     return None if transaction is None else _attached.get(transaction)
 
 
 def _note_attached(session: Session, instance: Any) -> None:
     """The check must wait for the flush, because add() cannot query under asyncio."""
-    unchecked = _unchecked(session)
-    if unchecked is not None:
-        unchecked.add(inspect(instance))
+    attached = _attached_in(session)
+    if attached is not None:
+        attached[inspect(instance)] = set()
 
 
 def _check_attached(session: Session, *_: object) -> None:
-    unchecked = _unchecked(session)
-    if unchecked is None:
+    attached = _attached_in(session)
+    if attached is None:
         return
     for instance in session.dirty:
         state = inspect(instance)
         if state in _outdated_merges:
             raise SnapshotError(_outdated_merges[state])
-        if state in unchecked:
+        if state in attached:
             changed = [column for column in state.mapper.column_attrs if state.attrs[column.key].history.added]
-            _check(session, state, changed)
-            if changed:  # from here on, the transaction itself may change the row
-                unchecked.discard(state)
+            checked = attached[state]
+            _check(session, state, [column for column in changed if column.key not in checked])
+            checked.update(column.key for column in changed)
 
 
 def _check_merges(session: Session) -> None:
@@ -61,7 +61,7 @@ def _check_merges(session: Session) -> None:
     def merge(state: InstanceState[Any], *arguments: Any, **options: Any) -> Any:
         current: Any = owner()
         rejection = None
-        if state.has_identity and state.session is not current and _unchecked(current) is not None:
+        if state.has_identity and state.session is not current and _attached_in(current) is not None:
             try:
                 _check(current, state, state.mapper.column_attrs)
             except SnapshotError as error:
