@@ -80,8 +80,8 @@ final class OutdatedEntity implements TransactionSynchronization {
         if (isChanged() || rejected) {
             throw rejection();
         }
-        if (saved && use == OutdatedUse.WARN && WARNED.add(persister.getEntityName())) {
-            LOG.log(Level.WARNING, "{0}; @Locked(fenced = true) would reject this transaction", rejection().getMessage());
+        if (saved && WARNED.add(persister.getEntityName())) {
+            LOG.log(Level.WARNING, "{0}; saving it may have overwritten a sale", rejection().getMessage());
         }
     }
 

@@ -6,6 +6,6 @@ enum OutdatedUse {
     REJECT,
     /** Never loading it again. Saving it only warns, because it may carry an edit. */
     WARN,
-    /** No other. */
+    /** No other. Saving it warns. */
     ALLOW
 }
