@@ -51,6 +51,9 @@ func removeAbandonedScratchDirs() {
 		if err != nil || int(info.Sys().(*syscall.Stat_t).Uid) != os.Getuid() {
 			continue
 		}
+		if _, err := os.Lstat(filepath.Join(path, gateAuditDir)); err == nil {
+			continue // an operator has rescued it as a --data-dir
+		}
 		if dir, err := lockScratchDir(path); err == nil {
 			dir.remove()
 		}
