@@ -26,7 +26,7 @@ class Funnel:
 class Semaphore:
     """A semaphore's state, which may be stale. `inside` counts held and offered permits. `reason` is why it closed.
 
-    Only `Admin` reports the fields from `away` on. They are None while the server does not know them.
+    Only `Admin` reports the fields after `away`. They are None while the server does not know them.
     """
 
     name: str

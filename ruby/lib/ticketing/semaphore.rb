@@ -33,7 +33,7 @@ module Ticketing
     # Why it is closed, or nil.
     def reason = @fields["reason"]
 
-    # The number of waiters that are away. This and the values below are nil unless AdminClient has read them and the server knows.
+    # The number of waiters that are away. The values below are nil unless AdminClient has read them and the server knows.
     def away = @fields["away"]
 
     # What became of its reservations: +:arrived+, +:admitted+, +:left+, +:idled_out+, +:missed_out+, +:removed+ and +:passed_over+.

@@ -182,12 +182,13 @@ class Routes:
 
     def _describe_door(self, name: str) -> Json:
         door = self.table.door(name)
-        states = [entry.state for entry in self.table.live.values() if entry.terms.semaphore == name]
-        waiting = states.count("waiting")
+        entries = [entry for entry in self.table.live.values() if entry.terms.semaphore == name]
+        waiting = sum(entry.state == "waiting" for entry in entries)
+        away = sum(entry.away for entry in entries)
         fields = {"name": name, "state": self.table.door_state(door), "capacity": door.capacity}
         if self.table.now < door.opens:
             fields["open_at"] = self._time(door.opens)
-        return fields | {"reason": door.reason, "inside": len(states) - waiting, "waiting": waiting}
+        return fields | {"reason": door.reason, "inside": len(entries) - waiting, "waiting": waiting, "away": away}
 
     def _control(self, method: str, name: str, action: list[str], body: Json) -> tuple[int, Json]:
         match method, action:
