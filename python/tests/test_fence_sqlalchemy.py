@@ -328,6 +328,7 @@ def test_outdated_merge_is_rejected_even_if_the_sale_equals_the_row(kind, engine
 
 @on("sqlite")
 def test_added_object_is_written_if_only_other_columns_have_changed(kind, engine, session):
+    Show.__table__.drop(engine, checkfirst=True)
     Show.__table__.create(engine)
     execute(kind, "INSERT INTO shows VALUES (1, 'old', 0)")
     with orm.Session(engine) as other:
@@ -341,6 +342,7 @@ def test_added_object_is_written_if_only_other_columns_have_changed(kind, engine
 
 @on("sqlite")
 def test_added_object_is_checked_at_every_flush(kind, engine, session):
+    Show.__table__.drop(engine, checkfirst=True)
     Show.__table__.create(engine)
     execute(kind, "INSERT INTO shows VALUES (1, 'old', 0)")
     with orm.Session(engine) as other:
