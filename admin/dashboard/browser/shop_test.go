@@ -65,3 +65,14 @@ func TestShopHealthBrakeAndMessage(t *testing.T) {
 	p.fits()
 	p.Shoot("shop-failing")
 }
+
+func TestSlowShopWithoutABrake(t *testing.T) {
+	n := start(t, 1).Nodes[0]
+	setSemaphore(t, n, "door", `{"capacity":500}`)
+	var report atomic.Value
+	report.Store(`{"responses":10,"seconds":270,"failures":0}`)
+	keepReporting(t, n, &report)
+	p := openPage(t, "http://"+n.Admin)
+	p.Text("#state", "^SHOP SLOW$")
+	p.Text("#why", `responses take 27.s`)
+}

@@ -15,6 +15,7 @@ import {relative} from './times.js'
 export const rateSeconds = 10
 /** The period over which missed offers are judged. */
 export const missedSeconds = 60
+const unbearableSeconds = 10 // a mean response time that no shop intends
 const minMissed = 5 // fewer missed offers are not a pattern
 
 /**
@@ -47,6 +48,9 @@ function judgeShop({shop, brake, braking}) {
   if (shop?.failing) {
     const failures = `${percent(shop.failure_ratio)} % of requests fail`
     return {word: 'SHOP FAILING', why: limit ? `${failures}; braked, ${limit}` : failures, loud: true}
+  }
+  if (shop && !braking && shop.response_seconds >= unbearableSeconds) {
+    return {word: 'SHOP SLOW', why: `responses take ${duration(shop.response_seconds)}`, loud: true}
   }
   if (!brake || !braking) return null
   return {word: 'BRAKING', why: `${limit}; ${explainBrake(brake, shop)}`, loud: brake.starved, reverse: !brake.starved}
