@@ -10,7 +10,7 @@ from sqlalchemy.orm import InstanceState, Mapper, Session, SessionTransaction
 from ._errors import SnapshotError
 from ._outdated import reject_if_outdated
 
-# The objects that each fenced transaction has attached, and the columns of each that it has checked, and may have changed since.
+# The objects that each fenced transaction has attached, and their checked columns, which it may have changed since.
 _attached: WeakKeyDictionary[SessionTransaction, WeakKeyDictionary[InstanceState[Any], set[str]]] = WeakKeyDictionary()
 # The objects into which an outdated one was merged, until they are refreshed or expired, and the message for each.
 _outdated_merges: WeakKeyDictionary[InstanceState[Any], str] = WeakKeyDictionary()
