@@ -120,7 +120,7 @@ class Timeline:
 
 
 def simulate(timeline: Timeline) -> None:
-    """Replace this process's clocks and HTTP transports for good, and play the timeline."""
+    """Replace this process's clocks and HTTP transports permanently, and play the timeline."""
     clock = VirtualTime()
 
     def select(_selector: object, seconds: float) -> list[object]:
