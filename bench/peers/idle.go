@@ -12,7 +12,7 @@ import (
 // A cell leaves work behind: PostgreSQL's thousand backends take seconds to exit. The next cell waits until that is done.
 const (
 	idleSample = 100 * time.Millisecond // ten ticks of each core in /proc/stat
-	idleCores  = 0.35                   // in use at most; the heartbeats of the waiting clusters take less
+	idleCores  = 0.2                    // in use at most; the heartbeats of two idle clusters take less
 )
 
 // cpuTicks is the time that all cores have spent since boot.

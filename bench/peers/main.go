@@ -49,11 +49,6 @@ type peer interface {
 // errNot says that a peer has no such thing.
 var errNot = errors.New("not offered")
 
-const (
-	tries   = 3                // of a start, and of a measurement
-	longest = 14 * time.Minute // that all runs take together: people wait for the table
-)
-
 // measure is one column of the comparison.
 type measure struct {
 	name  string
@@ -167,94 +162,6 @@ func all(server, programs string) []peer {
 func exists(file string) bool {
 	_, err := os.Stat(file)
 	return err == nil
-}
-
-// compare measures all peers: in each run every one once, and the next run begins with another.
-func (t *table) compare(ctx context.Context, runs int, length time.Duration) error {
-	var started []peer
-	defer func() {
-		for _, p := range started {
-			p.stop()
-		}
-	}()
-	for _, p := range t.peers {
-		started = append(started, p)
-		for try := 1; ; try++ { // a free port may be taken before its server listens
-			dir, err := os.MkdirTemp(dataHome(p), "ticketing-peer-")
-			if err != nil {
-				return err
-			}
-			defer os.RemoveAll(dir)
-			if err = p.start(ctx, dir); err == nil {
-				break
-			}
-			if try == tries || ctx.Err() != nil {
-				return fmt.Errorf("%s: %w", p.name(), err)
-			}
-			fmt.Fprintf(os.Stderr, "start %d of %d: %s: %v\n", try, tries, p.name(), err)
-			p.stop()
-		}
-		fmt.Fprintln(os.Stderr, "started:", p.name())
-	}
-	t.results = map[string]map[string][]load.Result{}
-	t.notOffered = map[[2]string]bool{}
-	fmt.Fprintln(os.Stderr, "warming up")
-	if err := t.run(ctx, 0, length/3); err != nil {
-		return err
-	}
-	clear(t.results)
-	for run, begun := 1, time.Now(); run <= runs; run++ {
-		done, taken := time.Duration(run-1), time.Since(begun)
-		estimate := ""
-		if done > 0 {
-			if taken+taken/done > longest {
-				fmt.Fprintf(os.Stderr, "%d runs took %v: skipping the rest\n", done, taken.Round(time.Second))
-				break
-			}
-			left := min(taken/done*time.Duration(runs), longest) - taken
-			estimate = fmt.Sprintf(", about %v left", left.Round(time.Second))
-		}
-		fmt.Fprintf(os.Stderr, "run %d of %d%s\n", run, runs, estimate)
-		if err := t.run(ctx, run, length); err != nil {
-			return err
-		}
-		t.runs++
-	}
-	return nil
-}
-
-// run measures everything once. Run 0 warms the peers up, and finds out what they do not offer.
-func (t *table) run(ctx context.Context, number int, length time.Duration) error {
-	for _, m := range t.measures {
-		for i := range t.peers {
-			p := t.peers[(i+number)%len(t.peers)]
-			if t.notOffered[[2]string{p.name(), m.name}] {
-				continue
-			}
-			if number > 0 {
-				if err := t.settle(ctx); err != nil {
-					return err
-				}
-			}
-			if r := t.take(ctx, p, m, length); r.Grants > 0 {
-				fmt.Fprintf(os.Stderr, "%d  %-20s %-26s %8.0f  cores: server %.2f, client %.2f\n", number, p.name(), m.name, r.GrantsPerSecond, r.ServerCores, r.GeneratorCores)
-			}
-		}
-	}
-	return ctx.Err()
-}
-
-// settle waits for an idle machine, and counts a measurement that has to begin without.
-func (t *table) settle(ctx context.Context) error {
-	if t.idleWait <= 0 {
-		return nil
-	}
-	idle, err := awaitIdle(ctx, t.idleWait, readTicks)
-	if !idle && err == nil {
-		t.disturbed++
-		fmt.Fprintf(os.Stderr, "the machine is still busy after %v; measuring anyway\n", t.idleWait)
-	}
-	return err
 }
 
 // chosen are the peers whose name contains one of the words, each with what it is held against.

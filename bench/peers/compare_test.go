@@ -1,0 +1,81 @@
+package main
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ticketing-go/ticketing/bench/load"
+)
+
+// watchedPeer records which peers are running while it is measured.
+type watchedPeer struct {
+	peer
+	label   string
+	running map[string]bool
+	beside  []string
+}
+
+func (w *watchedPeer) name() string { return w.label }
+func (w *watchedPeer) stop()        { delete(w.running, w.label) }
+
+func (w *watchedPeer) start(context.Context, string) error {
+	w.running[w.label] = true
+	return nil
+}
+
+func (w *watchedPeer) pairs(_, _ int, d time.Duration) (load.Result, error) {
+	w.beside = slices.Sorted(maps.Keys(w.running))
+	time.Sleep(d) // virtual
+	return load.Result{Grants: 1, GrantsPerSecond: 1}, nil
+}
+
+func TestEachGroupHasOneTicketing(t *testing.T) {
+	var got []string
+	for _, group := range groups(all("", "")) {
+		got = append(got, group[0].name()+" … "+group[len(group)-1].name())
+	}
+	want := []string{
+		"Ticketing … ZooKeeper",
+		"Ticketing, 3 nodes … etcd, 3 nodes",
+		"Ticketing, 3 nodes, `DATA_DIR` … Ticketing, 3 nodes, `DATA_DIR`",
+		"Ticketing, HTTP … Ticketing, HTTP",
+		"Ticketing, 3 nodes, HTTP … Ticketing, 3 nodes, HTTP",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("groups:\n%s", strings.Join(got, "\n"))
+	}
+}
+
+func TestAGroupRunsAloneAndWithinItsBudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		running := map[string]bool{}
+		results := &table{measures: measures("64 × 16"), results: map[string]map[string][]load.Result{}}
+		for _, c := range []struct {
+			labels []string
+			budget time.Duration
+			runs   int
+		}{{[]string{"a", "b"}, time.Hour, 5}, {[]string{"c", "d"}, 7 * time.Second, 3}, {[]string{"e"}, 0, 1}} {
+			var group []peer
+			for _, label := range c.labels {
+				group = append(group, &watchedPeer{label: label, running: running})
+			}
+			runs, err := results.compareGroup(t.Context(), group, 5, time.Second, c.budget)
+			if runs != c.runs || err != nil {
+				t.Errorf("%+v: %d runs, %v", c, runs, err)
+			}
+			for _, p := range group {
+				if beside := p.(*watchedPeer).beside; !slices.Equal(beside, c.labels) {
+					t.Errorf("%s was measured while %v ran", p.name(), beside)
+				}
+				if kept := len(results.results[p.name()][results.measures[0].name]); kept != c.runs {
+					t.Errorf("%s has %d results, want %d without the warm-up", p.name(), kept, c.runs)
+				}
+			}
+		}
+	})
+}
