@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"time"
 )
 
@@ -17,7 +16,7 @@ var (
 // crowd fills a standalone node with waiters, and compares its polls with those of a node that has a tenth of them.
 func (c *command) crowd(r *report, _ int) error {
 	counts := [2]int{c.scale.crowd / 10, c.scale.crowd}
-	r.sides = [2]string{fmt.Sprint(counts[1], " waiting"), fmt.Sprint(counts[0], " waiting")}
+	r.sides = [2]string{grouped(counts[1]) + " waiting", grouped(counts[0]) + " waiting"}
 	return withSaleOf(c.server, 1, func(small *sale) error {
 		if err := small.fill(counts[0]); err != nil {
 			return err

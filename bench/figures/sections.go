@@ -4,36 +4,39 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/paper"
 )
 
-// sectionPart is a part that contributes its rows to a section.
+// sectionPart is a part that contributes rows to a section. The part's own name for --only prints all of its rows.
 type sectionPart struct {
 	name  string
 	setup string // what the names of its rows leave out
 	once  bool   // a run takes minutes
+	shown []*definition
 }
 
 // sections are the tables of BENCHMARKS.md, by their names for --only.
 var sections = map[string][]sectionPart{
 	"capacity": {
-		{name: "waiters"},
-		{name: "batches", setup: "3 nodes, 1,000,000 waiting"},
-		{name: "crowd", once: true},
+		{name: "waiters", shown: []*definition{onOneKey.arrival, onOneKey.bystander, onOneKey.overtaking, onOneKey.memory, longQueueRate}},
+		{name: "batches", setup: "3 nodes, 1,000,000 waiting", shown: []*definition{batchPollCPU, batchPollRate, batchCreations}},
+		{name: "crowd", once: true, shown: []*definition{crowdFillRate, crowdPollRate, crowdPollStall, crowdMemory}},
 	},
-	"waiting-room": {{name: "gate"}},
+	"waiting-room": {{name: "gate", shown: []*definition{gateForwards, gatePolls}}},
 	"failover": {
-		{name: "leader-kill"},
-		{name: "waiters-return"},
-		{name: "reservations", once: true},
+		{name: "leader-kill", shown: []*definition{leaderKillTime}},
+		{name: "waiters-return", shown: []*definition{returnTime, returnOrder}},
+		{name: "reservations", once: true, shown: []*definition{queueFailover, queueCatchUp, queueMemory}},
 	},
 }
 
-const sectionHead = "| workload | metric | result | ratio | baseline |\n| --- | --- | --- | --- | --- |\n"
+const sectionHead = "| workload | metric | result |\n| --- | --- | --- |\n"
 
 // showSection measures the parts of a section, and puts their rows into one table.
 func (c *command) showSection(ctx context.Context, dir, name string) error {
@@ -53,40 +56,59 @@ func (c *command) showSection(ctx context.Context, dir, name string) error {
 		if err != nil {
 			return err
 		}
-		table += r.sectionRows(part.setup)
+		table += r.sectionRows(part)
 		voids += r.voids
 	}
 	return c.say(placeOf(name), started, c.runs, table+voidsNote(voids))
 }
 
-// sectionRows names the sides in each row, because the parts of a section share their column heads.
-func (r *report) sectionRows(setup string) string {
+// sectionRows names the sides in each row, because the parts of a section share their column heads. A repeated workload is left blank.
+func (r *report) sectionRows(part sectionPart) string {
 	var b strings.Builder
+	previous := ""
 	for _, o := range r.rows {
+		if !slices.Contains(part.shown, o.definition) {
+			continue
+		}
 		workload := o.load
 		if r.sides[0] != productSide {
 			workload = r.sides[0] + ", " + workload
 		}
-		if setup != "" {
-			workload = setup + ", " + workload
+		if part.setup != "" {
+			workload = part.setup + ", " + workload
 		}
-		ratio, baseline := "", ""
+		result := spread(o.products, o.digits)
+		if len(o.products) == 1 {
+			result += " (once)"
+		}
 		if !o.absolute {
-			ratio = spread(o.ratios, 2)
-			baseline = cmp.Or(o.reference, r.sides[1])
+			result += "<br>" + spread(o.ratios, 2) + " × " + cmp.Or(o.reference, r.sides[1])
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", workload, o.figure, spread(o.products, o.digits), ratio, baseline)
+		shown := workload
+		if workload == previous {
+			shown = ""
+		}
+		previous = workload
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", shown, o.figure, result)
 	}
 	return b.String()
 }
 
-// spread marks the value of a single run, and leaves out a range that says nothing.
+// spread returns the median, and the range unless all values are equal.
 func spread(values []float64, digits int) string {
-	switch {
-	case len(values) == 1:
-		return fmt.Sprintf("%.*f (1 run)", digits, values[0])
-	case slices.Min(values) == slices.Max(values):
-		return fmt.Sprintf("%.*f", digits, values[0])
+	median := number(paper.Median(values), digits)
+	lowest := slices.Min(values)
+	highest := slices.Max(values)
+	if lowest == highest {
+		return median
 	}
-	return paper.Spread(values, digits)
+	return fmt.Sprintf("%s (%s–%s)", median, number(lowest, digits), number(highest, digits))
+}
+
+// number formats a value that is not negative. Thousands are separated, and have no decimals.
+func number(value float64, digits int) string {
+	if value < 1000 {
+		return strconv.FormatFloat(value, 'f', digits, 64)
+	}
+	return grouped(int(math.Round(value)))
 }

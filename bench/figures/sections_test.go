@@ -17,12 +17,17 @@ func TestSectionRowsNameTheirSides(t *testing.T) {
 	r := newReport(false)
 	r.sides = [2]string{"batches", "single requests"}
 	compared := &definition{load: "polls", figure: "µs"}
+	sameLoad := &definition{load: "polls", figure: "polls/s", absolute: true}
+	otherLoad := &definition{load: "filling", figure: "MiB", absolute: true, digits: 1}
 	r.add(compared, 10, 100)
 	r.add(compared, 30, 100)
-	r.add(&definition{load: "filling", figure: "MiB", absolute: true}, 150, 0)
-	want := "| 3 nodes, batches, polls | µs | 20 (10–30) | 0.20 (0.10–0.30) | single requests |\n" +
-		"| 3 nodes, batches, filling | MiB | 150 (1 run) |  |  |\n"
-	if got := r.sectionRows("3 nodes"); got != want {
+	r.add(sameLoad, 1234567, 0)
+	r.add(&definition{load: "not shown", absolute: true}, 1, 0)
+	r.add(otherLoad, 150.25, 0)
+	want := "| 3 nodes, batches, polls | µs | 20 (10–30)<br>0.20 (0.10–0.30) × single requests |\n" +
+		"|  | polls/s | 1,234,567 (once) |\n" +
+		"| 3 nodes, batches, filling | MiB | 150.2 (once) |\n"
+	if got := r.sectionRows(sectionPart{setup: "3 nodes", shown: []*definition{compared, sameLoad, otherLoad}}); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 }

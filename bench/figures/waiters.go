@@ -38,7 +38,7 @@ var (
 
 	waitingCPU    = &definition{load: "1,000,000 idle waiters", figure: "server CPU, % of a core", absolute: true, digits: 1}
 	disconnectP99 = &definition{load: "1,000,000 waiters disconnect", figure: "another client's p99, ms", absolute: true, digits: 1}
-	longQueueRate = &definition{load: "1,000,000 waiters, 1 key, 1 connection", figure: "handoffs/s", reference: "with 1,000"}
+	longQueueRate = &definition{load: "1,000,000 waiters, 1 key, 1 connection", figure: "handoffs/s", reference: "1,000 waiters"}
 	tenfoldTime   = &definition{load: "10,000,000 waiters, 1 key", figure: "time to queue one, µs", reference: "with 1,000,000", digits: 2}
 	tenfoldMemory = &definition{load: "10,000,000 waiters, 1 key", figure: "peak RSS per waiter, bytes", reference: "with 1,000,000"}
 	returnTime    = &definition{load: "leader killed, 1,000,000 waiters, 64 keys", figure: "time until all have resumed, none lost, s", absolute: true, digits: 2}
