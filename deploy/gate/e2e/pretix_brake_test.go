@@ -26,6 +26,8 @@ var (
 const (
 	// screenshotAt is the share of a sale after which the dashboard is opened. Chromium takes processor time from the shop.
 	screenshotAt = 0.85
+	// progressSteps is how often a sale reports its progress until then.
+	progressSteps = 10
 	// backlogTime is how long the shop may take to serve the requests that an earlier sale has left.
 	backlogTime = 2 * time.Minute
 )
@@ -50,8 +52,8 @@ func compareBrakes(t *testing.T, shop *pretix) {
 	awaitIdle(t, shop, "drained-")
 	without := runSale(t, shop, "no-brake", perMinute)
 
-	fmt.Printf("pretix serves %.2f orders per second. Each sale lasts %v, at --rate %d/m.\n\n", shopRate, *saleTime, perMinute)
-	fmt.Printf("| | `--slow %v` | no brake |\n| --- | --- | --- |\n", *slowSetting)
+	setup := fmt.Sprintf("%v at `--rate %d/m`; pretix serves %.0f/m", *saleTime, perMinute, 60*shopRate)
+	fmt.Printf("| %s | `--slow %v` | no brake |\n| --- | --- | --- |\n", setup, *slowSetting)
 	for i, row := range with {
 		fmt.Printf("| %s | %s | %s |\n", row.name, row.value, without[i].value)
 	}
@@ -71,20 +73,21 @@ func runSale(t *testing.T, shop *pretix, name string, perMinute int, gateFlags .
 		defer running.Wait()
 		running.Go(func() { r = c.run() }) // ends at c.limit
 
-		pause(t.Context(), time.Duration(screenshotAt*float64(*saleTime)))
+		for step := 1; step <= progressSteps; step++ {
+			pause(t.Context(), time.Duration(screenshotAt*float64(*saleTime))/progressSteps)
+			fmt.Printf("%s: %.0f %% of the sale\n", name, 100*screenshotAt*float64(step)/progressSteps)
+		}
 		headline := shootDashboard(t, admin, "dashboard-"+name)
 		running.Wait()
 		stored := shop.orders(t, c.prefix)
-		t.Logf("last error: %v", r.lastError)
+		t.Logf("the dashboard showed %s; last error: %v", headline, r.lastError)
 		figures = []figure{
-			{"buyers who reached the shop", fmt.Sprint(r.admitted)},
-			{"orders that the buyer saw confirmed", fmt.Sprint(r.orders)},
+			{"buyers admitted", fmt.Sprint(r.admitted)},
+			{"orders confirmed to the buyer", fmt.Sprint(r.orders)},
 			{"orders stored", fmt.Sprint(len(stored))},
-			{"the shop's responses", fmt.Sprint(len(r.latencies))},
 			{"the shop's p50", fmt.Sprintf("%.2f s", r.percentile(50).Seconds())},
 			{"the shop's p99", fmt.Sprintf("%.2f s", r.percentile(99).Seconds())},
 			{"errors and timeouts", fmt.Sprint(r.errors)},
-			{"the dashboard's status", headline},
 		}
 	})
 	if !completed || figures == nil {
