@@ -20,7 +20,6 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/internal/launch"
 	"github.com/ticketing-go/ticketing/internal/visitor"
 )
 
@@ -64,10 +63,7 @@ func TestOverload(t *testing.T) {
 
 func startGateFor(t *testing.T, shop *pretix, flags ...string) *daemon.Process {
 	args := []string{"--shop", shop.address, "--preset", "pretix", "--ticketingd", program(t, buildServer)}
-	gate, err := launch.Gate(t.Context(), daemon.Options{Bin: program(t, buildCLI), Args: append(args, flags...)})
-	check(t, err)
-	t.Cleanup(gate.Kill)
-	return gate
+	return runGate(t, nil, append(args, flags...))
 }
 
 // tally is what a crowd has seen of the shop. The gate's own responses count only if they are errors.

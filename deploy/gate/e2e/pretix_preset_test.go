@@ -9,9 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
-	"github.com/ticketing-go/ticketing/internal/launch"
 )
 
 func views(names ...string) *regexp.Regexp {
@@ -40,11 +38,7 @@ func TestPretixPreset(t *testing.T) {
 		Disguised          bool
 	}
 	check(t, json.Unmarshal(output(t, pretixEnv(t), "python", "testdata/routes.py"), &routes))
-	gate, err := launch.Gate(t.Context(), daemon.Options{
-		Bin: program(t, buildCLI), Args: []string{"--forward-auth", "--preset", "pretix", "--ticketingd", program(t, buildServer)},
-	})
-	check(t, err)
-	defer gate.Kill()
+	gate := runGate(t, nil, []string{"--forward-auth", "--preset", "pretix", "--ticketingd", program(t, buildServer)})
 	proxy := gatetest.Browser{T: t, URL: "http://" + gate.Addr}
 
 	counts := map[string]int{}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/fleet"
+	"github.com/ticketing-go/ticketing/internal/launch"
 )
 
 const (
@@ -92,14 +93,27 @@ func start(t *testing.T, o daemon.Options) *daemon.Process {
 	t.Helper()
 	p, err := daemon.Start(o)
 	check(t, err)
+	endWithTest(t, o.Bin, p)
+	return p
+}
+
+// runGate is start for a gate, and returns when it accepts connections.
+func runGate(t *testing.T, env, flags []string) *daemon.Process {
+	t.Helper()
+	p, err := launch.Gate(t.Context(), daemon.Options{Bin: program(t, buildCLI), Args: flags, Env: env})
+	check(t, err)
+	endWithTest(t, "gate", p)
+	return p
+}
+
+func endWithTest(t *testing.T, name string, p *daemon.Process) {
 	t.Cleanup(func() {
 		p.Kill()
 		if t.Failed() {
 			log := p.Log()
-			t.Logf("%s:\n%s", o.Bin, log[max(0, len(log)-3000):])
+			t.Logf("%s:\n%s", name, log[max(0, len(log)-3000):])
 		}
 	})
-	return p
 }
 
 // awaitStatus waits until p responds to a GET of url with the status.
@@ -117,7 +131,7 @@ func awaitStatus(t *testing.T, p *daemon.Process, url string, status int) {
 	})
 }
 
-// awaitGate waits until p is a gate, or leads to one.
+// awaitGate waits until the proxy p leads to a gate.
 func awaitGate(t *testing.T, p *daemon.Process, address string) {
 	t.Helper()
 	awaitStatus(t, p, "http://"+address+"/.gate/poll", http.StatusMethodNotAllowed)
@@ -158,7 +172,7 @@ func startSite(t *testing.T, f front, nodes int, shop string, gateFlags ...strin
 	if f.balancesOnly {
 		mode = "--shop=http://" + shop
 	}
-	s.gateFlags = append([]string{"gate", mode, "--ticketing", strings.Join(apis, ",")}, gateFlags...)
+	s.gateFlags = append([]string{mode, "--ticketing", strings.Join(apis, ",")}, gateFlags...)
 	s.startGate(0)
 	s.startGate(1)
 	awaitGate(t, f.start(t, proxy, s.addresses), s.front)
@@ -167,12 +181,8 @@ func startSite(t *testing.T, f front, nodes int, shop string, gateFlags ...strin
 
 func (s *site) startGate(i int) {
 	s.t.Helper()
-	s.processes[i] = start(s.t, daemon.Options{
-		Bin:  program(s.t, buildCLI),
-		Args: append([]string{s.gateFlags[0], "--listen", s.gates[i]}, s.gateFlags[1:]...),
-		Env:  []string{"TICKETING_GATE_SECRET=cookie-secret-of-the-test", "TICKETING_CLIENT_TOKEN=" + s.servers.Token},
-	})
-	awaitGate(s.t, s.processes[i], s.gates[i])
+	env := []string{"TICKETING_GATE_SECRET=cookie-secret-of-the-test", "TICKETING_CLIENT_TOKEN=" + s.servers.Token}
+	s.processes[i] = runGate(s.t, env, append([]string{"--listen", s.gates[i]}, s.gateFlags...))
 }
 
 // killGate returns once the proxy has closed its connections to the gate. A request that it sent on one would count as in progress,
