@@ -134,11 +134,11 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	who, rejected := a.authenticate(r)
-	r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
-	if rejected == nil && who != nil && a.servePlain(w, r) {
+	ctx := context.WithValue(r.Context(), callerKey{}, who)
+	if rejected == nil && who != nil && a.servePlain(ctx, w, r) {
 		return
 	}
-	a.serveGeneral(w, r, rejected)
+	a.serveGeneral(w, r.WithContext(ctx), rejected)
 }
 
 // serveGeneral screens a request and hands it to its route, unless it has been rejected already.

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -17,7 +18,7 @@ import (
 const maxPlainBodyBytes = 1 << 10
 
 // servePlain serves a plain PUT, wait or DELETE. Otherwise it reports false, and r can still be served.
-func (a *API) servePlain(w http.ResponseWriter, r *http.Request) bool {
+func (a *API) servePlain(ctx context.Context, w http.ResponseWriter, r *http.Request) bool {
 	id, below := strings.CutPrefix(r.URL.Path, reservationsPath)
 	waits := false
 	if r.Method == http.MethodPost {
@@ -33,14 +34,14 @@ func (a *API) servePlain(w http.ResponseWriter, r *http.Request) bool {
 	target := PathID{reservationID(id)}
 	switch {
 	case r.Method == http.MethodPut && query.Serial == "":
-		return a.servePlainCreate(w, r, &createInput{PathID: target, QueryWait: query.QueryWait})
+		return a.servePlainCreate(ctx, w, r, &createInput{PathID: target, QueryWait: query.QueryWait})
 	case r.ContentLength != 0:
 		return false
 	case waits:
-		out, err := a.wait(r.Context(), &waitInput{target, query.QuerySerial, query.QueryWait})
+		out, err := a.wait(ctx, &waitInput{target, query.QuerySerial, query.QueryWait})
 		a.respondWithReservation(w, r, out, err)
 	case r.Method == http.MethodDelete && !query.hasWait:
-		out, err := a.delete(r.Context(), &targetInput{target, query.QuerySerial})
+		out, err := a.delete(ctx, &targetInput{target, query.QuerySerial})
 		respondToDelete(w, out, err)
 	default:
 		return false
@@ -48,7 +49,7 @@ func (a *API) servePlain(w http.ResponseWriter, r *http.Request) bool {
 	return true
 }
 
-func (a *API) servePlainCreate(w http.ResponseWriter, r *http.Request, in *createInput) bool {
+func (a *API) servePlainCreate(ctx context.Context, w http.ResponseWriter, r *http.Request, in *createInput) bool {
 	if r.ContentLength <= 0 || r.ContentLength > maxPlainBodyBytes {
 		return false
 	}
@@ -61,7 +62,7 @@ func (a *API) servePlainCreate(w http.ResponseWriter, r *http.Request, in *creat
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		return false
 	}
-	out, err := a.create(r.Context(), in)
+	out, err := a.create(ctx, in)
 	a.respondWithReservation(w, r, out, err)
 	return true
 }
@@ -79,6 +80,10 @@ func (a *API) respondWithReservation(w http.ResponseWriter, r *http.Request, out
 	contentType, _ := a.negotiate(r.Header.Get("Accept")) // falls back to JSON
 	w.Header()["Content-Type"] = []string{contentType}
 	w.WriteHeader(out.Status)
+	if encoded := plainHeld(out.Body); encoded != nil {
+		_, _ = w.Write(encoded) // fails only if the client has gone
+		return
+	}
 	_ = huma.DefaultJSONFormat.Marshal(w, out.Body) // fails only if the client has gone
 }
 

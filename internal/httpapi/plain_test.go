@@ -87,7 +87,7 @@ func (routes *twoRoutes) serve(request, accept string, mayBePlain bool) (_ excha
 	r.Header.Set("Accept", accept)
 	w := httptest.NewRecorder()
 	routes.executed = nil
-	plain = mayBePlain && routes.api.servePlain(w, r)
+	plain = mayBePlain && routes.api.servePlain(ctx, w, r)
 	if !plain {
 		routes.api.serveGeneral(w, r, nil)
 	}

@@ -60,12 +60,12 @@ func (r *router) setLeader(l Leader) {
 
 // execute has the leader run req, and retries where that is safe. It returns Unknown after leaderWait without a leader.
 func (r *router) execute(ctx context.Context, req *Request) Result {
-	until := time.Now().Add(req.Wait)
-	giveUp := time.Now().Add(leaderWait)
+	began := time.Now()
+	until := began.Add(req.Wait)
+	giveUp := began.Add(leaderWait)
 	backoff := firstRetry
 	req.Timeout = leaderWait
-	for {
-		began := time.Now()
+	for ; ; began = time.Now() {
 		e := r.epoch.Load()
 		result := r.attempt(ctx, e, req)
 		if !retryable(req.Op, result.Outcome) {
