@@ -7,6 +7,7 @@
 #   summary                     prints the seconds of each step and the totals, and fails if a step failed
 # shellcheck shell=bash disable=SC2154 # scratch and the totals come from checks.sh
 steps=()
+machine_is_ours= # only then may a step wait for idle CPU time: beside other work, it would get none
 all_steps=$scratch # within a step, scratch is its own directory
 declare -A lane_of command_of
 
@@ -50,7 +51,7 @@ run_step() {
   trap "touch '$dir/ended'" EXIT
   scratch=$dir passed=0 failed=0 skipped=0
   case ${lane_of[$name]} in
-  idle) chrt --idle -p 0 "$BASHPID" 2>/dev/null || renice -n 19 -p "$BASHPID" >/dev/null ;;
+  idle) [ -z "$machine_is_ours" ] || run_when_idle ;;
   suites) renice -n 5 -p "$BASHPID" >/dev/null ;;
   main | drills) how=watch ;;
   esac
@@ -60,6 +61,8 @@ run_step() {
   read -r user system < <(tail -n 1 "$dir/cpu")
   echo "$passed $failed $skipped $began $((SECONDS - began)) $((user + system))" >"$dir/result"
 }
+
+run_when_idle() { chrt --idle -p 0 "$BASHPID" 2>/dev/null || renice -n 19 -p "$BASHPID" >/dev/null; }
 
 # isolated COMMAND keeps a command's `exit`, `cd` and variables from the step that runs it.
 isolated() (eval "$1")
