@@ -28,7 +28,6 @@ import (
 // The places of the tables in a document.
 const (
 	placeOfPeers   = "peers: written by scripts/peers"
-	placeOfMethod  = "method: written by scripts/peers"
 	placeOfClients = "clients: written by scripts/peers"
 )
 
@@ -125,18 +124,12 @@ func main() {
 	}
 }
 
-// publish prints the results, or writes them to their place in file. The recipes of the main comparison go to the place of the method,
-// if file has one.
+// publish prints the results, or writes them to their place in file.
 func (t *table) publish(file, place, caption string) error {
 	fmt.Fprint(os.Stderr, "\n", t.details(), "\n", t.method(), "\n")
 	if file == "" {
 		fmt.Print(caption, t.markdown())
 		return nil
-	}
-	if place == placeOfPeers && marks.Check(file, placeOfMethod) == nil {
-		if err := paper.Replace(file, placeOfMethod, t.method()); err != nil {
-			return err
-		}
 	}
 	return paper.Replace(file, place, caption+t.markdown())
 }

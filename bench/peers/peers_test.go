@@ -135,7 +135,11 @@ func TestRatio(t *testing.T) {
 	}
 }
 
-func TestPublishWritesRatesCPUAndMethod(t *testing.T) {
+type versioned struct{ peer }
+
+func (versioned) version() string { return "7.0.15" }
+
+func TestPublishWritesRatesCPUAndVersions(t *testing.T) {
 	own := &ours{nodes: 1}
 	before := earlier{&ours{nodes: 1}}
 	m := measure{name: "pairs/s"}
@@ -143,12 +147,11 @@ func TestPublishWritesRatesCPUAndMethod(t *testing.T) {
 		return map[string][]load.Result{m.name: {{Grants: 1, GrantsPerSecond: rate, ServerCores: cores}}}
 	}
 	all := table{
-		peers: []peer{own, before}, measures: []measure{m}, paired: true, disturbed: 3,
+		peers: []peer{own, before, versioned{&redis{recipe: plain}}, versioned{&redis{recipe: list}}}, measures: []measure{m}, paired: true, disturbed: 3,
 		results: map[string]map[string][]load.Result{own.name(): result(95_000, 0.38), before.name(): result(100_000, 0.8)},
 	}
 	file := filepath.Join(t.TempDir(), "BENCHMARKS.md")
-	empty := func(place string) string { return "<!-- " + place + " -->\n<!-- end of " + place + " -->\n" }
-	if err := os.WriteFile(file, []byte(empty(placeOfMethod)+empty(placeOfPeers)), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("<!-- "+placeOfPeers+" -->\n<!-- end of "+placeOfPeers+" -->\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := all.publish(file, placeOfPeers, ""); err != nil {
@@ -159,7 +162,7 @@ func TestPublishWritesRatesCPUAndMethod(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"| Ticketing | this tree | " + own.how() + " |\n<!-- end of " + placeOfMethod,
+		"\nVersions: Redis 7.0.15.\n",
 		"| 100 k<br>0.95 (0.95–0.95) |",
 		"| Ticketing | 4 |\n| Ticketing, earlier release | 8<br>0.50 (0.50–0.50) |",
 		"on a busy machine: 3.",

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -103,10 +104,25 @@ func (t *table) markdown() string {
 		}
 		return cell
 	})
+	if versions := t.versions(); len(versions) > 0 {
+		fmt.Fprintf(&b, "\nVersions: %s.\n", strings.Join(versions, ", "))
+	}
 	if t.disturbed > 0 {
 		fmt.Fprintf(&b, "\nMeasurements that began on a busy machine: %d.\n", t.disturbed)
 	}
 	return b.String()
+}
+
+// versions names each other product once.
+func (t *table) versions() (named []string) {
+	for _, p := range t.peers {
+		product, _, _ := strings.Cut(p.name(), ",")
+		version := p.version()
+		if versionNumber.MatchString(version) && !slices.Contains(named, product+" "+version) {
+			named = append(named, product+" "+version)
+		}
+	}
+	return named
 }
 
 // method returns the table of each service's version and lock recipe. A cluster of a service that is listed has no row of its own.
