@@ -190,3 +190,26 @@ def test_update_of_another_row_excuses_no_instance(kind, connection):
         seat.buyer = "ada"
         seat.save()
     assert execute(kind, "SELECT buyer FROM seats WHERE id = 1") == "bob"
+
+
+def test_retry_does_not_take_another_sale_for_its_own(kind, connection):
+    seat = Seat.objects.using(kind).get(id=1)
+    seat.buyer = "sold"
+    with suppress(KeyError), DIALECTS[kind].transaction(connection, holder(1)):
+        seat.save()
+        raise KeyError
+    execute(kind, "UPDATE seats SET buyer = 'sold'")
+    with pytest.raises(fence.SnapshotError), DIALECTS[kind].transaction(connection, holder(2)):
+        seat.save()
+
+
+def test_save_is_retried_after_a_savepoint(kind, connection):
+    seat = Seat.objects.using(kind).get(id=1)
+    seat.buyer = "ada"
+    with DIALECTS[kind].transaction(connection, holder(1)):
+        with suppress(KeyError), transaction.atomic(kind):
+            seat.save()
+            raise KeyError
+        seat.save()
+        seat.save()
+    assert execute(kind, "SELECT buyer FROM seats") == "ada"

@@ -5,7 +5,7 @@ Django does not keep the values that an instance was loaded with. Importing this
 
 import secrets
 import threading
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from functools import wraps
 from typing import Any
@@ -46,9 +46,20 @@ def watch(connection: Any) -> None:
         connection.on_commit(_Mark(_thread.fence, []))
 
 
-def _current_mark(alias: str) -> _Mark | None:
+def _marks(alias: str) -> Iterator[_Mark]:
+    """Yield the fences of the current transaction, latest first."""
     connection: Any = connections[alias]
-    return next((hook[1] for hook in reversed(connection.run_on_commit) if isinstance(hook[1], _Mark)), None)
+    return (hook[1] for hook in reversed(connection.run_on_commit) if isinstance(hook[1], _Mark))
+
+
+def _current_mark(alias: str) -> _Mark | None:
+    return next(_marks(alias), None)
+
+
+def _forget_rolled_back(state: Any, alias: str) -> None:
+    """Otherwise another buyer who has written the same values would pass for this instance's own save."""
+    if _UNSAVED in vars(state) and not any(state in mark.saved for mark in _marks(alias)):
+        setattr(state, _LOADED, vars(state).pop(_UNSAVED))
 
 
 def _fields(instance: Any, names: Iterable[str] | None) -> list[Any]:
@@ -110,6 +121,7 @@ def _after_save(instance: Any, created: bool, using: str, update_fields: Iterabl
 
 
 def _before_save(instance: Any, using: str, update_fields: Iterable[str] | None, **_: Any) -> None:
+    _forget_rolled_back(instance._state, using)
     mark = _current_mark(using)
     loaded = getattr(instance._state, _LOADED, {})
     same_row = instance._state.db == using and comparable(instance.pk) == loaded.get(instance._meta.pk.attname)
