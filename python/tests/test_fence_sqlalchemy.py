@@ -1,7 +1,7 @@
 """The fence in SQLAlchemy's transactions, sync and asyncio."""
 
 import asyncio
-from contextlib import closing, suppress
+from contextlib import closing, nullcontext, suppress
 
 import databases
 import pytest
@@ -31,6 +31,19 @@ class Show(Base):
     id = sa.Column(sa.Integer, primary_key=True)
     title = sa.Column(sa.Text)
     sold = sa.Column(sa.Integer)
+
+
+class Order(Base):
+    __tablename__ = "orders"
+    id = sa.Column(sa.Integer, primary_key=True)
+    tickets = orm.relationship("Ticket", overlaps="order")
+
+
+class Ticket(Base):
+    __tablename__ = "tickets"
+    id = sa.Column(sa.Integer, primary_key=True)
+    order_id = sa.Column(sa.ForeignKey("orders.id"))
+    order = orm.relationship(Order, overlaps="tickets")
 
 
 def url(kind, driver):
@@ -353,3 +366,27 @@ def test_added_object_is_checked_at_every_flush(kind, engine, session):
         show.title = "new"
         session.flush()
         show.sold += 1
+
+
+@on_all
+@pytest.mark.parametrize("side", ["ticket", "order"])
+@pytest.mark.parametrize("sold_meanwhile", [False, True])
+def test_foreign_key_that_a_relationship_sets_is_checked(kind, engine, session, side, sold_meanwhile):
+    tables = [Order.__table__, Ticket.__table__]
+    Base.metadata.drop_all(engine, tables)
+    Base.metadata.create_all(engine, tables)
+    execute(kind, "INSERT INTO orders VALUES (1), (2)")
+    execute(kind, "INSERT INTO tickets VALUES (1, NULL)")
+    with orm.Session(engine) as other:
+        ticket = other.get(Ticket, 1)
+    if sold_meanwhile:
+        execute(kind, "UPDATE tickets SET order_id = 1")
+    outcome = pytest.raises(fence.SnapshotError) if sold_meanwhile else nullcontext()
+    with outcome, DIALECTS[kind].transaction(session, holder(1)):
+        session.add(ticket)
+        order = session.get(Order, 2)
+        if side == "ticket":
+            ticket.order = order
+        else:
+            order.tickets.append(ticket)
+    assert execute(kind, "SELECT order_id FROM tickets") == (1 if sold_meanwhile else 2)

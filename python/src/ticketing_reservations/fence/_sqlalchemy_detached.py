@@ -40,18 +40,28 @@ def _note_attached(session: Session, instance: Any) -> None:
 
 
 def _check_attached(session: Session, *_: object) -> None:
+    if _attached_in(session) is not None:
+        for instance in session.dirty:
+            _check_changes(session, inspect(instance))
+
+
+def _check_update(_mapper: object, _connection: object, state: InstanceState[Any]) -> None:
+    """A relationship sets its foreign key only during the flush, also on an object that was not dirty."""
+    if state.session is not None:
+        _check_changes(state.session, state)
+
+
+def _check_changes(session: Session, state: InstanceState[Any]) -> None:
     attached = _attached_in(session)
     if attached is None:
         return
-    for instance in session.dirty:
-        state = inspect(instance)
-        if state in _outdated_merges:
-            raise SnapshotError(_outdated_merges[state])
-        if state in attached:
-            changed = [column for column in state.mapper.column_attrs if state.attrs[column.key].history.added]
-            checked = attached[state]
-            _check(session, state, [column for column in changed if column.key not in checked])
-            checked.update(column.key for column in changed)
+    if state in _outdated_merges:
+        raise SnapshotError(_outdated_merges[state])
+    if state in attached:
+        changed = [column for column in state.mapper.column_attrs if state.attrs[column.key].history.added]
+        checked = attached[state]
+        _check(session, state, [column for column in changed if column.key not in checked])
+        checked.update(column.key for column in changed)
 
 
 def _check_merges(session: Session) -> None:
@@ -101,5 +111,6 @@ def _check(session: Session, state: InstanceState[Any], attributes: Iterable[Any
         reject_if_outdated(state.obj(), loaded, session.execute(query).first())
 
 
+event.listen(Mapper, "before_update", _check_update, raw=True)
 event.listen(Mapper, "expire", _note_expiry, raw=True)
 event.listen(Mapper, "refresh", _note_refresh, raw=True)
