@@ -49,7 +49,8 @@ function judgeShop({shop, brake, braking}) {
     const failures = `${percent(shop.failure_ratio)} % of requests fail`
     return {word: 'SHOP FAILING', why: limit ? `${failures}; braked, ${limit}` : failures, loud: true}
   }
-  if (shop && !braking && shop.response_seconds >= unbearableSeconds) {
+  const tolerated = Math.max(unbearableSeconds, brake?.slow_seconds ?? 0)
+  if (shop && !braking && shop.response_seconds >= tolerated) {
     return {word: 'SHOP SLOW', why: `responses take ${duration(shop.response_seconds)}`, loud: true}
   }
   if (!brake || !braking) return null
