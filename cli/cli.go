@@ -64,7 +64,8 @@ func Run(ctx context.Context, w *World, args []string) int {
 	root := w.root(byForce(args))
 	root.PersistentPreRun = func(*cobra.Command, []string) { started = true }
 	root.SetFlagErrorFunc(flagErrors(args))
-	root.SetArgs(operator.Normalize(root, args))
+	normalized := operator.Normalize(root, args)
+	root.SetArgs(normalized)
 	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
 		plainFlags(root)
 	}
@@ -80,7 +81,7 @@ func Run(ctx context.Context, w *World, args []string) int {
 		}
 	}
 	if e.error != nil { // else everything is said
-		w.complain(args, oneLine(err), e.code)
+		w.complain(normalized, oneLine(err), e.code)
 	}
 	if e.code == exitSignal+int(syscall.SIGINT) && !signal.Ignored(syscall.SIGINT) && syscall.Getpid() != 1 { // whom no signal ends
 		signal.Reset(syscall.SIGINT)
@@ -95,7 +96,7 @@ func (w *World) complain(args []string, why string, code int) {
 	if end := slices.Index(args, "--"); end >= 0 { // behind it are words of others
 		args = args[:end]
 	}
-	if !slices.Contains(args, "--json") {
+	if !slices.Contains(args, "--json") && !slices.Contains(args, "--json=true") {
 		fmt.Fprintln(w.Errs, "ticketing:", why)
 		return
 	}
@@ -168,6 +169,8 @@ func unknownFlag(c *cobra.Command, err error, args []string) error {
 	if short := no.GetSpecifiedShortnames(); short != "" { // -wait, which would be five short ones
 		given = asTyped(short, args)
 		name = given[1:]
+	} else if slices.Contains(args, "-"+name) { // operator.Normalize has added a dash
+		given = "-" + name
 	}
 	known := &cobra.Command{SuggestionsMinimumDistance: 2}
 	c.Flags().VisitAll(func(f *pflag.Flag) {

@@ -131,6 +131,7 @@ func (w *World) membersCommand() *cobra.Command {
 	c.AddCommand(&cobra.Command{
 		Use: "replace SLOT ADDRESS", Args: exactly("SLOT", "ADDRESS"),
 		Short: "Assign a slot to the node at a client address",
+		Long:  "Assigns SLOT to the node whose client address is ADDRESS.\n" + peerHelp,
 		RunE: func(_ *cobra.Command, args []string) error {
 			slot, err := readSlot(args[0])
 			if err != nil {

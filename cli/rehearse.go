@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"errors"
 	"os"
 	"os/signal"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/ticketing-go/ticketing/bench/load"
 	"github.com/ticketing-go/ticketing/bench/rehearse"
@@ -165,19 +167,28 @@ func (w *World) drillCommand() *cobra.Command {
 	f.add(c)
 	room.add(c)
 	set := c.Flags()
-	set.Var(countFlag[int]{&o.Buyers}, "buyers", "number of buyers; a waiting room by default gets enough to keep its queue full")
+	set.Var(countFlag[int]{&o.Buyers}, "buyers", "number of buyers")
 	set.Var(countFlag[int]{&o.Sections}, "sections", "number of sections, each with its own key")
 	set.Var(countFlag[int]{&o.Seats}, "seats", "total seats in all sections (default 80% of the buyers)")
-	set.Var(countFlag[int]{&o.Conns}, "connections", "connections shared by all buyers, at most 8192; 128 by default for a waiting room")
+	set.Var(countFlag[int]{&o.Conns}, "connections", "connections shared by all buyers, at most 8192")
 	set.StringVar((*string)(&o.Arrive), "arrive", string(o.Arrive), "arrival pattern: burst (all within a second), ramp (rising rate) or poisson (random, at a constant rate)")
 	set.StringVar(&o.Admin, "admin", "", "with --servers: their admin listeners, `host:port,...`, to report peak waiters or create the semaphore")
 	set.Float64Var(&o.Die, "die", o.Die, "fraction of buyers that crash while holding a lock")
 	set.Var(countFlag[uint64]{&o.Seed}, "seed", "random seed (default a new one for each run)")
 	set.Lookup("seed").DefValue = "0"
 	times(c, map[string]*time.Duration{"over": &o.Over, "hold": &o.Hold, "lease": &o.Lease, "wait": &o.Wait, "kill-leader": &f.stage.KillLeader},
-		map[string]string{"over": "period over which buyers arrive (ramp, poisson); 10s by default for a waiting room", "hold": "mean time that a buyer holds the lock", "lease": "lease of each lock",
+		map[string]string{"over": "period over which buyers arrive (ramp, poisson)", "hold": "mean time that a buyer holds the lock", "lease": "lease of each lock",
 			"wait": "maximum wait per acquire; a buyer that times out retries", "kill-leader": "kill the leader at this interval; requires --nodes 3 or 5"})
+	addRoomDefault(set.Lookup("buyers"), "enough to keep the queue full")
+	addRoomDefault(set.Lookup("connections"), fmt.Sprint(room.Conns))
+	addRoomDefault(set.Lookup("over"), room.Over.String())
 	return c
+}
+
+// addRoomDefault makes help state the defaults of both kinds of drill in one place.
+func addRoomDefault(f *pflag.Flag, roomDefault string) {
+	f.Usage += fmt.Sprintf(" (default %s; in a waiting room, %s)", f.DefValue, roomDefault)
+	f.DefValue = "0" // which help omits
 }
 
 func (w *World) benchCommand() *cobra.Command {

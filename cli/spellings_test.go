@@ -43,6 +43,13 @@ func TestReleasedSpellings(t *testing.T) {
 		{"keys -test.v", exitUsage, "unknown flag"},
 		{"keys ---json", exitUsage, "bad flag syntax"},
 		{"key a b", exitUsage, "ticketing key KEY"},
+		{"key -5", exitUsage, "unknown flag -5"},
+		{"keys -json", exitBad, `{"exit_code":1,`},
+		{"keys --json=true", exitBad, `{"exit_code":1,`},
+		{"__complete keys -json -prefix=a --l", exitGood, "--limit"},
+		{"__complete semaphore set door -capacity 5 --sh", exitGood, "--shuffle"},
+		{"keys -h=true", exitGood, "--prefix"},
+		{"keys --help=false", exitGood, "--prefix"},
 		{"keys -help", exitGood, "--prefix"},
 		{"keys --h --nonsense", exitGood, "--prefix"},
 	} {
@@ -53,7 +60,8 @@ func TestReleasedSpellings(t *testing.T) {
 	}
 }
 
-func TestHelpShowsFlagsWithTwoDashes(t *testing.T) {
+func TestHelpShowsFlagsWithTwoDashesAndOneDefault(t *testing.T) {
+	twoDefaults := regexp.MustCompile(`(?m)^\s+(-., )?--.*default.*default`)
 	oneDash := regexp.MustCompile(`(?m)^\s+-[a-z]{2}.*`)
 	for todo := Tree().Commands(); len(todo) > 0; todo = append(todo[1:], todo[0].Commands()...) {
 		path := todo[0].CommandPath()
@@ -61,7 +69,7 @@ func TestHelpShowsFlagsWithTwoDashes(t *testing.T) {
 			continue
 		}
 		code, out, _ := console{}.run(append(strings.Fields(path)[1:], "--help")...)
-		if code != exitGood || !strings.Contains(out, "--help") || oneDash.MatchString(out) {
+		if code != exitGood || !strings.Contains(out, "--help") || oneDash.MatchString(out) || twoDefaults.MatchString(out) {
 			t.Errorf("%s --help: exit code %d:\n%s", path, code, out)
 		}
 	}

@@ -101,6 +101,10 @@ func main() {
 		"loads, 64x1, waiters, waiters-10x, waiters-return, ballast, memory, cluster, commit, growth, http, reservations, absent, batches, crowd, gate, routes, leader-kill, places or operator")
 	flag.StringVar(&c.write, "write", "", "put the table between the marks in `FILE`, instead of printing it")
 	waiting := flag.Int("waiting", 0, "waiting reservations in the parts absent, batches and crowd; 0: 1,000,000, and 10,000,000 in crowd")
+	flag.Usage = func() {
+		fmt.Fprintln(os.Stderr, "scripts/bench [FLAG...] benchmarks this tree. It prints Markdown tables, and its progress to stderr.")
+		flag.PrintDefaults()
+	}
 	flag.Parse()
 	c.scale = whole
 	if *short {

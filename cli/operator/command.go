@@ -99,15 +99,35 @@ func (c *Command) execute(ctx context.Context, w *World, args []string) error {
 // Normalize rewrites a command line for root so that the commands of this package accept two more spellings: flags with one dash,
 // and flags after an argument that -- protects. The command lines of other commands are returned unchanged.
 func Normalize(root *cobra.Command, args []string) []string {
-	command, rest, err := root.Find(args)
+	completing := len(args) > 1 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd)
+	line := args
+	if completing {
+		line = args[1 : len(args)-1]
+	}
+	command, rest, err := root.Find(line)
 	if err != nil {
 		return args
 	}
 	if _, ours := command.Annotations[operatorAnnotation]; !ours {
 		return args
 	}
+	if completing { // the words must stay in place, and the last one is incomplete
+		return slices.Concat(args[:1], withTwoDashes(command.Flags(), line), args[len(args)-1:])
+	}
 	path := strings.Fields(command.CommandPath())[1:]
 	return append(path, respell(command.Flags(), rest)...)
+}
+
+func withTwoDashes(known *pflag.FlagSet, words []string) []string {
+	words = slices.Clone(words)
+	for i, word := range words {
+		spelled, dashed := strings.CutPrefix(word, "-")
+		name, _, _ := strings.Cut(spelled, "=")
+		if dashed && known.Lookup(name) != nil {
+			words[i] = "-" + word
+		}
+	}
+	return words
 }
 
 // respell returns the flags with two dashes, then --, then the arguments.
@@ -118,13 +138,14 @@ func respell(known *pflag.FlagSet, words []string) []string {
 		next := words[i+1 : min(i+2, len(words))]
 		name := strings.TrimPrefix(strings.TrimPrefix(word, "-"), "-")
 		f := known.Lookup(name)
+		withoutValue, _, _ := strings.Cut(name, "=")
 		switch {
 		case word == "--":
 			args = append(args, next...)
 			i++
 		case word == "-" || !strings.HasPrefix(word, "-"):
 			args = append(args, word)
-		case name == "h" || name == "help":
+		case withoutValue == "h" || withoutValue == "help":
 			return append(flags, "--help")
 		case f == nil || f.NoOptDefVal != "":
 			flags = append(flags, "--"+name)
