@@ -59,8 +59,8 @@ class Packages:
 
     def __init__(self, cache):
         self.cache = cache
-        # Fat LTO and full optimisation, as the crates' release profile has them, build for minutes and test nothing more.
-        self.cargo_env = dict(os.environ, CARGO_TARGET_DIR=os.path.join(cache, "target"), CARGO_PROFILE_DEV_OPT_LEVEL="1",
+        # Optimization takes minutes to build, and tests nothing more.
+        self.cargo_env = dict(os.environ, CARGO_TARGET_DIR=os.path.join(cache, "target"), CARGO_PROFILE_DEV_OPT_LEVEL="0",
                               CARGO_PROFILE_DEV_DEBUG="0", CARGO_INCREMENTAL="0")
 
     def python(self, version):
