@@ -620,7 +620,7 @@ class RulesTest < Minitest::Test
     made = connected(*servers, follow_leader: false)
     wait_until("connections") { servers.all? { open_connections(_1).size == 1 } }
     servers.first.say("now notice #{stranger.address}\nnow keepalive")
-    wait_until("sessions") { exchange_of(made).members.sessions.size == 2 }
+    wait_until("hint") { exchange_of(made).members.instance_variable_get(:@leader) == stranger.address }
     4.times { |n| made.acquire("key-#{n}", 5, 30, 0) }
     assert_equal [2, 2], servers.map { acquires(_1, 2).size }
     assert_empty stranger.events("connect")
