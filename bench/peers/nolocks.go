@@ -21,7 +21,7 @@ func (n *noLocks) name() string    { return "No-op baseline" }
 func (n *noLocks) version() string { return "this tree" }
 
 func (n *noLocks) how() string {
-	return "Ticketing's event loop and frames without a lock table; a hot key is relayed in FIFO order, and releases are not checked"
+	return "gnet and Ticketing's frames, without a lock table or busy polling; a hot key is relayed in FIFO order, and releases are not checked"
 }
 
 func (n *noLocks) start(context.Context, string) (err error) {
