@@ -375,19 +375,21 @@ func TestANewcomerFallsWhileItTakesASlot(t *testing.T) {
 func TestAReplacementThatWasGivenUp(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
-		var giveUp func()
+		var givesUp atomic.Pointer[Node] // after each change
 		w.edit = func(_ int, c *Config) {
-			c.Log = slog.New(&changeWatch{Handler: slog.DiscardHandler, made: func() { giveUp() }})
+			c.Log = slog.New(&changeWatch{Handler: slog.DiscardHandler, made: func() {
+				if n := givesUp.Load(); n != nil {
+					n.membership.mu.Lock()
+					defer n.membership.mu.Unlock()
+					clear(n.membership.replacing)
+				}
+			}})
 		}
 		defer w.stopAll()
 		w.serve()
 		l := w.led()
 		g, slot := &l.membership, (l.slotNow()+1)%3
-		giveUp = func() {
-			g.mu.Lock()
-			defer g.mu.Unlock()
-			clear(g.replacing)
-		}
+		givesUp.Store(l.Node)
 		old, to := moving(w, slot)
 		defer old.kill(t)
 		g.mu.Lock()
@@ -398,7 +400,7 @@ func TestAReplacementThatWasGivenUp(t *testing.T) {
 			ready, _ := old.Ready()
 			return ready && w.ready(l.slotNow()) && w.ready(3-slot-l.slotNow())
 		})
-		giveUp = func() {}
+		givesUp.Store(nil)
 		if err := w.operator(w.members).Replace(slot, to); err != nil {
 			t.Errorf("given again: %v", err)
 		}
