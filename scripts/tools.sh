@@ -104,6 +104,15 @@ need_commit() {
   return 1
 }
 
+# unpack_release COMMIT DIR writes the source of an earlier release to DIR. Releases up to 1.4.0 name hashicorp/raft v1.8.0, which is
+# not approved for our builds, so it is replaced before Go loads the module.
+unpack_release() {
+  need_commit "$1" && mkdir -p "$2" && git archive "$1" | tar -x -C "$2" || return
+  grep -q 'hashicorp/raft v1\.8\.0' "$2/go.mod" || return 0
+  go -C "$2" mod edit -require github.com/hashicorp/raft@v1.7.3 -require github.com/hashicorp/go-metrics@v0.5.4 &&
+    go -C "$2" mod tidy
+}
+
 # build_simdisk DIR builds the program behind a simulated disk. It returns 77 if this machine or user cannot have such a disk.
 build_simdisk() {
   if [ "$(id -u)" -ne 0 ] || [ ! -w /dev/fuse ] || [ ! -w /dev/loop-control ]; then
