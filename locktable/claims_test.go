@@ -70,11 +70,11 @@ func (s *pollingSale) poll(buyer int) {
 	}
 }
 
-// peak returns the most admissions in any 5 s.
-func (s *pollingSale) peak() (most int) {
+// peakOf returns the most admissions in any 5 s.
+func peakOf(admitted []time.Duration) (most int) {
 	first := 0
-	for last, at := range s.admitted {
-		for at-s.admitted[first] >= 5*time.Second {
+	for last, at := range admitted {
+		for at-admitted[first] >= 5*time.Second {
 			first++
 		}
 		most = max(most, last-first+1)
@@ -104,7 +104,7 @@ func TestAdmissionsKeepTheRateAfterAnOutage(t *testing.T) {
 		}
 		before := len(s.admitted)
 		s.pass(time.Minute, false)
-		if peak, minute := s.peak(), len(s.admitted)-before; peak > 40 || minute < 285 {
+		if peak, minute := peakOf(s.admitted), len(s.admitted)-before; peak > 40 || minute < 285 {
 			t.Errorf("%s: %d admissions in 5 s and %d in the next minute, want at most 40 and about 300", name, peak, minute)
 		}
 	}
