@@ -27,11 +27,12 @@ func TestRecoveryProcedures(t *testing.T) {
 		}
 	}
 	page := blocksOf(t, "RECOVERY.md", map[string]int{
-		"Back up": 1, "Recover": 7, "Standalone nodes and gates": 2, "Back up on Kubernetes": 2, "Recover on Kubernetes": 5,
+		"Back up": 1, "Recover": 7, "Standalone nodes and gates": 4, "Back up on Kubernetes": 2, "Recover on Kubernetes": 5,
 	})
 	for name, follow := range map[string]func(*scenario, blocks){
 		"hosts":                    (*scenario).recoverHosts,
-		"standalone node and gate": (*scenario).recoverStandalone,
+		"standalone node":          (*scenario).recoverStandalone,
+		"gate":                     (*scenario).recoverGate,
 		"Kubernetes from a volume": (*scenario).recoverPodsFromVolume,
 		"Kubernetes from a backup": (*scenario).recoverPodsFromBackup,
 	} {
@@ -67,34 +68,48 @@ func blocksOf(t *testing.T, path string, counts map[string]int) blocks {
 
 func (s *scenario) runOn(host int, code string) { s.add("run %d %s", host, s.file(code)) }
 
-// recoverHosts loses the disks of hosts 1 and 3.
+// firstTokens are the manual's own, and a higher one for a second recovery.
+var firstTokens = []string{"4501000", "9000000"}
+
+func withFirstToken(code, token string) string {
+	return strings.ReplaceAll(code, firstTokens[0], token)
+}
+
+// recoverHosts twice loses the disks of hosts 1 and 3. The second time, it recovers from a backup.
 func (s *scenario) recoverHosts(page blocks) {
 	steps := page["Recover"]
 	stop, tokens, inspect, write, start, bootstrap, resume := steps[0], steps[1], steps[2], steps[3], steps[4], steps[5], steps[6]
 	s.followGuide(snippets(s.t, "OPERATIONS.md"))
-	s.add("fill_queue; has_logged 2")
-	s.add("holds_queue run 2 %s", s.file(page["Back up"][0]))
+	for round, token := range firstTokens {
+		s.add("fill_queue; has_logged 2")
+		s.add("holds_queue run 2 %s", s.file(page["Back up"][0]))
 
-	for host := 1; host <= 3; host++ {
-		s.runOn(host, stop)
+		for host := 1; host <= 3; host++ {
+			s.runOn(host, stop)
+		}
+		s.add("on 1 rm -r /var/lib/ticketing.old; on 3 rm -r /var/lib/ticketing.old")
+		s.runOn(1, tokens)
+		s.add("copy_tokens")
+		s.add("holds_queue run 2 %s", s.file(inspect))
+		if round == 0 {
+			s.runOn(2, write)
+		} else {
+			s.runOn(2, strings.Replace(write, "/var/lib/ticketing.old", `"$(ls -d /var/backups/ticketing-* | tail -n 1)"`, 1))
+		}
+		for host := 1; host <= 3; host++ {
+			s.runOn(host, start)
+		}
+		s.add("await curl -fsS http://10.0.0.2:5280/healthz") // as systemd would have waited
+		s.runOn(1, withFirstToken(bootstrap, token))
+		s.add("check_queue")
+		s.add("await run 3 %s", s.file(resume))
+		s.runOn(1, "PEER_TOKEN_FILE=/etc/ticketing/peer-token ticketing grace 0 --peer 10.0.0.2:6225")
+		s.add("check_tokens %s; await_cluster", token)
 	}
-	s.add("on 1 rm -r /var/lib/ticketing.old; on 3 rm -r /var/lib/ticketing.old")
-	s.runOn(1, tokens)
-	s.add("copy_tokens")
-	s.add("holds_queue run 2 %s", s.file(inspect))
-	s.runOn(2, write)
-	for host := 1; host <= 3; host++ {
-		s.runOn(host, start)
-	}
-	s.add("await curl -fsS http://10.0.0.2:5280/healthz") // as systemd would have waited
-	s.runOn(1, bootstrap)
-	s.add("check_queue")
-	s.add("await run 3 %s", s.file(resume))
-	s.runOn(1, "PEER_TOKEN_FILE=/etc/ticketing/peer-token ticketing grace 0 --peer 10.0.0.2:6225")
-	s.add("check_tokens; await_cluster")
+	s.add("holds_queue on 2 ticketingd recover '/var/lib/ticketing.old.~1~'")
 }
 
-// recoverStandalone recovers a standalone node on host 3, and then a gate's own server, each from a copy taken while it ran.
+// recoverStandalone recovers a standalone node on host 3 from a copy taken while it ran.
 func (s *scenario) recoverStandalone(page blocks) {
 	guide := blocksOf(s.t, "OPERATIONS.md", nil)["Three hosts, step by step"]
 	config := regexp.MustCompile(`(?m)^(cluster|peer_token_file) .*\n`).ReplaceAllString(guide[1], "")
@@ -111,12 +126,28 @@ func (s *scenario) recoverStandalone(page blocks) {
 	s.runOn(3, page["Standalone nodes and gates"][0]+start)
 	s.add("check_queue")
 	s.runOn(3, "echo 'grace = 0' >>/etc/ticketing/ticketing.conf; systemctl restart ticketingd")
-	s.add("check_tokens")
+	s.add("check_tokens %s", firstTokens[0])
+}
 
-	s.add(`start_gate; check_visitors 0 1 2 3 4; cp -a "$lab/gate" "$lab/copy"; stop_gate`)
-	s.add(`rm -r "$lab/gate"; mv "$lab/copy" "$lab/gate"`)
-	s.add(`(cd "$lab/gate"; source %s)`, s.file(page["Standalone nodes and gates"][1]))
-	s.add("start_gate; check_visitors 4 3 2 1 0; visit anna | grep paused; stop_gate")
+// recoverGate twice backs up a running gate, and recovers it. The blocks run in a shell that does not stop at errors by itself.
+func (s *scenario) recoverGate(page blocks) {
+	places := strings.NewReplacer("/var/lib/ticketing", "$lab/gate", "/var/backups", "$lab/backups")
+	backUp := places.Replace(page["Back up"][0])
+	restore := `dir=$lab/gate backup=$(ls -d "$lab"/backups/* | tail -n 1)` + "\n" + strings.Join(page["Standalone nodes and gates"][1:], "")
+	s.add(`mkdir "$lab/backups"; start_gate; check_visitors 0 1 2 3 4`)
+	for round, token := range firstTokens {
+		s.add(`next_second; bash %s; stop_gate`, s.file(backUp))
+		if round == 0 {
+			s.add(`changes_nothing "$lab/gate" %s`, s.file(withFirstToken(restore, "0")))
+		} else {
+			s.add(`rm -r "$lab/gate"`)
+		}
+		s.add("bash %s", s.file(withFirstToken(restore, token)))
+		s.add("start_gate; check_visitors 4 3 2 1 0; visit anna | grep paused; check_gate_token %s", token)
+	}
+	s.add(`stop_gate; rm "$lab"/gate/server/raft/wal/*.wal; next_second; fails bash %s`, s.file(backUp))
+	s.add(`rm -r "$lab"/backups/*.partial; test "$(ls "$lab/backups" | wc -l)" = 2`)
+	s.add(`for backup in "$lab"/backups/*; do ticketingd recover --strict "$backup"; done`)
 }
 
 // installPods follows the instructions at the top of the manifest, and starts a sale.
@@ -146,12 +177,12 @@ func (s *scenario) losePods(pods ...string) {
 func (s *scenario) source(code string) { s.add("source %s", s.file(code)) }
 
 // finishPods takes the last steps, and expects the queue, and the new cluster's grant in the audit log.
-func (s *scenario) finishPods(steps []string) {
-	s.source(steps[3])
+func (s *scenario) finishPods(steps []string, token string) {
+	s.source(withFirstToken(steps[3], token))
 	s.add("client_token=$(cat kube/secret/client-tokens); check_queue")
 	s.add("await source %s", s.file(steps[4]))
-	s.add("kubectl exec ticketing-0 -- /ticketing grace 0; check_tokens; await_cluster")
-	s.add("audited() { kubectl exec ticketing-1 -- /ticketing audit /data/audit | grep 4501000; }; await audited")
+	s.add("kubectl exec ticketing-0 -- /ticketing grace 0; check_tokens %s; await_cluster", token)
+	s.add("audited() { kubectl exec ticketing-1 -- /ticketing audit /data/audit | grep %s; }; await audited", token)
 }
 
 func (s *scenario) recoverPodsFromVolume(page blocks) {
@@ -160,16 +191,25 @@ func (s *scenario) recoverPodsFromVolume(page blocks) {
 	s.losePods("ticketing-0", "ticketing-2")
 	s.source(steps[0])
 	s.add("holds_queue source %s", s.file(steps[1]))
-	s.finishPods(steps)
+	s.finishPods(steps, firstTokens[0])
 }
 
+// recoverPodsFromBackup recovers twice. The second time, the volumes keep the directories of the first.
 func (s *scenario) recoverPodsFromBackup(page blocks) {
 	steps := page["Recover on Kubernetes"]
+	backUp := strings.Join(page["Back up on Kubernetes"], "")
 	s.installPods()
-	s.source(strings.Join(page["Back up on Kubernetes"], ""))
+	s.source(backUp)
 	s.losePods("ticketing-0", "ticketing-1", "ticketing-2")
 	s.add("asks_for_init() { curl -sS http://10.0.0.1:5280/readyz | grep 'ticketing init'; }; await asks_for_init")
-	s.source(steps[0])
-	s.source(steps[2])
-	s.finishPods(steps)
+	for round, token := range firstTokens {
+		if round > 0 {
+			s.add("fill_queue; has_logged 1; next_second")
+			s.source(strings.Replace(backUp, "dir=/data/raft", "dir=$new", 1))
+		}
+		s.source(steps[0])
+		s.add("backup=$(ls backup-*.tgz | tail -n 1)")
+		s.source(steps[2])
+		s.finishPods(steps, token)
+	}
 }

@@ -60,11 +60,27 @@ check_queue() {
   await responds grace PUT rival "$seat"
 }
 
-# check_tokens expects the first grant after the grace period to have the first token of the manual.
+# check_tokens FIRST expects the first grant after the grace period to have that token, and releases it.
 check_tokens() {
   await is held successor "$seat"
-  await responds '"token":"4501000"' GET successor
+  await responds "\"token\":\"$1\"" GET successor
+  await is_released successor
 }
+
+is_released() { request DELETE "$1" && responds not_found GET "$1"; }
+
+fails() { ! "$@"; }
+
+# changes_nothing DIR FILE runs commands that must fail, and leave a directory as it was.
+changes_nothing() {
+  cp -a "$1" "$lab/before"
+  fails bash "$2"
+  diff -r "$lab/before" "$1"
+}
+
+# next_second waits until a backup gets another name than the previous one.
+next_second() { await is_after "$(date +%s)"; }
+is_after() { [ "$(date +%s)" -gt "$1" ]; }
 
 # visit BUYER loads a page of the gate as a browser, and prints the place.
 visit() {
@@ -85,6 +101,20 @@ stop_gate() {
   kill "$gate"
   wait "$gate"
 }
+
+# check_gate_token FIRST expects the gate's server to issue that token next. It admits a guest ahead of the buyers, who go on waiting.
+check_gate_token() {
+  local gate_dir=(--data-dir "$lab/gate") guest
+  guest=$(visit "guest-$1" | sed 's/.*"id":"\([^"]*\)".*/\1/')
+  ticketing reservation promote "$guest" "${gate_dir[@]}"
+  ticketing semaphore set door --capacity 1 "${gate_dir[@]}"
+  ticketing semaphore resume door "${gate_dir[@]}"
+  await has_token "$guest" "$1"
+  ticketing semaphore set door --capacity 0 "${gate_dir[@]}"
+  ticketing reservation remove "$guest" "${gate_dir[@]}"
+}
+
+has_token() { ticketing reservation show "$1" --data-dir "$lab/gate" | grep "$2"; }
 
 # check_visitors ORDER... has the buyers with those indexes visit the gate in turn, and expects each at that place.
 check_visitors() {
