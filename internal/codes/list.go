@@ -46,7 +46,9 @@ func (l *List) current() []uint64 {
 
 // Load reads the file unless it is the same as last time, and reports whether it has replaced the codes. As long as the file is
 // broken, Load returns an error and the previous codes stay in force.
-func (l *List) Load() (replaced bool, warnings []string, err error) {
+func (l *List) Load() (replaced bool, warnings []string, err error) { return l.load(l.read) }
+
+func (l *List) load(read func() ([]uint64, []string, error)) (replaced bool, warnings []string, err error) {
 	before, err := os.Stat(l.Path)
 	if err != nil {
 		return false, nil, err
@@ -54,7 +56,7 @@ func (l *List) Load() (replaced bool, warnings []string, err error) {
 	if l.seen != nil && isSameVersion(l.seen, before) {
 		return false, nil, l.broken
 	}
-	ids, warnings, err := l.read()
+	ids, warnings, err := read()
 	if after, statErr := os.Stat(l.Path); statErr != nil || !isSameVersion(before, after) {
 		return false, nil, fmt.Errorf("%s: %w", l.Path, ErrChanging)
 	}

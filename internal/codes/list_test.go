@@ -1,6 +1,7 @@
 package codes
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -52,6 +53,21 @@ func TestReloading(t *testing.T) {
 
 	must(t, os.WriteFile(l.Path, []byte(ann+"\n"+bob+"\n"+strings.ToLower(ann)), 0o600))
 	wantLoad(t, l, "replaced true, ann true, bob true: [rows that repeat a code, and so share its place: 1] <nil>")
+}
+
+func TestAListThatChangesWhileItIsReadStaysOutOfForce(t *testing.T) {
+	l := &List{Path: writeFile(t, ann+"\n"+bob), Semaphore: "door"}
+	wantLoad(t, l, "replaced true, ann true, bob true")
+
+	must(t, os.WriteFile(l.Path, []byte(ann+"\n"), 0o600)) // an editor has written half of the file
+	replaced, _, err := l.load(func() ([]uint64, []string, error) {
+		defer func() { must(t, os.WriteFile(l.Path, []byte(ann+"\n"+bob+"\n"), 0o600)) }()
+		return l.read()
+	})
+	if replaced || !errors.Is(err, ErrChanging) || !l.Has(ID("door", bob)) {
+		t.Fatalf("replaced %v, with %d codes: %v", replaced, l.Len(), err)
+	}
+	wantLoad(t, l, "replaced true, ann true, bob true")
 }
 
 func TestTheLastStaffCodeCanBeRevoked(t *testing.T) {
