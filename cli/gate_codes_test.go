@@ -45,3 +45,26 @@ func TestGateCodes(t *testing.T) {
 	run(exitUsage, "no such file", "codes "+filepath.Join(dir, "missing.csv"))
 	run(exitUsage, "the path is empty", "--forward-auth --codes=")
 }
+
+func TestGateCodesKeepsWhatItOverwrites(t *testing.T) {
+	for content, wantCode := range map[string]int{
+		"name\nSam\n":                               exitGood,
+		"code,name\n7K3M-9QXA-B2CD-W4TZ,Ann\n":      exitGood,
+		"name,code\nAnn,7K3M-9QXA-B2CD-W4TZ\n":      exitUsage,
+		"Voucher code\nH8RN2VEY5PGSQ6FJ\n":          exitUsage,
+		"Voucher code,name\nH8RN2VEY5PGSQ6FJ,Ann\n": exitUsage,
+	} {
+		dir := t.TempDir()
+		list := filepath.Join(dir, "list.csv")
+		if err := os.WriteFile(list, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		code, _, errs := console{}.run("gate", "codes", list, "--output", list)
+		files, _ := filepath.Glob(filepath.Join(dir, "*"))
+		previous := files[len(files)-1] // the copy, or the list itself if it was not replaced
+		kept, _ := os.ReadFile(previous)
+		if code != wantCode || string(kept) != content || strings.Contains(errs, "kept as "+previous) != (code == exitGood) {
+			t.Errorf("%q: exit code %d, %q; %s has %q", content, code, errs, previous, kept)
+		}
+	}
+}

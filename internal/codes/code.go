@@ -32,6 +32,31 @@ const (
 // roundedNumber is how a spreadsheet saves a long number.
 var roundedNumber = regexp.MustCompile(`^\d(\.\d+)?E\+\d+$`)
 
+// FormPath is where a code's link leads.
+const FormPath = "/.gate/code"
+
+// generatedForm matches a result of New, in any letter case.
+var generatedForm = regexp.MustCompile(fmt.Sprintf(`(?i)[%s]{%d}(-[%[1]s]{%[2]d}){%d}`, alphabet, groupLength, groups-1))
+
+// FindGenerated returns the first part of text that looks like a result of New, or "". Digits alone are taken for a card's number.
+func FindGenerated(text string) string {
+	if strings.Count(text, "-") < groups-1 {
+		return ""
+	}
+	found := generatedForm.FindString(text)
+	if !strings.ContainsFunc(found, unicode.IsLetter) {
+		return ""
+	}
+	return found
+}
+
+func isGenerated(text string) bool { return text != "" && FindGenerated(text) == text }
+
+// hasGenerated reports whether a cell is a generated code or its link. A part of a UUID may look like a code too.
+func hasGenerated(text string) bool {
+	return isGenerated(text) || (isLink(text) && FindGenerated(text) != "")
+}
+
 // ID returns the ID of a code's ticket in the room of a semaphore. Letter case, spaces, hyphens and full-width forms do not matter.
 // It involves no secret, so that gates agree on it while they rotate theirs. Tickets and printed references depend on it, so it must
 // never change.
