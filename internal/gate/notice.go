@@ -46,12 +46,21 @@ func (r *room) announce(p place) place {
 	}
 	pausedEarly := p.State == statePaused && p.Ahead == nil // positions are unknown before the opening
 	p.Message = s.Message
+	if p.State == stateCode && s.State == reservation.SemaphoreClosed {
+		p.Reason = s.Reason
+	}
 	p.Drawn = s.Shuffle && (p.State == stateCountdown || pausedEarly)
 	if p.State == stateFull && s.OpenAt.After(r.cfg.Now()) && s.State != reservation.SemaphoreClosed {
 		p.OpensAt = s.OpenAt
 		p.OpensIn = wholeSeconds(s.OpenAt.Sub(r.cfg.Now()))
 	}
 	return p
+}
+
+// awaitsDraw reports whether places will be drawn at an opening that lies ahead, by the latest reading.
+func (r *room) awaitsDraw() bool {
+	s := r.notice.latest.Load()
+	return s != nil && s.Shuffle && s.OpenAt.After(r.cfg.Now())
 }
 
 // newcomer returns the place of a new ticket, from the latest reading.

@@ -2,12 +2,15 @@ package browser
 
 import (
 	"fmt"
+	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/ticketing-go/ticketing/client/reservation"
 	"github.com/ticketing-go/ticketing/internal/gate"
 	"github.com/ticketing-go/ticketing/internal/webdriver"
 )
@@ -33,6 +36,8 @@ func TestCodeForm(t *testing.T) {
 	}{
 		{"link", presale, followLink}, {"no scripts", presale, typeWithoutScripts}, {"screen reader", presale, readAloud},
 		{"languages", presale, formLanguages}, {"another site", presale, postFromAnotherSite},
+		{"rewritten links", presale, followRewrittenLinks}, {"general sale", presale, awaitGeneralSale},
+		{"general sale in the dialog", presale, awaitGeneralSaleInDialog},
 		{"old link", func(*gate.Config) {}, followOldLink}, {"staff", func(c *gate.Config) { c.Staff = list }, staffOnly},
 	} {
 		t.Run(scenario.name, func(t *testing.T) {
@@ -133,6 +138,60 @@ func postFromAnotherSite(r *room) {
 	r.typeCode(invitedCode)
 	r.Text("body", "another site cannot send a code")
 	r.wantRoom(0, 0)
+}
+
+func followRewrittenLinks(r *room) {
+	r.server.SetSemaphore("door", 1)
+	for _, link := range []string{invitation + "?utm_source=news", strings.Replace(invitation, "#", "%23", 1) + "&utm_source=news"} {
+		r.Command("Network.clearBrowserCookies", map[string]any{})
+		r.Load(r.url + link)
+		r.Await(`document.getElementById("code").value !== ""`)
+		r.Click("#submit")
+		r.Text("h1", "^Shop$")
+		r.Await(`location.href.endsWith("/gig")`)
+	}
+}
+
+// endPresale does what the guide prints: it schedules a draw, and puts a gate without codes in the place of the first.
+func (r *room) endPresale() {
+	admin, ctx := r.server.Admin(), r.t.Context()
+	r.must(admin.SetSemaphore(ctx, "door", reservation.Controls{OpenAt: r.server.Now().Add(time.Hour), Shuffle: new(true)}))
+	r.must(admin.ResumeSemaphore(ctx, "door"))
+	general, err := gate.New(gate.Config{
+		Shop: r.elsewhere, Semaphore: "door", Secrets: []string{"a-secret-for-tests-only"}, Now: r.server.Now,
+		Log: slog.New(slog.DiscardHandler), Storefronts: []string{r.elsewhere},
+	}, r.server.Reservations())
+	r.must(err)
+	r.setFront(func(w http.ResponseWriter, req *http.Request, _ http.Handler) { general.ServeHTTP(w, req) })
+}
+
+// awaitGeneralSale starts on the response to a wrong code, which a reload would send again.
+func awaitGeneralSale(r *room) {
+	r.Load(r.url + "/gig")
+	r.typeCode("not-the-right-code")
+	r.Text("[role=alert]", "not valid")
+	r.must(r.server.Admin().CloseSemaphore(r.t.Context(), "door", "The presale is sold out."))
+	r.pollNow()
+	r.Text("#reason", "The presale is sold out")
+	r.Await(`document.getElementById("code").value === "not-the-right-code"`)
+	r.endPresale()
+	r.pollNow()
+	r.Text("h1", "has not started")
+	r.Await(`location.pathname === "/gig"`)
+	r.wantRoom(0, 1)
+}
+
+func awaitGeneralSaleInDialog(r *room) {
+	r.openStorefront("")
+	r.Eval("void ticketingGate.admission()", nil)
+	r.Text(dialog, "needs a code")
+	r.must(r.server.Admin().CloseSemaphore(r.t.Context(), "door", "The presale is sold out."))
+	r.pollNow()
+	r.Text(dialog, "The presale is sold out")
+	r.endPresale()
+	r.pollNow()
+	r.Text(dialog, "has not started")
+	r.wantRoom(0, 1)
 }
 
 func followOldLink(r *room) {
