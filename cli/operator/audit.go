@@ -57,7 +57,12 @@ func (w *World) readAudit(paths []string, want audit.Filter, asJSON bool) error 
 		files = append(files, found...)
 	}
 	lines := json.NewEncoder(w.Out)
+	ids := spellings(want.ID)
+	want.ID = ""
 	report, err := audit.Read(files, want, func(e *audit.Event) error {
+		if ids[0] != "" && !slices.Contains(ids, e.ID) {
+			return nil
+		}
 		if asJSON {
 			return lines.Encode(e)
 		}

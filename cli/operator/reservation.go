@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -12,7 +14,8 @@ import (
 )
 
 const idHelp = `
-If several clients use the ID, --client selects one. Put -- before an ID that starts with a dash.`
+If several clients use the ID, --client selects one. Put -- before an ID that starts with a dash. A gate's reference may be
+typed in lower case, and without its hyphens.`
 
 // ReservationCommands returns the subcommands of ticketing reservation, which Run also executes.
 func ReservationCommands(w *World) []*Command {
@@ -42,17 +45,31 @@ Shows the state, position and last request of a reservation, or how and when it 
 	return c
 }
 
+// spokenReference matches a gate's reference in any letter case, with or without its hyphens.
+var spokenReference = regexp.MustCompile(`^([[:alnum:]]{4})[ -]?([[:alnum:]]{4})[ -]?([[:alnum:]]{4})$`)
+
+// spellings returns an ID as it was typed, and then the reference that a buyer may have meant by it.
+func spellings(id string) []string {
+	groups := spokenReference.FindStringSubmatch(id)
+	if groups == nil {
+		return []string{id}
+	}
+	return slices.Compact([]string{id, strings.ToUpper(strings.Join(groups[1:], "-"))})
+}
+
 // findReservations returns at least one reservation, or an error.
 func (p *pages) findReservations(ctx context.Context, id, client string) (*answer.Reservations, error) {
-	var found answer.Reservations
-	query := url.Values{"id": {id}, "client": {client}}
-	if err := p.exchangeRepeatable(ctx, http.MethodGet, "/reservations?"+query.Encode(), nil, &found); err != nil {
-		return nil, err
+	for _, spelling := range spellings(id) {
+		var found answer.Reservations
+		query := url.Values{"id": {spelling}, "client": {client}}
+		if err := p.exchangeRepeatable(ctx, http.MethodGet, "/reservations?"+query.Encode(), nil, &found); err != nil {
+			return nil, err
+		}
+		if len(found.Reservations) > 0 {
+			return &found, nil
+		}
 	}
-	if len(found.Reservations) == 0 {
-		return nil, fmt.Errorf("reservation %q: no such reservation; if it has ended and is no longer remembered, try ticketing audit --id", id)
-	}
-	return &found, nil
+	return nil, fmt.Errorf("reservation %q: no such reservation; if it has ended and is no longer remembered, try ticketing audit --id", id)
 }
 
 func (w *World) changeReservationCommand(verb, short, long string) *Command {

@@ -37,7 +37,7 @@ func TestReservationsInKeysTopStatusAndAudit(t *testing.T) {
 	}
 	whileRunning(func(d *daemon.Process) {
 		printsOnce("semaphore set door --capacity 3", "state open")
-		for _, id := range []string{"first", "second"} {
+		for _, id := range []string{"first", "7K3M-9QXA-B2CD"} {
 			body := strings.NewReader(`{"keys":["seat"],"queue":true,"lease_seconds":600}`)
 			r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+d.HTTP+"/v1/reservations/"+id, body)
 			if err != nil {
@@ -55,10 +55,13 @@ func TestReservationsInKeysTopStatusAndAudit(t *testing.T) {
 		printsOnce("key seat", "waiting reservations 1")
 		printsOnce("top", "1 waiting, 0 offered, 1 held; semaphores: 1")
 		printsOnce("status", "1 waiting, 0 offered, 1 held; semaphores: 1")
+		printsOnce("reservation show 7k3m-9qxa-b2cd", "id 7K3M-9QXA-B2CD")
+		printsOnce("reservation remove 7k3m9qxab2cd", "an operator ended it")
 		printsOnce("semaphore pause door", "paused")
 	})
+	printsOnce("audit --id 7k3m-9qxa-b2cd "+auditDir, "removed")
 	whileRunning(func(*daemon.Process) { printsOnce("semaphore close door --reason full", "closed") })
-	for _, want := range []string{"set door open, capacity 3 (127.0.0.1)", ", reservation ", "pause door", `reason "full"`} {
+	for _, want := range []string{"set door open, capacity 3 (127.0.0.1)", "seat -, reservation ", "pause door", `reason "full"`} {
 		printsOnce("audit "+auditDir, want)
 	}
 }
