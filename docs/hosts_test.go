@@ -106,7 +106,7 @@ func (s *scenario) followGuide(all []markdown.Snippet) {
 		s.add("on %d cp %s /etc/ticketing/ticketing.conf", host, s.file(own+lines[2]))
 		s.add("run %d %s", host, s.file(start))
 	}
-	s.add("run 1 %s", s.file(bootstrap+"await_cluster\n"+checks))
+	s.add("run 1 %s", s.file(bootstrap+succeeded+"await_cluster\n"+checks))
 	s.add("browse %s", dashboard)
 	s.add("fail_over")
 }
@@ -127,7 +127,7 @@ func (s *scenario) followRunbook(all []markdown.Snippet) {
 		case commands[snippet.Heading] == "":
 			headings = append(headings, snippet.Heading)
 		}
-		commands[snippet.Heading] += code + "\n"
+		commands[snippet.Heading] += code + "\n" + succeeded
 	}
 	if len(headings) < 12 {
 		s.t.Fatalf("found commands only under %q", headings)

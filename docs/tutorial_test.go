@@ -19,6 +19,8 @@ import (
 const (
 	scriptTimeout = 8 * time.Minute // covers a cold build cache
 	separator     = "--- next block ---"
+	// succeeded follows a block, because bash -e goes on after a chain of && has stopped early.
+	succeeded = "test $? = 0\n"
 
 	// await_port fails as soon as the latest background command has exited.
 	prelude = `ip link set lo up
@@ -114,6 +116,7 @@ func commands(t *testing.T, b markdown.Block) string {
 	if has(b, "background") {
 		code = "{\n" + code + "} &\n"
 	}
+	code += succeeded
 	if has(b, "ports") {
 		code += fmt.Sprintf("for port in %s; do await_port $port; done", strings.ReplaceAll(b.Options["ports"], ",", " "))
 	}
