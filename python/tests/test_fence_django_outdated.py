@@ -19,6 +19,7 @@ from django.db import models, transaction
 from django.db.models import F, signals
 
 from ticketing_reservations import InvalidError, fence
+from ticketing_reservations.fence import _second_connection
 
 connection = test_fence_django.connection
 on_all = on("postgresql18", "mariadb", "sqlite")
@@ -142,7 +143,8 @@ def test_row_of_another_tenant_excuses_nothing(kind, sale, fenced, connection):
 
 
 @on("postgresql18")
-def test_second_connection_does_not_wait_for_the_first(sales, sale, fenced, connection):
+def test_second_connection_does_not_wait_for_the_first(sales, sale, fenced, connection, monkeypatch):
+    monkeypatch.setattr(_second_connection, "_paused_until", {})
     with fenced(), connection.cursor() as cursor:
         cursor.execute("LOCK TABLE shop_sale")
         sales.filter(pk=sale.pk).update(total=1)

@@ -6,9 +6,10 @@ from contextlib import contextmanager
 from typing import Any
 from weakref import WeakKeyDictionary, WeakSet, ref
 
-from ._outdated import ANY_ROW, OwnUpdates, row_name
+from ._lost_update import ANY_ROW, OwnUpdates, row_name
 
 _UNFENCED = "ticketing_unfenced"  # an attribute of a connection
+_NEVER = -1  # precedes every fence's number
 
 
 class _Thread(threading.local):
@@ -60,20 +61,40 @@ def note_commit(connection: Any) -> None:
         outcome.committed = True
 
 
-class Watch:
-    """One fence. It is an on_commit hook, which Django drops exactly when the fence ends, even with a savepoint."""
+class Hook:
+    """An on_commit hook, which Django drops exactly when its fence ends, even with a savepoint."""
+
+    def __init__(self, connection: Any) -> None:
+        self.connection: Any = connection
+        self._position = len(connection.run_on_commit)
+        connection.on_commit(self)
+
+    def __call__(self) -> None:
+        return
+
+    def is_open(self) -> bool:
+        """A traceback can keep a hook alive after its rollback. A hook moves only if the program edits the list."""
+        hooks = self.connection.run_on_commit
+        if self._position < len(hooks) and hooks[self._position][1] is self:
+            return True
+        return any(entry[1] is self for entry in hooks)
+
+
+class Watch(Hook):
+    """The fences of one transaction, numbered from 0. It is the hook of the first, which outlasts the others."""
 
     def __init__(self, connection: Any, receivers: object) -> None:
-        earlier = current_watch(connection)
-        self.outcome: Outcome = Outcome(self) if earlier is None else earlier.outcome
-        self.updates: OwnUpdates = OwnUpdates() if earlier is None else earlier.updates
+        super().__init__(connection)
+        self.outcome: Outcome = Outcome(self)
+        self.updates: OwnUpdates = OwnUpdates()
         self.saved_row: str = ANY_ROW  # set while save() runs its statements
         self.unproven: WeakSet[Any] = WeakSet()  # built before the fence, and in a save() that may insert or update
-        self.connection: Any = connection
         self._receivers: object = receivers  # which are connected for as long as a watch refers to them
-        self._whole: WeakSet[Any] = WeakSet()  # by _state, because an instance's hash is that of its key
-        self._partial: WeakKeyDictionary[Any, set[str]] = WeakKeyDictionary()
-        connection.on_commit(self)
+        self._newest = 0
+        self._later_fences: list[tuple[int, Hook]] = []
+        # The newest fence at the time of each read, by _state, because an instance's hash is that of its key.
+        self._whole: WeakKeyDictionary[Any, int] = WeakKeyDictionary()
+        self._partial: WeakKeyDictionary[Any, dict[str, int]] = WeakKeyDictionary()
         _thread.watches = tuple(ref(watch) for watch in (*thread_watches(), self))
 
     def __call__(self) -> None:
@@ -81,9 +102,9 @@ class Watch:
         self._receivers = None
         _thread.watches = tuple(ref(watch) for watch in thread_watches() if watch is not self)
 
-    def is_open(self) -> bool:
-        """A traceback can keep a watch alive after its rollback."""
-        return any(entry[1] is self for entry in self.connection.run_on_commit)
+    def add_fence(self) -> None:
+        self._newest += 1
+        self._later_fences.append((self._newest, Hook(self.connection)))
 
     @contextmanager
     def saving(self, instance: Any) -> Iterator[None]:
@@ -95,17 +116,26 @@ class Watch:
             self.saved_row = outer
 
     def note_new(self, state: Any) -> None:
-        self._whole.add(state)
+        self._whole[state] = self._newest
 
     def note_refresh(self, instance: Any, fields: Iterable[Any]) -> None:
-        self._partial.setdefault(instance._state, set()).update(field.attname for field in fields)
+        self._partial.setdefault(instance._state, {}).update((field.attname, self._newest) for field in fields)
 
     def unread(self, instance: Any, fields: list[Any]) -> list[Any]:
-        """Return those of the fields whose values date from before the fence."""
-        if instance._state in self._whole:
+        """Return those of the fields whose values date from before the last fence that is still open."""
+        fence = self._last_open_fence()
+        if self._whole.get(instance._state, _NEVER) >= fence:
             return []
-        refreshed = self._partial.get(instance._state, ())
-        return [field for field in fields if field.attname not in refreshed]
+        refreshed = self._partial.get(instance._state, {})
+        return [field for field in fields if refreshed.get(field.attname, _NEVER) < fence]
+
+    def _last_open_fence(self) -> int:
+        while self._later_fences:
+            number, hook = self._later_fences[-1]
+            if hook.is_open():
+                return number
+            self._later_fences.pop()
+        return 0
 
 
 def note_new_state(state: Any) -> None:
@@ -117,7 +147,7 @@ def note_new_state(state: Any) -> None:
 
 
 def thread_watches() -> Iterator[Watch]:
-    """Yield this thread's fences on any database, oldest first. Some may have just ended."""
+    """Yield this thread's watches on any database, oldest first. Some may have just ended."""
     for reference in _thread.watches:
         watch = reference()
         if watch is not None:
@@ -125,6 +155,5 @@ def thread_watches() -> Iterator[Watch]:
 
 
 def current_watch(connection: Any) -> Watch | None:
-    """Return the latest fence of the connection's transaction."""
-    watches = [watch for watch in thread_watches() if watch.connection is connection and watch.is_open()]
-    return watches[-1] if watches else None
+    """Return the watch of the connection's transaction, if that is fenced."""
+    return next((watch for watch in thread_watches() if watch.connection is connection and watch.is_open()), None)
