@@ -12,6 +12,9 @@ module Ticketing
       # The writes of records; see Writes.
       def ticketing_writes = @ticketing_writes ||= []
 
+      # What records from before the fence have saved: the record's object ID and the value, by table, ID and column.
+      def ticketing_saves = @ticketing_saves ||= {}
+
       # Attributes the block's statements to the row with this ID.
       def ticketing_saving(id)
         @ticketing_saved_id = id.to_s
@@ -20,16 +23,23 @@ module Ticketing
         @ticketing_saved_id = nil
       end
 
-      # Whether an UPDATE since the fence has named the table and the column, other than to save another row's record.
-      def ticketing_updated?(table, column, id)
-        names = [table.split(".").last, column].to_set(&:b)
+      # Whether an UPDATE since the fence has named the table and the columns, other than to save another row's record.
+      def ticketing_updated?(table, columns, id)
+        names = [table.split(".").last, *columns].to_set(&:b)
         ticketing_updates.any? { |words, saved_id| words >= names && [nil, id.to_s].include?(saved_id) }
       end
 
       def ticketing_settle(abandoned:)
         Writes.settle(ticketing_writes, abandoned: abandoned)
         ticketing_writes.clear
+        ticketing_saves.clear
         ticketing_updates.clear
+      end
+
+      # An UPDATE that matches no row explains no change.
+      def update(...)
+        known = ticketing_updates.size
+        super.tap { |count| ticketing_updates.subtract(ticketing_updates.drop(known)) if count.eql?(0) }
       end
 
       private
