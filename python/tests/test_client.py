@@ -62,6 +62,20 @@ def test_semaphore(node, client):
     assert closed.value.reason == "sold out"
 
 
+def test_an_operator_sees_every_field_of_a_semaphore(node, client):
+    with tr.Admin(node.admin, token=ADMIN_TOKEN) as admin:
+        admin.set_semaphore("door", capacity=1, rate="50/s")
+        assert 0 < client.create("a", semaphore="door", lease=60).status.expires_in_seconds <= 60
+        door = admin.semaphore("door")
+    assert (door.rate, door.held, door.offered, door.granted, door.missed_offers) == ("50/s", 1, 0, 1, 0)
+
+    shop = {"responses_per_second": 9, "response_seconds": 2, "failure_ratio": 0.5, "failing": True}
+    brake = {"slow_seconds": 1, "mean_seconds": 6, "limit_per_second": 3, "added_later": 0}
+    body = {"name": "door", "state": "open", "capacity": 1, "inside": 0, "waiting": 0, "added_later": 0}
+    door = tr._semaphore.decode(body | {"shop": shop, "brake": brake, "braking": True})
+    assert (door.shop, door.brake, door.braking) == (tr.Shop(9, 2, 0.5, True), tr.Brake(1, 6, 3), True)
+
+
 def test_tls(program, tmp_path):
     with Node(program, **certificate(tmp_path)) as node:
         assert tr.Client(node.address, tls=tmp_path / "cert").create("a", keys="a").token

@@ -26,7 +26,7 @@ from ._errors import (
 )
 from ._records import Record
 from ._request import Request, new_id
-from ._semaphore import Funnel, Semaphore
+from ._semaphore import Brake, Funnel, Semaphore, Shop
 from ._sync import Client, Reservation
 
 if TYPE_CHECKING:
@@ -45,6 +45,7 @@ __all__ = [
     "AsyncAdmin",
     "AsyncClient",
     "AsyncReservation",
+    "Brake",
     "BusyError",
     "Client",
     "ClosedError",
@@ -62,6 +63,7 @@ __all__ = [
     "Request",
     "Reservation",
     "Semaphore",
+    "Shop",
     "Status",
     "TLSError",
     "TicketingError",

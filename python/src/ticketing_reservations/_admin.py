@@ -20,12 +20,14 @@ class Controls(TypedDict, total=False):
     """The controls of a semaphore. Those that are left out keep their values; creation needs `capacity`.
 
     `rate` is such as "50/s", "600/m" or "off". `open_at` is a datetime with a zone, a timedelta from now, or "now".
+    `message` is one line for those who wait, and "" removes it.
     """
 
     capacity: int
     rate: str
     open_at: datetime | timedelta | str
     shuffle: bool
+    message: str
 
 
 def _encode(controls: Controls) -> dict[str, Any]:

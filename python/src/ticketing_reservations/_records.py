@@ -1,11 +1,12 @@
 """Reservations as the admin API reports them, and the operator's calls on them."""
 
-from dataclasses import dataclass, fields
+from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Literal
 from urllib.parse import quote
 
 from ._errors import InvalidError, from_admin_response
+from ._semaphore import known_fields
 from ._transport import Call, Servers, Steps
 
 PAGE_SIZE = 1000  # reservations per request
@@ -40,7 +41,7 @@ class Record:
 
 
 def _decode(body: dict[str, Any]) -> Record:
-    known = {field.name: body[field.name] for field in fields(Record) if field.name in body}
+    known = known_fields(Record, body)
     for name in known.keys() & {"created", "last_request", "ended_at"}:
         known[name] = datetime.fromisoformat(known[name])
     known["serial"] = str(known["serial"])

@@ -23,10 +23,31 @@ class Funnel:
 
 
 @dataclass(frozen=True)
+class Shop:
+    """The health of the shop behind a semaphore in the last 10 s, as its gates report it."""
+
+    responses_per_second: float
+    response_seconds: float
+    failure_ratio: float
+    failing: bool
+
+
+@dataclass(frozen=True)
+class Brake:
+    """The control that lowers a semaphore's rate to `limit_per_second` while the shop is slow."""
+
+    slow_seconds: float
+    mean_seconds: float
+    limit_per_second: float
+    starved: bool = False
+
+
+@dataclass(frozen=True)
 class Semaphore:
     """A semaphore's state, which may be stale. `inside` counts held and offered permits. `reason` is why it closed.
 
-    Only `Admin` reports the fields after `away`. They are None while the server does not know them.
+    `message` is the operator's text for those who wait. Only `Admin` reports `funnel`, `visit_seconds`, `drain_seconds`
+    and the fields after `braking`. A field is None while the server does not know it.
     """
 
     name: str
@@ -40,6 +61,19 @@ class Semaphore:
     funnel: Funnel | None = None
     visit_seconds: float | None = None
     drain_seconds: float | None = None
+    message: str = ""
+    shuffle: bool = False
+    braking: bool = False
+    rate: str = ""
+    stalled: bool = False
+    held: int | None = None
+    offered: int | None = None
+    purging: int = 0
+    granted: int | None = None
+    missed_offers: int | None = None
+    shop: Shop | None = None
+    brake: Brake | None = None
+    warning: str = ""
 
 
 SEMAPHORE_FIELDS = ("name", "state", "capacity", "waiting")
@@ -47,23 +81,20 @@ SEMAPHORE_FIELDS = ("name", "state", "capacity", "waiting")
 
 def decode(body: dict[str, Any]) -> Semaphore:
     """Convert a response of either API."""
-    return Semaphore(
-        name=body["name"],
-        state=body["state"],
-        capacity=body["capacity"],
-        inside=body["inside"] if "inside" in body else body["held"] + body["offered"],
-        waiting=body["waiting"],
-        open_at=datetime.fromisoformat(body["open_at"]) if "open_at" in body else None,
-        reason=body.get("reason", ""),
-        away=body.get("away"),
-        funnel=_decode_funnel(body["funnel"]) if "funnel" in body else None,
-        visit_seconds=body.get("visit_seconds"),
-        drain_seconds=body.get("drain_seconds"),
-    )
+    known = known_fields(Semaphore, body)
+    if "inside" not in known:
+        known["inside"] = known["held"] + known["offered"]
+    if "open_at" in known:
+        known["open_at"] = datetime.fromisoformat(known["open_at"])
+    for name, kind in ("funnel", Funnel), ("shop", Shop), ("brake", Brake):
+        if name in known:
+            known[name] = kind(**known_fields(kind, known[name]))
+    return Semaphore(**known)
 
 
-def _decode_funnel(counts: dict[str, int]) -> Funnel:
-    return Funnel(**{field.name: counts[field.name] for field in fields(Funnel)})
+def known_fields(kind: type[Any], body: dict[str, Any]) -> dict[str, Any]:
+    """Return the members of a JSON object that a dataclass has. A later server may send others."""
+    return {field.name: body[field.name] for field in fields(kind) if field.name in body}
 
 
 def read(servers: Servers, name: str) -> Steps[Semaphore]:
