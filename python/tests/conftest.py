@@ -42,10 +42,10 @@ def eventually(condition):
         time.sleep(0.02)
 
 
-def certificate(directory):
+def certificate(directory, names="IP:127.0.0.1"):
     """Return the daemon's settings for a self-signed certificate."""
     command = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=test"
-    command += " -addext subjectAltName=IP:127.0.0.1 -keyout key -out cert"
+    command += f" -addext subjectAltName={names} -keyout key -out cert"
     subprocess.run(command.split(), cwd=directory, check=True)
     return {"TLS_CERT": directory / "cert", "TLS_KEY": directory / "key"}
 

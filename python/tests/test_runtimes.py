@@ -192,7 +192,7 @@ def test_a_hold_that_finds_nothing_spares_the_next_reservation_with_its_id(clien
 
     def create_after_the_poll(pool, request):
         response = send(pool, request)
-        if request.url.path.endswith("/wait"):
+        if "/wait" in request.target:
             client.create("cart", keys="a", lease=600)
         return response
 
@@ -209,7 +209,7 @@ def test_a_creation_that_a_closing_ends_is_released_in_the_background(node, clie
         if request.method == "PUT":
             send(pool, request)
             node.semaphore("POST", "door/close", reason="sold out")
-            return httpx.Response(410, json={"code": "closed", "detail": "closed", "reason": "sold out"})
+            return tr._http.Response(410, {}, b'{"code": "closed", "detail": "closed", "reason": "sold out"}')
         if request.method == "DELETE" and threading.current_thread() is threading.main_thread():
             return httpx.ReadError("cut")
         return send(pool, request)

@@ -1,8 +1,9 @@
 """Exceptions, and their mapping from error responses."""
 
 from collections.abc import Sequence
+from http import HTTPStatus
 
-import httpx
+from ._http import Response
 
 
 class TicketingError(Exception):
@@ -113,24 +114,24 @@ def _from_admin_text(status: int, text: str) -> TicketingError:
             return _BY_ADMIN_STATUS.get(status, TicketingError)(text)
 
 
-def from_admin_response(response: httpx.Response) -> TicketingError:
+def from_admin_response(response: Response) -> TicketingError:
     """Return the exception for an error response of the admin API, which is plain text."""
-    if response.headers.get("Content-Type", "").startswith("text/plain"):
-        error = _from_admin_text(response.status_code, response.text.strip())
+    if response.header(b"content-type").startswith("text/plain"):
+        error = _from_admin_text(response.status, response.content.decode(errors="replace").strip())
     else:
-        kind = BusyError if response.status_code == httpx.codes.TOO_MANY_REQUESTS else TicketingError
-        error = kind(f"unexpected response (HTTP {response.status_code}); check that the address leads to ADMIN_BIND")
-    error.status = response.status_code
+        kind = BusyError if response.status == HTTPStatus.TOO_MANY_REQUESTS else TicketingError
+        error = kind(f"unexpected response (HTTP {response.status}); check that the address leads to ADMIN_BIND")
+    error.status = response.status
     error.retry_after = _retry_after(response)
     return error
 
 
-def _retry_after(response: httpx.Response) -> int:
-    seconds = response.headers.get("Retry-After", "")
+def _retry_after(response: Response) -> int:
+    seconds = response.header(b"retry-after")
     return int(seconds) if seconds.isdecimal() else 0
 
 
-def from_response(response: httpx.Response) -> TicketingError:
+def from_response(response: Response) -> TicketingError:
     """Return the exception for an error response, which may come from a proxy."""
     try:
         problem = response.json()
@@ -141,10 +142,10 @@ def from_response(response: httpx.Response) -> TicketingError:
                 message += f"; {field.get('location')}: {field['message']}"
     except (ValueError, KeyError, TypeError):
         problem, code = {}, None
-        message = f"unexpected response (HTTP {response.status_code}); check that the address leads to HTTP_BIND"
-    kind = BusyError if response.status_code == httpx.codes.TOO_MANY_REQUESTS else _BY_CODE.get(code, TicketingError)
+        message = f"unexpected response (HTTP {response.status}); check that the address leads to HTTP_BIND"
+    kind = BusyError if response.status == HTTPStatus.TOO_MANY_REQUESTS else _BY_CODE.get(code, TicketingError)
     error = kind(message)
-    error.status = response.status_code
+    error.status = response.status
     error.code = code
     error.keys = problem.get("keys", ())
     error.reason = problem.get("reason", "")
