@@ -72,6 +72,11 @@ class IndeterminateError(TicketingError):
 class WaitTimeoutError(TicketingError, TimeoutError):
     """The reservation was not granted within the timeout."""
 
+    @property
+    def outage(self) -> bool:
+        """Whether no leader was responding when the time ran out. If so, the keys may well be free."""
+        return isinstance(self.__cause__, IndeterminateError)
+
 
 class LeaseLostError(TicketingError):
     """The lease ended, or could not be renewed in time, inside `hold`."""
