@@ -54,7 +54,7 @@ func run(rounds int, length time.Duration) error {
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
+	defer func() { _ = os.RemoveAll(dir) }()
 	bin, err := daemon.Build(context.Background(), daemon.Product, dir)
 	if err != nil {
 		return err
@@ -70,8 +70,8 @@ func run(rounds int, length time.Duration) error {
 	}
 	defer redis.Kill()
 
-	python := []string{"python", "-B", "bench/clients/python_driver.py", ticketing.HTTP, redisAddr}
-	ruby := []string{"ruby", "bench/clients/ruby_driver.rb", ticketing.Addr, redisAddr}
+	python := []string{"python", "-B", "bench/clients/python_locks.py", ticketing.HTTP, redisAddr}
+	ruby := []string{"ruby", "bench/clients/ruby_locks.rb", ticketing.Addr, redisAddr}
 	fmt.Println("| client | peer | pairs/s | the peer's | ratio | client CPU per pair, µs | the peer's |")
 	fmt.Println("| --- | --- | --- | --- | --- | --- | --- |")
 	for _, c := range []comparison{

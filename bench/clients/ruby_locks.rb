@@ -12,13 +12,13 @@ LEASE_SECONDS = 30
 class RedisLock
   RELEASE = 'if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) end'
 
-  #: (String) -> void
+  # @rbs (String) -> void
   def initialize(address)
     @redis = Redis.new(url: "redis://#{address}", reconnect_attempts: 10, reconnect_delay: 0.1) # the server may still be starting
     @release = @redis.script(:load, RELEASE)
   end
 
-  #: (String) { () -> void } -> void
+  # @rbs (String) { () -> void } -> void
   def hold(key)
     value = SecureRandom.hex
     raise "#{key} is taken" unless @redis.set(key, value, nx: true, ex: LEASE_SECONDS)
@@ -31,10 +31,10 @@ class RedisLock
   end
 end
 
-#: () -> Float
+# @rbs () -> Float
 def now = Process.clock_gettime(Process::CLOCK_MONOTONIC)
 
-#: () -> Float
+# @rbs () -> Float
 def cpu_time = Process.clock_gettime(Process::CLOCK_PROCESS_CPUTIME_ID)
 
 broker = Ticketing::TicketBroker.connect(ARGV.fetch(0)).wait_ready(10)
