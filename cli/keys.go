@@ -173,10 +173,11 @@ var outcomes = []struct {
 }{
 	{client.ErrForbidden, "forbidden", exitUsage}, {client.ErrInvalidInput, "invalid_input", exitUsage}, {client.ErrUnsupportedDuration, "unsupported_duration", exitUsage},
 	{client.ErrIndeterminate, "indeterminate", exitIndeterminate}, {client.ErrReleaseUnconfirmed, "unconfirmed", exitIndeterminate},
+	{client.ErrCanceled, "canceled", exitSignal + int(syscall.SIGINT)}, // also during an outage
 	{client.ErrAuthFailed, "auth_failed", exitNotConnected}, {client.ErrNotConnected, "not_connected", exitNotConnected},
 	{client.ErrTimeout, "timed_out", exitTimedOut}, {client.ErrBusy, "busy", exitBusy},
 	{client.ErrNotHeld, "lost", exitLost}, {client.ErrLost, "lost", exitLost},
-	{client.ErrInsufficientLease, "insufficient_lease", exitTimedOut}, {client.ErrCanceled, "canceled", exitSignal + int(syscall.SIGINT)},
+	{client.ErrInsufficientLease, "insufficient_lease", exitTimedOut},
 }
 
 // outcome is what --json prints.

@@ -200,12 +200,16 @@ func (w *World) report(f *keyFlags, o outcome, err error) error {
 // lookEvery is how often the lease is looked at; far less than what is left of it when a group is killed.
 const lookEvery = 50 * time.Millisecond
 
+// leastNotice is the part of a lease that is kept for the end of a group even if the work needs it: SIGKILL must precede the expiry.
+const leastNotice = 10 * lookEvery
+
 // reserve is how much of a lease is kept for the end of a group.
 func reserve(work time.Duration) time.Duration { return min(5*time.Second, max(work/4, time.Second)) }
 
 // deadlines says when a group is ended: with how much of the lease left it is asked, and with how much killed.
 func deadlines(work, left time.Duration) (ask, kill time.Duration) {
-	ask = min(reserve(work), left/3)
+	spare := max(left-work, leastNotice)
+	ask = min(reserve(work), left/3, spare)
 	return ask, ask / 2
 }
 

@@ -1,6 +1,8 @@
 package client
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -35,4 +37,26 @@ func TestTimeoutIsDefiniteOnASlowLink(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestOutageIsReportedWhenTheContextEndsTheWait(t *testing.T) {
+	play(t, "a:1", "on connect always: cut", func(s *stage) {
+		timed, stop := context.WithTimeout(background, time.Second)
+		defer stop()
+		s.is((<-s.start(timed, "k")).err, ErrTimeout, ErrNotConnected, context.DeadlineExceeded)
+
+		canceled, cancel := context.WithCancel(background)
+		time.AfterFunc(time.Second, cancel)
+		s.is((<-s.start(canceled, "k")).err, ErrCanceled, ErrNotConnected, context.Canceled)
+	})
+	placed(t, "a:1", "on acquire: queued\non acquire: timeout", func(s *stage) {
+		s.ready()
+		timed, stop := context.WithTimeout(background, time.Second)
+		defer stop()
+		err := (<-s.start(timed, "k")).err
+		s.is(err, ErrTimeout, context.DeadlineExceeded)
+		if errors.Is(err, ErrNotConnected) || errors.Is(err, ErrNoLeader) {
+			s.Errorf("a taken key looks like an outage: %v", err)
+		}
+	})
 }

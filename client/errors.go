@@ -27,7 +27,7 @@ var (
 	ErrIndeterminate = errors.New("indeterminate")
 	// ErrCanceled: the caller's context ended before anything was granted. The error is also that of the context.
 	ErrCanceled = errors.New("canceled")
-	// ErrNotConnected: no server could be reached. Acquire returns it together with ErrTimeout.
+	// ErrNotConnected: no server could be reached. Acquire returns it together with ErrTimeout or ErrCanceled.
 	ErrNotConnected = errors.New("not connected")
 	// ErrAuthFailed: no server takes the client token.
 	ErrAuthFailed = errors.New("authentication failed")
@@ -49,6 +49,8 @@ var (
 var (
 	// ErrGracePeriod accompanies ErrBusy or ErrTimeout while a restarted server waits for earlier leases to expire.
 	ErrGracePeriod = errors.New("grace period")
+	// ErrNoLeader accompanies ErrTimeout or ErrCanceled when servers were reached, but none of them leads. No acquire was sent.
+	ErrNoLeader = errors.New("no leader is available")
 	// ErrWrongProtocol accompanies ErrNotConnected when an address is the port of another protocol version. No acquire was sent.
 	ErrWrongProtocol = errors.New("wrong protocol version")
 	// ErrSequenceChanged accompanies ErrNotHeld when the server has lost its state and may issue the ticket's token again.

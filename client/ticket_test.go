@@ -301,7 +301,9 @@ func TestRemaining(t *testing.T) {
 func TestTicketContext(t *testing.T) {
 	for _, c := range []struct{ lease, work, ends time.Duration }{
 		{30 * time.Second, 2 * time.Second, 28 * time.Second},
-		{30 * time.Second, 20 * time.Second, 15 * time.Second}, // half for the work, half to finish
+		{30 * time.Second, 15 * time.Second, 15 * time.Second},
+		{30 * time.Second, 20 * time.Second, 20 * time.Second}, // the work comes before the time to roll back
+		{20 * time.Second, 19 * time.Second, 19 * time.Second},
 		{30 * time.Second, 0, 29 * time.Second},
 		{2 * time.Second, 0, 1800 * time.Millisecond},
 	} {
@@ -337,6 +339,28 @@ func TestTicketContext(t *testing.T) {
 		ticket = s.hold("k", Lease(2*time.Second))
 		time.Sleep(1900 * time.Millisecond)
 		s.is(context.Cause(ticket.Context()), ErrLost) // though nobody has asked for it before
+	})
+}
+
+// A late grant has little time to spare, but a renewal restores it.
+func TestContextOfALateGrant(t *testing.T) {
+	stageIt(t, "a:1", "on acquire: delay 1900ms; granted", false, func(s *stage) {
+		s.ready()
+		ticket := s.hold("k", Wait(8*time.Second), Lease(5*time.Second), Work(3*time.Second))
+		granted := time.Now()
+		<-ticket.Context().Done()
+		if took := time.Since(granted); took != 3*time.Second {
+			t.Errorf("the context ended after %v, want the 3 s of the work", took)
+		}
+	})
+	placed(t, "a:1", "on acquire: delay 1900ms; granted", func(s *stage) {
+		s.ready()
+		ticket := s.hold("k", Wait(8*time.Second), Lease(5*time.Second), Work(3*time.Second))
+		s.is(ticket.Extend(background))
+		<-ticket.Context().Done()
+		if left := ticket.Remaining(); left != 2*time.Second {
+			t.Errorf("the context ended with %v of the renewed lease left, want 2 s", left)
+		}
 	})
 }
 
