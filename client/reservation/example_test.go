@@ -10,13 +10,13 @@ import (
 	"github.com/ticketing-go/ticketing/client/reservation"
 )
 
-func ExampleClient_Create() {
+func ExampleClient_Reserve() {
 	client, err := reservation.New("127.0.0.1:5290", reservation.Options{})
 	if err != nil {
 		log.Fatal(err)
 	}
 	request := reservation.Request{Keys: []string{"seat-12", "seat-13"}, Lease: 15 * time.Minute}
-	switch cart, err := client.Create(context.Background(), reservation.NewID(), request); {
+	switch cart, err := client.Reserve(context.Background(), request); {
 	case errors.Is(err, reservation.ErrUnavailable):
 		fmt.Println("choose other seats")
 	case err != nil:
