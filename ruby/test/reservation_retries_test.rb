@@ -69,6 +69,16 @@ class ReservationRetriesTest < Minitest::Test
     assert_equal ["PUT /a", "DELETE /a?serial=7"], Array.new(@requests.size) { @requests.pop }.uniq
   end
 
+  def test_an_interrupted_cart_is_released_only_if_nobody_knows_its_id
+    {nil => %w[PUT DELETE], "a" => %w[PUT]}.each do |id, verbs|
+      call = in_thread { client(serve(:hang, *[:success] * 20)).create(id: id, keys: "k", lease: 900) }
+      creation = @requests.pop
+      call.kill.join
+      requests = [creation, *Array.new(@requests.size) { @requests.pop }]
+      assert_equal verbs.map { "#{_1} #{creation.split.last}" }, requests.uniq
+    end
+  end
+
   def test_a_response_that_is_cut_in_its_header_is_retried
     listener = keep(TCPServer.new("127.0.0.1", 0))
     in_thread do

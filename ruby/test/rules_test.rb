@@ -707,6 +707,16 @@ class RulesTest < Minitest::Test
     assert_empty told, "a release is no loss"
   end
 
+  def test_27_the_declared_work_fits_before_the_ticket_is_lost
+    made = connected(server)
+    clock.stop
+    ticket = made.acquire("key", 0, 10, 8)
+    clock.advance(7.9)
+    refute ticket.lost?
+    clock.advance(0.2)
+    assert ticket.lost?
+  end
+
   def test_27_a_ticket_is_lost_from_its_release_on_though_nobody_confirms_it
     server = server("on release always: hold")
     ticket = broker(server.address).acquire("key", 0, 30, 1)

@@ -33,10 +33,20 @@ module Ticketing
     # Why it is closed, or nil.
     def reason = @fields["reason"]
 
-    # The number of waiters that are away. The values below are nil unless AdminClient has read them and the server knows.
+    # The operator's text for those who wait, or nil.
+    def message = @fields["message"]
+
+    # Whether those who arrive before the opening are served in random order.
+    def shuffle? = @fields.fetch("shuffle", false)
+
+    # Whether admissions are held below the rate, because the shop is or was slow.
+    def braking? = @fields.fetch("braking", false)
+
+    # The number of waiters that are away, or nil if the server does not say.
     def away = @fields["away"]
 
     # What became of its reservations: +:arrived+, +:admitted+, +:left+, +:idled_out+, +:missed_out+, +:removed+ and +:passed_over+.
+    # This and the values below are nil unless AdminClient has read them and the server knows.
     def funnel = @fields["funnel"]&.transform_keys(&:to_sym)
 
     # The seconds for which permits have recently been held.
