@@ -3,6 +3,7 @@ package io.github.ticketinggo;
 import java.time.Duration;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 
 /** One call of {@link Ticketing#lock}, from its first request to the grant. If it fails, it ends what it has created. */
 final class Acquisition {
@@ -56,7 +57,7 @@ final class Acquisition {
                 }
                 TimeUnit.NANOSECONDS.sleep(deadline.cap(HttpTransport.backoff(e)).toNanos()); // an outage has outlasted the times
                 if (deadline.passed()) {
-                    throw timeout();
+                    throw timeout(null);
                 }
             }
         }
@@ -80,7 +81,7 @@ final class Acquisition {
                 .until(deadline, Waiter.GRACE);
         try {
             if (!new Waiter(reservation, deadline).awaitGrantAfter(creation)) {
-                throw timeout();
+                throw timeout(reservation.outage().orElse(null));
             }
             return new Granted(reservation, creation.inDoubt);
         } catch (InterruptedException e) {
@@ -106,7 +107,8 @@ final class Acquisition {
         }
     }
 
-    private WaitTimeoutException timeout() {
-        return new WaitTimeoutException("no grant within " + deadline.length().toMillis() + " ms for " + request, request.keyList());
+    private WaitTimeoutException timeout(@Nullable IndeterminateException outage) {
+        String message = "no grant within " + deadline.length().toMillis() + " ms for " + request;
+        return new WaitTimeoutException(message, request.keyList(), outage);
     }
 }

@@ -62,7 +62,12 @@ final class Client implements Ticketing {
 
     @Override
     public SemaphoreStatus semaphore(String name) {
-        return SemaphoreStatus.of(transport.call(new Call(Operation.READ_SEMAPHORE, Names.checkKey(name))).body());
+        return semaphoreDetails(name).status();
+    }
+
+    @Override
+    public SemaphoreDetails semaphoreDetails(String name) {
+        return new SemaphoreDetails(transport.call(new Call(Operation.READ_SEMAPHORE, Names.checkKey(name))).body());
     }
 
     @Override

@@ -42,6 +42,11 @@ public final class Controls {
         return with("shuffle", shuffle);
     }
 
+    /** Sets the text for those who wait. An empty one removes it. */
+    public Controls message(String message) {
+        return with("message", message);
+    }
+
     Map<String, Object> body() {
         return body;
     }

@@ -81,6 +81,11 @@ public final class InMemoryTicketing implements Ticketing {
     }
 
     @Override
+    public SemaphoreDetails semaphoreDetails(String name) {
+        return client.semaphoreDetails(name);
+    }
+
+    @Override
     public void close() {
         client.close();
     }

@@ -36,6 +36,7 @@ public final class Reservation implements Holder {
     private State state = State.WAITING;
     private @Nullable Lease lease;
     private @Nullable String ended;
+    private @Nullable IndeterminateException outage;
 
     /** The terms are those of the creation, or empty if another process made it. */
     Reservation(Transport transport, LeaseClock clock, String id, Fields terms) {
@@ -117,6 +118,11 @@ public final class Reservation implements Holder {
         return Optional.ofNullable(ended);
     }
 
+    /** Returns why requests have gone unanswered since the last response, if they have. The state may then be outdated. */
+    public synchronized Optional<IndeterminateException> outage() {
+        return Optional.ofNullable(outage);
+    }
+
     /** Updates and returns the state without waiting. It keeps a waiter alive and claims an offer. */
     public State poll() {
         updateOrFail(call(Operation.WAIT));
@@ -127,7 +133,7 @@ public final class Reservation implements Holder {
      * Waits for the grant with continuous long polls, and retries through outages. After a timeout or an interrupt the reservation
      * keeps its position.
      *
-     * @return whether it is held
+     * @return whether it is held; if not, {@link #outage} tells whether the servers had stopped responding
      */
     public boolean await(Duration waitFor) throws InterruptedException {
         return new Waiter(this, Deadline.after(waitFor)).awaitGrant();
@@ -196,6 +202,11 @@ public final class Reservation implements Holder {
         } catch (NotFoundException e) {
             markEnded(e.ended().orElse(null));
             throw e;
+        } catch (IndeterminateException e) {
+            if (call.retried) { // a deadline can cut off the only attempt although the server is healthy
+                markOutage(e);
+            }
+            throw e;
         }
     }
 
@@ -216,6 +227,10 @@ public final class Reservation implements Holder {
         }
     }
 
+    private synchronized void markOutage(IndeterminateException cause) {
+        outage = cause;
+    }
+
     /** Returns what is left of the last known lease, even after the end. */
     synchronized Duration leaseLeft() {
         return lease == null ? Duration.ZERO : lease.remainingAt(clock.now());
@@ -223,6 +238,7 @@ public final class Reservation implements Holder {
 
     /** Concurrent responses arrive in any order. A state is never undone, a token never falls, and a lease never shrinks. */
     private synchronized void apply(Reply reply) {
+        outage = null;
         Fields body = reply.body();
         State reported = body.constant("state", State.class);
         if (reported.compareTo(state) < 0) {

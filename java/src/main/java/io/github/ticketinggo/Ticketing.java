@@ -44,7 +44,7 @@ public interface Ticketing extends AutoCloseable {
      * <p>A thread may lock keys again that it already has in one hold, and must close each result. Permits are not reentrant.
      *
      * @param waitFor how long to queue; with zero, the call makes one request and does not queue
-     * @throws UnavailableException if there was no grant in time
+     * @throws UnavailableException if there was no grant in time; see {@link WaitTimeoutException#outage}
      * @throws LeaseLostException if the thread already has the keys, but their lease is lost
      * @throws InvalidRequestException if the thread already has only some of the keys
      */
@@ -71,7 +71,7 @@ public interface Ticketing extends AutoCloseable {
 
     /**
      * Creates a reservation and returns without waiting for the grant. While the ID exists, the same request returns the same
-     * reservation.
+     * reservation. After an {@link IndeterminateException} it may exist, so use an ID that the buyer's next request finds again.
      *
      * @param id 1 to 128 printable ASCII characters without space or {@code /}, and not {@code .} or {@code ..}
      * @throws UnavailableException if the request does not queue and cannot be granted
@@ -91,6 +91,11 @@ public interface Ticketing extends AutoCloseable {
      * @throws UnknownSemaphoreException if it has not been created
      */
     SemaphoreStatus semaphore(String name);
+
+    /** Like {@link #semaphore}, with the operator's message and the other details. */
+    default SemaphoreDetails semaphoreDetails(String name) {
+        throw new UnsupportedCallException(getClass().getName() + " does not implement semaphoreDetails");
+    }
 
     /**
      * Fails all waits, reports open holds as lost, and releases both. It waits up to 5 s for those releases, and then stops all

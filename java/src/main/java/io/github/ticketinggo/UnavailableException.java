@@ -1,6 +1,7 @@
 package io.github.ticketinggo;
 
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /** The keys or the permit could not be granted, because others have them or are ahead in the queue. */
 public class UnavailableException extends TicketingException {
@@ -10,7 +11,11 @@ public class UnavailableException extends TicketingException {
 
     /** Creates an exception that names the keys. */
     public UnavailableException(String message, List<String> keys) {
-        super(message);
+        this(message, keys, null);
+    }
+
+    UnavailableException(String message, List<String> keys, @Nullable Throwable cause) {
+        super(message, cause);
         this.keys = keys.toArray(String[]::new);
     }
 

@@ -1,6 +1,8 @@
 package io.github.ticketinggo;
 
 import java.util.List;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 
 /** A lock was queued, but was not granted in time. It has left the queue. */
 public final class WaitTimeoutException extends UnavailableException {
@@ -9,5 +11,14 @@ public final class WaitTimeoutException extends UnavailableException {
     /** Creates an exception that names the requested keys. */
     public WaitTimeoutException(String message, List<String> keys) {
         super(message, keys);
+    }
+
+    WaitTimeoutException(String message, List<String> keys, @Nullable IndeterminateException outage) {
+        super(outage == null ? message : message + ": " + outage.getMessage(), keys, outage);
+    }
+
+    /** Returns the cause if the servers had stopped responding when the wait ended. The keys may then be free. */
+    public Optional<IndeterminateException> outage() {
+        return getCause() instanceof IndeterminateException outage ? Optional.of(outage) : Optional.empty();
     }
 }

@@ -167,6 +167,16 @@ abstract class Contract {
     }
 
     @Test
+    void aMessageStaysUntilItIsRemoved() {
+        admin.setSemaphore(door, new Controls().capacity(1).message("Doors open at 8"));
+        admin.setSemaphore(door, new Controls().capacity(2));
+        admin.pauseSemaphore(door);
+        assertThat(ticketing.semaphoreDetails(door).message()).contains("Doors open at 8");
+        admin.setSemaphore(door, new Controls().message(""));
+        assertThat(ticketing.semaphoreDetails(door).message()).isEmpty();
+    }
+
+    @Test
     void aSemaphoreCanBePausedAndClosed() throws Exception {
         admin.setSemaphore(door, new Controls().capacity(1));
         admin.pauseSemaphore(door);
