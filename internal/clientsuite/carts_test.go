@@ -10,9 +10,9 @@ func change(s *stage) {
 	s.block()
 	d := s.open(s.url)
 	d.do("create cart keys=a,b lease=900", "ok token=2")
-	d.do("change b,seat-12", "unavailable token=2 keys=a,b")
+	d.do("change keys=b,seat-12", "unavailable token=2 keys=a,b")
 	s.next(patch, afterEffect(cut))
-	d.do("change b,c", "ok token=3 keys=b,c")
+	d.do("change keys=b,c", "ok token=3 keys=b,c")
 	if s.state("a") != reservation.KeyFree || s.state("c") != reservation.KeyHeld {
 		s.t.Errorf("a is %s and c is %s", s.state("a"), s.state("c"))
 	}
@@ -29,7 +29,7 @@ func staleToken(s *stage) {
 	d := s.open(s.url)
 	d.do("create cart keys=a lease=900", "ok")
 	d.do("renew", "ok token=1")
-	d.do("change b", "ok token=2")
+	d.do("change keys=b", "ok token=2")
 	d.do("renew", "ok token=2 keys=b")
 }
 
@@ -70,6 +70,12 @@ func semaphores(s *stage) {
 	d.do("resume "+door, "ok")
 	d.do("set "+door+" capacity=0", "ok")
 	d.do("semaphore "+door, "ok state=open capacity=0")
+
+	d.do("set "+door+" message=back-soon", "ok")
+	d.do("set "+door+" capacity=2", "ok")
+	d.do("semaphore "+door, "ok message=back-soon")
+	d.do("set "+door+" message=", "ok")
+	d.do("semaphore "+door, "ok message=")
 
 	d.do("set .. capacity=1", "ok")
 	d.do("delete ..", "ok")

@@ -85,7 +85,7 @@ func oldServer(s *stage) {
 	d.finish("ok")
 	d.do("semaphore door", "unsupported")
 	d.do("create a keys=seat-12 lease=900", "ok")
-	d.do("change seat-13", "unsupported keys=seat-12")
+	d.do("change keys=seat-13", "unsupported keys=seat-12")
 	d.do("end", "ok ended=")
 
 	d.do("create b keys=seat-12 lease=900", "ok")

@@ -3,6 +3,7 @@ package clientsuite
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/ticketing-go/ticketing/client/reservation"
@@ -55,6 +56,21 @@ func deadlineInQueue(s *stage) {
 	s.run(holdSeat + " deadline=5").done("timeout")
 	s.awaitRequests(release, 1)
 	s.await("the waiter to leave", s.gone)
+}
+
+// A stall can make a healthy server look silent, or end the wait before a poll has failed, so each hold may be repeated.
+func outageInQueue(s *stage) {
+	s.block()
+	d := s.open(s.url)
+	reports := func(field string) func() bool {
+		return func() bool {
+			d.send(holdSeat + " wait=2")
+			return slices.Contains(d.expect("done"), field)
+		}
+	}
+	s.await("a timeout without an outage", reports("outage=false"))
+	s.always(poll, badGateway)
+	s.await("a timeout with an outage", reports("outage=true"))
 }
 
 // Requests take effect, but no response arrives. The measured time includes the client's, and load only adds to it. So a slow hold

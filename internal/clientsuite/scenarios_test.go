@@ -36,6 +36,7 @@ var scenarios = []scenario{
 	{name: "renewal", play: renewal},
 	{name: "lost-lease", play: lostLease},
 	{name: "deadline-in-queue", play: deadlineInQueue},
+	{name: "outage-in-queue", play: outageInQueue, frozen: true},
 	{name: "deadline-in-silence", play: deadlineInSilence},
 	{name: "lost-creation", play: lostCreation, recipes: true},
 	{name: "lost-then-busy", play: lostThenBusy},
@@ -51,5 +52,6 @@ var scenarios = []scenario{
 	{name: "stale-token", play: staleToken},
 	{name: "long-ids", play: longIDs},
 	{name: "semaphores", play: semaphores},
+	{name: "fields", play: fields},
 	{name: "old-server", play: oldServer},
 }

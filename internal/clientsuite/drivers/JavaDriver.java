@@ -10,6 +10,8 @@ import io.github.ticketinggo.LeaseLostException;
 import io.github.ticketinggo.NotFoundException;
 import io.github.ticketinggo.Request;
 import io.github.ticketinggo.Reservation;
+import io.github.ticketinggo.SemaphoreClosedException;
+import io.github.ticketinggo.SemaphoreDetails;
 import io.github.ticketinggo.SemaphoreStatus;
 import io.github.ticketinggo.Ticketing;
 import io.github.ticketinggo.TicketingAdmin;
@@ -25,6 +27,7 @@ import java.io.InputStreamReader;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -34,7 +37,7 @@ import java.util.stream.Collectors;
 
 /** Drives the Java client for the suite. */
 public final class JavaDriver {
-    private static final Set<String> RESERVATION_COMMANDS = Set.of("create", "renew", "change", "end");
+    private static final Set<String> RESERVATION_COMMANDS = Set.of("create", "get", "renew", "change", "end");
     private static final List<Map.Entry<Class<?>, String>> OUTCOMES = List.of(
             Map.entry(BlockException.class, "raised"),
             Map.entry(LeaseLostException.class, "lost"),
@@ -93,7 +96,7 @@ public final class JavaDriver {
             return "ok " + fields + reservationFields(command);
         } catch (TicketingException | BlockException e) {
             String outcome = OUTCOMES.stream().filter(row -> row.getKey().isInstance(e)).map(Map.Entry::getValue).findFirst().orElse("error");
-            return outcome + " " + reservationFields(command) + " " + e.toString().replace('\n', ' ');
+            return outcome + " " + reservationFields(command) + " " + errorFields(e) + " " + e.toString().replace('\n', ' ');
         }
     }
 
@@ -102,11 +105,15 @@ public final class JavaDriver {
             case "open" -> open(name, options);
             case "hold" -> hold(options);
             case "create" -> current = ticketing.create(name, request(options));
-            case "renew" -> current.renew();
-            case "change" -> current.change(List.of(name.split(",")));
+            case "get" -> current = ticketing.get(name).orElseThrow();
+            case "renew" -> seconds(options, "lease").ifPresentOrElse(current::renew, current::renew);
+            case "change" -> current.change(keys(options));
+            case "lookup" -> {
+                return "keys=" + ticketing.lookup(keys(options)).get(keys(options).get(0));
+            }
             case "end" -> current.end();
             case "semaphore" -> {
-                return describe(ticketing.semaphore(name));
+                return describe(ticketing.semaphoreDetails(name));
             }
             case "admin" -> admin = Ticketing.at(name).token(System.getenv("TICKETING_ADMIN_TOKEN")).buildAdmin();
             case "set" -> admin.setSemaphore(name, controls(options));
@@ -126,7 +133,8 @@ public final class JavaDriver {
     }
 
     private void hold(Map<String, String> options) throws IOException, InterruptedException {
-        try (Hold hold = ticketing.lock(request(options), seconds(options, "deadline").orElse(Duration.ofDays(1)))) {
+        Duration limit = seconds(options, "deadline").or(() -> seconds(options, "wait")).orElse(Duration.ofDays(1));
+        try (Hold hold = ticketing.lock(request(options), limit)) {
             System.out.println("held " + hold.token());
             String command = input.readLine();
             if ("raise".equals(command)) {
@@ -139,14 +147,23 @@ public final class JavaDriver {
     private static Request request(Map<String, String> options) {
         Request request = options.containsKey("semaphore")
                 ? Request.semaphore(options.get("semaphore"))
-                : Request.keys(options.get("keys").split(",")).queue(options.containsKey("queue"));
+                : Request.keys(keys(options)).queue(options.containsKey("queue"));
+        request = seconds(options, "idle").map(request::idle).orElse(request);
+        request = seconds(options, "claim").map(request::claim).orElse(request);
         return seconds(options, "lease").map(request::lease).orElse(request);
+    }
+
+    private static List<String> keys(Map<String, String> options) {
+        return List.of(options.get("keys").split(","));
     }
 
     private static Controls controls(Map<String, String> options) {
         Controls controls = new Controls();
         if (options.containsKey("capacity")) {
             controls = controls.capacity(Integer.parseInt(options.get("capacity")));
+        }
+        if (options.containsKey("message")) {
+            controls = controls.message(options.get("message"));
         }
         return options.containsKey("rate") ? controls.rate(options.get("rate")) : controls;
     }
@@ -166,12 +183,47 @@ public final class JavaDriver {
         if (current == null || !RESERVATION_COMMANDS.contains(command)) {
             return "";
         }
-        return "token=%d keys=%s semaphore=%s ended=%s"
-                .formatted(current.token(), String.join(",", current.keys()), current.semaphore().orElse(""), current.ended().orElse(""));
+        return String.join(" ",
+                "id=" + current.id(),
+                "serial=" + current.serial(),
+                "state=" + current.state(),
+                "token=" + current.token(),
+                "keys=" + String.join(",", current.keys()),
+                "semaphore=" + current.semaphore().orElse(""),
+                "ended=" + current.ended().orElse(""),
+                "ahead=" + current.ahead().orElse(-1),
+                "eta_seconds=" + current.eta().map(Duration::toSeconds).orElse(-1L),
+                "poll_after_seconds=" + current.pollAfter().toSeconds(),
+                "expires_in_seconds=" + current.remaining().toSeconds(),
+                "blocked=" + current.blocked().orElse(""),
+                "open_at=" + current.openAt().map(Instant::toString).orElse(""));
     }
 
-    private static String describe(SemaphoreStatus status) {
-        return "state=%s capacity=%d inside=%d waiting=%d reason=%s".formatted(
-                status.state().name().toLowerCase(Locale.ROOT), status.capacity(), status.inside(), status.waiting(), status.reason().orElse(""));
+    private static String errorFields(RuntimeException error) {
+        if (error instanceof WaitTimeoutException timeout) {
+            return "outage=" + timeout.outage().isPresent();
+        }
+        if (error instanceof UnavailableException unavailable) {
+            return "error_keys=" + String.join(",", unavailable.keys());
+        }
+        if (error instanceof SemaphoreClosedException closed) {
+            return "error_reason=" + closed.reason();
+        }
+        return error instanceof NotFoundException gone ? "error_ended=" + gone.ended().orElse("") : "";
+    }
+
+    private static String describe(SemaphoreDetails details) {
+        SemaphoreStatus status = details.status();
+        return String.join(" ",
+                "state=" + status.state().name().toLowerCase(Locale.ROOT),
+                "capacity=" + status.capacity(),
+                "inside=" + status.inside(),
+                "waiting=" + status.waiting(),
+                "reason=" + status.reason().orElse(""),
+                "open_at=" + status.openAt().map(Instant::toString).orElse(""),
+                "away=" + details.away(),
+                "message=" + details.message().orElse(""),
+                "shuffle=" + details.shuffle(),
+                "braking=" + details.braking());
     }
 }

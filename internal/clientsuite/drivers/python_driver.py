@@ -5,6 +5,7 @@ import os
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from datetime import datetime
 from typing import Any
 
 import ticketing_reservations as tr
@@ -44,10 +45,12 @@ class Session:
         match words:
             case "create", id, *options:
                 return self.client.create(id, **parse(options))
-            case ["renew" | "end" as command]:
-                return getattr(self.current, command)()
-            case "change", keys:
-                return self.current.change(keys.split(","))
+            case "get", id:
+                return self.client.get(id)
+            case "renew" | "change" | "end" as command, *options:
+                return getattr(self.current, command)(**parse(options))
+            case "lookup", *options:
+                return self.client.lookup(**parse(options))
             case "semaphore", name:
                 return self.client.semaphore(name)
             case "admin", address:
@@ -65,19 +68,55 @@ class Session:
             yield
         except tuple(OUTCOMES) as error:
             outcome = next(name for kind, name in OUTCOMES.items() if isinstance(error, kind))
-            print("done", outcome, *self._fields(command), repr(error), flush=True)
+            print("done", outcome, *self._fields(command), *describe_error(error), repr(error), flush=True)
         else:
-            if command == "create":
+            if command in ("create", "get"):
                 self.current = self.result
             print("done ok", *self._fields(command), flush=True)
 
     def _fields(self, command: str) -> list[str]:
         if isinstance(self.result, tr.Semaphore):
-            return [f"{name}={value}" for name, value in vars(self.result).items()]
-        if self.current is None or command not in ("create", "renew", "change", "end"):
+            return describe(vars(self.result))
+        if isinstance(self.result, dict):
+            return describe({"keys": list(self.result.values())})
+        if self.current is None or command not in ("create", "get", "renew", "change", "end"):
             return []
-        scalars = [f"{name}={getattr(self.current, name) or ''}" for name in ("token", "semaphore", "ended")]
-        return [*scalars, "keys=" + ",".join(self.current.keys)]
+        status = self.current.status
+        own = {name: getattr(self.current, name) for name in ("id", "serial", "token", "keys", "semaphore", "ended")}
+        times = {
+            "eta_seconds": status.eta,
+            "poll_after_seconds": status.poll_after,
+            "expires_in_seconds": self.current.remaining,
+        }
+        return describe(vars(status) | own | times)
+
+
+def describe(fields: dict[str, Any]) -> list[str]:
+    """Return the fields in the notation of the driver protocol."""
+    return [f"{name}={notation(value)}" for name, value in fields.items()]
+
+
+def notation(value: object) -> str:
+    """Return one value in that notation."""
+    match value:
+        case None:
+            return ""
+        case bool():
+            return str(value).lower()
+        case datetime():
+            return value.isoformat()
+        case list() | tuple():
+            return ",".join(value)
+    return str(value)
+
+
+def describe_error(error: Exception) -> list[str]:
+    """Return the fields of an error."""
+    if isinstance(error, tr.WaitTimeoutError):
+        return describe({"outage": isinstance(error.__cause__, tr.IndeterminateError)})
+    if isinstance(error, tr.TicketingError):
+        return describe({"error_keys": error.keys, "error_reason": error.reason, "error_ended": error.ended})
+    return []
 
 
 def client_options(line: str) -> dict[str, Any]:
@@ -96,13 +135,13 @@ def parse(words: list[str]) -> dict[str, Any]:
         match word.split("=", 1):
             case "keys", keys:
                 options["keys"] = keys.split(",")
-            case "semaphore" | "rate" | "reason" as name, value:
+            case "semaphore" | "rate" | "reason" | "message" as name, value:
                 options[name] = value
             case "queue", value:
                 options["queue"] = value == "true"
-            case "lease" | "capacity" as name, value:
+            case "lease" | "idle" | "claim" | "capacity" as name, value:
                 options[name] = int(value)
-            case "deadline", seconds:
+            case "deadline" | "wait", seconds:
                 options["timeout"] = int(seconds)
             case _:
                 raise ValueError(f"unknown option {word}")
@@ -131,9 +170,11 @@ def drive() -> None:
                     session.result = session.call(words)
 
 
-async def hold_asyncio(client: tr.AsyncClient, options: dict[str, Any], commands: asyncio.StreamReader) -> None:
+async def hold_asyncio(client: tr.AsyncClient, words: list[str], commands: asyncio.StreamReader) -> None:
     """Execute `hold` with the asyncio client."""
-    timeout = options.pop("timeout", None)
+    options = parse(words)
+    has_deadline = any(word.startswith("deadline=") for word in words)
+    timeout = options.pop("timeout") if has_deadline else None
     async with asyncio.timeout(timeout), client.hold(**options) as held:
         print("held", held.token, flush=True)
         command = await commands.readline()
@@ -154,7 +195,7 @@ async def drive_asyncio() -> None:
                 continue
             with session.reported(words[0]):
                 if words[0] == "hold":
-                    await hold_asyncio(client, parse(words[1:]), commands)
+                    await hold_asyncio(client, words[1:], commands)
                 else:
                     started = session.call(words)
                     session.result = await started if asyncio.iscoroutine(started) else started

@@ -2,6 +2,7 @@
 
 # Drives the Ruby client for the suite.
 
+require "time"
 require "timeout"
 require_relative "../../../ruby/lib/ticketing"
 
@@ -26,7 +27,14 @@ OUTCOMES = {
 
 # Executes the suite's commands.
 class Driver
-  RESERVATION_COMMANDS = %w[create renew change end].freeze
+  RESERVATION_COMMANDS = %w[create get renew change end].freeze
+  RESERVATION_FIELDS = %w[id serial state token keys semaphore ended ahead eta_seconds poll_after_seconds expires_in_seconds blocked open_at].freeze
+  SEMAPHORE_FIELDS = %w[state capacity inside waiting away reason message open_at shuffle braking].freeze
+  # The readers that are not named after their fields.
+  READERS = {
+    "eta_seconds" => :eta, "poll_after_seconds" => :poll_after, "expires_in_seconds" => :remaining, "shuffle" => :shuffle?, "braking" => :braking?,
+    "error_keys" => :keys, "error_reason" => :reason, "error_ended" => :ended
+  }.freeze
 
   # @rbs (Array[String]) -> void
   def initialize(words)
@@ -45,7 +53,7 @@ class Driver
     "ok #{fields(command, result)}"
   rescue *OUTCOMES.keys => error
     _, outcome = OUTCOMES.find { |kind, _| error.is_a?(kind) }
-    "#{outcome} #{fields(command, nil)} #{error.message.inspect}"
+    "#{outcome} #{fields(command, nil)} #{error_fields(error)} #{error.message.inspect}"
   end
 
   private
@@ -57,8 +65,10 @@ class Driver
     case command
     when "hold" then hold(parse(arguments))
     when "create" then @current = @client.create(id: name, **request(parse(options)))
-    when "renew" then @current.renew
-    when "change" then @current.change(name.split(","))
+    when "get" then @current = @client.find(name)
+    when "renew" then @current.renew(**request(parse(arguments)))
+    when "change" then @current.change(request(parse(arguments))[:keys])
+    when "lookup" then @client.lookup(request(parse(arguments))[:keys])
     when "end" then @current.release
     when "semaphore" then @client.semaphore(name)
     when "admin" then @admin = Ticketing::AdminClient.new(name, token: ENV.fetch("TICKETING_ADMIN_TOKEN"))
@@ -67,13 +77,14 @@ class Driver
   end
 
   def control(command, name, options)
-    controls = {capacity: options["capacity"]&.to_i, rate: options["rate"], reason: options["reason"]}.compact
+    controls = {capacity: options["capacity"]&.to_i, rate: options["rate"], reason: options["reason"], message: options["message"]}.compact
     @admin.public_send("#{command}_semaphore", name, **controls)
   end
 
   def request(options)
     queue = options["queue"] == "true" if options.key?("queue")
-    {keys: options["keys"]&.split(","), semaphore: options["semaphore"], lease: options["lease"]&.to_i, queue: queue}
+    times = options.slice("lease", "idle", "claim", "wait").to_h { |name, seconds| [name.to_sym, seconds.to_i] }
+    {keys: options["keys"]&.split(","), semaphore: options["semaphore"], queue: queue, **times}.compact
   end
 
   def hold(options)
@@ -87,12 +98,22 @@ class Driver
   end
 
   def fields(command, result)
-    return describe(result, %w[state capacity inside waiting reason]) if result.is_a?(Ticketing::Semaphore)
+    return describe(result, SEMAPHORE_FIELDS) if result.is_a?(Ticketing::Semaphore)
+    return "keys=#{notation(result.values)}" if result.is_a?(Hash)
 
-    describe(@current, %w[token keys semaphore ended]) if @current && RESERVATION_COMMANDS.include?(command)
+    describe(@current, RESERVATION_FIELDS) if @current && RESERVATION_COMMANDS.include?(command)
   end
 
-  def describe(object, names) = names.map { |name| "#{name}=#{Array(object.public_send(name)).join(",")}" }.join(" ")
+  def error_fields(error)
+    case error
+    when Ticketing::Timeout then "outage=#{error.is_a?(Ticketing::NotConnected)}"
+    when Ticketing::ReservationError then describe(error, %w[error_keys error_reason error_ended])
+    end
+  end
+
+  def describe(object, names) = names.map { |name| "#{name}=#{notation(object.public_send(READERS.fetch(name, name)))}" }.join(" ")
+
+  def notation(value) = value.is_a?(Time) ? value.iso8601 : Array(value).join(",")
 end
 
 $stdout.sync = true

@@ -45,10 +45,13 @@ func (c command) seconds(option string) time.Duration {
 	return time.Duration(n) * time.Second
 }
 
+func (c command) keys() []string {
+	return strings.FieldsFunc(c.options["keys"], func(r rune) bool { return r == ',' })
+}
+
 func (c command) request() reservation.Request {
-	req := reservation.Request{Semaphore: c.options["semaphore"], Lease: c.seconds("lease")}
-	if keys, ok := c.options["keys"]; ok {
-		req.Keys = strings.Split(keys, ",")
+	req := reservation.Request{
+		Keys: c.keys(), Semaphore: c.options["semaphore"], Lease: c.seconds("lease"), Idle: c.seconds("idle"), Claim: c.seconds("claim"),
 	}
 	if queue, ok := c.options["queue"]; ok {
 		req.Queue = new(queue == "true")
@@ -94,12 +97,18 @@ func report(fields string, err error) {
 			break
 		}
 	}
+	if e, ok := errors.AsType[*reservation.Error](err); ok {
+		fields += fmt.Sprintf(" error_keys=%s error_reason=%s error_ended=%s", strings.Join(e.Keys, ","), e.Reason, e.Ended)
+	}
+	if name == "timeout" {
+		fields += fmt.Sprint(" outage=", errors.Is(err, reservation.ErrIndeterminate))
+	}
 	fmt.Printf("done %s %s %q\n", name, fields, err)
 }
 
 func (d *driver) execute(c command) (fields string, err error) {
 	ctx := context.Background()
-	if deadline := c.seconds("deadline"); deadline > 0 {
+	if deadline := max(c.seconds("deadline"), c.seconds("wait")); deadline > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, deadline)
 		defer cancel()
@@ -115,19 +124,36 @@ func (d *driver) execute(c command) (fields string, err error) {
 		if hasDeadline && errors.Is(err, context.DeadlineExceeded) { // an attempt that times out has this error too
 			err = errors.Join(errDeadline, err)
 		}
-	case "create", "renew", "change", "end":
+	case "create", "get", "renew", "change", "end":
 		err = d.reserve(ctx, c)
-		if r := d.current; r != nil {
-			fields = fmt.Sprintf("token=%d keys=%s semaphore=%s ended=%s", r.Token(), strings.Join(r.Keys(), ","), r.Semaphore(), r.Status().Ended)
+		if d.current != nil {
+			fields = describeReservation(d.current)
 		}
+	case "lookup":
+		var states map[string]reservation.KeyState
+		states, err = d.client.Lookup(ctx, c.keys())
+		fields = "keys=" + string(states[c.keys()[0]])
 	case "semaphore":
 		var s reservation.Semaphore
 		s, err = d.client.Semaphore(ctx, c.words[1])
-		fields = fmt.Sprintf("state=%s capacity=%d inside=%d waiting=%d reason=%s", s.State, s.Capacity, s.Inside, s.Waiting, s.Reason)
+		fields = describeSemaphore(s)
 	default:
 		err = d.control(ctx, c)
 	}
 	return fields, err
+}
+
+func describeReservation(r *reservation.Reservation) string {
+	s := r.Status()
+	return fmt.Sprintf("id=%s serial=%s token=%d keys=%s semaphore=%s expires_in_seconds=%f ",
+		r.ID(), r.Serial(), r.Token(), strings.Join(r.Keys(), ","), r.Semaphore(), r.Remaining().Seconds()) +
+		fmt.Sprintf("state=%s ahead=%d eta_seconds=%f poll_after_seconds=%f blocked=%s open_at=%s ended=%s",
+			s.State, s.Ahead, s.ETA.Seconds(), s.PollAfter.Seconds(), s.Blocked, s.OpenAt.Format(time.RFC3339), s.Ended)
+}
+
+func describeSemaphore(s reservation.Semaphore) string {
+	return fmt.Sprintf("state=%s capacity=%d inside=%d waiting=%d away=%d reason=%s message=%s open_at=%s shuffle=%t braking=%t",
+		s.State, s.Capacity, s.Inside, s.Waiting, s.Away, s.Reason, s.Message, s.OpenAt.Format(time.RFC3339), s.Shuffle, s.Braking)
 }
 
 func (d *driver) reserve(ctx context.Context, c command) (err error) {
@@ -135,10 +161,13 @@ func (d *driver) reserve(ctx context.Context, c command) (err error) {
 	case "create":
 		d.current, err = d.client.Create(ctx, c.words[1], c.request())
 		return err
+	case "get":
+		d.current, err = d.client.Get(ctx, c.words[1])
+		return err
 	case "renew":
-		return d.current.Renew(ctx, 0)
+		return d.current.Renew(ctx, c.seconds("lease"))
 	case "change":
-		return d.current.Change(ctx, strings.Split(c.words[1], ","))
+		return d.current.Change(ctx, c.keys())
 	}
 	return d.current.End(ctx)
 }
@@ -149,6 +178,9 @@ func (d *driver) control(ctx context.Context, c command) error {
 		controls := reservation.Controls{Rate: c.options["rate"]}
 		if capacity, err := strconv.Atoi(c.options["capacity"]); err == nil {
 			controls.Capacity = &capacity
+		}
+		if message, ok := c.options["message"]; ok {
+			controls.Message = &message
 		}
 		return d.admin.SetSemaphore(ctx, c.words[1], controls)
 	case "pause":
