@@ -74,7 +74,7 @@ class ReservationRetriesTest < Minitest::Test
       call = in_thread { client(serve(:hang, *[:success] * 20)).create(id: id, keys: "k", lease: 900) }
       creation = @requests.pop
       call.kill.join
-      requests = [creation, *Array.new(@requests.size) { @requests.pop }]
+      requests = [creation] + Array.new(@requests.size) { @requests.pop }
       assert_equal verbs.map { "#{_1} #{creation.split.last}" }, requests.uniq
     end
   end

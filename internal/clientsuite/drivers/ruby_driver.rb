@@ -28,11 +28,14 @@ OUTCOMES = {
 # Executes the suite's commands.
 class Driver
   RESERVATION_COMMANDS = %w[create get renew change end].freeze
-  RESERVATION_FIELDS = %w[id serial state token keys semaphore ended ahead eta_seconds poll_after_seconds expires_in_seconds blocked open_at].freeze
+  RESERVATION_FIELDS = %w[
+    id serial state token keys semaphore ended ahead eta_seconds poll_after_seconds expires_in_seconds blocked open_at
+  ].freeze
   SEMAPHORE_FIELDS = %w[state capacity inside waiting away reason message open_at shuffle braking].freeze
   # The readers that are not named after their fields.
   READERS = {
-    "eta_seconds" => :eta, "poll_after_seconds" => :poll_after, "expires_in_seconds" => :remaining, "shuffle" => :shuffle?, "braking" => :braking?,
+    "eta_seconds" => :eta, "poll_after_seconds" => :poll_after, "expires_in_seconds" => :remaining,
+    "shuffle" => :shuffle?, "braking" => :braking?,
     "error_keys" => :keys, "error_reason" => :reason, "error_ended" => :ended
   }.freeze
 
