@@ -13,10 +13,13 @@ from contextlib import suppress
 from queue import SimpleQueue
 from typing import Any
 from unittest.mock import patch
+from urllib.parse import parse_qsl, urlsplit
 
-import httpcore  # noqa: F401 (httpx would import it once per timeline)
 import httpx
 import ticketing_reservations as tr
+from ticketing_reservations._connections import AsyncPool, Pool
+from ticketing_reservations._http import Request, Response
+from ticketing_reservations._transport import Outcome
 
 
 class VirtualTime:
@@ -92,28 +95,28 @@ class Timeline:
             await asyncio.sleep(self.script["linger"])
         self._note("closed")
 
-    def handle_request(self, request: httpx.Request) -> httpx.Response:
-        """Replace the method of httpx's blocking transport."""
-        seconds, response = self._reply(request)
-        timeout = request.extensions["timeout"]["read"]
-        time.sleep(min(seconds, timeout))
-        if seconds > timeout:
-            raise httpx.ReadTimeout("silent")
-        return response
+    def send(self, request: Request) -> Outcome:
+        """Replace the method of the blocking pool."""
+        seconds, outcome = self._reply(request)
+        time.sleep(seconds)
+        return outcome
 
-    async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
-        """Replace the method of httpx's async transport. The client sets its own timer."""
-        seconds, response = self._reply(request)
+    async def send_asyncio(self, request: Request) -> Outcome:
+        """Replace the method of the asyncio pool."""
+        seconds, outcome = self._reply(request)
         await asyncio.sleep(seconds)
-        return response
+        return outcome
 
-    def _reply(self, request: httpx.Request) -> tuple[float, httpx.Response]:
-        kind = os.path.basename(request.url.path) if request.method == "POST" else request.method
-        self._note(kind, float(request.url.params.get("wait", 0)))
+    def _reply(self, request: Request) -> tuple[float, Outcome]:
+        url = urlsplit(request.target)
+        kind = os.path.basename(url.path) if request.method == "POST" else request.method
+        self._note(kind, float(dict(parse_qsl(url.query)).get("wait", 0)))
         replies = self.script["replies"][kind]
         reply = replies.pop(0) if len(replies) > 1 else replies[0]
-        headers = {"Retry-After": reply["retry_after"]} if reply["retry_after"] else {}
-        return reply["after"], httpx.Response(reply["status"], headers=headers, text=reply["body"])
+        if reply["after"] > request.timeout:
+            return request.timeout, httpx.ReadTimeout("silent")
+        headers = {b"retry-after": reply["retry_after"].encode()} if reply["retry_after"] else {}
+        return reply["after"], Response(reply["status"], headers, reply["body"].encode())
 
     def _note(self, what: str, wait: float = 0) -> None:
         self.events.append({"what": what, "at": time.monotonic(), "wait": wait})
@@ -131,8 +134,8 @@ def simulate(timeline: Timeline) -> None:
     patch.object(threading.Thread, "start", autospec=True, side_effect=clock.start).start()
     patch.object(threading.Event, "wait", autospec=True, side_effect=clock.wait).start()
     patch.object(selectors.DefaultSelector, "select", select).start()
-    patch.object(httpx.HTTPTransport, "handle_request", timeline.handle_request).start()
-    patch.object(httpx.AsyncHTTPTransport, "handle_async_request", timeline.handle_async_request).start()
+    patch.object(Pool, "send", timeline.send).start()
+    patch.object(AsyncPool, "send", timeline.send_asyncio).start()
     if sys.argv[1] == "asyncio":
         asyncio.new_event_loop().run_until_complete(timeline.play_asyncio())
     else:
