@@ -115,7 +115,7 @@ func (w *World) root(forced bool) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "ticketing",
 		Version:       strings.TrimSpace(version + " " + commit + " " + runtime.Version()),
-		Short:         "Acquire distributed locks and administer Ticketing servers",
+		Short:         "Put a waiting room in front of a shop, acquire distributed locks, and administer Ticketing servers",
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Args:          unknown,
@@ -130,10 +130,13 @@ func (w *World) root(forced bool) *cobra.Command {
 	root.SetIn(w.In)
 	root.SetOut(w.Out)
 	root.SetErr(w.Errs)
+	root.AddGroup(&cobra.Group{ID: "room", Title: "Waiting room:"})
 	root.AddGroup(&cobra.Group{ID: "keys", Title: "Locks:"}, &cobra.Group{ID: "sale", Title: "Monitoring and control:"},
 		&cobra.Group{ID: "cluster", Title: "Servers:"}, &cobra.Group{ID: "load", Title: "Load and fault testing:"})
 	root.AddCommand(w.saleCommands(forced)...)
-	root.AddCommand(w.gateCommand())
+	gate := w.gateCommand()
+	gate.GroupID = "room"
+	root.AddCommand(gate)
 	root.AddCommand(w.lockCommand(), guardCommandOf(w), w.acquireCommand())
 	root.AddCommand(w.initCommand(), w.membersCommand(), w.graceCommand())
 	root.AddCommand(w.drillCommand(), w.benchCommand())
