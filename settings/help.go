@@ -5,10 +5,23 @@ import (
 	"strings"
 )
 
+// headings are the groups of settings in --help, by the first row of each. A group runs to the next one in the table.
+var headings = map[string]string{
+	"BIND":            "Client listeners",
+	"CLIENT_TOKENS":   "Client authentication and TLS",
+	"MAX_CONNECTIONS": "Limits",
+	"FIRST_TOKEN":     "Storage and restarts",
+	"ELECTION_MS":     "Cluster",
+	"ADMIN_BIND":      "Administration and audit log",
+	"EXTENSIONS":      "Protocol and performance",
+	"LOG_LEVEL":       "Logging",
+}
+
 // Help is the text of --help: every setting with its default and what is allowed.
 func Help() string {
 	var b strings.Builder
-	b.WriteString(`ticketingd serves distributed locks with fencing tokens.
+	b.WriteString(`ticketingd serves distributed locks with fencing tokens, and the queues and reservations of a sale.
+Without settings, it runs a standalone node on 127.0.0.1:5225. For a waiting room, see ticketing gate --help.
 
 Usage: ticketingd [--NAME VALUE ...]
        ticketingd recover OLD_DIR [NEW_DIR]   recover the queue from a data directory; see recover --help
@@ -20,15 +33,17 @@ Usage: ticketingd [--NAME VALUE ...]
 
 Flags override the environment, which overrides the file. Environment variables use the names below, in upper or lower
 case, either all with the prefix TICKETING_ or all without. Secrets have no flags.
-
 `)
 	for i := range table {
 		r := &table[i]
+		if heading := headings[r.name]; heading != "" {
+			fmt.Fprintf(&b, "\n%s:\n", heading)
+		}
 		head := r.flag()
 		if r.secret {
 			head = "(no flag)"
 		}
-		fmt.Fprintf(&b, "  %-18s %s\n      %s\n      default: %s; allowed: %s\n", r.name, head,
+		fmt.Fprintf(&b, "  %-21s %s\n      %s\n      default: %s; allowed: %s\n", r.name, head,
 			plain(r.help), plain(r.defaultText()), plain(r.allowed))
 	}
 	b.WriteString("\nAlso accepted, for compatibility with the upstream 0.3 daemon: " + strings.Join(upstreamNames, ", ") + ".\n")
