@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -8,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -18,10 +20,23 @@ import (
 
 const adminToken = "the-token-of-the-operators"
 
+// server returns the path of ticketingd, which is built once for all tests.
+var server func() (string, error)
+
+func TestMain(m *testing.M) {
+	dir, err := os.MkdirTemp("", "dashboard-test")
+	if err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(dir)
+	server = sync.OnceValues(func() (string, error) { return daemon.Build(context.Background(), daemon.Product, dir) })
+	m.Run()
+}
+
 func start(t *testing.T, nodes int, settings ...string) *fleet.Fleet {
 	t.Helper()
 	dir := t.TempDir()
-	bin, err := daemon.Build(t.Context(), daemon.Product, dir)
+	bin, err := server()
 	if err != nil {
 		t.Fatal(err)
 	}
