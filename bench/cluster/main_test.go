@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/bench/daemon"
 )
 
 type shown struct {
@@ -33,9 +35,10 @@ type program struct {
 func build(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	out, err := exec.Command("go", "build", "-o", dir+"/", "../../cmd/ticketingd", "../../cmd/ticketing", ".").CombinedOutput()
-	if err != nil {
-		t.Fatalf("go build: %v: %s", err, out)
+	for _, program := range []string{daemon.Product, daemon.CLI, "github.com/ticketing-go/ticketing/bench/cluster"} {
+		if _, err := daemon.Build(t.Context(), program, dir); err != nil {
+			t.Fatal(err)
+		}
 	}
 	return dir
 }

@@ -2,12 +2,12 @@ package main
 
 import (
 	"os"
-	"os/exec"
 	"runtime"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/client"
 	"github.com/ticketing-go/ticketing/codec"
 )
@@ -16,8 +16,10 @@ import (
 func TestHolders(t *testing.T) {
 	runtime.LockOSThread() // a node dies with the thread that started it
 	bin := t.TempDir()
-	if out, err := exec.Command("go", "build", "-o", bin+"/", "../../cmd/ticketingd", "../../cmd/ticketing").CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v: %s", err, out)
+	for _, program := range []string{daemon.Product, daemon.CLI} {
+		if _, err := daemon.Build(t.Context(), program, bin); err != nil {
+			t.Fatal(err)
+		}
 	}
 	// Nodes keep their state in memory where the machine has such a folder: a disk that others use as well would let callers wait in vain.
 	if dir, err := os.MkdirTemp("/dev/shm", "holders"); err == nil {

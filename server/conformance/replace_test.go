@@ -4,21 +4,22 @@ import (
 	"fmt"
 	"net"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/bench/daemon"
 )
 
 // buildCommand builds the command line and returns its path.
 func buildCommand(t testing.TB) string {
 	t.Helper()
-	bin := filepath.Join(t.TempDir(), "ticketing")
-	if out, err := exec.Command("go", "build", "-o", bin, "github.com/ticketing-go/ticketing/cmd/ticketing").CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v: %s", err, out)
+	bin, err := daemon.Build(t.Context(), daemon.CLI, t.TempDir())
+	if err != nil {
+		t.Fatal(err)
 	}
 	return bin
 }
