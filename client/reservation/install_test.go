@@ -44,6 +44,9 @@ GOMODCACHE=$PWD/zip GOPROXY=file://$PWD/git/cache/download GONOPROXY=none go run
 `
 
 func testInstall(t *testing.T, node *daemon.Process, c *Client) {
+	if _, err := exec.LookPath("git"); err != nil {
+		t.Skip("needs git")
+	}
 	create(t, c, "cart", Request{Keys: []string{"a"}, Lease: 10 * time.Minute}) // outlasts both builds
 	root, err := filepath.Abs("../..")
 	must(t, err)

@@ -16,6 +16,9 @@ import (
 // installLibraries returns the directory of a named set of npm packages.
 func installLibraries(t *testing.T, name, packages string) string {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("installs npm packages")
+	}
 	cmd := exec.CommandContext(t.Context(), "bash", "-c", `. scripts/tools.sh && node_tools `+name+" "+packages+` >&2 && echo "$NODE_PATH"`)
 	cmd.Dir, cmd.Stderr = "../../..", os.Stderr
 	dir, err := cmd.Output()
