@@ -10,23 +10,36 @@ import (
 	"github.com/ticketing-go/ticketing/internal/markdown"
 )
 
-// followInstallPage runs each procedure of docs/INSTALL.md on a machine without Ticketing, with the downloads of one version.
-func followInstallPage(t *testing.T, machine, packages, version string) {
+// installPage returns the procedures of docs/INSTALL.md: two that install, and one that builds.
+func installPage(t *testing.T) (install []markdown.Block, build markdown.Block) {
 	page, err := markdown.Read("../docs/INSTALL.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	downloads := []string{deb(version), "ticketing_" + version + "_linux_" + runtime.GOARCH + ".tar.gz"}
-	if len(page.Blocks) != len(downloads) {
+	if len(page.Blocks) != 3 {
 		t.Fatalf("the page has %d procedures", len(page.Blocks))
 	}
+	return page.Blocks[:2], page.Blocks[2]
+}
+
+// buildByInstallPage builds the packages for this machine. A private mount sends them to out, and leaves the clone's dist as it is.
+func buildByInstallPage(t *testing.T, out string) {
+	_, build := installPage(t)
+	script := `cd ..; mkdir -p dist; mount --bind "$0" dist; export TARGETS=linux/` + runtime.GOARCH + "\n" + build.Code
+	run(t, "unshare", "--mount", "sh", "-ec", script, out)
+}
+
+// followInstallPage installs Ticketing in each documented way on a machine that lacks it, with the downloads of one version.
+func followInstallPage(t *testing.T, machine, packages, version string) {
+	install, _ := installPage(t)
+	downloads := []string{deb(version), "ticketing_" + version + "_linux_" + runtime.GOARCH + ".tar.gz"}
 	for i, download := range downloads {
 		dir, err := os.MkdirTemp(machine, "download")
 		if err != nil {
 			t.Fatal(err)
 		}
 		run(t, "cp", filepath.Join(packages, download), filepath.Join(packages, "SHA256SUMS"), dir)
-		script := "PATH=/usr/local/bin:/usr/sbin:/usr/bin; sudo() { \"$@\"; }; cd /" + filepath.Base(dir) + "\n" + page.Blocks[i].Code + "ticketingd --version"
+		script := "PATH=/usr/local/bin:/usr/sbin:/usr/bin; sudo() { \"$@\"; }; cd /" + filepath.Base(dir) + "\n" + install[i].Code + "ticketingd --version"
 		out := run(t, "chroot", machine, "sh", "-ec", script)
 		if !strings.Contains(out, "ticketing "+version+" ") || !strings.Contains(out, "ticketingd "+version+" ") {
 			t.Errorf("%s: %s", download, out)

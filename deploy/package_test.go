@@ -49,7 +49,7 @@ func TestPackage(t *testing.T) {
 	elsewhere := filepath.Join(dir, "elsewhere")
 	run(t, "git", "clone", "-q", "..", elsewhere)
 	release(t, "..", "1.0.0", dir)
-	release(t, "..", "", dir) // the version of the source
+	buildByInstallPage(t, dir) // the version of the source
 	tryArchive(t, filepath.Join(dir, "ticketing_1.0.0_linux_"+runtime.GOARCH))
 	run(t, "dpkg-deb", "--extract", filepath.Join(dir, deb("1.0.0")), filepath.Join(dir, "extracted"))
 	if err := markdown.CheckLinks(filepath.Join(dir, "extracted/usr/share/doc/ticketing"), ".."); err != nil {
