@@ -5,7 +5,7 @@
 scratch=$(mktemp -d)
 daemon=
 trap '[ -z "$daemon" ] || kill "$daemon"; rm -rf "$scratch"' EXIT
-go build -o "$scratch/" ./cmd/ticketingd ./cmd/ticketing
+cp "${TICKETING_PREBUILT:-$scratch}"/{ticketingd,ticketing} "$scratch" 2>/dev/null || go build -o "$scratch/" ./cmd/ticketingd ./cmd/ticketing
 cp internal/httpapi/testdata/* "$scratch"
 cd "$scratch" || exit
 

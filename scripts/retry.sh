@@ -15,18 +15,18 @@ retry_wall_clock() {
   local output=$1 events=$2 failures failure
   shift 2
   ! grep -qE 'DATA RACE|invariant broken|^panic: |^fatal error: ' "$output" || return 1
-  mapfile -t failures < <(awk '/"Action":"fail"/ {
+  failures=$(awk '/"Action":"fail"/ {
     package = test = $0
     sub(/.*"Package":"github.com\/ticketing-go\/ticketing\/?/, "", package); sub(/".*/, "", package)
     if (sub(/.*"Test":"/, "", test)) { sub(/["\/].*/, "", test); print package, test; explained[package] }
     else if (!(package in explained)) print package, "(no test)"
   }' "$events" | sort -u)
-  [ ${#failures[@]} -gt 0 ] || return 1
-  for failure in "${failures[@]}"; do
+  [ -n "$failures" ] || return 1
+  while read -r failure; do
     printf '%s\n' "${wall_clock_tests[@]}" | grep -qxF "$failure" || return 1
-  done
-  for failure in "${failures[@]}"; do
+  done <<<"$failures"
+  while read -r failure; do
     echo "retrying a wall-clock test: $failure"
-    go test -vet=off -count 1 "$@" -run "^${failure#* }\$" "./${failure% *}" || return 1
-  done
+    go test -vet=off -count 1 "$@" -run "^${failure#* }\$" "./${failure% *}" </dev/null || return 1
+  done <<<"$failures"
 }

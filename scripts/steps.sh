@@ -1,70 +1,146 @@
-# Runs named steps in lanes, and times them. Sourced by scripts/test, after checks.sh.
+# Runs named steps in lanes, and times them. Sourced by scripts/test, after checks.sh. Like it, this works with Bash 3.2, which macOS has.
 #
 #   step LANE NAME COMMAND...   defines a step; checks.sh says what its command must do
+#   needs NAME,... TOOL...      those steps cannot run without these tools, which `provide` in tools.sh installs
+#   uses NAME,... TOOL...       those steps run without these tools too, but skip some of their tests
 #   work LANE                   runs the lane's steps in order, except those that another worker has taken
 #   spawn COMMAND...            starts a worker in the background
 #   after NAME,... COMMAND...   runs a command once those steps have ended
-#   summary                     prints the seconds of each step, what failed and the totals, and fails if a step failed
+#   summary                     prints the seconds of each step and lane, what was skipped or failed, and the totals; fails if a step failed
 # shellcheck shell=bash disable=SC2154 # scratch and the totals come from checks.sh
-steps=()
-machine_is_ours= # only then may a step wait for idle CPU time: beside other work, it would get none
-all_steps=$scratch # within a step, scratch is its own directory
-declare -A lane_of command_of
+steps=             # the names of the steps to run, in order
+all_steps=$scratch # has a directory for each step; within a step, scratch is that directory
+tools_required=    # if set, a missing tool fails the step
+machine_is_ours=   # only then may a step wait for idle CPU time: beside other work, it would get none
 
 step() {
-  local lane=$1 name=$2
+  local lane=$1 name=$2 dir=$all_steps/step-$2
   shift 2
-  steps+=("$name")
-  lane_of[$name]=$lane
-  command_of[$name]=${*@Q}
+  mkdir "$dir" || exit 2
+  steps+=" $name"
+  echo "$lane" >"$dir/lane"
+  printf '%q ' "$@" >"$dir/command"
+  touch "$dir/after" "$dir/needs" "$dir/uses"
+  [ "$1" != after ] || echo "${2//,/ }" >"$dir/after"
 }
 
-# keep_steps NAME... drops all other steps.
-keep_steps() {
-  local name kept=()
+needs() { record_tools needs "$@"; }
+uses() { record_tools uses "$@"; }
+
+record_tools() {
+  local kind=$1 names=$2 name
+  shift 2
+  for name in ${names//,/ }; do
+    is_defined "$name" || exit 2
+    printf '%q ' "$@" >>"$all_steps/step-$name/$kind"
+  done
+}
+
+is_defined() {
+  [ -d "$all_steps/step-$1" ] && return 0
+  echo "there is no step '$1'; --list shows them" >&2
+  return 1
+}
+
+# contains WORDS WORD
+contains() { [[ " $1 " == *" $2 "* ]]; }
+
+# property STEP lane|command|after|needs|uses prints what the step was defined with.
+property() { cat "$all_steps/step-$1/$2"; }
+
+steps_of() {
+  local name
+  for name in $steps; do
+    [ "$(property "$name" lane)" != "$1" ] || echo "$name"
+  done
+}
+
+# with_prerequisites STEP... prints the steps and all that they wait for.
+with_prerequisites() {
+  local name
   for name; do
-    [[ " ${steps[*]} " == *" $name "* ]] || { echo "there is no step '$name'; --list shows them" >&2 && return 1; }
+    echo "$name"
+    # shellcheck disable=SC2046 # one word for each step
+    with_prerequisites $(property "$name" after)
   done
-  for name in "${steps[@]}"; do
-    [[ " $* " != *" $name "* ]] || kept+=("$name")
+}
+
+# keep_steps NAME... drops all other steps. The name of a lane stands for its steps and all that they wait for.
+keep_steps() {
+  local name lane wanted='' kept=''
+  for name; do
+    lane=$(steps_of "$name")
+    [ -n "$lane" ] || is_defined "$name" || return
+    # shellcheck disable=SC2086 # one word for each step
+    wanted+=" $name $(with_prerequisites $lane | xargs)"
   done
-  steps=("${kept[@]}")
+  for name in $steps; do
+    ! contains "$wanted" "$name" || kept+=" $name"
+  done
+  steps=$kept
 }
 
 list_steps() {
   local name
-  for name in "${steps[@]}"; do printf '%-18s %s\n' "$name" "${lane_of[$name]}"; done
+  for name in $steps; do printf '%-18s %s\n' "$name" "$(property "$name" lane)"; done
 }
+
+# install_tools installs the tools of all steps at once, so that no installation runs beside a test. The step setup calls it.
+install_tools() {
+  local name all=''
+  for name in $steps; do all+=$(property "$name" needs)$(property "$name" uses); done
+  eval "provide $all"
+}
+
+# require TOOL... provides the tools. If it cannot, it returns the exit code of a skipped step, or in CI that of a failed one.
+require() {
+  provide "$@" 2>"$scratch/missing" && return 0
+  cat "$scratch/missing"
+  [ -n "$tools_required" ] || return 77
+  echo "FAIL: a tool is missing: $(tail -n 1 "$scratch/missing")"
+  return 1
+}
+
+# perform STEP runs the step's command with its tools. The subshell keeps `exit`, `cd` and variables from the caller.
+perform() (
+  needed=$(property "$1" needs) used=$(property "$1" uses)
+  if [ -n "$needed$used" ]; then
+    await setup
+    eval "require $needed" || exit
+    eval "require $used"
+    case $? in
+    0) ;;
+    77) grep '^cannot ' "$scratch/missing" >"$scratch/lacks" ;;
+    *) exit 1 ;;
+    esac
+  fi
+  eval "$(property "$1" command)"
+)
 
 work() {
   local name
-  for name in "${steps[@]}"; do
-    [ "${lane_of[$name]}" = "$1" ] || continue
-    mkdir "$scratch/step-$name" 2>/dev/null || continue
-    (run_step "$name")
+  for name in $(steps_of "$1"); do
+    mkdir "$all_steps/step-$name/taken" 2>/dev/null || continue
+    (run_step "$name" "$1")
   done
 }
 
 run_step() {
-  local name=$1 dir=$scratch/step-$1 began=$SECONDS how=check
+  local name=$1 dir=$all_steps/step-$1 began=$SECONDS how=check user system
   # shellcheck disable=SC2064 # the trap outlives the local variable
   trap "touch '$dir/ended'" EXIT
   scratch=$dir passed=0 failed=0 skipped=0
-  case ${lane_of[$name]} in
+  case $2 in
   idle) [ -z "$machine_is_ours" ] || run_when_idle ;;
   main | drills) how=watch ;;
   esac
   TIMEFORMAT='%0U %0S'
-  { time "$how" "$name" isolated "${command_of[$name]}" 2>&1; } 2>"$dir/cpu"
-  local user system
+  { time "$how" "$name" perform "$name" 2>&1; } 2>"$dir/cpu"
   read -r user system < <(tail -n 1 "$dir/cpu")
   echo "$passed $failed $skipped $began $((SECONDS - began)) $((user + system))" >"$dir/result"
 }
 
-run_when_idle() { chrt --idle -p 0 "$BASHPID" 2>/dev/null || renice -n 19 -p "$BASHPID" >/dev/null; }
-
-# isolated COMMAND keeps a command's `exit`, `cd` and variables from the step that runs it.
-isolated() (eval "$1")
+run_when_idle() { sh -c 'chrt --idle -p 0 $PPID 2>/dev/null || renice -n 19 -p $PPID >/dev/null'; }
 
 # Job control gives a worker its own process group. Without it, bash would also make the worker and all its children ignore SIGINT.
 spawn() {
@@ -80,12 +156,20 @@ stop_workers() {
 }
 trap 'stop_workers; exit 130' INT TERM HUP
 
+# await STEP... waits for those of the steps that run.
+await() {
+  local name
+  for name; do
+    contains "$steps" "$name" || continue
+    until [ -e "$all_steps/step-$name/ended" ]; do sleep 0.5; done
+  done
+}
+
 after() {
   local name
   for name in ${1//,/ }; do
-    [ -n "${lane_of[$name]-}" ] || { echo "there is no step '$name' to wait for" >&2 && return 1; }
-    [[ " ${steps[*]} " == *" $name "* ]] || continue
-    until [ -e "$all_steps/step-$name/ended" ]; do sleep 0.5; done
+    is_defined "$name" || return
+    await "$name"
   done
   shift
   "$@"
@@ -93,33 +177,60 @@ after() {
 
 await_lane() {
   local name
-  for name in "${steps[@]}"; do
-    [ "${lane_of[$name]}" != "$1" ] || after "$name" true
-  done
+  for name in $(steps_of "$1"); do await "$name"; done
 }
 
+row() { printf '%-18s %-7s %6s %8s %6s  %s\n' "$@"; }
+
 summary() {
-  local name p f s began seconds cpu outcome failures=()
-  row() { printf '%-18s %-7s %6s %8s %6s  %s\n' "$@"; }
+  local name p f s began seconds cpu outcome failures=''
   echo
   row step lane start seconds CPU result
-  for name in "${steps[@]}"; do
+  for name in $steps; do
     p=0 f=1 s=0 began=- seconds=- cpu=- outcome=ok # a step without a result has failed
-    [ ! -s "$scratch/step-$name/result" ] || read -r p f s began seconds cpu <"$scratch/step-$name/result"
+    [ ! -s "$all_steps/step-$name/result" ] || read -r p f s began seconds cpu <"$all_steps/step-$name/result"
     if [ "$f" -ne 0 ]; then
-      outcome=FAIL
-      failures+=("$name")
+      outcome=FAIL failures+=" $name"
+    elif [ "$p" -eq 0 ] && [ "$s" -ne 0 ]; then
+      outcome=skip
     fi
-    row "$name" "${lane_of[$name]}" "$began" "$seconds" "$cpu" "$outcome"
+    row "$name" "$(property "$name" lane)" "$began" "$seconds" "$cpu" "$outcome"
     passed=$((passed + p)) failed=$((failed + f)) skipped=$((skipped + s))
-  done
+  done >"$all_steps/rows"
+  cat "$all_steps/rows"
+  lane_totals <"$all_steps/rows"
   row total '' '' "$SECONDS" '' ''
-  for name in "${failures[@]}"; do recall_failure "$name"; done
+  for name in $steps; do recall_skip "$name"; done
+  for name in $failures; do recall_failure "$name"; done
   verdict
+}
+
+# lane_totals reads the rows of the steps, and prints one for each lane: from the start of its first step to the end of its last.
+lane_totals() {
+  local lane began seconds cpu
+  awk '$3 != "-" {
+    if (!($2 in start) || $3 < start[$2]) start[$2] = $3
+    if ($3 + $4 > end[$2]) end[$2] = $3 + $4
+    cpu[$2] += $5
+  }
+  END { for (lane in start) print start[lane], lane, end[lane] - start[lane], cpu[lane] }' | sort -n |
+    while read -r began lane seconds cpu; do row 'whole lane' "$lane" "$began" "$seconds" "$cpu" ''; done
+}
+
+# recall_skip STEP says why the step, or some of its tests, did not run.
+recall_skip() {
+  local dir=$all_steps/step-$1
+  if [ -s "$dir/lacks" ]; then
+    echo "skip  $1, in part:"
+    sed 's/^/      /' "$dir/lacks"
+  elif grep -qs '^0 0 [1-9]' "$dir/result"; then
+    echo "skip  $1:"
+    tail -n 5 "$dir"/check.* | sed 's/^/      /'
+  fi
 }
 
 # recall_failure STEP repeats the lines that name a failure, because a long log is often read or kept only from its end.
 recall_failure() {
   echo "FAIL  $1:"
-  grep -hsE -A 1 'FAIL|ERROR|Error|panic:' "$scratch/step-$1"/check.* | tail -n 20 | cut -c 1-300 | sed 's/^/      /'
+  grep -hsE -A 1 'FAIL|ERROR|Error|panic:' "$all_steps/step-$1"/check.* | tail -n 20 | cut -c 1-300 | sed 's/^/      /'
 }

@@ -5,31 +5,123 @@
 tools=${TICKETING_TOOLS:-${TMPDIR:-/tmp}/ticketing-tools}
 
 # With -trimpath, all clones of the repository and the unpacked releases share one build cache.
-[[ ${GOFLAGS-} == *-trimpath* ]] || GOFLAGS="$(go env GOFLAGS 2>/dev/null) -trimpath"
+[[ ${GOFLAGS-} == *-trimpath* ]] || GOFLAGS="$(go env GOFLAGS 2>/dev/null || true) -trimpath"
 export GOFLAGS
 
-# install_missing PROBE:PACKAGE... installs each Debian package whose probe fails. A probe is the name of a program, or a command with
-# arguments.
-install_missing() {
-  local missing=() entry as_root=()
-  for entry in "$@"; do
-    case ${entry%%:*} in
-    *' '*) ${entry%%:*} >/dev/null 2>&1 ;;
-    *) command -v "${entry%%:*}" >/dev/null 2>&1 ;;
-    esac || missing+=("${entry##*:}")
+# Debian starts these at every boot once they are installed, so they are only unpacked. Add every such package that a test needs.
+servers='haproxy mariadb-server-core nginx nginx-light pgbouncer postgresql prometheus redis-server'
+[[ $PATH == *"$tools/debian/bin"* ]] || PATH=$PATH:/usr/sbin:/sbin:$tools/debian/bin
+
+# provide TOOL... installs what is missing, as far as it can. A tool is PROBE:PACKAGE, or a function such as use_proxies. For what it
+# cannot install, it prints a line that starts with "cannot", and fails.
+provide() {
+  local tool packages=() functions='' code=0
+  for tool; do
+    case $tool in
+    *:*) packages+=("$tool") ;;
+    *) [[ "$functions " == *" $tool "* ]] || functions+=" $tool" ;;
+    esac
   done
-  [ ${#missing[@]} -eq 0 ] && return 0
-  [ "$(id -u)" -eq 0 ] || as_root=(sudo -n)
-  echo "installing: ${missing[*]}"
+  [ ${#packages[@]} -eq 0 ] || install_missing "${packages[@]}" || code=1
+  for tool in $functions; do
+    "$tool" && continue
+    echo "cannot provide ${tool#use_}" >&2
+    code=1
+  done
+  return "$code"
+}
+
+# install_missing PROBE:PACKAGE... installs each Debian package whose probe fails. A probe is the name of a program, or a command with
+# arguments. Of a server, only the probe's program is put on PATH.
+install_missing() {
+  local entry probe package missing='' code=0
+  for entry; do
+    probe=${entry%%:*} package=${entry##*:}
+    case $probe in
+    *' '*) $probe >/dev/null 2>&1 && continue ;;
+    *) command -v "$probe" >/dev/null 2>&1 && continue ;;
+    esac
+    if [[ " $servers " == *" $package "* ]]; then
+      unpack_server "${probe%% *}" "$package" || code=1
+    elif [[ "$missing " != *" $package "* ]]; then
+      missing+=" $package"
+    fi
+  done
+  # shellcheck disable=SC2086 # one word for each package
+  [ -z "$missing" ] || apt_install $missing || code=1
+  return "$code"
+}
+
+as_root() {
+  if [ "$(id -u)" -eq 0 ]; then "$@"; else sudo -n "$@"; fi
+}
+
+# cannot_install WHAT WHY
+cannot_install() {
+  echo "cannot install $1: $2" >&2
+  return 1
+}
+
+# apt_update refreshes the package lists once, if this user may.
+apt_update() {
+  [ -z "${apt_updated-}" ] || return 0
+  apt_updated=yes
   for _ in {1..60}; do # DPkg::Lock::Timeout does not cover the lock on the package lists
-    case $(LC_ALL=C "${as_root[@]}" apt-get update -qq 2>&1) in
+    case $(as_root env LC_ALL=C apt-get update -qq 2>&1) in
     *'Could not get lock'*) sleep 2 ;;
     *) break ;;
     esac
   done
-  "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive \
-    apt-get -o DPkg::Lock::Timeout=300 install -y -qq --no-install-recommends "${missing[@]}" >/dev/null && return 0
-  echo "cannot install with apt-get: ${missing[*]}; install these packages and run the command again" >&2
+}
+
+apt_install() {
+  command -v apt-get >/dev/null || cannot_install "$*" "this system has no apt-get" || return
+  as_root true 2>/dev/null || cannot_install "$*" "that needs root, or sudo without a password" || return
+  echo "installing: $*"
+  apt_update
+  as_root env DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=300 install -y -qq --no-install-recommends "$@" >/dev/null ||
+    cannot_install "$*" "apt-get failed"
+}
+
+# unpack_server PROGRAM PACKAGE unpacks a package and its missing dependencies into the cache, and puts one of its programs on PATH.
+# That needs no root, and runs none of the package's scripts.
+unpack_server() {
+  local root=$tools/debian/$2 plan
+  if [ ! -d "$root" ]; then
+    command -v apt-get >/dev/null || cannot_install "$2" "this system has no apt-get" || return
+    apt_update
+    plan=$(LC_ALL=C apt-get --simulate --no-install-recommends satisfy "$2") || cannot_install "$2" "apt-get does not find it" || return
+    plan=$(awk '$1 == "Inst" && $2 != "libc6" { print $2 }' <<<"$plan") # the C library must match the system's loader
+    [ -n "$plan" ] || return 0 # it is installed
+    echo "unpacking: $2"
+    # shellcheck disable=SC2086 # one word for each package
+    extract_packages "$root" $plan || cannot_install "$2" "the download failed" || return
+  fi
+  write_launcher "$1" "$root" || cannot_install "$1" "it is not in the package $2"
+}
+
+# extract_packages DIR PACKAGE... creates DIR whole or not at all. If another process is quicker, its DIR stays.
+extract_packages() (
+  root=$1
+  shift
+  mkdir -p "${root%/*}" && work=$(mktemp -d "$root.XXXXXX") || exit
+  trap 'rm -rf "$work"' EXIT
+  cd "$work" && apt-get download -qq -o APT::Sandbox::User="$(id -un)" "$@" || exit
+  for package in *.deb; do dpkg-deb --extract "$package" files || exit; done
+  mv -T files "$root" 2>/dev/null || [ -d "$root" ]
+)
+
+# write_launcher PROGRAM DIR writes a script that runs an unpacked program with its unpacked libraries.
+write_launcher() {
+  local root=$2 launcher=$tools/debian/bin/$1 program libraries
+  for program in "$root"/usr/lib/postgresql/*/bin/"$1" "$root/usr/sbin/$1" "$root/usr/bin/$1"; do
+    [ -x "$program" ] || continue
+    libraries=$(printf '%s:' "$root"/usr/lib/*-linux-* "$root"/lib/*-linux-*)$root/usr/lib
+    mkdir -p "${launcher%/*}" || return
+    printf '#!/bin/sh\nLD_LIBRARY_PATH=%q exec %q "$@"\n' "$libraries" "$program" >"$launcher.$$"
+    chmod +x "$launcher.$$" && mv "$launcher.$$" "$launcher"
+    return
+  done
   return 1
 }
 
@@ -68,7 +160,7 @@ conda_tools() {
   local prefix=$tools/$1
   shift
   if [ "$(cat "$prefix/installed" 2>/dev/null)" != "$*" ]; then
-    command -v micromamba >/dev/null || { echo "cannot install $*: micromamba is not on PATH" >&2 && return 1; }
+    command -v micromamba >/dev/null || cannot_install "$*" "micromamba is not on PATH" || return
     micromamba create -q -y -p "$prefix" --override-channels -c conda-forge "$@" && echo "$*" >"$prefix/installed" || return
   fi
   PATH=$prefix/bin:$PATH
@@ -76,7 +168,6 @@ conda_tools() {
 
 # use_proxies installs the proxies that deploy/gate/e2e tests, and puts them on PATH.
 use_proxies() {
-  PATH=$PATH:/usr/sbin
   install_missing nginx:nginx-light haproxy:haproxy && conda_tools proxies traefik=3.7.1 caddy=2.11.2
 }
 
@@ -84,6 +175,9 @@ use_proxies() {
 use_frameworks() {
   python_tools django 'Django==5.2.*' && node_tools express express@5.3.0 @electric-sql/pglite@0.6.4
 }
+
+# use_cargo puts Rust on PATH, unless it is there. Debian's is too old for the published crates.
+use_cargo() { command -v cargo >/dev/null || conda_tools rust 'rust>=1.90'; }
 
 # maven ARGUMENT... runs Maven in java/, and installs it and a JDK first if needed.
 maven() {

@@ -84,7 +84,7 @@ func startPretix(t *testing.T) *pretix {
 
 	tasks := startWorkers(t, env, "celery", "-A", "pretix.celery_app", "worker", "--concurrency=2", "--loglevel=info", "--without-gossip", "--without-mingle")
 	web := startWorkers(t, env, "gunicorn", "pretix.wsgi", "--preload", "--workers", "4", "--timeout", "120", "--bind", gunicorn)
-	runNginx(t, "nginx", fmt.Sprintf(`include /etc/nginx/mime.types;
+	runNginx(t, "nginx", fmt.Sprintf(`types { text/css css; text/javascript js; image/svg+xml svg; image/png png; }
 		server {
 			listen %s backlog=4096;
 			location /static/ { alias %s/; }
