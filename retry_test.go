@@ -25,8 +25,9 @@ func TestOnlyListedTestsAreRetried(t *testing.T) {
 		{"broken invariant", "locktable: invariant broken: two holders", listed, "true", false},
 		{"crash", "fatal error: concurrent map writes", listed, "true", false},
 	} {
-		const script = `. scripts/retry.sh; wall_clock_tests=("p TestListed"); go() { "$0"; }; retry_wall_clock <(echo "$1") <(echo "$2")`
-		out, err := exec.Command("bash", "-c", script, c.retry, c.output, c.events).CombinedOutput()
+		const script = `. scripts/retry.sh; wall_clock_tests=("p TestListed"); go() { "$0"; }
+			echo "$1" >"$3/output"; echo "$2" >"$3/events"; retry_wall_clock "$3/output" "$3/events"`
+		out, err := exec.Command("bash", "-c", script, c.retry, c.output, c.events, t.TempDir()).CombinedOutput()
 		if pass := err == nil; pass != c.pass {
 			t.Errorf("%s: passed = %v, want %v\n%s", c.name, pass, c.pass, out)
 		}
