@@ -134,9 +134,7 @@ func (w *World) root(forced bool) *cobra.Command {
 	root.AddGroup(&cobra.Group{ID: "keys", Title: "Locks:"}, &cobra.Group{ID: "sale", Title: "Monitoring and control:"},
 		&cobra.Group{ID: "cluster", Title: "Servers:"}, &cobra.Group{ID: "load", Title: "Load and fault testing:"})
 	root.AddCommand(w.saleCommands(forced)...)
-	gate := w.gateCommand()
-	gate.GroupID = "room"
-	root.AddCommand(gate)
+	root.AddCommand(w.gateCommand())
 	root.AddCommand(w.lockCommand(), guardCommandOf(w), w.acquireCommand())
 	root.AddCommand(w.initCommand(), w.membersCommand(), w.graceCommand())
 	root.AddCommand(w.drillCommand(), w.benchCommand())
