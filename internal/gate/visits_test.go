@@ -71,7 +71,7 @@ func TestVisitEndsAtMaxVisit(t *testing.T) {
 	equal(t, "visits remembered", len(g.room.visits.known), 2) // the second buyer's, by each of its tickets
 	g.room.visits.mu.Unlock()
 
-	want(t, b.Navigate("POST", "/order"), 429, "Nothing was sent", "Your time in the shop ran out", `"state":"waiting"`)
+	want(t, b.Navigate("POST", "/order"), 429, "an earlier attempt may have", "Your time in the shop ran out", `"state":"waiting"`)
 	equal(t, "orders", len(s.shop.Orders()), 0)
 }
 
@@ -209,7 +209,7 @@ func TestDone(t *testing.T) {
 	for _, visitor := range []*gatetest.Browser{b, g.browser()} {
 		want(t, visitor.Visit("/thanks?order=1"), 429, "Your visit has ended")
 		s.pause()
-		want(t, visitor.Navigate("POST", "/thanks?order=1"), 429, "Your visit has ended", "Nothing was sent")
+		want(t, visitor.Navigate("POST", "/thanks?order=1"), 429, "Your visit has ended", "an earlier attempt may have")
 	}
 	must(t, s.server.Admin().ResumeSemaphore(t.Context(), "door"))
 	equal(t, "passes at the other gate", passes(other.as(b)), false)

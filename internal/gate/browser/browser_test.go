@@ -244,7 +244,7 @@ func lateForm(r *room) {
 	r.server.SetSemaphore("door", 0)
 	r.server.Advance(2 * time.Hour)
 	r.Click("#pay")
-	r.Text("#unsent", "Nothing was sent")
+	r.Text("#unsent", "an earlier attempt may have")
 	r.Ask("/refresh", map[string]any{}, nil)
 	r.shows("unsent", "You are in the queue")
 
