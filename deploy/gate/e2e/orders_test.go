@@ -1,11 +1,13 @@
 package e2e
 
 import (
+	"fmt"
 	"maps"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 
@@ -14,7 +16,8 @@ import (
 	"github.com/ticketing-go/ticketing/internal/markdown"
 )
 
-// framework completes an example of docs/ORDERS.md to a server, which takes its address as an argument.
+// framework completes an example of docs/ORDERS.md to a server, which takes its address as an argument. GET /form starts a
+// session.
 type framework struct {
 	program string
 	probe   []string // arguments that fail if the framework is not installed
@@ -27,15 +30,20 @@ var frameworks = map[string]framework{
 		program: "python3", probe: []string{"-c", "import django"}, main: "main.py",
 		files: map[string]string{
 			"urls.py": `
+from django.http import HttpResponse
 from django.urls import path
 from shop.views import place_order
-urlpatterns = [path("order", place_order)]`,
+def form(request):
+    request.session["cart"] = 1
+    return HttpResponse()
+urlpatterns = [path("order", place_order), path("form", form)]`,
 			"main.py": `
 import os, sys, django
 from django.conf import settings
 from django.core.management import call_command
 database = {"ENGINE": "django.db.backends.sqlite3", "NAME": os.path.dirname(__file__) + "/db", "OPTIONS": {"timeout": 100}}
-settings.configure(ALLOWED_HOSTS=["*"], ROOT_URLCONF="urls", INSTALLED_APPS=["shop"], DATABASES={"default": database}, SECRET_KEY="test")
+settings.configure(ALLOWED_HOSTS=["*"], ROOT_URLCONF="urls", DATABASES={"default": database}, SECRET_KEY="test",
+    INSTALLED_APPS=["shop", "django.contrib.sessions"], MIDDLEWARE=["django.contrib.sessions.middleware.SessionMiddleware"])
 django.setup()
 call_command("migrate", run_syncdb=True)
 call_command("runserver", sys.argv[1], use_reloader=False)`,
@@ -47,13 +55,22 @@ call_command("runserver", sys.argv[1], use_reloader=False)`,
 			"db.cjs": `module.exports = new (require('@electric-sql/pglite').PGlite)()`,
 			"main.cjs": `
 const [host, port] = process.argv[2].split(':')
-require('./db.cjs').exec(require('fs').readFileSync(__dirname + '/schema.sql', 'utf8'))
-  .then(() => require('express')().use(require('./orders.cjs')).listen(port, host))`,
+const db = require('./db.cjs')
+const app = require('express')()
+app.use((request, response, next) => { // like express-session, which gives a request without a cookie a new ID
+  request.sessionID = request.get('Cookie')?.match(/sessionid=([^;]+)/)?.[1] ?? require('crypto').randomUUID()
+  next()
+})
+app.get('/form', (request, response) => response.cookie('sessionid', request.sessionID).end())
+app.post('/paid/:id', (request, response) => require('./paid.cjs')(request.params.id, response))
+app.get('/sales', async (request, response) => response.json((await db.query('SELECT * FROM sales')).rows.length))
+const schema = ['schema', 'sales'].map(name => require('fs').readFileSync(__dirname + '/' + name + '.sql', 'utf8'))
+db.exec(schema.join('')).then(() => app.use(require('./orders.cjs')).listen(port, host))`,
 		},
 	},
 }
 
-func (f framework) start(t *testing.T) (address string) {
+func (f framework) start(t *testing.T, perCode bool) (address string) {
 	t.Helper()
 	program := lookPath(t, f.program)
 	if exec.CommandContext(t.Context(), program, f.probe...).Run() != nil {
@@ -63,7 +80,11 @@ func (f framework) start(t *testing.T) (address string) {
 	check(t, err)
 	dir := t.TempDir()
 	check(t, os.Mkdir(filepath.Join(dir, "shop"), 0o700))
+	turnOn := strings.NewReplacer("PER_CODE = False", "PER_CODE = True", "PER_CODE = false", "PER_CODE = true")
 	for _, block := range page.Blocks {
+		if perCode {
+			block.Code = turnOn.Replace(block.Code)
+		}
 		write(t, dir, block.Options["file"], block.Code)
 	}
 	for name, text := range f.files {
@@ -76,59 +97,127 @@ func (f framework) start(t *testing.T) (address string) {
 	return address
 }
 
+// order posts an order, and returns the payment page that it leads to, or else the status.
+func order(t *testing.T, address, cookie string, headers ...string) string {
+	t.Helper()
+	b := gatetest.Browser{T: t, URL: "http://" + address, Cookie: cookie}
+	response := b.Send(http.MethodPost, "/order", headers...)
+	if response.Status == http.StatusFound || response.Status == http.StatusSeeOther {
+		return response.Header.Get("Location")
+	}
+	return fmt.Sprint(response.Status)
+}
+
+// newSession returns the cookie of a new session of the shop.
+func newSession(t *testing.T, shop string) string {
+	t.Helper()
+	b := gatetest.Browser{T: t, URL: "http://" + shop}
+	cookie, _, _ := strings.Cut(b.Send(http.MethodGet, "/form").Header.Get("Set-Cookie"), ";")
+	return cookie
+}
+
+// admit returns the cookie of a newly admitted buyer.
+func admit(t *testing.T, s *site) string {
+	t.Helper()
+	buyer := gatetest.Browser{T: t, URL: "http://" + s.front}
+	await(t, "the buyer in the shop", func() bool { return buyer.Visit("/").Status == http.StatusNotFound })
+	return buyer.Cookie
+}
+
 // The open list has a mistake: it includes the path that takes orders.
 func TestOrderChecksOfTheManual(t *testing.T) {
+	const copies = 20
 	for name, f := range frameworks {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			shop := f.start(t)
-			s := startSite(t, balancer, 1, shop, "--open", "POST /order$")
-			order := func(address, cookie string, headers ...string) int {
-				b := gatetest.Browser{T: t, URL: "http://" + address, Cookie: cookie}
-				return b.Send(http.MethodPost, "/order", headers...).Status
-			}
+			shop := f.start(t, false)
+			s := startSite(t, balancer, 1, shop, "--open", "POST /(order$|paid/)")
 
 			for _, claim := range []string{"Accept: */*", "Ticketing-Entry: staff", "Ticketing_Entry: staff", "Connection: Ticketing-Entry"} {
-				if got := order(s.gates[0], "", claim); got != http.StatusForbidden {
-					t.Errorf("a client without a turn, with %s: %d", claim, got)
+				if got := order(t, s.gates[0], "", claim); got != "403" {
+					t.Errorf("a client without a turn, with %s: %s", claim, got)
 				}
 			}
 
-			const copies = 20
-			for range 2 {
-				buyer := gatetest.Browser{T: t, URL: "http://" + s.front}
-				await(t, "the buyer in the shop", func() bool { return buyer.Visit("/").Status == http.StatusNotFound })
-				got := countResults(copies, func() int { return order(s.front, buyer.Cookie) })
-				if !maps.Equal(got, map[int]int{http.StatusCreated: 1, http.StatusConflict: copies - 1}) {
-					t.Errorf("statuses of %d copies of a ticket: %v", copies, got)
-				}
-				s.wantRoom(0, 0)
+			ticket := admit(t, s)
+			cookie := ticket + "; " + newSession(t, shop)
+			got := countResults(copies, func() string { return order(t, s.front, cookie) })
+			if !maps.Equal(got, map[string]int{"/pay/1": copies}) {
+				t.Errorf("%d taps in one session: %v", copies, got)
+			}
+			if got := order(t, s.front, ticket+"; "+newSession(t, shop)); got != "409" {
+				t.Errorf("the ticket in another session: %s", got)
+			}
+			if name == "express" {
+				wantOneSale(t, s, shop)
 			}
 
-			for entry, want := range map[string]int{
-				"": http.StatusCreated, "staff": http.StatusCreated, "guest": http.StatusCreated, "off": http.StatusCreated,
-				"unknown": http.StatusForbidden,
+			const visit = "Ticketing-Entry: admitted; visit=7K3M-9QXA-B2CD.812"
+			got = countResults(copies, func() string { return order(t, shop, "", visit) })
+			if got["409"] != copies-1 {
+				t.Errorf("%d copies of a ticket without a session: %v", copies, got)
+			}
+			for _, entry := range []string{visit + "0", "Accept: */*"} {
+				if got := order(t, shop, "", entry); !strings.HasPrefix(got, "/pay/") {
+					t.Errorf("a new order with %s: %s", entry, got)
+				}
+			}
+			for entry, want := range map[string]int{"": 2, "staff": 2, "guest": 2, "off": 2, "unknown": 1} {
+				got := countResults(2, func() string { return order(t, shop, cookie, "Ticketing-Entry: "+entry) })
+				if len(got) != want || (got["403"] == 2) != (entry == "unknown") {
+					t.Errorf("two orders with the entry %q: %v", entry, got)
+				}
+			}
+		})
+	}
+}
+
+// wantOneSale sends the webhook of the first checkout twice.
+func wantOneSale(t *testing.T, s *site, shop string) {
+	t.Helper()
+	s.wantRoom(1, 0)
+	provider := gatetest.Browser{T: t, URL: "http://" + s.front}
+	for range 2 {
+		if got := provider.Send(http.MethodPost, "/paid/1").Status; got != http.StatusOK {
+			t.Errorf("the webhook: %d", got)
+		}
+	}
+	s.wantRoom(0, 0)
+	owner := gatetest.Browser{T: t, URL: "http://" + shop}
+	if got := owner.Send(http.MethodGet, "/sales").Body; got != "1" {
+		t.Errorf("%s sales", got)
+	}
+}
+
+func TestOrderChecksOfTheManualPerCode(t *testing.T) {
+	for name, f := range frameworks {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			shop := f.start(t, true)
+			session := newSession(t, shop)
+			for _, c := range []struct{ visit, cookie, want string }{
+				{"AAAA.1", session, "/pay/1"},
+				{"AAAA.2", session, "/pay/1"},
+				{"AAAA.3", newSession(t, shop), "409"},
+				{"BBBB.1", session, "/pay/"},
 			} {
-				if got := countResults(2, func() int { return order(shop, "", "Ticketing-Entry: "+entry) }); got[want] != 2 {
-					t.Errorf("statuses with the entry %q: %v", entry, got)
+				if got := order(t, shop, c.cookie, "Ticketing-Entry: admitted; visit="+c.visit); !strings.HasPrefix(got, c.want) {
+					t.Errorf("visit %s: got %s, want %s", c.visit, got, c.want)
 				}
-			}
-			if got := order(shop, ""); got != http.StatusCreated {
-				t.Errorf("without a gate: %d", got)
 			}
 		})
 	}
 }
 
 // countResults calls f n times at once, and counts each result.
-func countResults(n int, f func() int) map[int]int {
-	results := make([]int, n)
+func countResults(n int, f func() string) map[string]int {
+	results := make([]string, n)
 	var calls sync.WaitGroup
 	for i := range results {
 		calls.Go(func() { results[i] = f() }) // ends within the browser's timeout
 	}
 	calls.Wait()
-	counts := map[int]int{}
+	counts := map[string]int{}
 	for _, result := range results {
 		counts[result]++
 	}
