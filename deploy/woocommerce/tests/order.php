@@ -11,6 +11,7 @@ final class WC_Order
     public string $type = 'shop_order';
     public string $createdVia = '';
     public int $parent = 0;
+    public int $total = 20;
     private int $id = 0;
     private string $key = '';
     private string $cartHash = 'cart';
@@ -133,7 +134,7 @@ final class WC_Order
 
     public function needs_payment(): bool
     {
-        return $this->has_status(['pending', 'failed', 'checkout-draft']);
+        return $this->has_status(['pending', 'failed', 'checkout-draft']) && $this->total > 0;
     }
 
     public function get_base_data(): array
