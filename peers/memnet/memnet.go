@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"time"
 )
@@ -18,13 +19,15 @@ type Net struct {
 	mu        sync.Mutex
 	changed   *sync.Cond
 	listeners map[string]*listener
-	cuts      map[[2]string]bool // from host, to host
-	halves    map[*half]struct{} // open
+	cuts      map[[2]string]bool          // from host, to host
+	halves    map[*half]struct{}          // open
+	delays    map[[2]string]time.Duration // from host, to host
 }
 
 // New makes a network without hosts, all of whose links are whole.
 func New() *Net {
 	m := &Net{listeners: map[string]*listener{}, cuts: map[[2]string]bool{}, halves: map[*half]struct{}{}}
+	m.delays = map[[2]string]time.Duration{}
 	m.changed = sync.NewCond(&m.mu)
 	return m
 }
@@ -38,6 +41,29 @@ func (m *Net) Set(a, b string, cut bool) {
 	defer m.mu.Unlock()
 	m.cuts[[2]string{a, b}] = cut
 	m.wake()
+}
+
+// Delay makes what host a sends to host b from now on take that long. Dialing takes one round trip.
+func (m *Net) Delay(a, b string, d time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.delays[[2]string{a, b}] = d
+}
+
+// awaitRoundTrip waits for one round trip between two hosts, or until ctx ends.
+func (m *Net) awaitRoundTrip(ctx context.Context, a, b string) error {
+	m.mu.Lock()
+	roundTrip := m.delays[[2]string{a, b}] + m.delays[[2]string{b, a}]
+	m.mu.Unlock()
+	if roundTrip == 0 {
+		return nil
+	}
+	select {
+	case <-time.After(roundTrip):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // HealAll makes all links whole.
@@ -54,7 +80,7 @@ func (m *Net) Lose(from string) {
 	defer m.mu.Unlock()
 	for h := range m.halves {
 		if h.from == from {
-			h.held = nil
+			h.held, h.flying = nil, nil
 		}
 	}
 }
@@ -167,6 +193,9 @@ func (h *Host) Dial(ctx context.Context, address string) (net.Conn, error) {
 	})
 	defer stop()
 	host, _, _ := net.SplitHostPort(address)
+	if err := m.awaitRoundTrip(ctx, h.name, host); err != nil {
+		return nil, err
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for m.cuts[[2]string{h.name, host}] || m.cuts[[2]string{host, h.name}] {
@@ -201,11 +230,42 @@ type half struct {
 	changed  *sync.Cond // on net.mu
 	from, to string
 	buf      []byte
-	held     []byte // sent while the link was cut
+	held     []byte   // sent while the link was cut
+	flying   []parcel // sent after those, over a link with a delay
 	closed   bool
 	ended    bool
 	deadline time.Time
 	timer    *time.Timer
+}
+
+type parcel struct {
+	data []byte
+	due  time.Time
+}
+
+// send takes data that there is room for; mu is held.
+func (h *half) send(data []byte) {
+	delay := h.net.delays[[2]string{h.from, h.to}]
+	switch {
+	case delay > 0 || len(h.flying) > 0:
+		h.flying = append(h.flying, parcel{slices.Clone(data), time.Now().Add(delay)})
+		time.AfterFunc(delay, h.land)
+	case h.cut() || len(h.held) > 0:
+		h.held = append(h.held, data...)
+	default:
+		h.buf = append(h.buf, data...)
+	}
+}
+
+// land hands the parcels that are due to the reader, in order.
+func (h *half) land() {
+	h.net.mu.Lock()
+	defer h.net.mu.Unlock()
+	for len(h.flying) > 0 && !time.Now().Before(h.flying[0].due) {
+		h.held = append(h.held, h.flying[0].data...)
+		h.flying = h.flying[1:]
+	}
+	h.changed.Broadcast()
 }
 
 // half makes one direction; mu is held.
@@ -244,7 +304,7 @@ func (c *conn) Read(p []byte) (int, error) {
 			h.buf = h.buf[n:]
 			h.changed.Broadcast()
 			return n, nil
-		case h.closed && !h.cut():
+		case h.closed && !h.cut() && len(h.flying) == 0:
 			return 0, io.EOF
 		case !h.deadline.IsZero() && !time.Now().Before(h.deadline):
 			return 0, os.ErrDeadlineExceeded
@@ -268,11 +328,7 @@ func (c *conn) Write(p []byte) (int, error) {
 			continue
 		}
 		n := min(room, len(p)-sent)
-		if h.cut() || len(h.held) > 0 {
-			h.held = append(h.held, p[sent:sent+n]...)
-		} else {
-			h.buf = append(h.buf, p[sent:sent+n]...)
-		}
+		h.send(p[sent : sent+n])
 		sent += n
 		h.changed.Broadcast()
 	}
