@@ -17,6 +17,6 @@
 // # Goroutines
 //
 // Node.Stop ends them all: the accept loop and a goroutine for each accepted connection (package peers), the role watcher and
-// the futures reader (consensus.go), the changes of members (membership.go), the joiner (join.go), the compactor (compact.go) and, with a
-// data directory, the disk watch (package store). Raft adds its own.
+// the futures reader (consensus.go), the changes of members (membership.go), the joiner (join.go), the compactor (compact.go), the
+// stall watcher (stall.go) and, with a data directory, the disk watch (package store). Raft adds its own.
 package raftglue

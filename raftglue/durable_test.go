@@ -385,39 +385,6 @@ func TestACoordinatorThatFellAsItBegan(t *testing.T) {
 	})
 }
 
-// TestADiskThatHangs: a leader whose disk does not answer would lead for ever and commit nothing.
-func TestADiskThatHangs(t *testing.T) {
-	dir := t.TempDir()
-	virtual(t, func(t *testing.T) {
-		w := durableWorld(t, dir)
-		defer w.stopAll()
-		w.serve()
-		l := w.led()
-		free := make(chan struct{})
-		defer close(free)
-		l.cfg.files.(*faultyDisk).breakWith(func() error { <-free; return nil })
-		l.Propose([]byte("hangs"), func() {})
-		select {
-		case <-l.Failed():
-		case <-time.After(5 * time.Second):
-			t.Fatal("a leader whose disk hangs goes on")
-		}
-		if ok, why := l.Ready(); ok || !strings.Contains(why, "disk") {
-			t.Errorf("a node that has failed: ready %v, %q", ok, why)
-		}
-		slot := l.slotNow()
-		w.procs[slot] = nil
-		defer func() { w.procs[slot] = l }() // it is stopped with the others
-		w.mustCommit(2 * time.Second)
-		for slot, p := range w.procs {
-			if p != nil && !w.ready(slot) {
-				t.Errorf("slot %d is not ready\n%s", slot, w.describe())
-			}
-		}
-		w.check()
-	})
-}
-
 func TestADiskThatFails(t *testing.T) {
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {

@@ -246,13 +246,13 @@ func TestAPausedLeaderHasHeardFromNobody(t *testing.T) {
 		}
 		// It leads, as it believes, and what it heard last is an answer to what it sent longer ago than its lease.
 		latest := c.heard.majority.Load()
-		c.heard.majority.Store(int64(time.Since(c.heard.base) - testElection/2 - time.Millisecond))
+		c.heard.majority.Store(int64(time.Since(c.heard.base) - testElection - time.Millisecond))
 		if l.HeardMajority() {
 			t.Error("a leader that was stopped for longer than its lease says that it has heard from a majority")
 		}
 		c.heard.majority.Store(latest)
 		w.isolate(l.slotNow())
-		wait(testElection/2 + 30*time.Millisecond)
+		wait(testElection + time.Millisecond)
 		if l.HeardMajority() {
 			t.Error("cut off for longer than its lease, the leader says that it has heard from a majority")
 		}

@@ -11,8 +11,8 @@ import (
 func TestHeardMajority(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		voters, self := []raft.ServerID{"b", "c", "d", "e"}, true
-		h := newHeard(func() ([]raft.ServerID, bool) { return voters, self })
 		lease := 100 * time.Millisecond
+		h := newHeard(func() ([]raft.ServerID, bool) { return voters, self }, lease)
 		if h.within(time.Hour) {
 			t.Error("heard before anybody was asked")
 		}

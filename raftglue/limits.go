@@ -19,6 +19,9 @@ const (
 	// replayAfterSnapshot is how long a member may take to fetch the entries that were appended while it installed a snapshot.
 	replayAfterSnapshot = 5 * time.Second
 
+	// askRoundTrips is how many round trips a question to a peer takes: one each for TCP, TLS and the question, and two for the handshake.
+	askRoundTrips = 5
+
 	// caughtUpWithin is how long the last round of catching up of a learner may take (CLUSTER.md).
 	caughtUpWithin = time.Second
 	// maxWithdrawn is how many withdrawn cluster ids a node remembers, so that a late promise finds it withdrawn.

@@ -275,15 +275,16 @@ func (n *Node) pingAll(c *consensus, cfg raft.Configuration) []pong {
 			pongs[i].reply = n.answer(ping)
 			continue
 		}
-		wg.Go(func() { pongs[i] = n.ping(m, ping) }) // ends with its question
+		wg.Go(func() { pongs[i] = n.ping(m, ping, c.heard.roundTrip(s.ID)) }) // ends with its question
 	}
 	wg.Wait()
 	return pongs
 }
 
-func (n *Node) ping(m peers.Member, q *peers.Question) pong {
+// ping allows for the member's round trip instead of waiting for peerTimeout, because a silent member delays the whole round.
+func (n *Node) ping(m peers.Member, q *peers.Question, roundTrip time.Duration) pong {
 	began, sent := time.Now(), n.wallClock()
-	reply, err := n.ask(m.Peer, m.Inc, q, n.cfg.Election)
+	reply, err := n.ask(m.Peer, m.Inc, q, n.cfg.Election+askRoundTrips*roundTrip)
 	if reply == nil || (err != nil && !reply.Retry) { // a refusal without Retry means that the member has withdrawn
 		return pong{err: err}
 	}

@@ -64,7 +64,7 @@ func TestProposeDuringATransfer(t *testing.T) {
 			l = w.leader()
 			return l != nil && w.transfer((l.slotNow()+1)%3) == nil
 		})
-		w.within(l.lease()/2, "it leads no longer", func() bool { return !l.reg.now().Leading })
+		w.within(testElection/2, "it leads no longer", func() bool { return !l.reg.now().Leading })
 		if l.HeardMajority() {
 			t.Error("a node that leads no longer says that it has heard from a majority")
 		}

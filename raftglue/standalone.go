@@ -3,7 +3,6 @@ package raftglue
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -27,9 +26,6 @@ func StartStandalone(cfg Config) (*Node, error) {
 	n := newNode(cfg)
 	n.standalone = true
 	disk := n.diskOptions()
-	disk.Slow = func() {
-		n.log.Warn("the data directory is not responding; requests wait until it does", slog.String("dir", cfg.DataDir))
-	}
 	if err := n.adoptRecovered(disk); err != nil {
 		return nil, err
 	}
@@ -63,9 +59,7 @@ func (n *Node) bootstrapStandalone(id *store.Identity, st *store.State) error {
 
 // electNow starts an election without waiting for the heartbeat timeout: Raft rechecks that timeout when it is lowered.
 func (c *consensus) electNow() error {
-	rc := c.raft.ReloadableConfig()
-	rc.HeartbeatTimeout--
-	return c.raft.ReloadConfig(rc)
+	return c.reload(func(rc *raft.ReloadableConfig) { rc.HeartbeatTimeout-- })
 }
 
 // standaloneReady is Ready for a node without peers.

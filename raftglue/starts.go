@@ -95,10 +95,11 @@ func (n *Node) countStart() error {
 }
 
 // introductions are the members that have noted this start. Followers do not call each other as a rule; if only the leader knew
-// the newest start of a member, the next leader would go on with an older one. Only runJoin uses it.
+// the newest start of a member, the next leader would go on with an older one. The calls also resolve every member's name
+// before an election needs it. Only runJoin uses it.
 type introductions struct {
-	to    map[peers.Incarnation]bool
-	tried time.Time
+	to     map[peers.Incarnation]bool
+	missed time.Time // when the last round began that missed a member
 }
 
 // introduce calls the members that have not noted this start yet, now and then while there are any. It notes theirs as well, so
@@ -106,10 +107,10 @@ type introductions struct {
 func (n *Node) introduce(done *introductions) {
 	n.seen.retrySave()
 	c := n.consensus.Load()
-	if n.dir == nil || c == nil || c.removed.Load() || time.Since(done.tried) < n.patience() {
+	if c == nil || c.removed.Load() || time.Since(done.missed) < n.patience() {
 		return
 	}
-	done.tried = time.Now()
+	began := time.Now()
 	table := c.table()
 	met := make([]bool, len(table))
 	var wg sync.WaitGroup
@@ -127,8 +128,11 @@ func (n *Node) introduce(done *introductions) {
 	}
 	wg.Wait()
 	for i, m := range table {
-		if met[i] {
+		switch {
+		case met[i]:
 			done.to[m.Inc] = true
+		case m.Inc != n.inc && !done.to[m.Inc]:
+			done.missed = began
 		}
 	}
 }

@@ -23,7 +23,7 @@ func (n *Node) openPort() (err error) {
 	}
 	n.port, err = peers.Listen(n.net, n.cfg.PeerBind, peers.PortConfig{
 		GetToken: n.peerToken, TLS: n.cfg.PeerTLSServer, Judge: judge, Answer: n.answer, Raft: n.takeRaft, Visit: n.cfg.Visit, Refused: n.refusedPeer,
-		Append: n.serveAppends,
+		Append: n.serveAppends, Admitted: n.admittedPeer,
 	})
 	return err
 }
@@ -48,6 +48,14 @@ func (n *Node) takeRaft(conn net.Conn) {
 func (n *Node) serveAppends(conn net.Conn) {
 	if c := n.consensus.Load(); c != nil {
 		newAppendConn(conn).serve(c.log, c.trans.rpcs, c.stream.closed)
+	}
+}
+
+// admittedPeer notes where a member's current start has connected from. A copy's origin must never pass for the member's address.
+func (n *Node) admittedPeer(from net.Addr, p peers.Preface) {
+	member, isMember := n.memberOf(p.Own)
+	if isMember && n.seen.compare(p.Own, p.Start) == knownStart {
+		peers.NoteOrigin(member.Peer, from)
 	}
 }
 
@@ -207,7 +215,7 @@ func (s *raftStream) dial(kind byte, address raft.ServerAddress, timeout time.Du
 	if err != nil {
 		return nil, err
 	}
-	c, err := s.node.dial(kind, peer, inc, timeout)
+	c, err := s.node.dial(kind, peer, inc, min(timeout, s.node.peerTimeout()))
 	if err != nil {
 		return nil, err
 	}

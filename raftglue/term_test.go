@@ -56,7 +56,7 @@ func TestADeposedLeaderWritesNothingInItsSuccessorsTerm(t *testing.T) {
 }
 
 // While a voter writes a later term down it answers heartbeats with the one before, and may be about to vote for another: that is no
-// word of a follower. The leader would go on telling its clients of grants for half an election timeout.
+// word of a follower. The leader would go on telling its clients of grants for an election timeout.
 func TestAVoterWhoseTermRisesIsNotHeard(t *testing.T) {
 	const term = 7
 	port := func() (*raft.NetworkTransport, *terms) {
@@ -80,8 +80,8 @@ func TestAVoterWhoseTermRisesIsNotHeard(t *testing.T) {
 	})
 	over, kept := port()
 	leader := &transport{
-		NetworkTransport: over, heard: newHeard(func() ([]raft.ServerID, bool) { return []raft.ServerID{"voter"}, true }),
-		back: newComeback(func(raft.ServerID) bool { return false }), terms: kept, stores: store.Memory(),
+		NetworkTransport: over, heard: newHeard(func() ([]raft.ServerID, bool) { return []raft.ServerID{"voter"}, true }, time.Hour),
+		back: newComeback(func(raft.ServerID) bool { return false }), terms: kept,
 	}
 	beat := func() (heard bool) {
 		t.Helper()

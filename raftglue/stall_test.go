@@ -1,0 +1,138 @@
+package raftglue
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+func mustBeStalled(t *testing.T, p *process) {
+	t.Helper()
+	ready, why := p.Ready()
+	serving, _ := p.Serving()
+	if ready || serving || !p.DiskStalled() || !strings.Contains(why, "data directory") {
+		t.Errorf("slot %d: ready %v (%q), serving %v, stalled %v", p.slotNow(), ready, why, serving, p.DiskStalled())
+	}
+}
+
+// freezeAllFor proposes a record to frozen disks, and checks that it commits as soon as they thaw.
+func (w slowWorld) freezeAllFor(d time.Duration) {
+	w.t.Helper()
+	l := w.leadership()
+	w.freezeAll()
+	l.Propose(fmt.Appendf(nil, "frozen at %v", time.Now()), func() { w.t.Error("the record was refused") })
+	wait(d)
+	for _, p := range w.procs {
+		mustBeStalled(w.t, p)
+	}
+	w.thawAll()
+	w.untilGrant(testElection)
+	w.mustLast(l)
+}
+
+func TestAllDisksFreeze(t *testing.T) {
+	for name, stalls := range map[string][]time.Duration{
+		"for 5 s":       {5 * time.Second},
+		"twice for 2 s": {2 * time.Second, 2 * time.Second},
+		"for a minute":  {time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSlowWorld(t, 3, func(w slowWorld) {
+				for _, stall := range stalls {
+					w.freezeAllFor(stall)
+					w.within(2*time.Second, "all ready", w.allReady)
+				}
+			})
+		})
+	}
+}
+
+// The leader's disk freezes first and thaws last, so the followers have nothing to write, and resume before it.
+func TestDisksFreezeOneAfterAnother(t *testing.T) {
+	inSlowWorld(t, 3, func(w slowWorld) {
+		for stall := 1300 * time.Millisecond; stall < 4*time.Second; stall += 450 * time.Millisecond {
+			l := w.leadership()
+			w.disks[l.slotNow()].freeze()
+			l.Propose([]byte(stall.String()), func() {})
+			wait(50 * time.Millisecond)
+			followers := []*slowDisk{w.disks[(l.slotNow()+1)%3], w.disks[(l.slotNow()+2)%3]}
+			for _, d := range followers {
+				d.freeze()
+			}
+			wait(stall)
+			for _, d := range followers {
+				d.thaw()
+			}
+			wait(testElection / 2)
+			w.thawAll()
+			w.untilGrant(testElection)
+			wait(time.Second)
+			w.mustLast(l)
+		}
+	})
+}
+
+func TestAStalledLeaderIsReplaced(t *testing.T) {
+	for _, size := range []int{3, 5} {
+		inSlowWorld(t, size, func(w slowWorld) {
+			old := w.led()
+			w.disks[old.slotNow()].freeze()
+			w.untilGrant(3 * time.Second)
+			mustBeStalled(w.t, old)
+			if old.reg.now().Leading {
+				w.t.Error("the stalled member still tells its clients that it leads")
+			}
+			successor := w.leadership()
+			wait(10 * time.Second)
+			w.thawAll()
+			w.within(3*time.Second, "all ready", w.allReady)
+			w.untilGrant(testElection)
+			w.mustLast(successor)
+		})
+	}
+}
+
+func TestAStalledLeaderIsReplacedOnceTheOthersResume(t *testing.T) {
+	inSlowWorld(t, 3, func(w slowWorld) {
+		old := w.leadership()
+		w.freezeAll()
+		old.Propose([]byte("frozen"), func() {})
+		wait(5 * time.Second)
+		w.disks[(old.slotNow()+1)%3].thaw()
+		wait(5 * time.Second)
+		w.mustLast(old)
+		w.disks[(old.slotNow()+2)%3].thaw()
+		w.untilGrant(2 * time.Second)
+	})
+}
+
+// Raft's main loop writes a configuration itself, and cannot step down while it does.
+func TestALeaderThatStallsInAMembershipChangeReleasesItsClients(t *testing.T) {
+	inSlowWorld(t, 3, func(w slowWorld) {
+		old := w.led()
+		w.disks[old.slotNow()].freeze()
+		old.consensus.Load().raft.AddVoter(old.raftID(), serverAddress(old.self()), 0, 0)
+		w.within(2*time.Second, "it leads no longer", func() bool { return !old.reg.now().Leading })
+		w.untilGrant(2 * time.Second)
+		w.thawAll()
+		w.within(5*time.Second, "all ready", w.allReady)
+	})
+}
+
+func TestAStalledFollowerCatchesUpAtOnce(t *testing.T) {
+	inSlowWorld(t, 3, func(w slowWorld) {
+		l := w.leadership()
+		slot := (l.slotNow() + 1) % 3
+		w.disks[slot].freeze()
+		for range 30 {
+			w.untilGrant(testElection)
+			wait(time.Second)
+		}
+		mustBeStalled(w.t, w.procs[slot])
+		w.thawAll()
+		w.within(testElection, "caught up", func() bool { return len(w.procs[slot].reg.all()) == len(l.reg.all()) })
+		w.within(2*time.Second, "all ready", w.allReady)
+		w.mustLast(l)
+	})
+}
