@@ -18,6 +18,7 @@ func (p page) resources(s *Numbers) {
 	for _, c := range s.Certificates {
 		p.gauge("certificate_not_after_timestamp_seconds", float64(c.NotAfter.Unix()), c.Setting)
 	}
+	p.flag("disk_stalled", s.DiskStalled)
 	for _, d := range s.Disks {
 		p.gauge("disk_free_bytes", float64(d.Free), d.Setting)
 		p.gauge("disk_size_bytes", float64(d.Size), d.Setting)

@@ -246,14 +246,12 @@ func TestALeaderThatHearsNobodyWritesNoGrant(t *testing.T) {
 	var holding atomic.Bool
 	var once sync.Once
 	leader.decider.call(func() { // nobody has been granted anything, and whoever will be asks after somebody had the turn
-		outOfTouch := leader.host.outOfTouch
-		leader.host.outOfTouch = func() bool {
+		leader.host.quorum = watchedQuorum{leader.host.quorum, func() {
 			if holding.Load() {
 				once.Do(func() { close(asked) })
 				<-write
 			}
-			return outOfTouch != nil && outOfTouch()
-		}
+		}}
 	})
 	clients := talkers(t, leader)
 	for _, c := range clients {

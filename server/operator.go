@@ -53,10 +53,10 @@ func (o operatorReservations) Change(ctx context.Context, q locktable.Reservatio
 	}
 }
 
-// callAsLeader runs do with the turn, or returns ErrNotLeader unless this node leads and has recently heard from a quorum.
+// callAsLeader runs do with the turn, or returns ErrNotLeader unless this node leads. It waits until a quorum is heard.
 func (d *decider) callAsLeader(do func()) error {
 	err := locktable.ErrNotLeader
-	if !d.inTouch() {
+	if !d.host.awaitQuorum(context.Background()) { // a leader without a quorum soon resigns
 		return err
 	}
 	d.call(func() {
