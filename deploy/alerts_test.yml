@@ -323,6 +323,18 @@ tests:
           - {labels: '{alertname="TicketingTokenFell", job="fell"}', value: 1}
           - {labels: '{alertname="TicketingEntriesLost", job="lost"}', value: 1}
 
+  - name: disks that stall, or have recovered
+    interval: 15s
+    input_series:
+      - {series: 'ticketing_build_info{job="t", instance="a"}', values: '1x40'}
+      - {series: 'ticketing_disk_stalled{job="stalled", instance="a"}', values: '0x39 1'}
+      - {series: 'ticketing_disk_stalled{job="recovered", instance="a"}', values: '1x30 0x9'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="TicketingDiskStalled", job="stalled"}', value: 1}
+
   - name: clocks and codes that differ, or agree again
     interval: 15s
     input_series:

@@ -80,3 +80,17 @@ func TestServicesSurviveAJoiningMember(t *testing.T) {
 		t.Errorf("the Service %s publishes pods that are not ready", name)
 	}
 }
+
+// A member that waits for its disk is not ready, and may not listen yet. Nothing that can kill it may depend on either.
+func TestNoProbeKillsAMemberThatWaitsForItsDisk(t *testing.T) {
+	for _, c := range []struct{ file, pattern, want string }{
+		{"kubernetes.yaml", `livenessProbe: \{httpGet: \{path: (.*), port: admin\}`, "/healthz"},
+		{"kubernetes.yaml", `startupProbe: .*port: admin\}, (.*)\}`, "periodSeconds: 1, failureThreshold: 86400"},
+		{"ticketingd.service", `^(?:TimeoutStartSec|WatchdogSec)=(.*)`, "infinity"},
+		{"Dockerfile", `^HEALTHCHECK .*(--start-period.*)`, `--start-period=24h CMD ["/ticketing", "status", "--live"]`},
+	} {
+		if got := onlyMatch(t, c.file, c.pattern); got != c.want {
+			t.Errorf("%s has %s, want %s", c.file, got, c.want)
+		}
+	}
+}
