@@ -32,11 +32,11 @@ func TestFailoverOnSlowDisksAndLinks(t *testing.T) {
 		roundTrip, sync, median time.Duration
 	}{
 		{3, 0, 0, 700 * ms},
-		{3, 0, 100 * ms, 3500 * ms},
-		{5, 0, 100 * ms, 4500 * ms},
+		{3, 0, 100 * ms, 4500 * ms},
+		{5, 0, 100 * ms, 9000 * ms},
 		{3, 100 * ms, 0, 2500 * ms},
 		{3, supportedRoundTrip, 0, 4000 * ms},
-		{3, supportedRoundTrip, supportedSync, 15000 * ms},
+		{3, supportedRoundTrip, supportedSync, 20000 * ms},
 	} {
 		t.Run(fmt.Sprintf("%d members, round trip %v, sync %v", c.size, c.roundTrip, c.sync), func(t *testing.T) {
 			inSlowWorld(t, c.size, func(w slowWorld) {

@@ -117,6 +117,7 @@ func TestCatchUpSurvivesLateAndLostReplies(t *testing.T) {
 					w.leaveBehind()
 					w.commitMany(3)
 
+					late := w.led().rpcTimeout() + time.Second
 					var struck atomic.Bool
 					due := nthStep(w.procs[slot], step+1)
 					filters[slot].Store(new(func() bool {
@@ -127,7 +128,7 @@ func TestCatchUpSurvivesLateAndLostReplies(t *testing.T) {
 						if fault == "lost" {
 							return false
 						}
-						wait(2 * time.Second) // beyond the RPC timeout
+						wait(late)
 						return true
 					}))
 					w.net.HealAll()
@@ -142,7 +143,7 @@ func TestCatchUpSurvivesLateAndLostReplies(t *testing.T) {
 					w.awaitCatchUp(slot)
 					w.kill(other)
 					w.mustCommit(2 * time.Second)
-					wait(2 * time.Second) // for the late reply
+					wait(late) // for the late reply
 					w.check()
 				})
 			})
@@ -193,7 +194,7 @@ func (w *world) truncate(p *process) {
 // leaveBehind ensures that an isolated member needs a snapshot: the requests that were on their way to it are lost.
 func (w *world) leaveBehind() {
 	w.truncate(w.led())
-	wait(2 * w.led().peerTimeout())
+	wait(2 * w.led().rpcTimeout())
 	w.net.Lose(hostOf(w.led().slotNow()))
 }
 

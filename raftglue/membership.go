@@ -73,7 +73,7 @@ type sight struct {
 type pong struct {
 	reply *peers.Reply // nil: none
 	err   error
-	took  time.Duration
+	took  time.Duration // beyond its round trips
 	skew  time.Duration
 }
 
@@ -288,7 +288,7 @@ func (n *Node) ping(m peers.Member, q *peers.Question, roundTrip time.Duration) 
 	if reply == nil || (err != nil && !reply.Retry) { // a refusal without Retry means that the member has withdrawn
 		return pong{err: err}
 	}
-	p := pong{reply: reply, took: time.Since(began)}
+	p := pong{reply: reply, took: time.Since(began) - askRoundTrips*roundTrip}
 	if reply.Clock != 0 {
 		p.skew = provenSkew(sent, reply.Clock, n.wallClock())
 	}
@@ -422,7 +422,7 @@ func (n *Node) register(c *consensus, q *peers.Question, reached bool) (r *peers
 
 // callBack asks a joiner at the address that it gives. A learner that nobody reaches would keep all members from being ready.
 func (n *Node) callBack(j *peers.Member) error {
-	_, err := n.ask(j.Peer, j.Inc, &peers.Question{Op: peers.OpHello}, newcomerAnswers)
+	_, err := n.ask(j.Peer, j.Inc, &peers.Question{Op: peers.OpHello}, n.newcomerAnswers())
 	if errors.Is(err, peers.ErrOtherIncarnation) {
 		return fmt.Errorf("another node responds at this node's peer address %s: correct its ADVERTISE", j.Peer)
 	}

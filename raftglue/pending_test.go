@@ -146,7 +146,7 @@ func TestRefusalsOfReplace(t *testing.T) {
 			}
 		}
 		started := make(chan func(), 1)
-		time.AfterFunc(newcomerAnswers/2, func() { started <- w.stranger("10.0.1.7:5225", inVain) })
+		time.AfterFunc(w.led().newcomerAnswers()/2, func() { started <- w.stranger("10.0.1.7:5225", inVain) })
 		r := l.answer(&peers.Question{Op: peers.OpReplace, Slot: next, Address: "10.0.1.7:5225"})
 		if !strings.Contains(r.Error, "is not yet a voter") {
 			t.Errorf("replace by a node that is just being started: got %q", r.Error)

@@ -156,14 +156,19 @@ func TestALeaderWithSlowLinksIsReplaced(t *testing.T) {
 }
 
 func TestAMemberWithoutADirectoryRejoinsOverSlowLinks(t *testing.T) {
-	virtual(t, func(t *testing.T) {
-		w := newWorld(t, 3)
-		defer w.stopAll()
-		w.serve()
-		w.setRoundTrip(supportedRoundTrip)
-		slot := (w.led().slotNow() + 1) % 3
-		w.kill(slot)
-		w.start(slot)
-		w.within(20*time.Second, "all ready", w.allReady)
-	})
+	for election, roundTrip := range map[time.Duration]time.Duration{testElection: supportedRoundTrip, 600 * time.Millisecond: 400 * time.Millisecond} {
+		virtual(t, func(t *testing.T) {
+			w := newWorld(t, 3)
+			w.edit = func(_ int, c *Config) { c.Election = election }
+			defer w.stopAll()
+			w.startAll()
+			w.form()
+			w.within(20*election, "all ready", w.allReady)
+			w.setRoundTrip(roundTrip)
+			slot := (w.led().slotNow() + 1) % 3
+			w.kill(slot)
+			w.start(slot)
+			w.within(100*election, "all ready again", w.allReady)
+		})
+	}
 }

@@ -99,7 +99,7 @@ func (n *Node) countStart() error {
 // before an election needs it. Only runJoin uses it.
 type introductions struct {
 	to     map[peers.Incarnation]bool
-	missed time.Time // when the last round began that missed a member
+	missed time.Time // when a member was last missed
 }
 
 // introduce calls the members that have not noted this start yet, now and then while there are any. It notes theirs as well, so
@@ -110,7 +110,6 @@ func (n *Node) introduce(done *introductions) {
 	if c == nil || c.removed.Load() || time.Since(done.missed) < n.patience() {
 		return
 	}
-	began := time.Now()
 	table := c.table()
 	met := make([]bool, len(table))
 	var wg sync.WaitGroup
@@ -132,7 +131,7 @@ func (n *Node) introduce(done *introductions) {
 		case met[i]:
 			done.to[m.Inc] = true
 		case m.Inc != n.inc && !done.to[m.Inc]:
-			done.missed = began
+			done.missed = time.Now()
 		}
 	}
 }
