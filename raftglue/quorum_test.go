@@ -49,7 +49,8 @@ func TestSlowLinksAndDisksCostNoElection(t *testing.T) {
 	}
 }
 
-// With a quota of 20 %, a process runs for 20 of every 100 ms. Its peers see that as links that come and go.
+// With a quota of 20 %, a process runs for 20 of every 100 ms. Its peers see that as links that come and go. The members
+// run at the same time here, because memnet connects only while both directions are open.
 func TestThrottledMembersCostNoElection(t *testing.T) {
 	inSlowWorld(t, 3, func(w slowWorld) {
 		l := w.leadership()
@@ -59,7 +60,7 @@ func TestThrottledMembersCostNoElection(t *testing.T) {
 			for phase := 0; ; phase = (phase + 1) % 5 {
 				for to := range w.procs {
 					for from := range w.procs {
-						w.net.Set(hostOf(from), hostOf(to), phase != 2*to)
+						w.net.Set(hostOf(from), hostOf(to), phase != 0)
 					}
 				}
 				select {
