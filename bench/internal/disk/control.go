@@ -13,6 +13,7 @@ type operation string
 const (
 	opCounts   operation = "counts"
 	opSetSpeed operation = "speed"
+	opFreeze   operation = "freeze"
 	opCut      operation = "cut"
 	opDrain    operation = "drain"
 	opRestore  operation = "restore"
@@ -42,6 +43,8 @@ func (m *Medium) Obey(in io.Reader, out io.Writer) error {
 		case opCounts:
 		case opSetSpeed:
 			m.SetSpeed(c.Speed)
+		case opFreeze:
+			m.Freeze()
 		case opCut:
 			m.Cut()
 		case opDrain:

@@ -129,13 +129,19 @@ func (d *Disk) SetSpeed(speed Speed) error {
 	return err
 }
 
+// Freeze makes writes and flushes hang until Drain. Nothing is lost.
+func (d *Disk) Freeze() error {
+	_, err := d.send(command{Op: opFreeze})
+	return err
+}
+
 // Cut turns the power off: no write completes any more. Send SIGKILL to the processes that use the disk, then call Drain.
 func (d *Disk) Cut() error {
 	_, err := d.send(command{Op: opCut})
 	return err
 }
 
-// Drain releases the processes that hang in a write, so that they can end. Wait for them, then call Restore.
+// Drain releases the processes that hang in a write, and ends all delays. After a Cut, wait for those processes, then call Restore.
 func (d *Disk) Drain() error {
 	_, err := d.send(command{Op: opDrain})
 	return err

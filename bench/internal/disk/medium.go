@@ -19,10 +19,11 @@ const (
 	SectorBytes = 512
 )
 
-// Speed is how long a write takes. Reads and flushes take no extra time, as on a network block device.
+// Speed is how long a write and a flush take. Reads take no extra time.
 type Speed struct {
-	Latency        time.Duration
-	BytesPerSecond int64 // 0: unlimited
+	Latency        time.Duration // of a write
+	BytesPerSecond int64         // 0: unlimited
+	Flush          time.Duration // 0 on a network block device
 }
 
 // Counts are what a disk has done since it was created.
@@ -47,7 +48,7 @@ type Medium struct {
 	counts    Counts
 	off       bool          // between Cut and Restore
 	beforeCut int           // how many of unflushed arrived before Cut
-	drained   chan struct{} // closed, except between Cut and Drain
+	drained   chan struct{} // closed, except between Freeze or Cut, and Drain
 }
 
 // overwritten is what a write has replaced.
@@ -56,7 +57,7 @@ type overwritten struct {
 	old    []byte
 }
 
-// NewMedium returns a medium that stores its data in content, and calls sleep for the duration of each write.
+// NewMedium returns a medium that stores its data in content, and calls sleep for the duration of each write and flush.
 func NewMedium(content []byte, sleep func(time.Duration)) *Medium {
 	m := &Medium{content: content, sleep: sleep, drained: make(chan struct{})}
 	close(m.drained)
@@ -93,7 +94,9 @@ func (m *Medium) Flush() {
 	if !m.off {
 		m.unflushed = nil
 	}
+	duration := m.speed.Flush
 	m.mu.Unlock()
+	m.sleep(duration)
 	m.awaitDrain()
 }
 
@@ -104,7 +107,7 @@ func (m *Medium) awaitDrain() {
 	<-drained
 }
 
-// SetSpeed applies to later writes.
+// SetSpeed applies to later writes and flushes.
 func (m *Medium) SetSpeed(speed Speed) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -118,6 +121,21 @@ func (m *Medium) Counts() Counts {
 	return m.counts
 }
 
+// Freeze makes writes and flushes hang until Drain. Nothing is lost.
+func (m *Medium) Freeze() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.freeze()
+}
+
+func (m *Medium) freeze() {
+	select {
+	case <-m.drained:
+		m.drained = make(chan struct{})
+	default:
+	}
+}
+
 // Cut turns the power off. Writes and flushes hang until Drain.
 func (m *Medium) Cut() {
 	m.mu.Lock()
@@ -127,7 +145,7 @@ func (m *Medium) Cut() {
 	}
 	m.off = true
 	m.beforeCut = len(m.unflushed)
-	m.drained = make(chan struct{})
+	m.freeze()
 }
 
 // Drain lets writes and flushes complete without delay. After a Cut, none of them survives Restore.

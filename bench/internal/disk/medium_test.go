@@ -69,3 +69,32 @@ func TestNothingCompletesBetweenCutAndDrain(t *testing.T) {
 		<-done
 	})
 }
+
+func TestAFreezeDelaysWritesAndLosesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		content := sectors(1, 0)
+		m := NewMedium(content, time.Sleep)
+		for _, value := range []byte{1, 2} {
+			m.Freeze()
+			began := time.Now()
+			time.AfterFunc(time.Second, m.Drain)
+			m.Write(sectors(1, value), 0)
+			m.Restore(1)
+			if took := time.Since(began); took != time.Second || content[0] != value {
+				t.Errorf("write %d took %v, and left %d", value, took, content[0])
+			}
+		}
+	})
+}
+
+func TestASlowFlushLeavesWritesFast(t *testing.T) {
+	var slept time.Duration
+	m := NewMedium(sectors(1, 0), func(d time.Duration) { slept += d })
+	m.SetSpeed(Speed{Flush: time.Second})
+	m.Write(sectors(1, 1), 0)
+	m.Write(sectors(1, 2), 0)
+	m.Flush()
+	if slept != time.Second {
+		t.Errorf("two writes and a flush took %v", slept)
+	}
+}
