@@ -28,9 +28,13 @@ type Link struct {
 type Lab struct {
 	name  string
 	nodes int
-	relay *relay
+	relay *relay   // of all packets, with a Link
+	delay *relay   // of the packets between nodes, once SetRoundTrip was called
 	made  []string // namespaces
 }
+
+// device is the name of a relay's TUN device in every namespace.
+const device = "tk0"
 
 // client is the namespace of the clients, beside those of the nodes.
 const client = "c"
@@ -54,7 +58,7 @@ func New(nodes int, link Link) (*Lab, error) {
 	return l, nil
 }
 
-// Attach is the network of another process, by its name. Its Close does nothing.
+// Attach is the network of another process, by its name. Its Close only ends the delay of SetRoundTrip.
 func Attach(name string, nodes int) *Lab { return &Lab{name: name, nodes: nodes} }
 
 // Name is what Attach takes.
@@ -63,8 +67,8 @@ func (l *Lab) Name() string { return l.name }
 // Host is the address of a node.
 func (l *Lab) Host(node int) string { return fmt.Sprintf("198.18.77.%d", node+1) }
 
-// clientHost is the address of the clients.
-const clientHost = "198.18.77.100"
+// ClientHost is the address of the clients.
+const ClientHost = "198.18.77.100"
 
 // Prefix starts a command in the namespace of a node.
 func (l *Lab) Prefix(node int) []string { return l.in(fmt.Sprintf("n%d", node)) }
@@ -76,11 +80,18 @@ func (l *Lab) in(space string) []string { return []string{"ip", "netns", "exec",
 
 func (l *Lab) space(s string) string { return l.name + "-" + s }
 
-func (l *Lab) make(link Link) error {
-	hosts := map[string]string{client: clientHost}
+// nodeHosts are the addresses of the nodes, by namespace.
+func (l *Lab) nodeHosts() map[string]string {
+	hosts := map[string]string{}
 	for i := range l.nodes {
 		hosts[fmt.Sprintf("n%d", i)] = l.Host(i)
 	}
+	return hosts
+}
+
+func (l *Lab) make(link Link) error {
+	hosts := l.nodeHosts()
+	hosts[client] = ClientHost
 	spaces := []string{"hub"}
 	for s := range hosts { // order does not matter: all are made alike
 		spaces = append(spaces, s)
@@ -102,6 +113,11 @@ func (l *Lab) make(link Link) error {
 		var err error
 		if l.relay, err = startRelay(l, hosts, link); err != nil {
 			return err
+		}
+		for s, host := range hosts { // order does not matter: all are joined alike
+			if err := l.ip(l.space(s), "addr add "+host+"/24 dev "+device); err != nil {
+				return err
+			}
 		}
 	}
 	for i := range l.nodes {
@@ -172,8 +188,38 @@ func (l *Lab) Cut(pairs [][2]int) error {
 // Heal lets all packets through.
 func (l *Lab) Heal() error { return l.Cut(nil) }
 
+// SetRoundTrip delays the packets between nodes, also on open connections, but not those of the clients. The network must have been
+// made without a Link. From the first call until Close, this process relays those packets.
+func (l *Lab) SetRoundTrip(d time.Duration) error {
+	link := Link{Delay: d / 2}
+	if l.delay != nil {
+		l.delay.link.Store(&link)
+		return nil
+	}
+	hosts := l.nodeHosts()
+	var err error
+	if l.delay, err = startRelay(l, hosts, link); err != nil {
+		return err
+	}
+	for s, from := range hosts { // order does not matter: all are routed alike
+		for _, to := range hosts { // order does not matter: likewise
+			if to == from {
+				continue
+			}
+			if err := l.ip(l.space(s), "route add "+to+" dev "+device+" src "+from); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // Close takes the network away. Processes in it must have ended.
 func (l *Lab) Close() error {
+	if l.delay != nil {
+		l.delay.close()
+		l.delay = nil
+	}
 	if l.relay != nil {
 		l.relay.close()
 	}

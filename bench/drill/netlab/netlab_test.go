@@ -70,3 +70,16 @@ func TestRelayLoses(t *testing.T) {
 		t.Error("a packet came through though all are lost")
 	}
 }
+
+func TestRoundTripDelaysTheLinksBetweenNodes(t *testing.T) {
+	l := newLab(t, Link{})
+	const roundTrip = 300 * time.Millisecond
+	if err := errors.Join(l.SetRoundTrip(time.Hour), l.SetRoundTrip(roundTrip)); err != nil {
+		t.Fatal(err)
+	}
+	began := time.Now()
+	reached := reaches(l, 0, 2, true)
+	if took := time.Since(began); !reached || took < roundTrip {
+		t.Errorf("reached: %v, after %v; want an answer after at least %v", reached, took, roundTrip)
+	}
+}

@@ -6,23 +6,22 @@ import (
 	"os"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// device is the name of the TUN device in every namespace.
-const device = "tk0"
-
 // relay carries IPv4 packets between TUN devices: what netem does, where the kernel has none.
 type relay struct {
-	link    Link
+	link    atomic.Pointer[Link]
 	devices map[[4]byte]*os.File
 	reading sync.WaitGroup
 }
 
 func startRelay(l *Lab, hosts map[string]string, link Link) (*relay, error) {
-	r := &relay{link: link, devices: map[[4]byte]*os.File{}}
+	r := &relay{devices: map[[4]byte]*os.File{}}
+	r.link.Store(&link)
 	for s, host := range hosts { // order does not matter: all are joined alike
 		f, err := openDevice(l.space(s))
 		if err != nil {
@@ -32,7 +31,7 @@ func startRelay(l *Lab, hosts map[string]string, link Link) (*relay, error) {
 		var addr [4]byte
 		fmt.Sscanf(host, "%d.%d.%d.%d", &addr[0], &addr[1], &addr[2], &addr[3])
 		r.devices[addr] = f
-		if err := l.ip(l.space(s), "addr add "+host+"/24 dev "+device, "link set "+device+" up"); err != nil {
+		if err := l.ip(l.space(s), "link set "+device+" up"); err != nil {
 			r.close()
 			return nil, err
 		}
@@ -103,13 +102,14 @@ func (r *relay) read(f *os.File) {
 			continue
 		}
 		to := r.devices[[4]byte(buf[16:20])]
-		if to == nil || rand.Float64() < r.link.Loss {
+		link := r.link.Load()
+		if to == nil || rand.Float64() < link.Loss {
 			continue
 		}
 		packet := append([]byte(nil), buf[:n]...)
-		delay := r.link.Delay
-		if r.link.Jitter > 0 {
-			delay += time.Duration(rand.Int64N(int64(2*r.link.Jitter))) - r.link.Jitter
+		delay := link.Delay
+		if link.Jitter > 0 {
+			delay += time.Duration(rand.Int64N(int64(2*link.Jitter))) - link.Jitter
 		}
 		time.AfterFunc(delay, func() { to.Write(packet) })
 	}
