@@ -18,11 +18,7 @@ func (n *Node) Semaphore(method, path, body string) (s answer.Semaphore, err err
 	if err != nil {
 		return s, err
 	}
-	for _, setting := range n.fleet.Env {
-		if token, ok := strings.CutPrefix(setting, "ADMIN_TOKEN="); ok {
-			r.Header.Set("Authorization", "Bearer "+token)
-		}
-	}
+	n.fleet.authorize(r)
 	response, err := (&http.Client{Transport: probing.Transport, Timeout: 10 * time.Second}).Do(r)
 	if err != nil {
 		return s, err
