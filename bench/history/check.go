@@ -45,6 +45,7 @@ const (
 	HoldLost      Rule = "token not held within its lease and without a release"
 	OutOfOrder    Rule = "waiter overtaken"
 	PlaceLost     Rule = "place lost"
+	Displaced     Rule = "waiter disconnected or turned away by a leader that stayed"
 	Idle          Rule = "key idle with a waiter queued"
 	LateExpiry    Rule = "lease ended late"
 	Causeless     Rule = "refused though nobody could hold the key"
