@@ -1,0 +1,117 @@
+// Package slow makes the disks, links, name server and processors of a cluster slow, as a cloud does. It does not know which service
+// runs there, so the drills and the comparison with etcd inject the same faults.
+package slow
+
+import (
+	"errors"
+	"syscall"
+	"time"
+
+	"github.com/ticketing-go/ticketing/bench/internal/disk"
+)
+
+// Cluster is the service on a Site.
+type Cluster interface {
+	// KillLeader kills the member that leads, and waits for its end.
+	KillLeader() error
+	// Signal sends a signal to a member, unless it has ended. It may be called from any goroutine.
+	Signal(member int, signal syscall.Signal)
+}
+
+// Fault is one way of being slow.
+type Fault struct {
+	Name   string // of its drill
+	Title  string // of its row in a table
+	inject func(*Site, Cluster) error
+}
+
+// Faults are all faults, in the order of the published table.
+var Faults = []*Fault{
+	{"slow-freeze", "all disks frozen for 5 s", freeze(5 * time.Second)},
+	{"slow-stalls", "all disks stall twice for 2 s", stallTwice},
+	{"slow-link-70", "round trip of 70 ms", roundTrip(70 * time.Millisecond)},
+	{"slow-link-100", "round trip of 100 ms", roundTrip(100 * time.Millisecond)},
+	{"slow-sync", "100 ms per sync, and the leader dies", slowSync},
+	{"slow-dns", "DNS is down, and the leader dies", nameServerDown},
+	{"slow-cpu", "CPU throttled by 80 %", throttleCPU},
+}
+
+// Named returns the fault of that name, or nil.
+func Named(name string) *Fault {
+	for _, f := range Faults {
+		if f.Name == name {
+			return f
+		}
+	}
+	return nil
+}
+
+// Inject plays the fault, which takes some seconds. Frozen disks have thawed when it returns. Any other slowness lasts until
+// Site.Heal, so that the caller can see whether the cluster works under it. A killed leader is for the caller to restart.
+func (f *Fault) Inject(s *Site, c Cluster) error { return f.inject(s, c) }
+
+const (
+	// exposure is how long a cluster must endure a slowness that comes without another event.
+	exposure = 4 * time.Second
+	// interlude is the time between two events of a fault.
+	interlude = time.Second
+)
+
+func freeze(length time.Duration) func(*Site, Cluster) error {
+	return func(s *Site, _ Cluster) error {
+		err := s.eachDisk((*disk.Disk).Freeze)
+		time.Sleep(length)
+		return errors.Join(err, s.eachDisk((*disk.Disk).Drain))
+	}
+}
+
+func stallTwice(s *Site, c Cluster) error {
+	stall := freeze(2 * time.Second)
+	if err := stall(s, c); err != nil {
+		return err
+	}
+	time.Sleep(2 * interlude) // enough to recover, so that the stalls do not count as one gap
+	return stall(s, c)
+}
+
+func roundTrip(d time.Duration) func(*Site, Cluster) error {
+	return func(s *Site, _ Cluster) error {
+		s.cure = func() error { return s.lab.SetRoundTrip(0) }
+		if err := s.lab.SetRoundTrip(d); err != nil {
+			return err
+		}
+		time.Sleep(exposure)
+		return nil
+	}
+}
+
+// slowSync delays the device's flushes. A sync takes one, or two if it commits the file system's journal.
+func slowSync(s *Site, c Cluster) error {
+	s.cure = func() error { return s.eachDisk((*disk.Disk).Drain) }
+	err := s.eachDisk(func(d *disk.Disk) error { return d.SetSpeed(disk.Speed{Flush: 100 * time.Millisecond}) })
+	if err != nil {
+		return err
+	}
+	time.Sleep(interlude)
+	return c.KillLeader()
+}
+
+func nameServerDown(s *Site, c Cluster) error {
+	s.cure = func() error {
+		s.names.down.Store(false)
+		return nil
+	}
+	s.names.down.Store(true)
+	time.Sleep(interlude)
+	return c.KillLeader()
+}
+
+func throttleCPU(s *Site, c Cluster) error {
+	end := throttle(c, s.members)
+	s.cure = func() error {
+		end()
+		return nil
+	}
+	time.Sleep(exposure)
+	return nil
+}
