@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -51,20 +53,41 @@ func (e *etcd) start(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	var cluster, endpoints []string
+	members := make([]etcdMember, e.nodes)
 	for i, p := range ports {
-		cluster = append(cluster, fmt.Sprintf("n%d=http://%s", i, daemon.Loopback(p.Peer)))
-		endpoints = append(endpoints, daemon.Loopback(p.Client))
-	}
-	for i, p := range ports {
-		peer, client := "http://"+daemon.Loopback(p.Peer), "http://"+daemon.Loopback(p.Client)
-		data := filepath.Join(dir, fmt.Sprintf("n%d", i))
-		if err := e.disks.mount(data); err != nil {
+		members[i] = etcdMember{ports: p, host: "127.0.0.1", hostName: "127.0.0.1", data: filepath.Join(dir, fmt.Sprintf("n%d", i))}
+		if err := e.disks.mount(members[i].data); err != nil {
 			return err
 		}
-		started, err := daemon.Start(daemon.Options{Bin: e.bin(), Args: []string{"--name", fmt.Sprintf("n%d", i),
-			"--data-dir", data, "--log-level", "error", "--initial-cluster", strings.Join(cluster, ","),
-			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--listen-client-urls", client, "--advertise-client-urls", client}})
+	}
+	return e.launch(ctx, members)
+}
+
+// etcdMember says where a member runs.
+type etcdMember struct {
+	ports    daemon.Ports
+	host     string // its IP address
+	hostName string // by which the other members reach it
+	data     string
+	prefix   []string
+}
+
+func httpURL(host string, port int) string {
+	return "http://" + net.JoinHostPort(host, strconv.Itoa(port))
+}
+
+// launch starts the members with default settings, and opens the sessions.
+func (e *etcd) launch(ctx context.Context, members []etcdMember) error {
+	var cluster, endpoints []string
+	for i, m := range members {
+		cluster = append(cluster, fmt.Sprintf("n%d=%s", i, httpURL(m.hostName, m.ports.Peer)))
+		endpoints = append(endpoints, httpURL(m.host, m.ports.Client))
+	}
+	for i, m := range members {
+		started, err := daemon.Start(daemon.Options{Bin: e.bin(), Prefix: m.prefix, Args: []string{"--name", fmt.Sprintf("n%d", i),
+			"--data-dir", m.data, "--log-level", "error", "--initial-cluster", strings.Join(cluster, ","),
+			"--listen-peer-urls", httpURL(m.host, m.ports.Peer), "--initial-advertise-peer-urls", httpURL(m.hostName, m.ports.Peer),
+			"--listen-client-urls", endpoints[i], "--advertise-client-urls", endpoints[i]}})
 		if err != nil {
 			return err
 		}
