@@ -21,6 +21,8 @@ import (
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/bench/history"
 	"github.com/ticketing-go/ticketing/bench/internal/disk"
+	"github.com/ticketing-go/ticketing/bench/internal/rerun"
+	"github.com/ticketing-go/ticketing/bench/internal/slow"
 )
 
 type settings struct {
@@ -28,6 +30,8 @@ type settings struct {
 	count        int
 	bin, cli     string
 	before       string
+	old          int         // members that run before, in a drill with a slow fault
+	fault        *slow.Fault // nil in other drills
 	nodes        int
 	seed         uint64
 	durable      bool
@@ -57,9 +61,8 @@ const (
 	readyWithin = 30 * time.Second
 	serveWithin = 15 * time.Second // longest time without a grant that is not called a stall
 	calmAfter   = 300 * time.Millisecond
-	overdue     = 5 * time.Second // session.Dialer.Overdue
-	chapterOps  = 150_000         // operations after which a history is checked and a new one begun
-	chapterLong = 50              // faults likewise
+	chapterOps  = 150_000 // operations after which a history is checked and a new one begun
+	chapterLong = 50      // faults likewise
 )
 
 // errStall says that the service, or a part of it, did not come back.
@@ -80,16 +83,18 @@ type drill struct {
 	fleet *fleet.Fleet
 	route *session.Route
 	lab   *netlab.Lab // nil: loopback
+	site  *slow.Site  // with a slow fault
 	began time.Time
 	quit  chan os.Signal
 
-	adminToken string // with reservations
+	adminToken string // with reservations or a slow fault
 
 	disks  []*disk.Disk  // of a power cut, by place
 	cycled atomic.Uint64 // keys that cycleNewKeys has used
 
-	settle   time.Duration // session.Dialer.Settle and Patience
+	settle   time.Duration // session.Dialer.Settle, Patience and Overdue
 	patience time.Duration
+	overdue  time.Duration
 
 	// The present chapter.
 	rec     *history.Recorder
@@ -100,6 +105,7 @@ type drill struct {
 	faults  int
 	victims int // of amnesia, over all chapters
 	kills   []kill
+	tenure  history.Window   // in which a leader of this release kept its term under a slow fault; else empty
 	spans   []history.Window // each round of a drill with places, from before its fault until all was well again
 	steady  bool             // the leader stays all through the chapter: its clients must see no error
 	forgets bool             // a process that is started again has forgotten who holds what, and grants nothing until that is over
@@ -117,11 +123,11 @@ type kill struct {
 
 // run runs a drill from start to verdict. ok is what the exit code says.
 func run(s *settings, out io.Writer) (ok bool, err error) {
-	if s.name == "partition" && s.network == "" {
-		return inNetwork(s, out)
+	if (s.name == "partition" || s.fault != nil) && s.network == "" {
+		return rerun.InNetwork(s.nodes, s.link(), out)
 	}
 	d := &drill{settings: s, out: out, rnd: rand.New(rand.NewPCG(s.seed, 0xd1)), began: time.Now(),
-		quit: make(chan os.Signal, 2), settle: 250 * time.Millisecond, patience: time.Second}
+		quit: make(chan os.Signal, 2), settle: 250 * time.Millisecond, patience: time.Second, overdue: 5 * time.Second}
 	signal.Notify(d.quit, os.Interrupt, syscall.SIGTERM)
 	defer signal.Stop(d.quit)
 	fmt.Fprintf(out, "drill %s count=%d nodes=%d seed=%d durable=%v lossy=%v election=%v\n",
@@ -154,6 +160,11 @@ func run(s *settings, out io.Writer) (ok bool, err error) {
 	if err := d.eachDisk((*disk.Disk).Close); err != nil {
 		d.result.failures = append(d.result.failures, err.Error())
 	}
+	if d.site != nil {
+		if err := d.site.Close(); err != nil {
+			d.result.failures = append(d.result.failures, err.Error())
+		}
+	}
 	ok = d.verdict()
 	if s.keep != "" || !ok {
 		fmt.Fprintf(out, "logs and data: %s\n", d.dir)
@@ -164,6 +175,9 @@ func run(s *settings, out io.Writer) (ok bool, err error) {
 
 // play makes the drill's faults.
 func (d *drill) play() error {
+	if d.fault != nil {
+		return slowDown(d)
+	}
 	if d.crowd > 0 {
 		return d.audit(drills[d.name])
 	}
@@ -171,7 +185,13 @@ func (d *drill) play() error {
 }
 
 // start makes the fleet and starts it.
-func (d *drill) start() error {
+func (d *drill) start() (err error) {
+	if d.fault != nil {
+		d.site, err = slow.NewSite(d.network, d.nodes, d.simdisk, d.dir)
+		if err != nil {
+			return err
+		}
+	}
 	o := fleet.Options{Bin: d.bin, CLI: d.cli, Nodes: d.nodes, Dir: d.dir, Durable: d.durable, Election: d.election,
 		Env: d.env, Spares: d.name == "members"}
 	d.place(&o)
@@ -187,29 +207,33 @@ func (d *drill) start() error {
 			o.Own = startedByOperator
 		}
 	}
-	if d.reservations || d.name == "recover" {
+	o.HTTP = d.reservations || d.name == "recover"
+	if o.HTTP || d.fault != nil {
 		d.adminToken = cryptorand.Text()
-		o.HTTP, o.Env = true, append(slices.Clip(o.Env), "ADMIN_TOKEN="+d.adminToken)
+		o.Env = append(slices.Clip(o.Env), "ADMIN_TOKEN="+d.adminToken)
 	}
 	if d.nodes == 1 && (d.reservations || d.name == powerCutName) {
 		o.Env = append(slices.Clip(o.Env), "PERSIST=all")
 	}
-	var err error
 	if d.fleet, err = fleet.New(o); err != nil {
 		return err
 	}
 	d.route = &session.Route{}
 	for _, n := range d.fleet.Nodes {
-		d.route.Places = append(d.route.Places, session.Place{Addr: n.Addr, Node: n.Number})
+		d.route.Places = append(d.route.Places, session.Place{Addr: n.Addr, Node: n.Number, Name: n.Advertised()})
 	}
-	if d.name == powerCutName {
-		if err := d.mountDisks(); err != nil {
-			return err
-		}
-	} else {
+	switch {
+	case d.name == powerCutName:
+		err = d.mountDisks()
+	case d.fault != nil:
+		err = d.moveToSite()
+	default:
 		for _, n := range d.fleet.Nodes {
 			n.Bin = d.before
 		}
+	}
+	if err != nil {
+		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), readyWithin)
 	defer cancel()
@@ -220,7 +244,7 @@ func (d *drill) start() error {
 func (d *drill) begin() {
 	load := d.load()
 	d.chapter++
-	d.faults, d.kills, d.spans = 0, nil, nil
+	d.faults, d.kills, d.spans, d.tenure = 0, nil, nil, history.Window{}
 	d.rec = history.NewRecorder(d.above)
 	load.Prefix = fmt.Sprintf("c%d", d.chapter)
 	load.Seed = d.seed + uint64(d.chapter)
@@ -237,11 +261,14 @@ func (d *drill) begin() {
 // dialer makes sessions of the present chapter.
 func (d *drill) dialer(settle time.Duration) *session.Dialer {
 	return &session.Dialer{Token: d.fleet.Token, Log: d.rec, Hints: d.route.Told, Settle: settle, Patience: d.patience,
-		Overdue: overdue}
+		Overdue: d.overdue}
 }
 
 // load is what goes on while faults are made: some hundred operations a second, or a queue whose waiters have places.
 func (d *drill) load() session.Load {
+	if d.fault != nil {
+		return waitersUnderSlowFaults
+	}
 	if d.places {
 		return waitersWithPlaces(d.nodes == 1)
 	}
@@ -273,6 +300,7 @@ func (d *drill) end() {
 	d.result.besides += len(outside(changes, h.Unstable))
 	h.Unstable = append(slices.Clip(h.Unstable), changes...)
 	r := history.Check(h, d.limits())
+	r.CheckTenure(h, d.tenure)
 	d.above = r.LastToken
 	if !r.OK() {
 		d.result.failures = append(d.result.failures, d.keepHistory(h)...)

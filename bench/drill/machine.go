@@ -70,8 +70,8 @@ func putOff(stalls []history.Window, at, long time.Duration) time.Duration {
 	return by
 }
 
-// standstills are the stalls in which a leader may have lost its lead: it does that when it has not heard the others for half an
-// election timeout. Then it also ends sessions instead of writing a grant (PROTOCOL.md, section 6).
+// standstills are the stalls in which a leader may have lost its lead: it does that when it has not heard the others for an
+// election timeout, which a stall of the leader and one of a follower can fill together.
 func (d *drill) standstills(stalls []history.Window) []history.Window {
 	return slices.DeleteFunc(slices.Clone(stalls), func(w history.Window) bool { return w.To-w.From < d.election/2 })
 }

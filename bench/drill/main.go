@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/ticketing-go/ticketing/bench/internal/slow"
 )
 
 // Exit codes.
@@ -21,7 +23,7 @@ const (
 	exitUsage  = 2
 )
 
-// drills by name. Those in a network of their own are in network.go.
+// drills by name. Those in a network of their own are in network.go. Each of slow.Faults is a drill too.
 var drills = map[string]func(*drill) error{
 	"single":        single,
 	"calm":          calm,
@@ -47,6 +49,9 @@ func usage() {
 	for name := range drills { // order does not matter: sorted below
 		names = append(names, name)
 	}
+	for _, fault := range slow.Faults {
+		names = append(names, fault.Name)
+	}
 	slices.Sort(names)
 	fmt.Fprintf(os.Stderr, "usage: drill [flags] NAME COUNT\nNAME: %s\n", strings.Join(names, " "))
 	flag.PrintDefaults()
@@ -56,19 +61,20 @@ func parse() (*settings, error) {
 	s := &settings{}
 	flag.StringVar(&s.bin, "bin", "", "ticketingd (required)")
 	flag.StringVar(&s.cli, "cli", "", "ticketing, which forms the cluster; without it FORM=auto does")
-	flag.StringVar(&s.before, "before", "", "upgrade, power-cut: ticketingd of the version before")
+	flag.StringVar(&s.before, "before", "", "upgrade, power-cut, slow-*: ticketingd of the version before")
+	flag.IntVar(&s.old, "old", 1, "slow-*, with -before: how many members run that version")
 	flag.IntVar(&s.nodes, "nodes", 3, "members: 3 or 5 (single: 1; power-cut: also 1, with PERSIST=all)")
 	flag.Uint64Var(&s.seed, "seed", uint64(time.Now().UnixNano()), "decides what happens when")
 	flag.BoolVar(&s.durable, "durable", false, "nodes have a data directory")
 	flag.DurationVar(&s.election, "election", 0, "election timeout (default 200ms, 1s with -lossy)")
 	expectCaught := flag.Bool("expect-caught", false, "-env sets TICKETING_PLANTED: stop and succeed when the rule expected for that bug is violated")
-	flag.BoolVar(&s.strict, "strict", false, "fail too when an outage misses its goal")
+	flag.BoolVar(&s.strict, "strict", false, "fail too when an outage misses its goal; slow-*: or when an election reorders waiters")
 	flag.BoolVar(&s.lossy, "lossy", false, "partition: 5 % loss and 25±20 ms delay on every link")
 	flag.BoolVar(&s.places, "places", false, "replace, single, pause, isolate, partition: the load is a thousand waiters with places on one key, and 64 extended leases")
 	flag.BoolVar(&s.reservations, "reservations", false, "add buyers that poll, abandon and reload over HTTP; single then runs with PERSIST=all")
 	flag.DurationVar(&s.crowd, "crowd", 0, "kill-leader, partition, single: like -reservations, but the buyers are the mixed crowd of ticketing drill --semaphore, faults are about this far apart, and the audit log is verified")
 	flag.StringVar(&s.shape, "shape", "", "partition: minority, majority, one-way, bridge or ring (default: all in turn)")
-	flag.StringVar(&s.simdisk, "simdisk", "", "power-cut: the program in bench/internal/disk/simdisk")
+	flag.StringVar(&s.simdisk, "simdisk", "", "power-cut, slow-*: the program in bench/internal/disk/simdisk")
 	flag.StringVar(&s.during, "during", "write", "power-cut: cut the power during a write, a snapshot or a segment's rotation")
 	flag.StringVar(&s.keep, "keep", "", "directory for logs and data, kept afterwards (default: a temporary one, kept on failure)")
 	flag.StringVar(&s.network, "network", "", "used by the drill itself: the network it runs in")
@@ -76,11 +82,12 @@ func parse() (*settings, error) {
 	flag.Var(&s.env, "env", "a further setting of the nodes, NAME=value; may be repeated")
 	flag.Usage = usage
 	flag.Parse()
-	if flag.NArg() != 2 || s.bin == "" || drills[flag.Arg(0)] == nil {
+	s.fault = slow.Named(flag.Arg(0))
+	if flag.NArg() != 2 || s.bin == "" || (drills[flag.Arg(0)] == nil && s.fault == nil) {
 		return nil, fmt.Errorf("drill: want -bin, a name and a count")
 	}
-	if flag.Arg(0) != powerCutName && (flag.Arg(0) == "upgrade") != (s.before != "") {
-		return nil, fmt.Errorf("drill: upgrade wants -before, and only power-cut may also have it")
+	if flag.Arg(0) != powerCutName && s.fault == nil && (flag.Arg(0) == "upgrade") != (s.before != "") {
+		return nil, fmt.Errorf("drill: upgrade wants -before, and only power-cut and slow-* may also have it")
 	}
 	count, err := strconv.Atoi(flag.Arg(1))
 	if err != nil || count < 1 || count > 100_000 {
@@ -112,6 +119,12 @@ func parse() (*settings, error) {
 		}
 	case s.nodes != 3 && s.nodes != 5:
 		return nil, fmt.Errorf("drill: %d nodes: want 3 or 5", s.nodes)
+	}
+	if s.fault != nil {
+		s.durable = true
+		if err := s.checkSlow(); err != nil {
+			return nil, err
+		}
 	}
 	if s.reservations && !s.durable && (s.name == "kill-majority" || s.name == "amnesia") {
 		return nil, fmt.Errorf("drill: %s loses the state of a quorum, and with it all reservations", s.name)

@@ -2,65 +2,28 @@ package main
 
 import (
 	"fmt"
-	"io"
-	"os"
-	"os/exec"
-	"os/signal"
 	"slices"
-	"syscall"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/drill/netlab"
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/bench/history"
 )
 
-// inNetwork runs the same drill in a network made for it: this process makes the network and relays its packets, and a
-// second one, in the namespace of the clients, is the drill.
-func inNetwork(s *settings, out io.Writer) (ok bool, err error) {
-	var link netlab.Link
+// link is what the drill's network does to every packet.
+func (s *settings) link() netlab.Link {
 	if s.lossy {
-		link = netlab.Link{Delay: 25 * time.Millisecond, Jitter: 20 * time.Millisecond, Loss: 0.05}
+		return netlab.Link{Delay: 25 * time.Millisecond, Jitter: 20 * time.Millisecond, Loss: 0.05}
 	}
-	lab, err := netlab.New(s.nodes, link)
-	if err != nil {
-		return false, err
-	}
-	defer func() {
-		if e := lab.Close(); err == nil {
-			err = e
-		}
-	}()
-	self, err := os.Executable()
-	if err != nil {
-		return false, err
-	}
-	line := append(lab.ClientPrefix(), self, "-network", lab.Name())
-	cmd := exec.Command(line[0], append(line[1:], os.Args[1:]...)...)
-	cmd.Stdout, cmd.Stderr = out, os.Stderr
-	cmd.SysProcAttr = daemon.DieWithUs()
-	if err := cmd.Start(); err != nil {
-		return false, err
-	}
-	signals := make(chan os.Signal, 2) // the signal package drops what nobody takes
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
-	defer signal.Stop(signals)
-	ended := make(chan error, 1) // one end: the goroutine never waits
-	// Ends with the process.
-	go func() { ended <- cmd.Wait() }()
-	for {
-		select {
-		case sig := <-signals:
-			cmd.Process.Signal(sig)
-		case err := <-ended:
-			return err == nil, nil
-		}
-	}
+	return netlab.Link{}
 }
 
 // place puts the fleet into the drill's network, if it has one.
 func (d *drill) place(o *fleet.Options) {
+	if d.site != nil {
+		o.Host, o.Prefix, o.Name = d.site.Host, d.site.Prefix, d.site.Name
+		return
+	}
 	if d.network == "" {
 		return
 	}

@@ -26,6 +26,9 @@ type result struct {
 	turnedAway int             // joins that were answered B
 	outages    []time.Duration // fault to first grant on a key with nothing in flight
 	hot        []time.Duration // fault to the first grant on the hot key
+	gaps       []time.Duration // with a slow fault: the longest time in each round in which nothing was granted
+	overtaken  int             // with a slow fault: joins that were granted after one with a later place
+	tenures    int             // and rounds in which the stricter order was checked
 	heals      []time.Duration // heal to first grant
 	rejoins    []time.Duration // start to all ready
 	done       int             // faults made
@@ -70,6 +73,9 @@ func (r *result) add(d *drill, h *history.History, report *history.Report, stopp
 	if d.places {
 		r.judgePlaces(d, h)
 	}
+	if d.fault != nil {
+		r.judgeSlow(d, h)
+	}
 	for _, w := range h.Stalls {
 		r.starved = max(r.starved, w.To-w.From)
 	}
@@ -103,8 +109,8 @@ func outside(windows, others []history.Window) (out []history.Window) {
 }
 
 // overloaded is the number of processes that want a core, for each core, from which a change of leader says nothing: a
-// leader that does not run for its lease of half an election timeout has lost it. Nor does the end of a session: a leader
-// that has heard from nobody for that long writes no grant, and closes it (PROTOCOL.md, section 6).
+// leader that does not run for its lease of an election timeout has lost it. Nor does the end of a session, which
+// such a leader closes (PROTOCOL.md, section 6).
 const overloaded = 2
 
 // loadAverage is that of the last minute; 0 where it is not told.
@@ -257,9 +263,13 @@ func (d *drill) verdict() bool {
 	r.changesUnasked()
 	r.thin()
 	r.overtaking()
+	if d.fault != nil {
+		r.order(d.strict)
+	}
 	var b strings.Builder
 	b.WriteString(spread("outage, first grant on a new key", r.outages))
 	b.WriteString(spread("outage, first grant on the hot key", r.hot))
+	b.WriteString(spread("outage, longest gap in grants", r.gaps))
 	b.WriteString(spread("the hot key granted to nobody, at each fault", r.still))
 	b.WriteString(spread("of that, with a leader", r.ghosts))
 	b.WriteString(spread("after the heal, first grant", r.heals))

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -14,6 +15,7 @@ import (
 type Place struct {
 	Addr string
 	Node func() int32 // names the process that is there now
+	Name string       // what hints call it, if not Addr
 }
 
 // Route knows the places and which of them is said to lead. Safe for concurrent use.
@@ -26,7 +28,7 @@ type Route struct {
 // Told takes a hint; one that is not among the places is ignored.
 func (r *Route) Told(addr string) {
 	for i := range r.Places {
-		if r.Places[i].Addr == addr && r.leader.Swap(int32(i)) != int32(i) {
+		if cmp.Or(r.Places[i].Name, r.Places[i].Addr) == addr && r.leader.Swap(int32(i)) != int32(i) {
 			r.hints.Add(1)
 		}
 	}

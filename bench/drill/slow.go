@@ -1,0 +1,191 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ticketing-go/ticketing/bench/drill/session"
+	"github.com/ticketing-go/ticketing/bench/fleet"
+	"github.com/ticketing-go/ticketing/bench/history"
+	"github.com/ticketing-go/ticketing/bench/internal/slow"
+)
+
+// waitersUnderSlowFaults are few enough for each to be granted its key under a fault, at ten handoffs per second. The resumable
+// acquires for the hot key use two sessions, so that one can overtake the other.
+var waitersUnderSlowFaults = session.Load{Joins: 30, JoinLease: placesLease, Keys: 4, Seats: 2, Workers: 4, Pause: 100 * time.Millisecond}
+
+const (
+	// resumedAfter is how many handoffs show that a cluster grants again. A single grant may have been committed before the fault.
+	resumedAfter = 5
+	// resumeWithin leaves room for several split votes on slow disks. The benchmark, not a drill, shows how long a gap is.
+	resumeWithin = 30 * time.Second
+)
+
+func (s *settings) checkSlow() error {
+	switch {
+	case s.simdisk == "":
+		return fmt.Errorf("drill: %s wants -simdisk; scripts/drill builds it", s.name)
+	case s.lossy || s.places:
+		return fmt.Errorf("drill: %s has its own network and waiters, so it takes neither -lossy nor -places", s.name)
+	case s.old < 1 || s.old >= s.nodes:
+		return fmt.Errorf("drill: -old %d: want 1 to %d", s.old, s.nodes-1)
+	}
+	return nil
+}
+
+// moveToSite gives each node a simulated disk, and the last ones the release of -before, if any.
+func (d *drill) moveToSite() error {
+	for _, n := range d.fleet.Nodes {
+		if n.Slot >= d.nodes-d.old {
+			n.Bin = d.before
+		}
+		if err := d.site.Mount(n.DataDir()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// slowDown injects a slow fault. No node may exit, grants must resume while the fault lasts, and waiters must keep their order.
+//
+// An earlier release may not bear the fault. In a mixed cluster its members may therefore exit, or disconnect waiters as the leader, and
+// grants need only resume after the fault.
+func slowDown(d *drill) error {
+	d.settle = -1 // joins are sent again at once
+	// A client that gave up on a slow leader would lose its place by itself.
+	d.patience = resumeWithin
+	d.overdue = 2 * resumeWithin
+	for i := range d.count {
+		if err := d.slowChapter(); err != nil {
+			return fmt.Errorf("round %d: %w", i+1, err)
+		}
+		d.end()
+		d.result.done++
+		if err := d.over(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// slowChapter begins a chapter, and injects the fault once. Whatever fails, it leaves a cluster that lets the load end.
+func (d *drill) slowChapter() error {
+	before := d.reign()
+	d.begin()
+	if err := d.awaitHandoffs("before the fault"); err != nil {
+		return err
+	}
+	d.rest(100*time.Millisecond, 600*time.Millisecond)
+	from := d.rec.Now()
+	err := d.endure()
+	err = errors.Join(err, d.site.Heal())
+	healed := d.rec.Now()
+	err = errors.Join(err, d.revive())
+	d.spans = append(d.spans, history.Window{From: from, To: d.rec.Now()})
+	d.rec.Unstable(from, d.rec.Now()+calmAfter)
+	if before.leader != nil && before.leader.Bin == "" && d.reign() == before {
+		d.tenure = history.Window{To: healed}
+	}
+	return err
+}
+
+// reign is a leader in one term. A leader that steps down needs a new term, so two equal reigns had no election between them.
+type reign struct {
+	leader *fleet.Node // nil: none is known
+	term   uint64
+}
+
+func (d *drill) reign() reign {
+	leader := d.fleet.Leader()
+	if leader == nil {
+		return reign{}
+	}
+	term, err := leader.Term()
+	if err != nil {
+		return reign{}
+	}
+	return reign{leader, term}
+}
+
+// endure injects the fault, and waits for grants under it.
+func (d *drill) endure() error {
+	if err := d.fault.Inject(d.site, slow.Fleet{Fleet: d.fleet}); err != nil {
+		return err
+	}
+	if d.before != "" {
+		return nil
+	}
+	return d.awaitHandoffs("under the fault")
+}
+
+// revive starts the nodes that were killed or have exited, and waits until the cluster is whole and grants.
+func (d *drill) revive() error {
+	var exits error
+	stopped := slices.DeleteFunc(slices.Clone(d.fleet.Nodes), (*fleet.Node).Running)
+	for _, n := range stopped {
+		switch ended := n.Ended(); {
+		case ended == nil:
+		case n.Bin == "":
+			exits = errors.Join(exits, ended)
+		default:
+			d.result.notes = append(d.result.notes, fmt.Sprintf("a member of the earlier release has exited: %v", ended))
+		}
+	}
+	if err := d.restart(stopped...); err != nil {
+		return errors.Join(exits, err)
+	}
+	return errors.Join(exits, d.awaitHandoffs("after the fault"))
+}
+
+// awaitHandoffs waits until the hot key has been granted resumedAfter more times.
+func (d *drill) awaitHandoffs(when string) error {
+	key := d.hotKey()
+	seen := d.rec.Len()
+	grants := 0
+	for began := time.Now(); time.Since(began) < resumeWithin; time.Sleep(20 * time.Millisecond) {
+		for _, op := range d.rec.History().Ops[seen:] {
+			seen++
+			if op.Key == key && op.Outcome == history.Granted {
+				grants++
+			}
+		}
+		if grants >= resumedAfter {
+			return nil
+		}
+	}
+	return fmt.Errorf("%w: %d grants of the hot key in %v %s, want %d", errStall, grants, resumeWithin, when, resumedAfter)
+}
+
+// judgeSlow adds a chapter's gaps in grants, and the waiters that were overtaken. The checker has reported those that must not be; the
+// others were disconnected by an election or by an earlier release.
+func (r *result) judgeSlow(d *drill, h *history.History) {
+	var all, hot []time.Duration
+	for i := range h.Ops {
+		if op := &h.Ops[i]; op.Outcome == history.Granted {
+			all = append(all, op.Return)
+			if op.Key == d.hotKey() {
+				hot = append(hot, op.Return)
+			}
+		}
+	}
+	for _, span := range d.spans {
+		r.gaps = append(r.gaps, slow.LongestGap(all, span.From, span.To))
+		r.still = append(r.still, slow.LongestGap(hot, span.From, span.To))
+	}
+	if d.tenure.To > 0 {
+		r.tenures++
+	}
+	r.overtaken += len(h.Overtakings())
+}
+
+// order reports what a drill with a slow fault has seen of the order of waiters.
+func (r *result) order(strict bool) {
+	summary := fmt.Sprintf("order: %d waiters were overtaken; in %d rounds a leader of this release kept its term", r.overtaken, r.tenures)
+	if r.overtaken > 0 && strict {
+		r.failures = append(r.failures, summary)
+	} else {
+		r.notes = append(r.notes, summary)
+	}
+}
