@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/drill/session"
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/bench/history"
@@ -122,8 +123,24 @@ func (d *drill) endure() error {
 
 // revive starts the nodes that were killed or have exited, and waits until the cluster is whole and grants.
 func (d *drill) revive() error {
-	var exits error
-	stopped := slices.DeleteFunc(slices.Clone(d.fleet.Nodes), (*fleet.Node).Running)
+	var exits, err error
+	// A node that gave up on a frozen disk ends only after the thaw, so each may still spoil one attempt.
+	for range len(d.fleet.Nodes) + 1 {
+		stopped := slices.DeleteFunc(slices.Clone(d.fleet.Nodes), (*fleet.Node).Running)
+		exits = errors.Join(exits, d.exitsOf(stopped))
+		err = d.restart(stopped...)
+		if !errors.Is(err, daemon.ErrExited) {
+			break
+		}
+	}
+	if err == nil {
+		err = d.awaitHandoffs("after the fault")
+	}
+	return errors.Join(exits, err)
+}
+
+// exitsOf returns how the nodes of this release have ended by themselves, and notes that of the others.
+func (d *drill) exitsOf(stopped []*fleet.Node) (exits error) {
 	for _, n := range stopped {
 		switch ended := n.Ended(); {
 		case ended == nil:
@@ -133,10 +150,7 @@ func (d *drill) revive() error {
 			d.result.notes = append(d.result.notes, fmt.Sprintf("a member of the earlier release has exited: %v", ended))
 		}
 	}
-	if err := d.restart(stopped...); err != nil {
-		return errors.Join(exits, err)
-	}
-	return errors.Join(exits, d.awaitHandoffs("after the fault"))
+	return exits
 }
 
 // awaitHandoffs waits until the hot key has been granted resumedAfter more times.
