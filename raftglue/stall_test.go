@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/peers"
 )
 
 func mustBeStalled(t *testing.T, p *process) {
@@ -132,6 +134,52 @@ func TestAStalledFollowerCatchesUpAtOnce(t *testing.T) {
 		mustBeStalled(w.t, w.procs[slot])
 		w.thawAll()
 		w.within(testElection, "caught up", func() bool { return len(w.procs[slot].reg.all()) == len(l.reg.all()) })
+		w.within(2*time.Second, "all ready", w.allReady)
+		w.mustLast(l)
+	})
+}
+
+func TestAStalledMemberCanBeRemoved(t *testing.T) {
+	inSlowWorld(t, 3, func(w slowWorld) {
+		old := w.led()
+		w.disks[old.slotNow()].freeze()
+		w.untilGrant(3 * time.Second)
+		wait(10 * time.Second)
+		if r := w.led().answer(&peers.Question{Op: peers.OpRemove, Slot: old.slotNow(), Inc: old.inc}); r.Error != "" {
+			t.Errorf("the removal failed: %s", r.Error)
+		}
+		w.untilGrant(time.Second)
+	})
+}
+
+func TestAStalledMemberDoesNotCountTowardTheQuorumOfARemoval(t *testing.T) {
+	inSlowWorld(t, 3, func(w slowWorld) {
+		l := w.led()
+		stalled, healthy := (l.slotNow()+1)%3, (l.slotNow()+2)%3
+		w.disks[stalled].freeze()
+		w.untilGrant(time.Second)
+		wait(3 * time.Second)
+		if r := l.answer(&peers.Question{Op: peers.OpRemove, Slot: healthy, Inc: w.procs[healthy].inc}); r.Error == "" {
+			t.Error("the only other member that can write was removed")
+		}
+		w.untilGrant(time.Second)
+	})
+}
+
+func TestALongStallDoesNotFillThePeerPort(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes ten minutes of virtual time")
+	}
+	inSlowWorld(t, 3, func(w slowWorld) {
+		l := w.leadership()
+		stalled := w.procs[(l.slotNow()+1)%3]
+		w.disks[stalled.slotNow()].freeze()
+		w.untilGrant(time.Second)
+		wait(10 * time.Minute)
+		if _, err := l.ask(stalled.peerAddress, stalled.inc, &peers.Question{Op: peers.OpHello}, time.Second); err != nil {
+			t.Errorf("the stalled member does not respond: %v", err)
+		}
+		w.thawAll()
 		w.within(2*time.Second, "all ready", w.allReady)
 		w.mustLast(l)
 	})
