@@ -4,7 +4,17 @@ module Ticketing
   module Fence
     # The table ticketing_fence on one connection, shared with the Go and Python clients. It has no model, because loading a
     # model's schema opens a snapshot on MySQL.
+    #
+    # A fence calls #enter, then +lock+, which locks the rows of a Claim and returns each as a Row, and then +store+ with those rows.
+    # The number of round trips does not depend on the number of keys.
     class Table # :nodoc:
+      # What a holder asks of the fence. +keys+ are in the order in which to lock them.
+      Claim = Struct.new(:keys, :token, :once, :check_snapshot, keyword_init: true)
+      # The token that is stored for a key, and whether the transaction's snapshot hides a commit on that key.
+      Row = Struct.new(:key, :token, :outdated)
+      # One of these statements fails outside a transaction.
+      PROBE = ["SAVEPOINT ticketing_fence", "RELEASE SAVEPOINT ticketing_fence"].freeze
+
       def self.for(connection)
         unless connection.respond_to?(:current_transaction)
           raise InvalidInput, "the fence needs an ActiveRecord connection, such as Seat.connection, not #{connection.class}"
@@ -24,19 +34,10 @@ module Ticketing
 
       def create = execute("CREATE TABLE IF NOT EXISTS ticketing_fence #{self.class::DEFINITION}")
 
-      # Locks the row of the key until the transaction ends, and returns its token.
-      def lock(key)
-        insert(key, "ON CONFLICT (name) DO UPDATE SET token = ticketing_fence.token")
-        read(key)
+      # Applies #limit. Raises TransactionLost if the database has ended the transaction without ActiveRecord's knowledge.
+      def enter(seconds)
+        raise TransactionLost, "the transaction ended or failed before the fence; retry it" unless limit_if_open(seconds)
       end
-
-      def store(key, token) = execute("UPDATE ticketing_fence SET token = #{Integer(token)} WHERE name = #{literal(key)}")
-
-      # Makes a further transaction with the same token detectable from older snapshots, if #lock has not.
-      def repeat(_key); end
-
-      # Whether the snapshot hides a commit on the locked key, in a database that does not fail in #lock then.
-      def outdated?(_key) = false
 
       # Whether only a locking read is sure to see the last commit.
       def snapshot_reads? = false
@@ -47,121 +48,85 @@ module Ticketing
       # Undoes what #limit did to the session, once the outermost transaction has ended. +abandoned+ means without a commit.
       def restore(abandoned:); end
 
+      # Lets the block's locking reads wait for other transactions without failing. Call it after +lock+.
       def without_snapshot_isolation = yield
-
-      # Raises TransactionLost if the database has ended the transaction without ActiveRecord's knowledge.
-      def require_transaction
-        raise TransactionLost, "the transaction ended or failed before the fence; retry it" unless in_transaction?
-      end
 
       private
 
-      def in_transaction?
-        execute("SAVEPOINT ticketing_fence")
-        execute("RELEASE SAVEPOINT ticketing_fence")
-        true
-      rescue ActiveRecord::StatementInvalid
-        false
-      end
-
       def execute(sql) = @connection.execute(sql, "Ticketing::Fence")
+      def select_rows(sql) = @connection.uncached { @connection.select_rows(sql, "Ticketing::Fence") }
       def literal(name) = "x'#{name.unpack1("H*")}'"
-      def insert(name, on_conflict) = execute("INSERT INTO ticketing_fence (name, token) VALUES (#{literal(name)}, 0) #{on_conflict}")
+      def token_query(name) = "SELECT token FROM ticketing_fence WHERE name = #{literal(name)}"
+      def read(key) = Row.new(key, select_rows(token_query(key)).dig(0, 0).to_i, false)
 
-      def read(name, locking = nil)
-        @connection.select_value("SELECT token FROM ticketing_fence WHERE name = #{literal(name)} #{locking}", "Ticketing::Fence").to_i
+      def succeeds?(*statements)
+        statements.each { |sql| execute(sql) }
+        true
+      rescue ActiveRecord::StatementInvalid, ActiveRecord::ConnectionNotEstablished
+        false
       end
     end
 
+    # SQLite fails a write from an outdated snapshot itself, and has no round trips to save.
     class SQLite < Table # :nodoc:
       DEFINITION = "(name BLOB PRIMARY KEY, token INTEGER NOT NULL) WITHOUT ROWID"
+
+      def lock(claim)
+        claim.keys.map do |key|
+          execute("INSERT INTO ticketing_fence (name, token) VALUES (#{literal(key)}, 0) ON CONFLICT (name) DO NOTHING")
+          read(key)
+        end
+      end
+
+      def store(claim, rows)
+        rows.each { |row| execute("UPDATE ticketing_fence SET token = #{Integer(claim.token)} WHERE name = #{literal(row.key)}") }
+      end
 
       private
 
       # A savepoint would begin a transaction here. BEGIN succeeds only outside one, and ActiveRecord's rollback then ends it.
-      def in_transaction?
-        execute("BEGIN")
-        false
-      rescue ActiveRecord::StatementInvalid
-        true
-      end
+      def limit_if_open(_seconds) = !succeeds?("BEGIN")
     end
 
+    # PostgreSQL fails a write from an outdated snapshot itself, so a conditional upsert is the whole fence.
     class PostgreSQL < Table # :nodoc:
       DEFINITION = "(name bytea PRIMARY KEY, token bigint NOT NULL)"
+      # The setting has 32 bits.
+      MAX_IDLE_MILLISECONDS = 2**31 - 1
+
+      # Already stores the token where the claim may pass, and returns only the other rows. A row is rewritten even if its token
+      # stays, so that older snapshots conflict with it.
+      def lock(claim)
+        token = Integer(claim.token)
+        wanted = claim.keys.each_with_index.map { |key, index| "(#{index}, #{literal(key)})" }
+        rejected = select_rows(<<~SQL)
+          WITH wanted (position, name) AS (VALUES #{wanted.join(", ")}), raised AS (
+            INSERT INTO ticketing_fence AS f (name, token) SELECT name, #{token} FROM wanted ORDER BY position
+            ON CONFLICT (name) DO UPDATE SET token = excluded.token WHERE f.token <= #{claim.once ? token - 1 : token} RETURNING name
+          )
+          SELECT position FROM wanted WHERE name NOT IN (SELECT name FROM raised) ORDER BY position LIMIT 1
+        SQL
+        rejected.flatten.map { |index| read(claim.keys.fetch(Integer(index))) }
+      end
+
+      def store(_claim, rows)
+        raise InvalidInput, "the database ignored a write to ticketing_fence; remove the trigger or rule on it" unless rows.empty?
+      end
+
+      def limit(seconds) = execute(limit_statement(seconds))
+
+      private
+
+      def limit_if_open(seconds) = succeeds?([*PROBE, limit_statement(seconds)].join("; "))
+      def literal(name) = "decode('#{name.unpack1("H*")}', 'hex')"
 
       # A timeout of 0 means no limit.
-      def limit(seconds)
-        timeout = "'#{(seconds * 1000).ceil}ms'"
-        execute(<<~SQL)
+      def limit_statement(seconds)
+        timeout = "'#{[seconds * 1000, MAX_IDLE_MILLISECONDS].min.ceil}ms'"
+        <<~SQL
           SELECT set_config('idle_in_transaction_session_timeout', #{timeout}, true)
           WHERE current_setting('idle_in_transaction_session_timeout')::interval NOT BETWEEN '1ms' AND #{timeout}
         SQL
-      end
-
-      private
-
-      def literal(name) = "decode('#{name.unpack1("H*")}', 'hex')"
-    end
-
-    # MySQL and MariaDB. Each key has a second row that counts the transactions which left its token unchanged.
-    class MySQL < Table # :nodoc:
-      DEFINITION = "(name varbinary(128) PRIMARY KEY, token bigint NOT NULL) ENGINE = InnoDB"
-      # Inside a transaction, these override wait_timeout.
-      MARIADB_TIMEOUTS = %w[idle_transaction_timeout idle_write_transaction_timeout idle_readonly_transaction_timeout].freeze
-
-      def lock(key)
-        [key, revision(key)].each { |name| insert(name, "ON DUPLICATE KEY UPDATE token = token") }
-        read(key, "FOR UPDATE")
-      end
-
-      def repeat(key) = insert(revision(key), "ON DUPLICATE KEY UPDATE token = token + 1")
-      def snapshot_reads? = true
-      def outdated?(key) = [key, revision(key)].any? { |name| read(name) != read(name, "FOR UPDATE") }
-
-      # Also turns autocommit off, so that writes which follow a deadlock or an implicit commit can still be rolled back.
-      def limit(seconds)
-        assignments = timeouts.map { |name| lower(name, seconds.ceil) } << lower("autocommit", 0)
-        execute("SET #{assignments.join(", ")}")
-      end
-
-      def restore(abandoned:)
-        execute("ROLLBACK") if abandoned # ActiveRecord skips it after a deadlock, and turning autocommit on commits
-        execute("SET #{[*timeouts, "autocommit"].map { |name| reset(name) }.join(", ")}")
-      rescue ActiveRecord::ActiveRecordError
-        nil # the settings ended with the connection
-      end
-
-      # With this MariaDB setting, a statement opens the snapshot before it waits for a lock, so a successor would fail merely for
-      # having waited at the fence.
-      def without_snapshot_isolation
-        return yield unless snapshot_isolation?
-
-        execute("SET SESSION innodb_snapshot_isolation = OFF")
-        begin
-          yield
-        ensure
-          execute("SET SESSION innodb_snapshot_isolation = ON")
-        end
-      end
-
-      private
-
-      # 0xFF occurs in no UTF-8 key.
-      def revision(key) = "\xFF".b + OpenSSL::Digest::SHA256.digest(key)
-
-      def timeouts = @connection.mariadb? ? ["wait_timeout", *MARIADB_TIMEOUTS] : ["wait_timeout"]
-
-      # A user variable keeps the previous value. Without "+ 0", MariaDB would read autocommit as the text ON.
-      def previous(name) = "COALESCE(@ticketing_#{name}, @@#{name} + 0)"
-      def lower(name, value) = "@ticketing_#{name} = #{previous(name)}, SESSION #{name} = CAST(LEAST(@@#{name}, #{value}) AS UNSIGNED)"
-      def reset(name) = "SESSION #{name} = CAST(#{previous(name)} AS UNSIGNED), @ticketing_#{name} = NULL"
-
-      def snapshot_isolation?
-        return false unless @connection.mariadb?
-
-        setting = @connection.uncached { @connection.select_rows("SHOW VARIABLES LIKE 'innodb_snapshot_isolation'", "Ticketing::Fence") }
-        setting.dig(0, 1) == "ON"
       end
     end
   end
