@@ -112,34 +112,31 @@ public enum Fence {
     void guardManaged(Connection connection, Holder holder) throws SQLException {
         Claim claim = Claim.of(holder);
         Sql sql = new Sql(connection);
+        rejectAutoCommit(connection);
         requireTransaction(sql);
         record(sql, claim);
     }
 
-    /** Asks the database too, because a statement may have ended the transaction without the driver's knowledge. */
-    void requireTransaction(Sql sql) throws SQLException {
-        if (sql.connection().getAutoCommit()) {
+    static void rejectAutoCommit(Connection connection) throws SQLException {
+        if (connection.getAutoCommit()) {
             throw new UnsafeFenceException("the connection is in auto-commit mode, where a fence protects nothing; use Fence.transact");
         }
-        if (this != SQLITE) {
-            sql.executeInTransaction("SAVEPOINT ticketing_fence");
-            sql.executeInTransaction("RELEASE SAVEPOINT ticketing_fence");
-            return;
+    }
+
+    /** Asks the database, because a statement may have ended the transaction without the driver's knowledge. */
+    void requireTransaction(Sql sql) {
+        switch (this) {
+            case POSTGRESQL -> sql.executeInTransaction("SAVEPOINT ticketing_fence; RELEASE SAVEPOINT ticketing_fence");
+            case MYSQL -> InnoDbFence.requireTransaction(sql);
+            case SQLITE -> UpsertFence.requireTransactionInSqlite(sql);
         }
-        // In SQLite a savepoint would begin a transaction. BEGIN succeeds only outside one, and the caller's rollback ends it.
-        try {
-            sql.execute("BEGIN");
-        } catch (SQLException expected) {
-            return;
-        }
-        throw new TransactionLostException(null);
     }
 
     void record(Sql sql, Claim claim) throws SQLException {
         switch (this) {
             case POSTGRESQL -> UpsertFence.recordInPostgresql(sql, claim);
             case MYSQL -> InnoDbFence.record(sql, claim);
-            case SQLITE -> UpsertFence.record(sql, claim);
+            case SQLITE -> UpsertFence.recordInSqlite(sql, claim);
         }
     }
 }

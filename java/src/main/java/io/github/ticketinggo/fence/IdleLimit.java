@@ -14,8 +14,8 @@ final class IdleLimit {
 
     private IdleLimit() {}
 
-    static void lower(Sql sql, Duration limit) throws SQLException {
-        sql.execute(setAll(LOWER.replace("{seconds}", Long.toString(limit.toSeconds() + 1))));
+    static void lower(Sql sql, Duration limit) {
+        sql.executeInTransaction(setAll(LOWER.replace("{seconds}", Long.toString(limit.toSeconds() + 1))));
     }
 
     static void restore(Sql sql) throws SQLException {

@@ -10,12 +10,11 @@ import java.util.function.IntSupplier;
 /**
  * Runs statements on a connection.
  *
- * @param settings assignments for MariaDB's SET STATEMENT, or nothing
  * @param timeoutSeconds what is left of the transaction's timeout, or 0 if it has none. It bounds the statements that can wait for a lock.
  */
-record Sql(Connection connection, String settings, IntSupplier timeoutSeconds) {
+record Sql(Connection connection, IntSupplier timeoutSeconds) {
     Sql(Connection connection) {
-        this(connection, "", () -> 0);
+        this(connection, () -> 0);
     }
 
     void execute(String statement) throws SQLException {
@@ -36,8 +35,7 @@ record Sql(Connection connection, String settings, IntSupplier timeoutSeconds) {
     int update(String statement, Object... arguments) throws SQLException {
         try (PreparedStatement prepared = prepare(statement)) {
             bind(prepared, arguments);
-            prepared.execute(); // MySQL's driver refuses executeUpdate and executeQuery for some prefixed statements
-            return prepared.getUpdateCount();
+            return prepared.executeUpdate();
         }
     }
 
@@ -45,25 +43,47 @@ record Sql(Connection connection, String settings, IntSupplier timeoutSeconds) {
     long number(String query, Object... arguments) throws SQLException {
         try (PreparedStatement prepared = prepare(query)) {
             bind(prepared, arguments);
-            prepared.execute();
-            try (ResultSet rows = prepared.getResultSet()) {
+            try (ResultSet rows = prepared.executeQuery()) {
                 return rows.next() ? rows.getLong(1) : 0;
             }
         }
     }
 
-    /** MariaDB's driver sends a timeout as a SET STATEMENT too, and the server heeds only one of two. */
+    /**
+     * Runs a write without arguments. A driver may spend a round trip on preparing a statement, and MySQL's spends one on asking
+     * whether the session is read-only unless the call is executeUpdate.
+     */
+    void write(String statement) throws SQLException {
+        int seconds = timeoutSeconds.getAsInt();
+        try (Statement plain = connection.createStatement()) {
+            limit(plain, seconds);
+            plain.executeUpdate(statement);
+        }
+    }
+
+    /** Returns the first value of a query without arguments, which must have a row. */
+    String text(String query) throws SQLException {
+        int seconds = timeoutSeconds.getAsInt();
+        try (Statement plain = connection.createStatement()) {
+            limit(plain, seconds);
+            try (ResultSet rows = plain.executeQuery(query)) {
+                rows.next();
+                return rows.getString(1);
+            }
+        }
+    }
+
     private PreparedStatement prepare(String statement) throws SQLException {
         int seconds = timeoutSeconds.getAsInt();
-        if (!settings.isEmpty()) {
-            String timeout = seconds == 0 ? "" : ", max_statement_time = " + seconds;
-            return connection.prepareStatement("SET STATEMENT " + settings + timeout + " FOR " + statement);
-        }
         PreparedStatement prepared = connection.prepareStatement(statement);
-        if (seconds > 0) {
-            prepared.setQueryTimeout(seconds);
-        }
+        limit(prepared, seconds);
         return prepared;
+    }
+
+    private static void limit(Statement statement, int seconds) throws SQLException {
+        if (seconds > 0) {
+            statement.setQueryTimeout(seconds);
+        }
     }
 
     private static void bind(PreparedStatement prepared, Object[] arguments) throws SQLException {
