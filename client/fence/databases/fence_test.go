@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -33,10 +32,8 @@ func must(t *testing.T, err error) {
 
 // TestFence tries everything on every database that is installed.
 func TestFence(t *testing.T) {
-	bin := filepath.Join(t.TempDir(), "ticketingd")
-	if output, err := exec.Command("go", "build", "-C", "../../..", "-o", bin, "./cmd/ticketingd").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, output)
-	}
+	bin := buildServer(t)
+	buyers := buildBuyers(t)
 	for _, d := range all {
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
@@ -50,11 +47,18 @@ func TestFence(t *testing.T) {
 				t.Run("at random, "+level.String(), func(t *testing.T) { testAtRandom(t, db, d.dialect, level) })
 			}
 			testHolders(t, d, source, server)
+			t.Run("keys shared with the release", func(t *testing.T) { testSharedWithRelease(t, d, source, buyers) })
 			t.Run("later holders wait", func(t *testing.T) { testCheckWaits(t, db, d.dialect) })
 			t.Run("one seat", func(t *testing.T) { testOneSeat(t, db, d.dialect, server, true) })
 			t.Run("one seat without a fence", func(t *testing.T) { testOneSeat(t, db, d.dialect, server, false) })
 		})
 	}
+}
+
+func buildServer(t *testing.T) string {
+	bin := filepath.Join(t.TempDir(), "ticketingd")
+	output(t, "go", "build", "-C", "../../..", "-o", bin, "./cmd/ticketingd")
+	return bin
 }
 
 func startServer(t *testing.T, bin string) *client.Broker {

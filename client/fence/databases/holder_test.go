@@ -48,7 +48,10 @@ func testHolders(t *testing.T, d database, source string, broker *client.Broker)
 	run("transaction that ends in the work", source, testLostTransaction)
 	run("transaction that ended before the fence", source, testEndedTransaction)
 	run("savepoints in the work", source, testSavepoints)
+	run("every key of a set", source, testEveryKeyIsChecked)
 	if d.dialect != fence.SQLite {
+		run("round trips", source, func(t *testing.T, _ *sql.DB, _ *fence.Dialect) { testRoundTrips(t, d, source) })
+		run("lock order and other keys", source, testLockOrder)
 		run("idle limit", source, func(t *testing.T, _ *sql.DB, _ *fence.Dialect) { testIdleLimit(t, d, source, broker) })
 		run("connection settings", source, testConnectionSettings)
 	}
@@ -56,6 +59,7 @@ func testHolders(t *testing.T, d database, source string, broker *client.Broker)
 		run("late rollback", source, func(t *testing.T, db *sql.DB, _ *fence.Dialect) { testLateRollback(t, db, source) })
 	}
 	if d.name == "MariaDB" {
+		run("no snapshot isolation", source, func(t *testing.T, _ *sql.DB, _ *fence.Dialect) { testWithoutSnapshotIsolation(t, d, source) })
 		run("snapshot isolation, earlier snapshot", source+"?innodb_snapshot_isolation=ON", testEarlierSnapshot)
 		run("snapshot isolation, waiting", source+"?innodb_snapshot_isolation=ON", testCheckWaits)
 	}
