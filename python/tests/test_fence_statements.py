@@ -120,6 +120,15 @@ def test_guard_needs_a_transaction_but_not_autocommit_off(kind):
     assert execute(kind, "SELECT max(token) FROM ticketing_fence") == 1
 
 
+@on("mariadb", "mysql")
+def test_truncated_key_is_rejected(kind):
+    databases.reset(kind)
+    with closing(databases.connect(kind)) as connection:
+        run(connection, "SET sql_mode = ''")
+        with pytest.raises(InvalidError, match="too long"):
+            fence.MYSQL.guard(connection, holder(1, "k" * 129))
+
+
 def swap_setting(data):
     real, unknown = b"snapshot_isolation", b"snapshot_isolatiox"
     return data.replace(real, unknown) if real in data else data.replace(unknown, real)

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -113,6 +114,14 @@ func testEveryKeyIsChecked(t *testing.T, db *sql.DB, d *fence.Dialect) {
 			must(t, tx.Rollback())
 			token++
 		}
+	}
+}
+
+// Outside strict mode, the key's row gets another name, and the fence must not take it for a new key each time.
+func testTruncatedKey(t *testing.T, db *sql.DB, d *fence.Dialect) {
+	err := d.Transact(background, db, nil, holder(1, strings.Repeat("k", 129)), noWork)
+	if err == nil || !strings.Contains(err.Error(), "too long for ticketing_fence") {
+		t.Errorf("got %v, want a rejection of the key", err)
 	}
 }
 

@@ -36,7 +36,9 @@ module Ticketing
 
       # Applies #limit. Raises TransactionLost if the database has ended the transaction without ActiveRecord's knowledge.
       def enter(seconds)
-        raise TransactionLost, "the transaction ended or failed before the fence; retry it" unless limit_if_open(seconds)
+        return if limit_if_open(seconds)
+
+        raise TransactionLost, "the transaction ended or failed before the fence; retry it", cause: @failure
       end
 
       # Whether only a locking read is sure to see the last commit.
@@ -62,7 +64,8 @@ module Ticketing
       def succeeds?(*statements)
         statements.each { |sql| execute(sql) }
         true
-      rescue ActiveRecord::StatementInvalid, ActiveRecord::ConnectionNotEstablished
+      rescue ActiveRecord::StatementInvalid, ActiveRecord::ConnectionNotEstablished => error
+        @failure = error
         false
       end
     end

@@ -98,6 +98,15 @@ class FenceStatementsTest {
         assertThat(database.sellElsewhere(FixedHolder.of(seat, 1), seat, "earlier")).isTrue();
     }
 
+    @Test
+    void aTruncatedKeyIsRejected() throws Exception {
+        try (Connection connection = new Relay().connect(Database.MARIADB, UnaryOperator.identity())) {
+            new Sql(connection).execute("SET sql_mode = ''");
+            connection.setAutoCommit(false);
+            assertThatThrownBy(() -> Fence.MYSQL.guard(connection, holder(1, List.of("k".repeat(129))))).isInstanceOf(UnsafeFenceException.class);
+        }
+    }
+
     private static Holder holder(long token, List<String> keys) {
         return new FixedHolder(keys, token, Duration.ofMinutes(10));
     }
