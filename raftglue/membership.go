@@ -289,6 +289,9 @@ func (n *Node) ping(m peers.Member, q *peers.Question, roundTrip time.Duration) 
 		return pong{err: err}
 	}
 	p := pong{reply: reply, took: time.Since(began) - askRoundTrips*roundTrip}
+	if reply.Stalled {
+		p.err = errors.New(stalledReason)
+	}
 	if reply.Clock != 0 {
 		p.skew = provenSkew(sent, reply.Clock, n.wallClock())
 	}
@@ -306,7 +309,7 @@ func (n *Node) see(id raft.ServerID, p pong, round time.Time, commit uint64) sig
 	}
 	now := time.Now()
 	answer := p.reply
-	s.live = answer != nil
+	s.live = answer != nil && !answer.Stalled // a live member counts toward a quorum, and every change of members waits for it
 	if s.live {
 		s.answered, s.applied, s.asked, s.reads = now, answer.Applied, commit, max(answer.Reads, 1)
 		// Its own reply is timed, because the round lasts as long as a silent member's timeout.

@@ -127,7 +127,7 @@ func TestAStalledFollowerCatchesUpAtOnce(t *testing.T) {
 		l := w.leadership()
 		slot := (l.slotNow() + 1) % 3
 		w.disks[slot].freeze()
-		for range 30 {
+		for range 90 { // long enough for Raft to back off for 10 s
 			w.untilGrant(testElection)
 			wait(time.Second)
 		}
