@@ -11,7 +11,7 @@ import (
 
 var (
 	// shellStart tells an indented block of commands from one of configuration or output.
-	shellStart = regexp.MustCompile(`^(\w+=\S|\w+\(\) \{|(export|ticketingd?|systemctl|journalctl|kubectl|docker|curl|openssl|sudo|go|git|cd|cp|mv|mkdir|test) )`)
+	shellStart = regexp.MustCompile(`^(\w+=\S|\w+\(\) \{|(export|unset|ticketingd?|systemctl|journalctl|kubectl|docker|curl|openssl|sudo|go|git|cd|cp|mv|mkdir|test) )`)
 	// menuStart matches the first line of a list of separate commands, which says what that one is for.
 	menuStart = regexp.MustCompile(`^[^\n]*\S +# `)
 	// goesOn matches a line whose command continues on the next, or runs in the background.

@@ -27,7 +27,7 @@ func TestRecoveryProcedures(t *testing.T) {
 		}
 	}
 	page := blocksOf(t, "RECOVERY.md", map[string]int{
-		"Back up": 1, "Recover": 7, "Standalone nodes and gates": 4, "Back up on Kubernetes": 2, "Recover on Kubernetes": 5,
+		"Back up": 1, "Recover": 7, "Standalone nodes and gates": 4, "Back up on Kubernetes": 2, "Recover on Kubernetes": 6,
 	})
 	for name, follow := range map[string]func(*scenario, blocks){
 		"hosts":                    (*scenario).recoverHosts,
@@ -139,6 +139,7 @@ func (s *scenario) recoverGate(page blocks) {
 		s.add(`next_second; bash %s; stop_gate`, s.file(backUp))
 		if round == 0 {
 			s.add(`changes_nothing "$lab/gate" %s`, s.file(withFirstToken(restore, "0")))
+			s.add(`changes_nothing "$lab/gate" %s`, s.file(strings.Replace(restore, page["Standalone nodes and gates"][2], "", 1)))
 		} else {
 			s.add(`rm -r "$lab/gate"`)
 		}
@@ -178,9 +179,9 @@ func (s *scenario) source(code string) { s.add("source %s", s.file(code)) }
 
 // finishPods takes the last steps, and expects the queue, and the new cluster's grant in the audit log.
 func (s *scenario) finishPods(steps []string, token string) {
-	s.source(withFirstToken(steps[3], token))
+	s.source(withFirstToken(steps[4], token))
 	s.add("client_token=$(cat kube/secret/client-tokens); check_queue")
-	s.add("await source %s", s.file(steps[4]))
+	s.add("await source %s", s.file(steps[5]))
 	s.add("kubectl exec ticketing-0 -- /ticketing grace 0; check_tokens %s; await_cluster", token)
 	s.add("audited() { kubectl exec ticketing-1 -- /ticketing audit /data/audit | grep %s; }; await audited", token)
 }
@@ -210,6 +211,7 @@ func (s *scenario) recoverPodsFromBackup(page blocks) {
 		s.source(steps[0])
 		s.add("backup=$(ls backup-*.tgz | tail -n 1)")
 		s.source(steps[2])
+		s.source(steps[3])
 		s.finishPods(steps, token)
 	}
 }

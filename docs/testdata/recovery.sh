@@ -76,6 +76,7 @@ changes_nothing() {
   cp -a "$1" "$lab/before"
   fails bash "$2"
   diff -r "$lab/before" "$1"
+  rm -r "$lab/before"
 }
 
 # next_second waits until a backup gets another name than the previous one.
