@@ -94,6 +94,7 @@ func TestCodesThatTheResultDoesNotUseAreReported(t *testing.T) {
 		"name,code\nDee,\nAnn,ANN":                                         3,
 		"link,name\nLINK,Ann":                                              2,
 		"Voucher code,name\nH8RN2VEY5PGSQ6FJ,Ann":                          2,
+		"member,name\nMB23-4567-2345-6782,Ann":                             2,
 		"postal code,name\n10115,Ann":                                      0,
 		"name,card\nAnn,2345-6789-2345-6789":                               0,
 		"id,name\n3f2b8c4d-9a7e-4b3c-8d2f-5e6a7b8c9d2e,Annabelle Smithson": 0,

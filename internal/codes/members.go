@@ -59,7 +59,7 @@ func (m *members) findLayout() error {
 	}
 	m.hasCodes = hasAddedColumns(header)
 	if !m.hasCodes {
-		if err := m.findCodes(); err != nil {
+		if err := m.findCodes(header); err != nil {
 			return err
 		}
 	}
@@ -101,12 +101,13 @@ func (m *members) findHeader() (header []string, err error) {
 }
 
 // findCodes recognizes an edited result by a generated code in its first column. Otherwise it notes any other sign of codes.
-func (m *members) findCodes() error {
+func (m *members) findCodes(header []string) error {
 	namesCodes := false
+	namesMembers := len(header) > 0 && memberColumn.MatchString(header[0]) // their numbers may look like codes
 	return m.each(func(row input.Row) error {
 		first := withoutTextMark(row.Cells[0])
 		switch {
-		case isGenerated(first):
+		case isGenerated(first) && !namesMembers:
 			m.hasCodes, m.unusedLine = true, 0
 			_, reference := m.describe(first)
 			link := cellAt(row, slices.IndexFunc(row.Cells, isLink))
