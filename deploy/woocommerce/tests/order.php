@@ -139,6 +139,9 @@ final class WC_Order
 
     public function get_base_data(): array
     {
+        if ($this->get_id() === 0) {
+            throw new Error("a filter of the order's number has read the date of a new order");
+        }
         return ['status' => $this->stored['status'] ?? ''];
     }
 
