@@ -144,7 +144,7 @@ def test_row_of_another_tenant_excuses_nothing(kind, sale, fenced, connection):
 
 @on("postgresql18")
 def test_second_connection_does_not_wait_for_the_first(sales, sale, fenced, connection, monkeypatch):
-    monkeypatch.setattr(_second_connection, "_paused_until", {})
+    monkeypatch.setattr(_second_connection, "_pauses", {})
     with fenced(), connection.cursor() as cursor:
         cursor.execute("LOCK TABLE shop_sale")
         sales.filter(pk=sale.pk).update(total=1)

@@ -3,6 +3,7 @@
 import asyncio
 import socket
 import sys
+import threading
 import time
 from contextlib import contextmanager, nullcontext, suppress
 from types import SimpleNamespace
@@ -17,7 +18,7 @@ from sqlalchemy import orm
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 
 from ticketing_reservations import fence
-from ticketing_reservations.fence import _row_version, _second_connection
+from ticketing_reservations.fence import _lost_update, _row_version, _second_connection
 
 connection = test_fence_django.connection
 engine = test_fence_sqlalchemy.engine
@@ -35,6 +36,30 @@ class Tier(models.Model):
     class Meta:
         app_label = "shop"
         db_table = "tiers"
+
+
+class NestedTier(models.Model):
+    parent = models.ForeignKey("self", models.DO_NOTHING, db_column="stock")
+
+    class Meta:
+        app_label = "shop"
+        db_table = "tiers"
+
+
+class GradedTier(models.Model):
+    stock = models.IntegerField(choices=[(2, "low"), (5, "high")])
+
+    class Meta:
+        app_label = "shop"
+        db_table = "tiers"
+
+
+class QualifiedTier(models.Model):
+    stock = models.IntegerField()
+
+    class Meta:
+        app_label = "shop"
+        db_table = '"public"."tiers"'
 
 
 class Box(Tier):
@@ -63,12 +88,21 @@ class MappedBox(MappedTier):
     chairs = sa.Column(sa.Integer)
 
 
+class MappedNestedTier(Base):
+    __table__ = sa.Table(
+        "tiers",
+        sa.MetaData(),
+        sa.Column("id", sa.Integer, primary_key=True),
+        sa.Column("stock", sa.ForeignKey("tiers.id")),
+    )
+
+
 class DjangoShop:
     def __init__(self, kind, connection):
         self.kind, self.source = kind, connection
 
-    def load(self, box=False):
-        return (Box if box else Tier).objects.using(self.kind).get(pk=1)
+    def load(self, box=False, model=Tier):
+        return (Box if box else model).objects.using(self.kind).get(pk=1)
 
     def run(self, statement):
         return run(self.source, statement)
@@ -94,8 +128,8 @@ class SQLAlchemyShop:
         self.kind, self.source = kind, session
         session.connection()
 
-    def load(self, box=False):
-        tier = self.source.get(MappedBox if box else MappedTier, 1, populate_existing=True)
+    def load(self, box=False, model=MappedTier):
+        tier = self.source.get(MappedBox if box else model, 1, populate_existing=True)
         self.source.expunge(tier)
         return tier
 
@@ -136,9 +170,9 @@ def tiers(kind):
         "INSERT INTO tiers VALUES (1, 5, 'open'), (2, 5, 'open')",
         "INSERT INTO boxes VALUES (1, 4)",
     )
-    _second_connection._paused_until.clear()
+    _second_connection._pauses.clear()
     yield
-    _second_connection._paused_until.clear()
+    _second_connection._pauses.clear()
 
 
 @pytest.fixture(params=["django", "sqlalchemy"])
@@ -215,6 +249,20 @@ def test_copies_that_lose_nothing_are_accepted(kind, shop):
         shop.save(third, stock=4)
         shop.save(third, stock=3)
     assert execute(kind, STOCK) == 3
+
+
+@on("sqlite")
+def test_copies_may_save_the_same_reference_or_choice(kind, shop):
+    in_django = [(NestedTier, "parent_id"), (GradedTier, "stock")]
+    for model, name in in_django if isinstance(shop, DjangoShop) else [(MappedNestedTier, "stock")]:
+        execute(kind, "UPDATE tiers SET stock = 5")
+        first, second, third = load(shop, 3, model=model)
+        with fenced(shop):
+            shop.save(first, **{name: 2})
+            shop.save(second, **{name: 2})
+            with rejected("another copy"), shop.savepoint():
+                shop.save(third, **{name: 1})
+        assert execute(kind, STOCK) == 2
 
 
 @on_servers
@@ -313,25 +361,91 @@ def test_view_has_no_row_version(kind, shop, raced):
 
 
 @on_servers
-def test_only_one_order_waits_for_a_full_pooler(kind, shop, full_pooler, second_connections, monkeypatch):
-    own, *outdated = load(shop, 3)
+def test_only_two_orders_wait_for_a_full_pooler(kind, shop, full_pooler, second_connections, monkeypatch):
+    own, *outdated = load(shop, 4)
+    threads = set(threading.enumerate())
     with shop.connecting_to(full_pooler.getsockname()[1]):
         with fenced(shop):
             shop.run("UPDATE tiers SET stock = 4")
             shop.save(own, stock=3)
-        waiting, _ = full_pooler.accept()
-    with waiting, rejected(), fenced(shop):
+        with rejected(), fenced(shop):
+            shop.run(TOUCH)
+            shop.save(outdated[2], stock=4)
+        waiting = [full_pooler.accept()[0] for _ in range(2)]
+    with rejected(), fenced(shop):
         shop.run(TOUCH)
         shop.run("UPDATE tiers SET stock = 9 WHERE status = 'lapsed'")
         shop.save(outdated[0], stock=4)
-    assert (execute(kind, STOCK), len(second_connections)) == (3, 1)
+    assert (execute(kind, STOCK), len(second_connections)) == (3, 2)
 
+    [pause] = _second_connection._pauses.values()
     later = time.monotonic() + _second_connection._PAUSE_SECONDS
     monkeypatch.setattr(_second_connection, "time", SimpleNamespace(monotonic=lambda: later))
+    assert pause.is_on()
+    full_pooler.close()
+    for peer in waiting:
+        peer.close()
+    for reader in set(threading.enumerate()) - threads:
+        reader.join(60)
+    later += _second_connection._PAUSE_SECONDS
     monkeypatch.setattr(_second_connection, "WAIT_SECONDS", 60)
     with rejected(), fenced(shop):
         shop.run("UPDATE tiers SET stock = 2")
         shop.save(outdated[1], stock=4)
+
+
+@pytest.mark.parametrize(
+    ("timeouts", "paused", "starts"),
+    [
+        ([0], [], 0),
+        ([0, 30], [], 0),
+        ([0, 29], [29, 58], 1),
+        ([0, 1, 2], [2, 30], 1),
+        ([0, 1, 60], [60, 89], 2),
+        ([0, 1, 61], [], 1),
+    ],
+)
+def test_only_a_repeated_timeout_starts_a_pause(monkeypatch, caplog, timeouts, paused, starts):
+    now = 0
+    monkeypatch.setattr(_second_connection, "time", SimpleNamespace(monotonic=lambda: now))
+    pause = _second_connection._Pause()
+    for timeout in timeouts:
+        now = timeout
+        pause.note_timeout(lambda: False)
+    for moment in paused:
+        now = moment
+        assert pause.is_on()
+    now += bool(paused)
+    assert not pause.is_on()
+    assert ["load objects after the fence" in message for message in caplog.messages] == [True] * starts
+
+
+@pytest.mark.parametrize(
+    ("table", "column", "statement", "expected"),
+    [
+        ('"public"."seat"', "buyer", "UPDATE seat SET buyer = 1", True),
+        ("box-seat", "sold to", "UPDATE `box-seat` SET `sold to` = 1", True),
+        ('"public"."seat"', "buyer", "UPDATE public.tier SET buyer = 1", False),
+        ("box-seat", "buyer", "UPDATE seat SET buyer = 1", False),
+        ("seat", "1", "UPDATE seat SET buyer = 1", False),
+    ],
+)
+def test_name_need_not_be_one_word(table, column, statement, expected):
+    updates = _lost_update.OwnUpdates()
+    updates.note(statement, [_lost_update.ANY_ROW], 1)
+    assert updates.mention(_lost_update.Cell(table, "row", column)) == expected
+
+
+@on("postgresql18")
+def test_guess_finds_a_lost_update_in_a_qualified_table(kind, connection, tiers, full_pooler):
+    shop = DjangoShop(kind, connection)
+    [tier] = load(shop, model=QualifiedTier)
+    execute(kind, "UPDATE tiers SET stock = 4")
+    with shop.connecting_to(full_pooler.getsockname()[1]):
+        with rejected(), fenced(shop):
+            shop.run(TOUCH)
+            shop.save(tier, stock=4)
+        full_pooler.accept()[0].close()
 
 
 @on("postgresql18")
@@ -347,6 +461,7 @@ def test_unseen_own_write_is_accepted_behind_a_full_pooler(kind, shop, full_pool
 
 @on("postgresql18")
 def test_full_pooler_with_asyncio(kind, session, tiers, full_pooler):
+    """A flush checks a write twice, so one order has both timeouts."""
     [tier] = load(SQLAlchemyShop(kind, session))
 
     async def sell():
@@ -360,7 +475,7 @@ def test_full_pooler_with_asyncio(kind, session, tiers, full_pooler):
 
     asyncio.run(sell())
     assert execute(kind, STOCK) == 3
-    assert _second_connection._paused_until
+    assert [pause.is_on() for pause in _second_connection._pauses.values()] == [True]
 
 
 @on("sqlite")

@@ -38,6 +38,7 @@ def reject_lost_update(fence: Watch, instance: Any, fields: list[Any]) -> None:
             value=vars(instance)[field.attname],
             seen=values.seen(field.attname),
             stored_form=partial(field.get_db_prep_save, connection=connection),
+            is_label=field.is_relation or bool(field.choices),
         )
         for field in known
     ]

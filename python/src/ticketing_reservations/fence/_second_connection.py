@@ -1,6 +1,8 @@
 """The connection on which the fence reads a row without the fenced transaction's own writes."""
 
 import contextvars
+import logging
+import math
 import threading
 import time
 from collections.abc import Callable, Hashable, Mapping
@@ -16,13 +18,51 @@ Connect = Callable[[], AbstractContextManager[tuple[Run, Callable[[], Row | None
 # The second connection may wait for the fenced transaction: for its place in a full pooler, or for its table lock.
 # The database cannot see that deadlock, because the fenced transaction waits in the client.
 WAIT_SECONDS = 1
-_PAUSE_SECONDS = 30  # after such a wait, so that the following orders do not repeat it
+_PAUSE_SECONDS = 30  # after two such waits, so that the following orders do not repeat them
 
-_paused_until: dict[Hashable, float] = {}
+_logger = logging.getLogger("ticketing_reservations")
 
 
 class BusyError(Exception):
     """The second connection did not answer in time, now or recently."""
+
+    def __init__(self, still_reads: Callable[[], bool] = lambda: False) -> None:
+        super().__init__()
+        self.still_reads = still_reads
+
+
+class _Pause:
+    """Suspends one database's second connections after repeated timeouts. A race can only repeat the warning."""
+
+    def __init__(self) -> None:
+        self._end = -math.inf
+        self._last_timeout = -math.inf
+        self._still_reads: Callable[[], bool] = lambda: False
+
+    def is_on(self) -> bool:
+        now = time.monotonic()
+        if now >= self._end and self._still_reads():  # or a silent peer would collect readers without a bound
+            self._start(now)
+        return now < self._end
+
+    def note_timeout(self, still_reads: Callable[[], bool]) -> None:
+        now = time.monotonic()
+        is_repeated = now < max(self._last_timeout, self._end) + _PAUSE_SECONDS
+        self._last_timeout = now
+        if is_repeated and now >= self._end:
+            self._start(now)
+            self._still_reads = still_reads
+
+    def _start(self, now: float) -> None:
+        self._end = now + _PAUSE_SECONDS
+        _logger.warning(
+            "the fence's second connection keeps timing out; for %d seconds, the check of objects from before the"
+            " fence guesses who has changed a row, and can be wrong; load objects after the fence to avoid that",
+            _PAUSE_SECONDS,
+        )
+
+
+_pauses: dict[Hashable, _Pause] = {}
 
 
 @dataclass(frozen=True)
@@ -64,9 +104,10 @@ def in_thread(read: Callable[[], Committed | None]) -> Committed | None:
             result.set_exception(error)
 
     # A late thread ends, and closes its connection, when the database or the pooler answers.
-    threading.Thread(target=contextvars.copy_context().run, args=[run], name="ticketing-fence", daemon=True).start()
+    reader = threading.Thread(target=contextvars.copy_context().run, args=[run], name="ticketing-fence", daemon=True)
+    reader.start()
     if not wait([result], WAIT_SECONDS).done:
-        raise BusyError
+        raise BusyError(reader.is_alive)
     return result.result()
 
 
@@ -82,7 +123,8 @@ def read_committed(
     `connect` opens the connection, and yields a function that runs statements on it and one that reads the row.
     It may outlive this call, so it must not use the fenced connection.
     """
-    if time.monotonic() < _paused_until.get(database, 0):
+    pause = _pauses.setdefault(database, _Pause())
+    if pause.is_on():
         raise BusyError
     prepare = _preparation(vendor, fenced)
 
@@ -94,8 +136,8 @@ def read_committed(
 
     try:
         return in_time(read)
-    except BusyError:
-        _paused_until[database] = time.monotonic() + _PAUSE_SECONDS
+    except BusyError as error:
+        pause.note_timeout(error.still_reads)
         raise
 
 

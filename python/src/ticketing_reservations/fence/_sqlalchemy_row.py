@@ -77,7 +77,7 @@ def _in_task(read: Callable[[], Committed | None]) -> Committed | None:
     task.add_done_callback(_forget)
     await_only(asyncio.wait([task], timeout=_second_connection.WAIT_SECONDS))
     if not task.done():
-        raise BusyError
+        raise BusyError(lambda: not task.done())
     return task.result()
 
 

@@ -8,6 +8,8 @@ module Ticketing
     module OwnUpdates # :nodoc:
       # Matches a statement that changes existing rows.
       UPDATE = /\bUPDATE\s.*\bSET\s|\bDUPLICATE KEY UPDATE\s/im
+      # Matches a word of a name, as bytes.
+      WORD = /[a-z_\x80-\xFF][\w\x80-\xFF]*/in
 
       # The writes of records; see Writes.
       def ticketing_writes = @ticketing_writes ||= []
@@ -25,7 +27,7 @@ module Ticketing
 
       # Whether an UPDATE since the fence has named the table and the columns, other than to save another row's record.
       def ticketing_updated?(table, columns, id)
-        names = [table.split(".").last, *columns].to_set(&:b)
+        names = [table.split(".").last, *columns].map { |name| ticketing_words(name) }.reduce(:|)
         ticketing_updates.any? { |words, saved_id| words >= names && [nil, id.to_s].include?(saved_id) }
       end
 
@@ -46,10 +48,14 @@ module Ticketing
 
       def ticketing_updates = @ticketing_updates ||= Set.new
 
+      # The result is never empty, because that would match every statement.
+      def ticketing_words(text)
+        words = text.b.scan(WORD)
+        words.empty? ? Set[text.b] : words.to_set
+      end
+
       def log(sql, ...)
-        if ticketing_fenced? && sql.is_a?(String) && UPDATE.match?(sql.b)
-          ticketing_updates << [sql.b.scan(/[a-z_]\w*/i).to_set, @ticketing_saved_id]
-        end
+        ticketing_updates << [ticketing_words(sql), @ticketing_saved_id] if ticketing_fenced? && sql.is_a?(String) && UPDATE.match?(sql.b)
         super
       end
     end

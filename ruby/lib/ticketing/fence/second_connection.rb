@@ -1,5 +1,7 @@
 # frozen_string_literal: true
 
+require_relative "pause"
+
 module Ticketing
   module Fence
     # The connection on which the fence reads a row without the fenced transaction's own writes. It is not taken from the pool,
@@ -17,8 +19,6 @@ module Ticketing
       # The connection may wait for the fenced transaction: for its place in a full pooler, or for its table lock. The database
       # cannot see that deadlock, because the fenced transaction waits in the client.
       WAIT_SECONDS = 1
-      # After such a wait, so that the following orders do not repeat it.
-      PAUSE_SECONDS = 30
 
       POSTGRESQL = Statements.new(
         "SELECT concat(current_database(), current_schemas(false))",
@@ -31,11 +31,11 @@ module Ticketing
         ["SET SESSION lock_wait_timeout = #{2 * WAIT_SECONDS}", "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED"]
       )
 
-      @paused_until = {}
+      @pauses = {}
 
       class << self
-        # When each pool's pause ends.
-        attr_reader :paused_until
+        # The Pause of each pool.
+        attr_reader :pauses
       end
 
       def initialize(fenced)
@@ -49,7 +49,8 @@ module Ticketing
 
       # Returns the query's first row, or nil if the connection fails or sees none. Raises Busy if it does not answer in time.
       def read(query)
-        raise Busy if now < self.class.paused_until.fetch(@pool, 0)
+        pause = self.class.pauses[@pool] ||= Pause.new
+        raise Busy if pause.on?(now)
 
         @namespace = @statements && value(@fenced, @statements.namespace)
         @follow = @statements && value(@fenced, @statements.follow)
@@ -57,7 +58,7 @@ module Ticketing
         reader = Thread.new { connect_and_read(query) }
         return reader.value if reader.join(WAIT_SECONDS)
 
-        self.class.paused_until[@pool] = now + PAUSE_SECONDS
+        pause.note_timeout(now, reader)
         raise Busy
       end
 
