@@ -80,7 +80,7 @@ func TestAMisplacedMemberLosesNoCell(t *testing.T) {
 	const full, reduced = "code,link,reference,name,email\nANN,LINK,REF,Ann,a@example.com\n", "code,name,email\nANN,Ann,a@example.com\n"
 	for _, text := range []string{
 		full + "Annabelle Smithson,b@example.com", full + "Annabelle Smithson", full + "491701234567,,,,", full + "b@example.com",
-		full + ",Dee,d@example.com", full + ",,Dee,d@example.com", full + "Annabelle Smithson,Flat #4,Leeds,b@example.com",
+		full + ",LINK,REF,Dee", full + ",Dee,d@example.com", full + ",,Dee,d@example.com", full + "Annabelle Smithson,Flat #4,Leeds,b@example.com",
 		reduced + "Annabelle Smithson,b@example.com", reduced + "annabelle.smithson,b@example.com,Leeds,UK",
 	} {
 		if out, _, err := issue(writeFile(t, mailed.Replace(text))); out != "" || !strings.Contains(fmt.Sprint(err), "line 3: ") {
