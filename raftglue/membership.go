@@ -264,7 +264,7 @@ func (n *Node) probe(c *consensus) (*view, error) {
 // pingAll pings the members at once, and returns the outcomes in their order.
 func (n *Node) pingAll(c *consensus, cfg raft.Configuration) []pong {
 	pongs := make([]pong, len(cfg.Servers))
-	ping := &peers.Question{Op: peers.OpPing, Reads: n.presumedReads(c)}
+	ping := &peers.Question{Op: peers.OpPing, Reads: n.presumedReads(c), Stalled: c.stores.Stalled()}
 	var wg sync.WaitGroup
 	for i, s := range cfg.Servers {
 		m, err := parseMember(s)

@@ -184,3 +184,20 @@ func TestALongStallDoesNotFillThePeerPort(t *testing.T) {
 		w.mustLast(l)
 	})
 }
+
+func TestAFollowerOfAStalledLeaderDoesNotServe(t *testing.T) {
+	inSlowWorld(t, 3, func(w slowWorld) {
+		l := w.leadership()
+		healthy := w.procs[(l.slotNow()+2)%3]
+		w.disks[l.slotNow()].freeze()
+		w.disks[(l.slotNow()+1)%3].freeze()
+		l.Propose([]byte("frozen"), func() { t.Error("the record was refused") })
+		w.within(3*time.Second, "the healthy member does not serve", func() bool {
+			serving, _ := healthy.Serving()
+			return !serving
+		})
+		w.thawAll()
+		w.within(2*time.Second, "all ready", w.allReady)
+		w.mustLast(l)
+	})
+}
