@@ -58,6 +58,7 @@ type sight struct {
 	since    time.Time // when it was first looked for
 	given    time.Time // when the operator was last seen to give it the slot; if never, when it was first looked for
 	live     bool      // answered when asked last
+	stalled  bool      // and said that its disk is stalled, so it is not live
 	applied  uint64
 	asked    uint64 // the leader's commit index when it asked
 	caughtUp bool
@@ -193,6 +194,12 @@ func (n *Node) change(c *consensus, ch change) error {
 	return err
 }
 
+func (ms *membership) isStalled(id raft.ServerID) bool {
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	return ms.sights[id].stalled
+}
+
 // forget lets nobody who was removed come back by an old request: who asks again is called back first.
 func (ms *membership) forget(id raft.ServerID) {
 	ms.mu.Lock()
@@ -309,7 +316,8 @@ func (n *Node) see(id raft.ServerID, p pong, round time.Time, commit uint64) sig
 	}
 	now := time.Now()
 	answer := p.reply
-	s.live = answer != nil && !answer.Stalled // a live member counts toward a quorum, and every change of members waits for it
+	s.stalled = answer != nil && answer.Stalled
+	s.live = answer != nil && !s.stalled // a live member counts toward a quorum, and every change of members waits for it
 	if s.live {
 		s.answered, s.applied, s.asked, s.reads = now, answer.Applied, commit, max(answer.Reads, 1)
 		// Its own reply is timed, because the round lasts as long as a silent member's timeout.

@@ -201,3 +201,22 @@ func TestAFollowerOfAStalledLeaderDoesNotServe(t *testing.T) {
 		w.mustLast(l)
 	})
 }
+
+func TestLeadershipIsNotTransferredToAStalledMember(t *testing.T) {
+	for _, offsets := range [][]int{{1}, {2}, {1, 2}} {
+		inSlowWorld(t, 3, func(w slowWorld) {
+			l := w.leadership()
+			for _, offset := range offsets {
+				w.disks[(l.slotNow()+offset)%3].freeze()
+			}
+			l.Propose([]byte("frozen"), func() { t.Error("the record was refused") })
+			wait(5 * time.Second)
+			err := l.handOver(l.consensus.Load())
+			if hasSuccessor := len(offsets) == 1; (err == nil) != hasSuccessor {
+				t.Errorf("with %d stalled followers, the transfer returned %v", len(offsets), err)
+			}
+			w.thawAll()
+			w.untilGrant(2 * time.Second)
+		})
+	}
+}
