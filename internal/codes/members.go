@@ -13,7 +13,7 @@ import (
 
 var (
 	// memberColumn matches common headings of a member list.
-	memberColumn = regexp.MustCompile(`(?i)^((first|last|full|given|family|member|customer|user|vor|nach|sur)[ _-]?)?` +
+	memberColumn = regexp.MustCompile(`(?i)^((first|last|full|given|family|member|membership|customer|user|vor|nach|sur)[ _-]?)?` +
 		`(name|e?[ _-]?mail([ _-]?ad+ress?e?)?|id|number|member|phone|nom|nombre|correo|courriel|이름|이메일|名前|氏名|メールアドレス)$`)
 	// referenceForm matches the reference of a code's place.
 	referenceForm = regexp.MustCompile(`^\w{4}-\w{4}-\w{4}$`)
