@@ -55,6 +55,9 @@ func expectRecoveredSale(t *testing.T, f *fleet.Fleet) {
 // expectRejection starts the release in the directory of n: as a member with FORM=auto, and as both kinds of standalone node.
 func expectRejection(t *testing.T, n *fleet.Node) {
 	t.Helper()
+	if exec.CommandContext(t.Context(), filepath.Join(*released, "ticketingd"), "recover", "--help").Run() == nil {
+		return // a release that can recover accepts the directory
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	member := []string{"BIND=" + n.Addr, "CLUSTER=" + n.Addr + "," + n.Admin + "," + n.HTTP, "PEER_BIND=" + n.Peer, "FORM=auto"}
