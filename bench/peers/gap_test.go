@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// observeOutage observes a service whose acquires hang for good while it is down, which it is from the fault on for that long.
+// observeOutage observes a service that is down for length after the fault. An acquire that starts during the outage never returns.
 func observeOutage(t *testing.T, length time.Duration) outcome {
 	var down atomic.Bool
 	lock := func(ctx context.Context, _ string, granted func()) {
