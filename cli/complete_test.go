@@ -118,7 +118,7 @@ printf '%s\n' "${COMPREPLY[@]}"`
 		// An empty result may be the timeout of completion, which starting the shell hides from a stopwatch.
 		eventually(t, "a completion of "+line, time.Minute, func() bool {
 			cmd := exec.Command("bash", append([]string{"-c", script, "bash"}, strings.Fields(line)...)...)
-			cmd.Env = append(os.Environ(), asProgram+"=1", "SELF="+self, "ADMIN_BIND="+admin)
+			cmd.Env = append(os.Environ(), asProgram+"=1", exitPromptly, "SELF="+self, "ADMIN_BIND="+admin)
 			out, err := cmd.Output()
 			if err != nil {
 				t.Fatalf("%s<TAB>: %v", line, err)

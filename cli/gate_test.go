@@ -51,6 +51,7 @@ func productPath(t *testing.T) string {
 func startGate(t *testing.T, args string, env ...string) gateProcess {
 	t.Helper()
 	env = append([]string{"TMPDIR=" + t.TempDir()}, env...) // for what a killed gate leaves behind
+	env = append(env, exitPromptly)
 	p, err := launch.Gate(t.Context(), daemon.Options{Bin: os.Args[0], Args: strings.Fields(args), Env: append(env, asProgram+"=1")})
 	if err != nil {
 		t.Fatal(err)

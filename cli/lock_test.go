@@ -23,9 +23,17 @@ import (
 // asProgram has the test binary be the command line.
 const asProgram = "TICKETING_TEST_AS_PROGRAM"
 
+// exitPromptly stops the race detector from sleeping for a second when a process exits. A race still changes the exit code.
+const exitPromptly = "GORACE=atexit_sleep_ms=0"
+
 func TestMain(m *testing.M) {
-	if os.Getenv(asProgram) != "" || len(os.Args) > 1 && os.Args[1] == guardCommand {
-		os.Exit(Run(context.Background(), &World{Environ: os.LookupEnv, In: os.Stdin, Out: os.Stdout, Errs: os.Stderr}, os.Args[1:]))
+	world := &World{Environ: os.LookupEnv, In: os.Stdin, Out: os.Stdout, Errs: os.Stderr}
+	if len(os.Args) > 1 && os.Args[1] == guardCommand {
+		// A guard has no environment for exitPromptly. This skips the detector's sleep and its exit code, which nothing reads.
+		syscall.Exit(Run(context.Background(), world, os.Args[1:]))
+	}
+	if os.Getenv(asProgram) != "" {
+		os.Exit(Run(context.Background(), world, os.Args[1:]))
 	}
 	code := m.Run()
 	if programs != "" {
@@ -190,7 +198,7 @@ func (c console) program(t *testing.T, args ...string) (*exec.Cmd, *bytes.Buffer
 		t.Fatal(err)
 	}
 	cmd := exec.Command(self, args...)
-	cmd.Env = []string{asProgram + "=1", "PATH=" + os.Getenv("PATH")}
+	cmd.Env = []string{asProgram + "=1", exitPromptly, "PATH=" + os.Getenv("PATH")}
 	for name, value := range c {
 		cmd.Env = append(cmd.Env, name+"="+value)
 	}
