@@ -25,6 +25,7 @@ func (w slowWorld) failOver() time.Duration {
 }
 
 // Raft draws its timeouts at random, and has no seed. The limits are therefore on the median, with room to spare.
+// The short form makes one failover per case, and checks only that the cluster grants again and becomes ready.
 func TestFailoverOnSlowDisksAndLinks(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct {
@@ -42,6 +43,11 @@ func TestFailoverOnSlowDisksAndLinks(t *testing.T) {
 			inSlowWorld(t, c.size, func(w slowWorld) {
 				w.setRoundTrip(c.roundTrip)
 				w.setSync(c.sync)
+				if testing.Short() {
+					w.untilGrant(time.Minute)
+					w.failOver()
+					return
+				}
 				gaps := make([]time.Duration, 9)
 				for i := range gaps {
 					w.untilGrant(time.Minute)
