@@ -57,8 +57,9 @@ func lossyNames(t *testing.T, lose int) (at string, lost <-chan struct{}) {
 func TestALostAnswerOfANameServer(t *testing.T) {
 	names, lost := lossyNames(t, 4) // A and AAAA, of the shared question and of the first one's own
 	before := net.DefaultResolver
+	dialer := net.Dialer{Resolver: before} // a canceled lookup may dial after the test, and must not read DefaultResolver then
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "udp", names)
+		return dialer.DialContext(ctx, "udp", names)
 	}}
 	defer func() { net.DefaultResolver = before }()
 	peer, err := net.Listen("tcp", "127.0.0.1:0")
