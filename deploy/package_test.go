@@ -45,6 +45,7 @@ func TestPackage(t *testing.T) {
 			t.Skip("needs " + tool)
 		}
 	}
+	t.Setenv("DPKG_DEB_COMPRESSOR_LEVEL", "0") // the default level takes half a minute for each package
 	dir := t.TempDir()
 	elsewhere := filepath.Join(dir, "elsewhere")
 	run(t, "git", "clone", "-q", "..", elsewhere)
@@ -157,6 +158,7 @@ func tryPackage(t *testing.T, packages string) {
 		t.Helper()
 		return run(t, "chroot", append([]string{machine}, args...)...)
 	}
+	in("rm", "-f", "/var/lib/man-db/auto-update") // otherwise each dpkg indexes all manual pages of the machine
 	current, _ := settings.Version()
 	for _, version := range []string{"1.0.0", current} {
 		if err := os.WriteFile(filepath.Join(machine, deb(version)), read(t, filepath.Join(packages, deb(version))), 0o644); err != nil {
