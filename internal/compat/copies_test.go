@@ -71,6 +71,7 @@ func awaitLog(t *testing.T, n *fleet.Node, text string) {
 
 // The release's member believes the copy of an upgraded one, and then rejects the original.
 func TestMembersOfBothReleasesOutliveTheirCopies(t *testing.T) {
+	t.Parallel()
 	f := startFleet(t, fleet.Options{Nodes: 3, HTTP: true, Env: []string{adminToken}})
 	old, upgraded := upgradeFollowers(t, f)
 	startCopy(t, f, old, *released)
@@ -99,6 +100,7 @@ func TestMembersOfBothReleasesOutliveTheirCopies(t *testing.T) {
 
 // The release's members know nothing of the check, and one of them leads.
 func TestMembersOfTheReleaseLoseEntriesThatAnUpgradedOneReports(t *testing.T) {
+	t.Parallel()
 	f := startFleet(t, fleet.Options{Nodes: 3, HTTP: true, Env: []string{adminToken}})
 	witness, reverted, away := f.Members[0], f.Members[1], f.Members[2]
 	must(t, witness.Stop())

@@ -29,6 +29,7 @@ const (
 )
 
 func TestStandaloneTokensKeepGrowing(t *testing.T) {
+	t.Parallel()
 	f := startReleased(t, 1)
 	last := acquire(t, connect(t, f), "seat", 1)
 	for _, programs := range []string{*current, *released, *current} {
@@ -43,6 +44,7 @@ func TestStandaloneTokensKeepGrowing(t *testing.T) {
 }
 
 func TestClusterKeepsHoldersFromSnapshotAndLog(t *testing.T) {
+	t.Parallel()
 	f := startReleased(t, 3)
 	conn := connect(t, f)
 	held := map[string]uint64{"in-snapshot": acquire(t, conn, "in-snapshot", longLease)}
@@ -64,6 +66,7 @@ func TestClusterKeepsHoldersFromSnapshotAndLog(t *testing.T) {
 }
 
 func TestAuditLogContinues(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	f := startReleased(t, 1, "AUDIT_DIR="+dir)
 	const lease = 5 // seconds; it outlasts a stall, and the older daemons leave a grace period of this length

@@ -14,11 +14,13 @@ import (
 
 // Both releases open the same directories alternately, and each adds what only format 4 can store.
 func TestFormat4SurvivesUpgradeAndRollback(t *testing.T) {
+	t.Parallel()
 	for name, o := range map[string]fleet.Options{
 		"cluster":     {Nodes: 3, HTTP: true, Env: []string{adminToken}},
 		"PERSIST=all": {Nodes: 1, HTTP: true, Env: []string{adminToken, "PERSIST=all"}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			f := startFleet(t, o)
 			doors := []string{"in-snapshot", "in-log"}
 			storeFormat4(t, f, doors[0])

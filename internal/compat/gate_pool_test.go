@@ -16,6 +16,7 @@ import (
 
 // Each buyer's requests alternate between a released gate and a new one, in a room that does not have the default name.
 func TestGatesOfBothReleasesShareARoom(t *testing.T) {
+	t.Parallel()
 	shop := httptest.NewServer(gatetest.NewShop())
 	defer shop.Close()
 	f := startFleet(t, fleet.Options{Nodes: 1, HTTP: true, Env: []string{adminToken, "PERSIST=all"}})

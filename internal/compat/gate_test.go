@@ -58,6 +58,7 @@ func TestGateFindsASplitDataDir(t *testing.T) {
 
 // Both releases open the same directory alternately. Under each, one buyer joins, and one who joined under the other is admitted.
 func TestGateKeepsItsQueueAndCookies(t *testing.T) {
+	t.Parallel()
 	shop := httptest.NewServer(gatetest.NewShop())
 	defer shop.Close()
 	flags := []string{"--shop", shop.URL, "--data-dir", t.TempDir(), "--capacity", "1", "--done", gatetest.Done}

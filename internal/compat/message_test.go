@@ -16,6 +16,7 @@ const (
 
 // Load reports leave no trace in the log, and a message is rejected until every member can read it.
 func TestFormat4LastsUntilTheFirstMessage(t *testing.T) {
+	t.Parallel()
 	s := startRollingSale(t)
 	control(t, s.Fleet, http.MethodPatch, "queue", `{"rate": "5/s"}`)
 	first := s.Members[0]

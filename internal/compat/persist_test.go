@@ -11,6 +11,7 @@ import (
 )
 
 func TestMigratedDirectoryIsRejectedByTheRelease(t *testing.T) {
+	t.Parallel()
 	f := startReleased(t, 1)
 	dir := "DATA_DIR=" + filepath.Join(f.Dir, "data-slot-0")
 	before := acquire(t, connect(t, f), "seat", 1)

@@ -72,6 +72,7 @@ func expectRejection(t *testing.T, n *fleet.Node) {
 
 // The members that start empty run the release, and so does the command line. In the end all members are rolled back.
 func TestRecoveryWithMembersOfTheRelease(t *testing.T) {
+	t.Parallel()
 	f, survivor := loseReleasedSale(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
@@ -98,6 +99,7 @@ func TestRecoveryWithMembersOfTheRelease(t *testing.T) {
 }
 
 func TestRecoveryOfAStandaloneNodeOfTheRelease(t *testing.T) {
+	t.Parallel()
 	f, survivor := loseReleasedSale(t, 1, "PERSIST=all")
 	_, err := f.RecoverInto(t.Context(), survivor, f.Members[0], "--first-token", strconv.Itoa(firstRecoveredToken), "--grace", "0")
 	must(t, err)

@@ -84,6 +84,7 @@ func (s *rollingSale) finish(t *testing.T) {
 }
 
 func TestSaleContinuesThroughRollingUpgrade(t *testing.T) {
+	t.Parallel()
 	s := startRollingSale(t)
 	order := s.order(t)
 	for i, n := range order {
@@ -103,6 +104,7 @@ func TestSaleContinuesThroughRollingUpgrade(t *testing.T) {
 }
 
 func TestFormat4SaleContinuesThroughUpgradeAndRollback(t *testing.T) {
+	t.Parallel()
 	s := startRollingSale(t)
 	for i, n := range s.order(t) {
 		s.replace(t, n, *current)

@@ -31,11 +31,13 @@ func (r reservation) String() string {
 
 // Both releases open the same directories in turn. Rollback works until this one changes a reservation, which starts format 4.
 func TestSaleSurvivesUpgradeAndRollback(t *testing.T) {
+	t.Parallel()
 	for name, o := range map[string]fleet.Options{
 		"cluster":     {Nodes: 3, HTTP: true, Env: []string{adminToken}},
 		"PERSIST=all": {Nodes: 1, HTTP: true, Env: []string{adminToken, "PERSIST=all"}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			f := startFleet(t, o)
 			want := map[string]string{}
 			create := func(id, terms string) { want[id] = reserve(t, f, http.MethodPut, id, terms).String() }
@@ -86,6 +88,7 @@ func TestSaleSurvivesUpgradeAndRollback(t *testing.T) {
 }
 
 func TestSaleAuditLogContinues(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	f := startFleet(t, fleet.Options{Nodes: 1, HTTP: true, Env: []string{adminToken, "PERSIST=all", "AUDIT_DIR=" + dir}})
 	control(t, f, http.MethodPatch, "door", `{"capacity": 7}`)
