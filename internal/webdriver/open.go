@@ -22,6 +22,8 @@ func Open(t *testing.T, url string) *Page {
 	args := []string{
 		"--headless=new", "--disable-gpu", "--disable-dev-shm-usage", "--disable-background-networking", "--disable-component-update",
 		"--no-proxy-server",
+		// These start processes that no page uses, for a fifth of the CPU time of a short test.
+		"--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,PreloadTopChromeWebUI,SpareRendererForSitePerProcess",
 		"--host-resolver-rules=MAP *.test 127.0.0.1, MAP *.localhost 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.*",
 	}
 	if os.Geteuid() == 0 {
