@@ -22,6 +22,7 @@ func Open(t *testing.T, url string) *Page {
 	args := []string{
 		"--headless=new", "--disable-gpu", "--disable-dev-shm-usage", "--disable-background-networking", "--disable-component-update",
 		"--no-proxy-server",
+		"--remote-debugging-pipe", // Chromium exits when the pipe closes, so it does not outlive a killed driver
 		// These start processes that no page uses, for a fifth of the CPU time of a short test.
 		"--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,PreloadTopChromeWebUI,SpareRendererForSitePerProcess",
 		"--host-resolver-rules=MAP *.test 127.0.0.1, MAP *.localhost 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.*",
