@@ -59,6 +59,7 @@ func TestPackage(t *testing.T) {
 	checkNotices(t, filepath.Join(dir, "extracted/usr/share/doc/ticketing/copyright"),
 		filepath.Join(dir, "extracted/usr/bin/ticketingd"), filepath.Join(dir, "extracted/usr/bin/ticketing"))
 	if clean(t) {
+		t.Setenv("CDPATH", ".") // makes cd print the builder's directory
 		release(t, elsewhere, "1.0.0", filepath.Join(dir, "again"))
 		for _, name := range []string{deb("1.0.0"), "ticketing_1.0.0_linux_" + runtime.GOARCH + ".tar.gz"} {
 			if !bytes.Equal(read(t, filepath.Join(dir, name)), read(t, filepath.Join(dir, "again", name))) {
@@ -93,6 +94,11 @@ func tryArchive(t *testing.T, folder string) {
 	for _, c := range commands {
 		if _, err := os.Stat(filepath.Join(folder, c[1])); err != nil || !strings.HasPrefix(c[1], "./") {
 			t.Errorf("README.md of the archive begins with %s, which is not there", c[1])
+		}
+	}
+	for _, program := range []string{"ticketingd", "ticketing-gate"} {
+		if bytes.Contains(read(t, filepath.Join(folder, "deploy", program+".service")), []byte("/usr/bin/ticketing")) {
+			t.Errorf("%s.service of the archive does not find its program in /usr/local/bin", program)
 		}
 	}
 	for _, name := range []string{"Dockerfile", "compose.yaml"} {
