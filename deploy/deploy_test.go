@@ -21,7 +21,7 @@ func TestUnit(t *testing.T) {
 		t.Skip("needs systemd-analyze")
 	}
 	for _, name := range []string{"ticketingd.service", "ticketing-gate.service"} {
-		unit := regexp.MustCompile(`/usr/bin/ticketingd?`).ReplaceAllLiteral(read(t, name), []byte(os.Args[0])) // it must be there
+		unit := regexp.MustCompile(`/usr/bin/ticketingd?`).ReplaceAllLiteral(read(t, name), []byte("/bin/sh")) // it must be there
 		path := filepath.Join(t.TempDir(), name)
 		if err := os.WriteFile(path, unit, 0o644); err != nil {
 			t.Fatal(err)

@@ -10,8 +10,9 @@ import (
 
 // A gate that read a copy of its staff list would never revoke a code.
 func TestUnitCopiesNoListOfCodes(t *testing.T) {
-	dir := t.TempDir()
-	etc, copies := filepath.Join(dir, "etc"), filepath.Join(dir, "run")
+	unit := onlyMatch(t, "ticketing-gate.service", `^ExecStartPre=\+/bin/sh -ec '([^']*)'`)
+	t.Chdir(t.TempDir())
+	const etc, copies = "etc", "run/" // relative, because the unit does not quote its paths
 	if err := os.Mkdir(etc, 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -22,7 +23,7 @@ func TestUnitCopiesNoListOfCodes(t *testing.T) {
 		}
 	}
 	script := strings.NewReplacer("\\\n", " ", "$$", "$", "%%", "%", "/proc/1/root", "", "/etc/ticketing", etc, "/run/ticketing-gate", copies).
-		Replace(onlyMatch(t, "ticketing-gate.service", `^ExecStartPre=\+/bin/sh -ec '([^']*)'`))
+		Replace(unit)
 	said, err := exec.Command("sh", "-ec", script, "sh", "--open", "GET /static/", "--codes", etc+"/codes.csv", "--template", etc+"/page.html",
 		"--staff="+etc+"/staff.csv", "--tls="+etc+"/ca.pem").CombinedOutput()
 	if err != nil || strings.Count(string(said), "/var/lib/ticketing-gate") != 2 {

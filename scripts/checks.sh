@@ -41,6 +41,7 @@ count() {
   fi
   passed=$((passed + p)) failed=$((failed + f)) skipped=$((skipped + s))
   local word=ok
+  [ "$p" -ne 0 ] || [ "$s" -eq 0 ] || word=skip
   [ "$f" -eq 0 ] || word=FAIL
   printf '%-5s %s: %d passed, %d failed, %d skipped, %d s\n' "$word" "$1" "$p" "$f" "$s" "$((SECONDS - $3))"
   [ "$f" -eq 0 ]

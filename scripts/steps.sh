@@ -229,8 +229,10 @@ recall_skip() {
   fi
 }
 
-# recall_failure STEP repeats the lines that name a failure, because a long log is often read or kept only from its end.
+# recall_failure STEP repeats the lines that name a failure, or else the last ones, because a long log is often read or kept only from its end.
 recall_failure() {
+  local logs=("$all_steps/step-$1"/check.*)
   echo "FAIL  $1:"
-  grep -hsE -A 1 'FAIL|ERROR|Error|panic:' "$all_steps/step-$1"/check.* | tail -n 20 | cut -c 1-300 | sed 's/^/      /'
+  grep -hsE -A 1 'FAIL|ERROR|Error|panic:' "${logs[@]}" >"$all_steps/failure" || cat "${logs[@]}" >"$all_steps/failure" 2>/dev/null
+  tail -n 20 "$all_steps/failure" | cut -c 1-300 | sed 's/^/      /'
 }
