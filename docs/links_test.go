@@ -5,6 +5,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"testing"
 
 	"github.com/ticketing-go/ticketing/internal/markdown"
@@ -14,6 +16,34 @@ func TestLinks(t *testing.T) {
 	if err := markdown.CheckLinks("..", ".."); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestReleasedLinksKeepWorking(t *testing.T) {
+	released := matchesIn(t, "testdata/released-links.txt", `(?m)^[^#\n].*`)
+	for _, link := range released {
+		if err := markdown.CheckLink("..", link); err != nil {
+			t.Errorf("a release links to %s: %v", link, err)
+		}
+	}
+	for _, link := range matchesIn(t, "../deploy/alerts.yml", `docs/\S+\.md#[\w-]+`) {
+		if !slices.Contains(released, link) {
+			t.Errorf("an alert links to %s; add it to testdata/released-links.txt", link)
+		}
+	}
+}
+
+// matchesIn returns all matches of pattern in a file, and fails the test if there are none.
+func matchesIn(t *testing.T, path, pattern string) []string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	matches := regexp.MustCompile(pattern).FindAllString(string(text), -1)
+	if len(matches) == 0 {
+		t.Fatalf("nothing in %s matches %s", path, pattern)
+	}
+	return matches
 }
 
 // TestPackage in deploy checks the same in the finished packages.
@@ -43,6 +73,7 @@ func TestBrokenLinksAreFound(t *testing.T) {
 		"`[a](gone.md)`":                    true,
 		"[a](" + source + "go.mod)":         true,
 		"[a](" + source + "README.md#gone)": false,
+		`<a id="old"></a>[a](#old)`:         true,
 		"[a](#twice-2)":                     false,
 		"[a](..)":                           false,
 		"[a]\n\n[a]: gone.md":               false,

@@ -46,6 +46,11 @@ func CheckLinks(root, repository string) error {
 	return errors.Join(append(broken, err)...)
 }
 
+// CheckLink returns an error if the file or heading that link names is missing. The link is relative to the checkout at repository.
+func CheckLink(repository, link string) error {
+	return resolve(repository, repository, "README.md", link)
+}
+
 // resolve follows a link on the page name, which is relative to root.
 func resolve(root, repository, name, link string) error {
 	if prefix := sourceURL.FindString(link); prefix != "" {

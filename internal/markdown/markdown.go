@@ -38,6 +38,7 @@ type Snippet struct {
 
 var (
 	htmlTarget  = regexp.MustCompile(`\b(?:src|href)="([^"]*)"`)
+	htmlAnchor  = regexp.MustCompile(`<a id="([^"]*)"`)
 	notInAnchor = regexp.MustCompile(`[^\pL\pN_ -]`)
 )
 
@@ -94,6 +95,9 @@ func (p *Page) add(node ast.Node, source []byte) {
 func (p *Page) addHTML(html []byte) {
 	for _, match := range htmlTarget.FindAllSubmatch(html, -1) {
 		p.links = append(p.links, string(match[1]))
+	}
+	for _, match := range htmlAnchor.FindAllSubmatch(html, -1) {
+		p.anchors[string(match[1])] = true
 	}
 }
 
