@@ -7,6 +7,18 @@
 #   spawn COMMAND...            starts a worker in the background
 #   after NAME,... COMMAND...   runs a command once those steps have ended
 #   summary                     prints the seconds of each step and lane, what was skipped or failed, and the totals; fails if a step failed
+#
+# To add a suite, add a `step` to scripts/test, and name its tools with `needs NAME PROBE:PACKAGE...`. If a package has a service, also add
+# it to `servers` in tools.sh, which unpacks it into $TMPDIR/ticketing-tools. Exit code 0 passes and 77 skips, and a last line of
+# 'N passed, N failed, N skipped' is added to the totals. In the summary, a step's duration includes its waits for other steps.
+#
+# The lanes of scripts/test keep heavy work away from tests that depend on timing:
+#
+#   main     installation, and the Go and Ruby tests; first, one step at a time
+#   drills   faults and upgrades in real processes; after main, four at a time, and the upgrades go on beside suites
+#   suites   clients, databases and other modules; after the drills, two at a time
+#   last     steps that load both cores and have deadlines; after those, one at a time
+#   idle     compilers, linters, and tests without deadlines; throughout, and in CI only on spare CPU time
 # shellcheck shell=bash disable=SC2154 # scratch and the totals come from checks.sh
 steps=             # the names of the steps to run, in order
 all_steps=$scratch # has a directory for each step; within a step, scratch is that directory
