@@ -10,9 +10,11 @@ import (
 
 func settingsTable() string {
 	var b strings.Builder
-	b.WriteString("| setting | default | allowed | meaning |\n| --- | --- | --- | --- |\n")
 	for i := range table {
 		r := &table[i]
+		if heading, ok := headings[r.name]; ok {
+			fmt.Fprintf(&b, "\n### %s\n\n| setting | default | allowed | meaning |\n| --- | --- | --- | --- |\n", heading)
+		}
 		def := r.defaultText()
 		if r.shown == "" && r.start != "" {
 			def = "`" + def + "`"
