@@ -11,6 +11,8 @@ import (
 
 // processors runs a follower on one processor. Replication is sequential, and with more processors Go's scheduler wakes
 // another thread at every step. The zero value never changes GOMAXPROCS.
+//
+// On one processor, other work can stall an event loop for 10 ms, so no other node does this.
 type processors struct {
 	set  func(int) int // runtime.GOMAXPROCS
 	full int

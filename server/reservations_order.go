@@ -10,6 +10,9 @@ import (
 // A caller that gives up on a PUT deletes the reservation, and must then be able to rely on its being gone. The PUT can be in
 // one of two places at that moment. If it has reached the leader, idOrder runs the DELETE after it. If it is still on its way,
 // revisions recognizes it when it arrives. Likewise, an abandoned PATCH must not undo the next. Both types are used with the turn.
+//
+// To be recognized, a PUT or PATCH carries a reading of the leader's clock after which its caller was still connected. If a PATCH, a DELETE
+// or an election is more recent than that, the member checks the caller again.
 
 // reservationID is unique among the reservations that exist at one time.
 type reservationID struct{ client, id string }

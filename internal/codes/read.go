@@ -24,6 +24,8 @@ var failedFormula = regexp.MustCompile(`^#(N/A|NV|[A-Z/0]+[!?])$`)
 
 // ReadFile returns the distinct codes in the first column of a CSV file, normalized and sorted. Invalid content, or a file without
 // codes, is an *input.Error.
+//
+// It does not use encoding/csv, which either rejects a stray quote or lets an unclosed one swallow the remaining rows.
 func ReadFile(path string) ([]string, error) {
 	var codes []string
 	reader := &reader{path: path, add: func(code string) { codes = append(codes, strings.Clone(code)) }}
