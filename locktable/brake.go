@@ -19,7 +19,7 @@ import (
 // Grants are also few at a full door, and failures also come from a broken widget. Neither shows what the shop can serve. So the
 // level falls only while the shop is overloaded: its successful responses are slow, or most responses fail.
 //
-// It runs on the sum of all gates' reports, because the minimum of each gate's own limit would amplify noise.
+// The brake runs on the sum of all gates' reports, because the minimum of each gate's own limit would amplify noise.
 const (
 	// brakeStep is how often the level is updated.
 	brakeStep = time.Second
