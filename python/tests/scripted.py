@@ -34,6 +34,14 @@ def reset(connection):
     connection.close()
 
 
+def while_handling(error, function, *arguments):
+    """Call a function from an application's except block."""
+    try:
+        raise error
+    except type(error):
+        return function(*arguments)
+
+
 class Scripted:
     """Answers each request with the next script, or the last. A script is bytes, or a list of bytes and calls."""
 

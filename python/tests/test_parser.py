@@ -2,12 +2,14 @@
 
 import gzip
 import itertools
+import operator
 import os
 import random
+from functools import partial
 
 import httpx
 import pytest
-from scripted import BODY, chunked, reply
+from scripted import BODY, chunked, reply, while_handling
 
 from ticketing_reservations import _parser
 
@@ -83,10 +85,17 @@ def test_an_endless_head_is_rejected(endless):
             parser.feed(endless * (1000 // len(endless) + 1))
 
 
-def test_an_interrupt_inside_httptools_stays_an_interrupt(monkeypatch):
+@pytest.mark.parametrize("within", [operator.call, partial(while_handling, KeyError())], ids=["plain", "except"])
+def test_an_interrupt_inside_a_callback_stays_an_interrupt(monkeypatch, within):
     def interrupt(*_):
+        monkeypatch.undo()
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(_parser._Fast, "on_body", interrupt)
+    monkeypatch.setattr(_parser._Reader, "on_body", interrupt)
     with pytest.raises(KeyboardInterrupt):
-        _parser.Parser().feed(reply())
+        within(_parser.Parser().feed, reply())
+
+
+def test_an_except_block_changes_no_response():
+    for seed, data in enumerate([*SAMPLES, reply() + reply()] * 10):
+        assert while_handling(KeyError(), parse, data, random.Random(seed)) == parse(data, random.Random(seed))

@@ -21,7 +21,7 @@ import httpx
 import pytest
 import uvloop
 from conftest import PATIENCE, ROOT, TOKEN, certificate, dead_address, eventually, python
-from scripted import BODY, Caller, Scripted, chunked, hang_up, reply, reset
+from scripted import BODY, Caller, Scripted, chunked, hang_up, reply, reset, while_handling
 
 import ticketing_reservations as tr
 
@@ -160,6 +160,22 @@ def test_responses_have_the_same_outcome_and_spoil_no_later_call(same, name):
             return call.outcome(client.get, "a"), call.outcome(client.get, "a"), len(server.connections)
 
     assert same(scenario)[:2] == (expected, 9)
+
+
+def test_an_interim_response_inside_an_except_block(same):
+    def scenario(call):
+        with Scripted(b"HTTP/1.1 103 Early Hints\r\n\r\n" + reply()) as server:
+            return while_handling(KeyError(), call.outcome, call.client(server.address).get, "a")
+
+    assert same(scenario) == 9
+
+
+def test_the_applications_certificate_error_is_not_taken_for_the_clients(play):
+    def scenario(call):
+        return while_handling(ssl.SSLCertVerificationError(), call.outcome, call.client(dead_address()).get, "a")
+
+    _, new = play(scenario)
+    assert new == failed("ConnectError")
 
 
 def test_an_extra_response_is_not_taken_for_the_next(play):
