@@ -16,8 +16,9 @@ func (t *Table) atOnce() bool {
 
 // tellClock moves the lease clock as a record would that was proposed now.
 func (t *Table) tellClock(now time.Duration) {
-	t.rep.clock += now - t.stamp
-	t.stamp = now
+	stamp := t.uptime.read(now)
+	t.rep.clock += stamp - t.stamp
+	t.stamp = stamp
 }
 
 // grantAtOnce grants an acquire whose keys are all free, without making a waiter of it.
@@ -38,7 +39,7 @@ func (t *Table) grantAtOnce(now time.Duration, a *Acquire, order uint64, keys []
 	t.sessionOf(a.Session) // known from now on: what only its own session may release is not taken for one that has ended
 	g := first.holder
 	g.hold = hold{granted: now, order: order, session: a.Session, copies: 1}
-	t.arm(g, now)
+	t.arm(g, t.stamp)
 	t.counts.Grants++
 	t.out.Age = time.Duration(g.age) * time.Second
 	if a.Flags&Timed != 0 {

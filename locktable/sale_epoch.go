@@ -111,7 +111,7 @@ func (e *engine) serveSales(now time.Duration) {
 	if e.table.refused {
 		return
 	}
-	if e.table.grace && now >= e.table.graceOver {
+	if e.table.grace && e.table.GraceLeft(now) == 0 {
 		e.table.endGrace()
 	}
 	e.followFormat(now)
