@@ -1,7 +1,9 @@
 package raftglue
 
 import (
+	"flag"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -137,6 +139,57 @@ func TestAStalledFollowerCatchesUpAtOnce(t *testing.T) {
 		w.within(2*time.Second, "all ready", w.allReady)
 		w.mustLast(l)
 	})
+}
+
+// A backup that freezes one disk at a time begins with the leader's, which then cannot store its successor's term.
+func TestAStalledFormerLeaderCatchesUpAtOnce(t *testing.T) {
+	for _, stall := range []time.Duration{40 * time.Second, 45 * time.Second} {
+		inSlowWorld(t, 3, func(w slowWorld) {
+			old := w.led().slotNow()
+			w.disks[old].freeze()
+			w.untilGrant(3 * time.Second)
+			l := w.leadership()
+			wait(stall)
+			w.thawAll()
+			w.disks[3-old-l.slotNow()].freeze()
+			w.untilGrant(2 * testElection)
+			w.thawAll()
+			w.within(2*time.Second, "all ready", w.allReady)
+			w.mustLast(l)
+		})
+	}
+}
+
+var stallSeeds = flag.Uint64("stall-seeds", 2, "seeds of TestRandomStalls")
+
+// Whichever disks have stalled before, and for however long, a quorum of working disks soon commits.
+func TestRandomStalls(t *testing.T) {
+	for seed := range *stallSeeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			size := 3 + 2*int(seed%2)
+			inSlowWorld(t, size, func(w slowWorld) {
+				for range 4 {
+					frozen := random.Perm(size)[:random.IntN(size+1)]
+					for _, slot := range frozen {
+						w.disks[slot].freeze()
+					}
+					if size-len(frozen) >= majority(size) {
+						w.untilGrant(5 * time.Second)
+					} else if l := w.leader(); l != nil {
+						l.Propose(fmt.Appendf(nil, "frozen at %v", time.Now()), func() {})
+					}
+					if l := w.leader(); l != nil && random.IntN(3) == 0 {
+						l.resign(l.consensus.Load(), l.Status().Term, "a failover")
+					}
+					wait(time.Duration(random.Int64N(int64(40 * time.Second))))
+					w.thawAll()
+					wait(time.Duration(random.Int64N(int64(time.Second))))
+				}
+				w.within(5*time.Second, "all ready", w.allReady)
+			})
+		})
+	}
 }
 
 func TestAStalledMemberCanBeRemoved(t *testing.T) {
