@@ -82,7 +82,7 @@ func (s *interleaving) key() string {
 
 func (s *interleaving) hello(i int) *peers.Hello {
 	f := &s.nodes[i]
-	h := &peers.Hello{Inc: f.inc, Slot: i, Members: f.members, Formed: f.formed, Promised: f.promised != nil}
+	h := &peers.Hello{Inc: f.inc, Slot: i, Self: f.members[i], Members: f.members, Formed: f.formed, Promised: f.promised != nil}
 	if h.Promised {
 		h.Cluster, h.By = f.promised.Cluster, f.promised.By
 	}
@@ -409,6 +409,7 @@ func TestPlanRefusals(t *testing.T) {
 		{"already part of a cluster", func(hs []*peers.Hello) { hs[0].Formed = true }},
 		{"to bootstrap another, stop all nodes first", func(hs []*peers.Hello) { hs[0].Formed = true }},
 		{"move their data directories away first", func(hs []*peers.Hello) { hs[2].Formed, hs[2].Durable = true, true }},
+		{"check DNS", func(hs []*peers.Hello) { hs[2].Formed, hs[2].Durable, hs[2].Self = true, true, "staging:1" }},
 		{"different member list", func(hs []*peers.Hello) { hs[2].Members = []string{"a:1", "c:1", "b:1"} }},
 		{"check ADVERTISE", func(hs []*peers.Hello) { hs[2].Slot = 1 }},
 		{"init --abandon", func(hs []*peers.Hello) { hs[2].Promised = true }},
