@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// A patient buyer's lease, idle time and claim time outlast every fault, so that no lost reservation passes as expired.
+	// A patient buyer's lease, idle time and claim time outlast every fault in which they run, so that no lost reservation passes as expired.
 	patientTerms = 20 * time.Second
 	fickleTerms  = time.Second // the same for a buyer who will abandon the purchase
 	abandonOneIn = 25          // purchases
@@ -28,7 +28,8 @@ type buyer struct {
 	*sale
 	number   int
 	rnd      *rand.Rand
-	ids      int // how many IDs it has retired
+	balancer *balancer // nil if it reaches every member
+	ids      int       // how many IDs it has retired
 	cart     *history.Cart
 	want     []string // the keys of its latest cart change
 	previous uint64   // the serial of the last purchase under this ID
@@ -162,6 +163,9 @@ func (b *buyer) ask(ctx context.Context, verb history.Verb, serial uint64) histo
 		q.Want = b.want
 	}
 	node := b.nodes[b.rnd.IntN(len(b.nodes))]
+	if b.balancer != nil && !b.balancer.routesTo(node) {
+		return q
+	}
 	r, err := b.send(ctx, method, node.HTTP+"/v1/reservations/"+b.cart.ID+suffix, b.token, body)
 	q.Return = b.rec.Now()
 	if unsent(err) || b.unsupported(r) {

@@ -26,12 +26,13 @@ import (
 )
 
 type settings struct {
-	name         string
-	count        int
-	bin, cli     string
-	before       string
-	old          int         // members that run before, in a drill with a slow fault
-	fault        *slow.Fault // nil in other drills
+	name     string
+	count    int
+	bin, cli string
+	before   string
+	old      int         // members that run before, in a drill with a slow fault
+	fault    *slow.Fault // nil in other drills
+	aggravations
 	nodes        int
 	seed         uint64
 	durable      bool
@@ -90,6 +91,7 @@ type drill struct {
 	adminToken string // with reservations or a slow fault
 
 	disks  []*disk.Disk  // of a power cut, by place
+	dying  []*fleet.Node // killed, but perhaps stuck in a write to a frozen disk
 	cycled atomic.Uint64 // keys that cycleNewKeys has used
 
 	settle   time.Duration // session.Dialer.Settle, Patience and Overdue
@@ -107,6 +109,7 @@ type drill struct {
 	kills   []kill
 	tenure  history.Window   // in which a leader of this release kept its term under a slow fault; else empty
 	spans   []history.Window // each round of a drill with places, from before its fault until all was well again
+	excused bool             // an earlier release has led through a stall
 	steady  bool             // the leader stays all through the chapter: its clients must see no error
 	forgets bool             // a process that is started again has forgotten who holds what, and grants nothing until that is over
 	above   uint64
@@ -245,6 +248,7 @@ func (d *drill) begin() {
 	load := d.load()
 	d.chapter++
 	d.faults, d.kills, d.spans, d.tenure = 0, nil, nil, history.Window{}
+	d.excused = false
 	d.rec = history.NewRecorder(d.above)
 	load.Prefix = fmt.Sprintf("c%d", d.chapter)
 	load.Seed = d.seed + uint64(d.chapter)
@@ -301,6 +305,9 @@ func (d *drill) end() {
 	h.Unstable = append(slices.Clip(h.Unstable), changes...)
 	r := history.Check(h, d.limits())
 	r.CheckTenure(h, d.tenure)
+	if !d.excused {
+		r.CheckFromReply(h, d.limits(), session.Keeps)
+	}
 	d.above = r.LastToken
 	if !r.OK() {
 		d.result.failures = append(d.result.failures, d.keepHistory(h)...)

@@ -63,7 +63,10 @@ func parse() (*settings, error) {
 	flag.StringVar(&s.cli, "cli", "", "ticketing, which forms the cluster; without it FORM=auto does")
 	flag.StringVar(&s.before, "before", "", "upgrade, power-cut, slow-*: ticketingd of the version before")
 	flag.IntVar(&s.old, "old", 1, "slow-*, with -before: how many members run that version")
-	flag.IntVar(&s.nodes, "nodes", 3, "members: 3 or 5 (single: 1; power-cut: also 1, with PERSIST=all)")
+	flag.StringVar(&s.failover, "failover", "", "slow-*: also kill the leader, \"during\" the fault or just \"after\" it")
+	flag.DurationVar(&s.stall, "stall", 0, "slow-freeze, slow-stalls: freeze for this long; 24s outlasts every lease, offer and idle time of the load")
+	flag.BoolVar(&s.degraded, "degraded", false, "slow-freeze: the leader's disk works, one follower is dead, and the others are frozen")
+	flag.IntVar(&s.nodes, "nodes", 3, "members: 3 or 5 (single: 1; power-cut and slow-freeze -reservations: also 1, with PERSIST=all)")
 	flag.Uint64Var(&s.seed, "seed", uint64(time.Now().UnixNano()), "decides what happens when")
 	flag.BoolVar(&s.durable, "durable", false, "nodes have a data directory")
 	flag.DurationVar(&s.election, "election", 0, "election timeout (default 200ms, 1s with -lossy)")
@@ -117,8 +120,12 @@ func parse() (*settings, error) {
 		if err := s.checkPowerCut(); err != nil {
 			return nil, err
 		}
+	case s.nodes == 1 && s.name == "slow-freeze" && s.reservations && !s.degraded: // with PERSIST=all
 	case s.nodes != 3 && s.nodes != 5:
 		return nil, fmt.Errorf("drill: %d nodes: want 3 or 5", s.nodes)
+	}
+	if err := s.aggravations.check(s.name); err != nil {
+		return nil, err
 	}
 	if s.fault != nil {
 		s.durable = true

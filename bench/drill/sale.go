@@ -65,8 +65,15 @@ func (d *drill) startSale(prefix string, seed uint64) *sale {
 	s.upgraded.Store(!s.mixed)
 	s.running.Go(func() { s.operate(ctx, rand.New(rand.NewPCG(seed, 0))) })    // stop ends it
 	s.running.Go(func() { s.intervene(ctx, rand.New(rand.NewPCG(^seed, 0))) }) // stop ends it
+	var balanced *balancer
+	if d.fault != nil {
+		balanced = s.startBalancer(ctx)
+	}
 	for i := 1; i <= doorBuyers+seatBuyers; i++ {
 		b := &buyer{sale: s, number: i, rnd: rand.New(rand.NewPCG(seed, uint64(i)))}
+		if i%2 == 0 {
+			b.balancer = balanced
+		}
 		s.running.Go(func() { b.shop(ctx) }) // stop ends it
 	}
 	s.startCoalesced(ctx, seed)

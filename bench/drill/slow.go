@@ -15,7 +15,9 @@ import (
 
 // waitersUnderSlowFaults are few enough for each to be granted its key under a fault, at ten handoffs per second. The resumable
 // acquires for the hot key use two sessions, so that one can overtake the other.
-var waitersUnderSlowFaults = session.Load{Joins: 30, JoinLease: placesLease, Keys: 4, Seats: 2, Workers: 4, Pause: 100 * time.Millisecond}
+var waitersUnderSlowFaults = session.Load{
+	Joins: 30, JoinLease: placesLease, Keys: 4, Seats: 2, Workers: 4, Pause: 100 * time.Millisecond, Keep: keptLease,
+}
 
 const (
 	// resumedAfter is how many handoffs show that a cluster grants again. A single grant may have been committed before the fault.
@@ -30,7 +32,7 @@ func (s *settings) checkSlow() error {
 		return fmt.Errorf("drill: %s wants -simdisk; scripts/drill builds it", s.name)
 	case s.lossy || s.places:
 		return fmt.Errorf("drill: %s has its own network and waiters, so it takes neither -lossy nor -places", s.name)
-	case s.old < 1 || s.old >= s.nodes:
+	case s.before != "" && (s.old < 1 || s.old >= s.nodes):
 		return fmt.Errorf("drill: -old %d: want 1 to %d", s.old, s.nodes-1)
 	}
 	return nil
@@ -56,8 +58,9 @@ func (d *drill) moveToSite() error {
 func slowDown(d *drill) error {
 	d.settle = -1 // joins are sent again at once
 	// A client that gave up on a slow leader would lose its place by itself.
-	d.patience = resumeWithin
-	d.overdue = 2 * resumeWithin
+	d.patience = resumeWithin + d.stall
+	d.overdue = 2 * d.patience
+	d.site.WhileFrozen = d.whileFrozen
 	for i := range d.count {
 		if err := d.slowChapter(); err != nil {
 			return fmt.Errorf("round %d: %w", i+1, err)
@@ -83,11 +86,17 @@ func (d *drill) slowChapter() error {
 	err := d.endure()
 	err = errors.Join(err, d.site.Heal())
 	healed := d.rec.Now()
+	if err == nil && d.failover == failoverAfter {
+		err = d.failOverAfter()
+	}
 	err = errors.Join(err, d.revive())
 	d.spans = append(d.spans, history.Window{From: from, To: d.rec.Now()})
 	d.rec.Unstable(from, d.rec.Now()+calmAfter)
 	if before.leader != nil && before.leader.Bin == "" && d.reign() == before {
 		d.tenure = history.Window{To: healed}
+	}
+	if d.failover != "" {
+		time.Sleep(keptLease) // so that the history shows when those leases end
 	}
 	return err
 }
@@ -112,13 +121,24 @@ func (d *drill) reign() reign {
 
 // endure injects the fault, and waits for grants under it.
 func (d *drill) endure() error {
-	if err := d.fault.Inject(d.site, slow.Fleet{Fleet: d.fleet}); err != nil {
+	cluster := slow.Fleet{Fleet: d.fleet}
+	err := d.fault.Inject(d.site, cluster)
+	d.reap()
+	if err == nil && d.failover == failoverDuring && len(d.stopped()) == 0 {
+		err = cluster.KillLeader()
+	}
+	if err != nil {
 		return err
 	}
-	if d.before != "" {
+	hasQuorum := len(d.stopped()) <= d.nodes/2
+	if d.before != "" || !hasQuorum {
 		return nil
 	}
 	return d.awaitHandoffs("under the fault")
+}
+
+func (d *drill) stopped() []*fleet.Node {
+	return slices.DeleteFunc(slices.Clone(d.fleet.Nodes), (*fleet.Node).Running)
 }
 
 // revive starts the nodes that were killed or have exited, and waits until the cluster is whole and grants.
@@ -126,7 +146,7 @@ func (d *drill) revive() error {
 	var exits, err error
 	// A node that gave up on a frozen disk ends only after the thaw, so each may still spoil one attempt.
 	for range len(d.fleet.Nodes) + 1 {
-		stopped := slices.DeleteFunc(slices.Clone(d.fleet.Nodes), (*fleet.Node).Running)
+		stopped := d.stopped()
 		exits = errors.Join(exits, d.exitsOf(stopped))
 		err = d.restart(stopped...)
 		if !errors.Is(err, daemon.ErrExited) {

@@ -119,6 +119,8 @@ type History struct {
 	// Silences are the spans in which the whole service answered nothing. What is late on one key then says nothing about
 	// that key, so that bounds grow likewise; Silence says how long the service was silent by itself.
 	Silences []Window
+	// Outages are the spans in which no quorum could write, in ascending order. No lease, offer or idle time may run in them.
+	Outages []Window
 	// Strays are replies that answered nothing: each is a violation.
 	Strays []string
 	// Above is the greatest token of the domain known before this history; all of it must be above.

@@ -34,7 +34,8 @@ func (v *reservation) holdsAt(t time.Duration) bool {
 
 // checkReservations checks the guarantees of docs/SALES.md. It assumes that no semaphore shuffles.
 func checkReservations(r *Report, h *History) {
-	all := bySerial(r, h.Requests)
+	h = h.withLateEffects()
+	all := bySerial(r, h.Requests, h.Outages)
 	var grants, firstGrants []*grant
 	for _, v := range all {
 		v.notePurges(h.Purges)
@@ -65,7 +66,7 @@ func checkReservations(r *Report, h *History) {
 func byToken(a, b *grant) int { return cmp.Compare(a.seen.Token, b.seen.Token) }
 
 // bySerial groups the requests into reservations, and checks each response against the earlier ones.
-func bySerial(r *Report, requests []Request) (all []*reservation) {
+func bySerial(r *Report, requests []Request, stalls outages) (all []*reservation) {
 	requests = slices.SortedStableFunc(slices.Values(requests), func(a, b Request) int { return cmp.Compare(a.Return, b.Return) })
 	index := map[uint64]*reservation{}
 	for i := range requests {
@@ -80,7 +81,7 @@ func bySerial(r *Report, requests []Request) (all []*reservation) {
 			index[q.Serial] = &reservation{cart: q.Cart, first: q, deleted: Never, removed: Never}
 			all = append(all, index[q.Serial])
 		}
-		index[q.Serial].reported(r, q)
+		index[q.Serial].reported(r, q, stalls)
 	}
 	return all
 }
@@ -110,7 +111,7 @@ func (v *reservation) addressed(r *Report, q *Request) {
 func (q *Request) namesSerial() bool { return q.Target != 0 && q.Verb != Put && q.Verb != Get }
 
 // reported takes note of a response that carries v's serial.
-func (v *reservation) reported(r *Report, q *Request) {
+func (v *reservation) reported(r *Report, q *Request, stalls outages) {
 	if q.Cart.ID != v.cart.ID {
 		r.add(WrongSerial, "%v and %v", v.first, q)
 	}
@@ -123,13 +124,13 @@ func (v *reservation) reported(r *Report, q *Request) {
 		// times count from the start of its successor.
 		c := v.cart
 		bySuccessor := min(c.Idle, min(longestGap, c.Idle/2)+c.Claim) - lateness
-		v.waitsUntil = max(v.waitsUntil, q.Call+min(q.PollAfter+c.Claim, c.Lease, bySuccessor))
+		v.waitsUntil = max(v.waitsUntil, stalls.after(q.Call, min(q.PollAfter+c.Claim, c.Lease, bySuccessor)))
 	case q.State == Held:
 		v.noteToken(r, q)
 		if v.ended != nil && v.ended.Return < q.Call {
 			r.add(Resurrected, "%v after %v", q, v.ended)
 		}
-		v.heldUntil = max(v.heldUntil, q.Call+q.ExpiresIn)
+		v.heldUntil = max(v.heldUntil, stalls.after(q.Call, q.ExpiresIn))
 	}
 }
 

@@ -54,6 +54,7 @@ type Load struct {
 	Joins     int           // waiters on the hot key who come back with their places
 	JoinLease time.Duration // of theirs
 	Extend    int           // keys whose holders extend their leases, with such a waiter behind each
+	Keep      time.Duration // the lease of grants that are never released; see Keeps. 0: there are none
 	Seed      uint64
 	Clients   []Client // who the seats speak for, in turn; none: all for the dialer's
 }
@@ -110,6 +111,7 @@ func NewCrew(route *Route, d *Dialer, load Load) *Crew {
 		c.seats = append(c.seats, s)
 		c.run(func() { c.lapse(s) })
 	}
+	c.startKeeper()
 	c.joiners()
 	c.watch.Add(2)
 	// Ends when quiet is closed, by Stop.

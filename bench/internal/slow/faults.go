@@ -60,7 +60,11 @@ const (
 func freeze(length time.Duration) func(*Site, Cluster) error {
 	return func(s *Site, _ Cluster) error {
 		err := s.eachDisk((*disk.Disk).Freeze)
-		time.Sleep(length)
+		if s.WhileFrozen != nil && err == nil {
+			err = s.WhileFrozen(length)
+		} else {
+			time.Sleep(length)
+		}
 		return errors.Join(err, s.eachDisk((*disk.Disk).Drain))
 	}
 }

@@ -28,6 +28,14 @@ func AwaitLeader(find func() (member int, found bool)) (int, error) {
 // Site.Heal.
 type Fleet struct{ *fleet.Fleet }
 
+// Leader returns the member that leads, or the standalone node. It returns nil if there is none.
+func (f Fleet) Leader() *fleet.Node {
+	if len(f.Nodes) == 1 {
+		return f.Nodes[0]
+	}
+	return f.Fleet.Leader()
+}
+
 // KillLeader implements Cluster.
 func (f Fleet) KillLeader() error {
 	leader, err := AwaitLeader(func() (int, bool) {

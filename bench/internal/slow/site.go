@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/ticketing-go/ticketing/bench/drill/netlab"
 	"github.com/ticketing-go/ticketing/bench/internal/disk"
@@ -15,6 +16,9 @@ import (
 // Site is where a cluster runs. Each member has a network namespace, a host name and a simulated disk, and all is fast until a Fault is
 // injected. One goroutine uses a Site at a time.
 type Site struct {
+	// WhileFrozen, if set, is called when a fault has frozen all disks for the given time. They thaw when it returns instead.
+	WhileFrozen func(time.Duration) error
+
 	members    int
 	lab        *netlab.Lab
 	names      *nameServer
@@ -64,6 +68,9 @@ func (s *Site) Mount(dir string) error {
 	s.disks = append(s.disks, d)
 	return nil
 }
+
+// Thaw lets one frozen disk resume. Disks are numbered in the order of Mount.
+func (s *Site) Thaw(member int) error { return s.disks[member].Drain() }
 
 // Heal ends the slowness of the last fault, if any is left.
 func (s *Site) Heal() error {
