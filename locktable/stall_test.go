@@ -217,8 +217,50 @@ func TestAStallPausesTheGracePeriod(t *testing.T) {
 	if r := s.replies[1]; left < 7*time.Second || r.Kind != locktable.Granted || r.at != end {
 		t.Errorf("%v were left, until %v; the reply is %v at %v", left, end, r.Kind, r.at)
 	}
+	ended := s.GraceLeft(0) // which the server announces to every client whenever it changes
+	s.outage(time.Minute)
+	if got := s.GraceLeft(0); got != ended {
+		t.Errorf("a later stall moved the end from %v to %v", ended, got)
+	}
 	s.lead()
 	if left := s.GraceLeft(s.now); left != 0 {
 		t.Errorf("the successor has %v left", left)
+	}
+}
+
+func TestClaimsDoNotPileUpInAStall(t *testing.T) {
+	const buyers = 200
+	s := newStallTable(0)
+	s.play("op sets door capacity=1000 rate=10")
+	s.crowd(0, buyers)
+	_, err := s.ReportLoad(s.now, "door", &locktable.LoadReport{Blind: true})
+	must(err == nil, "%v", err)
+	s.run(25 * time.Second)
+	entered := map[int]bool{}
+	pollAll := func() {
+		for i := range buyers {
+			q := parseReservation([]string{buyerID(i), "waits"})
+			q.Done = func(v locktable.Reservation, _ error) {
+				if v.State == locktable.ReservationHeld {
+					entered[i] = true
+				}
+			}
+			s.SubmitReservation(s.now, q)
+		}
+	}
+	for range 20 {
+		pollAll()
+		s.stall(time.Second)
+	}
+	s.outage(0)
+	if len(entered) > 40 {
+		t.Errorf("%d buyers enter at the thaw, at 10/s", len(entered))
+	}
+	for range 25 {
+		pollAll()
+		s.run(time.Second)
+	}
+	if len(entered) != buyers {
+		t.Errorf("%d of %d buyers have entered", len(entered), buyers)
 	}
 }

@@ -47,7 +47,7 @@ func (u *uptime) reaches(reading time.Duration) time.Duration {
 }
 
 // pausedSince returns how much of the time between then and now does not count. If then precedes the pauses that are remembered, the
-// result is too high, so a waiter can end late but never early.
+// result may be too high, so a waiter can end late but never early.
 func (u *uptime) pausedSince(then, now time.Duration) time.Duration {
 	var current time.Duration
 	if u.isPaused(now) {
@@ -58,10 +58,10 @@ func (u *uptime) pausedSince(then, now time.Duration) time.Duration {
 		return current
 	}
 	next := u.pauses[i]
-	if i == 0 && then < next.from {
-		return current + u.paused
-	}
 	pausedUntilThen := next.before + max(then-next.from, 0)
+	if i == 0 && then < next.from {
+		pausedUntilThen -= min(next.before, next.from-then) // as much of the forgotten pauses as fits
+	}
 	return current + u.paused - pausedUntilThen
 }
 

@@ -22,7 +22,7 @@ func TestPausesMatchTheReadings(t *testing.T) {
 		then := time.Duration(random.Int64N(int64(now)))
 		got, want := u.pausedSince(then, now), now-then-(readings[now]-readings[then])
 		forgotten := len(u.pauses) == maxPauses && then < u.pauses[0].from
-		if got < want || (got > want && !forgotten) {
+		if got < want || got > now-then || (got > want && !forgotten) {
 			t.Fatalf("from %d to %d: paused for %d, want %d", then, now, got, want)
 		}
 	}
