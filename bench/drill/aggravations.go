@@ -53,6 +53,7 @@ func (d *drill) whileFrozen(usual time.Duration) error {
 	length := cmp.Or(d.stall, usual)
 	leader := slow.Fleet{Fleet: d.fleet}.Leader()
 	if leader == nil { // nobody can be elected before the thaw
+		d.result.notes = append(d.result.notes, "a freeze found no leader, so it was neither aggravated nor checked as an outage")
 		time.Sleep(length)
 		return nil
 	}
@@ -86,6 +87,15 @@ func (d *drill) reap() {
 		n.Kill()
 	}
 	d.dying = nil
+}
+
+// extraRounds is how many rounds a drill may add to get a delayed grant. An election at the thaw leaves none.
+const extraRounds = 3
+
+// lacksDelayedGrant reports whether a drill that is meant to judge a lease from its reply has not done so yet.
+func (d *drill) lacksDelayedGrant() bool {
+	meant := d.name == "slow-freeze" && d.failover == failoverAfter && d.before == ""
+	return meant && d.result.fromReply == 0
 }
 
 // failOverAfter kills the leader as soon as it has sent the grants that the fault has delayed, and the cluster can spare it.

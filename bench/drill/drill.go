@@ -306,7 +306,7 @@ func (d *drill) end() {
 	r := history.Check(h, d.limits())
 	r.CheckTenure(h, d.tenure)
 	if !d.excused {
-		r.CheckFromReply(h, d.limits(), session.Keeps)
+		d.result.fromReply += r.CheckFromReply(h, d.limits(), session.Keeps)
 	}
 	d.above = r.LastToken
 	if !r.OK() {

@@ -13,6 +13,8 @@ import (
 
 // result is what all chapters together have shown.
 type result struct {
+	fromReply int // leases that were judged from their reply
+
 	ops        int
 	outcomes   [history.Unanswered + 1]int
 	pairs      int

@@ -61,7 +61,10 @@ func slowDown(d *drill) error {
 	d.patience = resumeWithin + d.stall
 	d.overdue = 2 * d.patience
 	d.site.WhileFrozen = d.whileFrozen
-	for i := range d.count {
+	for i := 0; i < d.count || d.lacksDelayedGrant(); i++ {
+		if i == d.count+extraRounds {
+			return errors.New("no freeze has delayed a grant, so no lease was judged from its reply")
+		}
 		if err := d.slowChapter(); err != nil {
 			return fmt.Errorf("round %d: %w", i+1, err)
 		}

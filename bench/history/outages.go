@@ -66,17 +66,19 @@ func (h *History) withLateEffects() *History {
 
 // CheckFromReply adds the leases that were too short for a client that times them from the reply, as the upstream clients do. It judges
 // the first grant of each kept key, whose acquire must have been sent once and never released. The reply may take Limits.Silence, plus
-// the time in which the machine stood still.
-func (r *Report) CheckFromReply(h *History, l Limits, kept func(key string) bool) {
+// the time in which the machine stood still. It returns how many leases it has judged.
+func (r *Report) CheckFromReply(h *History, l Limits, kept func(key string) bool) (judged int) {
 	machine := &clock{stalls: sortedWindows(h.Stalls)}
 	for _, k := range byKey(h.Ops) {
 		if !kept(k.key) || len(k.grants) < 2 {
 			continue
 		}
+		judged++
 		holder, rival := k.grants[0], k.grants[1]
 		sentBy := rival.Return - holder.Lease + stallTakes
 		if holder.Return > machine.late(sentBy, l.Silence) {
 			r.add(ShortFromReply, "%v came only %v after %v", rival, rival.Return-holder.Return, holder)
 		}
 	}
+	return judged
 }
