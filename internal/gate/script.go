@@ -11,7 +11,7 @@ import (
 var scriptFiles embed.FS
 
 // scriptModules are the files of gate.js, each after those that it imports.
-var scriptModules = []string{"gate", "dialog", "admission", "order", "response", "fetch", "xhr", "handover", "main"}
+var scriptModules = []string{"gate", "layer", "dialog", "admission", "order", "response", "fetch", "xhr", "handover", "main"}
 
 var scriptSource = joinModules()
 
