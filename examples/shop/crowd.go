@@ -24,7 +24,8 @@ type bot struct {
 	cookie   string
 	servers  []string
 	server   int
-	wants    int           // seats
+	wants    int           // tickets
+	stands   bool          // prefers standing tickets
 	think    time.Duration // mean time per decision
 	abandons string        // the stage at which it walks away, if any
 	observe  func(action string, sent time.Time, v view, err error)
@@ -33,7 +34,7 @@ type bot struct {
 // newBot returns the nth buyer. One in ten abandons the sale: half of those in the queue, if there is one, and the rest with a cart.
 func newBot(n int, servers []string, think time.Duration) *bot {
 	abandons := map[int]string{9: "queue", 18: "cart"}[n%20]
-	return &bot{cryptorand.Text(), servers, n, 1 + n%maxCartSeats, think, abandons, func(string, time.Time, view, error) {}}
+	return &bot{cryptorand.Text(), servers, n, 1 + n%maxCartSeats, n%3 == 1, think, abandons, func(string, time.Time, view, error) {}}
 }
 
 // shop returns the last view, once the bot has bought, abandoned or seen the sale end.
@@ -46,8 +47,11 @@ func (b *bot) shop(ctx context.Context) view {
 		case "welcome":
 			v = b.send(ctx, "join", nil)
 		case "seats":
+			if b.abandons != "" && v.Free == 0 {
+				return v
+			}
 			sleep(ctx, b.think/2+rand.N(b.think))
-			v = b.send(ctx, "reserve", b.choose(v.Map))
+			v = b.order(ctx, v)
 		case "cart":
 			if b.abandons != "" {
 				return v
@@ -60,6 +64,15 @@ func (b *bot) shop(ctx context.Context) view {
 		}
 	}
 	return v
+}
+
+// order buys standing tickets or reserves seats. A bot that will walk away only reserves.
+func (b *bot) order(ctx context.Context, v view) view {
+	wouldStand := b.abandons == "" && (b.stands || v.Free == 0)
+	if wouldStand && v.StandingLeft > 0 {
+		return b.send(ctx, "stand", []int{min(b.wants, v.StandingLeft)})
+	}
+	return b.send(ctx, "reserve", b.choose(v.Map))
 }
 
 // choose picks the next free seats from a random point of the map.

@@ -26,6 +26,7 @@ var (
 type scenario struct {
 	buyers, seats, capacity     int
 	arrival, think, cart, limit time.Duration
+	standing                    int
 	faults                      bool
 }
 
@@ -88,10 +89,11 @@ func (d *deployment) tracePermit(v *visit) {
 // play runs the sale on PostgreSQL, two web servers and three nodes. It returns the visits in order of arrival.
 func (s scenario) play(t testing.TB) []*visit {
 	d := deploy(t, 3, testdb.Start(t, "postgresql").String())
-	// Without the constraint, a double sale shows up as two rows.
-	_, err := d.store.db.Exec(`ALTER TABLE tickets DROP CONSTRAINT tickets_pkey; CREATE INDEX ON tickets (sale, seat)`)
+	// Without the constraints, a double sale shows up as two rows.
+	_, err := d.store.db.Exec(`ALTER TABLE tickets DROP CONSTRAINT tickets_pkey; CREATE INDEX ON tickets (sale, seat);
+		ALTER TABLE standing_orders DROP CONSTRAINT standing_orders_pkey; CREATE INDEX ON standing_orders (sale, buyer)`)
 	must(t, err)
-	flags := fmt.Sprintf("-open-in 0 -seats %d -capacity %d -cart %v", s.seats, s.capacity, s.cart)
+	flags := fmt.Sprintf("-open-in 0 -seats %d -standing %d -capacity %d -cart %v", s.seats, s.standing, s.capacity, s.cart)
 	first, firstServer := d.webServer(flags)
 	second, _ := d.webServer(flags)
 
@@ -123,12 +125,16 @@ func (s scenario) play(t testing.TB) []*visit {
 			var sold []int
 			eventually(t, "sales", func() bool { sold, _ = d.store.sold(ctx); return len(sold) >= (i+1)*s.seats/4 })
 			kill()
+			if left, err := queryNumber(ctx, d.store.db, selectStanding, d.name); left == 0 {
+				t.Errorf("no standing ticket is left to sell after the fault; error %v", err)
+			}
 			t.Logf("killed %s after %.1f s, with %d seats sold", []string{"the leader", "a web server"}[i], time.Since(start).Seconds(), len(sold))
 		}
 	}
 	crowd.Wait()
 	if s.faults {
 		must(t, ctx.Err())
+		d.checkStanding(s.standing, visits)
 	}
 	if !errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		d.checkSoldOnce(s.seats, visits)
@@ -223,6 +229,7 @@ func TestCrowd(t *testing.T) {
 		s = fullSale
 	}
 	s.faults = true
+	s.standing = s.seats
 	visits := s.play(t)
 	admitted, overtook := overtakers(visits)
 	t.Logf("%d buyers, %d seats, %d admitted, %d out of order", s.buyers, s.seats, admitted, overtook)

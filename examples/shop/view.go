@@ -28,6 +28,9 @@ type view struct {
 	Seats     []int   `json:"seats,omitempty"`
 	Map       string  `json:"map,omitempty"`
 	Free      int     `json:"free"`
+
+	Standing     int `json:"standing,omitempty"` // tickets that the buyer has bought
+	StandingLeft int `json:"standingLeft,omitempty"`
 }
 
 // Explanations of the endings that a buyer did not ask for.
@@ -52,11 +55,15 @@ func (s *sale) view(ctx context.Context, b buyer) (view, error) {
 		return waitingView(door.Status, stock), nil
 	}
 
+	standing, err := s.store.standingOf(ctx, s.store.db, b)
+	if err != nil {
+		return view{}, err
+	}
 	switch tickets, err := s.store.ticketsOf(ctx, b); {
 	case err != nil:
 		return view{}, err
-	case len(tickets) > 0: // releasing here, not in pay, also covers a web server that died after the commit
-		return view{Stage: "bought", Seats: tickets}, s.leave(ctx, b)
+	case len(tickets) > 0 || standing > 0: // releasing here, not in pay, also covers a web server that died after the commit
+		return view{Stage: "bought", Seats: tickets, Standing: standing}, s.leave(ctx, b)
 	case stock.soldOut:
 		return view{Stage: "sold-out"}, nil
 	}
@@ -74,7 +81,8 @@ func (s *sale) view(ctx context.Context, b buyer) (view, error) {
 		return s.outsideView(ctx, door.Ended)
 	}
 	v := view{Stage: "seats", Lost: lostCart[endingOf(err)], Timer: door.left.Seconds(), Map: stock.seats, Free: stock.free, PollAfter: refreshSeconds}
-	if stock.free == 0 {
+	v.StandingLeft = stock.standing
+	if stock.free == 0 && stock.standing == 0 {
 		v.Stage = "all-in-carts"
 	}
 	return v, nil
@@ -89,7 +97,7 @@ func waitingView(door reservation.Status, stock *stock) view {
 	poll := min(door.PollAfter.Seconds(), refreshSeconds+float64(door.Ahead)/100)
 	return view{
 		Stage: "queue", Paused: door.Blocked == "paused", Position: door.Ahead + 1, Estimate: door.ETA.Seconds(),
-		PollAfter: poll, Free: stock.free,
+		PollAfter: poll, Free: stock.free, StandingLeft: stock.standing,
 	}
 }
 
