@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"runtime/debug"
 	"time"
 
 	"github.com/bsm/redislock"
@@ -52,6 +53,17 @@ type lockLibrary struct{ redis }
 func (l *lockLibrary) name() string { return "bsm/redislock" }
 func (l *lockLibrary) how() string {
 	return "`Obtain` and `Release` with one `go-redis` client; no queue, no fencing token"
+}
+
+func (l *lockLibrary) version() string {
+	if build, ok := debug.ReadBuildInfo(); ok {
+		for _, module := range build.Deps {
+			if module.Path == "github.com/bsm/redislock" {
+				return module.Version + " on Redis " + l.redis.version()
+			}
+		}
+	}
+	return "unknown"
 }
 
 func (l *lockLibrary) pairs(conns, depth int, d time.Duration) (load.Result, error) {

@@ -20,7 +20,6 @@ import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.Lock;
-import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.redisson.Redisson;
 import org.redisson.api.RedissonClient;
@@ -111,15 +110,13 @@ public final class HotKey {
         print(results);
     }
 
-    /** Each cell is the median of the rounds, and their range. A ratio is taken within a round. */
+    /** Each cell is the median of the rounds, and their range. */
     private static void print(Map<String, List<Round>> results) {
-        System.out.println("| lock | handoffs/s | Ticketing's ratio | p99 wait, ms | longest wait, ms | grants out of order, % |");
-        System.out.println("| --- | --- | --- | --- | --- | --- |");
-        List<Round> ours = results.get("Ticketing");
+        System.out.println("| lock | handoffs/s | p99 wait, ms | longest wait, ms | grants out of order, % |");
+        System.out.println("| --- | --- | --- | --- | --- |");
         results.forEach((name, all) -> System.out.println("| " + String.join(" | ",
                 name,
                 cell("%,.0f", all.stream().map(Round::handoffsPerSecond)),
-                cell("%.2f", IntStream.range(0, all.size()).mapToObj(i -> ours.get(i).handoffsPerSecond() / all.get(i).handoffsPerSecond())),
                 cell("%,.0f", all.stream().map(Round::p99Millis)),
                 cell("%,.0f", all.stream().map(Round::maxMillis)),
                 cell("%.2f", all.stream().map(Round::outOfOrderPercent))) + " |"));
