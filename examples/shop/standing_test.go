@@ -77,6 +77,9 @@ func TestBrowserBuysStandingTickets(t *testing.T) {
 	url, _ := deploy(t, 1, filepath.Join(t.TempDir(), "db")).webServer("-capacity 0 -standing 7")
 	p := openPhone(t, url)
 	p.Text("#standing-left", "^7 left$")
+	p.choose(0)
+	p.Await("document.querySelector('[data-action=stand]').disabled") // it would not pay for that seat
+	p.choose(0)
 	p.Click("#quantity :nth-child(4)")
 	p.Text("[data-action=stand]", `^Pay \$120$`)
 	p.Await("document.documentElement.scrollWidth <= 390")
