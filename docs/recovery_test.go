@@ -109,7 +109,7 @@ func (s *scenario) recoverHosts(page blocks) {
 	s.add("holds_queue on 2 ticketingd recover '/var/lib/ticketing.old.~1~'")
 }
 
-// recoverStandalone recovers a standalone node on host 3 from a copy taken while it ran.
+// recoverStandalone recovers a standalone node on host 3 from a copy taken under load.
 func (s *scenario) recoverStandalone(page blocks) {
 	guide := blocksOf(s.t, "OPERATIONS.md", nil)["Three hosts, step by step"]
 	config := regexp.MustCompile(`(?m)^(cluster|peer_token_file) .*\n`).ReplaceAllString(guide[1], "")
@@ -120,8 +120,11 @@ func (s *scenario) recoverStandalone(page blocks) {
 	s.add("on 3 cp %s /etc/ticketing/ticketing.conf", s.file(config))
 	s.runOn(3, start)
 	s.add("fill_queue")
-	s.add("holds_queue run 3 %s", s.file(page["Back up"][0]))
+	backUp := s.file(page["Back up"][0])
+	s.add("survives_full_disk 3 %s", backUp)
+	s.add("holds_queue run 3 %s", backUp)
 	s.add("rejects_cut_backup 3")
+	s.add("backs_up_under_load 3 %s", backUp)
 	s.runOn(3, stop+"rm -r /var/lib/ticketing.old; mv /var/backups/ticketing-* /var/lib/ticketing.old")
 	s.runOn(3, page["Standalone nodes and gates"][0]+start)
 	s.add("check_queue")
@@ -147,7 +150,7 @@ func (s *scenario) recoverGate(page blocks) {
 		s.add("start_gate; check_visitors 4 3 2 1 0; visit anna | grep paused; check_gate_token %s", token)
 	}
 	s.add(`stop_gate; rm "$lab"/gate/server/raft/wal/*.wal; next_second; fails bash %s`, s.file(backUp))
-	s.add(`rm -r "$lab"/backups/*.partial; test "$(ls "$lab/backups" | wc -l)" = 2`)
+	s.add(`test "$(ls -A "$lab/backups" | wc -l)" = 2`)
 	s.add(`for backup in "$lab"/backups/*; do ticketingd recover --strict "$backup"; done`)
 }
 

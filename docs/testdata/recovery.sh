@@ -26,7 +26,7 @@ fill_queue() {
   await is held cart "$seat"
 }
 
-# holds_queue COMMAND... checks that a `ticketingd recover` finds all of that.
+# holds_queue COMMAND... checks that a backup or recovery finds all of that.
 holds_queue() {
   "$@" >"${lab:?}/report"
   grep "^waiters: *${#buyers[@]} kept" "$lab/report" && grep '^holders: *1 dropped' "$lab/report"
@@ -41,6 +41,34 @@ rejects_cut_backup() {
     ticketingd recover /var/backups/cut
     ticketingd recover --strict /var/backups/cut /var/backups/new && exit 1
     test $? = 1 -a ! -e /var/backups/new'
+}
+
+# survives_full_disk HOST FILE expects the backup in FILE to fail and leave nothing, if it runs out of blocks or of inodes.
+survives_full_disk() {
+  local limit
+  for limit in size=32k nr_inodes=6; do
+    on "$1" mount -t tmpfs -o "$limit" none /var/backups
+    fails run "$1" "$2" 2>"$lab/report"
+    grep 'no space left on device' "$lab/report"
+    test -z "$(on "$1" ls -A /var/backups)"
+    on "$1" umount /var/backups
+  done
+}
+
+# backs_up_under_load HOST FILE repeats the backup of a busy standalone node, until one has a snapshot. Only that one is kept.
+backs_up_under_load() {
+  local load token
+  TICKETING_CLIENT_TOKEN=$client_token ticketing bench --servers "10.0.0.$1:5225" --key-bytes 128 --duration 5m >"$lab/load.log" 2>&1 &
+  load=$!
+  until on "$1" sh -c 'ls /var/backups/ticketing-*/raft/snapshots/*/state.bin' 2>/dev/null; do
+    kill -0 "$load"
+    on "$1" sh -c 'rm -r /var/backups/ticketing-*'
+    token=$(request PUT "probe-${token:-0}" "{\"keys\": [\"probe-${token:-0}\"]}" | sed -n 's/.*"token":"\([0-9]*\)".*/\1/p')
+    run "$1" "$2" >"$lab/report"
+    grep "^waiters: *${#buyers[@]} kept" "$lab/report"
+    test "$(sed -n 's/^highest token: *//p' "$lab/report")" -ge "$token"
+  done
+  kill -KILL "$load"
 }
 
 # has_logged HOST waits until a follower has the cart, the last entry of fill_queue.

@@ -50,6 +50,7 @@ func TestClusterKeepsHoldersFromSnapshotAndLog(t *testing.T) {
 	held := map[string]uint64{"in-snapshot": acquire(t, conn, "in-snapshot", longLease)}
 	awaitSnapshots(t, f)
 	held["in-log"] = acquire(t, conn, "in-log", longLease)
+	run(t, *current, "ticketingd", "backup", f.Members[0].DataDir(), t.TempDir()+"/backup")
 
 	f.Kill()
 	start(t, f, *current)

@@ -101,7 +101,9 @@ func TestRecoveryWithMembersOfTheRelease(t *testing.T) {
 func TestRecoveryOfAStandaloneNodeOfTheRelease(t *testing.T) {
 	t.Parallel()
 	f, survivor := loseReleasedSale(t, 1, "PERSIST=all")
-	_, err := f.RecoverInto(t.Context(), survivor, f.Members[0], "--first-token", strconv.Itoa(firstRecoveredToken), "--grace", "0")
+	backup := survivor + ".backup"
+	run(t, *current, "ticketingd", "backup", survivor, backup)
+	_, err := f.RecoverInto(t.Context(), backup, f.Members[0], "--first-token", strconv.Itoa(firstRecoveredToken), "--grace", "0")
 	must(t, err)
 	expectRejection(t, f.Members[0])
 	start(t, f, *current)
