@@ -37,8 +37,9 @@ func TestSignalEndsABackupAndLeavesNothing(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+	poll := time.Tick(time.Millisecond)
 	for deadline := time.Now().Add(time.Minute); isEmpty() && time.Now().Before(deadline); {
-		time.Sleep(time.Millisecond)
+		<-poll
 	}
 	err = errors.Join(cmd.Process.Signal(syscall.SIGTERM), cmd.Wait())
 	if cmd.ProcessState.ExitCode() != 1 || !strings.Contains(errs.String(), "signal") || !isEmpty() {
