@@ -75,11 +75,11 @@ const (
 var (
 	ErrPeerToken        = errors.New("the peer token is wrong, or the other side is no Ticketing peer")
 	ErrOtherCluster     = errors.New("the node at that address is not in this cluster")
-	ErrOtherIncarnation = errors.New("the node at that address has started anew")
+	ErrOtherIncarnation = errors.New("another node responds at that address: the member has restarted, or its name is stale")
 	ErrStartsFell       = errors.New("the start count fell: a data directory was restored from a backup and has forgotten " +
 		"votes; empty the directory, and the node comes back as a new member")
 	ErrUnconfirmed = errors.New("the peer does not find this process at the member's address: this node was started from a copy " +
-		"of the member's data directory, or the peer cannot reach it")
+		"of the member's data directory, or the peer cannot reach it, as with a stale name")
 	errTooMany = errors.New("the node has too many peer connections")
 	errNoPeer  = errors.New("the remote end is not a Ticketing peer")
 )
