@@ -25,15 +25,20 @@ start_cluster() {
 }
 `
 
-// TestGateGuide follows GATE.md by the rules of TestTutorials. Before a block with the option restart, the reader has pressed Ctrl-C.
-// One with the option cluster needs servers at the guide's addresses.
+// TestGateGuide follows GATE.md and GATE-DEPLOYMENT.md by the rules of TestTutorials. Before a block with the option restart, the reader
+// has pressed Ctrl-C. One with the option cluster needs servers at the guide's addresses.
 func TestGateGuide(t *testing.T) {
 	start := installedPrograms(t)
 	page, err := markdown.Read("GATE.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	blocks := slices.DeleteFunc(page.Blocks, func(b markdown.Block) bool { return b.Language != "sh" && b.Language != "text" })
+	deployment, err := markdown.Read("GATE-DEPLOYMENT.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	blocks := slices.Concat(page.Blocks, deployment.Blocks)
+	blocks = slices.DeleteFunc(blocks, func(b markdown.Block) bool { return b.Language != "sh" && b.Language != "text" })
 	steps := []string{start + gateGuidePrelude}
 	for _, b := range blocks {
 		before, after := "", ""

@@ -34,7 +34,7 @@ var forwardAuthFronts = map[string]front{
 	"caddy":   {program: "caddy", start: startCaddy},
 }
 
-// balancer is the Caddy of docs/GATE.md.
+// balancer is the Caddy of docs/GATE-DEPLOYMENT.md.
 var balancer = front{program: "caddy", balancesOnly: true, start: startBalancer}
 
 // allFronts returns the forward-auth proxies, and the balancer as "proxy".
@@ -114,11 +114,11 @@ func startCaddy(t *testing.T, program string, a addresses) *daemon.Process {
 // startBalancer takes the Caddyfile from the manual, and turns off TLS.
 func startBalancer(t *testing.T, program string, a addresses) *daemon.Process {
 	t.Helper()
-	manual, err := os.ReadFile("../../../docs/GATE.md")
+	manual, err := os.ReadFile("../../../docs/GATE-DEPLOYMENT.md")
 	check(t, err)
 	site := regexp.MustCompile("(?s)```caddyfile\n\\S+ {\n(.*?)```").FindSubmatch(manual)
 	if site == nil {
-		t.Fatal("docs/GATE.md has no Caddyfile")
+		t.Fatal("docs/GATE-DEPLOYMENT.md has no Caddyfile")
 	}
 	return runCaddy(t, program, readdress(t, "http://:8000 {\nbind 127.0.0.1\n"+string(site[1]), a))
 }
