@@ -3,19 +3,36 @@
 Python can run a handler before the first statement of `__exit__`, where no `try` applies. The generator would then stay
 suspended, and its hold would be renewed, for as long as anything keeps the traceback.
 
-A `with` statement looks up `__exit__` before it calls `__enter__`, and drops the result when it ends in any way. So
-each lookup returns a new object, to which no traceback refers, and a weak reference to it closes the generator.
+A `with` statement looks up `__exit__` before it calls `__enter__`, and drops the result when it ends in any way. So it
+gets a new object, to which no traceback refers, and a weak reference to that closes the generator. No other lookup is
+watched: a debugger or a wrapper may drop its result while the block still runs.
 """
 
+import dis
 import weakref
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
 from contextlib import _GeneratorContextManager
 from functools import partial, wraps
-from inspect import GEN_CREATED, getgeneratorstate
+from inspect import GEN_CREATED, currentframe, getgeneratorstate
+from types import FrameType
 from typing import Any, ParamSpec, TypeVar
 
 P = ParamSpec("P")
 T = TypeVar("T")
+
+# Up to Python 3.13, and from 3.14. With any other instruction, a scope is a plain `contextmanager`.
+_WITH_INSTRUCTIONS = ("BEFORE_WITH", "LOAD_SPECIAL")
+
+
+def _is_called_by_with(frame: FrameType | None) -> bool:
+    caller = frame.f_back if frame else None
+    return caller is not None and dis.opname[caller.f_code.co_code[caller.f_lasti]] in _WITH_INSTRUCTIONS
+
+
+def _close_if_entered(generator: Generator[Any, Any, Any]) -> None:
+    """A proxy written in C has no frame, so its test for `__exit__` looks like the lookup of its caller's `with`."""
+    if getgeneratorstate(generator) != GEN_CREATED:
+        generator.close()
 
 
 class _ExitLookup:
@@ -23,30 +40,23 @@ class _ExitLookup:
         if scope is None:  # ExitStack looks in the class
             return _Scope.exit
         method = partial(scope.exit)  # the interpreter would drop a bound method before calling it
-        scope.last_lookup = weakref.ref(method)
+        generator = scope.gen
+        if _is_called_by_with(currentframe()) and getgeneratorstate(generator) == GEN_CREATED:
+            scope.watch = weakref.ref(method, lambda _: _close_if_entered(generator))
         return method
 
 
 class _Scope(_GeneratorContextManager[T]):
-    last_lookup: weakref.ref[Any] | None = None
-    _watch: weakref.ref[Any] | None = None
+    watch: weakref.ref[Any] | None = None
 
     __exit__ = _ExitLookup()
-
-    def __enter__(self) -> T:
-        generator = self.gen
-        is_first_entry = getgeneratorstate(generator) == GEN_CREATED
-        # No variable may refer to the method, because a traceback can keep this frame.
-        if is_first_entry and self.last_lookup and self.last_lookup():
-            self._watch = weakref.ref(self.last_lookup(), lambda _: generator.close())
-        return super().__enter__()
 
     def exit(self, *failure: Any) -> bool | None:
         try:
             return super().__exit__(*failure)
         finally:
             self.gen.close()
-            self._watch = None  # Python would discard what a signal handler raises in the callback
+            self.watch = None  # Python would discard what a signal handler raises in the callback
 
 
 def scoped(function: Callable[P, Iterator[T]]) -> Callable[P, _GeneratorContextManager[T]]:
