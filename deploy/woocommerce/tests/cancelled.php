@@ -16,10 +16,11 @@ function notify(string $notice, ?WC_Order $order = null): string
     return wc_get_order(1)->status;
 }
 
-function staff(): Call
+function staff(string $restRoute = ''): Call
 {
     $call = new Call('open', null);
     $call->staff = true;
+    $GLOBALS['wp']->query_vars['rest_route'] = $restRoute;
     return $call;
 }
 
@@ -104,6 +105,37 @@ test('staff reopen a cancelled order', ['pending', 'on-hold', 'processing'], fun
     (new Call(ADMITTED))->serve('classic', 'cancelled');
     notify('failed');
     same([staff()->pay(wc_get_order(1), $status)->status, notify('charged')], [$status, 'processing']);
+});
+
+test('staff reopen an order that was held', ['pending', 'processing'], function (string $status): void {
+    foreach (['on-hold', 'failed'] as $lastNotice) {
+        Shop::reset();
+        (new Call(ADMITTED))->serve('classic', 'cancelled');
+        notify('on-hold');
+        notify($lastNotice);
+        same([staff()->pay(wc_get_order(1), $status)->status, notify('charged')], [$status, 'processing']);
+    }
+});
+
+test('a held order stays held when staff restore it', ['trash'], function (string $status): void {
+    (new Call(ADMITTED))->serve('classic', 'cancelled');
+    notify('charged');
+    staff()->pay(wc_get_order(1), $status);
+    staff()->pay(wc_get_order(1), 'on-hold');
+    same([notify('charged'), Shop::$delivered], ['on-hold', []]);
+});
+
+test('a webhook that runs as an administrator reopens nothing', MONEY, function (string $notice): void {
+    (new Call(ADMITTED))->serve('classic', 'cancelled');
+    $send = fn (string $outcome): string => staff('/wc/v3/payments/webhook')->pay(wc_get_order(1), $outcome)->status;
+    same([$send('failed'), $send($notice), $send($notice), Shop::$delivered], ['cancelled', 'on-hold', 'on-hold', []]);
+});
+
+$staffRoutes = ['', '/wc/v3/orders/1', '/wc/v2/orders/batch'];
+test("late money in staff's request is held until they deliver", $staffRoutes, function (string $route): void {
+    (new Call(ADMITTED))->serve('classic', 'cancelled');
+    same(staff($route)->pay(wc_get_order(1), 'charged')->status, 'on-hold');
+    same(staff($route)->pay(wc_get_order(1), 'completed')->status, 'completed');
 });
 
 $noticeHooks = ['wp', 'woocommerce_api_request', 'action_scheduler_before_execute'];
