@@ -9,7 +9,7 @@ tools=${TICKETING_TOOLS:-${TMPDIR:-/tmp}/ticketing-tools}
 export GOFLAGS
 
 # Debian starts these at every boot once they are installed, so they are only unpacked. Add every such package that a test needs.
-servers='haproxy mariadb-server-core nginx nginx-light pgbouncer postgresql prometheus redis-server'
+servers='haproxy mariadb-server-core nginx nginx-light pgbouncer pgpool2 postgresql prometheus redis-server'
 [[ $PATH == *"$tools/debian/bin"* ]] || PATH=$PATH:/usr/sbin:/sbin:$tools/debian/bin
 
 # provide TOOL... installs what is missing, as far as it can. A tool is PROBE:PACKAGE, or a function such as use_proxies. For what it

@@ -17,6 +17,12 @@ const notInstalled = 77
 // "mysql". It skips the test if that server is not installed.
 func Start(t testing.TB, kind string) *url.URL {
 	t.Helper()
+	return StartNodes(t, kind)[0]
+}
+
+// StartNodes is Start for any kind of scripts/database, with the arguments of that kind. It returns a URL for each node.
+func StartNodes(t testing.TB, kind string, args ...string) []*url.URL {
+	t.Helper()
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -27,6 +33,7 @@ func Start(t testing.TB, kind string) *url.URL {
 	must(err)
 	var stderr strings.Builder
 	cmd := exec.Command(filepath.Join(strings.TrimSpace(string(root)), "scripts", "database"), "start", kind)
+	cmd.Args = append(cmd.Args, args...)
 	cmd.Stderr = &stderr
 	stdin, err := cmd.StdinPipe()
 	must(err)
@@ -45,7 +52,11 @@ func Start(t testing.TB, kind string) *url.URL {
 		must(stdin.Close())
 		must(cmd.Wait())
 	})
-	u, err := url.Parse(strings.TrimSpace(line))
-	must(err)
-	return u
+	var nodes []*url.URL
+	for field := range strings.FieldsSeq(line) {
+		u, err := url.Parse(field)
+		must(err)
+		nodes = append(nodes, u)
+	}
+	return nodes
 }
