@@ -83,6 +83,15 @@ def test_round_trips_do_not_grow_with_the_keys(kind, size):
     assert execute(kind, "SELECT count(*) FROM ticketing_fence WHERE token = 2") == size
 
 
+@on("mariadb", "mysql")
+def test_every_commit_increments_the_revision(kind):
+    """Galera sees a conflict only between transactions that change the same row."""
+    databases.reset(kind)
+    for token in 7, 7, 8:
+        commit(kind, holder(token, "a", "b"))
+    assert execute(kind, "SELECT GROUP_CONCAT(token ORDER BY name) FROM ticketing_fence") == "8,8,3,3"
+
+
 def commit(kind, grant):
     with closing(databases.connect(kind)) as connection, DIALECTS[kind].transaction(connection, grant):
         pass

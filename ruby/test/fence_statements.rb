@@ -105,6 +105,13 @@ module Fencing
   end
 
   module MariaDBStatements
+    # Galera sees a conflict only between transactions that change the same row.
+    def test_every_commit_increments_the_revision
+      connection.execute("DELETE FROM ticketing_fence")
+      [7, 7, 8].each { |token| guard(holder(token, %w[a b])) }
+      assert_equal [8, 8, 3, 3], connection.select_values("SELECT token FROM ticketing_fence ORDER BY name")
+    end
+
     def test_a_version_without_snapshot_isolation
       through_relay(->(data) { data.gsub("snapshot_isolation", "snapshot_isolatiox") }) do |seats|
         seat = seats.find(@seat.id)

@@ -13,8 +13,11 @@ import (
 	"testing"
 )
 
-// release is the commit of 1.4.0, whose fence locks each key in a statement of its own.
-const release = "0ef8d2c"
+// releases are the commits of earlier fences that share keys with this one.
+var releases = []string{
+	"0ef8d2c",  // 1.4.0 locks each key in a statement of its own
+	"2177a10c", // 1.5.0 increments a revision only if the token stays
+}
 
 func output(t *testing.T, name string, args ...string) []byte {
 	t.Helper()
@@ -27,8 +30,17 @@ func output(t *testing.T, name string, args ...string) []byte {
 	return out
 }
 
-// buildBuyers builds testdata/buyers with the current fence and with that of the release.
-func buildBuyers(t *testing.T) (programs []string) {
+// buildBuyers builds testdata/buyers with the current fence and with that of each release.
+func buildBuyers(t *testing.T) []string {
+	programs := []string{filepath.Join(t.TempDir(), "current")}
+	output(t, "go", "build", "-o", programs[0], "./testdata/buyers")
+	for _, release := range releases {
+		programs = append(programs, buildReleasedBuyers(t, release))
+	}
+	return programs
+}
+
+func buildReleasedBuyers(t *testing.T, release string) string {
 	dir := t.TempDir()
 	fenceDir, err := filepath.Abs("..")
 	must(t, err)
@@ -47,10 +59,9 @@ func buildBuyers(t *testing.T) (programs []string) {
 	overlay, err := json.Marshal(map[string]any{"Replace": replace})
 	must(t, err)
 	must(t, os.WriteFile(filepath.Join(dir, "overlay.json"), overlay, 0o600))
-	programs = []string{filepath.Join(dir, "current"), filepath.Join(dir, "released")}
-	output(t, "go", "build", "-o", programs[0], "./testdata/buyers")
-	output(t, "go", "build", "-o", programs[1], "-overlay", filepath.Join(dir, "overlay.json"), "./testdata/buyers")
-	return programs
+	program := filepath.Join(dir, "released")
+	output(t, "go", "build", "-o", program, "-overlay", filepath.Join(dir, "overlay.json"), "./testdata/buyers")
+	return program
 }
 
 // A buyer fails on a deadlock, and if a stale token passes.

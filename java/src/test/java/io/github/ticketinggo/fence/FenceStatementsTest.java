@@ -72,6 +72,17 @@ class FenceStatementsTest {
         }
     }
 
+    /** Galera sees a conflict only between transactions that change the same row. */
+    @ParameterizedTest
+    @MethodSource(FenceTest.INNODB)
+    void everyCommitIncrementsTheRevision(Database database) {
+        database.jdbc().execute("DELETE FROM ticketing_fence");
+        for (long token : List.of(7L, 7L, 8L)) {
+            database.sellElsewhere(holder(token, List.of("a", "b")), -1, "nobody");
+        }
+        assertThat(database.jdbc().queryForList("SELECT token FROM ticketing_fence ORDER BY name", Integer.class)).containsExactly(8, 8, 3, 3);
+    }
+
     /** The relay renames the setting, so that the server does not know it. */
     @Test
     void aVersionWithoutSnapshotIsolationIsFenced() throws Exception {
