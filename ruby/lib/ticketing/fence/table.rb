@@ -92,6 +92,7 @@ module Ticketing
     end
 
     # PostgreSQL fails a write from an outdated snapshot itself, so a conditional upsert is the whole fence.
+    # Each SELECT says FOR UPDATE, even without a table, or Pgpool-II may send it to a standby.
     class PostgreSQL < Table # :nodoc:
       DEFINITION = "(name bytea PRIMARY KEY, token bigint NOT NULL)"
       # The setting has 32 bits.
@@ -122,13 +123,14 @@ module Ticketing
 
       def limit_if_open(seconds) = succeeds?([*PROBE, limit_statement(seconds)].join("; "))
       def literal(name) = "decode('#{name.unpack1("H*")}', 'hex')"
+      def token_query(name) = "#{super} FOR UPDATE"
 
       # A timeout of 0 means no limit.
       def limit_statement(seconds)
         timeout = "'#{[seconds * 1000, MAX_IDLE_MILLISECONDS].min.ceil}ms'"
         <<~SQL
           SELECT set_config('idle_in_transaction_session_timeout', #{timeout}, true)
-          WHERE current_setting('idle_in_transaction_session_timeout')::interval NOT BETWEEN '1ms' AND #{timeout}
+          WHERE current_setting('idle_in_transaction_session_timeout')::interval NOT BETWEEN '1ms' AND #{timeout} FOR UPDATE
         SQL
       end
     end

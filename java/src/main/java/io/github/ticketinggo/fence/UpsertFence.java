@@ -36,7 +36,7 @@ final class UpsertFence {
                 .collect(joining(",", "{", "}"));
         int rejected = (int) sql.number(RAISE_IN_POSTGRESQL, names, limit, limit, claim.token(), claim.highestAccepted());
         if (rejected > 0) {
-            reject(sql, claim, claim.keys().get(rejected - 1));
+            reject(sql, claim, claim.keys().get(rejected - 1), READ + " FOR UPDATE"); // or Pgpool-II may ask a standby
         }
     }
 
@@ -45,7 +45,7 @@ final class UpsertFence {
         for (String key : claim.keys()) {
             int changed = sql.update(RAISE_IN_SQLITE, Claim.name(key), claim.token(), claim.highestAccepted());
             if (changed == 0) {
-                reject(sql, claim, key);
+                reject(sql, claim, key, READ);
             }
         }
     }
@@ -61,8 +61,8 @@ final class UpsertFence {
     }
 
     /** The reason needs a statement of its own: the snapshot of the upsert predates the commit that the upsert waited for. */
-    private static void reject(Sql sql, Claim claim, String key) throws SQLException {
-        claim.checkAgainst(key, sql.number(READ, Claim.name(key)));
+    private static void reject(Sql sql, Claim claim, String key, String read) throws SQLException {
+        claim.checkAgainst(key, sql.number(read, Claim.name(key)));
         throw new UnsafeFenceException("the database ignored a write to ticketing_fence; remove the trigger or rule on it");
     }
 }
