@@ -5,7 +5,7 @@ import functools
 import sqlite3
 import subprocess
 import tempfile
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, contextmanager
 from types import SimpleNamespace
 from urllib.parse import urlsplit
 
@@ -45,13 +45,18 @@ def address(kind):
     """Return the server's URL, or the path of SQLite's file."""
     if kind == "sqlite":
         return _running.enter_context(tempfile.TemporaryDirectory()) + "/db"
-    command = [ROOT / "scripts/database", "start", kind]
-    server = _running.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
-    url = server.stdout.readline().decode().strip()
-    if not url:
-        assert server.wait() == NOT_INSTALLED
-        pytest.skip(f"{kind} is not installed")
-    return url
+    return _running.enter_context(serving(kind))
+
+
+@contextmanager
+def serving(kind, *arguments):
+    command = [ROOT / "scripts/database", "start", kind, *arguments]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
+        url = server.stdout.readline().decode().strip()
+        if not url:
+            assert server.wait() == NOT_INSTALLED
+            pytest.skip(f"{kind} is not installed")
+        yield url
 
 
 def mysql_options(kind):

@@ -61,6 +61,9 @@ func TestRecipes(t *testing.T) {
 					r.db, r.fence = db, d.dialect
 					r.env = []string{"DATABASE_URL=" + source, "DATABASE_DSN=" + pdoSource(t, d.dialect, source), "no_proxy=127.0.0.1"}
 					t.Run("sale", func(t *testing.T) { r.testSale(t, server) })
+					if d.dialect == fence.PostgreSQL {
+						t.Run("lagging replica", func(t *testing.T) { r.testLaggingReplica(t, server, source) })
+					}
 					if r.fenced != nil {
 						t.Run("outcomes", r.testOutcomes)
 						t.Run("frozen holder", r.testFrozen)
@@ -192,6 +195,21 @@ func (r recipe) testSale(t *testing.T, server string) {
 	r.testSameTransaction(t)
 }
 
+func (r recipe) testLaggingReplica(t *testing.T, server, primary string) {
+	prepare(t, r.db, r.fence)
+	source := startPgpool(t, primary)
+	node, err := daemon.StartProduct(daemon.Options{Bin: server, HTTP: true})
+	must(t, err)
+	t.Cleanup(node.Kill)
+	r.env = append(slices.Clip(r.env), "TICKETING_URL=http://"+node.HTTP, "DATABASE_URL="+source, "DATABASE_DSN="+pdoSource(t, r.fence, source))
+	for buyer, want := range []string{"sold", "taken"} {
+		got, err := start(t, r.command(t, r.sell, "seat-12", fmt.Sprint(buyer)))()
+		if got != want || err != nil {
+			t.Errorf("buyer %d: got %q and %v, want %q", buyer, got, err, want)
+		}
+	}
+}
+
 // The sale's own statements must run in the fenced transaction. Here, the seat exists only in that one.
 func (r recipe) testSameTransaction(t *testing.T) {
 	prepare(t, r.db, r.fence)
@@ -259,6 +277,11 @@ func (r recipe) testOutcomes(t *testing.T) {
 		must(t, r.db.QueryRow("SELECT count(*) FROM sales").Scan(&orders))
 		if got != step.want || orders != commits || err != nil {
 			t.Errorf("%q: got %q, %d orders and %v; want %q and %d", step.args, got, orders, err, step.want, commits)
+		}
+	}
+	if r.fence == fence.MySQL { // see TestGalera
+		if got := number(t, r.db, "SELECT token FROM ticketing_fence WHERE name = UNHEX(CONCAT('ff', SHA2('b', 256)))"); got != 3 {
+			t.Errorf("the revision is %d after three commits", got)
 		}
 	}
 }

@@ -11,12 +11,12 @@ import java.util.Optional;
  * <pre>{@code
  * Ticketing ticketing = Ticketing.at("node1:5290,node2:5290").token(secret).build();
  * try (Hold seats = ticketing.lock(List.of("seat-12", "seat-13"), Duration.ofSeconds(3))) {
- *     Fence.POSTGRESQL.transact(dataSource, seats, connection -> sell(connection));
+ *     System.out.println("holding " + seats.keys() + " with token " + seats.token());
  * }
  * }</pre>
  *
  * <p>A lock belongs to this process and is renewed until it is closed. A {@link Reservation} belongs to no process and lasts for
- * its lease, which suits a cart or a place in line.
+ * its lease, which suits a cart or a place in line. {@link io.github.ticketinggo.fence.Fence} shows how to sell a seat under either.
  *
  * <p>Calls fail with a {@link TicketingException}, and with {@link IllegalStateException} once the client is closed. A call that
  * does not declare {@link InterruptedException} reports an interrupt as {@link IndeterminateException}, and keeps the flag set.

@@ -11,7 +11,13 @@ import org.jspecify.annotations.Nullable;
  * database has seen a higher one.
  *
  * <pre>{@code
- * boolean sold = Fence.POSTGRESQL.transact(dataSource, hold, connection -> sellIfFree(connection, seat));
+ * boolean sold = Fence.POSTGRESQL.transact(dataSource, hold, connection -> {
+ *     try (var sale = connection.prepareStatement("UPDATE seats SET buyer = ? WHERE id = ? AND buyer IS NULL")) {
+ *         sale.setString(1, buyer);
+ *         sale.setLong(2, seat);
+ *         return sale.executeUpdate() == 1;   // false if an earlier holder has bought the seat
+ *     }
+ * });
  * }</pre>
  *
  * <p>The fence waits for the previous holder's transaction, so decide only on what you read after it. This class is for plain JDBC.

@@ -98,14 +98,17 @@ class LockedEntitiesTest {
     private long seat;
 
     private static AnnotationConfigApplicationContext start(Database database) {
+        return start(database.newPool(2), Sales.class);
+    }
+
+    static AnnotationConfigApplicationContext start(HikariDataSource pool, Class<?> sales) {
         AnnotationConfigApplicationContext context = new AnnotationConfigApplicationContext();
-        HikariDataSource pool = database.newPool(2);
         EntityManagerFactory factory = HibernateFenceTest.newFactory(pool, Map.of());
         JpaTransactionManager transactions = new JpaTransactionManager(factory);
         context.registerBean(HikariDataSource.class, () -> pool);
         context.registerBean(JpaTransactionManager.class, () -> transactions);
         context.registerBean(InMemoryTicketing.class, InMemoryTicketing::new);
-        context.register(Transactions.class, Sales.class, TicketingAutoConfiguration.class);
+        context.register(Transactions.class, sales, TicketingAutoConfiguration.class);
         context.refresh();
         transactions.addListener(context.getBean(TransactionExecutionListener.class));
         return context;

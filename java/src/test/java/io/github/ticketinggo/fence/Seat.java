@@ -15,4 +15,11 @@ class Seat {
     public long id() {
         return id;
     }
+
+    void sellTo(String name) {
+        if (buyer != null) {
+            throw new IllegalStateException("seat-" + id + " is sold");
+        }
+        buyer = name;
+    }
 }

@@ -1,0 +1,68 @@
+# frozen_string_literal: true
+
+module Fencing
+  # The fence, and the sales that the documentation prints, while plain reads go to a replica that sees no sale.
+  module Replicas
+    class SoldOut < StandardError; end
+    class Seat < ActiveRecord::Base; end
+
+    class Sale < ActiveRecord::Base
+      def self.connection = Seat.connection
+    end
+
+    def self.start
+      @start ||= begin
+        primary = Fencing.start("postgresql")
+        Seat.establish_connection(primary)
+        Seat.connection.create_table(:seats) { |table| table.string :sold_to }
+        Seat.connection.create_table(:sales) { |table| table.integer :seat_id }
+        Fence.create_table(connection: Seat.connection)
+        3.times { Seat.create! }
+        Seat.establish_connection(Fencing.start("pgpool", primary[:url]))
+      end
+    end
+
+    def test_the_readme_sells_a_seat_once
+      code = printed("README.md", /^broker.acquire\("seat-\#.*?^end$/m)
+      assert_sold_once(1, code)
+    end
+
+    def test_the_rdoc_sells_a_seat_once
+      code = printed("lib/ticketing/fence.rb", /^  #   Seat.transaction.*?#   end$/m).gsub(/^  #/, "")
+      assert_sold_once(2, "broker.acquire('seat-2', 5, 30, 2) { |ticket| #{code} }")
+    end
+
+    def test_the_example_program_sells_a_seat_once
+      code = printed("examples/fencing.rb", /^def buy.*?^end$/m)
+      assert_sold_once(3, "Class.new { #{code} }.new.buy(broker, seat.id, buyer) or raise SoldOut")
+    end
+
+    def test_the_fence_uses_the_primary_behind_pgpool
+      Replicas.start
+      @seats = Seat
+      once(holder(2))
+      assert_raises(Fence::Repeated) { once(holder(2)) }
+      assert_raises(Fence::Stale) { guard(holder(1)) }
+      leases = [60, 40]
+      waited = holder(3)
+      waited.define_singleton_method(:remaining) { leases.shift }
+      Seat.transaction do
+        guard(waited)
+        assert_equal "40s", connection.select_value("SELECT current_setting('idle_in_transaction_session_timeout') FOR UPDATE")
+      end
+    end
+
+    def printed(path, pattern) = File.read("#{Programs::ROOT}/ruby/#{path}", encoding: "UTF-8").match(pattern)[0]
+
+    def assert_sold_once(id, code)
+      Replicas.start
+      broker = keep(Ticketing::TicketBroker.connect(keep(Programs::Daemon.new).address))
+      sale = ->(seat, buyer) { binding.eval(code) }
+      broker.wait_ready(30)
+      sale.call(Seat.find(id), "first")
+      assert_nil Seat.find(id).sold_to, "the replica must lag"
+      assert_raises(SoldOut) { sale.call(Seat.find(id), "second") }
+      assert_equal "first", Seat.lock.find(id).sold_to
+    end
+  end
+end
