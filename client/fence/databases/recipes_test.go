@@ -31,7 +31,7 @@ import (
 
 const recipesDir = "../../../examples/recipes"
 
-// recipe is one program of FENCES.md, set up for one database.
+// recipe is one program of the recipes' README, set up for one database.
 type recipe struct {
 	sell   []string // the command of the program
 	fenced []string // the command that calls the recipe's fence with a given holder, or nil if that is the Go client's
@@ -41,8 +41,9 @@ type recipe struct {
 }
 
 func TestRecipes(t *testing.T) {
-	page, err := markdown.Read(filepath.Join(recipesDir, "FENCES.md"))
+	page, err := markdown.Read(filepath.Join(recipesDir, "README.md"))
 	must(t, err)
+	programs := slices.DeleteFunc(page.Blocks, func(b markdown.Block) bool { return b.Language == "sh" })
 	server := buildServer(t)
 	for _, d := range all {
 		if d.dialect == fence.SQLite || d.name == "PostgreSQL 18" { // one version of each server is enough
@@ -52,7 +53,7 @@ func TestRecipes(t *testing.T) {
 			t.Parallel()
 			source := d.open(t)
 			db := open(t, d.driver, source)
-			for _, block := range page.Blocks {
+			for _, block := range programs {
 				if block.Language == "js" && d.dialect != fence.PostgreSQL {
 					continue
 				}
