@@ -1,5 +1,5 @@
 # The replicated kinds of scripts/database, which sources this file and shares its variables with it.
-# shellcheck shell=bash disable=SC2154
+# shellcheck shell=bash disable=SC2034,SC2154
 
 galera_library=/usr/lib/galera/libgalera_smm.so
 

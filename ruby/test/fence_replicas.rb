@@ -57,7 +57,7 @@ module Fencing
     def assert_sold_once(id, code)
       Replicas.start
       broker = keep(Ticketing::TicketBroker.connect(keep(Programs::Daemon.new).address))
-      sale = ->(seat, buyer) { binding.eval(code) }
+      sale = ->(seat, buyer) { binding.eval(code) } # rubocop:disable Security/Eval -- the code is our documentation
       broker.wait_ready(30)
       sale.call(Seat.find(id), "first")
       assert_nil Seat.find(id).sold_to, "the replica must lag"
