@@ -27,12 +27,15 @@
 //
 // # Where the server knows places
 //
+// Every server does, unless it runs with EXTENSIONS=off or the broker has the option [Strict].
+//
 // An acquire that was sent may be sent again there, and keeps its place in the queue: through lost connections, dead leaders
 // and restarts (PROTOCOL.md section 9). The broker negotiates this on every connection. Then ErrIndeterminate is left
 // only for a call whose time ends while no leader can be asked; canceling is definite; a wait may take an hour, whatever the
 // lease; KeepAlive holds a key for as long as the work takes; and Progress tells how far the queue has come.
 //
 // AcquireAll locks several keys at once. Package clienttest provides an in-process server for tests.
+// For a cart or a place in line that spans web requests, use package client/reservation.
 //
 // # Inside
 //
