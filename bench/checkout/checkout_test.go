@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io"
 	"net"
+	"regexp"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,20 +38,54 @@ func orders(length float64, commits ...float64) []job.Order {
 }
 
 func TestTable(t *testing.T) {
+	turn := func(orders []job.Order, probes ...float64) outcome {
+		return outcome{Report: job.Report{Orders: orders, Probes: probes}}
+	}
 	queued, polled := &result{}, &result{}
-	queued.add(orders(0.25, 0.25, 0.5, 0.75), 1)
-	polled.add(orders(0.25, 0.25, 0.375, 0.5, 3), 1) // the last is a starved buyer's
-	queued.add(orders(0.125, 0.125, 0.25), 1)
-	polled.add(orders(0.25, 0.25, 0.5), 1)
-	w := &workload{name: "hot key", job: job.Job{Buyers: 2}, results: []*result{queued, polled}}
-	const want = `| title | metric | a | b |
-| --- | --- | --- | --- |
-| hot key | orders/s<br>fenced ÷ this | 6 | 6<br>1.25 (0.50–2.00) |
-|  | p99, ms | 750 | 3000 |
-|  | connections in a transaction | 1 | 2 |
+	queued.add(turn(orders(0.25, 0.25, 0.5, 0.75), 0.001, 0.009), 1)
+	polled.add(turn(orders(0.25, 0.25, 0.375, 0.5, 3)), 1) // the last is a starved buyer's
+	queued.add(turn(orders(0.125, 0.125, 0.25), 0.002), 1)
+	polled.add(turn(orders(0.25, 0.25, 0.5)), 1)
+	w := workload{name: "hot", sides: []side{
+		{name: "a", results: map[string]*result{job.PostgreSQL: queued, job.MariaDB: queued}},
+		{name: "b", results: map[string]*result{job.PostgreSQL: polled, job.MariaDB: new(*queued)}},
+	}}
+	const want = `| title | PostgreSQL / MariaDB | orders/s | first ÷ this | p99, ms | connections | overtaken, % | unrelated query, ms |
+| --- | --- | --- | --- | --- | --- | --- | --- |
+| hot | a | 6 | – | 750 | 1 | 0.0 | 2.0 |
+|  | b | 6 | 1.25 / 1.00 | 3000 / 750 | 2 / 1 | 0.0 | – / 2.0 |
 `
-	if got := table("title", []side{{name: "a"}, {name: "b"}}, []*workload{w}); got != want {
+	if got := table("title", publishedColumns, []workload{w}); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
+
+func TestOvertaken(t *testing.T) {
+	got := overtaken([]job.Order{
+		{Asked: 0, Committed: 4}, // by two, which counts once
+		{Asked: 1, Committed: 3}, // within the tolerance
+		{Asked: 1.005, Committed: 2},
+		{Asked: 2, Committed: 5},
+	})
+	if got != 1 {
+		t.Errorf("got %d, want 1", got)
+	}
+}
+
+func TestPlanVariesThePermits(t *testing.T) {
+	o := options{permits: []int{4}, only: *regexp.MustCompile("^256.*permits, conditional")}
+	for _, list := range []string{"", "0", "4,", "65", "four"} {
+		if permitsInto(&o.updatePermits)(list) == nil {
+			t.Errorf("%q was accepted", list)
+		}
+	}
+	if err := permitsInto(&o.updatePermits)("2,32"); err != nil {
+		t.Fatal(err)
+	}
+	got := plan(o)
+	want := job.Method{Lock: job.Permit, Sale: job.Conditional, Permits: 32, Pool: 33}
+	if len(got) != 1 || len(got[0].sides) != 2 || got[0].sides[1].method != want {
+		t.Errorf("got %+v", got)
 	}
 }
 
@@ -67,7 +103,8 @@ func TestNetworkDelaysRequestsAndPassesOnAClose(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(err)
 	defer listener.Close()
-	address, err := n.route(listener.Addr().String())
+	var roundTrips atomic.Int64
+	address, err := n.route(listener.Addr().String(), &roundTrips)
 	must(err)
 	client, err := net.Dial("tcp", address)
 	must(err)
@@ -75,6 +112,9 @@ func TestNetworkDelaysRequestsAndPassesOnAClose(t *testing.T) {
 	must(err)
 	defer server.Close()
 
+	io.WriteString(server, "?")
+	_, err = client.Read(make([]byte, 1))
+	must(err)
 	sent := time.Now()
 	io.WriteString(client, "first ")
 	io.WriteString(client, "second")
@@ -83,5 +123,8 @@ func TestNetworkDelaysRequestsAndPassesOnAClose(t *testing.T) {
 	must(err)
 	if took := time.Since(sent); string(got) != "first second" || took < delay {
 		t.Errorf("got %q after %v, want both writes after at least %v", got, took, delay)
+	}
+	if roundTrips.Load() != 1 {
+		t.Errorf("counted %d round trips, want 1", roundTrips.Load())
 	}
 }
