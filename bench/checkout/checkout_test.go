@@ -42,10 +42,10 @@ func TestTable(t *testing.T) {
 		return outcome{Report: job.Report{Orders: orders, Probes: probes}}
 	}
 	queued, polled := &result{}, &result{}
-	queued.add(turn(orders(0.25, 0.25, 0.5, 0.75), 0.001, 0.009), 1)
-	polled.add(turn(orders(0.25, 0.25, 0.375, 0.5, 3)), 1) // the last is a starved buyer's
-	queued.add(turn(orders(0.125, 0.125, 0.25), 0.002), 1)
-	polled.add(turn(orders(0.25, 0.25, 0.5)), 1)
+	queued.add(turn(orders(0.25, 0.25, 0.5, 0.75), 0.001, 0.009), 0, 1)
+	polled.add(turn(orders(0.25, 0.25, 0.375, 0.5, 3)), 0, 1) // the last is a starved buyer's
+	queued.add(turn(orders(0.125, 0.125, 0.25), 0.002), 0, 1)
+	polled.add(turn(orders(0.25, 0.25, 0.5)), 0, 1)
 	w := workload{name: "hot", sides: []side{
 		{name: "a", results: map[string]*result{job.PostgreSQL: queued, job.MariaDB: queued}},
 		{name: "b", results: map[string]*result{job.PostgreSQL: polled, job.MariaDB: new(*queued)}},
@@ -57,6 +57,12 @@ func TestTable(t *testing.T) {
 `
 	if got := table("title", publishedColumns, []workload{w}); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
+
+func TestRateLeavesOutTheArrivalAndTheTail(t *testing.T) {
+	if got := rate(orders(0, 0.1, 1, 1.25, 1.5, 9), 0.5, 2); got != 4 {
+		t.Errorf("got %v, want 4", got)
 	}
 }
 

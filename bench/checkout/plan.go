@@ -12,6 +12,8 @@ const (
 	manyBuyers      = 256
 	poolConnections = 16
 	cartSeats       = 4
+	// arrivalSeconds spreads out the first requests of many buyers. At once, they would queue for the CPU, in no order.
+	arrivalSeconds = 0.5
 	// loneShare is the length of a lone buyer's turn, relative to a crowd's. Its rate varies less.
 	loneShare = 0.3
 )
@@ -41,7 +43,7 @@ type workload struct {
 // plan returns the workloads and sides that the options select.
 func plan(o options) []workload {
 	seconds := o.measure.Seconds()
-	many := job.Job{Buyers: manyBuyers, Seconds: seconds, Probe: true}
+	many := job.Job{Buyers: manyBuyers, Seconds: arrivalSeconds + seconds, Arrival: arrivalSeconds, Probe: true}
 	few := job.Job{Buyers: fewBuyers, Seconds: seconds}
 	lone := job.Job{Buyers: 1, Seconds: loneShare * seconds}
 	cart := job.Job{Buyers: 1, Seconds: loneShare * seconds, Seats: cartSeats}
