@@ -311,6 +311,22 @@ func (c *Crowd) stray(k *conn, r *frames.Reply) error {
 // answered ends the actor's request, and tells the log and the player.
 func (c *Crowd) answered(k *conn, actor int32, o history.Outcome, answer Answer) {
 	c.leave(&k.line, actor)
+	c.record(k, actor, o, answer)
+	c.player.Answered(int(actor), answer)
+}
+
+// LogPendingReleases logs each release that has no reply yet as indeterminate. Call it once, after the last Step and before the
+// log is checked: the next holder's grant may already have been read on another connection.
+func (c *Crowd) LogPendingReleases() {
+	for i := range c.actors {
+		if a := &c.actors[i]; a.releasing && a.conn != none {
+			c.record(c.conns[a.conn], int32(i), history.Unknown, Lost)
+		}
+	}
+}
+
+// record adds the actor's request to the log.
+func (c *Crowd) record(k *conn, actor int32, o history.Outcome, answer Answer) {
 	if c.log != nil {
 		a := &c.actors[actor]
 		op := history.Op{Kind: history.Acquire, Key: c.keys[a.key], Owner: uint64(a.tries)<<32 | uint64(actor), Token: a.token,
@@ -326,7 +342,6 @@ func (c *Crowd) answered(k *conn, actor int32, o history.Outcome, answer Answer)
 		}
 		c.log.Add(op)
 	}
-	c.player.Answered(int(actor), answer)
 }
 
 // Step does what is due and takes the replies that are there, for timeout at most.

@@ -83,6 +83,7 @@ func (r *run) acquired(took time.Duration) {
 // measure plays for warm, then for the length of the window, and then until nothing is under way.
 func (r *run) measure(p Player, server CPU, warm, length time.Duration, atEnd func()) (Result, error) {
 	r.Play(p)
+	defer r.LogPendingReleases()
 	if err := r.playFor(warm); err != nil {
 		return r.result, err
 	}

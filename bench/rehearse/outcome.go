@@ -88,6 +88,7 @@ type Outcome struct {
 
 func (b *buyers) outcome(s *running, m *history.Monitor) *Outcome {
 	now := b.Now().Seconds()
+	b.LogPendingReleases()
 	report := m.End()
 	o := &Outcome{Seconds: now, Buyers: b.o.Buyers, Sections: b.o.Sections, Conns: b.o.Conns, Arrive: b.o.Arrive, Seed: b.o.Seed,
 		Served: b.done - b.died, Died: b.died, counts: b.counts, waits: b.waits, Samples: b.samples, overtake: report.Pairs,
