@@ -3,6 +3,7 @@ package cli
 import (
 	"crypto/tls"
 	"io"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -46,6 +47,17 @@ func TestMembersNamesAnExpiredCertificate(t *testing.T) {
 		code, _, errs := env.run("members", "--peer", node.Addr().String())
 		if code != exitBad || !strings.Contains(errs, "expired") || !strings.Contains(errs, "check PEER_TLS_CERT") {
 			t.Errorf("the %s's has expired: exit code %d, %q", whose, code, errs)
+		}
+	}
+}
+
+func TestPlainCommandsMentionTLSToAPeerThatUsesIt(t *testing.T) {
+	node := httptest.NewTLSServer(nil)
+	defer node.Close()
+	for _, command := range []string{"init", "members"} {
+		code, _, errs := console{}.run(command, "--peer", node.Listener.Addr().String())
+		if code != exitBad || !strings.Contains(errs, "set PEER_TLS_CERT") {
+			t.Errorf("%s: exit code %d, %q", command, code, errs)
 		}
 	}
 }
