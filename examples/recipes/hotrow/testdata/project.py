@@ -24,7 +24,7 @@ else:
     database = {"ENGINE": "django.db.backends.postgresql", "USER": "postgres"}
 database |= {"HOST": "127.0.0.1", "PORT": port, "NAME": name, "ATOMIC_REQUESTS": True}
 settings.configure(
-    DATABASES={"default": database},
+    DATABASES={"default": database, "reports": database | {"ATOMIC_REQUESTS": False}},
     DATABASE_ROUTERS=[Router()],
     ROOT_URLCONF="__main__",
     DEBUG_PROPAGATE_EXCEPTIONS=True,
