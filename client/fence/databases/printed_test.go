@@ -35,7 +35,7 @@ func TestPrintedSales(t *testing.T) {
 	}
 
 	t.Run("tutorial", func(t *testing.T) { sellTwice(t, "tutorial", "sqlite", sqlite(t), "UNIQUE") })
-	for _, sale := range []string{"package", "example", "guide", "cart"} { // the refused cart keeps its seats, so it comes last
+	for _, sale := range []string{"cart", "package", "example", "guide"} { // the later sales fail if the refused cart keeps its seats
 		t.Run(sale, func(t *testing.T) {
 			execAll(t, primary, "UPDATE seats SET buyer = NULL")
 			sellTwice(t, sale, "pgx", source, "sold out")

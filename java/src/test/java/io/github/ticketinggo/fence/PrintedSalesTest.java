@@ -126,9 +126,9 @@ class PrintedSalesTest {
         Ticketing ticketing = context.getBean(Ticketing.class);
         ticketing.create("first", Request.keys("seat-" + seat));
         sales.checkOut(pool, ticketing, "first", "first");
-        var second = ticketing.create("second", Request.keys("seat-" + seat));
+        ticketing.create("second", Request.keys("seat-" + seat));
         assertThatThrownBy(() -> sales.checkOut(pool, ticketing, "second", "second")).hasMessageEndingWith("is sold");
-        second.end();
+        assertThat(ticketing.get("second")).isEmpty();
         assertSoldOnce();
     }
 
