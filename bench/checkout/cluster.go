@@ -21,16 +21,20 @@ const (
 var errLeader = errors.New("the cluster has no steady leader; measure on an idle machine")
 
 // startCluster starts three durable nodes. The shops connect to their leader.
-func (s *stage) startCluster(ctx context.Context, build string) error {
+func (s *stage) startCluster(ctx context.Context, o options) error {
 	dir, err := os.MkdirTemp(dataHome, "ticketing-checkout")
 	if err != nil {
 		return err
 	}
 	s.stops = append(s.stops, func() { _ = os.RemoveAll(dir) })
-	s.cluster, err = fleet.New(fleet.Options{
-		Bin: filepath.Join(build, "ticketingd"), Nodes: nodes, Dir: dir,
+	settings := fleet.Options{
+		Bin: filepath.Join(o.build, "ticketingd"), Nodes: nodes, Dir: dir,
 		Durable: true, Open: true, HTTP: true, Env: []string{"ADMIN_TOKEN=" + rand.Text()},
-	})
+	}
+	if o.nodeCores != "" {
+		settings.Prefix = func(int) []string { return []string{"taskset", "--cpu-list", o.nodeCores} }
+	}
+	s.cluster, err = fleet.New(settings)
 	if err != nil {
 		return err
 	}
