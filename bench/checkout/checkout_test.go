@@ -95,6 +95,17 @@ func TestPlanVariesThePermits(t *testing.T) {
 	}
 }
 
+func TestAbridgedKeepsThePermitsAndTheirRival(t *testing.T) {
+	all := plan(options{permits: []int{4}, updatePermits: []int{8}, only: *regexp.MustCompile("^16 buyers, Go")})
+	got := abridged(all)[0].sides
+	if len(got) != 2 || got[0].name != "4 permits, row lock" || got[1].name != "row lock" {
+		t.Errorf("got %+v", got)
+	}
+	if second := all[0].sides[1].name; second != "exclusive key, fence" {
+		t.Errorf("the full table's second side became %q", second)
+	}
+}
+
 func TestNetworkDelaysRequestsAndPassesOnAClose(t *testing.T) {
 	must := func(err error) {
 		t.Helper()

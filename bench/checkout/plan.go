@@ -37,7 +37,7 @@ type workload struct {
 	language  string
 	job       job.Job // without its database and method
 	sides     []side
-	published bool
+	published []side // by name; the others are printed only to standard error
 }
 
 // plan returns the workloads and sides that the options select.
@@ -50,23 +50,24 @@ func plan(o options) []workload {
 
 	rowPermits := permitSides(o.permits, "row lock", job.Locking)
 	updatePermits := permitSides(o.updatePermits, "conditional UPDATE", job.Conditional)
-	locks := lockSides(o.before)
+	rowLock := []side{{name: "row lock", method: job.Method{Lock: job.None, Sale: job.Locking}}}
+	locks := slices.Concat(exclusiveSides(o.before), rowLock)
+	pooledLock := []side{pooledSide("row lock", job.Locking)}
+	local := []side{{name: "local semaphore, row lock", method: job.Method{Lock: job.Local, Permits: o.permits[0], Sale: job.Locking, Pool: poolConnections}}}
 	update := []side{{name: "conditional UPDATE", method: job.Method{Lock: job.None, Sale: job.Conditional}}}
+	pooledUpdate := []side{pooledSide("conditional UPDATE", job.Conditional)}
 	forFew := slices.Concat(rowPermits, locks, updatePermits, update)
-	forMany := slices.Concat(rowPermits, locks, []side{
-		pooledSide("row lock", job.Locking),
-		{name: "local semaphore, row lock", method: job.Method{Lock: job.Local, Permits: o.permits[0], Sale: job.Locking, Pool: poolConnections}},
-	}, updatePermits, update, []side{pooledSide("conditional UPDATE", job.Conditional)})
+	forMany := slices.Concat(rowPermits, locks, pooledLock, local, updatePermits, update, pooledUpdate)
 	forOne := []side{rowPermits[0], updatePermits[0]}
 
 	var selected []workload
 	for _, w := range []workload{
-		{language: "Go", job: many, sides: forMany, published: true},
-		{language: "Go", job: few, sides: forFew},
-		{language: "Python", job: few, sides: forFew, published: true},
+		{language: "Go", job: many, sides: forMany, published: slices.Concat(rowPermits, locks, pooledLock, updatePermits, pooledUpdate)},
+		{language: "Go", job: few, sides: forFew, published: slices.Concat(rowPermits, rowLock)},
+		{language: "Python", job: few, sides: forFew, published: slices.Concat(rowPermits, rowLock)},
 		{language: "Go", job: lone, sides: forOne},
 		{language: "Python", job: lone, sides: forOne},
-		{language: "Go", job: cart, sides: locks, published: true},
+		{language: "Go", job: cart, sides: locks, published: locks},
 		{language: "Python", job: cart, sides: locks},
 	} {
 		w.name = crowdName(w.job) + ", " + w.language
@@ -79,6 +80,19 @@ func plan(o options) []workload {
 		}
 	}
 	return selected
+}
+
+// abridged returns the workloads with only their published sides.
+func abridged(workloads []workload) []workload {
+	short := slices.Clone(workloads)
+	for i, w := range workloads {
+		short[i].sides = slices.DeleteFunc(slices.Clone(w.sides), w.omits)
+	}
+	return short
+}
+
+func (w workload) omits(s side) bool {
+	return !slices.ContainsFunc(w.published, func(p side) bool { return p.name == s.name })
 }
 
 func crowdName(j job.Job) string {
@@ -100,15 +114,13 @@ func permitSides(counts []int, name string, sale job.Sale) (sides []side) {
 	return sides
 }
 
-func lockSides(before string) []side {
+func exclusiveSides(before string) []side {
 	fenced := job.Method{Lock: job.Fenced, Sale: job.Locking, Pool: poolConnections}
 	sides := []side{{name: "exclusive key, fence", method: fenced}}
 	if before != "" {
 		sides = append(sides, side{name: "the same at " + before, method: fenced, earlier: true})
 	}
-	return append(sides,
-		side{name: "Redis lock, no fence", method: job.Method{Lock: job.Redis, Sale: job.Plain, Pool: poolConnections}},
-		side{name: "row lock", method: job.Method{Lock: job.None, Sale: job.Locking}})
+	return append(sides, side{name: "Redis lock, no fence", method: job.Method{Lock: job.Redis, Sale: job.Plain, Pool: poolConnections}})
 }
 
 func pooledSide(name string, sale job.Sale) side {
