@@ -125,6 +125,14 @@ test('a held order stays held when staff restore it', ['trash'], function (strin
     same([notify('charged'), Shop::$delivered], ['on-hold', []]);
 });
 
+test('staff reopen a held order that they have restored', ['pending', 'processing'], function (string $status): void {
+    (new Call(ADMITTED))->serve('classic', 'cancelled');
+    notify('on-hold');
+    staff()->pay(wc_get_order(1), 'trash');
+    staff()->pay(wc_get_order(1), 'on-hold');
+    same([staff()->pay(wc_get_order(1), $status)->status, notify('charged')], [$status, 'processing']);
+});
+
 test('a webhook that runs as an administrator reopens nothing', MONEY, function (string $notice): void {
     (new Call(ADMITTED))->serve('classic', 'cancelled');
     $send = fn (string $outcome): string => staff('/wc/v3/payments/webhook')->pay(wc_get_order(1), $outcome)->status;
@@ -135,7 +143,9 @@ $staffRoutes = ['', '/wc/v3/orders/1', '/wc/v2/orders/batch'];
 test("late money in staff's request is held until they deliver", $staffRoutes, function (string $route): void {
     (new Call(ADMITTED))->serve('classic', 'cancelled');
     same(staff($route)->pay(wc_get_order(1), 'charged')->status, 'on-hold');
-    same(staff($route)->pay(wc_get_order(1), 'completed')->status, 'completed');
+    $call = staff($route);
+    same($call->pay(wc_get_order(1), 'charged')->status, 'on-hold');
+    same($call->pay(wc_get_order(1), 'completed')->status, 'completed');
 });
 
 $noticeHooks = ['wp', 'woocommerce_api_request', 'action_scheduler_before_execute'];
