@@ -62,6 +62,7 @@ func TestRecipes(t *testing.T) {
 					r.db, r.fence = db, d.dialect
 					r.env = []string{"DATABASE_URL=" + source, "DATABASE_DSN=" + pdoSource(t, d.dialect, source), "no_proxy=127.0.0.1"}
 					t.Run("sale", func(t *testing.T) { r.testSale(t, server) })
+					t.Run("failed release", func(t *testing.T) { r.testFailedRelease(t, server) })
 					if d.dialect == fence.PostgreSQL {
 						t.Run("lagging replica", func(t *testing.T) { r.testLaggingReplica(t, server, source) })
 					}
@@ -194,6 +195,25 @@ func (r recipe) testSale(t *testing.T, server string) {
 	must(t, err)
 	must(t, next.End(t.Context()))
 	r.testSameTransaction(t)
+}
+
+func (r recipe) testFailedRelease(t *testing.T, server string) {
+	prepare(t, r.db, r.fence)
+	node, err := daemon.StartProduct(daemon.Options{Bin: server, HTTP: true})
+	must(t, err)
+	t.Cleanup(node.Kill)
+	routes := http.NewServeMux()
+	routes.Handle("/", httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: node.HTTP}))
+	routes.HandleFunc("DELETE /", func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"error": "unauthorized"}`, http.StatusUnauthorized)
+	})
+	proxy := httptest.NewServer(routes)
+	defer proxy.Close()
+	r.env = append(slices.Clip(r.env), "TICKETING_URL="+proxy.URL)
+	got, err := r.command(t, r.sell, "seat-12", "1").Output()
+	if string(got) != "sold\n" || err != nil {
+		t.Errorf("a committed sale is reported as %q and %v", got, err)
+	}
 }
 
 func (r recipe) testLaggingReplica(t *testing.T, server, primary string) {
