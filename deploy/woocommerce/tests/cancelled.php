@@ -148,6 +148,20 @@ test("late money in staff's request is held until they deliver", $staffRoutes, f
     same($call->pay(wc_get_order(1), 'completed')->status, 'completed');
 });
 
+test("a gateway's bulk check in wp-admin reopens nothing", ['processing', 'failed'], function (string $status): void {
+    (new Call(ADMITTED))->serve('classic', 'cancelled');
+    $call = staff();
+    $call->run('woocommerce_pre_payment_complete', 2, 'charge 2');
+    same($call->pay(wc_get_order(1), $status)->status, $status === 'failed' ? 'cancelled' : 'on-hold');
+});
+
+test("late money in staff's request is held after the claims expire", ['charged'], function (string $notice): void {
+    (new Call(ADMITTED))->serve('classic', 'cancelled');
+    notify($notice);
+    expire_claims();
+    same([staff()->pay(wc_get_order(1), $notice)->status, Shop::$delivered], ['on-hold', []]);
+});
+
 $noticeHooks = ['wp', 'woocommerce_api_request', 'action_scheduler_before_execute'];
 test('a notice with the cookies of staff reopens nothing', $noticeHooks, function (string $hook): void {
     (new Call('staff'))->serve('classic', 'cancelled');
