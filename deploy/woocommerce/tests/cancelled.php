@@ -162,6 +162,20 @@ test("late money in staff's request is held after the claims expire", ['charged'
     same([staff()->pay(wc_get_order(1), $notice)->status, Shop::$delivered], ['on-hold', []]);
 });
 
+test('staff reopen a held order after the claims expire', ['pending', 'processing'], function (string $status): void {
+    (new Call(ADMITTED))->serve('classic', 'cancelled');
+    notify('on-hold');
+    expire_claims();
+    same([staff()->pay(wc_get_order(1), $status)->status, notify('charged')], [$status, 'processing']);
+});
+
+test("staff's capture delivers a held order that was never cancelled", ['charged'], function (string $capture): void {
+    replace_first('failed');
+    same(notify('on-hold'), 'on-hold');
+    expire_claims();
+    same(staff()->pay(wc_get_order(1), $capture)->status, 'processing');
+});
+
 $noticeHooks = ['wp', 'woocommerce_api_request', 'action_scheduler_before_execute'];
 test('a notice with the cookies of staff reopens nothing', $noticeHooks, function (string $hook): void {
     (new Call('staff'))->serve('classic', 'cancelled');
