@@ -8,13 +8,11 @@ class LoneRequestTest < Minitest::Test
 
   parallelize_me!
 
-  # Keeps the link's thread in its nap until its socket or bell wakes it, or a test lets it go on.
+  # Keeps the link's thread in its nap until its socket wakes it, or a test lets it go on.
   module Observed
     attr_accessor :before_write, :asleep
 
     def wait(seconds = nil, write: false)
-      return super unless asleep
-
       nil until (readable = super) || !asleep
       readable
     end
@@ -44,7 +42,7 @@ class LoneRequestTest < Minitest::Test
   def settled?(session, channel)
     thread = session.instance_variable_get(:@link).instance_variable_get(:@thread)
     wait_until("sleep") { thread.backtrace_locations.any? { _1.base_label == "select" } }
-    channel.asleep = session.instance_variable_get(:@napping) && thread.backtrace_locations.any? { _1.path == __FILE__ }
+    channel.asleep = thread.backtrace_locations.any? { _1.path == __FILE__ } && session.instance_variable_get(:@napping)
   end
 
   def test_the_caller_writes_and_silence_is_still_noticed
