@@ -1,4 +1,4 @@
-package ticketing_test
+package scripts_test
 
 import (
 	"os/exec"

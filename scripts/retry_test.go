@@ -1,4 +1,4 @@
-package ticketing_test
+package scripts_test
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 )
 
 func TestOnlyListedTestsAreRetried(t *testing.T) {
+	const module = "github.com/ticketing-go/ticketing/"
 	test := func(name string) string {
 		return fmt.Sprintf(`{"Action":"fail","Package":"%sp","Test":%q}`+"\n", module, name)
 	}

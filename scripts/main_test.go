@@ -1,0 +1,16 @@
+// Package scripts_test tests the shell libraries behind scripts/test.
+package scripts_test
+
+import (
+	"log"
+	"os"
+	"testing"
+)
+
+// TestMain runs the tests at the root of the repository, where the scripts expect to be sourced.
+func TestMain(m *testing.M) {
+	if err := os.Chdir(".."); err != nil {
+		log.Fatal(err)
+	}
+	m.Run()
+}
