@@ -104,10 +104,10 @@ func Replace(file, name, text string) error {
 		return err
 	}
 	begin, end := "<!-- "+name+" -->", "<!-- end of "+name+" -->"
-	before, rest, ok := strings.Cut(nameEveryMachine(string(old)), begin)
+	before, rest, ok := strings.Cut(string(old), begin)
 	_, after, ok2 := strings.Cut(rest, end)
 	if !ok || !ok2 {
 		return fmt.Errorf("%s: %s: %w", file, name, ErrNoMarks)
 	}
-	return os.WriteFile(file, []byte(nameMachinesOnce(before+begin+"\n"+text+end+after)), 0o644)
+	return os.WriteFile(file, []byte(before+begin+"\n"+text+end+after), 0o644)
 }
