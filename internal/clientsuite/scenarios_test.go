@@ -24,6 +24,8 @@ var scenarios = []scenario{
 	{name: "long-retry-after", play: longRetryAfter, recipes: true, frozen: true},
 	{name: "slow-replies", play: slowReplies, frozen: true},
 	{name: "late-grant", play: lateGrant},
+	{name: "late-permit", play: latePermit},
+	{name: "lost-permit", play: lostPermit},
 	{name: "two-requests", play: twoRequests, frozen: true},
 	{name: "late-creation-grant", play: lateCreationGrant},
 	{name: "ended-in-creation", play: endedInCreation},

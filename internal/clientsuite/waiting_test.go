@@ -109,6 +109,44 @@ func lateGrant(s *stage) {
 	d.done("ok")
 }
 
+// holdLatePermit queues a hold for a permit with a lease of 12 s, whose grant arrives that late.
+func (s *stage) holdLatePermit(delay time.Duration) *driver {
+	d := s.open(s.url)
+	d.do("admin http://"+s.node.Admin, "ok")
+	d.do("set stock capacity=1", "ok")
+	var err error
+	s.blocker, err = s.direct.Create(s.t.Context(), "blocker", reservation.Request{Semaphore: "stock", Lease: 15 * time.Minute})
+	must(s.t, err)
+	s.next(poll, func(x *exchange) {
+		s.unblock()
+		delayReply(delay)(x)
+	})
+	d.send("hold semaphore=stock lease=12 claim=30 idle=60")
+	d.expect("held")
+	return d
+}
+
+// The delay is over a tenth of the lease, and under a third even with a stall.
+func latePermit(s *stage) {
+	d := s.holdLatePermit(1500 * time.Millisecond)
+	if polls := s.responses(poll, http.StatusOK); len(polls) != 1 {
+		s.t.Errorf("%d polls brought the permit, want 1", len(polls))
+	}
+	s.await("renewals until the first lease is over", func() bool { return len(s.responses(renew, http.StatusOK)) >= 3 })
+	d.send("return")
+	d.done("ok")
+}
+
+// The release reveals nothing, so the client must know by its own count that the lease is over.
+func lostPermit(s *stage) {
+	s.always(renew, badGateway)
+	s.always(release, page(http.StatusNoContent, ""))
+	d := s.holdLatePermit(3 * time.Second)
+	s.await("the expiry", func() bool { return s.state("stock#0") == reservation.KeyFree })
+	d.send("return")
+	d.done("lost")
+}
+
 // The seat is freed after the creation has joined the queue, and before the proxy responds to it.
 func twoRequests(s *stage) {
 	s.block()
