@@ -10,7 +10,9 @@ import (
 	"github.com/ticketing-go/ticketing/internal/testnode"
 )
 
-// A cart holds seats across web requests. To sell them, pass the cart to package fence before you end it.
+// A cart holds seats across web requests. To sell them, pass the cart to package fence. End it once
+// the order has committed, and ignore a failure to end it. A resent checkout looks its order up
+// first, so it does not need the cart.
 //
 //	go test -v -run Example_cart ./client/reservation
 func Example_cart() {
