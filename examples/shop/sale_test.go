@@ -38,9 +38,10 @@ func TestRulesOfTheSale(t *testing.T) {
 	b.await("seats", "join")
 	c.expect("queue", "", "join")
 	c.expect("queue", errNotAdmitted, "reserve", 0)
-	for _, seats := range [][]int{{}, {-1}, {5}, {0, 1, 2, 3, 4}} {
-		a.expect("seats", errSelection, "reserve", seats...)
-	}
+	a.expect("seats", errSelection, "reserve")
+	a.expect("seats", errSelection, "reserve", 0, 1, 2, 3, 4)
+	a.expect("seats", errUnknownSeat, "reserve", -1)
+	a.expect("seats", errUnknownSeat, "reserve", 0, 5)
 	a.expect("cart", "", "reserve", 1, 0, 1)
 	a.expect("cart", errOtherCart, "pay", 0, 2)
 	b.expect("seats", errTaken, "reserve", 1, 2)

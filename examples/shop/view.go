@@ -44,6 +44,19 @@ var (
 	lostCart = map[reservation.Cause]notice{reservation.CauseExpired: errExpired, reservation.CauseRemoved: errCartRemoved}
 )
 
+// viewAfter returns the buyer's view with the notice of an action. Any other outcome fails the request.
+func (s *sale) viewAfter(ctx context.Context, b buyer, outcome error) (view, error) {
+	var message notice
+	if outcome != nil && !errors.As(outcome, &message) {
+		return view{}, outcome
+	}
+	v, err := s.view(ctx, b)
+	if v.Stage != "bought" { // a notice about the queue or a cart no longer applies
+		v.Notice = string(message)
+	}
+	return v, err
+}
+
 // view works out where the buyer is. Waiting buyers never reach the database.
 func (s *sale) view(ctx context.Context, b buyer) (view, error) {
 	stock := s.stock.Load()
@@ -55,15 +68,12 @@ func (s *sale) view(ctx context.Context, b buyer) (view, error) {
 		return waitingView(door.Status, stock), nil
 	}
 
-	standing, err := s.store.standingOf(ctx, s.store.db, b)
-	if err != nil {
-		return view{}, err
-	}
-	switch tickets, err := s.store.ticketsOf(ctx, b); {
+	stored, err := s.store.orderOf(ctx, b)
+	switch {
 	case err != nil:
 		return view{}, err
-	case len(tickets) > 0 || standing > 0: // releasing here, not in pay, also covers a web server that died after the commit
-		return view{Stage: "bought", Seats: tickets, Standing: standing}, s.leave(ctx, b)
+	case !stored.isEmpty(): // a web server may have died before it ended the reservations
+		return s.finish(ctx, b, stored), nil
 	case stock.soldOut:
 		return view{Stage: "sold-out"}, nil
 	}

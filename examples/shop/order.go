@@ -1,0 +1,73 @@
+package main
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+)
+
+const errOtherOrder notice = "You have already bought the tickets below. This request bought nothing, and you were not charged for it."
+
+// An order is what a buyer has bought, or asks to buy. Each buyer has one, so the buyer is its ID.
+type order struct {
+	seats    []int // sorted
+	standing int
+}
+
+func (o order) isEmpty() bool { return len(o.seats) == 0 && o.standing == 0 }
+
+func (o order) hasSeats(list []int) bool {
+	return len(list) > 0 && slices.Equal(o.seats, seatSet(list))
+}
+
+func (o order) hasStanding(list []int) bool {
+	return o.standing > 0 && slices.Equal(list, []int{o.standing})
+}
+
+// checkOut runs an action that records an order, unless the buyer has one. A resent request thus
+// returns the first result, and needs neither its cart nor Ticketing. isSame reports whether a stored
+// order is the one that a request asks for.
+//
+// With a payment provider, call it before or after the action, never in a transaction or under a
+// permit for standing tickets. examples/django shows how to give tickets back after a decline.
+func (s *sale) checkOut(record action, isSame func(order, []int) bool) responder {
+	return func(ctx context.Context, b buyer, list []int) (view, error) {
+		stored, err := s.store.orderOf(ctx, b)
+		if err != nil {
+			return view{}, err
+		}
+		if stored.isEmpty() {
+			outcome := record(ctx, b, list)
+			stored, err = s.store.orderOf(ctx, b) // also after a failure, which a double click can cause
+			if err != nil {
+				return view{}, err
+			}
+			if stored.isEmpty() {
+				return s.viewAfter(ctx, b, outcome)
+			}
+		}
+		v := s.finish(ctx, b, stored)
+		if !isSame(stored, list) {
+			v.Notice = string(errOtherOrder)
+		}
+		return v, nil
+	}
+}
+
+// finish ends the reservations of a buyer whose order has committed, and confirms the order. If they
+// cannot be ended, they expire.
+func (s *sale) finish(ctx context.Context, b buyer, o order) view {
+	if err := s.leave(ctx, b); err != nil {
+		slog.Warn("cannot end the reservations of a stored order", "error", err)
+	}
+	return view{Stage: "bought", Seats: o.seats, Standing: o.standing}
+}
+
+func (s *store) orderOf(ctx context.Context, b buyer) (order, error) {
+	standing, err := s.standingOf(ctx, s.db, b)
+	if err != nil {
+		return order{}, err
+	}
+	seats, err := s.ticketsOf(ctx, b)
+	return order{seats, standing}, err
+}
