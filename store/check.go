@@ -13,6 +13,9 @@ import (
 // that may change it. client is the member's client address; empty: a single node. ErrDirInUse says that a start would take the
 // directory, were no other process there.
 func Check(path, client string) error {
+	if err := checkNotBackup(path); err != nil {
+		return err
+	}
 	if err := CheckWritable("DATA_DIR", path); err != nil {
 		return err
 	}

@@ -39,9 +39,6 @@ type Salvaged struct {
 // ErrNoState says that a directory holds nothing that could be recovered.
 var ErrNoState = errors.New("it holds no state to recover")
 
-// gateServerName is the subdirectory in which a gate keeps the data directory of its own server.
-const gateServerName = "server"
-
 // OpenSource opens the directory of a member, or of a standalone node with PERSIST=all. The error is ErrDirInUse if a node runs
 // there, and until Close none can start.
 func OpenSource(path string) (*Source, error) {
@@ -70,8 +67,6 @@ func (s *Source) identify() error {
 	switch {
 	case missing && exists(s.root, singleName):
 		return fmt.Errorf("%w: only PERSIST=all stores the queue", ErrNoState)
-	case missing && exists(s.root, gateServerName, singleName):
-		return fmt.Errorf("%w: it belongs to a gate, so name its subdirectory %s", ErrNoState, gateServerName)
 	case missing:
 		return fmt.Errorf("%w: it has no %s", ErrNoState, identityName)
 	case s.ID.Version > recoveredVersion:
