@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/ticketing-go/ticketing/internal/input"
+	"github.com/ticketing-go/ticketing/internal/storelayout"
 )
 
 // The entries of a directory.
@@ -21,16 +22,26 @@ const (
 	PlacesFile     = "gate-places"
 	ServerDir      = "server"
 	AuditDir       = "audit"
+
+	// UnfinishedFile exists while `ticketingd recover` writes the directory.
+	UnfinishedFile = "recovery-unfinished"
+	// CheckSecretFile exists from a recovery until the first start that succeeds. Deleting it permits another secret.
+	CheckSecretFile = "check-secret"
 )
 
 // replacedSuffix marks a file that Open has replaced with that of a later start.
 const replacedSuffix = ".replaced"
 
-// Dir is a data directory. Its paths are absolute.
+// Dir is a data directory. Open makes its paths absolute.
 type Dir struct {
 	Path string
 	// Server and Audit are inside Path, unless IsSplit.
 	Server, Audit string
+}
+
+// At returns the directory with exactly this path, without looking at it.
+func At(path string) Dir {
+	return Dir{Path: path, Server: filepath.Join(path, ServerDir), Audit: filepath.Join(path, AuditDir)}
 }
 
 // Open resolves the value of --data-dir for a starting gate. A leading ~ or $HOME is expanded, and every other character stands for
@@ -40,12 +51,11 @@ func Open(given string) (Dir, error) {
 	if err != nil {
 		return Dir{}, err
 	}
-	d := Dir{Path: path, Server: filepath.Join(path, ServerDir), Audit: filepath.Join(path, AuditDir)}
+	d := At(path)
 	if err := d.adoptFiles(given); err != nil {
 		return Dir{}, err
 	}
-	usedBefore := exists(d.file(StateFile)) || exists(d.file(SecretFile))
-	if usedBefore && !exists(d.Server) {
+	if d.Exists() && !exists(d.Server) {
 		d.findSplitServer(given)
 	}
 	return d, nil
@@ -113,7 +123,7 @@ func isNewer(a, b string) bool {
 func (d *Dir) findSplitServer(given string) {
 	server, serverErr := filepath.Abs(input.Path(filepath.Join(given, ServerDir)))
 	audit, auditErr := filepath.Abs(input.Path(filepath.Join(given, AuditDir)))
-	if serverErr == nil && auditErr == nil && exists(filepath.Join(server, "raft")) {
+	if serverErr == nil && auditErr == nil && storelayout.HoldsStandaloneLog(server) {
 		d.Server, d.Audit = server, audit
 	}
 }

@@ -3,12 +3,78 @@ package recovery
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"syscall"
 )
 
 var errLinked = errors.New("it is a link to another file")
+
+// owner is the user and the group of a file. The zero value is root.
+type owner struct{ user, group int }
+
+func ownerOfPath(path string) (owner, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return owner{}, err
+	}
+	user, group := ownerOf(info)
+	return owner{user, group}, nil
+}
+
+// take makes o the owner of the directory at path, but not of its entries. It does nothing unless root runs the command.
+func (o owner) take(path string, errs io.Writer) {
+	if os.Geteuid() != 0 {
+		return
+	}
+	if err := errors.Join(os.Chown(path, o.user, o.group), syncPath(path)); err != nil {
+		fmt.Fprintf(errs, ownerWarning, path, oneLine(err))
+	}
+}
+
+const ownerWarning = "warning: give %s and its files to the service's user before it starts: %v\n"
+
+// createDir creates a private directory unless it exists. Missing parents are not private, because the service must pass through them.
+func createDir(path string) error {
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	parent := filepath.Dir(filepath.Clean(path))
+	if err := os.MkdirAll(parent, 0o755); err != nil {
+		return err
+	}
+	if err := os.Mkdir(path, 0o700); err != nil {
+		return err
+	}
+	return syncPath(parent)
+}
+
+// writeNode calls write, which fills NEW_DIR, and gives the files to the owner of NEW_DIR. If write has to create that directory, it
+// gets the owner of OLD_DIR.
+func writeNode(cmd command, errs io.Writer, write func() error) error {
+	former, err := ownerOfPath(cmd.oldDir)
+	if err != nil {
+		return err
+	}
+	_, missing := os.Lstat(cmd.newDir)
+	if err := write(); err != nil {
+		return err
+	}
+	if missing != nil {
+		former.take(cmd.newDir, errs)
+	}
+	giveFiles(cmd.newDir, errs)
+	return nil
+}
+
+// giveFiles only warns of a failure, because the state is complete.
+func giveFiles(dir string, errs io.Writer) {
+	if err := inheritOwner(dir); err != nil {
+		fmt.Fprintf(errs, ownerWarning, dir, err)
+	}
+}
 
 // inheritOwner gives the files that root has written in dir to the owner of dir, whose node could not open them otherwise.
 // That user may replace dir or its files meanwhile, so each is checked and changed through one handle.

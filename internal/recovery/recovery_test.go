@@ -50,7 +50,7 @@ func TestDirectoriesWithoutAState(t *testing.T) {
 	for want, files := range map[string]map[string]string{
 		"it has no identity.json": {"notes.txt": ""},
 		"only PERSIST=all":        {"single.json": `{"version": 1}`},
-		"its subdirectory server": {"server/single.json": `{"version": 2}`},
+		"server: it holds no":     {"server/single.json": `{"version": 2}`},
 		"never joined":            {"identity.json": `{"version": 1}`},
 		"newer version":           {"identity.json": `{"version": 3, "formed": "yes"}`},
 		"malformed":               {"identity.json": `{}`},

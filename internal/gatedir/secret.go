@@ -1,0 +1,106 @@
+package gatedir
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ticketing-go/ticketing/internal/input"
+	"github.com/ticketing-go/ticketing/internal/storelayout"
+)
+
+// SecretSources tells an operator where a gate gets a secret that it did not generate.
+const SecretSources = "--secret-file or TICKETING_GATE_SECRET; the Debian package has it in /etc/ticketing/gate-secret"
+
+// The errors of [Dir.CheckSecret].
+var (
+	ErrOtherSecret   = errors.New("the gate lacks the secret that signed the tickets of the recovered queue")
+	ErrUnknownSecret = errors.New("the recovered directory does not record which secret signed its tickets")
+)
+
+// SplitSecrets splits a list of secrets at its commas. The first signs tickets.
+func SplitSecrets(list string) []string {
+	secrets := strings.Split(list, ",")
+	for i, secret := range secrets {
+		secrets[i] = strings.TrimSpace(secret)
+	}
+	return secrets
+}
+
+// Fingerprint identifies a secret without revealing it.
+func Fingerprint(secret string) string {
+	// The prefix matters: HMAC replaces a long key with its plain hash, which could therefore sign tickets.
+	sum := sha256.Sum256([]byte("ticketing gate secret fingerprint\n" + secret))
+	return hex.EncodeToString(sum[:])
+}
+
+// LacksSecret reports whether d is known to lack the secret that signed the tickets at the gate's last start.
+func (d Dir) LacksSecret() bool {
+	stored, _, err := input.ReadToken(d.file(SecretFile))
+	if err != nil {
+		return true
+	}
+	state, _ := d.ReadState() // a damaged state has no fingerprint
+	return state.SecretFingerprint != "" && !hasSecret(stored, state.SecretFingerprint)
+}
+
+// CheckSecret returns nil unless this is the first start after a recovery. given is the operator's list of secrets, or "" if the gate
+// uses that of d. The error is ErrOtherSecret if the waiters' tickets would become invalid, and ErrUnknownSecret, which is only a
+// warning, if they might. CheckSecret changes nothing, and must precede EnsureSecret.
+func (d Dir) CheckSecret(given string) error {
+	isAsked := exists(d.file(CheckSecretFile))
+	if !isAsked && (d.Exists() || !storelayout.IsRecovered(d.Server)) {
+		return nil
+	}
+	state, _ := d.ReadState() // a damaged state has no fingerprint
+	switch {
+	case given == "" && !isAsked:
+		return fmt.Errorf("%s: %w, because only a server was recovered. %s. Or give the gate its former secret (%s). "+
+			"If that is lost, give it a new one, and every buyer loses their place", d.Path, ErrOtherSecret, recoverAdvice, SecretSources)
+	case given == "":
+		return d.checkStoredSecret(state.SecretFingerprint)
+	case state.SecretFingerprint == "":
+		return d.checkWithoutFingerprint(given)
+	case !hasSecret(given, state.SecretFingerprint):
+		return d.otherSecret()
+	}
+	return nil
+}
+
+func (d Dir) checkStoredSecret(fingerprint string) error {
+	if !exists(d.file(SecretFile)) {
+		return d.otherSecret()
+	}
+	stored, _, err := input.ReadToken(d.file(SecretFile))
+	if err == nil && fingerprint != "" && !hasSecret(stored, fingerprint) {
+		return d.otherSecret()
+	}
+	return err
+}
+
+// checkWithoutFingerprint serves directories of 1.6.0 and earlier. Their SecretFile proves no other secret wrong, because the operator
+// may have supplied one since it was generated.
+func (d Dir) checkWithoutFingerprint(given string) error {
+	stored, _, err := input.ReadToken(d.file(SecretFile))
+	if err == nil && slices.Contains(SplitSecrets(given), stored) {
+		return nil
+	}
+	return fmt.Errorf("%w. If this gate has another one, stop it now: every buyer who returns loses their place", ErrUnknownSecret)
+}
+
+func (d Dir) otherSecret() error {
+	advice := "Give it the former secret (" + SecretSources + ")"
+	if !d.LacksSecret() {
+		advice = fmt.Sprintf("That secret is in %s, so give it that one (%s)", d.file(SecretFile), SecretSources)
+	}
+	return fmt.Errorf("%w, so every buyer would lose their place. %s. To change it, list both, as NEW,OLD. If it is lost, delete %s and "+
+		"start again: buyers then join at the back",
+		ErrOtherSecret, advice, d.file(CheckSecretFile))
+}
+
+func hasSecret(list, fingerprint string) bool {
+	return slices.ContainsFunc(SplitSecrets(list), func(secret string) bool { return Fingerprint(secret) == fingerprint })
+}

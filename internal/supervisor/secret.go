@@ -1,0 +1,36 @@
+package supervisor
+
+import (
+	"errors"
+
+	"github.com/ticketing-go/ticketing/internal/gatedir"
+)
+
+// checkDir refuses a data directory with which waiters would lose their places. It must precede every write to it.
+func (s *Supervisor) checkDir(dir gatedir.Dir) error {
+	if err := dir.CheckStart(s.cfg.Cluster == ""); err != nil {
+		return err
+	}
+	err := dir.CheckSecret(s.cfg.CookieSecrets)
+	if errors.Is(err, gatedir.ErrUnknownSecret) {
+		s.cfg.Warnf("--data-dir: %v", err)
+		return nil
+	}
+	return err
+}
+
+// rememberSecret records which secret signs tickets from now on. It is the last step before the gate serves, so the start after a
+// failed one is checked like the first after a recovery.
+func (s *Supervisor) rememberSecret() {
+	if s.dir == nil {
+		return
+	}
+	var err error
+	if fingerprint := gatedir.Fingerprint(s.CookieSecrets[0]); fingerprint != s.state.SecretFingerprint {
+		s.state.SecretFingerprint = fingerprint
+		err = s.dir.WriteState(s.state)
+	}
+	if err := errors.Join(err, s.dir.FinishSecretCheck()); err != nil {
+		s.cfg.Warnf("--data-dir: a recovery may not recognize this gate's secret: %v", err)
+	}
+}
