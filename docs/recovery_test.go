@@ -27,7 +27,7 @@ func TestRecoveryProcedures(t *testing.T) {
 		}
 	}
 	page := blocksOf(t, "RECOVERY.md", map[string]int{
-		"Back up": 1, "Recover": 7, "Standalone nodes and gates": 4, "Back up on Kubernetes": 2, "Recover on Kubernetes": 6,
+		"Back up": 1, "Recover": 7, "Standalone nodes and gates": 3, "Back up on Kubernetes": 2, "Recover on Kubernetes": 6,
 	})
 	for name, follow := range map[string]func(*scenario, blocks){
 		"hosts":                    (*scenario).recoverHosts,
@@ -128,29 +128,42 @@ func (s *scenario) recoverStandalone(page blocks) {
 	s.runOn(3, stop+"rm -r /var/lib/ticketing.old; mv /var/backups/ticketing-* /var/lib/ticketing.old")
 	s.runOn(3, page["Standalone nodes and gates"][0]+start)
 	s.add("check_queue")
+	s.runOn(3, stop+"cp -a /var/lib/ticketing.old /var/lib/ticketing\n"+start) // a move
+	s.add("check_queue")
 	s.runOn(3, "echo 'grace = 0' >>/etc/ticketing/ticketing.conf; systemctl restart ticketingd")
 	s.add("check_tokens %s", firstTokens[0])
 }
 
-// recoverGate twice backs up a running gate, and recovers it. The blocks run in a shell that does not stop at errors by itself.
+// recoverGate repeatedly backs up a running gate, and recovers it: by the steps that release 1.6.0 printed, and by the page. Each runs with
+// and without the former directory, in a shell that does not stop at errors by itself.
 func (s *scenario) recoverGate(page blocks) {
 	places := strings.NewReplacer("/var/lib/ticketing", "$lab/gate", "/var/backups", "$lab/backups")
 	backUp := places.Replace(page["Back up"][0])
-	restore := `dir=$lab/gate backup=$(ls -d "$lab"/backups/* | tail -n 1)` + "\n" + strings.Join(page["Standalone nodes and gates"][1:], "")
+	const variables = `dir=$lab/gate backup=$(ls -d "$lab"/backups/* | tail -n 1)` + "\n"
+	steps, err := os.ReadFile("testdata/gate-steps-1.6.0.txt")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	released, printed := variables+string(steps), variables+strings.Join(page["Standalone nodes and gates"][1:], "")
 	s.add(`mkdir "$lab/backups"; start_gate; check_visitors 0 1 2 3 4`)
-	for round, token := range firstTokens {
+	for round, token := range slices.Concat(firstTokens, []string{"10000000", "11000000"}) { // the page's steps skip a million
 		s.add(`next_second; bash %s; stop_gate`, s.file(backUp))
 		if round == 0 {
-			s.add(`changes_nothing "$lab/gate" %s`, s.file(withFirstToken(restore, "0")))
-			s.add(`changes_nothing "$lab/gate" %s`, s.file(strings.Replace(restore, page["Standalone nodes and gates"][2], "", 1)))
-		} else {
+			s.add(`changes_nothing "$lab/gate" %s`, s.file(withFirstToken(released, "0")))
+			s.add(`changes_nothing "$lab/gate" %s`, s.file(strings.Replace(released, strings.Split(released, "\n\n")[1], "", 1)))
+		}
+		if round%2 == 1 {
 			s.add(`rm -r "$lab/gate"`)
 		}
-		s.add("bash %s", s.file(withFirstToken(restore, token)))
+		restore := printed
+		if round < len(firstTokens) {
+			restore = withFirstToken(released, token)
+		}
+		s.add("bash %s", s.file(restore))
 		s.add("start_gate; check_visitors 4 3 2 1 0; visit anna | grep paused; check_gate_token %s", token)
 	}
 	s.add(`stop_gate; rm "$lab"/gate/server/raft/wal/*.wal; next_second; fails bash %s`, s.file(backUp))
-	s.add(`test "$(ls -A "$lab/backups" | wc -l)" = 2`)
+	s.add(`test "$(ls -A "$lab/backups" | wc -l)" = 4`)
 	s.add(`for backup in "$lab"/backups/*; do ticketingd recover --strict "$backup"; done`)
 }
 
