@@ -19,6 +19,7 @@ import (
 const (
 	pollRoute   = "/.gate/poll"
 	codeRoute   = "/.gate/code"
+	textsRoute  = "/.gate/texts"
 	agentPrefix = "ticketing-drill buyer/"
 
 	reloadOneIn = 16 // polls is a reload of the page, which asks for the shop's URL
@@ -32,6 +33,9 @@ var ErrNoGate = errors.New("a browser that was not admitted got a response from 
 
 // ErrCodes means that a gate needs codes and the browsers have none, or the reverse.
 var ErrCodes = errors.New("the gate and the drill must both have --codes, or neither")
+
+// ErrHiddenRoutes means that a proxy in front of a gate does not pass on the requests of the waiting page.
+var ErrHiddenRoutes = errors.New("the front proxy must pass /.gate/ to the gate; in nginx, add 'location ^~ /.gate/' as in docs/GATE-DEPLOYMENT.md")
 
 // Browsers is a Room that visits a gate as browsers do: with cookies, navigation headers, redirects and the waiting page's poll.
 type Browsers struct {
@@ -63,7 +67,7 @@ func NewBrowsers(client *http.Client, buyers int) *Browsers {
 	return &Browsers{browsers: browsers}
 }
 
-// Probe fails with ErrNoGate unless a gate protects every page, or with ErrCodes. It joins no queue.
+// Probe fails with ErrNoGate unless a gate protects every page, or with ErrCodes or ErrHiddenRoutes. It joins no queue.
 func (b *Browsers) Probe(ctx context.Context) error {
 	for _, page := range b.Pages {
 		response, err := b.load(ctx, 0, page)
@@ -77,8 +81,22 @@ func (b *Browsers) Probe(ctx context.Context) error {
 			return fmt.Errorf("%w: %s", ErrCodes, page)
 		}
 		b.browsers[0].Cookie = ""
+		if err := b.probeRoutes(ctx, page); err != nil {
+			return err
+		}
 	}
 	return nil
+}
+
+// probeRoutes ignores a 5xx, which a correct proxy sends while a gate restarts.
+func (b *Browsers) probeRoutes(ctx context.Context, page *url.URL) error {
+	route := &url.URL{Scheme: page.Scheme, Host: page.Host, Path: textsRoute}
+	response, err := b.load(ctx, 0, route)
+	b.browsers[0].Cookie = ""
+	if err != nil || response.FromGate() || response.Status >= http.StatusInternalServerError {
+		return err
+	}
+	return fmt.Errorf("%s responds with status %d: %w", route, response.Status, ErrHiddenRoutes)
 }
 
 // FromAdmitted reports whether a request that has reached the shop comes from a browser that the gate had admitted.

@@ -43,3 +43,39 @@ func TestCustomPage(t *testing.T) {
 	want(t, page, 429, "<p>Number 2</p>", `"state":"waiting"`)
 	equal(t, "has the built-in layout", strings.Contains(page.Body, "<main"), false)
 }
+
+func TestPageScriptIsServedByItsHash(t *testing.T) {
+	b := newSite(t, 0).gate().waiter()
+	page := b.Visit("/").Body
+	equal(t, "names its script", strings.Contains(page, `href="`+waitingScript.Path+`"`), true)
+	equal(t, "includes its script", strings.Contains(page, string(waitingScript.Source)), true)
+	script := b.Send("GET", waitingScript.Path)
+	equal(t, "script", script.Body, string(waitingScript.Source))
+	equal(t, "caching", script.Header.Get("Cache-Control"), "max-age=31536000, immutable")
+	equal(t, "cookie", script.Header.Get("Set-Cookie"), "")
+
+	other := b.Send("GET", pageRoute+"/0123456789abcdef")
+	want(t, other, 404)
+	equal(t, "caching of another release's script", other.Header.Get("Cache-Control"), "no-store")
+}
+
+func TestTemplateDecidesOnRefresh(t *testing.T) {
+	s := newSite(t, 0)
+	for source, refreshes := range map[string]int{
+		`{{define "logo"}}Logo{{end}}`:                                        2,
+		`{{define "script"}}<script src="/static/own.js"></script>{{end}}`:    1,
+		`{{define "refresh"}}<meta http-equiv="refresh" content="90">{{end}}`: 1,
+	} {
+		page := s.gate(func(c *Config) { c.Template = source }).browser().Visit("/")
+		equal(t, "refreshes with "+source, strings.Count(page.Body, `http-equiv="refresh"`), refreshes)
+	}
+}
+
+func TestPageFitsItsBuffer(t *testing.T) {
+	b := newSite(t, 0).gate().waiter()
+	for _, language := range []string{"en", "de", "es", "fr", "ko", "ja"} {
+		if size := len(b.Send("GET", "/", navigate, "Accept-Language: "+language).Body); size > pageBytes {
+			t.Errorf("the page in %s has %d bytes", language, size)
+		}
+	}
+}

@@ -7,21 +7,21 @@ import (
 	"strings"
 )
 
-//go:embed script/*.js
+//go:embed script/*.js page/*.js
 var scriptFiles embed.FS
 
 // scriptModules are the files of gate.js, each after those that it imports.
 var scriptModules = []string{"gate", "layer", "dialog", "admission", "order", "response", "fetch", "xhr", "handover", "main"}
 
-var scriptSource = joinModules()
+var scriptSource = []byte("// Makes a storefront's calls wait for their turn. See docs/STOREFRONTS.md of Ticketing.\n" + joinModules("script", scriptModules))
 
 // joinModules makes one classic script of the modules, which then share a scope. A page runs that before its own scripts, whereas it
 // would defer a module. Each import must be one line, and comments are left out.
-func joinModules() []byte {
+func joinModules(dir string, modules []string) string {
 	var script strings.Builder
-	script.WriteString("// Makes a storefront's calls wait for their turn. See docs/STOREFRONTS.md of Ticketing.\n\"use strict\";\n(() => {\n")
-	for _, name := range scriptModules {
-		source, _ := scriptFiles.ReadFile("script/" + name + ".js") // cannot fail
+	script.WriteString("\"use strict\";\n(() => {\n")
+	for _, name := range modules {
+		source, _ := scriptFiles.ReadFile(dir + "/" + name + ".js") // cannot fail
 		for line := range strings.Lines(string(source)) {
 			if !isOmitted(strings.TrimSpace(line)) {
 				script.WriteString(strings.TrimPrefix(line, "export "))
@@ -29,7 +29,7 @@ func joinModules() []byte {
 		}
 	}
 	script.WriteString("})();\n")
-	return []byte(script.String())
+	return script.String()
 }
 
 func isOmitted(line string) bool {

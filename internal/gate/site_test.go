@@ -220,7 +220,7 @@ func want(t testing.TB, r gatetest.Response, status int, parts ...string) {
 	t.Helper()
 	var text strings.Builder
 	r.Header.Write(&text)
-	visible, _, _ := strings.Cut(r.Body, "<script>") // the script holds every text
+	visible, _, _ := strings.Cut(r.Body, `id="ticketing-page"`) // the script's data holds every text
 	text.WriteString(visible)
 	if r.Status != status {
 		t.Fatalf("status %d, want %d:\n%s", r.Status, status, &text)

@@ -31,6 +31,7 @@ func TestForwardAuth(t *testing.T) {
 		run  func(*sale, *testing.T)
 	}{
 		{"one buyer enters and the next waits", (*sale).fillRoom},
+		{"the waiting page's script passes", (*sale).checkPageScript},
 		{"protected pages are private", (*sale).checkCaching},
 		{"open paths pass", (*sale).checkOpenPaths},
 		{"nothing else passes", (*sale).checkRefusals},

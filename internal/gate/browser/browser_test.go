@@ -228,7 +228,7 @@ func noCookies(r *room) {
 func noScripts(r *room) {
 	r.Command("Emulation.setScriptExecutionDisabled", map[string]any{"value": true})
 	defer r.Command("Emulation.setScriptExecutionDisabled", map[string]any{"value": false})
-	r.Load(r.url + "/gig")
+	r.Load(r.url + "/gig#map")
 	r.wantRoom(0, 1)
 	r.Shoot("gate-noscript")
 	r.server.SetSemaphore("door", 5)

@@ -22,12 +22,18 @@ const (
 	selectAll   = "\ue009a\ue000" // Ctrl-A
 )
 
-func TestCodeForm(t *testing.T) {
-	page := webdriver.Open(t, "about:blank")
+// codeList returns the path of a list with invitedCode.
+func codeList(t *testing.T) string {
 	list := filepath.Join(t.TempDir(), "codes.csv")
 	if err := os.WriteFile(list, []byte(invitedCode), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	return list
+}
+
+func TestCodeForm(t *testing.T) {
+	page := webdriver.Open(t, "about:blank")
+	list := codeList(t)
 	presale := func(c *gate.Config) { c.Codes = list }
 	for _, scenario := range []struct {
 		name   string
@@ -153,7 +159,9 @@ func followRewrittenLinks(r *room) {
 }
 
 // endPresale does what the guide prints: it schedules a draw, and puts a gate without codes in the place of the first.
-func (r *room) endPresale() {
+func (r *room) endPresale() { r.setFront(r.generalSale()) }
+
+func (r *room) generalSale() frontProxy {
 	admin, ctx := r.server.Admin(), r.t.Context()
 	r.must(admin.SetSemaphore(ctx, "door", reservation.Controls{OpenAt: r.server.Now().Add(time.Hour), Shuffle: new(true)}))
 	r.must(admin.ResumeSemaphore(ctx, "door"))
@@ -162,7 +170,7 @@ func (r *room) endPresale() {
 		Log: slog.New(slog.DiscardHandler), Storefronts: []string{r.elsewhere},
 	}, r.server.Reservations())
 	r.must(err)
-	r.setFront(func(w http.ResponseWriter, req *http.Request, _ http.Handler) { general.ServeHTTP(w, req) })
+	return func(w http.ResponseWriter, req *http.Request, _ http.Handler) { general.ServeHTTP(w, req) }
 }
 
 // awaitGeneralSale starts on the response to a wrong code, which a reload would send again.

@@ -85,11 +85,17 @@ export const needsHandover = () => hints.includes("handover");
 /** @returns {boolean} The gate does not see the shop's responses, and so cannot keep a browser from following a redirect. */
 export const isForwardAuth = () => hints.includes("forward-auth");
 
+/** @type {(url: string) => string} After a link for basic authentication, every relative URL has its user and password. */
+export const withoutLogin = url => url.replace(/^(https?:\/\/)[^/]*@/, "$1");
+
+/** @type {(url: string) => boolean} */
+export const isAtGate = url => withoutLogin(url).startsWith(gate + "/");
+
 /** @type {(url: string | URL) => boolean} */
 export function isForShop(url) {
   try {
     const target = new URL(url, document.baseURI);
-    return target.href.startsWith(gate + "/") && !target.pathname.startsWith("/.gate/");
+    return isAtGate(target.href) && !target.pathname.startsWith("/.gate/");
   } catch {
     return false; // the browser reports it
   }

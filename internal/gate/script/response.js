@@ -1,6 +1,6 @@
 // What a response of the gate's origin means for the call, whether it was made by fetch or by XMLHttpRequest.
 import {admission, noteCause} from "./admission.js";
-import {gate, isForwardAuth, keepTicket, noteAdmission, ticketHeader} from "./gate.js";
+import {gate, isAtGate, isForwardAuth, keepTicket, noteAdmission, ticketHeader, withoutLogin} from "./gate.js";
 
 export const maxRedirects = 20; // as in browsers
 const bodyHeaders = ["content-encoding", "content-language", "content-location", "content-type"];
@@ -45,7 +45,7 @@ export function survivesRedirect(name, from, to) {
  * @returns {Sequel | null}
  */
 export function readResponse({status, url, header}, ticket) {
-  if (!url.startsWith(gate + "/")) return null;
+  if (!isAtGate(url)) return null;
   keepTicket(ticket, header(ticketHeader));
   if (status !== 429 && Math.floor(status / 100) !== 3) return null;
 
@@ -68,4 +68,4 @@ export function readResponse({status, url, header}, ticket) {
 }
 
 /** @type {(a: Hop, b: Hop) => boolean} A response's URL has no fragment. */
-export const isSameHop = (a, b) => a.method === b.method && a.url.split("#")[0] === b.url.split("#")[0];
+export const isSameHop = (a, b) => a.method === b.method && withoutLogin(a.url).split("#")[0] === withoutLogin(b.url).split("#")[0];
