@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"regexp"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -50,7 +51,7 @@ func TestTable(t *testing.T) {
 		{name: "a", results: map[string]*result{job.PostgreSQL: queued, job.MariaDB: queued}},
 		{name: "b", results: map[string]*result{job.PostgreSQL: polled, job.MariaDB: new(*queued)}},
 	}}
-	const want = `| title | PostgreSQL / MariaDB | orders/s | first ÷ this | p99, ms | connections | overtaken, % | unrelated query, ms |
+	const want = `| title | PostgreSQL / MariaDB | orders/s | ÷ first | p99, ms | connections | overtaken, % | unrelated query, ms |
 | --- | --- | --- | --- | --- | --- | --- | --- |
 | hot | a | 6 | – | 750 | 1 | 0.0 | 2.0 |
 |  | b | 6 | 1.25 / 1.00 | 3000 / 750 | 2 / 1 | 0.0 | – / 2.0 |
@@ -78,31 +79,71 @@ func TestOvertaken(t *testing.T) {
 	}
 }
 
-func TestPlanVariesThePermits(t *testing.T) {
-	o := options{permits: []int{4}, only: *regexp.MustCompile("^256.*permits, conditional")}
-	for _, list := range []string{"", "0", "4,", "65", "four"} {
-		if permitsInto(&o.updatePermits)(list) == nil {
-			t.Errorf("%q was accepted", list)
+func TestPlanKeepsThePoolForTheRatio(t *testing.T) {
+	got := plan(options{permits: 4, updatePermits: 6, only: *regexp.MustCompile("UPDATE.*durable")})
+	if len(got) != 1 {
+		t.Fatalf("got %+v, want one workload", got)
+	}
+	var names []string
+	for _, s := range got[0].sides {
+		names = append(names, s.name)
+	}
+	want := []string{"pool of 16", "6 permits, durable node", "6 permits, 3 durable nodes"}
+	if !slices.Equal(names, want) {
+		t.Errorf("got %q, want %q", names, want)
+	}
+}
+
+func TestOnlySidesThatUseTicketingHaveNodes(t *testing.T) {
+	for _, w := range plan(options{permits: 4, updatePermits: 8, only: *regexp.MustCompile("")}) {
+		if w.sides[0].method.Lock != job.None {
+			t.Errorf("%s begins with %s, want the database alone", w.name, w.sides[0].name)
+		}
+		for _, s := range w.sides {
+			usesTicketing := s.method.Lock == job.Permit || s.method.Lock == job.Fenced
+			if usesTicketing != (s.deployment.nodes > 0) {
+				t.Errorf("%s: %s has %d nodes", w.name, s.name, s.deployment.nodes)
+			}
 		}
 	}
-	if err := permitsInto(&o.updatePermits)("2,32"); err != nil {
-		t.Fatal(err)
-	}
-	got := plan(o)
-	want := job.Method{Lock: job.Permit, Sale: job.Conditional, Permits: 32, Pool: 33}
-	if len(got) != 1 || len(got[0].sides) != 2 || got[0].sides[1].method != want {
+}
+
+func TestTheDurableNodeKeepsItsPermits(t *testing.T) {
+	if got := durableNode.options("", ""); !got.Durable || !slices.Contains(got.Env, "PERSIST=all") {
 		t.Errorf("got %+v", got)
 	}
 }
 
-func TestAbridgedKeepsThePermitsAndTheirRival(t *testing.T) {
-	all := plan(options{permits: []int{4}, updatePermits: []int{8}, only: *regexp.MustCompile("^16 buyers, Go")})
-	got := abridged(all)[0].sides
-	if len(got) != 2 || got[0].name != "4 permits, row lock" || got[1].name != "row lock" {
-		t.Errorf("got %+v", got)
+func TestSplitCountsOnlyDescendants(t *testing.T) {
+	got := splitOf(map[int]process{
+		1:  {name: "init", cpu: 1000},
+		2:  {name: "ticketingd", parent: 1, cpu: 1000},
+		3:  {name: "orphan", parent: 99, cpu: 1000},
+		10: {name: "checkout", parent: 1, cpu: 1, reaped: 1000},
+		11: {name: "ticketingd", parent: 10, cpu: 2},
+		12: {name: "ticketingd", parent: 10, cpu: 3},
+		13: {name: "python", parent: 10},
+		14: {name: "python", parent: 13, cpu: 7},
+		15: {name: "bash", parent: 10},
+		16: {name: "postgres", parent: 15, reaped: 10},
+		17: {name: "postgres", parent: 16, cpu: 20},
+	}, 10)
+	if want := (split{nodesPart: 5, shopPart: 7, storesPart: 30, relayPart: 1}); got != want {
+		t.Errorf("got %v, want %v", got, want)
 	}
-	if second := all[0].sides[1].name; second != "exclusive key, fence" {
-		t.Errorf("the full table's second side became %q", second)
+}
+
+func TestParseProcess(t *testing.T) {
+	const line = "7 (a) (b c) S 5 7 7 0 -1 4194304 90 0 0 0 1 2 30 40"
+	pid, got, err := parseProcess(line + " 20 0 1\n")
+	want := process{name: "a) (b c", parent: 5, cpu: 3 * tick, reaped: 70 * tick}
+	if pid != 7 || got != want || err != nil {
+		t.Errorf("got %d, %+v and %v, want 7 and %+v", pid, got, err, want)
+	}
+	for end := range len(line) - len("40") {
+		if _, _, err := parseProcess(line[:end]); err == nil {
+			t.Errorf("%q was accepted", line[:end])
+		}
 	}
 }
 
