@@ -176,6 +176,12 @@ use_frameworks() {
   python_tools django 'Django==5.2.*' && node_tools express express@5.3.0 @electric-sql/pglite@0.6.4
 }
 
+# use_django_shop installs what examples/django, its tests and the Python client need.
+use_django_shop() {
+  # shellcheck disable=SC2046 # one word for each package
+  python_tools django-shop $(cat examples/django/requirements.txt) httpx==0.28.1 'httptools==0.9.*' 'pytest==8.4.*'
+}
+
 # use_cargo puts Rust on PATH, unless it is there. Debian's is too old for the published crates.
 use_cargo() { command -v cargo >/dev/null || conda_tools rust 'rust>=1.90'; }
 
