@@ -43,7 +43,8 @@ func (d Dir) Exists() bool { return exists(d.file(StateFile)) || exists(d.file(S
 // UsesCluster reports whether the gate was last started with --ticketing.
 func (d Dir) UsesCluster() bool {
 	state, err := d.ReadState()
-	return err == nil && state.Flags.Semaphore != "" && !state.Flags.OwnServer
+	hasStarted := state.Flags.Semaphore != "" || state.SecretFingerprint != "" // a start need not apply flags to a semaphore
+	return err == nil && hasStarted && !state.Flags.OwnServer
 }
 
 // FinishSecretCheck makes the next start an ordinary one, which accepts any secret.

@@ -235,7 +235,7 @@ func TestBackupAndRecoverySayThatTheSecretIsMissing(t *testing.T) {
 
 func TestRecoveryOfAGateThatUsesACluster(t *testing.T) {
 	gate := newGate(t)
-	must(t, os.RemoveAll(gate.Server), gate.WriteState(gatedir.State{Flags: gatedir.Flags{Semaphore: "door"}}), backUp(t.Context(), "gate", dest))
+	must(t, os.RemoveAll(gate.Server), gate.WriteState(gatedir.State{SecretFingerprint: gatedir.Fingerprint("given")}), backUp(t.Context(), "gate", dest))
 	must(t, gatedir.At(dest).CheckStart(false))
 	said := mustRecover(t, dest+" new")
 	want := contents(t, "gate")
