@@ -81,6 +81,12 @@ type slowWorld struct {
 // inSlowWorld runs f in virtual time with a cluster that has committed, and checks afterwards that no member has failed or diverged.
 func inSlowWorld(t *testing.T, size int, f func(w slowWorld)) {
 	t.Helper()
+	inEditedSlowWorld(t, size, func(int, *Config) {}, f)
+}
+
+// inEditedSlowWorld is inSlowWorld with further changes to each member's configuration.
+func inEditedSlowWorld(t *testing.T, size int, edit func(slot int, c *Config), f func(w slowWorld)) {
+	t.Helper()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := slowWorld{world: newWorld(t, size)}
@@ -90,6 +96,7 @@ func inSlowWorld(t *testing.T, size int, f func(w slowWorld)) {
 		w.edit = func(slot int, c *Config) {
 			c.DataDir, c.files = filepath.Join(dir, fmt.Sprint(slot)), w.disks[slot]
 			c.wrapStable = func(s raft.StableStore) raft.StableStore { return slowStable{s, w.disks[slot]} }
+			edit(slot, c)
 		}
 		defer w.stopAll()
 		defer w.thawAll()

@@ -22,12 +22,16 @@ type Net struct {
 	cuts      map[[2]string]bool          // from host, to host
 	halves    map[*half]struct{}          // open
 	delays    map[[2]string]time.Duration // from host, to host
+	mtus      map[[2]string]int           // in bytes; from host, to host
+	rates     map[[2]string]int           // in bytes per second; from host, to host
 }
 
 // New makes a network without hosts, all of whose links are whole.
 func New() *Net {
 	m := &Net{listeners: map[string]*listener{}, cuts: map[[2]string]bool{}, halves: map[*half]struct{}{}}
 	m.delays = map[[2]string]time.Duration{}
+	m.mtus = map[[2]string]int{}
+	m.rates = map[[2]string]int{}
 	m.changed = sync.NewCond(&m.mu)
 	return m
 }
@@ -48,6 +52,22 @@ func (m *Net) Delay(a, b string, d time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.delays[[2]string{a, b}] = d
+}
+
+// SetMTU makes the link from host a to host b lose writes of more than that many bytes. As in TCP,
+// such a write holds up its connection until the link heals. An MTU of 0, or HealAll, heals it.
+func (m *Net) SetMTU(a, b string, bytes int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mtus[[2]string{a, b}] = bytes
+	m.wake()
+}
+
+// Throttle limits each connection from host a to host b to that many bytes per second; 0: no limit.
+func (m *Net) Throttle(a, b string, bytesPerSecond int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.rates[[2]string{a, b}] = bytesPerSecond
 }
 
 // awaitRoundTrip waits for one round trip between two hosts, or until ctx ends.
@@ -71,6 +91,7 @@ func (m *Net) HealAll() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	clear(m.cuts)
+	clear(m.mtus)
 	m.wake()
 }
 
@@ -89,6 +110,7 @@ func (m *Net) Lose(from string) {
 func (m *Net) wake() {
 	m.changed.Broadcast()
 	for h := range m.halves {
+		h.stuck = h.stuck && m.mtus[[2]string{h.from, h.to}] > 0
 		h.changed.Broadcast()
 	}
 }
@@ -230,8 +252,10 @@ type half struct {
 	changed  *sync.Cond // on net.mu
 	from, to string
 	buf      []byte
-	held     []byte   // sent while the link was cut
-	flying   []parcel // sent after those, over a link with a delay
+	held     []byte    // sent while the link was cut
+	flying   []parcel  // sent after those, over a link with a delay
+	stuck    bool      // behind a write that exceeded the MTU
+	idleAt   time.Time // when a throttled link has sent all that it was given
 	closed   bool
 	ended    bool
 	deadline time.Time
@@ -245,7 +269,16 @@ type parcel struct {
 
 // send takes data that there is room for; mu is held.
 func (h *half) send(data []byte) {
-	delay := h.net.delays[[2]string{h.from, h.to}]
+	link := [2]string{h.from, h.to}
+	if mtu := h.net.mtus[link]; mtu > 0 && len(data) > mtu {
+		h.stuck = true
+	}
+	delay := h.net.delays[link]
+	if rate := h.net.rates[link]; rate > 0 {
+		sending := max(time.Until(h.idleAt), 0) + time.Duration(len(data))*time.Second/time.Duration(rate)
+		h.idleAt = time.Now().Add(sending)
+		delay += sending
+	}
 	switch {
 	case delay > 0 || len(h.flying) > 0:
 		h.flying = append(h.flying, parcel{slices.Clone(data), time.Now().Add(delay)})
@@ -285,7 +318,7 @@ type conn struct {
 	remote  net.Addr
 }
 
-func (h *half) cut() bool { return h.net.cuts[[2]string{h.from, h.to}] }
+func (h *half) cut() bool { return h.stuck || h.net.cuts[[2]string{h.from, h.to}] }
 
 func (c *conn) Read(p []byte) (int, error) {
 	h := c.in
@@ -343,11 +376,9 @@ func (c *conn) Close() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c.closed, c.in.closed, c.out.closed = true, true, true
-	c.in.ended = true // its reader is gone; when both are, nobody waits
-	for _, h := range []*half{c.in, c.out} {
-		if h.timer != nil {
-			h.timer.Stop()
-		}
+	c.in.ended = true      // its reader is gone; when both are, nobody waits
+	if c.in.timer != nil { // the other side keeps its deadline, because it may never learn of this
+		c.in.timer.Stop()
 	}
 	c.in.buf, c.in.held = nil, nil
 	for _, h := range []*half{c.in, c.out} {
@@ -368,7 +399,7 @@ func (c *conn) SetReadDeadline(t time.Time) error {
 		h.timer.Stop()
 		h.timer = nil
 	}
-	if !t.IsZero() && !h.closed {
+	if !t.IsZero() && !c.closed {
 		h.timer = time.AfterFunc(time.Until(t), func() {
 			h.net.mu.Lock()
 			defer h.net.mu.Unlock()
