@@ -13,11 +13,6 @@ const gateGuidePrelude = `exec <<<door
 browse() { curl -sL -c "$1.jar" -b "$1.jar" -H 'Accept: text/html' -H "X-Forwarded-For: 198.18.0.${1##*-}" -o "$1.html" -w '%{http_code}' "http://127.0.0.1:8080/${2-}"; }
 must_enter() { [ "$(browse "$@")" = 200 ] && grep -q 'Directory listing' "$1.html" || { echo "$1 did not reach the shop"; exit 1; }; }
 must_wait() { [ "$(browse "$1")" = 429 ] || { echo "$1 did not have to wait"; exit 1; }; }
-must_see_countdown() {
-  must_wait "$1"
-  grep -q '"state":"countdown"' "$1.html" && ! grep -qi 'sold out' "$1.html" || { cat "$1.html"; exit 1; }
-}
-opening() { ticketing semaphore show door --data-dir sale --json | grep -E '"(open_at|shuffle)"'; }
 arrive() { for i in {1..200}; do must_wait "buyer-$i"; [ ! -e scheduled ] || return 0; done; }
 await_entry() { for _ in {1..600}; do [ "$(browse "$1")" != 200 ] || return 0; sleep 0.1; done; exit 1; }
 await_room() { until curl -sf -o /dev/null "http://127.0.0.1:$1/.gate/health"; do sleep 0.05; done; }
@@ -46,7 +41,6 @@ func TestGateGuide(t *testing.T) {
 	blocks := slices.Concat(page.Blocks, deployment.Blocks)
 	blocks = slices.DeleteFunc(blocks, func(b markdown.Block) bool { return b.Language != "sh" && b.Language != "text" })
 	steps := []string{start + gateGuidePrelude}
-	wasOff := false
 	for _, b := range blocks {
 		before, after := "", ""
 		if has(b, "background") { // kill must reach the program, not a subshell
@@ -60,17 +54,9 @@ func TestGateGuide(t *testing.T) {
 			before, after = "stop_gate; start_cluster\n", "await_room 8080; await_room 8081; await_entry buyer-254"
 		case has(b, "restart"):
 			before = "stop_gate\n"
-			if wasOff {
-				after += "\nopening | diff opening -; must_see_countdown buyer-251"
-			}
-			wasOff = strings.Contains(b.Code, "--off")
-			if wasOff {
+			if strings.Contains(b.Code, "--off") {
 				after += "\nmust_enter buyer-251; must_enter buyer-252 '.gate/code?to=/'"
 			}
-		case strings.Contains(b.Code, "--open-at +720h"):
-			after = "opening >opening"
-		case strings.Contains(b.Code, "--open-at +30m"):
-			after = "ticketing semaphore set door --data-dir sale --open-at now; await_entry buyer-251"
 		case strings.Contains(b.Code, "semaphore reset"):
 			before = "arrive & crowd=$!\n"
 			after = "touch scheduled; wait $crowd; must_wait buyer-250; ticketing semaphore show door --data-dir sale --json >door.json\n" +

@@ -24,7 +24,7 @@ const (
 func (w *World) completeArgs(takes []string) cobra.CompletionFunc {
 	return func(c *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		switch {
-		case slices.Contains(takes, "FILE..."):
+		case slices.Contains(takes, "FILE..."), slices.Contains(takes, "FILE") && len(args) == 0:
 			return nil, cobra.ShellCompDirectiveDefault
 		case len(args) >= len(takes):
 			return nil, cobra.ShellCompDirectiveNoFileComp

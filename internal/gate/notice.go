@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"errors"
 	"sync/atomic"
 
 	"github.com/ticketing-go/ticketing/client/reservation"
@@ -12,12 +13,16 @@ const freshNotices = 5
 
 // notice is what the operator tells everyone who waits: the message, and that places are drawn.
 type notice struct {
-	latest atomic.Pointer[reservation.Semaphore] // nil before the first reading; it outlasts an outage
-	reads  atomic.Int64                          // by waiters, since the last periodic one
+	latest  atomic.Pointer[reservation.Semaphore] // nil before the first reading; it outlasts an outage
+	missing atomic.Bool                           // the server has no such semaphore; it outlasts an outage too
+	reads   atomic.Int64                          // by waiters, since the last periodic one
 }
 
 // update takes a periodic reading of the semaphore.
 func (n *notice) update(s reservation.Semaphore, err error) {
+	if err == nil || errors.Is(err, reservation.ErrUnknownSemaphore) {
+		n.missing.Store(err != nil)
+	}
 	if err != nil {
 		n.reads.Store(freshNotices) // no waiter is to wait for a server that fails
 		return

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/ticketing-go/ticketing/internal/urlpath"
 )
 
 // openPattern is a pattern of the open list. Unlike others, it can be limited to some methods and to whole queries.
@@ -169,10 +171,7 @@ func unescapeLikePHP(name string) string {
 	if decoded, err := url.QueryUnescape(name); err == nil {
 		return decoded
 	}
-	return percentEscape.ReplaceAllStringFunc(strings.ReplaceAll(name, "+", " "), func(escape string) string {
-		decoded, _ := url.QueryUnescape(escape) // cannot fail
-		return decoded
-	})
+	return urlpath.Unescape(strings.ReplaceAll(name, "+", " "))
 }
 
 // unknownMethod matches only the patterns that name no method.

@@ -83,7 +83,7 @@ func (s *places) restore() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, counted := range latest {
-		if now.Before(counted.until) {
+		if _, known := s.waiters[id]; !known && now.Before(counted.until) {
 			counted.until = earlier(counted.until, now.Add(idleTimeout))
 			s.count(id, counted)
 		}

@@ -58,6 +58,7 @@ func TestReferenceIsComplete(t *testing.T) {
 		{source, `q\.write\w*\(http\.\w+, "(\w+)"`, "`%s`"},
 		{source, `WithLabelValues\("(\w+)"\)`, "`%s`"},
 		{source, `\bcookieName += "(\w+)"`, "`%s`"},
+		{source, `newDesc\("(\w+)"`, "`%s"},
 		{placeFields, `json:"(\w+)`, "`%s`"},
 	} {
 		names := regexp.MustCompile(kind.pattern).FindAllSubmatch(kind.in, -1)

@@ -358,7 +358,7 @@ func TestLongPoll(t *testing.T) {
 func TestRememberedVisitsAreBounded(t *testing.T) {
 	s := visits{cfg: &Config{Visit: time.Hour, MaxVisit: time.Hour, Now: time.Now}, known: map[permit]*visit{}}
 	for id := range uint64(maxVisits + 10) {
-		s.begin(visitor{id: id}, 1, time.Hour)
+		s.begin(visitor{id: id}, 1, time.Hour, false)
 	}
 	equal(t, "visits", len(s.known), maxVisits)
 }

@@ -3,14 +3,14 @@
 /** @type {(id: string) => any} Returns the value of one of the page's JSON elements. */
 export const embedded = id => JSON.parse(document.getElementById(id)?.textContent ?? "null");
 
-/** @type {{text: Record<string, string>, language: string, unsent: boolean, next: string}} The form has no text. */
-export const {text, language, unsent, next} = embedded("ticketing-page");
+/** @type {{text: Record<string, string>, language: string, unsent: boolean, next: string, headers?: Record<string, string>}} The form has no text. */
+export const {text, language, unsent, next, headers} = embedded("ticketing-page");
 
 // A relative URL would inherit the password of a link for basic authentication, and fetch refuses such a URL.
 export const pollURL = location.origin + "/.gate/poll";
 
 /** @type {(query: string, options: RequestInit) => Promise<Response>} */
-export const requestPlace = (query, options) => fetch(pollURL + query, {method: "POST", ...options});
+export const requestPlace = (query, options) => fetch(pollURL + query, {method: "POST", headers, ...options});
 
 /** Applies the style elements that a Content-Security-Policy has blocked. Their layer lets a template's linked stylesheet override them. */
 function adoptBlockedStyles() {

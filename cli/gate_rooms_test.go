@@ -1,0 +1,60 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+func writeCalendar(t *testing.T, rows ...string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "rooms.csv")
+	if err := os.WriteFile(path, []byte("room,paths,from,until,title,codes\n"+strings.Join(rows, "\n")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func TestRoomsRefuseTheFlagsOfOneRoom(t *testing.T) {
+	gate := "gate --forward-auth --rooms " + writeCalendar(t, "rock,/rock/,tomorrow,,,")
+	dir := " --data-dir " + t.TempDir()
+	for _, flag := range []string{"--semaphore door", "--protect /a", "--codes a.csv", "--rate 5/s", "--capacity 5", "--open-at +1h"} {
+		console{}.exits(t, exitUsage, "remove "+strings.Fields(flag)[0], gate+dir+" "+flag)
+	}
+	console{}.exits(t, exitUsage, "--data-dir or --ticketing", gate)
+	console{}.exits(t, exitUsage, "line 2", gate+dir)
+}
+
+func TestGateRoomsPrintsCuresThatWork(t *testing.T) {
+	from := time.Now().Add(48 * time.Hour).Format(time.RFC3339)
+	calendar := writeCalendar(t, "old,/,,2020-01-01T00:00Z,,gone.csv", "rock,/rock/,"+from+",,\x1b[2J,", "-jazz,/jazz/,,,,")
+	dir := " --data-dir " + t.TempDir()
+	check := "gate rooms " + calendar + dir
+	console{}.exits(t, exitBad, "the semaphores were not checked", check)
+	g := startGate(t, ownServerArgs(t)+" --rooms "+calendar+dir)
+
+	followCures := func(problem string, want int) {
+		t.Helper()
+		code, report, _ := console{}.run(strings.Fields(check)...)
+		cures := regexp.MustCompile(`(?m)^    ticketing (.*)$`).FindAllStringSubmatch(report, -1)
+		if code != exitBad || !strings.Contains(report, problem) || len(cures) != want || strings.Contains(report, "\x1b") {
+			t.Fatalf("exit code %d; want %q and %d cures in:\n%s", code, problem, want, report)
+		}
+		for _, cure := range cures {
+			console{}.exits(t, exitGood, "", cure[1])
+		}
+		console{}.exits(t, exitGood, "1/s", check)
+	}
+	followCures("rock: it has no semaphore", 2)
+	console{}.exits(t, exitGood, "", "semaphore set rock --open-at +24h"+dir)
+	followCures("while the room is off", 1)
+	console{}.exits(t, exitGood, `"door": "not_open"`, check+" --json")
+	console{}.exits(t, exitBad, "no such semaphore", "semaphore show door"+dir)
+	eventually(t, "a buyer enters", time.Minute, func() bool { return !g.browser("").Visit("/jazz/").FromGate() })
+
+	console{}.exits(t, exitBad, "line 2", "gate rooms "+writeCalendar(t, "rock,/rock/,2031-01-01 10:00,,,")+dir)
+	console{}.exits(t, exitBad, "the codes of line 2", "gate rooms "+writeCalendar(t, "rock,/rock/,,,,gone.csv")+dir)
+}

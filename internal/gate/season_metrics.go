@@ -1,0 +1,43 @@
+package gate
+
+import "github.com/prometheus/client_golang/prometheus"
+
+// roomLabel names the room in its metrics and in its lines of the log.
+const roomLabel = "room"
+
+var (
+	roomsStale    = newDesc("rooms_stale", "Whether the file of rooms is broken, so that the previous rooms stay in force.")
+	roomsChecksum = newDesc("rooms_checksum", "Checksum of the file of rooms that is in force.")
+
+	roomOn               = newDesc("room_on", "Whether the room is on.", roomLabel)
+	roomSemaphoreMissing = newDesc("room_semaphore_missing", "Whether the room lacks its semaphore, and so admits nobody.", roomLabel)
+	roomOpensWhileOff    = newDesc("room_opens_while_off", "Whether the sale opens at a time when its room is off.", roomLabel)
+)
+
+func newDesc(name, help string, labels ...string) *prometheus.Desc {
+	return prometheus.NewDesc(metricsPrefix+name, help, labels, nil)
+}
+
+// seasonCollector exports the state of the calendar, and the metrics of each room from the time it
+// is listed until it ends.
+type seasonCollector struct{ season *season }
+
+// Describe implements prometheus.Collector. It describes nothing, because the rooms change, and
+// their metrics have the names of those without a room.
+func (seasonCollector) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (c seasonCollector) Collect(out chan<- prometheus.Metric) {
+	gauge := func(desc *prometheus.Desc, value float64, labels ...string) {
+		out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...)
+	}
+	plan, now := c.season.plan.Load(), c.season.base.cfg.Now()
+	gauge(roomsStale, truth(c.season.stale.Load()))
+	gauge(roomsChecksum, float64(plan.checksum))
+	for room, g := range plan.remaining(now) {
+		gauge(roomOn, truth(room.IsOn(now)), room.Name)
+		gauge(roomSemaphoreMissing, truth(g.room.notice.missing.Load()), room.Name)
+		gauge(roomOpensWhileOff, truth(room.MissesOpening(g.opening(), now)), room.Name)
+		g.metrics.registry.Collect(out)
+	}
+}
