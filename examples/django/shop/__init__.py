@@ -1,0 +1,1 @@
+"""A ticket shop. docs/SELLING.md explains it."""

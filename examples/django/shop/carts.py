@@ -1,0 +1,57 @@
+"""A cart holds a buyer's seats until the checkout."""
+
+from contextlib import suppress
+
+from django.conf import settings
+from django.db import connection, connections
+from ticketing_reservations import Client, NotFoundError, Reservation, TicketingError, fence
+
+from .models import Seat
+from .tickets import MAX_QUANTITY, BadOrderError, SoldOutError, load
+
+CART_SECONDS = 600
+FENCE = fence.POSTGRESQL if connection.vendor == "postgresql" else fence.MYSQL
+
+ticketing = Client(settings.TICKETING, retry_for=5)
+
+
+def reserve(buyer: str, seats: set[str]) -> None:
+    """Make the buyer's cart hold exactly these seats."""
+    if len(seats) > MAX_QUANTITY:
+        raise BadOrderError(f"Choose at most {MAX_QUANTITY} seats.")
+    refuse_sold(seats)
+    cart = cart_of(buyer)
+    if not seats:
+        end(cart)
+        return
+    if cart:
+        cart.change(seats)
+    else:
+        cart = ticketing.create(f"cart-{buyer}", keys=sorted(seats), lease=CART_SECONDS)
+    try:
+        with FENCE.transaction(connection, cart):  # from here on, no earlier cart can check out
+            refuse_sold(seats)
+    except SoldOutError:
+        end(cart)
+        raise
+
+
+def refuse_sold(seats: set[str]) -> None:
+    for seat in load(Seat, seats):
+        if seat.order_id:
+            raise SoldOutError(f"Seat {seat.name} is sold.")
+
+
+def cart_of(buyer: str) -> Reservation | None:
+    connections.close_all()
+    try:
+        return ticketing.get(f"cart-{buyer}")
+    except NotFoundError:
+        return None
+
+
+def end(cart: Reservation | None) -> None:
+    if cart:
+        connections.close_all()
+        with suppress(TicketingError):  # the cart expires instead
+            cart.end()

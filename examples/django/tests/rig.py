@@ -1,0 +1,297 @@
+"""The shop under gunicorn with a pool of 6, its database and its Ticketing node."""
+
+import atexit
+import json
+import os
+import re
+import secrets
+import shutil
+import signal
+import socket
+import sqlite3
+import subprocess
+import sys
+import time
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, suppress
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import psycopg
+import pymysql
+from buyer import Buyer
+from django.core import signing
+from ticketing_reservations import Admin, Client, TicketingError
+
+TESTS = Path(__file__).resolve().parent
+PROJECT = TESTS.parent
+ROOT = PROJECT.parents[1]
+LONG = bool(os.environ.get("LONG"))
+
+PATIENCE_SECONDS = 60
+POOL_SIZE = 6
+PERMITS = 4  # fewer than the pool has connections
+SEATS = [f"gala-A{number}" for number in range(300)]
+SEAT_CENTS = 6000
+TIER_CENTS = {"gala-balcony": 2000, "gala-floor": 3000}
+
+BUSY = "503 The shop is busy. Reload this page to try again; you will not pay twice."
+CART_GONE = "409 Your cart has expired or changed. Choose your seats again."
+
+
+def free_address():
+    """The placeholder does not listen. It lets a server bind the port, and keeps it from others during a restart."""
+    placeholder = socket.socket()
+    atexit.register(placeholder.close)
+    placeholder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    placeholder.bind(("127.0.0.1", 0))
+    return f"127.0.0.1:{placeholder.getsockname()[1]}"
+
+
+def is_listening(address):
+    host, port = address.split(":")
+    with socket.socket() as probe:
+        return probe.connect_ex((host, int(port))) == 0
+
+
+def eventually(what, condition, seconds=PATIENCE_SECONDS):
+    deadline = time.monotonic() + seconds
+    while not condition():
+        assert time.monotonic() < deadline, f"waited in vain until {what}"
+        time.sleep(0.02)
+
+
+def kill(process):
+    """End a process that leads its own session, and its children."""
+    if process.returncode is None:
+        os.killpg(process.pid, signal.SIGKILL)
+        process.wait()
+
+
+class Database:
+    def __init__(self, url):
+        self.url = url
+        self.is_postgresql = url.startswith("postgresql")
+
+    def connect(self):
+        if self.is_postgresql:
+            return psycopg.connect(self.url)
+        url = urlsplit(self.url)
+        return pymysql.connect(host=url.hostname, port=url.port, user=url.username, database=url.path[1:])
+
+    def run(self, *statements):
+        """Commit the statements, and return the rows of the last."""
+        with closing(self.connect()) as connection:
+            if self.is_postgresql:
+                connection.autocommit = True  # for CREATE DATABASE
+            cursor = connection.cursor()
+            for statement in statements:
+                cursor.execute(statement)
+            rows = list(cursor.fetchall()) if cursor.description else []
+            connection.commit()
+        return rows
+
+    def create(self, name):
+        """Return another, empty database on the same server."""
+        self.run(f"CREATE DATABASE {name}")
+        return Database(f"{self.url.rpartition('/')[0]}/{name}")
+
+    def lock_waits(self):
+        query = "SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_current_waits'"
+        if self.is_postgresql:
+            query = "SELECT count(*) FROM pg_locks WHERE NOT granted"
+        return int(self.run(query)[0][-1])
+
+
+class Trap:
+    """Acts at the step of one request or command that matches `at`, after `skip` earlier matches.
+
+    It can "kill" the process, "fail once", "fail" later matches too, "pause" until it is released, or "freeze", which
+    is a pause that leaves an open transaction idle.
+    """
+
+    def __init__(self, shop, do, at, skip):
+        self.shop = shop
+        self.file = shop.directory / f"trap-{secrets.token_hex()}"
+        self.plan = {"do": do, "at": at, "skip": skip, "file": str(self.file)}
+
+    def encode(self):
+        return json.dumps(self.plan)
+
+    def is_reached(self):
+        return self.file.exists()
+
+    def wait(self):
+        self.shop.wait_until(f"a request is {self.plan['at']}", self.is_reached)
+
+    def release(self):
+        self.file.unlink(missing_ok=True)
+
+
+class Shop:
+    """Runs the project in `source` on a migrated database. Call `reset` before each test."""
+
+    def __init__(self, database, directory, source=PROJECT, patience=PATIENCE_SECONDS):
+        self.database = database
+        self.directory = directory
+        self.source = source
+        self.patience = patience
+        self.address = free_address()
+        self.environment = environment_for(database, directory, source)
+        self.ticketing = Client(self.environment["HTTP_BIND"])
+        self.admin = Admin(self.environment["ADMIN_BIND"], token=self.environment["ADMIN_TOKEN"], retry_for=0)
+        self.threads = ThreadPoolExecutor(64)
+        self.log = directory / "log"
+        self.node = None
+        self.buyers = []
+        options = ["--bind", self.address, "--threads", "64", "--preload", "--no-control-socket"]
+        self.server = self.spawn(sys.executable, "-m", "gunicorn", "traced", *options)
+
+    def close(self):
+        kill(self.server)
+        self.stop_node()
+        self.finish_requests()
+
+    def finish_requests(self):
+        """Keep the requests of a failed test out of the next one."""
+        for trap in self.directory.glob("trap-*"):
+            trap.unlink()
+        self.threads.shutdown()
+        self.threads = ThreadPoolExecutor(64)
+
+    def spawn(self, *command, **variables):
+        with self.log.open("a") as log:
+            streams = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log}
+            environment = self.environment | variables
+            return subprocess.Popen(command, cwd=self.directory, env=environment, start_new_session=True, **streams)
+
+    def reset(self):
+        self.finish_requests()
+        self.stop_node()
+        self.log.write_text("")
+        shutil.rmtree(self.directory / "ticketing", ignore_errors=True)
+        (self.directory / "payments").unlink(missing_ok=True)
+        self.buyers = []
+        self.database.run(
+            *(f"DELETE FROM {table}" for table in ("shop_line", "shop_seat", "shop_order", "ticketing_fence")),
+            "INSERT INTO shop_seat (name, cents) VALUES " + ", ".join(f"('{seat}', {SEAT_CENTS})" for seat in SEATS),
+        )
+        self.set_stock(1000)
+        self.start_node()
+        self.admin.set_semaphore("standing", capacity=PERMITS)
+        eventually("gunicorn listens", lambda: is_listening(self.address))
+
+    def set_stock(self, tickets):
+        self.stock = tickets
+        self.database.run(f"UPDATE shop_tier SET remaining = {tickets}")
+
+    def start_node(self):
+        self.node = self.spawn("ticketingd", "--data-dir", "ticketing", "--persist", "all")
+        eventually("Ticketing serves", self.node_serves)
+
+    def start_node_in_memory(self):
+        self.node = self.spawn(self.source / "node-in-memory")
+
+    def node_serves(self):
+        with Client(self.environment["HTTP_BIND"], retry_for=0) as client, suppress(TicketingError):
+            client.reserve(keys="probe").end()
+            return is_listening(self.environment["ADMIN_BIND"])
+        return False
+
+    def stop_node(self):
+        if self.node:
+            kill(self.node)
+
+    def waiting_for_permits(self):
+        with suppress(TicketingError):
+            return self.admin.semaphore("standing").waiting
+        return 0
+
+    def wait_until(self, what, condition):
+        eventually(what, condition, self.patience)
+
+    def trap(self, do, at, skip=0):
+        return Trap(self, do, at, skip)
+
+    def start(self, call, *arguments, **options):
+        return self.threads.submit(call, *arguments, **options)
+
+    def buyer(self, *seats):
+        """Return a new buyer who has these seats in a cart."""
+        buyer = Buyer(self.address, PATIENCE_SECONDS)
+        self.buyers.append(buyer)
+        assert buyer.look() == "ok"
+        buyer.patience = self.patience
+        if seats:
+            assert buyer.reserve(*seats) == "ok"
+        return buyer
+
+    def lose_cart(self, buyer):
+        """End the buyer's cart without the shop's knowledge, as its expiry would."""
+        salt = "django.contrib.sessions.backends.signed_cookies"
+        session = signing.loads(buyer.session(), self.environment["SECRET_KEY"], salt, fallback_keys=[])
+        self.ticketing.get(f"cart-{session['buyer']}").end()
+
+    def expire_orders(self):
+        for order, state in self.orders().items():
+            if state == "pending":
+                self.database.run(f"UPDATE shop_order SET expires = '2000-01-01' WHERE id = '{order}'")
+
+    def settle(self, trap=None):
+        """Run the settle command, and return its exit code."""
+        command = self.spawn(sys.executable, "-m", "traced", "settle", TRAP=trap.encode() if trap else "null")
+        try:
+            return command.wait(PATIENCE_SECONDS)
+        finally:
+            kill(command)
+
+    def orders(self):
+        return {str(order): state for order, state in self.database.run("SELECT id, state FROM shop_order")}
+
+    def charges(self):
+        with closing(sqlite3.connect(self.directory / "payments", timeout=PATIENCE_SECONDS)) as ledger:
+            if not ledger.execute("SELECT * FROM sqlite_master").fetchall():
+                return {}
+            return dict(ledger.execute("SELECT key, cents FROM payments WHERE cents IS NOT NULL"))
+
+    def audit(self):
+        """Check that stock, orders, charges and what the buyers were told all agree."""
+        orders = self.orders()
+        assert "pending" not in orders.values(), "an order is still pending"
+        due, standing, seats = Counter(), Counter(), []
+        lines = self.database.run("SELECT order_id, seat_id, tier_id, quantity FROM shop_line")
+        for order, seat, tier, quantity in lines:
+            if orders[str(order)] == "paid":
+                due[str(order)] += SEAT_CENTS if seat else TIER_CENTS[tier] * quantity
+                standing[tier] += quantity
+                seats += [(seat, order)] if seat else []
+        assert set(due) == {order for order, state in orders.items() if state == "paid"}, "a paid order has no lines"
+        assert self.charges() == due, "the charges differ from the paid orders"
+        sold = self.database.run("SELECT name, order_id FROM shop_seat WHERE order_id IS NOT NULL")
+        assert sorted(sold) == sorted(seats), "the sold seats differ from the paid orders"
+        for tier, remaining in self.database.run("SELECT name, remaining FROM shop_tier"):
+            assert 0 <= remaining == self.stock - standing[tier], "the stock differs from the paid orders"
+        for buyer in self.buyers:
+            for order, outcome in buyer.told:
+                assert outcome not in ("paid", "canceled") or orders[order] == outcome, "a buyer was misinformed"
+        assert not re.search("PoolTimeout|QueuePool limit", self.log.read_text()), "a request got no connection"
+        assert "Internal Server Error" not in self.log.read_text(), "a request crashed"
+
+
+def environment_for(database, directory, source):
+    http = free_address()
+    return {
+        "PATH": os.environ["PATH"],
+        "PYTHONPATH": f"{source}:{TESTS}:{ROOT}/python/src",
+        "DJANGO_SETTINGS_MODULE": "traced_settings",
+        "DATABASE_URL": database.url,
+        "POOL_SIZE": str(POOL_SIZE),
+        "SECRET_KEY": secrets.token_hex(),
+        "MOCK_PAYMENTS": str(directory / "payments"),
+        "TICKETING_ADDRESSES": http,
+        "BIND": "off",
+        "HTTP_BIND": http,
+        "ADMIN_BIND": free_address(),
+        "ADMIN_TOKEN": secrets.token_hex(),
+    }

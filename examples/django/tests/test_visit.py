@@ -1,0 +1,183 @@
+"""What buyers do: choose, change their minds, click twice, send bad forms, and all of it in a crowd."""
+
+import random
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+
+from buyer import NO_RESPONSE, Form
+from rig import BUSY, CART_GONE, LONG, SEATS
+
+REUSED = "400 This form was already used for another order. Start a new one."
+
+
+def test_a_cart_changes_and_sells(shop):
+    ann, bob = shop.buyer("gala-A1"), shop.buyer("gala-A3")
+    assert ann.reserve("gala-A1", "gala-A2") == "ok"
+    assert ann.reserve("gala-A2", "gala-A3") == "409 Another buyer is holding gala-A3."
+    assert ann.cart() == ["gala-A1", "gala-A2"]
+    assert ann.buy(floor=2, balcony=1) == "paid"
+    assert list(shop.charges().values()) == [20000]
+    assert shop.ticketing.lookup(["gala-A1"]) == {"gala-A1": "free"}, "the sold cart was not ended"
+
+    assert bob.reserve("gala-A1", "gala-A3") == "409 Seat gala-A1 is sold."
+    assert bob.cart() == ["gala-A3"], "a refused change has cost the cart"
+    assert bob.reserve() == "ok"
+    assert ann.reserve("gala-A3") == "ok"
+    shop.audit()
+
+
+def test_a_decline_gives_everything_back(shop):
+    shop.set_stock(2)
+    assert shop.buyer("gala-A1").buy("declined", floor=2, balcony=2) == "canceled"
+    assert shop.buyer("gala-A1").buy(floor=2, balcony=2) == "paid"
+    shop.audit()
+
+
+def test_an_order_is_whole_or_nothing(shop):
+    shop.set_stock(2)
+    ann = shop.buyer("gala-A1")
+    assert ann.buy(balcony=1, floor=3) == "409 Too few tickets are left for gala-floor."
+    assert shop.orders() == {}, "a part of the order was stored"
+    assert ann.buy(balcony=2, floor=2) == "paid"
+    shop.audit()
+
+
+def test_an_outdated_form_sells_no_seat(shop):
+    ann = shop.buyer("gala-A1")
+    form = ann.form()
+    assert ann.reserve("gala-A2") == "ok"
+    bob = shop.buyer("gala-A1")
+    assert ann.send(form) == CART_GONE
+    shop.lose_cart(ann)
+    assert ann.send(form) == CART_GONE
+    assert bob.buy() == "paid"
+    shop.audit()
+
+
+def test_bad_forms_change_nothing(shop):
+    ann = shop.buyer("gala-A1")
+    for quantity in -1, 17, 10**30:
+        assert ann.buy(floor=quantity) == "400 A quantity must be from 1 to 16."
+    for quantity in "1.5", "two", "\0", "9" * 5000:
+        assert ann.buy(floor=quantity) == "400 A quantity must be one whole number."
+    order_id = ann.form().id
+    assert ann.send(Form(order_id, [("tier:gala-floor", 1)] * 2)) == "400 A quantity must be one whole number."
+    assert ann.send(Form(order_id, [("tier:gala-floor", 0)])) == "400 Choose at least one ticket."
+    for name in "gala-Z9", "GALA-A2", "GALA-FLOOR", "gala-A2 ", "Row A 12", "", "\0", "🎫", "<b>'--", "x" * 300:
+        unknown = f"400 There is no ticket named {name!r}."
+        assert ann.reserve(name) == unknown
+        assert ann.send(Form(order_id, [("seat", name)])) == unknown
+        assert ann.send(Form(order_id, [(f"tier:{name}", 1)])) == unknown
+    assert ann.reserve(*SEATS[:17]) == "400 Choose at most 16 seats."
+    assert ann.send(Form("7", [("tier:gala-floor", 1)])) == "404 Not Found"
+    assert ann.cart() == ["gala-A1"]
+    assert shop.orders() == {}
+    shop.audit()
+
+
+def test_a_reused_id_changes_nothing(shop):
+    ann, bob = shop.buyer("gala-A1"), shop.buyer()
+    form = ann.form(floor=2)
+    assert ann.send(form) == "paid"
+    assert ann.reserve("gala-A2") == "ok"
+    seat, floor = ("seat", "gala-A1"), ("tier:gala-floor", 2)
+    for fields in (
+        [seat],
+        [seat, ("tier:gala-floor", 3)],
+        [seat, ("tier:gala-balcony", 2)],
+        [seat, floor, ("tier:gala-balcony", 1)],
+        [("seat", "gala-A2"), floor],
+    ):
+        assert ann.send(Form(form.id, fields)) == REUSED
+    assert bob.send(form) == REUSED
+    assert bob.state_of(form) == "404 Not Found"
+    assert ann.cart() == ["gala-A2"]
+    assert shop.orders() == {form.id: "paid"}
+    shop.audit()
+
+
+def test_a_resent_order_needs_only_the_database(shop):
+    shop.set_stock(2)
+    ann = shop.buyer("gala-A1")
+    declined = ann.form("declined", floor=2)
+    assert ann.send(declined) == "canceled"
+    assert ann.reserve("gala-A1") == "ok"
+    paid = ann.form(floor=2)
+    assert ann.send(paid) == "paid"
+
+    shop.stop_node()
+    any_call = shop.trap("kill", "before (get|hold|charge)")
+    assert ann.send(paid, any_call) == "paid"
+    assert ann.send(Form(declined.id, [*declined.fields, ("card", "good")]), any_call) == "canceled"
+    shop.audit()
+
+
+def test_a_double_click_buys_once(shop):
+    """The second click arrives at each stage of the first, which takes the last tickets."""
+    stages = "before get", "before hold", "before commit", "before end", "before charge", "after charge"
+    shop.set_stock(2 * len(stages))
+    for seat, stage in zip(SEATS, stages, strict=False):
+        ann = shop.buyer(seat)
+        form = ann.form(floor=2)
+        trap = shop.trap("pause", stage)
+        first = shop.start(ann.send, form, trap)
+        trap.wait()
+        second = shop.start(ann.send, form)
+        shop.wait_until("the second click waits", lambda click=second: click.done() or shop.database.lock_waits())
+        trap.release()
+        assert [first.result(), second.result()] == ["paid", "paid"], stage
+    assert len(shop.orders()) == len(stages)
+    shop.audit()
+
+
+def test_a_crowd_through_faults(shop):
+    count = 300 if LONG else 32
+    shop.set_stock(count // 2)
+    buyers = [shop.buyer() for _ in range(count)]
+    visits = [shop.start(visit, shop, buyer, number, SEATS[: count // 2]) for number, buyer in enumerate(buyers)]
+
+    shop.wait_until("the sale is under way", lambda: len(shop.orders()) >= count // 8)
+    shop.stop_node()
+    shop.start_node()
+    shop.expire_orders()  # also those whose charge is on its way
+    assert shop.settle() == 0
+    outcomes = Counter(finished.result() for finished in visits)
+    print(outcomes)
+
+    shop.expire_orders()
+    assert shop.settle() == 0
+    assert outcomes["paid"] > 0
+    assert all(outcome in ("paid", "pending", "canceled", "left") or outcome.startswith("409") for outcome in outcomes)
+    shop.audit()
+
+
+def visit(shop, buyer, number, seats):
+    chance = random.Random(number)
+    for _ in range(chance.randrange(3)):
+        persist(shop, buyer.reserve, *chance.sample(seats, chance.randint(1, 2)))
+    if number % 8 == 7:
+        return "left"
+    assert persist(shop, buyer.look) == "ok"
+    tiers = chance.sample(["floor", "balcony"], chance.randint(1, 2))
+    card = ("good", "slow", "declined", "timeout", "good")[number % 5]
+    form = buyer.fill(card, **{tier: chance.randint(1, 3) for tier in tiers})
+    if number % 16 == 10:
+        buyer.send(form, shop.trap("kill", chance.choice(["before commit", "before charge", "after charge"])))
+        return "left"
+    if number % 3 == 0:
+        with ThreadPoolExecutor(1) as second_click:
+            second_click.submit(buyer.send, form)
+            buyer.send(form)
+    return persist(shop, buyer.send, form)
+
+
+def persist(shop, request, *arguments):
+    """Reload the page until the shop answers."""
+    outcomes = []
+
+    def is_answered():
+        outcomes.append(request(*arguments))
+        return outcomes[-1] not in (NO_RESPONSE, BUSY)
+
+    shop.wait_until("the shop answers", is_answered)
+    return outcomes[-1]

@@ -1,0 +1,95 @@
+"""Runs the shop so that a test can pause, fail or kill it at any step. See Trap in rig.py.
+
+A step is a statement, a commit, or a call to Ticketing or the provider. Gunicorn serves `application`, and takes a
+request's trap from a header. As a program, this runs a command of Django with the trap in the variable TRAP.
+"""
+
+import json
+import os
+import re
+import signal
+import threading
+import time
+from functools import wraps
+from pathlib import Path
+
+from django import db
+from django.core.management import execute_from_command_line
+from django.db.backends.base.base import BaseDatabaseWrapper
+from django.db.backends.signals import connection_created
+from ticketing_reservations import Client, IndeterminateError, Reservation
+from traced_settings import may_use_replica
+
+from shop import payments, wsgi
+
+current = threading.local()
+
+
+def step(name, failure):
+    trap = getattr(current, "trap", None)
+    if not trap or not re.match(trap["at"], name):
+        return
+    trap["skip"] -= 1
+    if trap["skip"] >= 0:
+        return
+    file = Path(trap["file"])
+    file.write_text(name)
+    if trap["do"] != "fail":
+        current.trap = None
+    if trap["do"] in ("fail", "fail once"):
+        raise failure
+    if trap["do"] == "kill":
+        os.kill(os.getpid(), signal.SIGKILL)
+    while file.exists():
+        if trap["do"] == "pause" and db.connection.in_atomic_block:
+            db.connection.cursor().execute("SELECT 1")  # or the idle limit would end the transaction
+        time.sleep(0.02)
+
+
+def trace(owner, name, failure):
+    call = getattr(owner, name)
+
+    @wraps(call)
+    def traced(*arguments, **options):
+        subject = arguments[0] if owner is payments else ""
+        step(f"before {name} {subject}", failure)
+        result = call(*arguments, **options)
+        step(f"after {name} {subject}", failure)
+        return result
+
+    setattr(owner, name, traced)
+
+
+def trace_statement(execute, sql, *rest):
+    name = re.sub('["`]', "", sql)
+    step(f"before {name}", db.OperationalError("failed by the test"))
+    result = execute(sql, *rest)
+    step(f"after {name}", db.OperationalError("failed by the test"))
+    return result
+
+
+def trace_statements(connection, **_):
+    if trace_statement not in connection.execute_wrappers:
+        connection.execute_wrappers.append(trace_statement)
+
+
+def application(environ, start_response):
+    current.trap = json.loads(environ.get("HTTP_TRAP", "null"))
+    may_use_replica.value = environ["PATH_INFO"] == "/"
+    return wsgi.application(environ, start_response)
+
+
+connection_created.connect(trace_statements)
+trace(BaseDatabaseWrapper, "commit", db.OperationalError)
+for method in "charge", "close":
+    trace(payments, method, payments.NoAnswerError)
+for method in "get", "create", "hold", "lookup":
+    trace(Client, method, IndeterminateError)
+for method in "change", "end":
+    trace(Reservation, method, IndeterminateError)
+
+if __name__ == "__main__":
+    current.trap = json.loads(os.environ["TRAP"])
+    execute_from_command_line()
+else:
+    import shop.urls  # noqa: F401 - so that a new worker is ready at once
