@@ -40,6 +40,7 @@ type settings struct {
 	expected     history.Rule // must catch the injected bug; empty without one
 	strict       bool
 	lossy        bool
+	peerTLS      bool
 	places       bool          // the load has places
 	reservations bool          // the load includes a sale
 	crowd        time.Duration // if not 0, the sale is the mixed crowd, and this is the mean time between faults
@@ -198,6 +199,11 @@ func (d *drill) start() (err error) {
 	o := fleet.Options{Bin: d.bin, CLI: d.cli, Nodes: d.nodes, Dir: d.dir, Durable: d.durable, Election: d.election,
 		Env: d.env, Spares: d.name == "members"}
 	d.place(&o)
+	if d.peerTLS {
+		if err := d.usePeerTLS(&o); err != nil {
+			return err
+		}
+	}
 	if d.name == "audit" {
 		o.Clients = auditClients
 	}
@@ -211,7 +217,7 @@ func (d *drill) start() (err error) {
 		}
 	}
 	o.HTTP = d.reservations || d.name == "recover"
-	if o.HTTP || d.fault != nil {
+	if o.HTTP || d.fault != nil || d.shape == shapeMTU {
 		d.adminToken = cryptorand.Text()
 		o.Env = append(slices.Clip(o.Env), "ADMIN_TOKEN="+d.adminToken)
 	}

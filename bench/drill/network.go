@@ -51,6 +51,9 @@ var shapes = []string{"minority", "majority", "one-way", "bridge", "ring"}
 // partition cuts links between the nodes, for some election timeouts, and heals them. Clients reach every node all the
 // time, so that they would see a minority grant.
 func partition(d *drill) error {
+	if d.shape == shapeMTU {
+		return d.rounds(d.loseLargePackets)
+	}
 	return d.rounds(func(leader *fleet.Node) error {
 		shape := d.shape
 		if shape == "" {
@@ -186,7 +189,7 @@ func (d *drill) cuts(shape string, leader int) (pairs [][2]int, alone []int, err
 			}
 		}
 	default:
-		return nil, nil, fmt.Errorf("drill: shape %q: want one of %v", shape, shapes)
+		return nil, nil, fmt.Errorf("drill: shape %q: want %s or one of %v", shape, shapeMTU, shapes)
 	}
 	return pairs, withoutMajority(n, pairs), nil
 }

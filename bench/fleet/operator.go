@@ -33,6 +33,11 @@ type Said struct {
 
 func (f *Fleet) command(timeout time.Duration, cluster string, args []string) *Command {
 	env := []string{"PATH=" + os.Getenv("PATH"), "PEER_TOKEN_FILE=" + f.PeerTokenFile()}
+	for _, setting := range f.Env {
+		if strings.HasPrefix(setting, "PEER_TLS_") {
+			env = append(env, setting)
+		}
+	}
 	if cluster != "" {
 		env = append(env, "CLUSTER="+cluster)
 	}

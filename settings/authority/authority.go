@@ -1,4 +1,4 @@
-// Package authority is for tests alone: it issues certificates for 127.0.0.1, as an operator's own authority does.
+// Package authority is for tests and drills alone: it issues certificates for 127.0.0.1, as an operator's own authority does.
 package authority
 
 import (
@@ -35,9 +35,17 @@ func (a *Authority) Pair(name string) tls.Certificate {
 	return a.pairUntil(name, time.Now().Add(time.Hour))
 }
 
-func (a *Authority) pairUntil(name string, notAfter time.Time) tls.Certificate {
+func (a *Authority) pairUntil(name string, notAfter time.Time, hosts ...string) tls.Certificate {
+	addresses, names := []net.IP{net.IPv4(127, 0, 0, 1)}, []string(nil)
+	for _, host := range hosts {
+		if ip := net.ParseIP(host); ip != nil {
+			addresses = append(addresses, ip)
+		} else {
+			names = append(names, host)
+		}
+	}
 	return sign(&x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+		Subject: pkix.Name{CommonName: name}, IPAddresses: addresses, DNSNames: names,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}, NotAfter: notAfter,
 	}, &a.own)
 }
@@ -49,7 +57,12 @@ func (a *Authority) Files(name string) (cert, key []byte) {
 
 // FilesUntil is Files for a certificate that expires at notAfter.
 func (a *Authority) FilesUntil(name string, notAfter time.Time) (cert, key []byte) {
-	pair := a.pairUntil(name, notAfter)
+	return a.FilesFor(name, notAfter)
+}
+
+// FilesFor is FilesUntil for a certificate that also names the given hosts or IP addresses.
+func (a *Authority) FilesFor(name string, notAfter time.Time, hosts ...string) (cert, key []byte) {
+	pair := a.pairUntil(name, notAfter, hosts...)
 	pkcs8, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
 	if err != nil {
 		panic(err) // a key of a kind that it does not know

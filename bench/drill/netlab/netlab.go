@@ -128,10 +128,15 @@ func (l *Lab) make(link Link) error {
 	return nil
 }
 
-// filter drops what comes from the addresses in the set.
+// filter drops what comes from the addresses in the set cut, and the large packets of those in narrow.
 const filter = `table inet part {
 	set cut { type ipv4_addr; }
-	chain in { type filter hook input priority -10; policy accept; ip saddr @cut counter drop; }
+	set narrow { type ipv4_addr; }
+	chain in {
+		type filter hook input priority -10; policy accept;
+		ip saddr @cut counter drop;
+		ip saddr @narrow meta length > 1400 counter drop;
+	}
 }
 `
 
@@ -163,13 +168,20 @@ func (l *Lab) ip(space string, lines ...string) error {
 }
 
 // Cut drops the packets that travel from one node to another, for each pair given, and lets all others through.
-func (l *Lab) Cut(pairs [][2]int) error {
+func (l *Lab) Cut(pairs [][2]int) error { return l.drop("cut", pairs) }
+
+// Narrow is like Cut, but drops only packets of more than 1400 bytes. The sender is not told, as
+// behind a tunnel or a switch port with a smaller MTU.
+func (l *Lab) Narrow(pairs [][2]int) error { return l.drop("narrow", pairs) }
+
+// drop empties the filter's sets, and then adds the pairs to one of them.
+func (l *Lab) drop(set string, pairs [][2]int) error {
 	scripts := make([]strings.Builder, l.nodes)
 	for i := range scripts {
-		scripts[i].WriteString("flush set inet part cut\n")
+		scripts[i].WriteString("flush set inet part cut\nflush set inet part narrow\n")
 	}
 	for _, p := range pairs {
-		fmt.Fprintf(&scripts[p[1]], "add element inet part cut { %s }\n", l.Host(p[0]))
+		fmt.Fprintf(&scripts[p[1]], "add element inet part %s { %s }\n", set, l.Host(p[0]))
 	}
 	errs := make([]error, l.nodes)
 	var cutting sync.WaitGroup

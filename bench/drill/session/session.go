@@ -4,6 +4,7 @@
 package session
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -69,6 +70,7 @@ type Session struct {
 	out      []byte
 	ended    bool
 	refusals int
+	corked   *bytes.Buffer // if not nil, collects the frames instead of the connection
 }
 
 // Call is a request under way.
@@ -193,6 +195,15 @@ func releaseName(token uint64, key []byte) string { return fmt.Sprintf("%d/%s", 
 func (s *Session) send(c *Call, frame []byte, patience time.Duration) {
 	c.timer = time.AfterFunc(patience, func() { s.end(c, history.Unanswered) })
 	c.Op.Call = s.Log.Now()
+	if s.corked != nil {
+		s.corked.Write(frame)
+		return
+	}
+	s.write(frame)
+}
+
+// write sends frames with mu held.
+func (s *Session) write(frame []byte) {
 	s.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
 	if _, err := s.conn.Write(frame); err != nil {
 		s.conn.Close() // the reader sees it and ends the session
