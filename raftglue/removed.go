@@ -1,0 +1,11 @@
+package raftglue
+
+// recordRemoval lets a backup of the data directory warn that its state ends here.
+func (n *Node) recordRemoval() {
+	if n.dir == nil {
+		return
+	}
+	if err := n.dir.NoteRemoved(); err != nil {
+		n.log.Warn("cannot record the removal; a backup of this member will not warn of it", "error", err)
+	}
+}
