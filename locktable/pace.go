@@ -71,7 +71,8 @@ func (s *semaphore) timeToGrant(n int, held time.Duration) time.Duration {
 	free := max(s.capacity-s.holders.size, 0)
 	wait := estimate(n-free, held/time.Duration(max(s.capacity, 1)))
 	if rate := s.expectedRate(); rate.Grants > 0 {
-		wait = max(wait, estimate(n, rate.Per/time.Duration(rate.Grants)))
+		interval := max(rate.Per/time.Duration(rate.Grants), s.logInterval())
+		wait = max(wait, estimate(n, interval))
 	}
 	return wait
 }

@@ -51,6 +51,7 @@ type salesEpoch struct {
 	ownEntries     int             // that no request asked for
 
 	allowance int // how many more of those may be proposed before the next tick
+	spread    recordSpread
 
 	// Queues whose head may have become eligible:
 	semaphores []*semaphore
