@@ -260,6 +260,8 @@ func TestGateStartsDuringAnOutage(t *testing.T) {
 	args := fmt.Sprintf("--shop %s --ticketing %s --admin %s --rate 5/s", shop, daemon.Loopback(at.HTTP()), daemon.Loopback(at.Admin))
 	g := startGate(t, args+" --open /static/", "TICKETING_GATE_SECRET="+gateSecret, "TICKETING_ADMIN_TOKEN="+gateAdminToken)
 	wantPage(t, g.browser("").Visit("/static/shop.css"), "body")
+	g.awaitLog("warning: http://" + daemon.Loopback(at.HTTP()) + ": ")
+	g.awaitLog("connection refused; check that ticketingd runs with --http-bind")
 	lockServer(t, at, "HTTP_BIND="+daemon.Loopback(at.HTTP()), "ADMIN_TOKEN="+gateAdminToken)
 	wantPage(t, g.enter().Visit("/"), "Shop")
 

@@ -18,6 +18,7 @@ func NewAdmin(addresses string, o Options) (*Admin, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.bindFlag = "--admin-bind"
 	return &Admin{c}, nil
 }
 

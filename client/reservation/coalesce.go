@@ -39,7 +39,7 @@ func newCoalescer(c *Client, address string) *coalescer {
 		return err
 	}
 	newLane := func(revocable bool) lane {
-		return lane{post: post, revocable: revocable, inFlight: make(chan struct{}, maxLaneBatches)}
+		return lane{address: address, post: post, revocable: revocable, inFlight: make(chan struct{}, maxLaneBatches)}
 	}
 	return &coalescer{polls: newLane(false), commits: newLane(false), revocable: newLane(true)}
 }
@@ -56,7 +56,8 @@ func (c *coalescer) laneOf(o *operation) *lane {
 
 // lane sends calls in batches.
 type lane struct {
-	post func(ctx context.Context, body []byte, into *batchResults) error
+	address string
+	post    func(ctx context.Context, body []byte, into *batchResults) error
 	// revocable calls must not take effect long after their caller has left, or they could undo its next call. A server learns that
 	// only from the closing of the connection.
 	revocable bool
@@ -90,7 +91,7 @@ func (l *lane) do(ctx context.Context, o *operation) (*batchResult, error) {
 	encoded, _ := json.Marshal(o) // holds only plain values
 	c := &laneCall{encoded: encoded, done: make(chan struct{})}
 	if err := ctx.Err(); err != nil {
-		return nil, err
+		return nil, &miss{address: l.address, err: err}
 	}
 	if !l.enqueue(c) {
 		return nil, errNoBatches
@@ -102,6 +103,12 @@ func (l *lane) do(ctx context.Context, o *operation) (*batchResult, error) {
 	}
 	if l.leave(c) {
 		<-c.done // the connection is closed
+		if m, ok := errors.AsType[*miss](c.err); ok {
+			return nil, &miss{address: l.address, lockPort: m.lockPort, err: ctx.Err()}
+		}
+	}
+	if c.batch == nil { // it is final once c has left
+		return nil, &miss{address: l.address, err: ctx.Err()}
 	}
 	return nil, ctx.Err()
 }
@@ -192,7 +199,7 @@ func (l *lane) send(ctx context.Context, b *batch) {
 	case err == nil && len(results) != len(b.calls):
 		err = &Error{Status: http.StatusOK}
 	case err != nil && ctx.Err() != nil:
-		err = errInterrupted
+		err = errors.Join(errInterrupted, err)
 	case rejectsBatches(err):
 		err = errNoBatches
 		l.mu.Lock()

@@ -5,6 +5,7 @@ import (
 	"bufio"
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -40,11 +41,15 @@ func main() {
 		}
 		sale := hotrow.Sale{Ticketing: ticketing, DB: db, StockID: 1, Wait: time.Duration(seconds) * time.Second, SellInOutage: mode == "lenient"}
 		go func() { // ends with its order
-			if err := sale.Sell(context.Background(), id, quantity); err != nil {
+			err := sale.Sell(context.Background(), id, quantity)
+			switch {
+			case errors.Is(err, reservation.ErrIndeterminate):
+				fmt.Printf("%s Indeterminate %q\n", id, err)
+			case err != nil:
 				fmt.Printf("%s %q\n", id, err)
-				return
+			default:
+				fmt.Println(id, "confirmed")
 			}
-			fmt.Println(id, "confirmed")
 		}()
 	}
 }
