@@ -21,6 +21,7 @@ import (
 
 // A driver is a process that runs one recipe. Its arguments are Ticketing's address, and the kind, port and name of the database. It
 // serves each line "ID MODE QUANTITY WAIT_SECONDS" on a thread of its own, and responds with the ID and "confirmed" or an error.
+// It responds with "kept its session" if the request still has a database connection after the sale.
 type driver struct {
 	process *os.Process
 	input   io.Writer
