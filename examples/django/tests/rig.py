@@ -2,8 +2,10 @@
 
 import atexit
 import json
+import multiprocessing
 import os
 import re
+import runpy
 import secrets
 import shutil
 import signal
@@ -39,6 +41,11 @@ TIER_CENTS = {"gala-balcony": 2000, "gala-floor": 3000}
 BUSY = "503 The shop is busy. Reload this page to try again; you will not pay twice."
 CART_GONE = "409 Your cart has expired or changed. Choose your seats again."
 
+# Each run of the settle command is a process of its own, forked from one that has imported the libraries.
+LIBRARIES = "django.core.management django.core.wsgi django.db.models django.shortcuts psycopg pymysql sqlalchemy"
+forks = multiprocessing.get_context("forkserver")
+forks.set_forkserver_preload([*LIBRARIES.split(), "ticketing_reservations"])
+
 
 def free_address():
     """The placeholder does not listen. It lets a server bind the port, and keeps it from others during a restart."""
@@ -59,7 +66,7 @@ def eventually(what, condition, seconds=PATIENCE_SECONDS):
     deadline = time.monotonic() + seconds
     while not condition():
         assert time.monotonic() < deadline, f"waited in vain until {what}"
-        time.sleep(0.02)
+        time.sleep(0.05)
 
 
 def kill(process):
@@ -160,11 +167,10 @@ class Shop:
         self.threads.shutdown()
         self.threads = ThreadPoolExecutor(64)
 
-    def spawn(self, *command, **variables):
+    def spawn(self, *command):
         with self.log.open("a") as log:
             streams = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log}
-            environment = self.environment | variables
-            return subprocess.Popen(command, cwd=self.directory, env=environment, start_new_session=True, **streams)
+            return subprocess.Popen(command, cwd=self.directory, env=self.environment, start_new_session=True, **streams)
 
     def reset(self):
         self.finish_requests()
@@ -194,8 +200,8 @@ class Shop:
         self.node = self.spawn(self.source / "node-in-memory")
 
     def node_serves(self):
-        with Client(self.environment["HTTP_BIND"], retry_for=0) as client, suppress(TicketingError):
-            client.reserve(keys="probe").end()
+        with suppress(TicketingError):
+            self.ticketing.create("probe", keys="probe").end()
             return is_listening(self.environment["ADMIN_BIND"])
         return False
 
@@ -240,11 +246,11 @@ class Shop:
 
     def settle(self, trap=None):
         """Run the settle command, and return its exit code."""
-        command = self.spawn(sys.executable, "-m", "traced", "settle", TRAP=trap.encode() if trap else "null")
-        try:
-            return command.wait(PATIENCE_SECONDS)
-        finally:
-            kill(command)
+        environment = self.environment | {"TRAP": trap.encode() if trap else "null"}
+        command = forks.Process(target=run_settle, args=(environment, self.log), daemon=True)
+        command.start()
+        command.join(PATIENCE_SECONDS)
+        return command.exitcode
 
     def orders(self):
         return {str(order): state for order, state in self.database.run("SELECT id, state FROM shop_order")}
@@ -277,6 +283,14 @@ class Shop:
                 assert outcome not in ("paid", "canceled") or orders[order] == outcome, "a buyer was misinformed"
         assert not re.search("PoolTimeout|QueuePool limit", self.log.read_text()), "a request got no connection"
         assert "Internal Server Error" not in self.log.read_text(), "a request crashed"
+
+
+def run_settle(environment, log):
+    os.environ.update(environment)
+    sys.path[:0] = environment["PYTHONPATH"].split(":")
+    sys.argv = ["manage.py", "settle"]
+    os.dup2(os.open(log, os.O_WRONLY | os.O_APPEND), 2)
+    runpy.run_module("traced", run_name="__main__")
 
 
 def environment_for(database, directory, source):

@@ -81,12 +81,12 @@ def test_failures_of_the_command_lose_nothing(shop):
 def test_a_worker_dies_between_any_two_steps(shop):
     shop.admin.set_semaphore("standing", capacity=1000)  # the test need not wait until the dead workers' permits expire
     steps = "before (hold|UPDATE shop_tier|commit|end|charge)|after (charge|commit)"
-    visits = [("good", False), ("declined", True)]
+    visits = [("good", 0)]
     if LONG:
         steps = "before|after commit"
-        visits = itertools.product(["good", "declined"], [False, True])
+        visits = itertools.product(["good", "declined"], [0, 1])
     seats = iter(SEATS)
-    for card, resends in visits:
+    for card, parity in visits:
         result = "paid" if card == "good" else "canceled"
         for skip in itertools.count():
             buyer = shop.buyer(next(seats))
@@ -96,7 +96,7 @@ def test_a_worker_dies_between_any_two_steps(shop):
             assert outcome == (NO_RESPONSE if trap.is_reached() else result)
             if not trap.is_reached():
                 break
-            if resends:
+            if skip % 2 == parity:  # the other buyers never come back
                 assert buyer.send(form) == result, trap.file.read_text()
         assert skip >= 10, "the steps are not traced"
     shop.expire_orders()
