@@ -76,13 +76,18 @@ class Buyer:
         if trap:
             request.add_unredirected_header("Trap", trap.encode())
         try:
-            with self.browser.open(request, timeout=self.patience) as response:
+            with self.open(request) as response:
                 page = response.read().decode()
-        except urllib.error.HTTPError as error:
-            with error:
-                message = re.search(r'role="alert">([^<]*)</p>', error.read().decode())
-            return f"{error.code} {html.unescape(message[1]) if message else error.reason}", ""
         except (OSError, http.client.HTTPException):
             return NO_RESPONSE, ""
+        if response.status != 200:
+            message = re.search(r'role="alert">([^<]*)</p>', page)
+            return f"{response.status} {html.unescape(message[1]) if message else response.reason}", ""
         state = re.search(r"Your order is (\w+)", page)
         return state[1] if state else "ok", page
+
+    def open(self, request):
+        try:
+            return self.browser.open(request, timeout=self.patience)
+        except urllib.error.HTTPError as response:
+            return response
