@@ -179,5 +179,9 @@ def persist(shop, request, *arguments):
         outcomes.append(request(*arguments))
         return outcomes[-1] not in (NO_RESPONSE, BUSY)
 
-    shop.wait_until("the shop answers", is_answered)
+    try:
+        shop.wait_until("the shop answers", is_answered)
+    except AssertionError as error:
+        error.add_note(f"the buyer got {Counter(outcomes)}")
+        raise
     return outcomes[-1]
