@@ -13,6 +13,7 @@ import (
 var (
 	ErrBackup     = errors.New("it is a backup")
 	ErrServerOnly = errors.New("it holds the state of a server, and none of a gate")
+	ErrNested     = errors.New("its subdirectory " + ServerDir + " holds a whole gate instead of a server")
 	ErrUnfinished = errors.New("its recovery did not finish")
 )
 
@@ -33,6 +34,8 @@ func (d Dir) CheckStart(ownServer bool) error {
 	case storelayout.HoldsState(d.Path) && !storelayout.HoldsState(d.Server):
 		return fmt.Errorf("%s: %w, so the gate would open its door with an empty queue. %s. For a new gate, name another directory",
 			d.Path, ErrServerOnly, recoverAdvice)
+	case At(d.Server).Exists() && !storelayout.HoldsState(d.Server):
+		return fmt.Errorf("%s: %w, so the gate would open its door with an empty queue. %s", d.Path, ErrNested, recoverAdvice)
 	}
 	return nil
 }

@@ -31,6 +31,7 @@ func TestCheckStart(t *testing.T) {
 		"a node and a gate":        {files{"identity.json": "", "server/single.json": ""}, nil, nil},
 		"a backup":                 {files{"server/refused": storelayout.BackupMark}, ErrBackup, nil},
 		"a backup with new server": {files{"refused": storelayout.BackupMark, "server/identity.json": ""}, nil, nil},
+		"a gate as its server":     {files{"server/" + StateFile: "", "server/server/identity.json": ""}, ErrNested, nil},
 		"an interrupted recovery":  {files{UnfinishedFile: ""}, ErrUnfinished, ErrUnfinished},
 	} {
 		d := dirWith(t, c.files)
