@@ -66,5 +66,13 @@ func checkNotBackup(dir string) error {
 // NoteRemoved records that the member was removed from its cluster, for [Source.Removed]. Any goroutine may call it.
 func (d *Dir) NoteRemoved() error { return writeJSON(d.Path, removedName, true) }
 
+// ForgetRemoved undoes NoteRemoved, if that was called. Any goroutine may call it.
+func (d *Dir) ForgetRemoved() error {
+	if !exists(d.Path, removedName) {
+		return nil
+	}
+	return os.Remove(filepath.Join(d.Path, removedName))
+}
+
 // Removed reports whether the directory's member had learned of its removal. Its state ends there, while the cluster went on.
 func (s *Source) Removed() bool { return exists(s.path, removedName) }
