@@ -68,23 +68,27 @@ func sell(t *testing.T, shop *pretix, s *site, name string) {
 	}
 }
 
-// browse turns off animations: without a GPU, pretix's spinner takes the CPU from the task that it waits for.
 func browse(t *testing.T, url string) *webdriver.Page {
 	t.Helper()
 	p := webdriver.Open(t, "about:blank")
+	loadStill(p, url)
+	return p
+}
+
+// loadStill turns off a tab's animations: without a GPU, pretix's spinner takes the CPU from the task that it waits for.
+func loadStill(p *webdriver.Page, url string) {
 	p.Command("Page.addScriptToEvaluateOnNewDocument", map[string]any{"source": `{
 		const still = new CSSStyleSheet();
 		still.replaceSync("*, ::before, ::after { animation: none !important; transition: none !important }");
 		document.adoptedStyleSheets = [still];
 	}`})
-	p.Ask("/url", map[string]any{"url": url}, nil)
-	return p
+	p.Load(url)
 }
 
 // reachConfirmation waits for admission, and goes through the checkout up to its last click.
 func reachConfirmation(p *webdriver.Page, email string) {
 	const startCheckout = `form[action*="checkout/start"] button`
-	fill(p, "input[name=item_1]", "1")
+	fill(p, "input[name^=item_]", "1")
 	p.Click("#btn-add-to-cart")
 	loaded(p, startCheckout)
 	p.Click(startCheckout)
