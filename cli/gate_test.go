@@ -294,9 +294,13 @@ func TestGateMistakes(t *testing.T) {
 }
 
 func TestDeployedGateMetricsExist(t *testing.T) {
-	g := startGate(t, ownServerArgs(t))
-	monitoring := &gatetest.Browser{T: t, URL: strings.TrimSuffix(g.printed("metrics"), "/metrics")}
-	exposed := monitoring.Send("GET", "/metrics").Body
+	var exposed string
+	for _, flags := range []string{"", " --data-dir " + t.TempDir() + " --rooms " + writeCalendar(t, "rock,/rock/,,,,")} {
+		g := startGate(t, ownServerArgs(t)+flags)
+		monitoring := &gatetest.Browser{T: t, URL: strings.TrimSuffix(g.printed("metrics"), "/metrics")}
+		exposed += monitoring.Send("GET", "/metrics").Body
+		g.stop()
+	}
 	for _, file := range []string{"../deploy/alerts.yml", "../deploy/alerts_test.yml", "../deploy/grafana.json"} {
 		content, err := os.ReadFile(file)
 		names := regexp.MustCompile(`\bticketing_gate_\w+`).FindAllString(string(content), -1)

@@ -354,3 +354,74 @@ tests:
           - {labels: '{alertname="TicketingClockSkew", job="behind"}', value: 1}
           - {labels: '{alertname="TicketingGateCodesDiffer", job="open"}', value: 1}
           - {labels: '{alertname="TicketingGateCodesStale", job="broken"}', value: 1}
+
+  - name: rooms that are off, have ended, or disagree with their semaphores
+    interval: 15s
+    input_series:
+      - {series: 'ticketing_build_info{job="t", instance="a"}', values: '1x40'}
+      - {series: 'ticketing_gate_server_up{job="between", instance="a"}', values: '1x40'}
+      - {series: 'ticketing_gate_server_up{job="between", instance="a", room="ended"}', values: '1x10 stale'}
+      - {series: 'ticketing_gate_server_up{job="early", instance="a"}', values: '1x40'}
+      - {series: 'ticketing_gate_room_on{job="early", instance="a", room="typo"}', values: '0x40'}
+      - {series: 'ticketing_gate_server_up{job="early", instance="a", room="typo"}', values: '0x40'}
+      - {series: 'ticketing_gate_room_semaphore_missing{job="early", instance="a", room="typo"}', values: '1x40'}
+      - {series: 'ticketing_gate_room_semaphore_missing{job="early", instance="b", room="typo"}', values: '1x40'}
+      - {series: 'ticketing_gate_room_semaphore_missing{job="early", instance="a", room="just-listed"}', values: '_x37 1x3'}
+      - {series: 'ticketing_gate_room_opens_while_off{job="early", instance="a", room="postponed"}', values: '1x40'}
+      - {series: 'ticketing_gate_room_opens_while_off{job="early", instance="a", room="cured"}', values: '1x30 0x9'}
+    promql_expr_test:
+      - expr: count by (alertname, job, room) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="TicketingRoomHasNoSemaphore", job="early", room="typo"}', value: 1}
+          - {labels: '{alertname="TicketingRoomMissesOpening", job="early", room="postponed"}', value: 1}
+
+  - name: a gate with rooms fails once, however many it has
+    interval: 15s
+    input_series:
+      - {series: 'ticketing_build_info{job="t", instance="a"}', values: '1x40'}
+      - {series: 'ticketing_gate_server_up{job="cut", instance="a"}', values: '0x40'}
+      - {series: 'ticketing_gate_server_up{job="cut", instance="a", room="rock"}', values: '0x40'}
+      - {series: 'ticketing_gate_room_semaphore_missing{job="cut", instance="a", room="rock"}', values: '0x40'}
+      - {series: 'ticketing_gate_server_errors_total{job="cut", instance="a", room="rock"}', values: '0+1x40'}
+      - {series: 'ticketing_gate_server_errors_total{job="cut", instance="a", room="jazz"}', values: '0+1x40'}
+      - {series: 'ticketing_gate_server_up{job="unreadable", instance="a"}', values: '1x40'}
+      - {series: 'ticketing_gate_server_up{job="unreadable", instance="a", room="rock"}', values: '0x40'}
+      - {series: 'ticketing_gate_overloaded_total{job="busy", instance="a"}', values: '0+1x40'}
+      - {series: 'ticketing_gate_overloaded_total{job="busy", instance="a", room="rock"}', values: '0+1x40'}
+    promql_expr_test:
+      - expr: count by (alertname, job, room) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="TicketingGateHasNoRoom", job="cut"}', value: 1}
+          - {labels: '{alertname="TicketingGateCannotQueue", job="cut"}', value: 1}
+          - {labels: '{alertname="TicketingGateHasNoRoom", job="unreadable"}', value: 1}
+          - {labels: '{alertname="TicketingGateOverloaded", job="busy"}', value: 1}
+
+  - name: calendars and their codes that differ, or agree again
+    interval: 15s
+    input_series:
+      - {series: 'ticketing_build_info{job="t", instance="a"}', values: '1x40'}
+      - {series: 'ticketing_gate_codes{job="same", instance="a", room="presale"}', values: '900x40'}
+      - {series: 'ticketing_gate_codes{job="same", instance="b", room="presale"}', values: '900x40'}
+      - {series: 'ticketing_gate_codes{job="same", instance="a", room="rock"}', values: '0x40'}
+      - {series: 'ticketing_gate_server_up{job="same", instance="a"}', values: '1x40'}
+      - {series: 'ticketing_gate_server_up{job="same", instance="a", room="rock"}', values: '1x40'}
+      - {series: 'ticketing_gate_rooms_checksum{job="same", instance="a"}', values: '7x38 8 8'}
+      - {series: 'ticketing_gate_rooms_checksum{job="same", instance="b"}', values: '7x40'}
+      - {series: 'ticketing_gate_rooms_stale{job="same", instance="a"}', values: '0x38 1 1'}
+      - {series: 'ticketing_gate_codes{job="differ", instance="a", room="presale"}', values: '900x40'}
+      - {series: 'ticketing_gate_codes{job="differ", instance="b", room="presale"}', values: '800x40'}
+      - {series: 'ticketing_gate_rooms_checksum{job="differ", instance="a"}', values: '4294967295x40'}
+      - {series: 'ticketing_gate_rooms_checksum{job="differ", instance="b"}', values: '4294967294x40'}
+      - {series: 'ticketing_gate_rooms_stale{job="differ", instance="b"}', values: '1x40'}
+      - {series: 'ticketing_gate_rooms_checksum{job="flagless", instance="a"}', values: '7x40'}
+      - {series: 'ticketing_gate_server_up{job="flagless", instance="b"}', values: '1x40'}
+    promql_expr_test:
+      - expr: count by (alertname, job, room) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="TicketingGateCodesDiffer", job="differ", room="presale"}', value: 1}
+          - {labels: '{alertname="TicketingRoomsDiffer", job="differ"}', value: 1}
+          - {labels: '{alertname="TicketingRoomsStale", job="differ"}', value: 1}
+          - {labels: '{alertname="TicketingRoomsDiffer", job="flagless"}', value: 1}
