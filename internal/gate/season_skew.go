@@ -1,0 +1,51 @@
+package gate
+
+import (
+	"net/http"
+	"time"
+)
+
+const (
+	// maxSkew is how far the clocks of two gates may differ without disturbing a waiting page.
+	maxSkew = 10 * time.Second
+	// reloadPause is the least time between two reloads of a page whose room has ended at one gate,
+	// but not yet at another.
+	reloadPause = time.Second
+)
+
+// serveNearSwitch serves a request from a room that is off here, but may be on at another gate. It
+// reports false for any other request. It takes only routes of the gate, so what reaches the shop
+// still depends on this gate's clock alone.
+func (s *season) serveNearSwitch(w http.ResponseWriter, r *http.Request) bool {
+	isPoll := r.URL.Path == pollRoute
+	isCookieTest := r.URL.Path == enterRoute && r.Method == http.MethodGet
+	if !isPoll && !isCookieTest {
+		return false
+	}
+	plan, now, named := s.plan.Load(), s.base.cfg.Now(), r.Header.Get(roomHeader)
+	for i, g := range plan.gates {
+		room := &plan.rooms[i]
+		isAboutToStart := room.From.After(now) && !room.From.After(now.Add(maxSkew))
+		hasJustEnded := room.HasEnded(now) && !room.HasEnded(now.Add(-maxSkew))
+		if !isAboutToStart && !hasJustEnded {
+			continue
+		}
+		switch {
+		case !g.newRequest(w, r).hasTicket():
+		case isCookieTest: // the browser returns cookies, though it may lack that of the room that is on
+			s.off.ServeHTTP(w, r)
+			return true
+		case isAboutToStart && (named == "" || named == room.Name):
+			g.ServeHTTP(w, r)
+			return true
+		case named == room.Name && pollInquiries[r.URL.RawQuery] == longPoll: // a page paces only its short polls
+			select {
+			case <-r.Context().Done():
+			case <-time.After(reloadPause):
+			}
+			s.off.ServeHTTP(w, r)
+			return true
+		}
+	}
+	return false
+}
