@@ -21,12 +21,12 @@ func checkWhole(next, former *Calendar, overwritten bool, now time.Time) error {
 	if !overwritten && !lostLineBreak {
 		return nil
 	}
-	for _, room := range lostTail(next, former) {
-		if !room.HasEnded(now) {
-			return fmt.Errorf("the file seems to be cut off before the room %s; to remove that room, keep its row and put # before it", room.Name)
-		}
+	lost, added := lostTail(next, former, now)
+	mayBeRenamed := added >= len(lost) && !lostLineBreak
+	if len(lost) == 0 || mayBeRenamed {
+		return nil
 	}
-	return nil
+	return fmt.Errorf("the file seems to be cut off before the room %s; to remove that room, keep its row and put # before it", lost[0].Name)
 }
 
 // shortenedRoom returns the last room of next if the file ends in the midst of what was that room's
@@ -47,23 +47,27 @@ func shortenedRoom(next, former *Calendar) *Room {
 	return last
 }
 
-// lostTail returns the rooms that used to follow the last room of next, if next has no trace of
-// any of them.
-func lostTail(next, former *Calendar) []Room {
+// lostTail returns the rooms that used to follow the last room that both calendars have, if next has
+// no trace of any of them. It leaves out those that have ended. added counts the new rooms that stand
+// in their place.
+func lostTail(next, former *Calendar, now time.Time) (lost []Room, added int) {
 	tail := former.Rooms
-	if len(next.Rooms) > 0 {
-		i := former.lastIndex(next.Rooms[len(next.Rooms)-1].Name)
-		if i < 0 {
-			return nil
+	for _, room := range slices.Backward(next.Rooms) {
+		if i := former.lastIndex(room.Name); i >= 0 {
+			tail = tail[i+1:]
+			break
 		}
-		tail = tail[i+1:]
+		added++
 	}
 	for _, room := range tail {
 		if next.lastIndex(room.Name) >= 0 || slices.Contains(next.disabled, room.Name) {
-			return nil
+			return nil, added
+		}
+		if !room.HasEnded(now) {
+			lost = append(lost, room)
 		}
 	}
-	return tail
+	return lost, added
 }
 
 // lastIndex returns the index of the last room with that name, or -1.

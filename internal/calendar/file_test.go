@@ -139,6 +139,20 @@ func TestAnEditThatIsCutChangesNothing(t *testing.T) {
 	f.wantError("cut off before the room gala")
 }
 
+func TestACutAfterANewRowChangesNothing(t *testing.T) {
+	const folkRow = "folk,/folk/,,,Folk,members.csv\n"
+	f := follow(t, three)
+	f.overwrite(head + rockRow + folkRow)
+	f.wantError("cut off before the room jazz")
+	f.replace(head + rockRow + jazzRow + strings.TrimSuffix(folkRow, "members.csv\n"))
+	f.wantError("cut off before the room gala")
+	f.wantRooms("rock jazz gala")
+
+	f.overwrite(head + rockRow + "#" + jazzRow + folkRow)
+	f.must(f.settle())
+	f.wantRooms("rock folk")
+}
+
 func TestWaysToRemoveARoom(t *testing.T) {
 	for name, c := range map[string]struct {
 		save       func(*followed, string)
