@@ -21,7 +21,7 @@ func writeCalendar(t *testing.T, rows ...string) string {
 func TestRoomsRefuseTheFlagsOfOneRoom(t *testing.T) {
 	gate := "gate --forward-auth --rooms " + writeCalendar(t, "rock,/rock/,tomorrow,,,")
 	dir := " --data-dir " + t.TempDir()
-	for _, flag := range []string{"--semaphore door", "--protect /a", "--codes a.csv", "--rate 5/s", "--capacity 5", "--open-at +1h"} {
+	for _, flag := range []string{"--semaphore door", "--protect /a", "--codes a.csv", "--rate 5/s", "--capacity 5", "--open-at +1h", "--shuffle"} {
 		console{}.exits(t, exitUsage, "remove "+strings.Fields(flag)[0], gate+dir+" "+flag)
 	}
 	console{}.exits(t, exitUsage, "--data-dir or --ticketing", gate)
