@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 
@@ -55,8 +56,10 @@ func (d Dir) CheckSecret(given string) error {
 	if !isAsked && (d.Exists() || !storelayout.IsRecovered(d.Server)) {
 		return nil
 	}
-	state, _ := d.ReadState() // a damaged state has no fingerprint
+	state, err := d.ReadState() // a damaged state has no fingerprint
 	switch {
+	case errors.Is(err, fs.ErrPermission):
+		return err
 	case given == "" && !isAsked:
 		return fmt.Errorf("%s: %w, because only a server was recovered. %s. Or give the gate its former secret (%s). "+
 			"If that is lost, give it a new one, and every buyer loses their place", d.Path, ErrOtherSecret, recoverAdvice, SecretSources)
@@ -75,10 +78,16 @@ func (d Dir) checkStoredSecret(fingerprint string) error {
 		return d.otherSecret()
 	}
 	stored, _, err := input.ReadToken(d.file(SecretFile))
-	if err == nil && fingerprint != "" && !hasSecret(stored, fingerprint) {
+	switch {
+	case err != nil:
+		return err
+	case fingerprint == "":
+		return fmt.Errorf("%w. If the former gate was given a secret (%s), stop this one now, and give it the same",
+			ErrUnknownSecret, SecretSources)
+	case !hasSecret(stored, fingerprint):
 		return d.otherSecret()
 	}
-	return err
+	return nil
 }
 
 // checkWithoutFingerprint serves directories of 1.6.0 and earlier. Their SecretFile proves no other secret wrong, because the operator
@@ -97,7 +106,7 @@ func (d Dir) otherSecret() error {
 		advice = fmt.Sprintf("That secret is in %s, so give it that one (%s)", d.file(SecretFile), SecretSources)
 	}
 	return fmt.Errorf("%w, so every buyer would lose their place. %s. To change it, list both, as NEW,OLD. If it is lost, delete %s and "+
-		"start again: buyers then join at the back",
+		"start again. Buyers then join at the back, so purge each semaphore before you resume it",
 		ErrOtherSecret, advice, d.file(CheckSecretFile))
 }
 

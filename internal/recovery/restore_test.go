@@ -262,3 +262,15 @@ func TestRecoveryOfOnlyTheServerOfAGate(t *testing.T) {
 		t.Errorf("with another secret: %v", err)
 	}
 }
+
+func TestBackupPrintsTheWholeCommand(t *testing.T) {
+	newGate(t)
+	newTokenFile(t)
+	for dir, flags := range map[string]string{"data": "", "gate": "", "node": " " + standaloneFlags, "tokens": " " + standaloneFlags} {
+		var said strings.Builder
+		must(t, Backup(t.Context(), []string{dir, "backups/" + dir}, &said, io.Discard))
+		if want := "ticketingd recover backups/" + dir + " NEW_DIR" + flags + "\n"; !strings.HasSuffix(said.String(), want) {
+			t.Errorf("got %q, want it to end in %q", said.String(), want)
+		}
+	}
+}

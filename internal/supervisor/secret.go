@@ -2,6 +2,9 @@ package supervisor
 
 import (
 	"errors"
+	"fmt"
+	"io/fs"
+	"os"
 
 	"github.com/ticketing-go/ticketing/internal/gatedir"
 )
@@ -17,6 +20,14 @@ func (s *Supervisor) checkDir(dir gatedir.Dir) error {
 		return nil
 	}
 	return err
+}
+
+// dirError describes a failure in the data directory, with the cure for a lack of access.
+func dirError(err error) error {
+	if errors.Is(err, fs.ErrPermission) {
+		return fmt.Errorf("--data-dir: %w: the gate runs as user %d, who must own the directory and all its files (chown -R)", err, os.Getuid())
+	}
+	return fmt.Errorf("--data-dir: %w", err)
 }
 
 // rememberSecret records which secret signs tickets from now on. It is the last step before the gate serves, so the start after a
