@@ -52,8 +52,22 @@ func TestGateRoomsPrintsCuresThatWork(t *testing.T) {
 	console{}.exits(t, exitGood, "", "semaphore set rock --open-at +24h"+dir)
 	followCures("while the room is off", 1)
 	console{}.exits(t, exitGood, `"door": "not_open"`, check+" --json")
-	console{}.exits(t, exitBad, "no such semaphore", "semaphore show door"+dir)
+	if _, _, said := (console{}).run(strings.Fields("semaphore show door" + dir)...); !strings.Contains(said, "no such semaphore") || strings.Contains(said, "--data-dir") {
+		t.Errorf("a missing semaphore: %s", said)
+	}
 	eventually(t, "a buyer enters", time.Minute, func() bool { return !g.browser("").Visit("/jazz/").FromGate() })
+
+	endsEarly := writeCalendar(t, "rock,/rock/,,"+from+",,")
+	if code, report, _ := (console{}).run(strings.Fields("gate rooms " + endsEarly + dir)...); code != exitBad || !strings.Contains(report, "move until") || strings.Contains(report, "--open-at") {
+		t.Errorf("exit code %d; want no advice to open earlier in:\n%s", code, report)
+	}
+	for end, want := range map[string]bool{"T09:00+02:00": true, "T09:00+01:00": false, "T01:00+01:00": false} {
+		handover := writeCalendar(t, "rock,/jazz/,,2099-01-01"+end+",,", "-jazz,/jazz/,2099-01-01T09:00+01:00,,,")
+		code, report, _ := console{}.run(strings.Fields("gate rooms " + handover + dir)...)
+		if got := strings.Contains(report, "anyone can order for 1h0m0s after rock ends"); got != want || code != exitGood {
+			t.Errorf("until %s: exit code %d, warning %v in:\n%s", end, code, got, report)
+		}
+	}
 
 	console{}.exits(t, exitBad, "line 2", "gate rooms "+writeCalendar(t, "rock,/rock/,2031-01-01 10:00,,,")+dir)
 	console{}.exits(t, exitBad, "the codes of line 2", "gate rooms "+writeCalendar(t, "rock,/rock/,,,,gone.csv")+dir)

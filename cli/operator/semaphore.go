@@ -168,6 +168,9 @@ func (p *pages) orGate(err error) error {
 	if says := err.Error(); !strings.Contains(says, "no such semaphore") && !strings.Contains(says, "required to create") {
 		return err
 	}
+	if p.ofGate {
+		return err
+	}
 	return fmt.Errorf("%w (at %s; for a gate's own server, pass its --data-dir, or its dashboard's address as --admin)", err, p.nodes[0])
 }
 

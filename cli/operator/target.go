@@ -33,6 +33,7 @@ func (w *World) targetPages(t *target) (*pages, error) {
 		return nil, fmt.Errorf("--data-dir: %w", err)
 	}
 	p := w.pages(access.Admin, t.json)
+	p.ofGate = true
 	p.token = func() (string, error) { return access.Token, nil }
 	return p, nil
 }

@@ -8,6 +8,8 @@ package calendar
 import (
 	"slices"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/router"
 )
 
 const (
@@ -47,6 +49,16 @@ type Room struct {
 // Remaining returns the rooms that have not ended by now.
 func (c *Calendar) Remaining(now time.Time) []Room {
 	return slices.DeleteFunc(slices.Clone(c.Rooms), func(r Room) bool { return r.HasEnded(now) })
+}
+
+// Predecessor returns the last room to end on some of the same paths before room goes on.
+func (c *Calendar) Predecessor(room *Room) (last Room, found bool) {
+	for _, other := range c.Rooms {
+		if other.HasEnded(room.From) && other.Until.After(last.Until) && router.Overlap(room.Paths, other.Paths) {
+			last, found = other, true
+		}
+	}
+	return last, found
 }
 
 // Period is the time during which a room is on. A zero bound is no bound.
