@@ -42,6 +42,15 @@ def test_an_order_is_whole_or_nothing(shop):
     shop.audit()
 
 
+def test_a_closed_sale_is_not_reported_as_busy(shop):
+    shop.admin.close_semaphore("standing")
+    try:
+        assert shop.buyer().buy(floor=1) == "409 Standing tickets are not on sale."
+    finally:
+        shop.admin.resume_semaphore("standing")
+    assert shop.orders() == {}
+
+
 def test_an_outdated_form_sells_no_seat(shop):
     ann = shop.buyer("gala-A1")
     form = ann.form()
