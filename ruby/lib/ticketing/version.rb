@@ -2,5 +2,5 @@
 
 module Ticketing
   # By the rules of semantic versioning.
-  VERSION = "1.6.0"
+  VERSION = "1.7.0"
 end
