@@ -2,7 +2,7 @@
 
 It sells from the hot row, with or without a permit.
 
-Usage: shop.py POSTGRESQL MARIADB
+Usage: buyer_process.py POSTGRESQL MARIADB
 """
 
 # mypy: disable-error-code="import-not-found, import-untyped"
