@@ -112,6 +112,8 @@ func tryImage(t *testing.T, image string) {
 	run(t, "mount", "-t", "proc", "-o", "ro", "proc", filepath.Join(image, "proc"))
 	run(t, "mount", "-t", "tmpfs", "none", filepath.Join(image, "dev"))
 	run(t, "mknod", "-m", "666", filepath.Join(image, "dev/null"), "c", "1", "3")
+	// A gate has a volume of its own, and would refuse the daemon's.
+	run(t, "mount", "-t", "tmpfs", "-o", "mode=700,uid="+user, "none", filepath.Join(image, line(`VOLUME (.*)`)))
 	gate := in(`["/ticketing"]`)
 	gate.Args = append(gate.Args, strings.Fields(line(`# +(gate --listen .*)`))...)
 	tryGate(t, gate, "127.0.0.1:8080", func() {
