@@ -186,7 +186,7 @@ func TestMissesOpening(t *testing.T) {
 	}
 }
 
-// FuzzParse checks what a gate relies on, and that a calendar means the same when it is written anew.
+// FuzzParse checks what a gate relies on, and that a calendar means the same when it is rewritten.
 func FuzzParse(f *testing.F) {
 	f.Add(season)
 	f.Add("Title\nPaths;Room\n\"/a\n/b\";a\n#b;/\n/A/c;c")

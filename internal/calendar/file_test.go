@@ -107,7 +107,7 @@ func TestAFailureLastsUntilItIsMended(t *testing.T) {
 	f.wantRooms("gala")
 }
 
-// A writer stops for good after each byte in turn. Only a cut between two rows that arrives by a
+// A writer dies after each byte in turn. Only a cut between two rows that arrives by a
 // rename is the same as a deletion.
 func TestACutFileChangesNothing(t *testing.T) {
 	for _, whole := range []string{
