@@ -28,11 +28,12 @@ module Ticketing
 
       # Prevents reconnects until the transaction ends.
       def self.apply(connection)
-        connection.extend(self).ticketing_fenced = true
-        return unless connection.adapter_name == "Mysql2" && connection.pool.db_config.configuration_hash[:reconnect]
-
-        driver = connection.raw_connection
-        connection.extend(Mysql2Driver).ticketing_driver = driver
+        connection.extend(self)
+        if connection.adapter_name == "Mysql2" && connection.pool.db_config.configuration_hash[:reconnect]
+          driver = connection.raw_connection
+          connection.extend(Mysql2Driver).ticketing_driver = driver
+        end
+        connection.ticketing_fenced = true # last, because only a finished Scope clears it
       end
 
       attr_writer :ticketing_fenced

@@ -1,0 +1,65 @@
+# frozen_string_literal: true
+
+require "timeout"
+
+module Fencing
+  # Interrupts a transaction at each statement in turn, from its fence on.
+  module Interrupts
+    # ActiveRecord wraps it like an error of the driver.
+    def test_an_interrupt_in_any_statement_reaches_the_program
+      each_interrupted_sale(-> { raise ZeroDivisionError }) do |error|
+        assert_kind_of ZeroDivisionError, error.cause || error
+      end
+    end
+
+    # That is how Timeout ends a block in Ruby 3.1.
+    def test_a_throw_in_any_statement_becomes_a_timeout
+      each_interrupted_sale(-> { throw :expired }) { |error| assert_kind_of ::Timeout::Error, error }
+    end
+
+    private
+
+    def each_interrupted_sale(interrupt)
+      [nil, "buyer"].each do |buyer| # without an earlier write, the fence also sends the BEGIN
+        (1..).each do |nth|
+          @seat = @seats.create!
+          holder = holder(1, ["#{name}-#{@seat.id}"])
+          error = sell_interrupted(holder, buyer, nth, interrupt)
+          break assert_operator(nth, :>, 3, "too few statements were interrupted") unless error
+
+          yield error
+          check_aftermath(holder, nth)
+        end
+      end
+    end
+
+    # Returns the error that the program gets, or nil if there are too few statements.
+    def sell_interrupted(holder, buyer, nth, interrupt)
+      connection.reconnect!
+      trace = TracePoint.new(:b_call) { |point| interrupt.call if point.method_id == :log && (nth -= 1).zero? }
+      catch(:expired) { sell_before_the_fence(holder, buyer) { trace.enable(target_thread: Thread.current) } }
+      assert_predicate nth, :positive?, "no error reached the program"
+      nil
+    rescue StandardError => error
+      error
+    ensure
+      trace&.disable
+    end
+
+    def sell_before_the_fence(holder, buyer)
+      @seats.transaction do
+        @seat.update!(sold_to: buyer) if buyer
+        yield
+        Fence.guard(holder, connection: connection)
+      end
+    end
+
+    def check_aftermath(holder, nth)
+      is_sold = @seat.reload.sold_to
+      @seat.update_columns(sold_to: "next")
+      assert_equal "next", elsewhere { @seats.find(@seat.id).sold_to }.value, "step #{nth}: a later write was not committed"
+      @seats.transaction { refute connection.try(:ticketing_fenced?), "step #{nth}: a later transaction counts as fenced" }
+      assert_raises(Fence::Repeated, "step #{nth}: the sale was committed without its token") { once(holder) } if is_sold
+    end
+  end
+end
