@@ -78,6 +78,13 @@ func TestVariablesOfOtherProgramsPassInSilence(t *testing.T) {
 	}
 }
 
+func TestEmptyVariablesPassInSilence(t *testing.T) {
+	s, warnings := mustLoad(t, nil, "CLUSTER_PEERS=", "PEERS=", "TLS_CERT_FILE=")
+	if len(warnings) > 0 || s.IgnoresCluster {
+		t.Errorf("warnings %q, IgnoresCluster %t; want neither", warnings, s.IgnoresCluster)
+	}
+}
+
 func TestAnIgnoredValueIsNeverShown(t *testing.T) {
 	_, warnings := mustLoad(t, nil, "TLS_PRIVATE_KEY=hunter2")
 	if len(warnings) != 1 || strings.Contains(warnings[0], "hunter2") {
