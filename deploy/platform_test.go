@@ -39,6 +39,12 @@ func TestImageUsesItsVolume(t *testing.T) {
 	}
 }
 
+func TestUnitHasNoStartLimit(t *testing.T) {
+	if got := onlyMatch(t, "ticketingd.service", `^\[Unit\][^\[]*^StartLimitIntervalSec=(.*)`); got != "0" {
+		t.Errorf("StartLimitIntervalSec is %s, want 0", got)
+	}
+}
+
 func TestUnitReloadsWithoutProcps(t *testing.T) {
 	script := onlyMatch(t, "ticketingd.service", `^ExecReload=/bin/sh -c '(.*)'$`)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

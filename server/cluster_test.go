@@ -375,7 +375,6 @@ func releaseSets(c *talker, tokens []uint64, from, to int) {
 // gets the definite no of its wire; from below 75 %, 49,152, on it is granted again. The limit is the leader's own: all
 // nodes have all keys, and the next leader refuses likewise.
 func TestKeysOfACluster(t *testing.T) {
-	t.Parallel()
 	nodes, stop := startTrio(t, "FORM=auto", "ELECTION_MS=3000") // a stall of half this time would fail a grant
 	leader := leaderOfAll(t, nodes)
 	c := talkTo(t, leader, codec.ClientV3, leader.settings.ListenV3)
