@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/fleet"
@@ -35,6 +36,9 @@ func (c *command) recovery(r *report, _ int) error {
 		if err := os.Rename(s.leader.DataDir(), source); err != nil {
 			return err
 		}
+		if err := resetOwnPeakRSS(); err != nil {
+			return err
+		}
 
 		ctx, cancel := context.WithTimeout(context.Background(), 4*patience)
 		defer cancel()
@@ -56,6 +60,12 @@ func (c *command) recovery(r *report, _ int) error {
 		r.add(recoveryMemory, max(peak, float64(recovered.PeakRSS)/(1<<20)), 0)
 		return s.expectWaiting(filled.Waiting)
 	})
+}
+
+// resetOwnPeakRSS keeps earlier loads out of a command's peak RSS, which Linux starts at its parent's.
+func resetOwnPeakRSS() error {
+	debug.FreeOSMemory()
+	return os.WriteFile("/proc/self/clear_refs", []byte("5"), 0) // see proc_pid_clear_refs(5)
 }
 
 // expectWaiting checks that every member has that many waiters.
