@@ -173,8 +173,11 @@ func TestReductionsKeepTheVerdict(t *testing.T) {
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	counts := map[porcupine.CheckResult]int{}
-	cut := 0
-	for range 30000 {
+	cut, histories := 0, 30000
+	if testing.Short() {
+		histories = 10000
+	}
+	for range histories {
 		ops := randomHistory(rnd)
 		k := byKey(ops)[0]
 		var plain []step

@@ -99,10 +99,12 @@ func (r response) want(status int, parts ...string) response {
 
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	for tick, deadline := time.Tick(5*time.Millisecond), time.Now().Add(patience); !holds(); <-tick {
-		if time.Now().After(deadline) {
+	for began := time.Now(); !holds(); {
+		waited := time.Since(began)
+		if waited > patience {
 			t.Fatal("timed out waiting until " + what)
 		}
+		<-time.After(min(5*time.Millisecond+waited/10, 100*time.Millisecond))
 	}
 }
 

@@ -252,13 +252,12 @@ func daemonPath(t testing.TB) string {
 // eventually polls until ok holds, or fails the test with what.
 func eventually(t testing.TB, limit time.Duration, what string, ok func() bool) {
 	t.Helper()
-	end := time.Now().Add(limit)
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		if time.Now().After(end) {
+	for began := time.Now(); !ok(); {
+		waited := time.Since(began)
+		if waited > limit {
 			t.Fatalf("not within %v: %s", limit, what)
 		}
-		<-tick.C
+		// Most polls open connections, which through a whole election cost more than the servers.
+		<-time.After(min(10*time.Millisecond+waited/10, 100*time.Millisecond))
 	}
 }
