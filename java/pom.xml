@@ -15,6 +15,10 @@
       <url>https://www.apache.org/licenses/LICENSE-2.0.txt</url>
     </license>
   </licenses>
+  <scm>
+    <url>https://github.com/ticketing-go/ticketing</url>
+    <connection>scm:git:https://github.com/ticketing-go/ticketing.git</connection>
+  </scm>
 
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
@@ -173,6 +177,9 @@
         <version>3.4.2</version>
         <configuration>
           <archive>
+            <manifest>
+              <addDefaultImplementationEntries>true</addDefaultImplementationEntries>
+            </manifest>
             <manifestEntries>
               <Automatic-Module-Name>io.github.ticketinggo</Automatic-Module-Name>
             </manifestEntries>

@@ -33,7 +33,7 @@ class PackageTest < Minitest::Test
   def assert_works(*options) = assert_equal("1\n2\n", sh("ruby", *options, "-e", PROGRAM, @daemon.listener("http"), @daemon.address))
 
   def test_a_built_gem_and_the_links_in_its_documents
-    sh("gem", "build", "--output", "#{@directory}/built.gem", chdir: SOURCE)
+    sh("gem", "build", "--strict", "--output", "#{@directory}/built.gem", chdir: SOURCE)
     sh("gem", "install", "--local", "--no-document", "built.gem")
     assert_works
     installed = "#{@directory}/gems/gems/ticketing-#{Ticketing::VERSION}"
