@@ -3,8 +3,10 @@
 require "timeout"
 
 module Fencing
-  # Interrupts a transaction at each statement in turn, from its fence on.
+  # Interrupts a transaction at each statement in turn, from its fence on, and just after its commit.
   module Interrupts
+    STEPS = [%i[b_call log], %i[call ticketing_settle]].freeze
+
     # ActiveRecord wraps it like an error of the driver.
     def test_an_interrupt_in_any_statement_reaches_the_program
       each_interrupted_sale(-> { raise ZeroDivisionError }) do |error|
@@ -15,6 +17,23 @@ module Fencing
     # That is how Timeout ends a block in Ruby 3.1.
     def test_a_throw_in_any_statement_becomes_a_timeout
       each_interrupted_sale(-> { throw :expired }) { |error| assert_kind_of ::Timeout::Error, error }
+    end
+
+    def test_only_mysql_discards_the_session_of_a_thread_that_is_killed_in_its_commit
+      trace = TracePoint.new(:call) { |point| Thread.current.kill if point.defined_class == Fence::Scope && point.method_id == :committed }
+      used = nil
+      elsewhere do |own|
+        used = own
+        trace.enable(target_thread: Thread.current) { guard(holder(1)) }
+      end.join
+      assert_equal %w[mariadb mysql].include?(kind), !@seats.connection_pool.connections.include?(used)
+    end
+
+    def test_without_an_interrupt_the_session_is_kept
+      before = connection
+      @seats.transaction { @seats.transaction(requires_new: true) { guard(holder(2)) } }
+      assert_raises(Fence::Stale) { guard(holder(1)) }
+      assert_same before, connection
     end
 
     private
@@ -36,7 +55,9 @@ module Fencing
     # Returns the error that the program gets, or nil if there are too few statements.
     def sell_interrupted(holder, buyer, nth, interrupt)
       connection.reconnect!
-      trace = TracePoint.new(:b_call) { |point| interrupt.call if point.method_id == :log && (nth -= 1).zero? }
+      trace = TracePoint.new(:b_call, :call) do |point|
+        interrupt.call if STEPS.include?([point.event, point.method_id]) && (nth -= 1).zero?
+      end
       catch(:expired) { sell_before_the_fence(holder, buyer) { trace.enable(target_thread: Thread.current) } }
       assert_predicate nth, :positive?, "no error reached the program"
       nil
@@ -50,7 +71,7 @@ module Fencing
       @seats.transaction do
         @seat.update!(sold_to: buyer) if buyer
         yield
-        Fence.guard(holder, connection: connection)
+        Fence.guard(holder, @seat)
       end
     end
 

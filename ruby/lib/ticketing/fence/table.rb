@@ -50,6 +50,9 @@ module Ticketing
       # Undoes what #limit did to the session, once the outermost transaction has ended. +abandoned+ means without a commit.
       def restore(abandoned:); end
 
+      # Takes the place of a #restore that an interrupt has prevented.
+      def discard_session; end
+
       # Lets the block's locking reads wait for other transactions without failing. Call it after +lock+.
       def without_snapshot_isolation = yield
 
