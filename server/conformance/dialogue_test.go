@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"encoding/binary"
+	"encoding/json"
 	"fmt"
 	"strconv"
 	"strings"
@@ -31,6 +32,7 @@ import (
 //	a < { A 1 $x k ; T 2 k }   these, in any order: the client matches replies
 //	a < quiet 0.2              nothing for so many seconds
 //	a sync                     all that a sent has been taken, and nothing has come that was not expected
+//	waiters key n              until the key has n waiters: another loop may still hold back a close
 //	clock                      starts the clock
 //	a < T 1 k in 0.9 0.95      came then: the upper bound is widened by the machine's slack, the lower is not
 type dialogue struct {
@@ -72,7 +74,7 @@ func play(t testing.TB, in *instance, wire, script string) {
 func (d *dialogue) connect(lines []string) {
 	for _, line := range lines {
 		f := strings.Fields(line)
-		if len(f) < 2 || f[0] == "clock" || d.clients[f[0]] != nil {
+		if len(f) < 2 || f[0] == "clock" || f[0] == "waiters" || d.clients[f[0]] != nil {
 			continue
 		}
 		wire := d.wire
@@ -92,6 +94,10 @@ func (d *dialogue) step(line string) error {
 	if len(f) < 2 {
 		return fmt.Errorf("a step without a verb")
 	}
+	if f[0] == "waiters" {
+		d.awaitWaiters(f[1]+d.ending, int(number(f[2])))
+		return nil
+	}
 	c := d.clients[f[0]]
 	rest := strings.TrimSpace(line[strings.Index(line, f[1])+len(f[1]):])
 	switch f[1] {
@@ -105,6 +111,14 @@ func (d *dialogue) step(line string) error {
 		return d.sync(c)
 	}
 	return fmt.Errorf("no such verb")
+}
+
+func (d *dialogue) awaitWaiters(key string, want int) {
+	eventually(d.t, answerLimit, fmt.Sprintf("%d waiters of %s", want, key), func() bool {
+		_, body := d.in.page("/keys/" + key)
+		var got struct{ Waiters int }
+		return json.Unmarshal([]byte(body), &got) == nil && got.Waiters == want
+	})
 }
 
 // sync takes a key of its own and gives it back.

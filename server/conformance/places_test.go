@@ -44,6 +44,7 @@ var placesScenes = []scene{
 			c < Q 3 $c 1 k
 			b > fin
 			b < end
+			waiters k 1
 			d > J 4 30 30 0 0 k
 			d < Q 4 $d 1 k
 			e > J 2 30 30 2 $b k
