@@ -82,12 +82,12 @@ func foreignMeaning(variable string) (setting, upstream string) {
 // merged, because a variable has no effect to report if its setting came from elsewhere.
 func (src *sources) warnOfIgnored() {
 	for _, variable := range slices.Sorted(maps.Keys(src.environ)) {
-		if src.environ[variable] == "" { // as from Compose's ${NAME:-}; reading it would change nothing
-			continue
-		}
 		setting, cure := src.misnamed(variable)
 		if setting == "" {
 			setting, cure = mistyped(variable)
+		}
+		if src.environ[variable] == "" && effects[setting] != "" { // as from Compose's ${NAME:-}; the effect is intended
+			continue
 		}
 		if setting == "CLUSTER" {
 			src.ignoresCluster = src.values[setting].value == ""

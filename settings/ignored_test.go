@@ -78,11 +78,12 @@ func TestVariablesOfOtherProgramsPassInSilence(t *testing.T) {
 	}
 }
 
-func TestEmptyVariablesPassInSilence(t *testing.T) {
+func TestEmptyVariablesWarnOnlyIfTheyWouldMatter(t *testing.T) {
 	s, warnings := mustLoad(t, nil, "CLUSTER_PEERS=", "PEERS=", "TLS_CERT_FILE=")
 	if len(warnings) > 0 || s.IgnoresCluster {
 		t.Errorf("warnings %q, IgnoresCluster %t; want neither", warnings, s.IgnoresCluster)
 	}
+	wantOneWarning(t, []string{"DATA_DIRR="}, "did you mean DATA_DIR?")
 }
 
 func TestAnIgnoredValueIsNeverShown(t *testing.T) {
