@@ -39,7 +39,7 @@ module Fencing
     private
 
     def each_interrupted_sale(interrupt)
-      [nil, "buyer"].each do |buyer| # without an earlier write, the fence also sends the BEGIN
+      [nil, "buyer"].each do |buyer| # without a buyer, the fence has no record, and sends the BEGIN
         (1..).each do |nth|
           @seat = @seats.create!
           holder = holder(1, ["#{name}-#{@seat.id}"])
@@ -71,7 +71,7 @@ module Fencing
       @seats.transaction do
         @seat.update!(sold_to: buyer) if buyer
         yield
-        Fence.guard(holder, @seat)
+        Fence.guard(holder, *(@seat if buyer), connection: connection)
       end
     end
 
