@@ -11,6 +11,9 @@ import (
 )
 
 func TestBackupOfASharedUserBelongsToRoot(t *testing.T) {
+	if os.Geteuid() != 0 { // each of these users may chown to itself
+		t.Skip("needs root")
+	}
 	const nobody, dynamic, container = 65534, 61184, 65532
 	for _, user := range []int{nobody, dynamic, container} {
 		t.Run(fmt.Sprint(user), func(t *testing.T) {
