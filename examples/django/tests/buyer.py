@@ -45,7 +45,7 @@ class Buyer:
         self.told = []
 
     def session(self):
-        return next(cookie.value for cookie in self.cookies.cookiejar if cookie.name == "sessionid")
+        return next(cookie for cookie in self.cookies.cookiejar if cookie.name == "sessionid")
 
     def look(self, trap=None):
         outcome, page = self.request("/", None, trap)[:2]

@@ -37,6 +37,7 @@ PERMITS = 4  # fewer than the pool has connections
 SEATS = [f"gala-A{number}" for number in range(300 if LONG else 40)]
 SEAT_CENTS = 6000
 TIER_CENTS = {"gala-balcony": 2000, "gala-floor": 3000}
+SESSION_SALT = "django.contrib.sessions.backends.signed_cookies"
 
 BUSY = "503 The shop is busy. Reload this page to try again; you will not pay twice."
 CART_GONE = "409 Your cart has expired or changed. Choose your seats again."
@@ -238,9 +239,13 @@ class Shop:
 
     def lose_cart(self, buyer):
         """End the buyer's cart without the shop's knowledge, as its expiry would."""
-        salt = "django.contrib.sessions.backends.signed_cookies"
-        session = signing.loads(buyer.session(), self.environment["SECRET_KEY"], salt, fallback_keys=[])
+        session = signing.loads(buyer.session().value, self.environment["SECRET_KEY"], SESSION_SALT, fallback_keys=[])
         self.ticketing.get(f"cart-{session['buyer']}").end()
+
+    def rename(self, buyer, name):
+        """Replace the random ID by which the shop knows the buyer."""
+        signer = signing.TimestampSigner(key=self.environment["SECRET_KEY"], salt=SESSION_SALT, fallback_keys=[])
+        buyer.session().value = signer.sign_object({"buyer": name})
 
     def expire_orders(self):
         for order, state in self.orders().items():
