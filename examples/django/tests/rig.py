@@ -41,6 +41,7 @@ SESSION_SALT = "django.contrib.sessions.backends.signed_cookies"
 
 BUSY = "503 The shop is busy. Reload this page to try again; you will not pay twice."
 CART_GONE = "409 Your cart has expired or changed. Choose your seats again."
+RETRY = "retrying after a deadlock"  # in the log
 
 # Each run of the settle command is a process of its own, forked from one that has imported the libraries.
 LIBRARIES = "django.core.management django.core.wsgi django.db.models django.shortcuts psycopg pymysql sqlalchemy"

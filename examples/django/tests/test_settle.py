@@ -4,7 +4,7 @@ import itertools
 import signal
 
 from buyer import AT_PROVIDER, NO_RESPONSE, Buyer
-from rig import BUSY, LONG, SEATS
+from rig import BUSY, LONG, RETRY, SEATS
 
 
 def leave_pending(shop, seat):
@@ -82,6 +82,26 @@ def test_two_commands_give_tickets_back_once(shop):
     shop.wait_until("the second command waits or ends", lambda: shop.database.lock_waits() or second.done())
     traps[0].release()
     assert [first.result(), second.result()] == [0, 0]
+    shop.audit()
+
+
+def test_the_command_outlasts_a_deadlock(shop):
+    leave_pending(shop, "gala-A1")
+    shop.expire_orders()
+    trap = shop.trap("pause", "after UPDATE shop_order")
+    command = shop.start(shop.settle, trap)
+    trap.wait()
+    # MariaDB rolls back the transaction that has written less, and PostgreSQL the one that finds the deadlock.
+    spare = "UPDATE shop_seat SET cents = cents + 1 WHERE order_id IS NULL"
+    if shop.database.is_postgresql:
+        spare = "SET deadlock_timeout = '1h'"
+    updates = "UPDATE shop_tier SET remaining = remaining", "UPDATE shop_order SET cents = cents"
+    other = shop.start(shop.database.run, "BEGIN", spare, *updates, "ROLLBACK")
+    shop.wait_until("the other transaction waits", shop.database.lock_waits)
+    trap.release()
+    other.result()
+    assert command.result() == 0
+    assert RETRY in shop.log.read_text(), "the test has caused no deadlock"
     shop.audit()
 
 
