@@ -29,6 +29,32 @@ module Fencing
       assert_equal %w[mariadb mysql].include?(kind), !@seats.connection_pool.connections.include?(used)
     end
 
+    # The savepoint is gone, so ActiveRecord fails to roll back to it, and runs none of the nested transaction's callbacks.
+    def test_an_interrupt_just_after_a_nested_commit_restores_the_session
+      @seat = @seats.create!
+      trace = TracePoint.new(:return) { |point| raise ZeroDivisionError if point.method_id == :release_savepoint }
+      assert_raises(ActiveRecord::StatementInvalid) do
+        @seats.transaction do
+          trace.enable(target_thread: Thread.current) do
+            @seats.transaction(requires_new: true) { guard(holder(1)) }
+          end
+        end
+      end
+      check_aftermath(holder(1), "release")
+    end
+
+    # A deferred +touch+ of a parent record runs there, and can wait for its row.
+    def test_a_throw_just_before_the_commit_rolls_back
+      @seat = @seats.create!
+      @seat.define_singleton_method(:before_committed!) { throw :expired }
+      assert_raises(::Timeout::Error) do
+        catch(:expired) { sell_before_the_fence(holder(1), "buyer") { nil } }
+      end
+      @seat = @seats.find(@seat.id)
+      assert_nil @seat.sold_to
+      check_aftermath(holder(1), "before the commit")
+    end
+
     def test_without_an_interrupt_the_session_is_kept
       before = connection
       @seats.transaction { @seats.transaction(requires_new: true) { guard(holder(2)) } }
