@@ -37,6 +37,7 @@ module Ticketing
       end
 
       attr_writer :ticketing_fenced
+      attr_reader :ticketing_lost
       attr_accessor :ticketing_fence_id
 
       def ticketing_fenced? = @ticketing_fenced && transaction_open?
@@ -46,6 +47,15 @@ module Ticketing
 
         @ticketing_fenced = false
         super
+      end
+
+      # ActiveRecord calls this if it cannot roll a savepoint back, as after a deadlock. The pool would then give the rest of the
+      # outer block another connection, so this one stays, and its transaction can only roll back.
+      def throw_away!
+        @ticketing_lost = ticketing_fenced?
+        return super unless @ticketing_lost
+
+        Scope.current(self) # its commit fails
       end
     end
   end
