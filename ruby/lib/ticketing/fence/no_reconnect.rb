@@ -42,10 +42,12 @@ module Ticketing
 
       def ticketing_fenced? = @ticketing_fenced && transaction_open?
 
+      # From 7.1 on, ActiveRecord also calls this to connect for a transaction's first statement, which may be the fence's.
       def reconnect!(...)
-        raise TransactionLost, "cannot reconnect inside a fenced transaction; retry it" if ticketing_fenced?
+        @ticketing_fenced = ticketing_fenced?
+        has_run_nothing = transaction_manager.try(:restorable?)
+        raise TransactionLost, "cannot reconnect inside a fenced transaction; retry it" if @ticketing_fenced && !has_run_nothing
 
-        @ticketing_fenced = false
         super
       end
 
