@@ -43,12 +43,15 @@ module Ticketing
       def ticketing_fenced? = @ticketing_fenced && transaction_open?
 
       # From 7.1 on, ActiveRecord also calls this to connect for a transaction's first statement, which may be the fence's.
-      def reconnect!(...)
+      def reconnect!(**options)
         @ticketing_fenced = ticketing_fenced?
-        has_run_nothing = transaction_manager.try(:restorable?)
-        raise TransactionLost, "cannot reconnect inside a fenced transaction; retry it" if @ticketing_fenced && !has_run_nothing
+        return super unless @ticketing_fenced
 
-        super
+        can_restore = options[:restore_transactions] && transaction_manager.restorable?
+        super if can_restore
+        return if can_restore && transaction_open? # a second attempt to connect forgets the transaction
+
+        raise TransactionLost, "cannot reconnect inside a fenced transaction; retry it"
       end
 
       # ActiveRecord calls this if it cannot roll a savepoint back, as after a deadlock. The pool would then give the rest of the
