@@ -98,7 +98,28 @@ func TestMembersOfBothReleasesOutliveTheirCopies(t *testing.T) {
 	reserve(t, f, http.MethodGet, "cart", "")
 }
 
-// The release's members know nothing of the check, and one of them leads.
+func termOf(t *testing.T, n *fleet.Node) uint64 {
+	t.Helper()
+	term, err := n.Term()
+	must(t, err)
+	return term
+}
+
+// electAfter restarts leaders until one has a later term, and returns that one.
+func electAfter(t *testing.T, f *fleet.Fleet, term uint64) *fleet.Node {
+	t.Helper()
+	for {
+		leader := awaitLeader(t, f)
+		if termOf(t, leader) > term {
+			return leader
+		}
+		must(t, leader.Stop())
+		must(t, leader.Start())
+	}
+}
+
+// The release's members know nothing of the check, and one of them leads. It cannot describe its
+// entries, so the loss shows only in their term, which an election after the image could repeat.
 func TestMembersOfTheReleaseLoseEntriesThatAnUpgradedOneReports(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, fleet.Options{Nodes: 3, HTTP: true, Env: []string{adminToken}})
@@ -111,15 +132,16 @@ func TestMembersOfTheReleaseLoseEntriesThatAnUpgradedOneReports(t *testing.T) {
 	for i := range carts {
 		reserve(t, f, http.MethodPut, fmt.Sprint("cart-", i), fmt.Sprintf(`{"keys": ["seat-%d"]}`, i))
 	}
+	lostTerm := termOf(t, witness)
 	reverted.Kill()
 	must(t, witness.Stop())
 	must(t, reverted.Forget())
 	must(t, os.Rename(image, reverted.DataDir()))
 	must(t, reverted.Start())
 	must(t, away.Start())
-	awaitLeader(t, f)
+	leader := electAfter(t, f, lostTerm)
 	await(t, "a grant by a quorum without the entries", func() bool {
-		status, _ := send(t, f, away, false, http.MethodPut, "/v1/reservations/late", `{"keys": ["seat-0"]}`)
+		status, _ := send(t, f, leader, false, http.MethodPut, "/v1/reservations/late", `{"keys": ["seat-0"]}`)
 		return status == http.StatusOK
 	})
 
