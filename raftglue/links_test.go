@@ -364,8 +364,10 @@ func TestASlowLinkCostsNoReadiness(t *testing.T) {
 	inLinkWorld(t, linkSetup{size: 3, tls: true}, func(w linkWorld) {
 		l := w.leadership()
 		slot := l.follower(1)
-		raiseRoundTrip(testElection-testElection/20, func(d time.Duration) { w.setRoundTripOf(slot, d) })
-		w.throttle(64 << 10)
+		// A heartbeat's round trip and transmission, and Raft's pause of up to a fifth of the timeout,
+		// must fit into the timeout. Otherwise the follower becomes a candidate now and then.
+		raiseRoundTrip(3*testElection/5, func(d time.Duration) { w.setRoundTripOf(slot, d) })
+		w.throttle(12 << 10)
 		if _, err := w.procs[slot].ask(l.peerAddress, l.inc, &peers.Question{Op: peers.OpMembers}, l.peerTimeout()); err == nil {
 			w.t.Fatal("the link is too fast for this test")
 		}
