@@ -65,7 +65,7 @@ start_galera_node() {
     --wsrep-on=ON --wsrep-provider="$galera_library" --wsrep-sst-method=position \
     --wsrep-node-address="127.0.0.1:$2" --wsrep-cluster-address="gcomm://$3" \
     --wsrep-provider-options="gmcast.listen_addr=tcp://127.0.0.1:$2;ist.recv_addr=127.0.0.1:$(free_port "$port" "$2");gcache.size=16M"
-  await_log ': ready for connections' # the start ends only here, and an earlier SIGTERM can hang it for good
+  await_log ': ready for connections' # MariaDB can hang if it gets SIGTERM before this line
 }
 
 # write_state_transfer writes the script that MariaDB runs on both nodes at a join. The donor only passes its position to the joiner.

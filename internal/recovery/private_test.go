@@ -12,7 +12,7 @@ import (
 
 func TestBackupOfASharedUserBelongsToRoot(t *testing.T) {
 	if os.Geteuid() != 0 { // each of these users may chown to itself
-		t.Skip("needs root")
+		t.Skip("only root can give files to three other users, and own their backups")
 	}
 	const nobody, dynamic, container = 65534, 61184, 65532
 	for _, user := range []int{nobody, dynamic, container} {
