@@ -70,3 +70,21 @@ func TestGateGuide(t *testing.T) {
 	t.Log(out)
 	compare(t, blocks, strings.Split(out, separator)[1:])
 }
+
+// The README's gate shows the pictured countdown to its first visitor, although no shop is running.
+func TestGateOfTheReadme(t *testing.T) {
+	start := installedPrograms(t)
+	page, err := markdown.Read("../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	i := slices.IndexFunc(page.Blocks, func(b markdown.Block) bool { return strings.HasPrefix(b.Code, "ticketing gate ") })
+	if i < 0 {
+		t.Fatal("the README starts no gate")
+	}
+	gate := "{\n" + page.Blocks[i].Code + "} &\n"
+	out := bash(t, isolated, start+gateGuidePrelude+gate+"await_port 8080; await_room 8080; must_wait buyer-1; cat buyer-1.html")
+	if !strings.Contains(out, ">The sale has not started yet<") {
+		t.Errorf("the first visitor sees no countdown:\n%s", out)
+	}
+}
