@@ -127,7 +127,7 @@ func whileRead(ctx context.Context) (context.Context, context.CancelFunc) {
 
 const rehearseHelp = `
 Starts temporary nodes unless --servers is given; TICKETING_ADDR is ignored.
-Never run it against production: it saturates the servers.
+Never load-test locks in production: that saturates the servers.
 
 Exit codes: 0 passed, 1 a guarantee was violated or the run is invalid, 2 invalid usage.`
 

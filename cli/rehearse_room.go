@@ -23,7 +23,7 @@ It refuses a cluster that has reservations, stops when buyers arrive at another 
 
 With --url the same buyers are browsers at a running gate, whose --rate you may give to have it checked. They take real
 places, and stop at admission unless --enter or --done is given. --gates starts temporary gates and a stand-in shop instead.
-Each browser claims its own address in X-Forwarded-For, and with --codes it enters its own code.
+Each browser claims its own address in X-Forwarded-For, and with --codes it enters its own code. Never aim --url at production.
 `
 
 // drillFlags lists, for each kind of drill, the flags that not every kind accepts. The empty kind is the drill of locks.

@@ -75,7 +75,7 @@ minute in the past is rejected if it would admit waiters; use "now" for that. On
 		return err
 	})
 	shuffleFlag(c, &change.Shuffle)
-	c.flags.Func("message", "one line of `text` for everyone who waits; \"\" removes it; the first one ends rollback to 1.2", func(s string) error {
+	c.flags.Func("message", "one line of `text` for everyone who waits; \"\" removes it", func(s string) error {
 		if !utf8.ValidString(s) { // JSON would turn the bytes into replacement characters
 			return errors.New("must be valid UTF-8; check the terminal's encoding")
 		}

@@ -52,6 +52,15 @@ func (v *visit) watchRemoval() {
 }
 
 // visits tracks admitted buyers. Only sweep and useToWrite wait for the server.
+//
+// A copy of a ticket can therefore pass after its visit has ended, in three ways:
+//
+//   - A gate that has not seen the ticket since its start admits it until the server responds.
+//     Writes wait for that response, for Options.FirstCheck at most. A request causes no such check
+//     in the first renewInterval of a visit, nor in the GracePeriod after Options.MaxVisit.
+//   - If the server has forgotten the ending, a copy that stays in use passes until MaxVisit.
+//   - A copy from before the admission has no time of admission, so its MaxVisit starts again at
+//     each gate.
 type visits struct {
 	opts   *Options
 	server *Server
