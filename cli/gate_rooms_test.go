@@ -2,6 +2,7 @@ package cli
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -28,8 +29,42 @@ func TestRoomsRefuseTheFlagsOfOneRoom(t *testing.T) {
 	console{}.exits(t, exitUsage, "line 2", gate+dir)
 }
 
+// paste runs a line in a shell, where ticketing is this program. The line must create no file.
+func paste(t *testing.T, shell, line string, succeeds bool) {
+	t.Helper()
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), shell, "-c", `ticketing() { "$SELF" "$@"; }; `+line)
+	cmd.Dir, cmd.Env = t.TempDir(), []string{asProgram + "=1", exitPromptly, "SELF=" + self}
+	out, err := cmd.CombinedOutput()
+	if (err == nil) != succeeds || (!succeeds && !strings.Contains(string(out), "zone")) {
+		t.Errorf("%s: %s: %v, %s", shell, line, err, out)
+	}
+	if files, err := os.ReadDir(cmd.Dir); err != nil || len(files) > 0 {
+		t.Errorf("%s: %s has created %v: %v", shell, line, files, err)
+	}
+}
+
+func pasteUnedited(t *testing.T, line, dirFlag string) {
+	t.Helper()
+	readDoors := func() string {
+		_, list, _ := console{}.run(strings.Fields("semaphore list --json" + dirFlag)...)
+		doors, _, _ := strings.Cut(list, `"time"`)
+		return doors
+	}
+	before := readDoors()
+	paste(t, "sh", line, false)
+	paste(t, "bash", line, false)
+	if after := readDoors(); after != before {
+		t.Errorf("%s has changed %s to %s", line, before, after)
+	}
+}
+
 func TestGateRoomsPrintsCuresThatWork(t *testing.T) {
 	from := time.Now().Add(48 * time.Hour).Format(time.RFC3339)
+	announced := time.Now().AddDate(0, 0, 4).Format(time.DateOnly) + " 10:00 Europe/Berlin"
 	calendar := writeCalendar(t, "old,/,,2020-01-01T00:00Z,,gone.csv", "rock,/rock/,"+from+",,\x1b[2J,", "-jazz,/jazz/,,,,")
 	dir := " --data-dir " + t.TempDir()
 	check := "gate rooms " + calendar + dir
@@ -39,18 +74,24 @@ func TestGateRoomsPrintsCuresThatWork(t *testing.T) {
 	followCures := func(problem string, want int) {
 		t.Helper()
 		code, report, _ := console{}.run(strings.Fields(check)...)
-		cures := regexp.MustCompile(`(?m)^    ticketing (.*)$`).FindAllStringSubmatch(report, -1)
+		cures := regexp.MustCompile(`(?m)^    (ticketing .*)$`).FindAllStringSubmatch(report, -1)
 		if code != exitBad || !strings.Contains(report, problem) || len(cures) != want || strings.Contains(report, "\x1b") {
 			t.Fatalf("exit code %d; want %q and %d cures in:\n%s", code, problem, want, report)
 		}
 		for _, cure := range cures {
-			console{}.exits(t, exitGood, "", cure[1])
+			pasteUnedited(t, cure[1], dir)
+			paste(t, "sh", strings.Replace(cure[1], "YYYY-MM-DD HH:MM ZONE", announced, 1), true)
 		}
 		console{}.exits(t, exitGood, "1/s", check)
 	}
 	followCures("rock: it has no semaphore", 2)
 	console{}.exits(t, exitGood, "", "semaphore set rock --open-at +24h"+dir)
 	followCures("while the room is off", 1)
+	console{}.exits(t, exitGood, "", "semaphore set rock --open-at +24h --capacity 0"+dir)
+	console{}.exits(t, exitGood, "", "semaphore pause rock"+dir)
+	followCures("&& ticketing semaphore resume", 1)
+	console{}.exits(t, exitGood, "", "semaphore set rock --open-at 2020-01-01T00:00Z --capacity 0"+dir)
+	followCures("--yes && ticketing semaphore set", 1)
 	console{}.exits(t, exitGood, `"door": "not_open"`, check+" --json")
 	if _, _, said := (console{}).run(strings.Fields("semaphore show door" + dir)...); !strings.Contains(said, "no such semaphore") || strings.Contains(said, "--data-dir") {
 		t.Errorf("a missing semaphore: %s", said)

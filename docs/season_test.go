@@ -24,8 +24,8 @@ must_enter buyer-1 club/jazz/
 sed -i -E -e 's/^rock-presale/#&/' -e '/^rock,/s/,[0-9][^,]*,/,,/' sale/rooms.csv
 await_page club/rock/ '"state":"countdown"'
 if ticketing gate rooms sale/rooms.csv --data-dir sale; then exit 1; fi # jazz is canceled, but still listed
-sed -i 's/^jazz/#&/' sale/rooms.csv
-ticketing gate rooms sale/rooms.csv --data-dir sale
+sed -i 's/^jazz/#&/' sale/rooms.csv` + mustPassCheck + `
+` + seasonRepeat + seasonLatePostponement + `
 ticketingd backup sale backup
 cmp sale/rooms.csv backup/rooms.csv
 cmp sale/members.csv backup/members.csv
@@ -38,6 +38,28 @@ await_page en/jazz/ '"state":"countdown"'
 mv planned.csv sale/rooms.csv
 ticketing gate rooms sale/rooms.csv --data-dir sale | grep 'warning: 1 waiting'
 `
+
+// seasonPostponement follows the new opening of rock with its row, and then with its presale.
+const seasonPostponement = `
+sed -i '/^rock,/s/-06-01 /-06-08 /' sale/rooms.csv
+ticketing gate rooms sale/rooms.csv --data-dir sale | grep 'warning: anyone can order for 168h'
+sed -i '/^rock-presale,/s/-06-01 /-06-08 /' sale/rooms.csv`
+
+// seasonRepeat sells jazz again under a new name, and then under the name of its closed door.
+const seasonRepeat = `echo 'encore,/club/jazz/,,,Encore,' >>sale/rooms.csv
+ticketing semaphore set encore --data-dir sale --capacity 50000 --rate 2/s --open-at +24h` + mustPassCheck + `
+await_page club/jazz/ '"state":"countdown"'
+sed -i 's/^encore/jazz/' sale/rooms.csv
+await_page club/jazz/ '"state":"closed"'
+ticketing semaphore reset jazz --data-dir sale --open-at +24h <<<jazz` + mustPassCheck + `
+await_page club/jazz/ '"state":"countdown"'`
+
+// seasonLatePostponement opens jazz, and then moves only its opening.
+const seasonLatePostponement = `
+ticketing semaphore set jazz --data-dir sale --open-at now
+await_page club/jazz/ 'Directory listing'
+ticketing semaphore set jazz --data-dir sale --open-at +48h
+[ "$(browse buyer-2 club/jazz/)" = 429 ]`
 
 // mustPassCheck also fails on a warning.
 const mustPassCheck = `
@@ -60,6 +82,9 @@ func TestSeason(t *testing.T) {
 		}
 		if strings.Contains(b.Code, "semaphore reset") {
 			step = mustPassCheck + "\n" + seasonRehearsal + step + mustPassCheck
+		}
+		if strings.Contains(b.Code, "-06-08 ") {
+			step += seasonPostponement + mustPassCheck
 		}
 		steps = append(steps, step)
 	}

@@ -21,7 +21,7 @@ const (
 )
 
 // gateMetrics has the values of a gate's series, by their names with labels and without the prefix.
-// Gates of every release with rooms export those that the check needs.
+// Gates of every release with rooms export those that compareWith needs.
 type gateMetrics map[string]float64
 
 // gateAddresses returns where the gates have their metrics, or nothing if that is unknown.
@@ -44,29 +44,42 @@ func (r *seasonReport) askGates(ctx context.Context, addresses []string, deadlin
 		r.addWarning("no gate was asked, " + unknown + "; pass each gate's --metrics address as --metrics")
 	}
 	for _, address := range addresses {
-		disagreement, err := r.awaitGate(ctx, address, deadline)
+		metrics, err := r.awaitGate(ctx, address, deadline)
+		disagreement := r.compareWith(metrics)
 		switch {
 		case err != nil:
 			r.addWarning("the gate at %s cannot be asked, "+unknown+": %s", address, printable(err.Error()))
 		case disagreement != "":
 			r.addProblem("the gate at %s %s", address, disagreement)
+		default:
+			r.addOpenPaths(address, metrics)
 		}
 	}
 }
 
-func (r *seasonReport) awaitGate(ctx context.Context, address string, deadline time.Time) (disagreement string, err error) {
+// addOpenPaths only warns, because an event's first page may be open on purpose.
+func (r *seasonReport) addOpenPaths(address string, metrics gateMetrics) {
+	for i, room := range r.Rooms {
+		switch open, isKnown := metrics[`room_paths_open{room="`+room.Room+`"}`]; {
+		case room.State == roomEnded:
+		case !isKnown:
+			r.Rooms[i].addWarning("the gate at %s does not report whether its --open covers this room; upgrade it, or rehearse", address)
+		case open > 0:
+			r.Rooms[i].addWarning("the gate at %s lets anyone pass at a path of this room; narrow its --open", address)
+		}
+	}
+}
+
+// awaitGate returns the first metrics that agree with the report, or else those at the deadline.
+func (r *seasonReport) awaitGate(ctx context.Context, address string, deadline time.Time) (gateMetrics, error) {
 	for {
 		metrics, err := readGateMetrics(ctx, address)
-		if err != nil {
-			return "", err
-		}
-		disagreement = r.compareWith(metrics)
-		if disagreement == "" || time.Now().After(deadline) {
-			return disagreement, nil
+		if err != nil || r.compareWith(metrics) == "" || time.Now().After(deadline) {
+			return metrics, err
 		}
 		select {
 		case <-ctx.Done():
-			return "", ctx.Err()
+			return nil, ctx.Err()
 		case <-time.After(gatePoll):
 		}
 	}

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -95,13 +97,13 @@ func newVenue(t *testing.T) *venue {
 	return v
 }
 
-func (v *venue) startGate(preset string) {
+func (v *venue) startGate(preset string, open ...string) {
 	shop := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, r.Header.Get("Ticketing-Entry"))
 	}))
 	v.t.Cleanup(shop.Close)
 	g, err := gate.New(gate.Config{
-		Shop: shop.URL, Rooms: v.path, Preset: preset, Secrets: []string{"a-secret-for-tests-only"},
+		Shop: shop.URL, Rooms: v.path, Preset: preset, Open: open, Secrets: []string{"a-secret-for-tests-only"},
 		Now: v.server.Now, Log: slog.New(slog.DiscardHandler),
 	}, v.server.Reservations())
 	noError(v.t, err)
@@ -256,7 +258,10 @@ func TestCuresWorkAndOpenNothingEarly(t *testing.T) {
 		}
 		set := []string{"semaphore", "set", s.name, fmt.Sprint("--capacity=", s.capacity), "--message=" + s.message}
 		if s.opening != 0 {
-			set = append(set, "--open-at", timeAfter(now, s.opening))
+			set = append(set, "--open-at", timeAfter(now, s.opening), fmt.Sprint("--shuffle=", s.opening > 0 && i%3 == 0))
+		}
+		if i%2 == 0 {
+			set = append(set, "--rate=5/s")
 		}
 		if code, _, errs := env.ask("", set...); code != exitGood {
 			t.Fatal(errs)
@@ -266,40 +271,74 @@ func TestCuresWorkAndOpenNothingEarly(t *testing.T) {
 		}
 	}
 	file := saveCalendar(t, path, now, sales...)
-	check := func() *seasonReport {
+	check := func(hasTesters bool) *seasonReport {
 		doors, err := env.world("").readSemaphores(t.Context(), &target{})
 		noError(t, err)
+		for i := range doors { // testers, who are left in the first check
+			if hasTesters && i%4 == 0 {
+				doors[i].Held = 1
+			}
+		}
 		report := describeSeason(path, file, time.Now())
 		report.addDoors(file, doors, &target{}, time.Now())
 		return report
 	}
 
-	first := check()
-	for range 3 { // a cure may uncover the next slip
-		for i, room := range check().Rooms {
-			pasteCures(t, env, &room, first.Rooms[i].OpenAt)
-		}
+	for _, room := range check(true).Rooms {
+		pasteCure(t, env, &room)
 	}
-	for _, room := range check().Rooms {
-		if len(room.Problems) > 0 || strings.Contains(room.Warning, "ticketing semaphore") {
+	for _, room := range check(false).Rooms {
+		command := commandOf(t, &room)
+		if len(room.Problems) > 0 || (command != "" && !strings.HasSuffix(command, " --message=")) {
 			t.Errorf("%s is not cured: %+v", room.Room, room.findings)
 		}
 	}
 }
 
-// pasteCures checks after each command that the door admits nobody sooner than it would have.
-func pasteCures(t *testing.T, env console, room *roomReport, opening time.Time) {
-	for line := range strings.Lines(strings.Join(append(room.Problems, room.Warning), "\n")) {
-		command, isCure := strings.CutPrefix(line, "    ticketing ")
-		if !isCure {
-			continue
-		}
-		env.must(t, "", command, exitGood)
+// commandOf returns the room's only command, or "".
+func commandOf(t *testing.T, room *roomReport) string {
+	parts := strings.Split(strings.Join(append(room.Problems, room.Warning), "\n"), "\n    ")
+	if len(parts) > 2 {
+		t.Errorf("%s has several commands: %+v", room.Room, room.findings)
+	}
+	if len(parts) == 1 {
+		return ""
+	}
+	command, _, _ := strings.Cut(parts[1], "\n")
+	return command
+}
+
+// pasteCure runs a room's command as printed, and then with the announced opening. No step may
+// admit anybody sooner, or replace what the operator has set.
+func pasteCure(t *testing.T, env console, room *roomReport) {
+	read := func() answer.Semaphore {
 		doors, err := env.world("").readSemaphores(t.Context(), &target{})
 		noError(t, err)
-		door := findSemaphore(doors, room.Room)
-		if (door.State == "open" && room.Door != "open") || door.OpenAt.Before(opening) {
-			t.Errorf("%s has changed a door that was %s from %v to %+v", command, room.Door, opening, door)
+		return *cmp.Or(findSemaphore(doors, room.Room), new(answer.Semaphore))
+	}
+	command, before := commandOf(t, room), read()
+	if command == "" {
+		return
+	}
+	opening := before.OpenAt
+	if strings.Contains(command, ownOpening) {
+		first, _, _ := strings.Cut(command, " && ")
+		words := strings.Fields(strings.Replace(first, ownOpening, "", 1))
+		code, _, errs := env.ask("", append(words[1:], "--open-at", "YYYY-MM-DD HH:MM ZONE")...)
+		if code == exitGood || !reflect.DeepEqual(read(), before) {
+			t.Errorf("%s has run unedited: %s", command, errs)
+		}
+		opening = time.Now().Add(24 * time.Hour).Truncate(time.Second)
+		command = strings.Replace(command, ownOpening, "--open-at "+opening.Format(time.RFC3339), 1)
+	}
+	for step := range strings.SplitSeq(command, " && ") {
+		env.must(t, room.Room+"\n", strings.TrimPrefix(step, "ticketing "), exitGood)
+		door := read()
+		isEarly := !door.OpenAt.Equal(opening) || (door.State == "open" && before.State != "open")
+		lostLimits := (before.Capacity > 0 && door.Capacity != before.Capacity) || (before.Rate != "" && door.Rate != before.Rate)
+		lostMessage := door.Message != before.Message && command != "ticketing semaphore set "+room.Room+" --message="
+		if isEarly || lostLimits || lostMessage || door.Shuffle != before.Shuffle {
+			t.Errorf("%s has changed %+v to %+v", step, before, door)
 		}
 	}
 }
@@ -338,6 +377,20 @@ func TestACanceledSaleNeedNotBeResumed(t *testing.T) {
 	room := checkDoor(t, now, listedSale{}, answer.Semaphore{State: "closed", OpenAt: now.Add(time.Hour)})
 	if !strings.Contains(fmt.Sprint(room.Problems), "if the sale is canceled, put # before line 2") {
 		t.Errorf("got %+v", room.findings)
+	}
+}
+
+func TestADrawNeedsTimeToJoin(t *testing.T) {
+	now := time.Now()
+	for _, c := range []struct {
+		lead    time.Duration
+		isDrawn bool
+		want    string
+	}{{0, true, "warns"}, {time.Second, true, "warns"}, {time.Minute, true, "passes"}, {0, false, "passes"}} {
+		door := answer.Semaphore{State: "not_open", OpenAt: now.Add(time.Hour + c.lead), Shuffle: c.isDrawn}
+		if got := verdictOf(checkDoor(t, now, listedSale{from: time.Hour}, door)); got != c.want {
+			t.Errorf("with %+v, the check %s", c, got)
+		}
 	}
 }
 

@@ -1,6 +1,8 @@
 package gate
 
 import (
+	"slices"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ticketing-go/ticketing/internal/gate/calendar"
@@ -16,6 +18,7 @@ var (
 	roomOn               = newDesc("room_on", "Whether the room is on.", roomLabel)
 	roomSemaphoreMissing = newDesc("room_semaphore_missing", "Whether the room lacks its semaphore, and so admits nobody.", roomLabel)
 	roomOpensWhileOff    = newDesc("room_opens_while_off", "Whether the sale will miss its opening, because its room is off or its door is paused or closed.", roomLabel)
+	roomPathsOpen        = newDesc("room_paths_open", "Whether the open list covers one of the room's paths.", roomLabel)
 )
 
 func newDesc(name, help string, labels ...string) *prometheus.Desc {
@@ -43,6 +46,7 @@ func (c seasonCollector) Collect(out chan<- prometheus.Metric) {
 		gauge(roomOn, truth(row.IsOn(now)), row.Name)
 		gauge(roomSemaphoreMissing, truth(missing), row.Name)
 		gauge(roomOpensWhileOff, truth(row.Obstacle(door, now) != calendar.NoObstacle), row.Name)
+		gauge(roomPathsOpen, truth(slices.ContainsFunc(row.Paths, r.paths.OpensRoomPath)), row.Name)
 		r.metrics.registry.Collect(out)
 	}
 }

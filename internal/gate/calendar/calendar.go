@@ -51,14 +51,17 @@ func (c *Calendar) Remaining(now time.Time) []Room {
 	return slices.DeleteFunc(slices.Clone(c.Rooms), func(r Room) bool { return r.HasEnded(now) })
 }
 
-// Predecessor returns the last room to end on some of the same paths before room goes on.
-func (c *Calendar) Predecessor(room *Room) (last Room, found bool) {
+// Neighbors returns the last room to end on a path before room goes on, and whether any goes on
+// there after room has ended. Without an earlier room, previous is zero.
+func (c *Calendar) Neighbors(room *Room, path string) (previous Room, isFollowed bool) {
 	for _, other := range c.Rooms {
-		if other.HasEnded(room.From) && other.Until.After(last.Until) && router.Overlap(room.Paths, other.Paths) {
-			last, found = other, true
+		isOnPath := router.Overlap([]string{path}, other.Paths)
+		isFollowed = isFollowed || (isOnPath && room.HasEnded(other.From))
+		if isOnPath && other.HasEnded(room.From) && other.Until.After(previous.Until) {
+			previous = other
 		}
 	}
-	return last, found
+	return previous, isFollowed
 }
 
 // Period is the time during which a room is on. A zero bound is no bound.

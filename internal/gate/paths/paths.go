@@ -72,6 +72,15 @@ func (p *Rules) Opening(method string, u *url.URL) (pattern int, open bool) {
 	return pattern, true
 }
 
+// OpensRoomPath reports whether a GET or POST needs no admission at a path of a room, or on an
+// arbitrary page below it. The calendar may spell the path with capitals that the shop lacks.
+func (p *Rules) OpensRoomPath(path string) bool {
+	below := strings.TrimSuffix(path, "/") + "/page"
+	return slices.ContainsFunc([]string{path, below, strings.ToLower(path), strings.ToLower(below)}, func(page string) bool {
+		return p.find(http.MethodGet, page, "") != 0 || p.find(http.MethodPost, page, "") != 0
+	})
+}
+
 var keepSlashes = strings.NewReplacer("%2F", "%252F", "%2f", "%252f")
 
 // find returns the number of the first pattern that opens a decoded path, or 0.
