@@ -1,12 +1,31 @@
-"""Lets an exception from a signal handler pass the code that handles errors of the same class.
+"""Lets an exception from a signal handler pass our locks, and the code that handles errors of the same class.
 
 A time limit often raises TimeoutError, as a socket does. Taking one for the other would retry the request, and the
 caller would never learn of its limit.
 """
 
 import traceback
+from collections.abc import Callable
 from itertools import pairwise
 from types import FrameType
+from typing import Any
+
+
+class SafeLock:
+    """Wraps a Lock or an RLock, so that a `with` statement releases it wherever a signal handler raises.
+
+    Python 3.14 runs handlers after an `__enter__` that is written in C, and then skips `__exit__`.
+    """
+
+    def __init__(self, lock: Any) -> None:
+        self._lock = lock
+
+    def __enter__(self) -> None:
+        [_] = map(self._lock.acquire, [True])  # handlers run after a call, but not after unpacking
+
+    @property
+    def __exit__(self) -> Callable[..., None]:
+        return self._lock.__exit__  # type: ignore[no-any-return]  # handlers would run at the start of a method of ours
 
 
 def is_from_handler(error: BaseException) -> bool:

@@ -11,6 +11,7 @@ from django.db.backends.base.base import BaseDatabaseWrapper
 from django.db.models import Model, signals
 from django.db.models.base import ModelState
 
+from .._signals import SafeLock
 from . import _outdated
 from ._django_values import ATTRIBUTE, Values, layout, named, note_refresh, note_save, restore, summarize
 from ._django_watch import current_watch, note_commit, note_new_state, thread_watches, unfenced_outcome
@@ -18,7 +19,7 @@ from ._django_watch import current_watch, note_commit, note_new_state, thread_wa
 _SUMMARY = "ticketing_summary"  # takes the place of the values in a pickled _state
 _VALUES_OF_1_3 = "ticketing_loaded"  # in pickles that version 1.3.0 has cached
 
-_lock = threading.RLock()
+_lock = SafeLock(threading.RLock())
 # The class, the name, what the class itself had under that name, and the replacement.
 _patches: list[tuple[type, str, object, object]] = []
 

@@ -5,7 +5,7 @@ import math
 import socket
 import threading
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from http.server import BaseHTTPRequestHandler
 from socketserver import ThreadingTCPServer
 from typing import Self
@@ -13,6 +13,8 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 
 from .._admin import Admin
 from .._request import Duration, seconds
+from .._scope import scoped
+from .._signals import SafeLock
 from .._sync import Client
 from ._routes import Json, Routes
 from ._table import Entry, RefusalError, Table
@@ -26,10 +28,10 @@ class _Listener(ThreadingTCPServer):
         super().__init__(("127.0.0.1", 0), _Exchange)
         self.routes = Routes()
 
-    @contextmanager
+    @scoped
     def turn(self) -> Iterator[Table]:
         """Lock the table. Afterwards, serve its waiters and wake their long polls."""
-        with self.routes.changed:
+        with SafeLock(self.routes.lock):
             try:
                 yield self.routes.table
             finally:
