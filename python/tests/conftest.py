@@ -50,6 +50,20 @@ def certificate(directory, names="IP:127.0.0.1"):
     return {"TLS_CERT": directory / "cert", "TLS_KEY": directory / "key"}
 
 
+def private_ca(directory, days=1):
+    """Create a CA as `openssl req -x509` does by default, without keyUsage. Return its file and a node's settings."""
+    directory.mkdir()
+    (directory / "names").write_text("subjectAltName=IP:127.0.0.1")
+    key = "-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes"
+    for command in (
+        f"req -x509 {key} -subj /CN=ca -keyout ca.key -out ca.pem",
+        f"req {key} -subj /CN=node -keyout key -out request",
+        f"x509 -req -in request -CA ca.pem -CAkey ca.key -days {days} -extfile names -out cert",
+    ):
+        subprocess.run(["openssl", *command.split()], cwd=directory, check=True)
+    return directory / "ca.pem", {"TLS_CERT": directory / "cert", "TLS_KEY": directory / "key"}
+
+
 class Node:
     def __init__(self, program, **settings):
         settings.update(BIND="off", ADMIN_BIND="127.0.0.1:0", HTTP_BIND="127.0.0.1:0")

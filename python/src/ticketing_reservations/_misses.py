@@ -26,12 +26,12 @@ class Misses:
         else:
             self._reached = True
 
-    def explain(self) -> str:
+    def explain(self, advice: str = "") -> str:
         """Return a message that begins with the address to correct, or "" if there is none."""
         if self._reached and LOCK_PORT not in self._causes.values():
             return ""
         parts = [f"{address}: {cause}" for address, cause in self._causes.items()]
-        parts.insert(1, f"check that ticketingd runs with {self._flag} on this address")
+        parts.insert(1, advice or f"check that ticketingd runs with {self._flag} on this address")
         if self._reached:
             parts.append("another attempt got no response; outcome unknown")
         return "; ".join(parts)
