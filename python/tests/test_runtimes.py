@@ -174,6 +174,29 @@ def test_the_exit_waits_for_a_release_in_the_background(node, client, source):
     assert client.lookup("a") == {"a": "free"}
 
 
+JOINED_BY_THE_EXIT = """
+import concurrent.futures, sys, threading, time
+from ticketing_reservations._core import release_time
+
+def work():
+    deadline = time.monotonic() + 60
+    while release_time(float("inf")) > 1 and time.monotonic() < deadline:
+        time.sleep(0.02)
+    print(release_time(float("inf")))
+
+print(release_time(float("inf")))
+if sys.argv[1] == "thread":
+    threading.Thread(target=work).start()
+else:
+    concurrent.futures.ThreadPoolExecutor().submit(work)
+"""
+
+
+@pytest.mark.parametrize("worker", ["thread", "executor"])
+def test_a_worker_that_the_exit_joins_waits_only_briefly_for_its_release(worker):
+    assert python(JOINED_BY_THE_EXIT, worker) == "inf\n0.4\n"
+
+
 def test_a_release_in_flight_spares_the_next_reservation_with_its_id(client, monkeypatch):
     send = tr._connections.Pool.send
     in_flight, created = threading.Event(), threading.Event()
