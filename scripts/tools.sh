@@ -132,10 +132,12 @@ go_tool() {
   PATH=$tools/$name:$PATH
 }
 
-# python_tools NAME REQUIREMENT... installs packages into the virtual environment NAME once, and puts it on PATH.
+# python_tools NAME REQUIREMENT... installs packages into the virtual environment NAME once, and puts it on PATH. If UNPINNED is
+# set, it ignores their versions.
 python_tools() {
-  local venv=$tools/$1
+  local venv=${PYTHON_ENVIRONMENTS:-$tools}/$1
   shift
+  [ -z "${UNPINNED-}" ] || set -- "${@%%[<=>]*}"
   if [ "$(cat "$venv/installed" 2>/dev/null)" != "$*" ]; then
     install_missing python3:python3 "python3 -m ensurepip --version:python3-venv" && python3 -m venv "$venv" &&
       "$venv/bin/pip" install --quiet --disable-pip-version-check "$@" && echo "$*" >"$venv/installed" || return
@@ -165,6 +167,9 @@ conda_tools() {
   fi
   PATH=$prefix/bin:$PATH
 }
+
+# use_python NAME PACKAGE makes python_tools use a Python from conda-forge, also in the scripts that this one starts.
+use_python() { conda_tools "$@" && export PYTHON_ENVIRONMENTS=$tools/$1/environments; }
 
 # use_proxies installs the proxies that deploy/gate/e2e tests, and puts them on PATH.
 use_proxies() {
