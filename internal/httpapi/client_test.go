@@ -7,7 +7,9 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -67,6 +69,7 @@ func (c client) doContext(ctx context.Context, request string) response {
 		return got
 	}
 	defer resp.Body.Close()
+	answered.Store(c.base, c.t)
 	text, _ := io.ReadAll(resp.Body)
 	got.status, got.header, got.text = resp.StatusCode, resp.Header, string(text)
 	_ = json.Unmarshal(text, &got.reservation) // other bodies are compared as text
@@ -138,5 +141,17 @@ func startAPI(t testing.TB, execute func(context.Context, *Request) Result, clie
 	a.SetLeader(Leader{Self: true})
 	a.Serve()
 	t.Cleanup(func() { a.Stop(t.Context()) })
+	t.Cleanup(func() { wantDirect(t, a.Addr(), a.Stats().DirectRequests) })
 	return a
+}
+
+// answered holds, by URL, the latest test whose client got a response there.
+var answered sync.Map
+
+// wantDirect fails a test whose clients have missed the way in which real callers are served.
+func wantDirect(t testing.TB, addr string, directRequests uint64) {
+	by, _ := answered.LoadAndDelete("http://" + addr)
+	if by == t && directRequests == 0 && runtime.GOOS == "linux" {
+		t.Error("no request was served directly")
+	}
 }

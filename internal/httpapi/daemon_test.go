@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"sync"
 	"syscall"
 	"testing"
@@ -57,6 +58,11 @@ func startFleet(t *testing.T, nodes int, env ...string) *fleet.Fleet {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	must(t, f.Start(ctx))
+	t.Cleanup(func() {
+		if all, direct := f.HTTPRequests(); direct < all && runtime.GOOS == "linux" {
+			t.Errorf("only %d of %d requests were served directly", direct, all)
+		}
+	})
 	return f
 }
 

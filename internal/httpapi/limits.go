@@ -22,6 +22,8 @@ const (
 	maxFieldErrors = 10  // in one problem
 	maxEchoBytes   = 200 // of each text in a field error, which may quote the request
 
+	maxUnchunkedBytes = 2 << 10 // of a response with a Content-Length, as in http.Server
+
 	smallBodyBytes = 8 << 10 // a larger body needs one of maxLargeBodies slots, and gets 429 after largeBodyWait
 	maxLargeBodies = 64
 	largeBodyWait  = time.Second
