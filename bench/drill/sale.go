@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -101,6 +102,16 @@ func (d *drill) endSale() {
 	d.result.batched += s.tap.batched
 	if s.crowd != nil {
 		d.result.addCrowd(s.crowd)
+	}
+	d.checkServedDirectly()
+}
+
+// checkServedDirectly fails if the sale has missed the way in which real callers are served.
+func (d *drill) checkServedDirectly() {
+	all, direct := d.fleet.HTTPRequests()
+	d.result.notes = append(d.result.notes, fmt.Sprintf("sale: the running nodes served %d of %d requests directly", direct, all))
+	if direct < all && runtime.GOOS == "linux" {
+		d.result.failures = append(d.result.failures, "some requests were not served directly")
 	}
 }
 

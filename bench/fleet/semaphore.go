@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/admin/answer"
+	"github.com/ticketing-go/ticketing/bench/daemon"
 )
 
 // Semaphore calls the node's admin route /semaphores/PATH with the ADMIN_TOKEN of Options.Env, and returns the resulting state.
@@ -39,4 +40,15 @@ func (n *Node) Semaphore(method, path, body string) (s answer.Semaphore, err err
 func (n *Node) Term() (uint64, error) {
 	_, term, err := n.role()
 	return term, err
+}
+
+// HTTPRequests counts the requests to the HTTP API since each node's start, and those that were
+// served directly. It leaves out nodes that do not respond, or whose release does not count them.
+func (f *Fleet) HTTPRequests() (all, direct int) {
+	for _, n := range f.Nodes {
+		metrics, _ := (&daemon.Process{Admin: n.Admin}).Metrics()
+		all += int(metrics["ticketing_http_requests_total"])
+		direct += int(metrics["ticketing_http_direct_requests_total"])
+	}
+	return all, direct
 }

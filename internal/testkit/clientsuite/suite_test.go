@@ -72,6 +72,7 @@ func testClient(t *testing.T, program string, c client) {
 			t.Run(s.name, func(t *testing.T) { s.play(newStage(t, program, build, c, s)) })
 		})
 	}
+	testDirect(t, program, build, c)
 	running.Wait()
 }
 

@@ -1,0 +1,119 @@
+package clientsuite
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"testing"
+
+	"github.com/ticketing-go/ticketing/bench/daemon"
+)
+
+// balancer is a load balancer that keeps its connections to the server open.
+type balancer struct {
+	program string
+	config  string // formatted with its own address and the server's
+	args    func(dir, config string) []string
+}
+
+var balancers = []balancer{
+	{
+		program: "nginx",
+		config: `daemon off; master_process off; pid nginx.pid; events {}
+http {
+	access_log off;
+	client_body_temp_path t; proxy_temp_path t; fastcgi_temp_path t; uwsgi_temp_path t; scgi_temp_path t;
+	upstream api { server %[2]s; keepalive 8; }
+	server {
+		listen %[1]s;
+		location / { proxy_pass http://api; proxy_http_version 1.1; proxy_set_header Connection ""; }
+	}
+}`,
+		args: func(dir, config string) []string { return []string{"-p", dir, "-c", config, "-e", "stderr"} },
+	},
+	{
+		program: "haproxy",
+		config: `global
+	maxconn 100
+listen api
+	mode http
+	bind %s
+	http-reuse always
+	timeout connect 1m
+	timeout client 1m
+	timeout server 1m
+	server node %s
+`,
+		args: func(_, config string) []string { return []string{"-db", "-f", config} },
+	},
+}
+
+// testDirect checks that the server's faster way to serve a connection takes all requests of a
+// client. The scenarios cannot, because their proxy rewrites each request.
+func testDirect(t *testing.T, program, build string, c client) {
+	if runtime.GOOS != "linux" || c.recipe {
+		return
+	}
+	t.Run("direct", func(t *testing.T) {
+		s := newStage(t, program, build, c, scenario{})
+		buyDirectly(s, s.node.HTTP)
+	})
+	if c.name != "go" || testing.Short() {
+		return
+	}
+	for _, b := range balancers {
+		t.Run("direct-"+b.program, func(t *testing.T) {
+			s := newStage(t, program, build, c, scenario{})
+			buyDirectly(s, b.start(s))
+		})
+	}
+}
+
+func (b balancer) start(s *stage) (address string) {
+	bin, err := exec.LookPath(b.program)
+	if err != nil {
+		s.t.Skip(err)
+	}
+	ports, err := daemon.FreePorts(1)
+	must(s.t, err)
+	address = daemon.Loopback(ports[0].Client)
+	dir := s.t.TempDir()
+	config := filepath.Join(dir, "config")
+	must(s.t, os.WriteFile(config, fmt.Appendf(nil, b.config, address, s.node.HTTP), 0o600))
+	process, err := daemon.Start(daemon.Options{Bin: bin, Args: b.args(dir, config)})
+	must(s.t, err)
+	s.t.Cleanup(process.Kill)
+	s.await(b.program, func() bool {
+		conn, err := net.Dial("tcp", address)
+		return err == nil && conn.Close() == nil
+	})
+	return address
+}
+
+func buyDirectly(s *stage, address string) {
+	metric := func(name string) float64 {
+		metrics, err := s.node.Metrics()
+		must(s.t, err)
+		value, err := metrics.Get("ticketing_http_" + name)
+		must(s.t, err)
+		return value
+	}
+	s.block()
+	d := s.open("http://" + address)
+	d.send(holdSeat)
+	s.await("a long poll", func() bool { return metric("parked_polls") == 1 })
+	s.unblock()
+	d.finish("ok")
+	d.do("create cart keys=seat-1", "ok state=held")
+	d.do("renew", "ok")
+	d.do("change keys=seat-2", "ok")
+	d.do("lookup keys=seat-2", "ok keys=held")
+	d.do("get cart", "ok")
+	d.do("end", "ok")
+	if all, direct := metric("requests_total"), metric("direct_requests_total"); all < 10 || direct < all {
+		s.t.Errorf("%v of %v requests were served directly", direct, all)
+	}
+}
