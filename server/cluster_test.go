@@ -371,7 +371,7 @@ func releaseSets(c *talker, tokens []uint64, from, to int) {
 	}
 }
 
-// PROTOCOL.md section 5: a cluster has 65,536 keys at most, whatever MAX_KEYS says. From 90 % of them on, 58,982, a new key
+// PROTOCOL.md section 5: a cluster has 65,536 keys at most, unless MAX_KEYS is higher. From 90 % of them on, 58,982, a new key
 // gets the definite no of its wire; from below 75 %, 49,152, on it is granted again. The limit is the leader's own: all
 // nodes have all keys, and the next leader refuses likewise.
 func TestKeysOfACluster(t *testing.T) {

@@ -18,6 +18,11 @@ const (
 	refusalsLongest = time.Minute // between two lines of a reason that goes on
 )
 
+// limitSettings has the setting that raises the limit behind a reason.
+var limitSettings = map[string]string{
+	"keys": "MAX_KEYS", "waiters": "MAX_TOTAL_WAITERS", "key_waiters": "MAX_WAITERS", "resumable_waiters": "MAX_RESUMABLE_WAITERS",
+}
+
 // refusals compares the server's counters with what the log was told. One goroutine calls it.
 type refusals struct {
 	log  *slog.Logger
@@ -82,7 +87,11 @@ func (r *refusals) tell(now time.Duration, what, reason string, count uint64) {
 	if now >= t.next+2*refusalsPeriod { // it had ended meanwhile
 		t.pause = refusalsPeriod
 	}
-	r.log.Warn(what, "reason", reason, "count", count-t.count)
+	line := []any{"reason", reason, "count", count - t.count}
+	if setting := limitSettings[reason]; setting != "" {
+		line = append(line, "setting", setting)
+	}
+	r.log.Warn(what, line...)
 	t.count, t.next, t.pause = count, now+t.pause, min(2*t.pause, refusalsLongest)
 }
 

@@ -215,10 +215,14 @@ func (c *checker) cluster() error {
 			c.warn("%s cannot be used in leader redirects, so clients must search for the leader; set %s", told.listener, told.setting)
 		}
 	}
-	for _, name := range []string{"MAX_KEYS", "FIRST_TOKEN"} {
-		if c.src.values[name].from != "" {
-			c.warn("%s is ignored: it applies only to a standalone node", name)
-		}
+	if c.src.values["MAX_KEYS"].from == "" {
+		s.MaxKeys = leastClusterKeys
+	} else if s.MaxKeys < leastClusterKeys {
+		c.warn("MAX_KEYS is ignored: a value below %d applies only to a standalone node", leastClusterKeys)
+		s.MaxKeys = leastClusterKeys
+	}
+	if c.src.values["FIRST_TOKEN"].from != "" {
+		c.warn("FIRST_TOKEN is ignored: it applies only to a standalone node")
 	}
 	if s.GraceSet {
 		c.warn("GRACE is ignored: a cluster's grace period is set at bootstrap, with `ticketing init --grace`")

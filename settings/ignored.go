@@ -34,6 +34,14 @@ var likelyNames = map[string]*regexp.Regexp{
 	"PEER_TLS_CA":   regexp.MustCompile(`^((PEER|CLUSTER)_(TLS_|SSL_)?|TLS_)(CA|CA_CERT|TRUSTED_CA)(_?(FILE|PATH))?$`),
 }
 
+// otherPrograms matches variables that look like settings, but are meant for something else.
+var otherPrograms = regexp.MustCompile(`^(POD_NAME|NODE_HOME|` + namePrefix + `(` + strings.Join([]string{
+	`ADDR|ADDRESSES|URL|TLS|CLIENT_TOKEN|GATE_SECRET|FENCE_OUTDATED`,        // the CLI, the gate and the clients
+	`KEY|KEYS|LOCKS|FENCING_TOKEN`,                                          // a command under `ticketing lock`
+	`TOOLS|PREBUILT|PLANTED|TEST_.+`,                                        // this project's tests
+	`PORT|(.+_)?(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT_\d+_(TCP|UDP)(_.+)?)`, // a Kubernetes Service
+}, "|") + `))$`)
+
 func tlsFileName(listener, content string) *regexp.Regexp {
 	const file = `_?(FILE|PATH)`
 	withProtocol := fmt.Sprintf(`(TLS|SSL)_(%s)(%s)?`, content, file)
@@ -94,14 +102,27 @@ func (src *sources) warnOfIgnored() {
 		}
 		if setting != "" {
 			src.warnings = append(src.warnings, fmt.Sprintf("environment variable %q is ignored%s; %s", variable, src.effectOf(setting), cure))
-		}
-	}
-	for _, variable := range []string{namePrefix + "CONFIG", namePrefix + "CONFIG_FILE"} {
-		if src.environ[variable] != "" && !src.hasConfig {
-			src.warnings = append(src.warnings, fmt.Sprintf("environment variable %q is ignored, so no file is read; use --config", variable))
+		} else {
+			src.warnOfUnknown(variable)
 		}
 	}
 	src.warnOfUnprefixed()
+}
+
+// warnOfUnknown reports a variable that has the prefix, but resembles no setting.
+func (src *sources) warnOfUnknown(variable string) {
+	upper := strings.ToUpper(variable)
+	name, prefixed := strings.CutPrefix(upper, namePrefix)
+	value := src.environ[variable]
+	ofService := strings.HasSuffix(name, "_PORT") && strings.Contains(value, "://") // as Kubernetes sets it
+	if !prefixed || value == "" || rowByName(name) != nil || ofService || otherPrograms.MatchString(upper) {
+		return
+	}
+	if name != "CONFIG" && name != "CONFIG_FILE" {
+		src.warnings = append(src.warnings, fmt.Sprintf("environment variable %q is ignored; --help lists the settings", variable))
+	} else if !src.hasConfig {
+		src.warnings = append(src.warnings, fmt.Sprintf("environment variable %q is ignored, so no file is read; use --config", variable))
+	}
 }
 
 func (src *sources) warnOfUnprefixed() {
@@ -137,7 +158,7 @@ func mistyped(variable string) (setting, cure string) {
 	upper := strings.ToUpper(variable)
 	name, prefixed := strings.CutPrefix(upper, namePrefix)
 	known := rowByName(name) != nil && (variable == upper || variable == strings.ToLower(variable))
-	forOthers := prefixed && (name == "CLIENT_TOKEN" || name == "PORT") // set for the CLI, and by Kubernetes for a Service
+	forOthers := otherPrograms.MatchString(upper)
 	similar := input.Suggest(name, settingNames())
 	tooCommon := !prefixed && !strings.Contains(similar, "_") && name != "CLUSTER"
 	if known || forOthers || tooCommon {

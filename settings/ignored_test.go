@@ -71,10 +71,21 @@ func TestLikelyNamesOfTLSFiles(t *testing.T) {
 
 func TestVariablesOfOtherProgramsPassInSilence(t *testing.T) {
 	for variable := range strings.FieldsSeq(`SSL_CERT_FILE SSL_CERT_DIR SSLKEYLOGFILE CURL_CA_BUNDLE NODE_EXTRA_CA_CERTS KEY CERT PORT DEBUG
-		CLUSTER_NAME CLUSTER_ID SERVER_NAME SERVER_HOST SERVICE_PORT DOCKER_CERT_PATH TICKETING_TLS TICKETING_PORT TICKETING_SERVICE_PORT`) {
+		CLUSTER_NAME CLUSTER_ID SERVER_NAME SERVER_HOST SERVICE_PORT DOCKER_CERT_PATH TICKETING_TLS TICKETING_PORT TICKETING_SERVICE_PORT
+		POD_NAME POD_NAMESPACE POD_IP NODE_HOME NODE_ENV TICKETING_ADDR TICKETING_URL TICKETING_GATE_SECRET TICKETING_FENCING_TOKEN
+		TICKETING_SERVICE_HOST TICKETING_SERVICE_PORT_HTTP TICKETING_PORT_5225_TCP TICKETING_GATE_PORT_80_TCP_ADDR`) {
 		if _, warnings := mustLoad(t, nil, variable+"=1"); len(warnings) > 0 {
 			t.Errorf("%s: %q", variable, warnings)
 		}
+	}
+}
+
+func TestUnknownNamesWithThePrefixAreReported(t *testing.T) {
+	for variable := range strings.FieldsSeq("TICKETING_NODES TICKETING_MEMBERS TICKETING_DATA_PATH ticketing_nodes TICKETING_GATE_PORT") {
+		wantOneWarning(t, []string{variable + "=1"}, variable, "is ignored")
+	}
+	if _, warnings := mustLoad(t, nil, "TICKETING_GATE_PORT=tcp://10.0.0.1:80", "TICKETING_NODES="); len(warnings) > 0 {
+		t.Errorf("a Kubernetes Service and an empty variable: %q", warnings)
 	}
 }
 

@@ -54,7 +54,7 @@ type Settings struct {
 	MaxConnections  int // 1..8192
 	MaxWaiters      int // 1..16384, of one key
 	MaxTotalWaiters int // 1..65536
-	MaxKeys         int // 1..16777216; single mode only
+	MaxKeys         int // 1..16777216; in a cluster at least 65536
 	FirstToken      uint64
 	Grace           time.Duration // counts only if GraceSet; else see GUARANTEES.md
 	GraceSet        bool
