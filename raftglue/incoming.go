@@ -65,7 +65,8 @@ func (i *incoming) own() {
 // Write is part of raft.SnapshotSink.
 func (i *incoming) Write(p []byte) (int, error) {
 	if i.patience > 0 {
-		i.stalled.Reset(i.patience)
+		i.stalled.Stop() // the time that this node's disk takes does not count against the leader
+		defer i.stalled.Reset(i.patience)
 	}
 	return i.SnapshotSink.Write(p)
 }

@@ -156,7 +156,7 @@ func blobOf(n int) []byte {
 	return append(s, sum[:]...)
 }
 
-// largestState is what 65,536 keys of 128 bytes take in a snapshot, with token, owner, lease and lengths, rounded up.
+// largestState is what the default limit of 65,536 keys of 128 bytes take in a snapshot, with token, owner, lease and lengths, rounded up.
 const largestState = 65536 * 192
 
 var fullRate = flag.Duration("full-rate", 2*time.Second, "how long TestTheLogStaysSmall proposes as fast as it can")

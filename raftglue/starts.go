@@ -118,7 +118,7 @@ func (n *Node) introduce(done *introductions) {
 			continue
 		}
 		wg.Go(func() { // ends with the handshake, which says all there is to say
-			conn, err := n.dial(peers.KindAsk, m.Peer, m.Inc, n.peerTimeout())
+			conn, _, err := n.dial(peers.KindAsk, m.Peer, m.Inc, n.peerTimeout())
 			if err == nil {
 				conn.Close()
 				met[i] = true
@@ -138,18 +138,18 @@ func (n *Node) introduce(done *introductions) {
 
 // dial opens a connection to one incarnation of a peer, unless either side knows a newer start of the other. If it is this one
 // that is too old, the node has failed.
-func (n *Node) dial(kind byte, peer string, inc peers.Incarnation, timeout time.Duration) (net.Conn, error) {
+func (n *Node) dial(kind byte, peer string, inc peers.Incarnation, timeout time.Duration) (net.Conn, peers.Start, error) {
 	p := n.preface(inc)
 	p.Kind = kind
 	c, v, err := n.caller().Dial(peer, p, timeout)
 	n.heed(peer, err)
 	if err != nil {
 		n.heedCertificate(peer, err)
-		return nil, err
+		return nil, v.Start, err
 	}
 	if !n.seen.check(v.Own, v.Start) {
 		c.Close()
-		return nil, peers.ErrStartsFell
+		return nil, v.Start, peers.ErrStartsFell
 	}
-	return c, nil
+	return c, v.Start, nil
 }

@@ -132,7 +132,13 @@ type raftStream struct {
 	closed chan struct{}
 
 	mu     sync.Mutex
-	dialed map[net.Conn]raft.ServerAddress // open; nil: closed
+	dialed map[net.Conn]farEnd // open; nil: closed
+}
+
+// farEnd is the process that has accepted a connection.
+type farEnd struct {
+	address raft.ServerAddress
+	start   peers.Start
 }
 
 // Accept is part of net.Listener.
@@ -175,13 +181,19 @@ func (c dialedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// keep makes the stream close a connection with itself, unless it is closed already.
-func (s *raftStream) keep(c net.Conn, to raft.ServerAddress) (net.Conn, error) {
+// keep makes the stream close a connection with itself, unless it is closed already. It closes those to earlier starts of the
+// same member: if their host has vanished, nothing else would tell at once, and a snapshot would keep entries from the new process.
+func (s *raftStream) keep(c net.Conn, to farEnd) (net.Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.dialed == nil {
 		c.Close()
 		return nil, net.ErrClosed
+	}
+	for conn, other := range s.dialed {
+		if other.address == to.address && other.start.Count < to.start.Count {
+			conn.Close()
+		}
 	}
 	s.dialed[c] = to
 	return dialedConn{c, s}, nil
@@ -215,11 +227,11 @@ func (s *raftStream) dial(kind byte, address raft.ServerAddress, timeout time.Du
 	if err != nil {
 		return nil, err
 	}
-	c, err := s.node.dial(kind, peer, inc, min(timeout, s.node.peerTimeout()))
+	c, start, err := s.node.dial(kind, peer, inc, min(timeout, s.node.peerTimeout()))
 	if err != nil {
 		return nil, err
 	}
-	return s.keep(c, address)
+	return s.keep(c, farEnd{address, start})
 }
 
 // forgetFormer closes connections to former members; one that has started anew is one, and has another address. The library keeps
@@ -229,9 +241,9 @@ func (c *consensus) forgetFormer() {
 	c.stream.mu.Lock()
 	seats := c.configuration().Servers
 	for conn, to := range c.stream.dialed {
-		if !slices.ContainsFunc(seats, func(s raft.Server) bool { return s.Address == to }) {
+		if !slices.ContainsFunc(seats, func(s raft.Server) bool { return s.Address == to.address }) {
 			conn.Close()
-			former = append(former, to)
+			former = append(former, to.address)
 		}
 	}
 	c.stream.mu.Unlock()

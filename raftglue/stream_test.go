@@ -106,7 +106,7 @@ func TestConnectionsToFormerMembers(t *testing.T) {
 				c := p.consensus.Load()
 				c.stream.mu.Lock()
 				for _, to := range c.stream.dialed {
-					if !slices.ContainsFunc(c.table(), func(m peers.Member) bool { return serverAddress(m) == to }) {
+					if !slices.ContainsFunc(c.table(), func(m peers.Member) bool { return serverAddress(m) == to.address }) {
 						c.stream.mu.Unlock()
 						return false
 					}
