@@ -5,7 +5,8 @@ require "timeout"
 module Fencing
   # Interrupts a transaction at each statement in turn, from its fence on, and just after its commit.
   module Interrupts
-    STEPS = [%i[b_call log], %i[call ticketing_settle]].freeze
+    # The methods of the adapters that send a statement, inside ActiveRecord's translation of errors.
+    STEPS = [%i[b_call log], %i[b_call raw_execute], %i[call ticketing_settle]].freeze
 
     # ActiveRecord wraps it like an error of the driver.
     def test_an_interrupt_in_any_statement_reaches_the_program
@@ -35,6 +36,7 @@ module Fencing
       trace = TracePoint.new(:return) { |point| raise ZeroDivisionError if point.method_id == :release_savepoint }
       assert_raises(ActiveRecord::StatementInvalid) do
         @seats.transaction do
+          @seats.count # from 7.1 on, a first nested transaction has no savepoint
           trace.enable(target_thread: Thread.current) do
             @seats.transaction(requires_new: true) { guard(holder(1)) }
           end

@@ -3,11 +3,10 @@
 module Fencing
   # The fence, and the sales that the documentation prints, while plain reads go to a replica that sees no sale.
   module Replicas
-    class SoldOut < StandardError; end
     class Seat < ActiveRecord::Base; end
 
     class Sale < ActiveRecord::Base
-      def self.connection = Seat.connection
+      self.connection_specification_name = Seat.name
     end
 
     def self.start
@@ -23,8 +22,7 @@ module Fencing
     end
 
     def test_the_readme_sells_a_seat_once
-      code = printed("README.md", /^broker.acquire\("seat-\#.*?^end$/m)
-      assert_sold_once(1, code)
+      assert_sold_once(1, readme_sale)
     end
 
     def test_the_rdoc_sells_a_seat_once
@@ -51,8 +49,6 @@ module Fencing
         assert_equal "40s", connection.select_value("SELECT current_setting('idle_in_transaction_session_timeout') FOR UPDATE")
       end
     end
-
-    def printed(path, pattern) = File.read("#{Programs::ROOT}/ruby/#{path}", encoding: "UTF-8").match(pattern)[0]
 
     def assert_sold_once(id, code)
       Replicas.start

@@ -29,7 +29,9 @@ class PumaTest < Minitest::Test
     env = {"ADDRESSES" => @cluster.addresses.join(","), "AUTHORITY" => certificates.authority}
     options = %w[--bind tcp://127.0.0.1:0 --workers 2 --threads 4:4 --preload --environment production]
     @puma = IO.popen([env, "puma", "-I", File.expand_path("../lib", __dir__), *options, File.join(__dir__, "puma.ru")])
-    @url = @puma.each_line.lazy.filter_map { |line| line[%r{http://\S+}] }.first
+    boot = @puma.gets("booted")
+    @url = boot[%r{http://\S+}]
+    refute_match(/Thread/, boot, "Puma warns of threads that are not marked as fork-safe")
   end
 
   def stop_puma

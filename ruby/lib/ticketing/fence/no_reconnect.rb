@@ -7,10 +7,8 @@ module Ticketing
       # With <tt>reconnect: true</tt> in database.yml, mysql2 reconnects in a ping, and in the statement after a failed one. That
       # cannot be turned off on an open connection.
       module Mysql2Driver
-        attr_writer :ticketing_driver
-
         def active?
-          return super unless ticketing_fenced?
+          return super if !ticketing_fenced? || transaction_manager.try(:restorable?) # a statement would ask again
 
           execute("DO 1", "Ticketing::Fence")
           true
@@ -20,8 +18,9 @@ module Ticketing
 
         private
 
+        # From 7.1 on, +raw_connection+ would keep ActiveRecord from reconnecting after the transaction.
         def translate_exception(exception, **)
-          @ticketing_driver.close if ticketing_fenced? && exception.is_a?(Mysql2::Error::ConnectionError)
+          (@raw_connection || @connection)&.close if ticketing_fenced? && exception.is_a?(Mysql2::Error::ConnectionError)
           super
         end
       end
@@ -29,10 +28,7 @@ module Ticketing
       # Prevents reconnects until the transaction ends.
       def self.apply(connection)
         connection.extend(self)
-        if connection.adapter_name == "Mysql2" && connection.pool.db_config.configuration_hash[:reconnect]
-          driver = connection.raw_connection
-          connection.extend(Mysql2Driver).ticketing_driver = driver
-        end
+        connection.extend(Mysql2Driver) if connection.adapter_name == "Mysql2" && connection.pool.db_config.configuration_hash[:reconnect]
         connection.ticketing_fenced = true # last, because only a finished Scope clears it
       end
 
@@ -40,7 +36,8 @@ module Ticketing
       attr_reader :ticketing_lost
       attr_accessor :ticketing_fence_id
 
-      def ticketing_fenced? = @ticketing_fenced && transaction_open?
+      # From 8.1 on, +transaction_open?+ is false after a deadlock, although the block still runs.
+      def ticketing_fenced? = @ticketing_fenced && open_transactions.positive?
 
       # From 7.1 on, ActiveRecord also calls this to connect for a transaction's first statement, which may be the fence's.
       def reconnect!(**options)
@@ -49,7 +46,7 @@ module Ticketing
 
         can_restore = options[:restore_transactions] && transaction_manager.restorable?
         super if can_restore
-        return if can_restore && transaction_open? # a second attempt to connect forgets the transaction
+        return if can_restore && ticketing_fenced? # a second attempt to connect forgets the transaction
 
         raise TransactionLost, "cannot reconnect inside a fenced transaction; retry it"
       end
@@ -58,9 +55,7 @@ module Ticketing
       # outer block another connection, so this one stays, and its transaction can only roll back.
       def throw_away!
         @ticketing_lost = ticketing_fenced?
-        return super unless @ticketing_lost
-
-        Scope.current(self) # its commit fails
+        super unless @ticketing_lost
       end
     end
   end
