@@ -15,7 +15,7 @@ FENCE = fence.POSTGRESQL if connection.vendor == "postgresql" else fence.MYSQL
 ticketing = Client(settings.TICKETING, retry_for=5)
 
 
-def reserve(buyer: str, seats: set[str]) -> None:
+def reserve(buyer: str, seats: set[str]) -> Reservation | None:
     """Make the buyer's cart hold exactly these seats."""
     if len(seats) > MAX_QUANTITY:
         raise BadOrderError(f"Choose at most {MAX_QUANTITY} seats.")
@@ -23,7 +23,7 @@ def reserve(buyer: str, seats: set[str]) -> None:
     cart = cart_of(buyer)
     if not seats:
         end(cart)
-        return
+        return None
     if cart:
         cart.change(seats)
     else:
@@ -34,6 +34,7 @@ def reserve(buyer: str, seats: set[str]) -> None:
     except SoldOutError:
         end(cart)
         raise
+    return cart
 
 
 def refuse_sold(seats: set[str]) -> None:

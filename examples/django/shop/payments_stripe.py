@@ -2,11 +2,13 @@
 
 import json
 import os
+import time
 
 import stripe
 from stripe.params.checkout import SessionCreateParamsLineItemPriceData
 
 CURRENCY = "eur"
+SESSION_SECONDS = 31 * 60  # Stripe's minimum, and a minute for retries and clock skew
 
 NoAnswerError = stripe.StripeError  # no error is an outcome: a declined card never leaves Stripe's page
 
@@ -30,6 +32,7 @@ def start(reference: str, cents: int, return_url: str) -> tuple[str, str]:
         "line_items": [{"quantity": 1, "price_data": price}],
         "success_url": return_url,
         "cancel_url": return_url,
+        "expires_at": int(time.time()) + SESSION_SECONDS,
     })
     return session.id, str(session.url)
 
@@ -37,7 +40,12 @@ def start(reference: str, cents: int, return_url: str) -> tuple[str, str]:
 def outcome(payment: str, cancel: bool) -> bool | None:
     session = sessions.retrieve(payment, {"expand": ["payment_intent"]})
     if cancel and session.status == "open":
-        session = sessions.expire(payment)  # fails if the buyer has just paid, which the next call sees
+        try:
+            session = sessions.expire(payment)
+        except stripe.StripeError:  # a second click or the payment may have come first
+            session = sessions.retrieve(payment, {"expand": ["payment_intent"]})
+            if session.status == "open":
+                raise
     if session.status == "expired":
         return False
     if session.status != "complete":
@@ -48,6 +56,10 @@ def outcome(payment: str, cancel: bool) -> bool | None:
     intent = session.payment_intent
     has_failed = isinstance(intent, stripe.PaymentIntent) and intent.status in ("requires_payment_method", "canceled")
     return False if has_failed else None
+
+
+def is_under_way(payment: str) -> bool:
+    return sessions.retrieve(payment).status == "complete"
 
 
 def reference_in(webhook: bytes) -> str:

@@ -6,7 +6,7 @@ import re
 import urllib.error
 import urllib.request
 from dataclasses import dataclass
-from urllib.parse import urlencode, urljoin
+from urllib.parse import urlencode, urljoin, urlsplit
 
 import pytest
 
@@ -56,7 +56,8 @@ class Buyer:
 
     def cart(self):
         assert self.look() == "ok"
-        return re.findall(r'type="hidden" name="seat" value="([^"]+)"', self.page)
+        labels = [label for label in self.page.split("<label") if "In cart" in label]
+        return [re.search(r'value="([^"]+)"', label)[1] for label in labels]
 
     def reserve(self, *seats, trap=None):
         return self.request("/cart", [("seat", seat) for seat in seats], trap)[0]
@@ -67,13 +68,28 @@ class Buyer:
         return self.fill(card, **standing)
 
     def fill(self, card, **standing):
-        seats = re.findall(r'type="hidden" name="seat" value="([^"]+)"', self.page)
+        seats = re.findall(r'name="seat" value="([^"]+)" checked', self.page)
         fields = [("seat", seat) for seat in seats]
         fields += [(f"tier:gala-{tier}", quantity) for tier, quantity in standing.items()]
         return Form(re.search(r'action="/orders/([^/]+)/checkout"', self.page)[1], fields, card)
 
-    def check_out(self, form, trap=None):
+    def review(self, form, trap=None):
+        """Send the form, and stay on the order's page."""
         return self.follow(form, f"/orders/{form.id}/checkout", form.fields, trap)
+
+    def check_out(self, form, trap=None):
+        """Send the form, and go on to the provider if the shop shows this form's order. The trap is in both requests."""
+        outcome, page, url = self.request(f"/orders/{form.id}/checkout", form.fields, trap)
+        if url.endswith(form.id) and 'name="pay"' in page:
+            return self.press("pay", form, trap)
+        return self.note(form, outcome, page, url)
+
+    def buttons(self):
+        return re.findall(r'<button name="(\w+)"', self.last_page)
+
+    def text(self):
+        """Return the last page's content as a buyer reads it."""
+        return " ".join(re.sub("<[^>]*>", " ", self.last_page.partition("<main>")[2]).split())
 
     def pay(self, form, card="good", webhook="never", trap=None):
         """Pay on the provider's page, and return to the shop."""
@@ -102,11 +118,14 @@ class Buyer:
         return self.follow(form, f"/orders/{form.id}", None, trap)
 
     def follow(self, form, path, fields, trap):
-        outcome, self.last_page, url = self.request(path, fields, trap)
+        return self.note(form, *self.request(path, fields, trap))
+
+    def note(self, form, outcome, page, url):
+        self.last_page = page
         if outcome == AT_PROVIDER:
             form.payment_url = url
         elif outcome in ("paid", "canceled"):
-            self.told.append((url.rpartition("/")[2], outcome))
+            self.told.append((urlsplit(url).path.rpartition("/")[2], outcome))
         return outcome
 
     def request(self, path, fields=None, trap=None):
@@ -122,7 +141,7 @@ class Buyer:
             return NO_RESPONSE, "", ""
         if response.status != 200:
             message = re.search(r'role="alert">([^<]*)</p>', page)
-            return f"{response.status} {html.unescape(message[1]) if message else response.reason}", "", response.url
+            return f"{response.status} {html.unescape(message[1]) if message else response.reason}", page, response.url
         if "provider asks for" in page:
             return DECLINED if "was declined" in page else AT_PROVIDER, page, response.url
         state = re.search(r"Your order is (\w+)", page)

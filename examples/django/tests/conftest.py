@@ -1,15 +1,13 @@
 """Fixtures. scripts/test-django sets DATABASE to a kind of scripts/database, and puts the programs on PATH."""
 
 import os
-import subprocess
-import sys
 from contextlib import closing
 
 import pytest
 
 pytest.register_assert_rewrite("rig")
 
-from rig import LONG, PROJECT, ROOT, Database, Shop, environment_for
+from rig import LONG, Shop, migrated_database
 
 
 def pytest_configure(config):
@@ -26,14 +24,7 @@ def pytest_collection_modifyitems(items):
 
 @pytest.fixture(scope="session")
 def database(tmp_path_factory):
-    command = [ROOT / "scripts/database", "start", os.environ["DATABASE"]]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as server:
-        database = Database(server.stdout.readline().strip())
-        assert database.url, "the database did not start"
-        environment = environment_for(database, tmp_path_factory.mktemp("migrate"), PROJECT)
-        del environment["DJANGO_SETTINGS_MODULE"]
-        subprocess.run([sys.executable, PROJECT / "manage.py", "migrate"], env=environment, check=True)
-        database.run("CREATE TABLE deliveries (order_id varchar(36))")  # see traced.py
+    with migrated_database(os.environ["DATABASE"], tmp_path_factory.mktemp("migrate")) as database:
         yield database
 
 

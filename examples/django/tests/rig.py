@@ -16,9 +16,10 @@ import sys
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, suppress
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from urllib.parse import urlsplit
+from uuid import UUID
 
 import psycopg
 import pymysql
@@ -124,9 +125,10 @@ class Trap:
         self.shop = shop
         self.file = shop.directory / f"trap-{secrets.token_hex()}"
         self.plan = {"do": do, "at": at, "skip": skip, "file": str(self.file)}
+        self.is_released = False
 
     def encode(self):
-        return json.dumps(self.plan)
+        return json.dumps(None if self.is_released else self.plan)
 
     def is_reached(self):
         return self.file.exists()
@@ -135,6 +137,7 @@ class Trap:
         self.shop.wait_until(f"a request is {self.plan['at']}", self.is_reached)
 
     def release(self):
+        self.is_released = True
         self.file.unlink(missing_ok=True)
 
 
@@ -249,9 +252,11 @@ class Shop:
         buyer.session().value = signer.sign_object({"buyer": name})
 
     def expire_orders(self):
+        """Make every pending order due for the settle command."""
         for order, state in self.orders().items():
             if state == "pending":
-                self.database.run(f"UPDATE shop_order SET expires = '2000-01-01' WHERE id = '{order}'")
+                due = "expires = '2000-01-01', next_check = NULL"
+                self.database.run(f"UPDATE shop_order SET {due} WHERE id = '{UUID(order).hex}'")
 
     def settle(self, trap=None):
         """Run the settle command, and return its exit code."""
@@ -262,7 +267,7 @@ class Shop:
         return command.exitcode
 
     def orders(self):
-        return {str(order): state for order, state in self.database.run("SELECT id, state FROM shop_order")}
+        return {with_dashes(order): state for order, state in self.database.run("SELECT id, state FROM shop_order")}
 
     def ledger(self, statement):
         with closing(sqlite3.connect(self.directory / "payments", timeout=PATIENCE_SECONDS)) as ledger, ledger:
@@ -284,8 +289,8 @@ class Shop:
         prices = dict(self.database.run("SELECT name, cents FROM shop_tier"))
         lines = self.database.run("SELECT order_id, seat_id, tier_id, quantity FROM shop_line")
         for order, seat, tier, quantity in lines:
-            if orders[str(order)] == "paid":
-                due[str(order)] += SEAT_CENTS if seat else prices[tier] * quantity
+            if orders[with_dashes(order)] == "paid":
+                due[with_dashes(order)] += SEAT_CENTS if seat else prices[tier] * quantity
                 standing[tier] += quantity
                 seats += [(seat, order)] if seat else []
         assert set(due) == {order for order, state in orders.items() if state == "paid"}, "a paid order has no lines"
@@ -301,6 +306,24 @@ class Shop:
                 assert orders[order] == outcome, "a buyer was misinformed"
         assert not re.search("PoolTimeout|QueuePool limit", self.log.read_text()), "a request got no connection"
         assert "Internal Server Error" not in self.log.read_text(), "a request crashed"
+
+
+def with_dashes(order_id):
+    """MySQL stores a UUID without them."""
+    return str(UUID(str(order_id)))
+
+
+@contextmanager
+def migrated_database(kind, directory):
+    command = [ROOT / "scripts/database", "start", kind]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as server:
+        database = Database(server.stdout.readline().strip())
+        assert database.url, f"{kind} did not start"
+        environment = environment_for(database, directory, PROJECT)
+        del environment["DJANGO_SETTINGS_MODULE"]
+        subprocess.run([sys.executable, PROJECT / "manage.py", "migrate"], env=environment, check=True)
+        database.run("CREATE TABLE deliveries (order_id varchar(36))")  # see traced.py
+        yield database
 
 
 def run_settle(environment, log):

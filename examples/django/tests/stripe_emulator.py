@@ -7,11 +7,13 @@ import json
 import re
 import secrets
 import threading
+import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qsl, urlsplit
 
 API_KEY = "sk_test_emulator"
 MINIMUM_CENTS = 50
+MINIMUM_SECONDS, MAXIMUM_SECONDS = 30 * 60, 24 * 60 * 60  # until a session expires
 AMOUNT = "line_items[0][price_data][unit_amount]"
 REQUIRED = {
     "mode",
@@ -21,7 +23,7 @@ REQUIRED = {
     "line_items[0][price_data][product_data][name]",
     AMOUNT,
 }
-OPTIONAL = {"cancel_url", "client_reference_id"}
+OPTIONAL = {"cancel_url", "client_reference_id", "expires_at"}
 
 # What each way to pay leaves behind: the session's status and payment_status, and the status of its PaymentIntent.
 CARDS = {
@@ -55,6 +57,8 @@ class Emulator(ThreadingHTTPServer):
         cents = int(fields[AMOUNT]) * int(fields["line_items[0][quantity]"])
         if cents < MINIMUM_CENTS:
             raise ApiError(400, "the amount is too small")
+        if "expires_at" in fields and not MINIMUM_SECONDS <= int(fields["expires_at"]) - time.time() <= MAXIMUM_SECONDS:
+            raise ApiError(400, "expires_at is out of range")
         name = f"cs_test_{secrets.token_hex()}"
         self.sessions[name] = {
             "id": name,

@@ -12,12 +12,27 @@ def test_a_decline_keeps_the_tickets_and_the_price(shop):
     form = ann.form(floor=2)
     shop.database.run("UPDATE shop_tier SET cents = 4500")
     assert ann.check_out(form) == AT_PROVIDER
-    assert "asks for 15000 cents" in ann.last_page
+    assert "asks for €150.00" in ann.text()
     assert ann.pay(form, "declined") == DECLINED
     assert bob.reserve("gala-A1") == "409 Seat gala-A1 is sold."
     assert ann.state_of(form) == "pending"
-    assert "Total: 15000 cents" in ann.last_page
+    assert "Total €150.00" in ann.text()
     assert ann.pay(form) == "paid"
+    shop.audit()
+
+
+def test_prices_are_exact(shop):
+    for cents, price in (0, "€0.00"), (5, "€0.05"), (1999, "€19.99"), (123456789, "€1,234,567.89"):
+        shop.database.run(f"UPDATE shop_tier SET cents = {cents}")
+        assert f"{price} each" in shop.buyer().page
+
+
+def test_a_late_buyer_starts_no_payment(shop):
+    ann, bob = shop.buyer("gala-A1"), shop.buyer("gala-A2")
+    pressed, reloaded = ann.form(), bob.form()
+    assert [ann.review(pressed), bob.check_out(reloaded)] == ["pending", AT_PROVIDER]
+    shop.expire_orders()
+    assert [ann.press("pay", pressed), bob.state_of(reloaded)] == ["canceled", "canceled"]
     shop.audit()
 
 
@@ -59,6 +74,9 @@ def test_a_debit_keeps_its_tickets(shop):
     ann, bob = shop.buyer("gala-A1"), shop.buyer("gala-A2")
     good, failing = ann.form("debit", floor=2), bob.form("failing debit", floor=2)
     assert [ann.send(good), bob.send(failing)] == ["pending", "pending"]
+    assert ann.buttons() == []
+    assert "minute" not in ann.text()
+    assert ann.press("pay", good) == "pending"  # in a tab that was still open
     assert bob.press("cancel", failing) == "pending"
     assert "cannot be canceled" in bob.last_page
     shop.expire_orders()
@@ -67,6 +85,7 @@ def test_a_debit_keeps_its_tickets(shop):
     assert ann.buy(floor=1) == "paid"
 
     shop.finish_debits()
+    shop.expire_orders()
     assert shop.settle() == 0
     assert [shop.orders()[form.id] for form in (good, failing)] == ["paid", "canceled"]
     shop.audit()

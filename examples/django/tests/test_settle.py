@@ -2,9 +2,25 @@
 
 import itertools
 import signal
+import subprocess
+import sys
 
 from buyer import AT_PROVIDER, NO_RESPONSE, Buyer
 from rig import BUSY, LONG, RETRY, SEATS
+
+# Runs the command every minute on a controlled clock, and prints the minutes after the expiry at which it asks.
+RUNS_OF_SETTLE = """
+import datetime, django
+from django.core.management import call_command
+from django.utils import timezone
+django.setup()
+from shop import models, payments
+expires = models.Order.objects.using("default").get().expires
+payments.outcome = lambda payment, cancel: print(minute)
+timezone.now = lambda: expires + datetime.timedelta(minutes=minute)
+for minute in range(1, 250):
+    call_command("settle")
+"""
 
 
 def leave_pending(shop, seat):
@@ -33,6 +49,13 @@ def test_the_command_settles_what_buyers_have_left(shop):
     shop.audit()
 
 
+def test_the_command_asks_less_and_less_often_about_a_debit(shop):
+    ann = shop.buyer()
+    assert ann.buy("debit", floor=1) == "pending"
+    output = subprocess.check_output([sys.executable, "-c", RUNS_OF_SETTLE], env=shop.environment, text=True)
+    assert output.split() == ["1", "2", "4", "8", "16", "32", "64", "124", "184", "244"]
+
+
 def test_settling_races_with_the_start_of_a_payment(shop):
     ann, bob = shop.buyer("gala-A1"), shop.buyer("gala-A2")
     trap = shop.trap("pause", "after start")
@@ -44,12 +67,15 @@ def test_settling_races_with_the_start_of_a_payment(shop):
     assert late.result() == "canceled"
 
     form = bob.form(floor=2)
-    assert bob.check_out(form, shop.trap("fail", "before start")) == BUSY
+    slow_provider = shop.trap("pause", "before start")
+    payment = shop.start(bob.check_out, form, slow_provider)
+    slow_provider.wait()
     shop.expire_orders()
     trap = shop.trap("pause", "before UPDATE shop_order")
     command = shop.start(shop.settle, trap)  # it has seen no payment
     trap.wait()
-    assert bob.check_out(form) == AT_PROVIDER
+    slow_provider.release()
+    assert payment.result() == AT_PROVIDER
     bob.pay_and_leave(form)
     trap.release()
     assert command.result() == 0
@@ -154,8 +180,18 @@ def test_a_worker_dies_between_any_two_steps(shop):
     def cancel(buyer, form, trap):
         return buyer.press("cancel", form, trap)
 
-    taking = "before (hold|commit|start)|after (commit|start|UPDATE shop_order)"
-    assert die_at_each_step(shop, taking, with_form, Buyer.send, "paid") >= 6, "the steps are not traced"
+    def on_review():
+        buyer, form = with_form()
+        assert buyer.review(form) == "pending"
+        return buyer, form
+
+    def pay(buyer, form, trap):
+        outcome = buyer.press("pay", form, trap)
+        return buyer.pay(form) if outcome == AT_PROVIDER else outcome
+
+    taking, paying = "before (hold|commit)|after commit", "before start|after (start|UPDATE shop_order)"
+    assert die_at_each_step(shop, taking, with_form, Buyer.review, "pending") >= 3, "the steps are not traced"
+    assert die_at_each_step(shop, paying, on_review, pay, "paid") >= 3
     assert die_at_each_step(shop, "(before|after) commit", after_paying, Buyer.state_of, "paid") >= 2
     assert die_at_each_step(shop, "after outcome|before commit", at_provider, cancel, "canceled") >= 2
     shop.expire_orders()

@@ -1,16 +1,20 @@
 """The Stripe adapter, through Stripe's SDK against an emulator."""
 
 import json
+import re
 import runpy
 import shutil
+import subprocess
+import sys
+import time
 from contextlib import closing
 from types import SimpleNamespace
 
 import pytest
 import stripe
 from buyer import AT_PROVIDER, DECLINED
-from rig import PROJECT, Shop, copy_project
-from stripe_emulator import API_KEY, CARDS, Emulator
+from rig import PROJECT, ROOT, Shop, copy_project
+from stripe_emulator import API_KEY, CARDS, MINIMUM_SECONDS, ApiError, Emulator
 from test_pay import send_webhook
 
 pytestmark = pytest.mark.short_form_only_on("postgresql")
@@ -53,6 +57,7 @@ def test_every_status(adapter, emulator):
         payment, _ = adapter.start("7", 6000, RETURN_URL)
         emulator.set_state(payment, *state)
         assert adapter.outcome(payment, cancel=False) is outcome, state
+        assert adapter.is_under_way(payment) is (state[0] == "complete"), state
         assert adapter.outcome(payment, cancel=True) is outcome_of_cancel, state
         assert adapter.outcome(payment, cancel=False) is outcome_of_cancel, state
 
@@ -71,12 +76,28 @@ def test_no_error_is_an_outcome(adapter, emulator, monkeypatch):
             adapter.outcome(payment, cancel=True)
 
 
-def test_the_buyer_pays_just_before_the_session_would_expire(adapter, emulator, monkeypatch):
+def test_a_session_expires_as_early_as_stripe_allows(adapter, emulator):
     payment, _ = adapter.start("7", 6000, RETURN_URL)
-    monkeypatch.setattr(emulator, "before_expire", lambda: emulator.set_state(payment, *CARDS["good"]))
+    assert int(emulator.sessions[payment]["expires_at"]) <= time.time() + MINIMUM_SECONDS + 60
+
+
+@pytest.mark.parametrize(
+    ("state", "outcome"), [(CARDS["good"], True), (CARDS["debit"], None), (("expired", "unpaid", None), False)]
+)
+def test_a_payment_or_a_second_click_comes_just_before_the_cancellation(adapter, emulator, monkeypatch, state, outcome):
+    payment, _ = adapter.start("7", 6000, RETURN_URL)
+    monkeypatch.setattr(emulator, "before_expire", lambda: emulator.set_state(payment, *state))
+    assert adapter.outcome(payment, cancel=True) is outcome
+
+
+def test_a_failed_cancellation_is_no_outcome(adapter, emulator, monkeypatch):
+    def fail():
+        raise ApiError(500, "failed by the test")
+
+    payment, _ = adapter.start("7", 6000, RETURN_URL)
+    monkeypatch.setattr(emulator, "before_expire", fail)
     with pytest.raises(adapter.NoAnswerError):
         adapter.outcome(payment, cancel=True)
-    assert adapter.outcome(payment, cancel=True) is True
 
 
 @pytest.fixture
@@ -104,7 +125,9 @@ def test_a_shop_sells_through_stripe(stripe_shop, emulator):
     ann, bob, eve = (shop.buyer(f"gala-A{number}") for number in (1, 2, 3))
     card, debit, abandoned = ann.form("declined", floor=2), bob.form("debit"), eve.form("challenged")
     assert [ann.send(card), bob.send(debit), eve.send(abandoned)] == [DECLINED, "pending", AT_PROVIDER]
+    assert bob.buttons() == []
     assert ann.state_of(card) == "pending"
+    assert ann.buttons() == ["pay", "cancel"]
     assert ann.pay(card, "challenged") == AT_PROVIDER
     assert ann.pay(card) == "paid"
     shop.expire_orders()
@@ -116,9 +139,29 @@ def test_a_shop_sells_through_stripe(stripe_shop, emulator):
     session = emulator.sessions[payment] | {"payment_status": "paid"}
     event = json.dumps({"type": "checkout.session.async_payment_succeeded", "data": {"object": session}}).encode()
     others = b"{", b"[]", b"[" * 5000, b'{"data": {"object": {}}}', b'{"data": {"object": {"client_reference_id": null}}}'
-    for body in event, *others:
+    thin = json.dumps({"type": "v1.checkout.session.completed", "related_object": {"id": payment}}).encode()
+    for body in event, thin, *others:
         assert send_webhook(shop, body) == 200
+    assert shop.log.read_text().count("a webhook that names no order") == 1 + len(others)
     assert shop.orders()[debit.id] == "pending", "the shop has believed a webhook"
     emulator.set_state(payment, *CARDS["good"])
     assert send_webhook(shop, event) == 200
+    shop.audit()
+
+
+def test_an_order_of_another_key_stays_until_the_operator_ends_it(stripe_shop, emulator):
+    shop, ann = stripe_shop, stripe_shop.buyer("gala-A1")
+    form = ann.form()
+    assert ann.check_out(form) == AT_PROVIDER
+    emulator.sessions.clear()  # a key sees only the sessions of its own sandbox or mode
+    shop.expire_orders()
+    assert shop.settle() == 1
+    assert shop.orders() == {form.id: "pending"}
+    assert f"order {form.id} stays pending" in shop.log.read_text()
+
+    advice = re.search(r"`(sale\.settle\(.*?\))`", (ROOT / "docs/SELLING.md").read_text())[1]
+    code = f"from shop import sale; order = Order.objects.get(); {advice}"
+    environment = shop.environment | {"DJANGO_SETTINGS_MODULE": "shop.settings"}
+    subprocess.run([sys.executable, shop.source / "manage.py", "shell", "-c", code], env=environment, check=True)
+    assert shop.settle() == 0
     shop.audit()

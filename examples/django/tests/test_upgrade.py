@@ -1,4 +1,4 @@
-"""Migrates the orders of a shop that was copied from release 1.7.0."""
+"""Migrates the orders of shops that were copied from releases 1.7.0 and 1.8.0."""
 
 import subprocess
 import sys
@@ -11,8 +11,8 @@ import sys, django
 from django.core.management import CommandError, call_command
 from django.db import connection
 django.setup()
-call_command("migrate", "shop", "0003_stock")
-connection.cursor().execute(sys.argv[1])
+call_command("migrate", "shop", sys.argv[1])
+connection.cursor().execute(sys.argv[2])
 call_command("migrate")
 call_command("makemigrations", check=True)
 try:
@@ -22,12 +22,24 @@ except CommandError as error:
 """
 
 
+def upgrade(database, directory, migration, insert):
+    environment = environment_for(database, directory, PROJECT) | {"DJANGO_SETTINGS_MODULE": "shop.settings"}
+    return subprocess.check_output([sys.executable, "-c", STEPS, migration, insert], env=environment, text=True)
+
+
+def test_an_order_without_a_next_check_is_settled(database, tmp_path):
+    old = database.create("from_the_last_release")
+    columns = "id, buyer, active_for, cents, state, expires, payment, payment_url"
+    row = f"'{uuid4()}', 'ann', 'ann', 6000, 'pending', '2000-01-01', '', ''"
+    upgrade(old, tmp_path, "0004_payment", f"INSERT INTO shop_order ({columns}) VALUES ({row})")
+    assert old.run("SELECT state FROM shop_order") == [("canceled",)]
+
+
 def test_an_old_pending_order_is_reported_and_never_canceled(database, tmp_path):
     old = database.create("from_an_old_release")
     orders = {str(uuid4()): state for state in ("paid", "canceled", "pending", "pending")}
     rows = ", ".join(f"('{order}', 'ann', 6000, '{state}', '2000-01-01')" for order, state in orders.items())
     insert = f"INSERT INTO shop_order (id, buyer, cents, state, expires) VALUES {rows}"
-    environment = environment_for(old, tmp_path, PROJECT) | {"DJANGO_SETTINGS_MODULE": "shop.settings"}
-    output = subprocess.check_output([sys.executable, "-c", STEPS, insert], env=environment, text=True)
+    output = upgrade(old, tmp_path, "0003_stock", insert)
     assert "expired orders left for the next run: 2" in output
     assert {str(order): state for order, state in old.run("SELECT id, state FROM shop_order")} == orders

@@ -1,14 +1,18 @@
 """What buyers do: choose, change their minds, click twice, send bad forms, and all of it in a crowd."""
 
+import html
 import random
+import re
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 from buyer import AT_PROVIDER, DECLINED, NO_RESPONSE, Form
-from rig import BUSY, CART_GONE, LONG, SEATS
+from rig import BUSY, LONG, SEATS
 
 REUSED = "400 This form was already used for another order. Start a new one."
-OTHER_BROWSER = "404 Open this page in the browser that you ordered with. Do not order again."
+OTHER_BROWSER = "403 To pay or cancel, open the order in the browser that you ordered with."
+NOT_FOUND = "404 There is nothing at this address. Check that it is complete."
+UNCHANGED = "your new selection has not changed it"
 
 
 def test_a_cart_changes_and_sells(shop):
@@ -40,13 +44,75 @@ def test_the_buyer_can_cancel_and_choose_again(shop):
     shop.audit()
 
 
-def test_a_return_in_another_browser_gets_advice_and_no_order(shop):
+def test_another_browser_sees_the_order_and_cannot_change_it(shop):
     ann, banking_app = shop.buyer("gala-A1"), shop.buyer()
     form = ann.form(floor=1)
     assert ann.check_out(form) == AT_PROVIDER
-    assert banking_app.pay(form) == OTHER_BROWSER
-    assert banking_app.state_of(banking_app.form()) == OTHER_BROWSER, "an order that does not exist looks different"
-    assert ann.state_of(form) == "paid"
+    assert banking_app.state_of(form) == "pending"
+    assert banking_app.buttons() == []
+    for secret in shop.database.run("SELECT buyer, payment FROM shop_order")[0]:
+        assert secret not in banking_app.last_page
+    assert [banking_app.press(button, form) for button in ("pay", "cancel")] == [OTHER_BROWSER] * 2
+    assert banking_app.pay(form) == "paid"
+    assert banking_app.state_of(banking_app.form()) == NOT_FOUND
+    shop.database.run("UPDATE shop_order SET expires = '2000-01-01'")
+    assert shop.buyer().state_of(form) == "paid"
+    shop.audit()
+
+
+def with_seats(form, *seats):
+    others = [(name, value) for name, value in form.fields if name != "seat"]
+    return Form(form.id, [*(("seat", seat) for seat in seats), *others])
+
+
+def test_the_order_is_what_is_selected(shop):
+    for cart, ticked, lines in (
+        ((), ("gala-A1", "gala-A2"), "Seat A1 Seat A2 1 × Floor, standing Total €150.00"),
+        (("gala-A5",), ("gala-A6",), "Seat A6 1 × Floor, standing Total €90.00"),
+        (("gala-A7",), (), "1 × Floor, standing Total €30.00"),
+    ):
+        ann = shop.buyer(*cart)
+        form = with_seats(ann.form(floor=1), *ticked)
+        assert ann.review(form) == "pending"
+        assert re.search(rf"pending\. {lines} We keep these tickets for \d more minutes", ann.text()), ann.text()
+        assert UNCHANGED not in ann.text()
+        assert ann.send(form) == "paid"
+    assert shop.buyer("gala-A5").buy() == "paid", "the seat that was given up is not free"
+    shop.audit()
+
+
+def test_the_selection_outlasts_the_cart_and_a_refusal(shop):
+    ann = shop.buyer()
+    shop.buyer("gala-A2")
+
+    def selection(page):
+        return re.findall(r'value="([^"]+)" checked', page), re.findall(r'(?s)type="number".*?value="(.*?)"', page)
+
+    fields = [("seat", "gala-A1"), ("tier:gala-balcony", '"><b>'), ("tier:gala-floor", 3)]
+    assert selection(ann.request("/cart", fields)[1]) == (["gala-A1"], ["&quot;&gt;&lt;b&gt;", "3"])
+    assert ann.review(with_seats(ann.form(floor=2), "gala-A2", "gala-A3")) == "409 Another buyer is holding gala-A2."
+    back = html.unescape(re.search(r'href="([^"]+)">Back to the tickets', ann.last_page)[1])
+    assert selection(ann.request(back)[1]) == (["gala-A3"], ["0", "2"])
+    assert shop.orders() == {}
+
+
+def test_back_and_another_quantity_lead_to_the_pending_order(shop):
+    ann = shop.buyer()
+    form = ann.form(floor=2)
+    changed = Form(form.id, [("tier:gala-floor", 3)])
+    assert ann.check_out(form) == AT_PROVIDER
+    assert ann.review(changed) == "pending"
+    assert UNCHANGED in ann.text()
+    assert "2 × Floor" in ann.text()
+    assert ann.buttons() == ["pay", "cancel"]
+    assert ann.press("cancel", form) == "canceled"
+    assert ann.review(changed) == REUSED
+
+    new = ann.form(floor=1)
+    assert ann.review(new) == "pending"
+    assert ann.review(changed) == "pending"
+    assert ann.send(new) == "paid"
+    assert shop.orders() == {form.id: "canceled", new.id: "paid"}
     shop.audit()
 
 
@@ -78,14 +144,14 @@ def test_a_closed_sale_is_not_reported_as_busy(shop):
     assert shop.orders() == {}
 
 
-def test_an_outdated_form_sells_no_seat(shop):
+def test_an_outdated_form_sells_no_seat_of_another_cart(shop):
     ann = shop.buyer("gala-A1")
     form = ann.form()
     assert ann.reserve("gala-A2") == "ok"
     bob = shop.buyer("gala-A1")
-    assert ann.send(form) == CART_GONE
+    assert ann.send(form) == "409 Another buyer is holding gala-A1."
     shop.lose_cart(ann)
-    assert ann.send(form) == CART_GONE
+    assert ann.send(form) == "409 Another buyer is holding gala-A1."
     assert bob.buy() == "paid"
     shop.audit()
 
@@ -105,7 +171,7 @@ def test_bad_forms_change_nothing(shop):
         assert ann.send(Form(order_id, [("seat", name)])) == unknown
         assert ann.send(Form(order_id, [(f"tier:{name}", 1)])) == unknown
     assert ann.reserve(*SEATS[:17]) == "400 Choose at most 16 seats."
-    assert ann.send(Form("7", [("tier:gala-floor", 1)])) == "404 Not Found"
+    assert ann.send(Form("7", [("tier:gala-floor", 1)])) == NOT_FOUND
     assert ann.cart() == ["gala-A1"]
     assert shop.orders() == {}
     shop.audit()
@@ -126,7 +192,6 @@ def test_a_reused_id_changes_nothing(shop):
     ):
         assert ann.send(Form(form.id, fields)) == REUSED
     assert bob.send(form) == REUSED
-    assert bob.state_of(form) == OTHER_BROWSER
     assert ann.cart() == ["gala-A2"]
     assert shop.orders() == {form.id: "paid"}
     shop.audit()
@@ -157,14 +222,28 @@ def test_a_double_click_buys_once(shop):
         ann = shop.buyer(seat)
         form = ann.form(floor=2)
         trap = shop.trap("pause", stage, skip=int(stage == stock))
-        first = shop.start(ann.send, form, trap)
-        trap.wait()
-        second = shop.start(ann.send, form)
-        shop.wait_until("the second click waits", lambda click=second: click.done() or shop.database.lock_waits())
-        trap.release()
-        assert [first.result(), second.result()] == ["paid", "paid"], stage
+        assert click_twice(shop, ann, form, trap) == ["paid", "paid"], stage
     assert len(shop.orders()) == len(stages)
     shop.audit()
+
+
+def test_a_double_click_without_a_cart_buys_once(shop):
+    stages = "before get", "before create", "after create", "before commit", "after commit", "before end"
+    for seat, stage in zip(SEATS, stages, strict=False):
+        ann = shop.buyer()
+        assert click_twice(shop, ann, with_seats(ann.form(), seat), shop.trap("pause", stage)) == ["paid", "paid"], stage
+        assert shop.ticketing.lookup([seat]) == {seat: "free"}, stage
+    assert len(shop.orders()) == len(stages)
+    shop.audit()
+
+
+def click_twice(shop, buyer, form, trap):
+    first = shop.start(buyer.send, form, trap)
+    trap.wait()
+    second = shop.start(buyer.send, form)
+    shop.wait_until("the second click waits", lambda: second.done() or shop.database.lock_waits())
+    trap.release()
+    return [first.result(), second.result()]
 
 
 def test_a_crowd_through_faults(shop):

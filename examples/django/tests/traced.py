@@ -87,7 +87,7 @@ def application(environ, start_response):
 import_module("shop.sale").order_paid.connect(deliver)  # its models need the settings that wsgi loads
 connection_created.connect(trace_statements)
 trace(BaseDatabaseWrapper, "commit", db.OperationalError)
-for method in "start", "outcome":
+for method in "start", "outcome", "is_under_way":
     trace(payments, method, payments.NoAnswerError)
 for method in "get", "create", "hold", "lookup":
     trace(Client, method, IndeterminateError)
