@@ -20,13 +20,13 @@ if url.scheme in ("postgresql", "postgres"):
         "pool": {"min_size": 1, "max_size": POOL_SIZE},
         "options": "-c idle_in_transaction_session_timeout=5s",
     }
-else:  # MariaDB
+else:  # MariaDB, which reads the comment /*M! */, or MySQL, which reads /*!80000 */
     import pymysql  # type: ignore[import-untyped]
 
     pymysql.install_as_MySQLdb()
     database["ENGINE"] = "dj_db_conn_pool.backends.mysql"
     database["POOL_OPTIONS"] = {"POOL_SIZE": POOL_SIZE, "MAX_OVERFLOW": 0}
-    database["OPTIONS"] = {"init_command": "SET idle_transaction_timeout = 5"}
+    database["OPTIONS"] = {"init_command": "SET /*M! idle_transaction_timeout */ /*!80000 wait_timeout */ = 5"}
 DATABASES = {"default": database}
 
 SECRET_KEY = os.environ["SECRET_KEY"]
@@ -35,6 +35,7 @@ INSTALLED_APPS = ["shop"]
 ROOT_URLCONF = "shop.urls"
 MIDDLEWARE = ["django.contrib.sessions.middleware.SessionMiddleware", "django.middleware.csrf.CsrfViewMiddleware"]
 SESSION_ENGINE = "django.contrib.sessions.backends.signed_cookies"
+SESSION_COOKIE_AGE = 365 * 24 * 60 * 60  # seconds; the first page lists the buyer's orders for this long
 TEMPLATES = [{"BACKEND": "django.template.backends.django.DjangoTemplates", "APP_DIRS": True}]
 DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"
 LOGGING = {
