@@ -217,7 +217,7 @@ func (d *drill) start() (err error) {
 		}
 	}
 	o.HTTP = d.reservations || d.name == "recover"
-	if o.HTTP || d.fault != nil || d.shape == shapeMTU {
+	if o.HTTP || d.fault != nil || d.shape == shapeMTU || d.shape == shapeVanish {
 		d.adminToken = cryptorand.Text()
 		o.Env = append(slices.Clip(o.Env), "ADMIN_TOKEN="+d.adminToken)
 	}

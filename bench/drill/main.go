@@ -76,7 +76,7 @@ func parse() (*settings, error) {
 	flag.BoolVar(&s.places, "places", false, "replace, single, pause, isolate, partition: the load is a thousand waiters with places on one key, and 64 extended leases")
 	flag.BoolVar(&s.reservations, "reservations", false, "add buyers that poll, abandon and reload over HTTP; single then runs with PERSIST=all")
 	flag.DurationVar(&s.crowd, "crowd", 0, "kill-leader, partition, single: like -reservations, but the buyers are the mixed crowd of ticketing drill --semaphore, faults are about this far apart, and the audit log is verified")
-	flag.StringVar(&s.shape, "shape", "", "partition: minority, majority, one-way, bridge or ring (default: these in turn); mtu, where links lose large packets; or throttled, where a member catches up over 1 Mbit/s")
+	flag.StringVar(&s.shape, "shape", "", "partition: minority, majority, one-way, bridge or ring (default: these in turn); mtu, where links lose large packets; throttled, where a member catches up over 1 Mbit/s; or vanish, where its connections die during a snapshot")
 	flag.BoolVar(&s.peerTLS, "peer-tls", false, "members use mutual TLS between them")
 	flag.StringVar(&s.simdisk, "simdisk", "", "power-cut, slow-*: the program in bench/internal/disk/simdisk")
 	flag.StringVar(&s.during, "during", "write", "power-cut: cut the power during a write, a snapshot or a segment's rotation")
@@ -113,6 +113,9 @@ func parse() (*settings, error) {
 		return nil, fmt.Errorf("drill: recover wants -cli, and has reservations of its own")
 	}
 	s.durable = s.durable || s.name == "recover"
+	if s.shape == shapeVanish {
+		s.durable, s.env = true, append(s.env, "MAX_KEYS=16777216") // the keys of earlier rounds are still held
+	}
 	switch {
 	case s.name == "single":
 		s.nodes, s.durable = 1, s.durable || s.reservations

@@ -57,6 +57,9 @@ func partition(d *drill) error {
 	if d.shape == shapeThrottled {
 		return d.rounds(d.catchUpThrottled)
 	}
+	if d.shape == shapeVanish {
+		return d.rounds(d.vanishDuringSnapshot)
+	}
 	return d.rounds(func(leader *fleet.Node) error {
 		shape := d.shape
 		if shape == "" {
@@ -192,7 +195,7 @@ func (d *drill) cuts(shape string, leader int) (pairs [][2]int, alone []int, err
 			}
 		}
 	default:
-		return nil, nil, fmt.Errorf("drill: shape %q: want %s, %s or one of %v", shape, shapeMTU, shapeThrottled, shapes)
+		return nil, nil, fmt.Errorf("drill: shape %q: want %s, %s, %s or one of %v", shape, shapeMTU, shapeThrottled, shapeVanish, shapes)
 	}
 	return pairs, withoutMajority(n, pairs), nil
 }

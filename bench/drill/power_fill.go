@@ -13,6 +13,8 @@ import (
 )
 
 const (
+	filledWithin = 2 * time.Minute
+	cycleKeys    = 500
 	// fillLatency is that of the witness's disk while the log is filled. A snapshot or a rotation takes some twenty writes.
 	fillLatency = 500 * time.Microsecond
 	// maxCutDelay spreads the cuts over the steps of a snapshot or a rotation.
@@ -37,10 +39,10 @@ func (d *drill) fillUntilNew(c *cut, pattern string) (verify func() error, err e
 	before := d.dataFiles(pattern)
 	isNew := func(path string) bool { return !slices.Contains(before, path) }
 	f := d.startFiller()
-	deadline := time.Now().Add(compactedWithin)
+	deadline := time.Now().Add(filledWithin)
 	for !slices.ContainsFunc(d.dataFiles(pattern), isNew) {
 		if time.Now().After(deadline) {
-			return nil, errors.Join(fmt.Errorf("%w: no new %s in %v", errStall, pattern, compactedWithin), f.stop())
+			return nil, errors.Join(fmt.Errorf("%w: no new %s in %v", errStall, pattern, filledWithin), f.stop())
 		}
 		time.Sleep(time.Millisecond)
 	}

@@ -2,26 +2,18 @@ package main
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/fleet"
-	"github.com/ticketing-go/ticketing/bench/frames"
 )
 
-const (
-	compactedWithin = 2 * time.Minute
-	cycleKeys       = 500
-	// entriesBytes is more than any peer message has, other than entries and snapshots.
-	entriesBytes = 2000
-)
+// entriesBytes is more than any peer message has, other than entries and snapshots.
+const entriesBytes = 2000
 
 // upgradeBehind upgrades a follower so late that it needs a snapshot from the old leader. Its reply to the snapshot is lost, and
 // its reply to the next entries misses the leader's timeout. It must catch up nevertheless.
@@ -34,64 +26,14 @@ func (d *drill) upgradeBehind() error {
 	if err := n.Stop(); err != nil {
 		return err
 	}
-	if err := d.compact(n); err != nil {
-		return err
+	if err := d.fleet.Compact(); err != nil {
+		return fmt.Errorf("%w: %w", errStall, err)
 	}
 	n.Bin = ""
 	if err := d.catchUpThroughFaults(n); err != nil {
 		return fmt.Errorf("slot %d, upgraded behind a snapshot: %w", n.Slot, err)
 	}
 	return d.restart(n)
-}
-
-// compact fills the log until no running member has the entries that the stopped one needs next.
-func (d *drill) compact(stopped *fleet.Node) error {
-	var done []func() bool
-	for _, n := range d.others(stopped) {
-		done = append(done, d.watchCompaction(n))
-	}
-	var err error
-	for end := time.Now().Add(compactedWithin); time.Now().Before(end); {
-		if !slices.ContainsFunc(done, func(compacted func() bool) bool { return !compacted() }) {
-			return nil
-		}
-		err = d.growLog()
-		if err != nil {
-			time.Sleep(100 * time.Millisecond) // for an election
-		}
-	}
-	return errors.Join(fmt.Errorf("%w: the log was not compacted in %v", errStall, compactedWithin), err)
-}
-
-// watchCompaction returns a function that reports whether n can no longer bring the stopped member up to date with entries.
-func (d *drill) watchCompaction(n *fleet.Node) func() bool {
-	segments, _ := filepath.Glob(filepath.Join(n.DataDir(), "wal", "*.wal")) // sorted; the pattern is valid
-	if len(segments) == 0 {
-		// Without a data directory, the member returns empty, so any snapshot will do.
-		return func() bool { return n.SnapshotIndex() > 0 }
-	}
-	return func() bool {
-		_, err := os.Stat(segments[len(segments)-1])
-		return errors.Is(err, os.ErrNotExist)
-	}
-}
-
-func (d *drill) growLog() error {
-	leader := d.fleet.Leader()
-	if leader == nil {
-		return errors.New("no leader")
-	}
-	conn, err := frames.Open(leader.Addr, "", []byte(d.fleet.Token), readyWithin)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	for range 10 {
-		if err := conn.Cycle(cycleKeys, readyWithin); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // catchUpThroughFaults runs n behind a lossyRelay until it has caught up, and stops it again.

@@ -128,14 +128,19 @@ func (l *Lab) make(link Link) error {
 	return nil
 }
 
-// filter drops what comes from the addresses in the set cut, and the large packets of those in narrow.
+// filter drops what comes from the addresses in the set cut, and the large packets of those in narrow. Of those in stale, it
+// passes only the connections that it has seen open.
 const filter = `table inet part {
 	set cut { type ipv4_addr; }
 	set narrow { type ipv4_addr; }
+	set stale { type ipv4_addr; }
+	set opened { type ipv4_addr . inet_service . inet_service; flags dynamic; }
 	chain in {
 		type filter hook input priority -10; policy accept;
 		ip saddr @cut counter drop;
 		ip saddr @narrow meta length > 1400 counter drop;
+		ip saddr @stale tcp flags & syn == syn add @opened { ip saddr . tcp sport . tcp dport };
+		ip saddr @stale ip saddr . tcp sport . tcp dport != @opened counter drop;
 	}
 }
 `
@@ -174,11 +179,15 @@ func (l *Lab) Cut(pairs [][2]int) error { return l.drop("cut", pairs) }
 // behind a tunnel or a switch port with a smaller MTU.
 func (l *Lab) Narrow(pairs [][2]int) error { return l.drop("narrow", pairs) }
 
+// Strand is like Cut, but drops only the packets of the TCP connections that exist now, as when a host has moved to another address,
+// or a firewall has lost its state.
+func (l *Lab) Strand(pairs [][2]int) error { return l.drop("stale", pairs) }
+
 // drop empties the filter's sets, and then adds the pairs to one of them.
 func (l *Lab) drop(set string, pairs [][2]int) error {
 	scripts := make([]strings.Builder, l.nodes)
 	for i := range scripts {
-		scripts[i].WriteString("flush set inet part cut\nflush set inet part narrow\n")
+		scripts[i].WriteString("flush set inet part cut\nflush set inet part narrow\nflush set inet part stale\nflush set inet part opened\n")
 	}
 	for _, p := range pairs {
 		fmt.Fprintf(&scripts[p[1]], "add element inet part %s { %s }\n", set, l.Host(p[0]))
