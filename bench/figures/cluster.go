@@ -77,7 +77,7 @@ func withFleetOf(o fleet.Options, measure func(f *fleet.Fleet, leader *fleet.Nod
 		return err
 	}
 	defer os.RemoveAll(dir)
-	o.Nodes, o.Dir, o.Env = members, dir, []string{"LOG_LEVEL=error"}
+	o.Nodes, o.Dir, o.Env = members, dir, append(o.Env, "LOG_LEVEL=error")
 	f, err := fleet.New(o)
 	if err != nil {
 		return err

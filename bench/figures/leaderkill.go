@@ -43,28 +43,33 @@ func (c *command) compareOutages(r *report, figure *definition, durable bool) er
 	return nil
 }
 
-// outageMillis kills the leader of a new cluster, and times a client that tries the surviving members alternately.
+// outageMillis kills the leader of a new cluster.
 func outageMillis(o fleet.Options) (millis float64, err error) {
 	err = withFleetOf(o, func(f *fleet.Fleet, leader *fleet.Node) error {
-		tries := 0
-		acquire := func(at *fleet.Node) error {
-			tries++
-			conn, err := frames.Open(at.Addr, "", []byte(f.Token), formTimeout)
-			if err != nil {
-				return err
-			}
-			defer func() { _ = conn.Close() }()
-			_, err = conn.AcquireKey(fmt.Append(nil, "try-", tries), 1, formTimeout)
-			return err
-		}
-		if err := retry(func() error { return acquire(leader) }); err != nil {
-			return err
-		}
-		killed := time.Now()
-		leader.Kill()
-		err := retry(func() error { return acquire(f.Nodes[(leader.Slot+1+tries%(members-1))%members]) })
-		millis = float64(time.Since(killed).Milliseconds())
+		millis, err = killLeader(f, leader)
 		return err
 	})
 	return millis, err
+}
+
+// killLeader times a client that tries the surviving members alternately.
+func killLeader(f *fleet.Fleet, leader *fleet.Node) (millis float64, err error) {
+	tries := 0
+	acquire := func(at *fleet.Node) error {
+		tries++
+		conn, err := frames.Open(at.Addr, "", []byte(f.Token), formTimeout)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = conn.Close() }()
+		_, err = conn.AcquireKey(fmt.Append(nil, "try-", tries), 1, formTimeout)
+		return err
+	}
+	if err := retry(func() error { return acquire(leader) }); err != nil {
+		return 0, err
+	}
+	killed := time.Now()
+	leader.Kill()
+	err = retry(func() error { return acquire(f.Nodes[(leader.Slot+1+tries%(members-1))%members]) })
+	return float64(time.Since(killed).Milliseconds()), err
 }

@@ -37,7 +37,7 @@ var ownPlaces = map[string]string{
 	"growth": growthPlace, "commit": commitPlace, "places": placesPlace, "operator": operatorPlace, "http": httpPlace, "reservations": reservationsPlace,
 	"absent": absentPlace, "batches": batchesPlace, "crowd": crowdPlace, "gate": gatePlace, "codes": codesPlace, "routes": routesPlace,
 	"waiters": "waiters: written by scripts/bench", "waiters-10x": "waiters-10x: written by scripts/bench", "waiters-return": "waiters-return: written by scripts/bench",
-	"leader-kill": "leader-kill: written by scripts/bench", "recovery": "recovery: written by scripts/bench",
+	"leader-kill": "leader-kill: written by scripts/bench", "recovery": "recovery: written by scripts/bench", "locks": "locks: written by scripts/bench",
 }
 
 // placeOf returns the place of a part or section, or "" if there is none of that name.
@@ -63,15 +63,16 @@ type scale struct {
 	reservations   int
 	crowd          int // waiting reservations of a standalone node
 	heapWait       time.Duration
+	lease          time.Duration // of the part locks, whose faults must fit into it
 }
 
 var (
 	whole = scale{
-		warm: time.Second, measure: 3 * time.Second, rounds: 9, waiters: 1_000_000,
+		warm: time.Second, measure: 3 * time.Second, rounds: 9, waiters: 1_000_000, lease: 2 * time.Minute,
 		ballastKeys: 1_000_000, ballastWaiters: 58_000, idle: 4000, pollers: 10_000, reservations: 1_000_000, crowd: 10_000_000, heapWait: time.Minute,
 	}
 	quick = scale{
-		warm: 100 * time.Millisecond, measure: 300 * time.Millisecond, rounds: 1, waiters: 20_000,
+		warm: 100 * time.Millisecond, measure: 300 * time.Millisecond, rounds: 1, waiters: 20_000, lease: 30 * time.Second,
 		ballastKeys: 20_000, ballastWaiters: 2000, idle: 500, pollers: 500, reservations: 20_000, crowd: 20_000, heapWait: time.Minute,
 	}
 )
@@ -98,7 +99,7 @@ func main() {
 	flag.IntVar(&c.runs, "runs", 5, "runs of each measurement")
 	flag.IntVar(&c.readBuffer, "read-buffer", 64<<10, "read buffer of the no-op baseline in `bytes`; the default matches ticketingd")
 	flag.StringVar(&c.only, "only", "", "only these `PARTS`, with commas: the tables of BENCHMARKS.md, which are capacity, waiting-room and failover; or "+
-		"loads, 64x1, waiters, waiters-10x, waiters-return, ballast, memory, cluster, commit, growth, http, reservations, absent, batches, crowd, gate, codes, routes, leader-kill, recovery, places or operator")
+		"loads, 64x1, waiters, waiters-10x, waiters-return, ballast, memory, cluster, commit, growth, http, reservations, absent, batches, crowd, gate, codes, routes, leader-kill, locks, recovery, places or operator")
 	flag.StringVar(&c.write, "write", "", "put the table between the marks in `FILE`, instead of printing it")
 	waiting := flag.Int("waiting", 0, "waiting reservations in the parts absent, batches and crowd; 0: 1,000,000, and 10,000,000 in crowd")
 	flag.Usage = func() {
@@ -254,7 +255,7 @@ func (c *command) measure(ctx context.Context, runs int) (*report, error) {
 			run  func(*report, int) error
 		}{{"loads", c.loads}, {"ballast", c.ballast}, {"memory", c.memory}, {"cluster", c.cluster}, {"commit", c.commit}, {"places", c.places}, {"operator", c.operator},
 			{"http", c.httpAPI}, {"reservations", c.reservations}, {"absent", c.absent}, {"batches", c.batches}, {"crowd", c.crowd}, {"gate", c.gate}, {"codes", c.codes}, {"routes", c.routes},
-			{"waiters", c.waiters}, {"waiters-10x", c.tenfold}, {"waiters-return", c.waitersReturn}, {"leader-kill", c.leaderKill}, {"recovery", c.recovery}} {
+			{"waiters", c.waiters}, {"waiters-10x", c.tenfold}, {"waiters-return", c.waitersReturn}, {"leader-kill", c.leaderKill}, {"locks", c.locks}, {"recovery", c.recovery}} {
 			byDefault := c.only == "" && ownPlaces[part.name] == ""
 			asked := only == part.name || byDefault
 			possible := c.old == "" || slices.Contains([]string{"loads", "cluster", "commit", "routes", "gate", "leader-kill"}, part.name)
