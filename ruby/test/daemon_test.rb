@@ -145,14 +145,6 @@ class DaemonTest < Minitest::Test
     [half_made, server].compact.each(&:close)
   end
 
-  def test_a_program_that_ends_gives_back_what_it_holds
-    address = daemon.address
-    ruby('Ticketing::TicketBroker.new(ARGV[0]).acquire("block", 5, 60, 0) { }; ', address)
-    ruby('$broker = Ticketing::TicketBroker.new(ARGV[0]); $broker.acquire("kept", 5, 60, 0); exit', address)
-    made = broker(address)
-    %w[block kept].each { |key| made.acquire(key, 0, 30, 0) }
-  end
-
   # As classic Sinatra and minitest/autorun have it. A child forked there has its own end.
   def test_a_program_that_runs_in_an_exit_handler
     address = daemon.address

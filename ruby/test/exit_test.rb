@@ -3,6 +3,7 @@
 require_relative "support"
 
 # A broker works until the last exit handler has run. It then releases every key, and the process ends.
+# scripts/test-exits has the scenarios that all clients share.
 class ExitTest < Minitest::Test
   parallelize_me!
 
@@ -18,7 +19,7 @@ class ExitTest < Minitest::Test
   RUBY
 
   def setup
-    @daemon = keep(Programs::Daemon.new)
+    @daemon = keep(Programs::Daemon.new(HTTP_BIND: "127.0.0.1:0"))
   end
 
   def program(code, address = @daemon.address) = ruby(PRELUDE + code, address)
@@ -49,20 +50,20 @@ class ExitTest < Minitest::Test
     assert_free "block", "next", "ticket"
   end
 
-  def test_a_killed_thread_holds_its_key_until_it_has_left_its_block
-    assert_equal "true\n", program(<<~RUBY)
-      inside = Queue.new
+  def test_a_ticket_stays_held_while_a_killed_thread_runs
+    assert_equal "held\n", program(<<~RUBY)
+      ticket = broker.acquire("key", 30, 250, 0)
+      started = Queue.new
       Thread.new do
-        broker.acquire("block", 30, 250, 0) do |ticket|
-          inside.push(true) && sleep
-        ensure
-          sleep 0.05 # an early close gets the time to show
-          p ticket.remaining.positive?
-        end
+        started.push(true) && sleep
+      ensure
+        sleep 0.01 until ticket.lost?
+        sleep 0.2 # an early release gets the time to show
+        puts Ticketing::ReservationClient.new("#{@daemon.listener("http")}").lookup("key").values
       end
-      inside.pop
+      started.pop
     RUBY
-    assert_free "block"
+    assert_free "key"
   end
 
   def test_a_child_releases_its_own_keys_only
@@ -82,17 +83,6 @@ class ExitTest < Minitest::Test
     server = keep(Programs::Faulty.new(places: true)).say("on release x3: cut")
     program('broker.acquire("key", 30, 250, 0)', server.address)
     assert_equal "key", server.event("release", 4)["key"]
-  end
-
-  def test_brokers_with_a_dead_server_share_the_time_of_one_close
-    output = program(<<~RUBY)
-      brokers = [broker, Ticketing::TicketBroker.new(ARGV[0]), Ticketing::TicketBroker.new(ARGV[0])]
-      brokers.each_with_index { |each, index| each.acquire(index.to_s, 30, 250, 0) }
-      Process.kill(:KILL, #{@daemon.pid})
-      at_exit { puts Ticketing::Clock.now }
-    RUBY
-    assert_operator Ticketing::Clock.now - output.to_f, :<, 2 * Ticketing::TicketBroker::CLOSE_SECONDS
-    assert_equal 3, output.scan("may stay held").size
   end
 
   def test_the_process_ends_during_a_dial

@@ -56,6 +56,18 @@ class OptionsTest < Minitest::Test
     end
   end
 
+  def test_a_private_ca_is_trusted_and_another_is_not
+    right, wrong = Array.new(2) { keep(Certificates.new(issuer: "root")) }
+    daemon = keep(Programs::Daemon.new(HTTP_BIND: "127.0.0.1:0", **right.settings))
+    assert_equal :released, broker(daemon.address, tls: right.authority).acquire("key", 0, 30, 0).release
+    refused = broker(daemon.address, tls: wrong.authority, ready: false)
+    wait_until("refusal") { assert_raises(Ticketing::NotConnected) { refused.wait_ready(0.1) }.message.include?("verify failed") }
+
+    trusting, doubting = [right, wrong].map { Ticketing::ReservationClient.new(daemon.listener("http"), tls: _1.authority, timeout: 2) }
+    assert_equal "key", trusting.hold(keys: "key", &:key)
+    assert_match(/verify failed/, assert_raises(Ticketing::NotConnected) { doubting.lookup("key") }.message)
+  end
+
   # Returns the address of a TLS server that only names the leader.
   def tls_follower(certificates, leader)
     context = OpenSSL::SSL::SSLContext.new

@@ -143,19 +143,6 @@ class ReservationsTest < Minitest::Test
     RUBY
   end
 
-  def test_the_exit_waits_for_a_release_in_the_background
-    ruby(<<~RUBY, address)
-      client = Ticketing::ReservationClient.new(ARGV[0], logger: Class.new { def warn(_) = nil }.new)
-      client.hold(keys: "a", lease: 600) do
-        Ticketing::Endpoint.prepend(Module.new do
-          def call(*) = Thread.current == Thread.main ? raise(Ticketing::NotConnected) : sleep(0.2).then { super }
-        end)
-        break
-      end
-    RUBY
-    assert_equal({"a" => :free}, client.lookup("a"))
-  end
-
   def test_tls_and_tokens
     certificates = keep(Certificates.new)
     token = "client-token-of-the-tests"

@@ -5,31 +5,14 @@ module Ticketing
   class Cleanup # :nodoc:
     MAX_JOBS = 10_000
     MAX_WORKERS = 8
-    # How long closing the client, or else exiting, waits for a release.
+    # How long closing the client waits for a release.
     DRAIN_SECONDS = 5
+    # Bounds an attempt during the exit, so that the next address gets its turn.
+    EXIT_ATTEMPT_SECONDS = 2
     NAP_SECONDS = 0.05
 
-    # The +step+ makes one attempt. It returns the pause before the next, or nil when the job is done.
+    # The +step+ makes one attempt, by the deadline that it is given. It returns the pause before the next, or nil when the job is done.
     Job = Struct.new(:path, :step, :due, :awaited_until)
-
-    @busy = {}.compare_by_identity
-
-    class << self
-      # The instances that have jobs, as keys.
-      attr_reader :busy
-
-      # Registered late and again, so that it follows every exit handler that leaves a job.
-      def drain_at_exit
-        return if @draining_in == Process.pid
-
-        @draining_in = Process.pid
-        at_exit do
-          @draining_in = nil
-          deadline = Clock.now + DRAIN_SECONDS
-          busy.dup.each_key { |cleanup| cleanup.drain(deadline) }
-        end
-      end
-    end
 
     def initialize(logger)
       @logger = logger
@@ -37,18 +20,18 @@ module Ticketing
       reset
     end
 
-    # Calls the block after +pause+ seconds, and again for as long as it returns another pause. #drain waits for it if it is +awaited+.
+    # Calls the block after +pause+ seconds, and again for as long as it returns another pause. #drain and the exit wait for it
+    # if it is +awaited+.
     def submit(path, pause: 0, awaited: true, &step)
       job = Job.new(path, step, Clock.now + pause, awaited ? Float::INFINITY : 0)
       exclusively do
         return warn("#{path} is left to expire: #{MAX_JOBS} releases are already pending") if @jobs.size >= MAX_JOBS
 
-        Cleanup.busy[self] = true
         schedule(job)
         start_worker if @workers < MAX_WORKERS && Thread.main.alive? # Ruby starts no thread after the exit handlers
         @jobs[job] = true # last, or an interrupt could leave #finish waiting for a job that nobody runs
       end
-      Cleanup.drain_at_exit
+      work_at_exit if awaited
     end
 
     # Waits for the releases of one ID. Otherwise a creation could return a reservation that one of them is about to end.
@@ -62,7 +45,8 @@ module Ticketing
     end
 
     # Waits for the releases. Those that outlast the deadline go on in the background.
-    def drain(deadline = Clock.now + DRAIN_SECONDS)
+    def drain
+      deadline = Clock.now + DRAIN_SECONDS
       jobs = exclusively { @jobs.keys }
       jobs.each { |job| job.awaited_until = [job.awaited_until, deadline].min }
       sleep NAP_SECONDS while jobs.any? { |job| @jobs.key?(job) && Clock.now < job.awaited_until }
@@ -93,34 +77,48 @@ module Ticketing
       @schedule.insert(index || @schedule.size, job)
     end
 
+    # With the inherited mask, even a worker that is killed before it has run reaches its ensure.
     def start_worker
-      Thread.new { Thread.handle_interrupt(Object => :immediate) { work } } # ends when no job is scheduled
+      Thread.handle_interrupt(Exchange::NO_INTERRUPTS) do
+        Shutdown.thread("cleanup") do # ends when no job is scheduled
+          Thread.handle_interrupt(Object => :immediate) { work(Float::INFINITY, Float::INFINITY) }
+        ensure
+          work_at_exit
+        end
+      end
       @workers += 1
     end
 
-    def work
-      loop do
+    # Ruby kills the threads after the last exit handler, and waits for them. Each that has left a job goes on as a worker.
+    def work_at_exit
+      Shutdown.wait(0..) { |seconds| work(Clock.now + seconds, EXIT_ATTEMPT_SECONDS) } unless Thread.main.alive?
+    end
+
+    def work(deadline, attempt_seconds)
+      while Clock.now < deadline
         job = exclusively { next_job }
         case job
         when :none then break
         when :later then sleep NAP_SECONDS
-        else advance(job)
+        else advance(job, [deadline, Clock.now + attempt_seconds].min)
         end
       end
     end
 
     def next_job
+      @schedule = @schedule.drop_while { |job| job.awaited_until <= Clock.now } unless Thread.main.alive?
       if @schedule.empty?
         @workers -= 1
-        Cleanup.busy.delete(self) if @jobs.empty?
         return :none
       end
       @schedule.first.due <= Clock.now ? @schedule.shift : :later
     end
 
-    def advance(job)
-      pause = job.step.call
+    def advance(job, deadline)
+      pause = 0 # an attempt that the exit cuts off is repeated
+      pause = job.step.call(deadline)
     rescue StandardError => error
+      pause = nil
       warn("#{job.path} is left to expire: #{error.message}")
     ensure
       exclusively do

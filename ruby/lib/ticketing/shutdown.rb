@@ -1,14 +1,42 @@
 # frozen_string_literal: true
 
+require "English"
+
 module Ticketing
   # Closes one exchange after the program's last exit handler. An exit handler of our own could run
   # before one that waits for jobs. But Ruby kills the other threads only after the last handler, so
   # this is a thread that closes the exchange when it is killed. The links outlive that kill.
   class Shutdown # :nodoc:
-    # How much of TicketBroker::CLOSE_SECONDS killed threads get to leave their blocks.
+    # How long the exit waits for servers, for all brokers and clients together.
+    PATIENCE_SECONDS = 4.0
+    # What the first attempt of a release gets even after that: its own server may be healthy.
+    LEAST_SECONDS = 0.25
+    # After this long, killed threads that still run are told that the broker is closed.
     UNWIND_SECONDS = 4
     THREAD_PREFIX = "ticketing "
     DEFER_KILL = {Exception => :immediate, Object => :never}.freeze
+
+    @patience = PATIENCE_SECONDS
+
+    # Yields the seconds that a wait for a server may take: the end of the +range+, or during the
+    # exit what is left of its patience. Quick waits cost none.
+    def self.wait(range)
+      exiting = !Thread.main.alive? || $ERROR_INFO.is_a?(SystemExit) || $ERROR_INFO.is_a?(SignalException)
+      return yield range.end unless exiting
+
+      deadline = Clock.now + @patience
+      yield @patience.clamp(range)
+    ensure
+      @patience = [@patience, (deadline - Clock.now).ceil(1)].min if deadline
+    end
+
+    # Starts a thread that neither the exit nor Puma takes for one of the program's.
+    def self.thread(name, &)
+      thread = Thread.new(&)
+      thread.name = "#{THREAD_PREFIX}#{name}"
+      thread.thread_variable_set(:fork_safe, true)
+      thread
+    end
 
     # Runs a link's work. Exceptions can end it, but Thread#kill cannot.
     def self.shield(&)
@@ -30,8 +58,7 @@ module Ticketing
       @cancelled = Queue.new
       # With the inherited mask, even a thread that is killed before it has run reaches its ensure.
       Thread.handle_interrupt(Exchange::NO_INTERRUPTS) do
-        @thread = Thread.new { run } # ends with #cancel or the process
-        @thread.name = "#{THREAD_PREFIX}shutdown"
+        @thread = Shutdown.thread("shutdown") { run } # ends with #cancel or the process
       end
     end
 
@@ -53,9 +80,10 @@ module Ticketing
     def finish
       return if Thread.main.alive?
 
-      now = Clock.now
-      await_program(now + UNWIND_SECONDS)
-      @exchange.close(now + TicketBroker::CLOSE_SECONDS)
+      await_program(Clock.now + UNWIND_SECONDS)
+      @exchange.end_calls
+      await_program(Clock.now + Terms::LEASE_SECONDS.end) # any thread may use any ticket, and Ruby waits for them anyway
+      Shutdown.wait(LEAST_SECONDS..) { |seconds| @exchange.close(Clock.now + seconds) }
     ensure
       @exchange.members.links.each(&:halt) # Ruby would wait for them forever
     end
