@@ -77,4 +77,13 @@ final class Client implements Ticketing {
         transport.close();
         clock.close();
     }
+
+    @Override
+    public void abandon() {
+        transport.acceptOnlyReleases();
+        if (locks.abandon()) { // otherwise later releases need the transport, whose threads and connections end when idle
+            transport.close();
+        }
+        clock.close();
+    }
 }

@@ -96,9 +96,14 @@ final class Grant {
         throwIfLost();
     }
 
+    /** Stops renewing and tells the holder, who still releases the lock. */
+    void abandon() {
+        lose(new Loss("the client was closed", null, null));
+    }
+
     /** Gives the lock up under its holder, because the client is closing. */
     void abort() {
-        lose(new Loss("the client was closed", null, null));
+        abandon();
         boolean first = finish();
         if (first) {
             releases.releaseInBackground(reservation, strayPut);

@@ -52,7 +52,22 @@ final class Locks {
     void close() {
         closed = true;
         open.forEach(Grant::abort);
-        releases.close(Deadline.after(CLOSE_TIMEOUT));
+        releases.close(Deadline.after(CLOSE_TIMEOUT), () -> true);
+    }
+
+    /** Like {@link #close}, but leaves the locks of other threads to them. Returns whether all are closed. */
+    boolean abandon() {
+        closed = true;
+        open.forEach(Grant::abandon);
+        reentrant.forEach((owned, grant) -> {
+            if (owned.thread().equals(Thread.currentThread())) {
+                grant.abort();
+            }
+        });
+        Deadline deadline = ExitDelay.deadline();
+        releases.close(deadline, open::isEmpty);
+        ExitDelay.charge(deadline);
+        return open.isEmpty();
     }
 
     private Optional<Hold> reenter(List<Owned> owned) {

@@ -3,6 +3,8 @@ package io.github.ticketinggo;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
 
 /** Ends the reservations of locks, and retries in the background those that no server has confirmed. Their IDs are never reused. */
 final class Releases {
@@ -25,6 +27,9 @@ final class Releases {
     private int unsettled;
     private int retries;
     private int sweeps;
+    private boolean closed;
+    /** Lasts while there are retries. */
+    private @Nullable ExitDelay retrying;
 
     Releases(Transport transport) {
         this.transport = transport;
@@ -43,11 +48,17 @@ final class Releases {
     /** Waits for one call, or until shortly after the caller's patience or an interrupt. It keeps the interrupt flag. */
     void release(Reservation reservation, boolean strayPut, Duration patience) {
         boolean interrupted = Thread.interrupted();
-        Deadline deadline = Deadline.after(interrupted ? GRACE : patience.plus(GRACE));
-        boolean settled = delete(reservation, deadline);
-        if (!settled) {
-            LOG.log(Level.WARNING, "the release of reservation {0} is not confirmed; retrying in the background", reservation.id());
-            startRetrying(reservation, RETRY_PAUSE);
+        boolean hurried = interrupted && !ExitDelay.isExiting(); // an exit that has begun would not wait for the background
+        Call deletion = deletion(reservation, Deadline.after(hurried ? GRACE : patience.plus(GRACE)));
+        ExitDelay delay = new ExitDelay(deletion::giveUp);
+        try {
+            boolean settled = delete(reservation, deletion);
+            if (!settled) {
+                LOG.log(Level.WARNING, "the release of reservation {0} is not confirmed; retrying in the background", reservation.id());
+                startRetrying(reservation, RETRY_PAUSE);
+            }
+        } finally {
+            delay.end();
         }
         if (strayPut) {
             startSweeping(reservation.id());
@@ -62,7 +73,7 @@ final class Releases {
      * gives the PUT time to arrive before the release. The program may exit before the first sweep.
      */
     void awaitStrayPut(Reservation reservation, Deadline deadline) {
-        delete(reservation, deadline);
+        delete(reservation, deletion(reservation, deadline));
         if (reservation.ended().isPresent()) {
             return;
         }
@@ -80,17 +91,21 @@ final class Releases {
         }
     }
 
-    /** Waits for the unsettled releases, also on an interrupted thread, and stops the background work. */
-    synchronized void close(Deadline deadline) {
+    /** Waits for the unsettled releases and for open holds, also on an interrupted thread. Without those, the background work stops. */
+    synchronized void close(Deadline deadline, BooleanSupplier noneIsOpen) {
         boolean interrupted = false;
-        while (unsettled > 0 && !deadline.passed()) {
+        while ((unsettled > 0 || !noneIsOpen.getAsBoolean()) && !deadline.passed()) {
             try {
                 TimeUnit.NANOSECONDS.timedWait(this, deadline.left().toNanos());
             } catch (InterruptedException e) {
                 interrupted = true;
             }
         }
-        background.close();
+        endRetrying();
+        if (noneIsOpen.getAsBoolean()) {
+            closed = true;
+            background.close();
+        }
         if (unsettled > 0) {
             LOG.log(Level.WARNING, "closed with {0} unconfirmed releases; their leases will expire", unsettled);
         }
@@ -99,11 +114,15 @@ final class Releases {
         }
     }
 
+    private static Call deletion(Reservation reservation, Deadline deadline) {
+        return reservation.call(Operation.END).retryBusy().until(deadline, Duration.ZERO);
+    }
+
     /** Returns whether the result is final: a success, a rejection by Ticketing itself, or a closed client. */
-    private boolean delete(Reservation reservation, Deadline deadline) {
+    private boolean delete(Reservation reservation, Call deletion) {
         reservation.markEnded(null);
         try {
-            Reply reply = transport.call(reservation.call(Operation.END).retryBusy().until(deadline, Duration.ZERO));
+            Reply reply = transport.call(deletion);
             reservation.markEnded(reply.ended());
             return true;
         } catch (IndeterminateException | BusyException | UnexpectedResponseException | UntrustedServerException e) {
@@ -120,6 +139,9 @@ final class Releases {
             return;
         }
         retries++;
+        if (retrying == null && !closed) {
+            retrying = new ExitDelay(() -> {});
+        }
         expect();
         Duration lease = Durations.max(reservation.leaseLeft(), reservation.terms().duration("lease_seconds").orElse(Duration.ZERO));
         Deadline deadline = Deadline.after(lease.plus(EXTRA_RETRY_TIME));
@@ -127,7 +149,7 @@ final class Releases {
     }
 
     private void retry(Reservation reservation, Deadline deadline) {
-        boolean settled = delete(reservation, deadline);
+        boolean settled = delete(reservation, deletion(reservation, deadline));
         if (settled || deadline.passed()) {
             stopRetrying();
         } else {
@@ -137,7 +159,17 @@ final class Releases {
 
     private synchronized void stopRetrying() {
         retries--;
+        if (retries == 0) {
+            endRetrying();
+        }
         settle();
+    }
+
+    private synchronized void endRetrying() {
+        if (retrying != null) {
+            retrying.end();
+            retrying = null;
+        }
     }
 
     /** A sweep ends what a delayed PUT creates after the release. That reservation has a serial of its own. */

@@ -103,4 +103,12 @@ public interface Ticketing extends AutoCloseable {
      */
     @Override
     void close();
+
+    /**
+     * Like {@link #close}, but releases no hold under another thread, whose code may still run. It reports them as lost, and waits
+     * up to 5 s for them to be closed. The others expire, unless they are closed later. Spring calls this when its context closes.
+     */
+    default void abandon() {
+        close();
+    }
 }

@@ -140,6 +140,20 @@ class DaemonTest extends Contract {
     }
 
     @Test
+    void closingTheContextLeavesAKeyToItsJobUntilTheClientIsClosed() throws Exception {
+        Ticketing own = daemon.client().build();
+        Hold job = Waits.result(Waits.inThread(() -> own.lock(Request.keys(a).lease(Duration.ofMinutes(15)), Waits.PATIENCE)));
+        new ApplicationContextRunner()
+                .withBean(Ticketing.class, () -> own)
+                .withConfiguration(AutoConfigurations.of(TicketingAutoConfiguration.class))
+                .run(context -> job.check());
+        assertThatThrownBy(job::check).isInstanceOf(LeaseLostException.class);
+        assertThat(state(a)).isEqualTo(KeyState.HELD);
+        own.close();
+        assertThat(state(a)).isEqualTo(KeyState.FREE);
+    }
+
+    @Test
     void aWrongTokenIsRejectedAndNotShown() {
         try (Ticketing stranger = daemon.client().token("wrong-secret").build()) {
             assertThatThrownBy(() -> stranger.lock(a, Waits.PATIENCE))
@@ -159,21 +173,29 @@ class DaemonTest extends Contract {
         Waits.until(() -> waiter.poll() == Reservation.State.HELD);
     }
 
+    private static Path issue(Path directory, String name, String... options) throws Exception {
+        List<String> command = new ArrayList<>(List.of("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
+                "-nodes", "-subj", "/CN=" + name, "-out", name + ".pem", "-keyout", name + ".key"));
+        command.addAll(List.of(options));
+        assertThat(new ProcessBuilder(command).directory(directory.toFile()).start().waitFor()).isZero();
+        return directory.resolve(name + ".pem");
+    }
+
     @Test
     void tlsVerifiesTheCertificateAndTheHostName(@TempDir Path directory) throws Exception {
-        Path certificate = directory.resolve("cert.pem");
-        Path key = directory.resolve("key.pem");
-        Process openssl = new ProcessBuilder("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-                "-subj", "/CN=test", "-addext", "subjectAltName=IP:127.0.0.1", "-out", certificate.toString(), "-keyout", key.toString())
-                .start();
-        assertThat(openssl.waitFor()).isZero();
-        try (Daemon secure = new Daemon(Map.of("TLS_CERT", certificate.toString(), "TLS_KEY", key.toString()));
-                Ticketing trusting = secure.client().tls(certificate).build();
+        Path authority = issue(directory, "authority");
+        Path certificate = issue(directory, "server", "-CA", "authority.pem", "-CAkey", "authority.key",
+                "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=CA:FALSE");
+        try (Daemon secure = new Daemon(Map.of("TLS_CERT", certificate.toString(), "TLS_KEY", directory.resolve("server.key").toString()));
+                Ticketing trusting = secure.client().tls(authority).build();
+                Ticketing pinning = secure.client().tls(certificate).build();
+                Ticketing wrongAuthority = secure.client().tls(issue(directory, "other")).build();
                 Ticketing systemRoots = secure.client().tls().build();
-                Ticketing wrongName = Ticketing.at(secure.address.replace("127.0.0.1", "localhost")).tls(certificate).build();
-                Ticketing plainServer = daemon.client().tls(certificate).build()) {
+                Ticketing wrongName = Ticketing.at(secure.address.replace("127.0.0.1", "localhost")).tls(authority).build();
+                Ticketing plainServer = daemon.client().tls(authority).build()) {
             trusting.lock(a, Waits.PATIENCE).close();
-            for (Ticketing client : List.of(systemRoots, wrongName, plainServer)) {
+            pinning.lock(a, Waits.PATIENCE).close();
+            for (Ticketing client : List.of(wrongAuthority, systemRoots, wrongName, plainServer)) {
                 // A waiter's short timeout could end a slow handshake first, and leave the outcome unknown.
                 assertThatThrownBy(() -> client.lock(a, Duration.ZERO)).isInstanceOf(UntrustedServerException.class);
             }
