@@ -56,6 +56,7 @@ func testHolders(t *testing.T, d database, source string, broker *client.Broker)
 		run("connection settings", source, testConnectionSettings)
 	}
 	if d.dialect == fence.MySQL {
+		run("retry after a deadlock", source, testRetryAfterDeadlock)
 		run("truncated key", source+"?sql_mode=%27%27", testTruncatedKey)
 		run("late rollback", source, func(t *testing.T, db *sql.DB, _ *fence.Dialect) { testLateRollback(t, db, source) })
 	}
