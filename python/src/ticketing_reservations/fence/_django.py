@@ -5,12 +5,12 @@ from contextlib import ExitStack, contextmanager
 from typing import Any
 
 from django.conf import settings
-from django.db import connections, transaction
+from django.db import DatabaseError, connections, transaction
 
 from .._errors import InvalidError
 from .._signals import IgnoreFailure
 from ._django_models import unwatch, watch
-from ._target import Target, clean_up, run
+from ._target import Target, clean_up, has_undone_transaction, run
 
 
 def owner_of(driver: object) -> object | None:
@@ -30,7 +30,12 @@ class DjangoTarget(Target):
         return self._connection.connection
 
     def run(self, statement: str) -> Any:
-        return run(self._connection, statement)
+        try:
+            return run(self._connection, statement)
+        except DatabaseError as error:
+            if has_undone_transaction(error) and self._connection.in_atomic_block:
+                self._connection.set_rollback(True)  # as Django does after a failed save()
+            raise
 
     def expire(self) -> None:
         watch(self._connection)

@@ -3,8 +3,9 @@
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
+from weakref import WeakSet
 
-from sqlalchemy import Connection, Pool, PoolProxiedConnection, PoolResetState, event
+from sqlalchemy import Connection, Engine, ExceptionContext, Pool, PoolProxiedConnection, PoolResetState, event
 from sqlalchemy.orm import Session, scoped_session
 from sqlalchemy.orm.session import _sessions
 
@@ -12,10 +13,12 @@ from .._errors import InvalidError
 from .._signals import IgnoreFailure
 from ._errors import TransactionLostError
 from ._sqlalchemy_detached import watch
-from ._target import Target, clean_up
+from ._target import Target, clean_up, has_undone_transaction
 
 _CLEANUP = "ticketing_fence_cleanup"  # a key in the info of a pooled connection
 _EARLY_COMMIT = "the block must not commit; the fence commits when the block ends"
+
+_fenced: WeakSet[object] = WeakSet()  # the outermost transactions of connections
 
 
 def target_for(source: object) -> Target | None:
@@ -61,6 +64,23 @@ def _clean_up(dbapi_connection: Any, pooled: Any, state: PoolResetState) -> None
         clean_up(dbapi_connection, pooled.info.pop(_CLEANUP, None))
 
 
+@event.listens_for(Engine, "handle_error")
+def _reject_commit_after_deadlock(context: ExceptionContext) -> None:
+    """SQLAlchemy would commit what follows a swallowed deadlock, without the writes that came before it."""
+    failed = context.connection
+    if failed is None or not has_undone_transaction(context.original_exception):
+        return
+    lost = failed.get_transaction()
+
+    def reject(connection: Connection) -> None:
+        if connection.get_transaction() is lost:
+            connection.connection.rollback()  # SQLAlchemy sends no ROLLBACK after a failed commit
+            raise TransactionLostError("a deadlock has undone the fenced transaction; roll back, and retry all of it")
+
+    if lost in _fenced:
+        event.listen(failed, "commit", reject)
+
+
 class _ConnectionTarget(Target):
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
@@ -71,6 +91,7 @@ class _ConnectionTarget(Target):
         return self._connection.connection.driver_connection
 
     def run(self, statement: str) -> Any:
+        _fenced.add(self._connection.get_transaction() or self._connection.begin())
         result = self._connection.exec_driver_sql(statement)
         return result.scalar() if result.returns_rows else None
 

@@ -12,6 +12,7 @@ ASYNC_DRIVER = (
     "the fence cannot run on an asyncio driver directly; pass a SQLAlchemy AsyncSession or AsyncConnection"
     " to async_transaction() or async_guard()"
 )
+_MYSQL_DEADLOCK = 1213
 
 
 class Target(ABC):
@@ -53,6 +54,11 @@ def run(connection: Any, statement: str) -> Any:
         return None
     columns = rows[0].values() if isinstance(rows[0], dict) else rows[0]
     return next(iter(columns))
+
+
+def has_undone_transaction(error: BaseException) -> bool:
+    """After a deadlock, MySQL rolls back the whole transaction, and the next statement silently begins another."""
+    return error.args[:1] == (_MYSQL_DEADLOCK,)
 
 
 def clean_up(connection: Any, statement: str | None) -> None:
