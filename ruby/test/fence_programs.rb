@@ -120,21 +120,25 @@ module Fencing
   module GeneratedPrograms
     SEEDS = Range.new(*ENV.fetch("FENCE_PROGRAMS", "1..300").split("..").map { Integer(_1) })
 
-    def test_generated_programs_commit_whole_or_not_at_all
-      models = (kind == "mariadb" ? [false, true] : [false]).map { |reconnect| cells(reconnect) }
-      @seen = Hash.new(0)
-      violations = SEEDS.filter_map { |seed| violation(seed, models[seed % models.size]) }
-      assert violations.empty?, "#{violations.size} of #{SEEDS.size} programs:\n#{violations.min_by(5, &:size).join("\n")}"
-      %i[deadlock lost failure].each { |event| assert_operator @seen[event], :>=, SEEDS.size / 10, "too few with #{event}" }
-    ensure
-      models&.each(&:remove_connection)
+    SEEDS.each_slice(50) do |seeds|
+      define_method("test_generated_programs_from_#{seeds.first}_commit_whole_or_not_at_all") { check_programs(seeds) }
     end
 
     private
 
+    def check_programs(seeds)
+      models = (kind == "mariadb" ? [false, true] : [false]).map { |reconnect| cells(reconnect) }
+      @seen = Hash.new(0)
+      violations = seeds.filter_map { |seed| violation(seed, models[seed % models.size]) }
+      assert violations.empty?, "#{violations.size} of #{seeds.size} programs:\n#{violations.min_by(5, &:size).join("\n")}"
+      %i[deadlock lost failure].each { |event| assert_operator @seen[event], :>=, seeds.size / 10, "too few with #{event}" }
+    ensure
+      models&.each(&:remove_connection)
+    end
+
     def cells(reconnect)
       create_cells unless connection.table_exists?(:cells)
-      model = Fencing.const_set("Cell_#{kind}_#{reconnect}", Class.new(ActiveRecord::Base))
+      model = Fencing.const_set("Cell_#{kind}_#{reconnect}_#{name}", Class.new(ActiveRecord::Base))
       model.table_name = "cells"
       model.establish_connection(@seats.connection_pool.db_config.configuration_hash.merge(reconnect: reconnect))
       model.tap(&:first)

@@ -40,11 +40,12 @@ module Ticketing
       def ticketing_fenced? = @ticketing_fenced && open_transactions.positive?
 
       # From 7.1 on, ActiveRecord also calls this to connect for a transaction's first statement, which may be the fence's.
+      # A later attempt must not begin: from 8.1 on, its failure forgets the transaction.
       def reconnect!(**options)
         @ticketing_fenced = ticketing_fenced?
         return super unless @ticketing_fenced
 
-        can_restore = options[:restore_transactions] && transaction_manager.restorable?
+        can_restore = options[:restore_transactions] && transaction_manager.restorable? && !@ticketing_lost
         super if can_restore
         return if can_restore && ticketing_fenced? # a second attempt to connect forgets the transaction
 
