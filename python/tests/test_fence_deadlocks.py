@@ -2,6 +2,7 @@
 
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager, suppress
+from functools import partial
 from types import SimpleNamespace
 
 import databases
@@ -29,8 +30,8 @@ KEY = "SELECT token FROM ticketing_fence WHERE name = 'other' FOR UPDATE"
 def shop(request, kind, connection, engine):
     with ExitStack() as stack:
         if request.param == "django":
-            atomic = lambda: transaction.atomic(kind)  # noqa: E731
-            shop = SimpleNamespace(source=connection, begin=atomic, savepoint=atomic, run=lambda sql: run(connection, sql))
+            atomic = partial(transaction.atomic, kind)
+            shop = SimpleNamespace(source=connection, begin=atomic, savepoint=atomic, run=partial(run, connection))
         else:
             source = stack.enter_context(orm.Session(engine) if request.param == "session" else engine.connect())
             shop = SimpleNamespace(source=source, begin=source.begin, savepoint=source.begin_nested)
