@@ -47,7 +47,7 @@ module Ticketing
       @lock.synchronize do
         yield
         @changed.signal
-        @thread ||= Thread.new { run } # ends when the ticket is released or lost
+        @thread ||= Thread.new { run }.tap { _1.thread_variable_set(:fork_safe, true) } # ends when the ticket is released or lost
       end
     end
 
