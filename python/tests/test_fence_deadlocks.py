@@ -102,3 +102,16 @@ def assert_nothing_stored_until_the_retry(kind, shop):
         fence.MYSQL.guard(shop.source, holder(1))
         shop.run(SELL)
     assert execute(kind, SALES) == 1
+
+
+def test_snapshot_conflict_undoes_a_guard_as_a_deadlock_does(kind, engine):
+    with pytest.raises(fence.TransactionLostError), engine.begin() as source:
+        source.exec_driver_sql("SET innodb_snapshot_isolation = ON")
+        fence.MYSQL.guard(source, holder(1))
+        source.exec_driver_sql(SELL)
+        execute(kind, "INSERT INTO seats (id) VALUES (1000)")
+        with pytest.raises(sa.exc.DBAPIError, match="Record has changed"):
+            source.exec_driver_sql("SELECT id FROM seats WHERE id = 1000 FOR UPDATE")
+        assert source.exec_driver_sql(SALES).scalar() == 0
+        source.exec_driver_sql(SELL)
+    assert execute(kind, SALES) == 0

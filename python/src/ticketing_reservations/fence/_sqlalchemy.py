@@ -75,7 +75,7 @@ def _reject_commit_after_deadlock(context: ExceptionContext) -> None:
     def reject(connection: Connection) -> None:
         if connection.get_transaction() is lost:
             connection.connection.rollback()  # SQLAlchemy sends no ROLLBACK after a failed commit
-            raise TransactionLostError("a deadlock has undone the fenced transaction; roll back, and retry all of it")
+            raise TransactionLostError("a conflict has undone the fenced transaction; roll back, and retry all of it")
 
     if lost in _fenced:
         event.listen(failed, "commit", reject)

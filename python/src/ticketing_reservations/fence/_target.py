@@ -13,6 +13,7 @@ ASYNC_DRIVER = (
     " to async_transaction() or async_guard()"
 )
 _MYSQL_DEADLOCK = 1213
+_MARIADB_SNAPSHOT_CONFLICT = 1020  # with innodb_snapshot_isolation
 
 
 class Target(ABC):
@@ -57,8 +58,8 @@ def run(connection: Any, statement: str) -> Any:
 
 
 def has_undone_transaction(error: BaseException) -> bool:
-    """After a deadlock, MySQL rolls back the whole transaction, and the next statement silently begins another."""
-    return error.args[:1] == (_MYSQL_DEADLOCK,)
+    """After these errors, MySQL rolls back the whole transaction, and the next statement silently begins another."""
+    return error.args[:1] in [(_MYSQL_DEADLOCK,), (_MARIADB_SNAPSHOT_CONFLICT,)]
 
 
 def clean_up(connection: Any, statement: str | None) -> None:
