@@ -8,12 +8,17 @@ import (
 	"github.com/ticketing-go/ticketing/bench/fleet"
 )
 
-// lateAtMost is how long a lease may outlast its due time.
-const lateAtMost = 5 * time.Second
+const (
+	// lateAtMost is how long a lease may outlast its due time.
+	lateAtMost = 5 * time.Second
+	// The leases of a wave are due together, and those of the next only after lateAtMost. So the count of keys tells of each lease.
+	waves     = 4
+	waveEvery = lateAtMost + time.Second
+)
 
 var (
 	locksFailover = &definition{load: "3 durable nodes, 1,000,000 locked keys", figure: leaderKillFigure, absolute: true}
-	locksLate     = &definition{load: locksFailover.load, figure: "all leases due at once → last one ended, none early, s", absolute: true, digits: 1}
+	locksLate     = &definition{load: locksFailover.load, figure: "250,000 leases due at once → last one ended, none early, s", absolute: true, digits: 1}
 	locksMemory   = &definition{load: locksFailover.load, figure: queueMemory.figure, absolute: true}
 )
 
@@ -23,8 +28,11 @@ func (c *command) locks(r *report, _ int) error {
 	return withFleetOf(options, func(f *fleet.Fleet, leader *fleet.Node) error {
 		s := &sale{Fleet: f}
 		due := time.Now().Add(c.scale.lease)
-		if err := leader.Lock("stadium/final/seat-%d", c.scale.ballastKeys, due); err != nil {
-			return err
+		size := c.scale.ballastKeys / waves
+		for wave := range waves {
+			if err := leader.Lock(fmt.Sprint("stadium/", wave, "/seat-%d"), size, due.Add(time.Duration(wave)*waveEvery)); err != nil {
+				return err
+			}
 		}
 		if err := s.replaceFollower(); err != nil {
 			return err
@@ -35,10 +43,11 @@ func (c *command) locks(r *report, _ int) error {
 			return err
 		}
 		r.add(locksFailover, millis, 0)
-		if err := s.awaitExpiry(c.scale.ballastKeys, due); err != nil {
+		latest, err := s.awaitExpiry(size, due)
+		if err != nil {
 			return err
 		}
-		r.add(locksLate, time.Since(due).Seconds(), 0)
+		r.add(locksLate, latest.Seconds(), 0)
 		peak, err := s.peakMiB()
 		r.add(locksMemory, max(peakBefore, peak), 0)
 		return err
@@ -57,27 +66,29 @@ func (s *sale) replaceFollower() error {
 	return errors.Join(s.follower.Forget(), s.follower.Start(), s.Ready(formTimeout))
 }
 
-// awaitExpiry returns when the leader holds no key. It fails unless that many stay held until they are due, and then end in time.
-func (s *sale) awaitExpiry(count int, due time.Time) error {
+// awaitExpiry follows the waves, which have that size, and returns the longest time by which one outlasted its leases.
+func (s *sale) awaitExpiry(size int, due time.Time) (latest time.Duration, err error) {
 	if _, err := s.elections(); err != nil {
-		return err
+		return 0, err
 	}
 	if time.Until(due) < lateAtMost {
-		return errors.New("the machine is too slow: the leases were due before the faults had ended")
+		return 0, errors.New("the machine is too slow: the leases were due before the faults had ended")
 	}
-	for {
+	for left := waves * size; left > 0; time.Sleep(50 * time.Millisecond) {
 		held, err := s.leader.Keys()
 		late := time.Since(due)
 		switch {
 		case err != nil:
-			return err
-		case late < 0 && held < count:
-			return fmt.Errorf("%d leases ended %v early", count-held, -late)
+			return 0, err
+		case late < 0 && held < left:
+			return 0, fmt.Errorf("%d leases ended %v early", left-held, -late)
 		case late > lateAtMost:
-			return fmt.Errorf("%d keys are held %v after their leases", held, late)
-		case held == 0:
-			return nil
+			return 0, fmt.Errorf("%d keys are held %v after their leases", held-left+size, late)
+		case held <= left-size:
+			latest = max(latest, late)
+			left -= size
+			due = due.Add(waveEvery)
 		}
-		time.Sleep(50 * time.Millisecond)
 	}
+	return latest, nil
 }

@@ -72,7 +72,7 @@ var (
 		ballastKeys: 1_000_000, ballastWaiters: 58_000, idle: 4000, pollers: 10_000, reservations: 1_000_000, crowd: 10_000_000, heapWait: time.Minute,
 	}
 	quick = scale{
-		warm: 100 * time.Millisecond, measure: 300 * time.Millisecond, rounds: 1, waiters: 20_000, lease: 30 * time.Second,
+		warm: 100 * time.Millisecond, measure: 300 * time.Millisecond, rounds: 1, waiters: 20_000, lease: time.Minute,
 		ballastKeys: 20_000, ballastWaiters: 2000, idle: 500, pollers: 500, reservations: 20_000, crowd: 20_000, heapWait: time.Minute,
 	}
 )
