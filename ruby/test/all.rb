@@ -1,9 +1,11 @@
 # frozen_string_literal: true
 
-# All tests. The last line counts them, as scripts/test has it.
+# All tests. The last line counts them, as scripts/test has it. WITHOUT_FENCE leaves out those that need ActiveRecord.
 
 require_relative "support"
-Dir[File.join(__dir__, "*_test.rb")].sort.each { |file| require file }
+files = Dir[File.join(__dir__, "*_test.rb")].sort
+files.delete(File.join(__dir__, "fencing_test.rb")) if ENV["WITHOUT_FENCE"]
+files.each { |file| require file }
 
 class Count < Minitest::StatisticsReporter
   def report

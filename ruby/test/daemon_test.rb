@@ -216,6 +216,7 @@ class AloneTest < Minitest::Test
   # lease (a strict server may have granted it while the connection ended).
   def storm(extensions)
     address = keep(Programs::Daemon.new(EXTENSIONS: extensions)).address
+    ::Timeout.timeout(60) { nil } # from Ruby 3.2, this starts a thread that stays
     before = open_things
     made = broker(address)
     random = Random.new(seed = Random.new_seed % 10_000)

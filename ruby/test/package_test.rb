@@ -34,7 +34,7 @@ class PackageTest < Minitest::Test
 
   def test_a_built_gem_and_the_links_in_its_documents
     sh("gem", "build", "--strict", "--output", "#{@directory}/built.gem", chdir: SOURCE)
-    sh("gem", "install", "--local", "--no-document", "built.gem")
+    sh("gem", "install", "--local", "--no-document", "--install-dir", "#{@directory}/gems", "built.gem")
     assert_works
     installed = "#{@directory}/gems/gems/ticketing-#{Ticketing::VERSION}"
     links = Dir["#{installed}/*.md"].flat_map { File.read(_1, encoding: "UTF-8").scan(/\]\(([^)#]+)/) }.flatten

@@ -41,6 +41,7 @@ class ProcessTest < Minitest::Test
         def block(*) = Thread.pass
         def unblock(*) = nil
         def io_wait(*) = nil
+        def fiber_interrupt(*) = nil
       end
       broker.acquire("a", 30, 250, 0)
       Fiber.set_scheduler(Stopper.new)
