@@ -44,7 +44,7 @@ func (e *etcd) name() string {
 }
 
 func (e *etcd) version() string { return versionOf(e.programs, e.bin()) }
-func (e *etcd) bin() string     { return filepath.Join(e.programs, "usr/bin/etcd") }
+func (e *etcd) bin() string     { return filepath.Join(e.programs, "etcd") }
 
 func (e *etcd) how() string { return "`concurrency.Mutex`, FIFO" }
 

@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -69,8 +68,7 @@ func (p *postgres) start(ctx context.Context, dir string) error {
 
 // bin is the folder of its programs.
 func (p *postgres) bin() string {
-	found, _ := globIn(p.programs, "usr/lib/postgresql/*/bin")
-	return strings.Join(found[max(0, len(found)-1):], "") // none: the start says so
+	return firstIn(p.programs, "postgresql.bin", "usr/lib/postgresql/*/bin")
 }
 
 func (p *postgres) stop() {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -66,7 +67,11 @@ func versionOf(programs, bin string) string {
 	ask := exec.Command(bin, "--version")
 	ask.Env = append(os.Environ(), libraries(programs))
 	said, _ := ask.CombinedOutput() // what fails has no version to show
-	return string(versionNumber.Find(said))
+	version := string(versionNumber.Find(said))
+	if strings.HasPrefix(bin, filepath.Join(programs, "usr")+"/") {
+		version += " (Debian's)"
+	}
+	return version
 }
 
 func freePort() (int, error) {

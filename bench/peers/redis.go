@@ -49,9 +49,9 @@ func (r *redis) name() string    { return string(r.recipe) }
 func (r *redis) version() string { return versionOf(r.programs, r.bin()) }
 func (r *redis) bin() string {
 	if r.recipe == valkey {
-		return filepath.Join(r.programs, "valkey-server")
+		return filepath.Join(r.programs, "valkey-server.bin/valkey-server")
 	}
-	return filepath.Join(r.programs, "usr/bin/redis-server")
+	return firstIn(r.programs, "redis-server.bin/redis-server", "usr/bin/redis-server")
 }
 
 func (r *redis) how() string {

@@ -41,4 +41,8 @@ func TestOnlyACompleteTableIsWritten(t *testing.T) {
 	if err != nil || strings.Contains(text, "\nold\n") || !strings.HasSuffix(text, ".\n\n| a |\n| 1 |\n<!-- end of x: written by sh -->\nafter\n") {
 		t.Errorf("with a table: %v\n%s", err, text)
 	}
+	text, err = run("x", "echo '| a |'; echo 'Versions: Redis 8.'")
+	if err != nil || !strings.Contains(text, "| a |\n\nVersions: Redis 8.\n<!-- end") {
+		t.Errorf("with versions: %v\n%s", err, text)
+	}
 }
