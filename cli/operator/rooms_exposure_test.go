@@ -39,6 +39,8 @@ func randomEvent(random *rand.Rand, name string) event {
 		e.paths = strings.Fields(both)[random.IntN(2)]
 	case 1:
 		e.presalePaths, e.paths = strings.ToUpper(both), strings.ToUpper(both)
+	case 2:
+		e.presalePaths = strings.Fields(both)[random.IntN(2)]
 	}
 	harmless := []string{"GET /%s/static/", "POST /%s/webhook$", "OPTIONS /%s/", "/%s/[?]feed=1$", "/%s-news/"}
 	harmful := []string{"/%s", "GET /%s/$", "POST /%s/", "/%s/.+", "GET|POST /en/%s/", "/[a-z]+/%s$"}
