@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"testing"
+	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 )
@@ -42,6 +43,7 @@ listen api
 	mode http
 	bind %s
 	http-reuse always
+	option abortonclose
 	timeout connect 1m
 	timeout client 1m
 	timeout server 1m
@@ -67,7 +69,9 @@ func testDirect(t *testing.T, program, build string, c client) {
 	for _, b := range balancers {
 		t.Run("direct-"+b.program, func(t *testing.T) {
 			s := newStage(t, program, build, c, scenario{})
-			buyDirectly(s, b.start(s))
+			address := b.start(s)
+			buyDirectly(s, address)
+			leaveALongPoll(s, address)
 		})
 	}
 }
@@ -93,18 +97,36 @@ func (b balancer) start(s *stage) (address string) {
 	return address
 }
 
-func buyDirectly(s *stage, address string) {
-	metric := func(name string) float64 {
-		metrics, err := s.node.Metrics()
-		must(s.t, err)
-		value, err := metrics.Get("ticketing_http_" + name)
-		must(s.t, err)
-		return value
+func (s *stage) httpMetric(name string) float64 {
+	metrics, err := s.node.Metrics()
+	must(s.t, err)
+	value, err := metrics.Get("ticketing_http_" + name)
+	must(s.t, err)
+	return value
+}
+
+// leaveALongPoll checks that a balancer tells the server when a caller has left.
+func leaveALongPoll(s *stage, address string) {
+	s.block()
+	conn, err := net.Dial("tcp", address)
+	must(s.t, err)
+	const body = `{"keys":["` + seat + `"],"queue":true}`
+	fmt.Fprintf(conn, "PUT /v1/reservations/departed?wait=30 HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer %s\r\nContent-Length: %d\r\n\r\n%s",
+		s.token, len(body), body)
+	s.await("a long poll", func() bool { return s.httpMetric("parked_polls") == 1 })
+	conn.Close()
+	left := time.Now()
+	s.await("the end of the poll", func() bool { return s.httpMetric("parked_polls") == 0 })
+	if time.Since(left) > 20*time.Second {
+		s.t.Error("the poll lasted until its own timeout")
 	}
+}
+
+func buyDirectly(s *stage, address string) {
 	s.block()
 	d := s.open("http://" + address)
 	d.send(holdSeat)
-	s.await("a long poll", func() bool { return metric("parked_polls") == 1 })
+	s.await("a long poll", func() bool { return s.httpMetric("parked_polls") == 1 })
 	s.unblock()
 	d.finish("ok")
 	d.do("create cart keys=seat-1", "ok state=held")
@@ -113,7 +135,7 @@ func buyDirectly(s *stage, address string) {
 	d.do("lookup keys=seat-2", "ok keys=held")
 	d.do("get cart", "ok")
 	d.do("end", "ok")
-	if all, direct := metric("requests_total"), metric("direct_requests_total"); all < 10 || direct < all {
+	if all, direct := s.httpMetric("requests_total"), s.httpMetric("direct_requests_total"); all < 10 || direct < all {
 		s.t.Errorf("%v of %v requests were served directly", direct, all)
 	}
 }
