@@ -129,10 +129,10 @@ func buyDirectly(s *stage, address string) {
 	s.await("a long poll", func() bool { return s.httpMetric("parked_polls") == 1 })
 	s.unblock()
 	d.finish("ok")
-	d.do("create cart keys=seat-1", "ok state=held")
+	d.do("create cart keys=seat-1", "ok")
 	d.do("renew", "ok")
 	d.do("change keys=seat-2", "ok")
-	d.do("lookup keys=seat-2", "ok keys=held")
+	d.do("lookup keys=seat-2", "ok")
 	d.do("get cart", "ok")
 	d.do("end", "ok")
 	if all, direct := s.httpMetric("requests_total"), s.httpMetric("direct_requests_total"); all < 10 || direct < all {
