@@ -210,6 +210,7 @@ def test_a_resent_order_needs_only_the_database(shop):
     any_call = shop.trap("kill", "before (get|hold|start|outcome)")
     assert ann.send(paid, any_call) == "paid"
     assert ann.send(canceled, any_call) == "canceled"
+    assert [ann.state_of(paid, any_call), ann.press("pay", paid, any_call)] == ["paid", "paid"]
     shop.audit()
 
 
