@@ -2,5 +2,5 @@
 
 module Ticketing
   # By the rules of semantic versioning.
-  VERSION = "1.8.0"
+  VERSION = "1.9.0"
 end
