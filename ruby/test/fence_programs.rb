@@ -1,7 +1,7 @@
 # frozen_string_literal: true
 
 module Fencing
-  # One run of a program, which is a tree of steps. It keeps the writes that the program has not rolled back.
+  # One run of a program, which is a tree of steps. It keeps the writes and the fences that the program has not rolled back.
   class Run
     # Each write and each fence takes a row and a key of its own.
     ROWS = 150
@@ -24,7 +24,7 @@ module Fencing
       @model = model
       @faults = faults
       @plan = plan
-      @stamp = SecureRandom.hex
+      @token = Process.clock_gettime(Process::CLOCK_MONOTONIC, :nanosecond) # higher than any earlier run's
       @kept = []
       @statements = @locks = @deadlocks = @row = 0
       @thread = Thread.current
@@ -45,7 +45,15 @@ module Fencing
       @faults.close
     end
 
-    def stored = Thread.new { @model.connection_pool.with_connection { @model.where(stamp: @stamp).order(:id).ids } }.value
+    def stored
+      Thread.new do
+        @model.connection_pool.with_connection do |other|
+          keys = other.select_values("SELECT name FROM ticketing_fence WHERE token = #{@token}")
+          keys.map! { |key| other.try(:unescape_bytea, key) || key }
+          (@model.where(stamp: @token.to_s).ids + keys.map { |key| Integer(key.delete_prefix("cell-")) }).sort
+        end
+      end.value
+    end
 
     def start(_name, _id, payload)
       return unless Thread.current == @thread
@@ -70,7 +78,7 @@ module Fencing
     def write
       row = (@row += 1)
       lock("SELECT * FROM cells WHERE id = #{row}")
-      @model.where(id: row).update_all(stamp: @stamp)
+      @model.where(id: row).update_all(stamp: @token.to_s)
       @kept << row
     end
 
@@ -78,7 +86,8 @@ module Fencing
       key = "cell-#{@row += 1}"
       lock("SELECT * FROM ticketing_fence WHERE name = '#{key}'")
       @unprotected ||= @has_failed ? (1..@row).to_a : [] if connection.equal?(@connection)
-      Fence.guard(Holder.new([key], 1, 600), *records, connection: connection)
+      Fence.guard(Holder.new([key], @token, 600), *records, connection: connection)
+      @kept << @row
     end
 
     def fence_record

@@ -18,9 +18,11 @@ module Ticketing
 
         private
 
+        # After a snapshot conflict (1020) or a deadlock (1213), the driver sees no transaction, and would reconnect in silence.
         # From 7.1 on, +raw_connection+ would keep ActiveRecord from reconnecting after the transaction.
         def translate_exception(exception, **)
-          (@raw_connection || @connection)&.close if ticketing_fenced? && exception.is_a?(Mysql2::Error::ConnectionError)
+          has_ended = exception.is_a?(Mysql2::Error::ConnectionError) || [1020, 1213].include?(exception.try(:error_number))
+          (@raw_connection || @connection)&.close if ticketing_fenced? && has_ended
           super
         end
       end
