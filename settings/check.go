@@ -216,10 +216,10 @@ func (c *checker) cluster() error {
 		}
 	}
 	if c.src.values["MAX_KEYS"].from == "" {
-		s.MaxKeys = leastClusterKeys
-	} else if s.MaxKeys < leastClusterKeys {
-		c.warn("MAX_KEYS is ignored: a value below %d applies only to a standalone node", leastClusterKeys)
-		s.MaxKeys = leastClusterKeys
+		s.MaxKeys = LeastClusterKeys
+	} else if s.MaxKeys < LeastClusterKeys {
+		c.warn("MAX_KEYS is ignored: a value below %d applies only to a standalone node", LeastClusterKeys)
+		s.MaxKeys = LeastClusterKeys
 	}
 	if c.src.values["FIRST_TOKEN"].from != "" {
 		c.warn("FIRST_TOKEN is ignored: it applies only to a standalone node")
