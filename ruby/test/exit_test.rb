@@ -136,6 +136,20 @@ class ExitTest < Minitest::Test
     RUBY
   end
 
+  def test_an_interrupt_that_the_program_survives_leaves_the_exit_its_time
+    assert_equal "released\n", ruby(<<~RUBY, @daemon.listener("http"))
+      $skipped = 0
+      Ticketing::Clock.singleton_class.prepend(Module.new { def now = super + $skipped })
+      begin
+        raise Interrupt
+      rescue Interrupt
+        Ticketing::Shutdown.wait(0..) { |seconds| $skipped += seconds } # as releases do during an outage
+      end
+      Ticketing::ReservationClient.new(ARGV[0]).hold(keys: "key") { nil }
+      Ticketing::Cleanup.new(nil).submit("path") { Thread.main.alive? ? 0.01 : puts("released") }
+    RUBY
+  end
+
   def test_closed_brokers_are_collected
     assert_operator program(<<~RUBY).to_i, :<, 10
       30.times { Ticketing::TicketBroker.new(ARGV[0]).tap { |made| made.acquire("key", 30, 60, 0) }.close }

@@ -77,9 +77,8 @@ module Ticketing
       @schedule.insert(index || @schedule.size, job)
     end
 
-    # With the inherited mask, even a worker that is killed before it has run reaches its ensure.
     def start_worker
-      Thread.handle_interrupt(Exchange::NO_INTERRUPTS) do
+      Thread.handle_interrupt(Exchange::NO_INTERRUPTS) do # so a worker that is killed before it has run reaches its ensure
         Shutdown.thread("cleanup") do # ends when no job is scheduled
           Thread.handle_interrupt(Object => :immediate) { work(Float::INFINITY, Float::INFINITY) }
         ensure

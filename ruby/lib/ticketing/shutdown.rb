@@ -18,6 +18,7 @@ module Ticketing
     # exit what is left of its patience. Quick waits cost none.
     def self.wait(range)
       exiting = !Thread.main.alive? || $!.is_a?(SystemExit) || $!.is_a?(SignalException) # rubocop:disable Style/SpecialGlobalVars
+      @patience = PATIENCE_SECONDS if !exiting && Thread.current == Thread.main # it has rescued any earlier exit
       return yield range.end unless exiting
 
       deadline = Clock.now + @patience
