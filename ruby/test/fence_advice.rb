@@ -18,6 +18,18 @@ module Fencing
       end
     end
 
+    def test_the_readme_confirms_a_sale_whose_commit_precedes_the_retry
+      failures = [ActiveRecord::Deadlocked]
+      seat = @seats.create!
+      seat.define_singleton_method(:committed!) do |**options| # as an after_commit callback does
+        super(**options)
+        raise failures.shift if failures.any?
+      end
+      sell_as_printed(seat)
+      assert_equal [[], "buyer"], [failures, seat.reload.sold_to]
+      assert_raises(SoldOut) { sell_as_printed(@seats.create!(sold_to: "another")) }
+    end
+
     def test_the_readme_gives_up_after_three_tries
       failures = [-> { deadlock }] * 4
       seat = failing_seat(failures)
