@@ -78,13 +78,7 @@ module Ticketing
     end
 
     def start_worker
-      Thread.handle_interrupt(Exchange::NO_INTERRUPTS) do # so a worker that is killed before it has run reaches its ensure
-        Shutdown.thread("cleanup") do # ends when no job is scheduled
-          Thread.handle_interrupt(Object => :immediate) { work(Float::INFINITY, Float::INFINITY) }
-        ensure
-          work_at_exit
-        end
-      end
+      Shutdown.thread_with_ensure("cleanup", -> { work_at_exit }) { work(Float::INFINITY, Float::INFINITY) } # ends with the jobs
       @workers += 1
     end
 

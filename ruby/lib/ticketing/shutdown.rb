@@ -9,10 +9,16 @@ module Ticketing
     PATIENCE_SECONDS = 4.0
     # What the first attempt of a release gets even after that: its own server may be healthy.
     LEAST_SECONDS = 0.25
+    # What all those attempts get together.
+    OVERTIME_SECONDS = 0.4
     THREAD_PREFIX = "ticketing "
     DEFER_KILL = {Exception => :immediate, Object => :never}.freeze
 
     @patience = PATIENCE_SECONDS
+
+    def self.least_seconds = (@patience + OVERTIME_SECONDS).clamp(0, LEAST_SECONDS)
+
+    def self.program_runs? = Thread.list.any? { |thread| thread.alive? && !thread.name&.start_with?(THREAD_PREFIX) }
 
     # Yields the seconds that a wait for a server may take: the end of the +range+, or during the
     # exit what is left of its patience. Quick waits cost none.
@@ -35,6 +41,17 @@ module Ticketing
       thread
     end
 
+    # As ::thread, and calls +last+ after the block, even if the thread is killed before it has run.
+    def self.thread_with_ensure(name, last, &block)
+      Thread.handle_interrupt(Exchange::NO_INTERRUPTS) do
+        thread(name) do
+          Thread.handle_interrupt(Object => :immediate) { block.call }
+        ensure
+          last.call
+        end
+      end
+    end
+
     # Runs a link's work. Exceptions can end it, but Thread#kill cannot.
     def self.shield(&)
       Thread.current[:ticketing_shielded] = true
@@ -53,10 +70,7 @@ module Ticketing
     def initialize(exchange)
       @exchange = exchange
       @cancelled = Queue.new
-      # With the inherited mask, even a thread that is killed before it has run reaches its ensure.
-      Thread.handle_interrupt(Exchange::NO_INTERRUPTS) do
-        @thread = Shutdown.thread("shutdown") { run } # ends with #cancel or the process
-      end
+      @thread = Shutdown.thread_with_ensure("shutdown", -> { finish unless @cancelled.closed? }) { @cancelled.pop }
     end
 
     # Ends the thread, because the exchange has been closed.
@@ -67,12 +81,6 @@ module Ticketing
 
     private
 
-    def run
-      Thread.handle_interrupt(Object => :immediate) { @cancelled.pop }
-    ensure
-      finish unless @cancelled.closed?
-    end
-
     # A program that kills this thread and goes on may still work under its keys, so they stay held.
     def finish
       return if Thread.main.alive?
@@ -80,14 +88,13 @@ module Ticketing
       await_program(Clock.now + PATIENCE_SECONDS)
       @exchange.end_calls # a killed thread may be waiting for a key
       await_program(Clock.now + Terms::LEASE_SECONDS.end) # any thread may use any ticket, and Ruby waits for them anyway
-      Shutdown.wait(LEAST_SECONDS..) { |seconds| @exchange.close(Clock.now + seconds) }
+      Shutdown.wait(Shutdown.least_seconds..) { |seconds| @exchange.close(Clock.now + seconds) }
     ensure
       @exchange.members.links.each(&:halt) # Ruby would wait for them forever
     end
 
     def await_program(deadline)
-      threads = Thread.list.reject { |thread| thread.name&.start_with?(THREAD_PREFIX) }
-      sleep Clock.nap(0.001) while threads.any?(&:alive?) && Clock.now < deadline
+      sleep Clock.nap(0.001) while Shutdown.program_runs? && Clock.now < deadline
     end
   end
 end

@@ -30,10 +30,8 @@ module Ticketing
     end
 
     def stop
-      @lock.synchronize do
-        @stopped = true
-        @changed.signal
-      end
+      @stopped = true
+      wake
     end
 
     # Has it look at the ticket now.
@@ -47,7 +45,7 @@ module Ticketing
       @lock.synchronize do
         yield
         @changed.signal
-        @thread ||= Thread.new { run }.tap { _1.thread_variable_set(:fork_safe, true) } # ends when the ticket is released or lost
+        @thread ||= Shutdown.thread_with_ensure("watch", -> { watch_exit }) { run } # ends when the ticket is released or lost
       end
     end
 
@@ -60,6 +58,17 @@ module Ticketing
         @lock.synchronize { @changed.wait(@lock, pause) unless @stopped }
       end
     end
+
+    # The exit kills this thread and ends the renewals, but the holder may still be in an +ensure+.
+    def watch_exit
+      sleep SHORTEST_PAUSE_SECONDS while holder_outlasts_main? && spare.positive?
+      return unless holder_outlasts_main?
+
+      @exchange&.exclusively { @exchange.warn("key #{@ticket.key.inspect} was lost during the exit") }
+      tell
+    end
+
+    def holder_outlasts_main? = !Thread.main.alive? && Shutdown.program_runs? && !@stopped
 
     # Where nobody wants to hear of it early, the lease can begin anew as long as there is something left of it, and a renewal that
     # is on its way may still come in time by the server's count.
@@ -89,10 +98,8 @@ module Ticketing
       Thread.new do # ends after Renewal::SECONDS at the latest
         try_renewal
       ensure
-        @lock.synchronize do
-          @renewing = false
-          @changed.signal
-        end
+        @renewing = false
+        wake
       end
     end
 
@@ -113,7 +120,7 @@ module Ticketing
         @stopped ? [] : @calls.slice!(0..)
       end
       # Each on a thread of its own: one that fails or takes long keeps nobody else from hearing of it in time.
-      calls.each { |call| Thread.new { call.call(lost) } }
+      calls.each { |call| Thread.main.alive? ? Thread.new { call.call(lost) } : call.call(lost) } # the exit starts no thread
     end
   end
 end

@@ -1,0 +1,48 @@
+# frozen_string_literal: true
+
+require_relative "support"
+
+# The exit ends the renewals, but a holder that it has killed may go on in an ensure.
+class ExitLossTest < Minitest::Test
+  parallelize_me!
+
+  def setup
+    @daemon = keep(Programs::Daemon.new(HTTP_BIND: "127.0.0.1:0"))
+  end
+
+  def test_a_killed_thread_hears_that_its_ticket_is_lost
+    assert_loss_is_reported('Ticketing::TicketBroker.new(ARGV[0]).acquire("key", 30, 2, 0, keep_alive: true)', @daemon.address)
+  end
+
+  def test_a_killed_thread_hears_that_its_hold_is_lost
+    assert_loss_is_reported('Ticketing::ReservationClient.new(ARGV[0]).hold(keys: "key", lease: 2)', @daemon.listener("http"))
+  end
+
+  def test_a_watched_ticket_whose_code_has_ended_is_released_and_not_lost
+    assert_empty ruby(<<~RUBY, @daemon.address)
+      Ticketing::TicketBroker.new(ARGV[0]).acquire("key", 30, 250, 0).keep_alive.on_lost { puts "lost" }
+    RUBY
+    assert_equal "key", broker(@daemon.address).acquire("key", 0, 60, 0).key
+  end
+
+  private
+
+  def assert_loss_is_reported(hold, address)
+    output = ruby(<<~RUBY, address)
+      started = Queue.new
+      Thread.new do
+        #{hold} do |holder|
+          loss = nil
+          holder.on_lost { |lost| loss = lost }
+          started.push(true) && sleep
+        ensure
+          1000.times { sleep 0.01 unless loss }
+          p loss.class
+        end
+      end
+      started.pop
+    RUBY
+    assert_includes output, "Ticketing::Lost"
+    assert_includes output, "was lost during the exit"
+  end
+end
