@@ -8,13 +8,15 @@ import java.util.concurrent.TimeUnit;
 final class ExitDelay {
     /** The rest of 5 s is for the least waits, and for the JVM. */
     private static final Duration PATIENCE = Duration.ofMillis(3500);
-    /** What a wait gets once the patience is used up. Its own server may be healthy. */
+    /** What a wait gets once the patience is used up, until MAX_OVERRUNS have run out. Its own server may be healthy. */
     private static final Duration LEAST_WAIT = Duration.ofMillis(150);
+    private static final int MAX_OVERRUNS = 3;
     /** A program that has closed its Spring context may be about to exit, or may go on. */
     private static final Duration TIME_TO_EXIT = Duration.ofSeconds(1);
 
     // Guarded by the class.
     private static Duration patience = PATIENCE;
+    private static int overruns;
     private static Deadline restoration = Deadline.never();
 
     private final CountDownLatch ended = new CountDownLatch(1);
@@ -38,14 +40,16 @@ final class ExitDelay {
     static synchronized Deadline deadline() {
         if (restoration.passed()) {
             patience = PATIENCE;
+            overruns = 0;
         }
-        return Deadline.after(Durations.max(patience, LEAST_WAIT));
+        return Deadline.after(overruns < MAX_OVERRUNS ? Durations.max(patience, LEAST_WAIT) : Duration.ZERO);
     }
 
     /** Counts a wait against the exit's patience, unless it was quick. */
     static synchronized void charge(Deadline deadline) {
         Duration left = deadline.left();
         if (deadline.length().minus(left).compareTo(LEAST_WAIT) >= 0) {
+            overruns += deadline.length().equals(LEAST_WAIT) ? 1 : 0;
             patience = Durations.min(patience, left);
             restoration = isExiting() ? Deadline.never() : Deadline.after(TIME_TO_EXIT);
         }

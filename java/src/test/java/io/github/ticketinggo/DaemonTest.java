@@ -63,6 +63,23 @@ class DaemonTest extends Contract {
     }
 
     @Test
+    void abandoningReleasesOnlyTheCallersHoldsAndReportsTheOthersAsLost() throws Exception {
+        Duration lease = Duration.ofMinutes(15);
+        Ticketing other = daemon.client().build();
+        Hold job = Waits.elsewhere(() -> other.lock(Request.keys(a).lease(lease), Waits.PATIENCE));
+        Future<Hold> closer = Waits.inThread(() -> {
+            Hold own = other.lock(Request.keys(b).lease(lease), Waits.PATIENCE);
+            other.abandon();
+            return own;
+        });
+        Waits.until(() -> job.remaining().isZero() && state(b) == KeyState.FREE);
+        assertThat(state(a)).isEqualTo(KeyState.HELD);
+        assertThatThrownBy(job::close).isInstanceOf(LeaseLostException.class);
+        assertThat(state(a)).isEqualTo(KeyState.FREE);
+        assertThatThrownBy(Waits.result(closer)::close).isInstanceOf(LeaseLostException.class);
+    }
+
+    @Test
     void aClosedClientLeavesOnlyItsReservations() throws Exception {
         Duration lease = Duration.ofMinutes(15);
         Ticketing other = daemon.client().build();
