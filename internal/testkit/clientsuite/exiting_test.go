@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -79,9 +80,13 @@ func (x *exiting) environment() []string {
 	if x.several {
 		clientCount = "3"
 	}
+	depth := clientCount
+	if x.several && x.server == frozen {
+		depth = strconv.Itoa(deepNesting)
+	}
 	settings := []string{
 		"WORK=" + string(x.work), "HOLDER=" + holder, "CLIENTS=" + clientCount, fmt.Sprint("SLOW_SECONDS=", slowTime.Seconds()),
-		"LOCK_ADDRESS=" + x.node.Addr, "TICKETING_CLIENT_TOKEN=" + x.token,
+		"DEPTH=" + depth, "LOCK_ADDRESS=" + x.node.Addr, "TICKETING_CLIENT_TOKEN=" + x.token,
 	}
 	if !x.tls {
 		return append(settings, "TICKETING_URL="+x.url)

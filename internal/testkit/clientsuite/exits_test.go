@@ -18,6 +18,8 @@ const (
 	slowTime = 6 * time.Second
 	// exitRounds is how often a delay is measured before it fails. Load only adds to it.
 	exitRounds = 3
+	// deepNesting is how many holds several clients nest against a frozen server. Each could add a wait.
+	deepNesting = 25
 )
 
 // work is what the code under the keys does. The programs in testdata read it from WORK.
@@ -103,7 +105,7 @@ const (
 		javac -J-XX:TieredStopAtLevel=1 -proc:none -Xlint:all,-classfile -Werror -cp "$BUILD/classes:$(cat "$BUILD/boot3")" -d "$BUILD/classes" ` +
 		testdata + `*.java &&
 		jar cf "$BUILD/exiting.jar" -C "$BUILD/classes" . &&
-		export WORK=idle CLIENTS=1 TICKETING_URL=127.0.0.1:1 TICKETING_CLIENT_TOKEN=none &&
+		export WORK=idle CLIENTS=1 DEPTH=1 TICKETING_URL=127.0.0.1:1 TICKETING_CLIENT_TOKEN=none &&
 		` + exitingBoot3 + `-XX:ArchiveClassesAtExit="$BUILD/boot3.jsa" ExitingSpring none platform &&
 		` + exitingBoot4 + `-XX:ArchiveClassesAtExit="$BUILD/boot4.jsa" ExitingSpring none virtual`
 	springBoot3 = exitingBoot3 + `-XX:SharedArchiveFile="$BUILD/boot3.jsa" ExitingSpring `

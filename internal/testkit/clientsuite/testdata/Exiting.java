@@ -20,6 +20,7 @@ import java.util.stream.Stream;
 public class Exiting {
     static final String WORK = System.getenv("WORK");
     static final int CLIENTS = Integer.parseInt(System.getenv("CLIENTS"));
+    static final int DEPTH = Integer.parseInt(System.getenv("DEPTH"));
     static final CompletableFuture<Void> EXITING = new CompletableFuture<>();
     static final CompletableFuture<Void> DONE = new CompletableFuture<>();
     static final CountDownLatch LEAVE = new CountDownLatch(1);
@@ -79,12 +80,12 @@ public class Exiting {
     }
 
     static void hold(List<Ticketing> clients, String name, int depth, Block block) throws InterruptedException {
-        if (depth == clients.size()) {
+        if (depth == DEPTH) {
             block.run();
             return;
         }
         String key = name + "-" + depth;
-        try (Hold hold = clients.get(depth).lock(Request.keys(key).lease(Duration.ofSeconds(200)), Duration.ofSeconds(60))) {
+        try (Hold hold = clients.get(depth % clients.size()).lock(Request.keys(key).lease(Duration.ofSeconds(200)), Duration.ofSeconds(60))) {
             record(hold.keys().get(0), () -> hold(clients, name, depth + 1, block));
         }
     }

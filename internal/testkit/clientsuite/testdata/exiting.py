@@ -11,6 +11,7 @@ import time
 import ticketing_reservations as tr
 
 WORK = os.environ["WORK"]
+DEPTH = int(os.environ["DEPTH"])
 IS_SYNC = sys.argv[1] == "sync"
 TERMS = {"lease": 200, "queue": True, "timeout": 2 if WORK == "busy" else 60}
 TRUST = os.environ.get("CA_FILE") or False
@@ -37,22 +38,22 @@ def recorded(key):
 
 
 def hold_sync(name, block, depth=0):
-    if depth == len(clients):
+    if depth == DEPTH:
         say("working")
         while not block():
             time.sleep(0.02)
         return
-    with clients[depth].hold(keys=f"{name}-{depth}", **TERMS), recorded(f"{name}-{depth}"):
+    with clients[depth % len(clients)].hold(keys=f"{name}-{depth}", **TERMS), recorded(f"{name}-{depth}"):
         hold_sync(name, block, depth + 1)
 
 
 async def hold_async(name, block, depth=0):
-    if depth == len(clients):
+    if depth == DEPTH:
         say("working")
         while not block():
             await asyncio.sleep(0.02)
         return
-    async with clients[depth].hold(keys=f"{name}-{depth}", **TERMS):
+    async with clients[depth % len(clients)].hold(keys=f"{name}-{depth}", **TERMS):
         with recorded(f"{name}-{depth}"):
             await hold_async(name, block, depth + 1)
 

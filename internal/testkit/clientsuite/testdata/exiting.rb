@@ -23,9 +23,9 @@ end
 HOLDERS = Array.new(Integer(ENV.fetch("CLIENTS"))) { |index| new_holder(index == 1 ? "lock" : ARGV[0]) }
 
 def hold(name, depth = 0, &)
-  return yield if depth == HOLDERS.size
+  return yield if depth == Integer(ENV.fetch("DEPTH"))
 
-  HOLDERS[depth].call("#{name}-#{depth}") do
+  HOLDERS[depth % HOLDERS.size].call("#{name}-#{depth}") do
     $stdout.write("inside #{name}-#{depth}\n")
     hold(name, depth + 1, &)
   ensure
