@@ -11,6 +11,7 @@ import threading
 import time
 from contextlib import suppress
 from queue import SimpleQueue
+from types import SimpleNamespace
 from typing import Any
 from unittest.mock import patch
 from urllib.parse import parse_qsl, urlsplit
@@ -52,6 +53,16 @@ class VirtualTime:
         """Replace Event.wait, for a thread that only ends when the event is set."""
         self.sleep(seconds)
         return event.is_set()
+
+    def lock(self) -> SimpleNamespace:
+        """Replace the lock that a block holds, for a thread that only ends when it gets that lock."""
+        real = threading.Lock()
+
+        def acquire(timeout: float = 0) -> bool:
+            self.sleep(timeout)
+            return real.acquire(blocking=False)
+
+        return SimpleNamespace(acquire=acquire, release=real.release)
 
     def _alarm(self, seconds: float) -> SimpleQueue[None]:
         bell: SimpleQueue[None] = SimpleQueue()
@@ -133,6 +144,7 @@ def simulate(timeline: Timeline) -> None:
     patch.multiple(time, sleep=clock.sleep, monotonic=lambda: clock.now, clock_gettime=lambda _: clock.now).start()
     patch.object(threading.Thread, "start", autospec=True, side_effect=clock.start).start()
     patch.object(threading.Event, "wait", autospec=True, side_effect=clock.wait).start()
+    patch("ticketing_reservations._sync.threading", Lock=clock.lock).start()
     patch.object(selectors.DefaultSelector, "select", select).start()
     patch.object(Pool, "send", timeline.send).start()
     patch.object(AsyncPool, "send", timeline.send_asyncio).start()
