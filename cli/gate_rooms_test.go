@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -51,8 +53,18 @@ func pasteUnedited(t *testing.T, line, dirFlag string) {
 	t.Helper()
 	readDoors := func() string {
 		_, list, _ := console{}.run(strings.Fields("semaphore list --json" + dirFlag)...)
-		doors, _, _ := strings.Cut(list, `"time"`)
-		return doors
+		var page struct { // only the controls, because the gate reports its load meanwhile
+			Semaphores []struct {
+				Name, State, Rate, Message string
+				Capacity                   int
+				Shuffle                    bool
+				OpenAt                     string `json:"open_at"`
+			}
+		}
+		if err := json.Unmarshal([]byte(list), &page); err != nil {
+			t.Fatal(err)
+		}
+		return fmt.Sprint(page.Semaphores)
 	}
 	before := readDoors()
 	paste(t, "sh", line, false)
