@@ -11,8 +11,6 @@ import (
 )
 
 const (
-	absentPlace = "absent: written by scripts/bench"
-
 	// At absentCapacity, leases this short keep the hint to 2 s for a million waiters. With the claim time, each is overdue after
 	// 3 s. Default terms would only make that take 90 s.
 	absentFields   = waitFields + `,"lease_seconds":1,"claim_seconds":1`

@@ -14,9 +14,6 @@ import (
 )
 
 const (
-	batchesPlace = "batches: written by scripts/bench"
-	crowdPlace   = "crowd: written by scripts/bench"
-
 	batchSize      = 100
 	batchConns     = 16
 	roundCreations = 3_000_000 // room for what all rounds of a run create

@@ -18,7 +18,6 @@ import (
 )
 
 const (
-	codesPlace = "codes: written by scripts/bench"
 	// guessGap is the pause between the requests that probe a gate during a reload.
 	guessGap = 2 * time.Millisecond
 )

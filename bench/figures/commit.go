@@ -6,8 +6,6 @@ import (
 	"github.com/ticketing-go/ticketing/bench/load"
 )
 
-const commitPlace = "commit: written by scripts/bench"
-
 var (
 	commitCPU  = &definition{load: "3 nodes, one hot key, 64 waiters", figure: "CPU of all members per handoff, µs", digits: 1}
 	commitRate = &definition{load: "3 nodes, one hot key, 64 waiters", figure: "handoffs/s"}

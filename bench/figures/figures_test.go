@@ -20,8 +20,8 @@ func TestQuick(t *testing.T) {
 		rows        []*definition
 	}{
 		{"", place, []*definition{rate16, rate48, cpu16, acquire1, handOver, relayedRate, relayedCrowd, relayRate, relayCrowd, ballastCPU, perWaiter, perConnection, cluster16, cluster1}},
-		{"places", placesPlace, []*definition{placesRate, placesCPU, placesHotRate, placesHotCPU}},
-		{"operator", operatorPlace, []*definition{pageRate, pageCPU, mapRate, mapCPU, saleRate, saleCPU, allRate, allCPU, lookedAt}},
+		{"places", "places: written by scripts/bench", []*definition{placesRate, placesCPU, placesHotRate, placesHotCPU}},
+		{"operator", "operator: written by scripts/bench", []*definition{pageRate, pageCPU, mapRate, mapCPU, saleRate, saleCPU, allRate, allCPU, lookedAt}},
 	} {
 		c := command{runs: 1, scale: quick, only: part.only, readBuffer: 64 << 10, write: filepath.Join(t.TempDir(), "figures.md")}
 		if err := os.WriteFile(c.write, []byte("# Before\n<!-- "+part.place+" -->\nold\n<!-- end of "+part.place+" -->\nafter\n"), 0o600); err != nil {

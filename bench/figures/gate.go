@@ -15,7 +15,6 @@ import (
 )
 
 const (
-	gatePlace = "gate: written by scripts/bench"
 	// crowdConns is enough for a closed loop to fill the gate's batches, which leave every 10 ms.
 	crowdConns   = 1024
 	gateAdmitted = 1000

@@ -9,9 +9,6 @@ import (
 	"github.com/ticketing-go/ticketing/bench/paper"
 )
 
-// growthPlace is where the table of growth stands in a document.
-const growthPlace = "growth: written by scripts/bench"
-
 // point is one size of something that may make a request cost more.
 type point struct {
 	what    string // names the row

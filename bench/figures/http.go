@@ -17,7 +17,6 @@ import (
 )
 
 const (
-	httpPlace  = "http: written by scripts/bench"
 	pollConns  = 64
 	waitFields = `"semaphore":"door","idle_seconds":3600`
 	waitTerms  = "{" + waitFields + "}"

@@ -32,23 +32,21 @@ const token = "bench-figures-client-token"
 // place is where the table stands in a document.
 const place = "figures: written by scripts/bench"
 
-// ownPlaces are the places of parts that have a table of their own, and are measured when they are asked for.
-var ownPlaces = map[string]string{
-	"growth": growthPlace, "commit": commitPlace, "places": placesPlace, "operator": operatorPlace, "http": httpPlace, "reservations": reservationsPlace,
-	"absent": absentPlace, "batches": batchesPlace, "crowd": crowdPlace, "gate": gatePlace, "codes": codesPlace, "routes": routesPlace,
-	"waiters": "waiters: written by scripts/bench", "waiters-10x": "waiters-10x: written by scripts/bench", "waiters-return": "waiters-return: written by scripts/bench",
-	"leader-kill": "leader-kill: written by scripts/bench", "recovery": "recovery: written by scripts/bench", "locks": "locks: written by scripts/bench",
+// ownTables are the parts that have a table of their own, and are measured when they are asked for.
+var ownTables = []string{
+	"growth", "commit", "places", "operator", "http", "reservations", "absent", "batches", "crowd", "gate", "codes", "routes",
+	"waiters", "waiters-10x", "waiters-return", "leader-kill", "recovery", "locks",
 }
 
 // placeOf returns the place of a part or section, or "" if there is none of that name.
 func placeOf(name string) string {
 	switch {
-	case sections[name] != nil:
+	case sections[name] != nil, slices.Contains(ownTables, name):
 		return name + ": written by scripts/bench"
 	case slices.Contains([]string{"", "loads", onlyShallow, "ballast", "memory", "cluster"}, name):
 		return place
 	}
-	return ownPlaces[name]
+	return ""
 }
 
 // scale is how large and long a measurement is.
@@ -202,7 +200,7 @@ func (c *command) showGrowth(ctx context.Context, started time.Time) error {
 			return err
 		}
 	}
-	return c.say(growthPlace, started, c.runs, growthTable(points))
+	return c.say(placeOf("growth"), started, c.runs, growthTable(points))
 }
 
 // inRounds is the command with runs that are so many times shorter, for two sides that alternate: what is at work besides changes
@@ -231,7 +229,7 @@ func (c *command) build(ctx context.Context, dir string) (err error) {
 		c.ceiling, err = daemon.Build(ctx, daemon.Ceiling, dir)
 		return err
 	}
-	if c.old != "" || ownPlaces[c.only] != "" {
+	if c.old != "" || slices.Contains(ownTables, c.only) {
 		return nil
 	}
 	if c.ceiling == "" {
@@ -256,7 +254,7 @@ func (c *command) measure(ctx context.Context, runs int) (*report, error) {
 		}{{"loads", c.loads}, {"ballast", c.ballast}, {"memory", c.memory}, {"cluster", c.cluster}, {"commit", c.commit}, {"places", c.places}, {"operator", c.operator},
 			{"http", c.httpAPI}, {"reservations", c.reservations}, {"absent", c.absent}, {"batches", c.batches}, {"crowd", c.crowd}, {"gate", c.gate}, {"codes", c.codes}, {"routes", c.routes},
 			{"waiters", c.waiters}, {"waiters-10x", c.tenfold}, {"waiters-return", c.waitersReturn}, {"leader-kill", c.leaderKill}, {"locks", c.locks}, {"recovery", c.recovery}} {
-			byDefault := c.only == "" && ownPlaces[part.name] == ""
+			byDefault := c.only == "" && !slices.Contains(ownTables, part.name)
 			asked := only == part.name || byDefault
 			possible := c.old == "" || slices.Contains([]string{"loads", "cluster", "commit", "routes", "gate", "leader-kill"}, part.name)
 			if !asked || !possible {

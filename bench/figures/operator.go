@@ -16,9 +16,6 @@ import (
 	"github.com/ticketing-go/ticketing/bench/load"
 )
 
-// operatorPlace is where the table of what the operator's side costs stands in a document.
-const operatorPlace = "operator: written by scripts/bench"
-
 // operatorRounds is into how many the length of a run is cut. Each round is a second then, in which the page asks for its list once: were
 // it shorter, the median would be of rounds without.
 const operatorRounds = 3

@@ -293,9 +293,6 @@ func (c *command) stillPresent(p *daemon.Process, waiters int) error {
 	return err
 }
 
-// placesPlace is where the table of joins stands in a document.
-const placesPlace = "places: written by scripts/bench"
-
 // placesRound is how long joins and plain acquires are measured before they change places. For the same time of measurement, rounds of
 // half a second were seen to leave the median of the ratios twice as uncertain on a busy machine.
 const placesRound = 100 * time.Millisecond

@@ -11,8 +11,6 @@ import (
 	"github.com/ticketing-go/ticketing/bench/load"
 )
 
-const reservationsPlace = "reservations: written by scripts/bench"
-
 var (
 	queueRate      = &definition{load: "3 nodes, 1,000,000 waiting reservations", figure: "creations/s", absolute: true}
 	queueMemory    = &definition{load: queueRate.load, figure: "peak RSS per node, MiB", absolute: true}

@@ -7,8 +7,6 @@ import (
 	"github.com/ticketing-go/ticketing/bench/load"
 )
 
-const routesPlace = "routes: written by scripts/bench"
-
 // routeLoad is a load on the single routes, in round n.
 type routeLoad struct {
 	figure  *definition
