@@ -38,13 +38,12 @@ func (c *command) cluster(r *report, i int) error {
 		return withLeader(c.server, func(product load.Target) error {
 			return r.middle(c.scale.rounds, func(r *report, n int) error {
 				for _, l := range loads {
-					var values [2]float64
-					for _, side := range [2]int{(i + n) % 2, 1 - (i+n)%2} {
+					values, err := alternate(i+n, func(side int) (float64, error) {
 						result, err := c.attempt([2]load.Target{reference, product}[side], [2]string{name, "cluster"}[side], l.load, r)
-						if err != nil {
-							return err
-						}
-						values[side] = l.value(result)
+						return l.value(result), err
+					})
+					if err != nil {
+						return err
 					}
 					r.add(l.figure, values[1], values[0])
 				}

@@ -21,15 +21,13 @@ func (c *command) commit(r *report, run int) error {
 	micros := func(of load.Result) float64 { return 1e6 * of.ServerCores / of.GrantsPerSecond }
 	return withLeader(c.old, func(old load.Target) error {
 		return withLeader(c.server, func(current load.Target) error {
-			return r.middle(c.scale.rounds, func(r *report, round int) (err error) {
+			return r.middle(c.scale.rounds, func(r *report, round int) error {
 				targets := [2]load.Target{current, old}
-				first := (run + round) % 2
-				var got [2]load.Result
-				for _, side := range [2]int{first, 1 - first} {
-					got[side], err = c.attempt(targets[side], r.sides[side], hot, r)
-					if err != nil {
-						return err
-					}
+				got, err := alternate(run+round, func(side int) (load.Result, error) {
+					return c.attempt(targets[side], r.sides[side], hot, r)
+				})
+				if err != nil {
+					return err
 				}
 				r.add(commitCPU, micros(got[0]), micros(got[1]))
 				r.add(commitRate, got[0].GrantsPerSecond, got[1].GrantsPerSecond)

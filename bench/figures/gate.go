@@ -122,14 +122,9 @@ func (c *command) compareLoads(r *report, row *definition, conns int, sides ...g
 	rounds := min(gateRounds, c.scale.rounds)
 	round := c.inRounds(rounds).scale
 	return r.middle(rounds, func(r *report, n int) error {
-		var rates [2]float64
-		for i := range rates {
-			side := (i + n) % len(rates)
-			var err error
-			rates[side], err = sides[side].rate(conns, round)
-			if err != nil {
-				return err
-			}
+		rates, err := alternate(n, func(side int) (float64, error) { return sides[side].rate(conns, round) })
+		if err != nil {
+			return err
 		}
 		r.add(row, rates[0], rates[1])
 		return nil

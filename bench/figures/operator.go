@@ -134,16 +134,14 @@ func (c *command) look(s *sight, r *report) (err error) {
 		defer present.Close()
 	}
 	return r.middle(s.rounds, func(r *report, n int) error {
-		var results [2]load.Result
-		for _, side := range [2]int{n % 2, 1 - n%2} {
+		results, err := alternate(n, func(side int) (load.Result, error) {
 			if side == 0 {
-				results[side], err = c.underEyes(s, seen, r)
-			} else {
-				results[side], err = c.attempt(target(plain), r.sides[side], s.load, r)
+				return c.underEyes(s, seen, r)
 			}
-			if err != nil {
-				return err
-			}
+			return c.attempt(target(plain), r.sides[side], s.load, r)
+		})
+		if err != nil {
+			return err
 		}
 		for _, f := range s.figures {
 			r.add(f.definition, f.value(results[0]), f.value(results[1]))
