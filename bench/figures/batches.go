@@ -83,13 +83,18 @@ func (s *sale) fill(count int) error { return s.fillWith(creations(0, true), cou
 // fillWith sends whole batches of h until they hold count operations.
 func (s *sale) fillWith(h *load.HTTP, count int) error {
 	h.Count = (count + batchSize - 1) / batchSize
-	talk, err := h.Connect(s.target(s.leader.HTTP), batchConns)
+	return s.create(h, batchConns, 4*patience)
+}
+
+// create sends all requests of h to the leader, and counts their reservations as progress.
+func (s *sale) create(h *load.HTTP, conns int, within time.Duration) error {
+	talk, err := h.Connect(s.target(s.leader.HTTP), conns)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = talk.Close() }()
-	return h.Advance(4*patience, func(answered int) bool {
-		filled.Store(int64(answered) * batchSize)
+	return h.Advance(within, func(answered int) bool {
+		filled.Store(int64(answered * max(1, h.Batch)))
 		return answered == h.Count
 	})
 }

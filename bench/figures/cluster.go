@@ -55,7 +55,7 @@ func (c *command) cluster(r *report, i int) error {
 
 // withLeader starts a cluster, calls measure with its leader, and ends it. The target's CPU is that of all members.
 func withLeader(bin string, measure func(leader load.Target) error) error {
-	return withFleet(bin, func(f *fleet.Fleet, leader *fleet.Node) error {
+	return withFleetOf(fleet.Options{Bin: bin}, func(f *fleet.Fleet, leader *fleet.Node) error {
 		var pids []int
 		for _, n := range f.Nodes {
 			pids = append(pids, n.PID())
@@ -64,12 +64,7 @@ func withLeader(bin string, measure func(leader load.Target) error) error {
 	})
 }
 
-// withFleet is withLeader for a measurement that needs the processes.
-func withFleet(bin string, measure func(f *fleet.Fleet, leader *fleet.Node) error) error {
-	return withFleetOf(fleet.Options{Bin: bin}, measure)
-}
-
-// withFleetOf is withFleet with further options.
+// withFleetOf is withLeader for a measurement that needs the processes, or further options.
 func withFleetOf(o fleet.Options, measure func(f *fleet.Fleet, leader *fleet.Node) error) (err error) {
 	dir, err := os.MkdirTemp("", "ticketing-figures-")
 	if err != nil {

@@ -124,18 +124,9 @@ func buyerPath(n int) string { return fmt.Sprintf("/v1/reservations/%036d", n) }
 
 // enqueue creates the waiting reservations of buyers 0 to count-1.
 func (s *sale) enqueue(count int) error {
-	h := &load.HTTP{Status: http.StatusAccepted, Count: count, Request: func(n int) (string, string, string) {
-		return http.MethodPut, buyerPath(n), waitTerms
-	}}
-	talk, err := h.Connect(s.target(s.leader.HTTP), 4*pollConns)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = talk.Close() }()
-	return h.Advance(patience, func(answered int) bool {
-		filled.Store(int64(answered))
-		return answered == count
-	})
+	h := creations(0, false)
+	h.Count = count
+	return s.create(h, 4*pollConns, patience)
 }
 
 // httpAPI measures polls against a handler that returns constant JSON, and the fan-out of close.
@@ -147,9 +138,7 @@ func (c *command) httpAPI(r *report, _ int) error {
 }
 
 func (c *command) polls(r *report, s *sale) error {
-	baseline, err := startListener(func(addr string) (daemon.Options, error) {
-		return daemon.Options{Bin: c.ceiling, Args: []string{"-http", "-bind", addr}}, nil
-	})
+	baseline, err := c.startCeiling("-http")
 	if err != nil {
 		return err
 	}

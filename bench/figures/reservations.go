@@ -4,10 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
-	"strings"
 	"time"
 
+	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/load"
 )
 
@@ -95,16 +94,11 @@ func (s *sale) awaitGrant() error {
 // peakMiB returns the highest resident memory that any node has had since its start.
 func (s *sale) peakMiB() (peak float64, _ error) {
 	for _, n := range s.Nodes {
-		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.PID()))
+		bytes, err := (&daemon.Process{PID: n.PID()}).PeakRSS()
 		if err != nil {
 			return 0, err
 		}
-		var kib float64
-		_, value, _ := strings.Cut(string(status), "VmHWM:")
-		if _, err := fmt.Sscan(value, &kib); err != nil {
-			return 0, fmt.Errorf("VmHWM of slot %d: %w", n.Slot, err)
-		}
-		peak = max(peak, kib/1024)
+		peak = max(peak, float64(bytes)/(1<<20))
 	}
 	return peak, nil
 }
