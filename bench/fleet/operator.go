@@ -113,51 +113,48 @@ func (f *Fleet) Leader() (leader *Node) {
 		if !n.Running() {
 			continue
 		}
-		if role, t, err := n.role(); err == nil && role == "leader" && t >= term {
-			leader, term = n, t
+		if s, err := n.status(); err == nil && s.Role == "leader" && s.Term >= term {
+			leader, term = n, s.Term
 		}
 	}
 	return leader
 }
 
-// role is what the node takes itself for.
-func (n *Node) role() (role string, term uint64, err error) {
+// clusterStatus is what a node's status page says about its cluster.
+type clusterStatus struct {
+	Role          string `json:"role"`
+	Term          uint64 `json:"term"`
+	SnapshotIndex uint64 `json:"snapshot_index"`
+	Members       []struct {
+		Incarnation string `json:"incarnation"`
+		State       string `json:"state"`
+	} `json:"members"`
+}
+
+func (n *Node) status() (clusterStatus, error) {
 	body, status, err := n.get("/status")
 	if err != nil {
-		return "", 0, err
-	}
-	var page struct {
-		Cluster struct {
-			Role string `json:"role"`
-			Term uint64 `json:"term"`
-		} `json:"cluster"`
+		return clusterStatus{}, err
 	}
 	if status != http.StatusOK {
-		return "", 0, errNoPage
+		return clusterStatus{}, errNoPage
 	}
+	var page struct{ Cluster clusterStatus }
 	err = json.Unmarshal(body, &page)
-	return page.Cluster.Role, page.Cluster.Term, err
+	return page.Cluster, err
 }
 
 // Removed says whether the node knows that it is no member any more.
 func (n *Node) Removed() bool {
-	role, _, err := n.role()
-	return err == nil && role == "removed"
+	s, err := n.status()
+	return err == nil && s.Role == "removed"
 }
 
 // Seats is the table of members as the node has it; it differs whenever a change was begun. Empty: not to be had.
 func (n *Node) Seats() string {
-	body, status, err := n.get("/status")
-	var page struct {
-		Cluster struct {
-			Members []struct {
-				Incarnation string `json:"incarnation"`
-				State       string `json:"state"`
-			} `json:"members"`
-		} `json:"cluster"`
-	}
-	if err != nil || status != http.StatusOK || json.Unmarshal(body, &page) != nil {
+	s, err := n.status()
+	if err != nil {
 		return ""
 	}
-	return fmt.Sprint(page.Cluster.Members)
+	return fmt.Sprint(s.Members)
 }

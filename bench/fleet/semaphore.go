@@ -38,8 +38,8 @@ func (n *Node) Semaphore(method, path, body string) (s answer.Semaphore, err err
 
 // Term returns the node's current Raft term.
 func (n *Node) Term() (uint64, error) {
-	_, term, err := n.role()
-	return term, err
+	s, err := n.status()
+	return s.Term, err
 }
 
 // HTTPRequests counts the requests to the HTTP API since each node's start, and those that were

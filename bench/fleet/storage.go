@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -22,16 +21,11 @@ func (n *Node) DataDir() string { return n.dataDir() }
 
 // SnapshotIndex returns the index of the node's newest snapshot, or 0 if it has none or does not respond.
 func (n *Node) SnapshotIndex() uint64 {
-	var status struct {
-		Cluster struct {
-			SnapshotIndex uint64 `json:"snapshot_index"`
-		}
-	}
-	body, _, err := n.get("/status")
-	if err != nil || json.Unmarshal(body, &status) != nil {
+	s, err := n.status()
+	if err != nil {
 		return 0
 	}
-	return status.Cluster.SnapshotIndex
+	return s.SnapshotIndex
 }
 
 // Compact fills the log until no running member has the entries that a stopped one needs next.
