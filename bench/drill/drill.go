@@ -145,12 +145,10 @@ func run(s *settings, out io.Writer) (ok bool, err error) {
 		return false, err
 	}
 	if err := d.start(); err != nil {
-		d.result.failures = append(d.result.failures, err.Error())
+		d.result.fail(err)
 	} else {
 		err := d.play()
-		if err != nil {
-			d.result.failures = append(d.result.failures, err.Error())
-		}
+		d.result.fail(err)
 		if d.crew != nil {
 			d.end()
 		}
@@ -161,13 +159,9 @@ func run(s *settings, out io.Writer) (ok bool, err error) {
 	if d.fleet != nil {
 		d.fleet.Kill()
 	}
-	if err := d.eachDisk((*disk.Disk).Close); err != nil {
-		d.result.failures = append(d.result.failures, err.Error())
-	}
+	d.result.fail(d.eachDisk((*disk.Disk).Close))
 	if d.site != nil {
-		if err := d.site.Close(); err != nil {
-			d.result.failures = append(d.result.failures, err.Error())
-		}
+		d.result.fail(d.site.Close())
 	}
 	ok = d.verdict()
 	if s.keep != "" || !ok {

@@ -252,9 +252,7 @@ func replaceAll(d *drill) error {
 // renew asks a node to end, starts it again, and waits until all are ready.
 func (d *drill) renew(n, leader *fleet.Node) error {
 	from := d.rec.Now()
-	if err := n.Stop(); err != nil {
-		d.result.failures = append(d.result.failures, err.Error())
-	}
+	d.result.fail(n.Stop())
 	if n == leader {
 		outage, _, err := d.served(from)
 		if err != nil {

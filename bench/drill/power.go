@@ -165,8 +165,6 @@ func (d *drill) noteTornWrites() {
 		all.Torn += counts.Torn
 		return err
 	})
-	if err != nil {
-		d.result.failures = append(d.result.failures, err.Error())
-	}
+	d.result.fail(err)
 	d.result.notes = append(d.result.notes, fmt.Sprintf("disk writes in progress at the cuts: %d lost, %d torn", all.Lost, all.Torn))
 }

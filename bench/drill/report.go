@@ -91,6 +91,13 @@ func (r *result) add(d *drill, h *history.History, report *history.Report, stopp
 	}
 }
 
+// fail records err as a failure, unless it is nil.
+func (r *result) fail(err error) {
+	if err != nil {
+		r.failures = append(r.failures, err.Error())
+	}
+}
+
 // violated counts one violation of a rule.
 func (r *result) violated(rule history.Rule) {
 	if r.rules == nil {

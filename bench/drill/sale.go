@@ -96,9 +96,7 @@ func (d *drill) endSale() {
 	default:
 		err = errors.Join(s.awaitAdmission(), s.stop())
 	}
-	if err != nil {
-		d.result.failures = append(d.result.failures, err.Error())
-	}
+	d.result.fail(err)
 	d.result.batched += s.tap.batched
 	if s.crowd != nil {
 		d.result.addCrowd(s.crowd)
