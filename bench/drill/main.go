@@ -7,6 +7,7 @@ package main
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"runtime"
 	"slices"
@@ -45,10 +46,7 @@ var drills = map[string]func(*drill) error{
 }
 
 func usage() {
-	var names []string
-	for name := range drills { // order does not matter: sorted below
-		names = append(names, name)
-	}
+	names := slices.Collect(maps.Keys(drills))
 	for _, fault := range slow.Faults {
 		names = append(names, fault.Name)
 	}

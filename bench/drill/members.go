@@ -448,13 +448,7 @@ func (c *memberChange) lead() error {
 
 // longestHandOver is the longest time since an instant between the last grant of one process and the first of the next.
 func longestHandOver(h *history.History, since time.Duration) (longest time.Duration) {
-	var grants []*history.Op
-	for i := range h.Ops {
-		if op := &h.Ops[i]; op.Outcome == history.Granted && op.Return > since {
-			grants = append(grants, op)
-		}
-	}
-	slices.SortFunc(grants, func(a, b *history.Op) int { return int(a.Return - b.Return) })
+	grants := slices.DeleteFunc(grantsOf(h), func(op *history.Op) bool { return op.Return <= since })
 	for i := 1; i < len(grants); i++ {
 		if grants[i].Node != grants[i-1].Node {
 			longest = max(longest, grants[i].Return-grants[i-1].Return)

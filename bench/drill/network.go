@@ -51,13 +51,12 @@ var shapes = []string{"minority", "majority", "one-way", "bridge", "ring"}
 // partition cuts links between the nodes, for some election timeouts, and heals them. Clients reach every node all the
 // time, so that they would see a minority grant.
 func partition(d *drill) error {
-	if d.shape == shapeMTU {
+	switch d.shape {
+	case shapeMTU:
 		return d.rounds(d.loseLargePackets)
-	}
-	if d.shape == shapeThrottled {
+	case shapeThrottled:
 		return d.rounds(d.catchUpThrottled)
-	}
-	if d.shape == shapeVanish {
+	case shapeVanish:
 		return d.rounds(d.vanishDuringSnapshot)
 	}
 	return d.rounds(func(leader *fleet.Node) error {

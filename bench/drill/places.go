@@ -88,13 +88,10 @@ func stood(grants []*history.Op, key string, in history.Window) (longest, ghost 
 
 // judgePlaces adds what a chapter has shown of a key that many wait for with places.
 func (r *result) judgePlaces(d *drill, h *history.History) {
-	var grants []*history.Op
+	grants := grantsOf(h)
 	busy := 0
 	for i := range h.Ops {
-		switch op := &h.Ops[i]; {
-		case op.Outcome == history.Granted:
-			grants = append(grants, op)
-		case op.Outcome == history.Busy && op.Key == d.hotKey():
+		if op := &h.Ops[i]; op.Outcome == history.Busy && op.Key == d.hotKey() {
 			busy++
 		}
 	}
@@ -105,7 +102,6 @@ func (r *result) judgePlaces(d *drill, h *history.History) {
 	if len(grants) == 0 { // thin says so
 		return
 	}
-	slices.SortFunc(grants, func(a, b *history.Op) int { return int(a.Return - b.Return) })
 	for _, span := range d.spans {
 		longest, ghost := stood(grants, d.hotKey(), span)
 		r.still, r.ghosts = append(r.still, longest), append(r.ghosts, ghost)

@@ -184,16 +184,21 @@ func firstOn(h *history.History, key string, k kill) time.Duration {
 	return first - k.at
 }
 
-// errorsAtLeader lists what clients of a leader must not see while it stays: anything but an answer to the request. Nothing is said of
-// what fell into the windows given.
-func errorsAtLeader(h *history.History, stopped time.Duration, but []history.Window) []string {
-	var grants []*history.Op
+// grantsOf returns the grants of a history in the order in which they were told.
+func grantsOf(h *history.History) (grants []*history.Op) {
 	for i := range h.Ops {
 		if h.Ops[i].Outcome == history.Granted {
 			grants = append(grants, &h.Ops[i])
 		}
 	}
 	slices.SortFunc(grants, func(a, b *history.Op) int { return int(a.Return - b.Return) })
+	return grants
+}
+
+// errorsAtLeader lists what clients of a leader must not see while it stays: anything but an answer to the request. Nothing is said of
+// what fell into the windows given.
+func errorsAtLeader(h *history.History, stopped time.Duration, but []history.Window) []string {
+	grants := grantsOf(h)
 	leads := func(op *history.Op) bool { // when the request was made
 		i, _ := slices.BinarySearchFunc(grants, op.Call, func(g *history.Op, at time.Duration) int { return int(g.Return - at) })
 		return i > 0 && grants[i-1].Node == op.Node
@@ -223,8 +228,7 @@ func spread(what string, ds []time.Duration) string {
 	if len(ds) == 0 {
 		return ""
 	}
-	ds = slices.Clone(ds)
-	slices.Sort(ds)
+	ds = slices.Sorted(slices.Values(ds))
 	at := func(q float64) time.Duration {
 		return ds[min(len(ds)-1, int(q*float64(len(ds))))].Round(time.Millisecond)
 	}
@@ -260,8 +264,7 @@ func (g goal) missed(ds []time.Duration) bool {
 	if len(ds) == 0 {
 		return false
 	}
-	ds = slices.Clone(ds)
-	slices.Sort(ds)
+	ds = slices.Sorted(slices.Values(ds))
 	at := func(q float64) time.Duration { return ds[min(len(ds)-1, int(q*float64(len(ds))))] }
 	return g.p50 > 0 && at(0.5) > g.p50 || g.p99 > 0 && at(0.99) > g.p99
 }

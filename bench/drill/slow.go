@@ -199,12 +199,10 @@ func (d *drill) awaitHandoffs(when string) error {
 // others were disconnected by an election or by an earlier release.
 func (r *result) judgeSlow(d *drill, h *history.History) {
 	var all, hot []time.Duration
-	for i := range h.Ops {
-		if op := &h.Ops[i]; op.Outcome == history.Granted {
-			all = append(all, op.Return)
-			if op.Key == d.hotKey() {
-				hot = append(hot, op.Return)
-			}
+	for _, op := range grantsOf(h) {
+		all = append(all, op.Return)
+		if op.Key == d.hotKey() {
+			hot = append(hot, op.Return)
 		}
 	}
 	for _, span := range d.spans {
