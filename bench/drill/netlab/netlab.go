@@ -195,12 +195,10 @@ func (l *Lab) drop(set string, pairs [][2]int) error {
 	errs := make([]error, l.nodes)
 	var cutting sync.WaitGroup
 	for i := range scripts {
-		cutting.Add(1)
 		// Ends with its command.
-		go func() {
-			defer cutting.Done()
+		cutting.Go(func() {
 			errs[i] = command(scripts[i].String(), append(l.Prefix(i), "nft", "-f", "-")...)
-		}()
+		})
 	}
 	cutting.Wait()
 	return errors.Join(errs...)

@@ -37,12 +37,8 @@ func startRelay(l *Lab, hosts map[string]string, link Link) (*relay, error) {
 		}
 	}
 	for _, f := range r.devices { // order does not matter: all are read alike
-		r.reading.Add(1)
 		// Ends when close closes the device.
-		go func() {
-			defer r.reading.Done()
-			r.read(f)
-		}()
+		r.reading.Go(func() { r.read(f) })
 	}
 	return r, nil
 }

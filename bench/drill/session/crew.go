@@ -113,21 +113,16 @@ func NewCrew(route *Route, d *Dialer, load Load) *Crew {
 	}
 	c.startKeeper()
 	c.joiners()
-	c.watch.Add(2)
 	// Ends when quiet is closed, by Stop.
-	go func() { defer c.watch.Done(); c.metronome(&seat{crew: c, dialer: d}) }()
+	c.watch.Go(func() { c.metronome(&seat{crew: c, dialer: d}) })
 	// Ends when quiet is closed, by Stop.
-	go func() { defer c.watch.Done(); d.Log.Watch(c.quiet) }()
+	c.watch.Go(func() { d.Log.Watch(c.quiet) })
 	return c
 }
 
 func (c *Crew) run(what func()) {
-	c.working.Add(1)
 	// Ends soon after stop is closed: everything that waits, waits for that too, or for a session with a patience.
-	go func() {
-		defer c.working.Done()
-		what()
-	}()
+	c.working.Go(what)
 }
 
 // Stop ends the work and returns when nothing records any more. Whoever waits, waits on until he has his answer: what is

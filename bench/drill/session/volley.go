@@ -82,11 +82,10 @@ func (v *Volley) Fire(answers int) {
 	v.enough = int32(answers)
 	for _, x := range v.sides {
 		sent := make(chan *Call, 2*volleyKeys) // all of them: the sender never waits
-		v.firing.Add(2)
 		// Ends when all is sent, or with the session.
-		go func() { defer v.firing.Done(); v.send(x, sent) }()
+		v.firing.Go(func() { v.send(x, sent) })
 		// Ends when everything sent has its outcome: with the session at the latest.
-		go func() { defer v.firing.Done(); v.count(sent) }()
+		v.firing.Go(func() { v.count(sent) })
 	}
 	if answers == 0 {
 		return
