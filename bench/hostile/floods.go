@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,6 +39,15 @@ func numbers(n int) []int {
 	return list
 }
 
+// closeAll closes the connections that have been opened.
+func closeAll(conns []*frames.Conn) {
+	for _, c := range conns {
+		if c != nil {
+			c.Close()
+		}
+	}
+}
+
 // drip sends one byte a second of a frame, from many clients, each of which must be gone 5 s after the first.
 func drip(ctx context.Context, d *daemon.Process, s sizes) (string, error) {
 	conns := make([]*frames.Conn, s.drippers)
@@ -45,13 +55,7 @@ func drip(ctx context.Context, d *daemon.Process, s sizes) (string, error) {
 		conns[i], err = frames.Open(d.Addr, source(i), nil, replyLimit)
 		return err
 	})
-	defer func() {
-		for _, c := range conns {
-			if c != nil {
-				c.Close()
-			}
-		}
-	}()
+	defer closeAll(conns)
 	if err != nil {
 		return "", err
 	}
@@ -66,10 +70,8 @@ func drip(ctx context.Context, d *daemon.Process, s sizes) (string, error) {
 	all.Wait()
 	first, last := slices.Min(lives), slices.Max(lives)
 	told := fmt.Sprintf("%d drippers, gone after %v to %v", s.drippers, first.Round(time.Millisecond), last.Round(time.Millisecond))
-	for _, err := range errs {
-		if err != nil {
-			return told, err
-		}
+	if err := cmp.Or(errs...); err != nil {
+		return told, err
 	}
 	if !late.Kept(began, last, frameTimer+timerSlack) || first < frameTimer-timerSlack {
 		return told, fmt.Errorf("want %v within %v", frameTimer, timerSlack)
@@ -121,13 +123,7 @@ func beyondCap(_ context.Context, d *daemon.Process, s sizes) (string, error) {
 		return told, fmt.Errorf("want %d", s.cap-1)
 	}
 	silent := make([]*frames.Conn, 2*s.cap)
-	defer func() {
-		for _, c := range silent {
-			if c != nil {
-				c.Close()
-			}
-		}
-	}()
+	defer closeAll(silent)
 	each(numbers(len(silent)), func(i int) (err error) {
 		silent[i], err = frames.Dial(d.Addr, source(i), shortDial)
 		return err
@@ -153,13 +149,7 @@ func beyondCap(_ context.Context, d *daemon.Process, s sizes) (string, error) {
 // fillCap opens twice the cap and counts who is served, while all that are stay.
 func fillCap(d *daemon.Process, s sizes) (int, error) {
 	conns := make([]*frames.Conn, 2*s.cap)
-	defer func() {
-		for _, c := range conns {
-			if c != nil {
-				c.Close()
-			}
-		}
-	}()
+	defer closeAll(conns)
 	var served atomic.Int64
 	err := each(numbers(len(conns)), func(i int) error {
 		c, err := frames.Dial(d.Addr, source(i), replyLimit)
@@ -215,10 +205,8 @@ func resets(ctx context.Context, d *daemon.Process, s sizes) (string, error) {
 		case 5: // with an answer to come that nobody reads
 			out = append(out, release(key)...)
 		}
-		if _, err := c.Write(out); err != nil {
-			return err
-		}
-		return nil
+		_, err = c.Write(out)
+		return err
 	})
 }
 
@@ -260,10 +248,6 @@ func holdFlood(ctx context.Context, d *daemon.Process, n int) error {
 	case <-d.Exited():
 	case <-time.After(floodStays):
 	}
-	for _, c := range conns {
-		if c != nil {
-			c.Close()
-		}
-	}
+	closeAll(conns)
 	return ctx.Err()
 }
