@@ -69,33 +69,30 @@ func DrillDefaults() DrillOptions {
 }
 
 func (o *DrillOptions) check() error {
-	bad := func(format string, args ...any) error {
-		return fmt.Errorf("%w: %s", ErrOptions, fmt.Sprintf(format, args...))
-	}
 	if o.Seats == 0 {
 		o.Seats = o.Buyers * 4 / 5
 	}
 	switch {
 	case o.Buyers < 1 || o.Buyers > MaxBuyers:
-		return bad("--buyers must be 1 to %s, not %s", grouped(MaxBuyers), grouped(o.Buyers))
+		return badOption("--buyers must be 1 to %s, not %s", grouped(MaxBuyers), grouped(o.Buyers))
 	case o.Sections < 1 || o.Sections > MaxSections:
-		return bad("--sections must be 1 to %s, not %s", grouped(MaxSections), grouped(o.Sections))
+		return badOption("--sections must be 1 to %s, not %s", grouped(MaxSections), grouped(o.Sections))
 	case o.Seats < 0:
-		return bad("--seats must not be negative")
+		return badOption("--seats must not be negative")
 	case o.Conns < 1 || o.Conns > MaxConns:
-		return bad("--connections must be 1 to %s, not %s; many buyers can share one connection", grouped(MaxConns), grouped(o.Conns))
+		return badOption("--connections must be 1 to %s, not %s; many buyers can share one connection", grouped(MaxConns), grouped(o.Conns))
 	case o.Arrive != Burst && o.Arrive != Ramp && o.Arrive != Poisson:
-		return bad("--arrive must be %s, %s or %s, not %q", Burst, Ramp, Poisson, o.Arrive)
+		return badOption("--arrive must be %s, %s or %s, not %q", Burst, Ramp, Poisson, o.Arrive)
 	case o.Over < 0 || o.Hold < 0:
-		return bad("--over and --hold must not be negative")
+		return badOption("--over and --hold must not be negative")
 	case o.Lease < time.Second || o.Lease > 250*time.Second || o.Lease%time.Second != 0:
-		return bad("--lease must be whole seconds from 1 to 250, not %v", o.Lease)
+		return badOption("--lease must be whole seconds from 1 to 250, not %v", o.Lease)
 	case o.Wait < time.Second || o.Wait > 255*time.Second || o.Wait%time.Second != 0:
-		return bad("--wait must be whole seconds from 1 to 255, not %v", o.Wait)
+		return badOption("--wait must be whole seconds from 1 to 255, not %v", o.Wait)
 	case o.Hold*4 > o.Lease:
-		return bad("--hold %v is too long for --lease %v; shorten the hold or lengthen the lease", o.Hold, o.Lease)
+		return badOption("--hold %v is too long for --lease %v; shorten the hold or lengthen the lease", o.Hold, o.Lease)
 	case o.Die < 0 || o.Die > 0.5:
-		return bad("--die must be 0 to 0.5, not %v", o.Die)
+		return badOption("--die must be 0 to 0.5, not %v", o.Die)
 	}
 	return o.Output.check()
 }

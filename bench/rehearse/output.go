@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -128,16 +130,22 @@ func (o *Output) check() error {
 	return nil
 }
 
-// write writes the outcome to all places that were asked for.
-func (o *Output) write(out *Outcome) (err error) {
+// drillOutcome is an Outcome or a RoomOutcome.
+type drillOutcome interface {
+	Text() string
+	page() page
+}
+
+// write writes the outcome to all places that were asked for. A waiting room has no histograms.
+func (o *Output) write(out drillOutcome) (err error) {
 	if o.Text != nil {
 		_, err = io.WriteString(o.Text, out.Text())
 	}
 	if o.JSON != "" {
 		err = errors.Join(err, writeJSON(o.JSON, out))
 	}
-	if o.Histograms != "" {
-		err = errors.Join(err, writeHistograms(o.Histograms, out.Taken, map[string]*hdrhistogram.Histogram{"wait": out.waits}))
+	if sale, ok := out.(*Outcome); ok && o.Histograms != "" {
+		err = errors.Join(err, writeHistograms(o.Histograms, sale.Taken, map[string]*hdrhistogram.Histogram{"wait": sale.waits}))
 	}
 	if o.Report != "" {
 		err = errors.Join(err, writeReport(o.Report, out.page()))
@@ -168,7 +176,7 @@ func writeHistograms(file string, taken time.Time, all map[string]*hdrhistogram.
 	if err := errors.Join(log.OutputLogFormatVersion(), log.OutputStartTime(taken.UnixMilli()), log.OutputLegend()); err != nil {
 		return err
 	}
-	for _, name := range sortedNames(all) {
+	for _, name := range slices.Sorted(maps.Keys(all)) {
 		h := all[name]
 		h.SetTag(name)
 		h.SetStartTimeMs(taken.UnixMilli())

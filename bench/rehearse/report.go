@@ -3,10 +3,8 @@ package rehearse
 import (
 	_ "embed"
 	"html/template"
-	"maps"
 	"math"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -118,8 +116,4 @@ func (o *Outcome) page() page {
 		}
 	}
 	return p
-}
-
-func sortedNames(all map[string]*hdrhistogram.Histogram) []string {
-	return slices.Sorted(maps.Keys(all))
 }

@@ -218,7 +218,7 @@ func Room(ctx context.Context, o RoomOptions) (*RoomOutcome, error) {
 	if out == nil {
 		return nil, err
 	}
-	written := d.Output.writeRoom(out)
+	written := d.Output.write(out)
 	return out, cmp.Or(errors.Join(err, written), out.Err) // the verdict is printed already, and must not hide the others
 }
 

@@ -1,9 +1,7 @@
 package rehearse
 
 import (
-	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -15,23 +13,6 @@ const settledAfter = 4 * time.Minute
 
 var kindLabels = map[string]string{
 	"attentive": "follow the hint", "leaves": "leave", "hides": "hide the tab", "sleeps": "sleep once", "rare": "poll rarely",
-}
-
-// writeRoom writes the outcome to all places that were asked for.
-func (o *Output) writeRoom(out *RoomOutcome) (err error) {
-	if o.Text != nil {
-		_, err = io.WriteString(o.Text, out.Text())
-	}
-	if o.JSON != "" {
-		err = errors.Join(err, writeJSON(o.JSON, out))
-	}
-	if o.Report != "" {
-		err = errors.Join(err, writeReport(o.Report, out.page()))
-		if err == nil && o.Text != nil {
-			fmt.Fprintf(o.Text, "\nReport: %s\n", o.Report)
-		}
-	}
-	return err
 }
 
 // Text is the outcome for people.

@@ -51,7 +51,6 @@ type running struct {
 	begun  time.Time
 	events []Event
 	rss    int64 // greatest of a node
-	cpu    time.Duration
 	err    error
 }
 
