@@ -84,12 +84,5 @@ func (e etcdGateway) create(conns int, d time.Duration) (load.Result, error) {
 func createAt(target load.Target, conns int, d time.Duration, status int, request func(id string) (method, path, body string)) (load.Result, error) {
 	run := time.Now().UnixNano()
 	h := &load.HTTP{Status: status, Request: func(n int) (string, string, string) { return request(fmt.Sprintf("%019d-%016d", run, n)) }}
-	return oneThread(func() (load.Result, error) {
-		t, err := h.Connect(target, conns)
-		if err != nil {
-			return load.Result{}, err
-		}
-		defer func() { _ = t.Close() }()
-		return t.Run(target.CPU, d/5, d)
-	})
+	return talkThrough(h.Connect, target, conns, d)
 }

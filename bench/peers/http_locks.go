@@ -42,12 +42,5 @@ func (h *httpLocks) lock(conns, keys int, d time.Duration) (load.Result, error) 
 	run := time.Now().UnixNano()
 	locks := &load.HTTPLocks{Key: func(conn int) string { return fmt.Sprintf("%019d-%04d", run, conn%keys) }}
 	target := load.Target{Addr: at.HTTP, Token: []byte(h.fleet.Token), CPU: h.cpu()}
-	return oneThread(func() (load.Result, error) {
-		t, err := locks.Connect(target, conns)
-		if err != nil {
-			return load.Result{}, err
-		}
-		defer func() { _ = t.Close() }()
-		return t.Run(target.CPU, d/5, d)
-	})
+	return talkThrough(locks.Connect, target, conns, d)
 }

@@ -93,8 +93,14 @@ func oneThread(run func() (load.Result, error)) (load.Result, error) {
 
 // talk measures with the load generator, on connections that are opened for this alone.
 func talk(target load.Target, conns int, s load.Speaker, d time.Duration) (load.Result, error) {
+	connect := func(target load.Target, conns int) (*load.Talk, error) { return load.TalkTo(target, conns, s) }
+	return talkThrough(connect, target, conns, d)
+}
+
+// talkThrough is talk for a load that opens its own connections.
+func talkThrough(connect func(load.Target, int) (*load.Talk, error), target load.Target, conns int, d time.Duration) (load.Result, error) {
 	return oneThread(func() (load.Result, error) {
-		t, err := load.TalkTo(target, conns, s)
+		t, err := connect(target, conns)
 		if err != nil {
 			return load.Result{}, err
 		}
