@@ -281,17 +281,11 @@ const markName = "TICKETING_LOCKS"
 func newMark() string { return fmt.Sprintf(" %s/%d", rand.Text(), syscall.Getpgrp()) }
 
 // commandEnv is this program's environment without its secrets, and with the key, its token and the mark.
-func (w *World) commandEnv(ticket *client.Ticket, mark string) (env []string) {
-next:
-	for _, entry := range os.Environ() {
+func (w *World) commandEnv(ticket *client.Ticket, mark string) []string {
+	env := slices.DeleteFunc(os.Environ(), func(entry string) bool {
 		name, _, _ := strings.Cut(entry, "=")
-		for _, secret := range secrets {
-			if strings.EqualFold(name, secret) {
-				continue next
-			}
-		}
-		env = append(env, entry)
-	}
+		return slices.ContainsFunc(secrets, func(secret string) bool { return strings.EqualFold(name, secret) })
+	})
 	return append(env, "TICKETING_KEY="+ticket.Key(), "TICKETING_FENCING_TOKEN="+strconv.FormatUint(ticket.Token(), 10),
 		"TICKETING_KEYS="+strings.Join(ticket.Keys(), " "), markName+"="+os.Getenv(markName)+mark)
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,25 +52,16 @@ func (w *World) target(f *stageFlags) error {
 	case f.servers == "" && f.tokenFile+f.tls != "":
 		return usage("--client-token-file and --tls require --servers")
 	case f.servers == "":
-		if f.stage.Nodes == 0 {
-			f.stage.Nodes = 1
-		}
+		f.stage.Nodes = cmp.Or(f.stage.Nodes, 1)
 		return nil
 	case f.stage.Nodes != 0:
 		return usage("use --servers or --nodes, not both")
 	}
-	if f.tls == "" {
-		f.tls = w.setting("TICKETING_TLS")
+	secret, err := w.secret(f.tokenFile, "TICKETING_CLIENT_TOKEN")
+	if err != nil {
+		return exit{err, exitUsage}
 	}
-	secret := w.setting("TICKETING_CLIENT_TOKEN")
-	if f.tokenFile != "" {
-		token, err := w.tokenFromFile(f.tokenFile)
-		if err != nil {
-			return exit{err, exitUsage}
-		}
-		secret = token
-	}
-	trust, err := client.Trust(f.tls)
+	trust, err := client.Trust(cmp.Or(f.tls, w.setting("TICKETING_TLS")))
 	if err != nil {
 		return exit{err, exitUsage}
 	}
