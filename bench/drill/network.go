@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -60,10 +61,7 @@ func partition(d *drill) error {
 		return d.rounds(d.vanishDuringSnapshot)
 	}
 	return d.rounds(func(leader *fleet.Node) error {
-		shape := d.shape
-		if shape == "" {
-			shape = shapes[d.result.done%len(shapes)]
-		}
+		shape := cmp.Or(d.shape, shapes[d.result.done%len(shapes)])
 		pairs, alone, err := d.cuts(shape, leader.Slot)
 		if err != nil {
 			return err

@@ -2,6 +2,7 @@ package history
 
 import (
 	"fmt"
+	"slices"
 	"sort"
 	"time"
 )
@@ -91,12 +92,7 @@ func (r *Report) OK() bool { return len(r.Violations) == 0 }
 
 // Has says that a rule was broken.
 func (r *Report) Has(rule Rule) bool {
-	for _, v := range r.Violations {
-		if v.Rule == rule {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.Violations, func(v Violation) bool { return v.Rule == rule })
 }
 
 func (r *Report) add(rule Rule, format string, args ...any) {

@@ -157,16 +157,14 @@ func checkLinearizable(r *Report, keys []*keyed, limit time.Duration) {
 	work := make(chan int) // unbuffered: a part is given out when somebody is free for it
 	var searching sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
-		searching.Add(1)
 		// Ends when work is closed, below.
-		go func() {
-			defer searching.Done()
+		searching.Go(func() {
 			m := model()
 			for i := range work {
 				left := max(time.Until(deadline), time.Millisecond)
 				results[i] = porcupine.CheckOperationsTimeout(m, operations(parts[i].steps), left)
 			}
-		}()
+		})
 	}
 	for i := range parts {
 		work <- i

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"slices"
 	"sort"
 	"time"
 )
@@ -138,12 +139,7 @@ func checkReleases(r *Report, k *keyed) {
 
 // unseen says that a grant may exist whose token nobody saw.
 func (k *keyed) unseen() bool {
-	for _, op := range k.ops {
-		if op.Kind == Acquire && op.open() {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(k.ops, func(op *Op) bool { return op.Kind == Acquire && op.open() })
 }
 
 // checkNotHeld: N for the token of grant g, which took effect at from at the earliest, needs a cause.

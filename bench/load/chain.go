@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -40,17 +41,10 @@ func (l HotKeys) Run(t Target) (Result, error) {
 	if l.Keys < 1 || l.Waiters < 1 || l.Conns < 0 || l.KeyBytes < MinKeyBytes || l.KeyBytes > MaxKeyBytes {
 		return Result{}, fmt.Errorf("%w: %+v", ErrRange, l)
 	}
-	if l.Wait == 0 {
-		l.Wait = waitSeconds
-	}
-	if l.Lease == 0 {
-		l.Lease = leaseSeconds
-	}
+	l.Wait = cmp.Or(l.Wait, waitSeconds)
+	l.Lease = cmp.Or(l.Lease, leaseSeconds)
 	clients := l.Keys * (l.Waiters + 1)
-	conns := l.Conns
-	if conns == 0 {
-		conns = clients
-	}
+	conns := cmp.Or(l.Conns, clients)
 	monitor := history.NewMonitor(0, history.DefaultLimits())
 	depth := (clients + conns - 1) / conns
 	places := depth * conns

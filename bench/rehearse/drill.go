@@ -5,6 +5,7 @@
 package rehearse
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,9 +70,7 @@ func DrillDefaults() DrillOptions {
 }
 
 func (o *DrillOptions) check() error {
-	if o.Seats == 0 {
-		o.Seats = o.Buyers * 4 / 5
-	}
+	o.Seats = cmp.Or(o.Seats, o.Buyers*4/5)
 	switch {
 	case o.Buyers < 1 || o.Buyers > MaxBuyers:
 		return badOption("--buyers must be 1 to %s, not %s", grouped(MaxBuyers), grouped(o.Buyers))

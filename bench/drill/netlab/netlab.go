@@ -8,8 +8,10 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -92,10 +94,7 @@ func (l *Lab) nodeHosts() map[string]string {
 func (l *Lab) make(link Link) error {
 	hosts := l.nodeHosts()
 	hosts[client] = ClientHost
-	spaces := []string{"hub"}
-	for s := range hosts { // order does not matter: all are made alike
-		spaces = append(spaces, s)
-	}
+	spaces := slices.AppendSeq([]string{"hub"}, maps.Keys(hosts)) // order does not matter: all are made alike
 	for _, s := range spaces {
 		if err := command("", "ip", "netns", "add", l.space(s)); err != nil {
 			return fmt.Errorf("%w: %w", ErrUnable, err)
