@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -110,10 +111,7 @@ const askedBy = "Ticketing-Asked-By"
 
 // operatorOf is the address of whoever has asked, here or at another member.
 func operatorOf(r *http.Request) string {
-	if by := r.Header.Get(askedBy); by != "" {
-		return by
-	}
-	return r.RemoteAddr
+	return cmp.Or(r.Header.Get(askedBy), r.RemoteAddr)
 }
 
 // atLeader answers with h on the leader, and elsewhere with what the leader answers.

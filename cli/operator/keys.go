@@ -112,7 +112,7 @@ func printable(key string) string {
 
 // span writes seconds for people: 0.4s, 12s, 2m41s.
 func span(seconds float64) string {
-	d := time.Duration(seconds * float64(time.Second))
+	d := fromSeconds(seconds)
 	if d < 10*time.Second {
 		return d.Round(100 * time.Millisecond).String()
 	}
@@ -131,8 +131,7 @@ func (w *World) keyCommand() *Command {
 			}
 			var before answer.Holds
 			_ = p.get(ctx, "/holds?"+url.Values{"key": args}.Encode(), &before) // who holds it is worth telling without
-			switch {
-			case k.Token == 0 && k.Waiters == 0:
+			if k.Token == 0 && k.Waiters == 0 {
 				return errors.Join(printHolds(p.out, before.Holds), fmt.Errorf("%s is free: it has no holder or waiters", printable(args[0])))
 			}
 			return errors.Join(printKey(p.out, k), printHolds(p.out, before.Holds))
@@ -224,9 +223,7 @@ func (w *World) releaseByForce(ctx context.Context, p *pages, f *force, name str
 		if k.Token == 0 {
 			return fmt.Errorf("%s is free: there is nothing to release", printable(name))
 		}
-		if token == 0 {
-			token = k.Token
-		}
+		token = cmp.Or(token, k.Token)
 		fmt.Fprintf(w.Errs, "%s is held by %s (%s) for %s, token %d; waiters: %d.\nType the key again to release it: ", printable(name), k.Holder,
 			holderDetail(&k.Key), span(k.Held), k.Token, k.Waiters+k.Reservations)
 		typed, err := bufio.NewReader(w.In).ReadString('\n')
