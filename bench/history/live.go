@@ -186,7 +186,6 @@ func checkIdle(r *Report, k *keyed, c *clock) {
 
 // queue answers who waited for a key, and when.
 type queue struct {
-	k       *keyed
 	c       *clock
 	known   []*Op           // known to have been queued, and answered; by Queued
 	maxWait time.Duration   // the longest time that one of known was queued
@@ -201,7 +200,7 @@ type hidden struct {
 }
 
 func newQueue(k *keyed, c *clock) *queue {
-	q := &queue{k: k, c: c}
+	q := &queue{c: c}
 	for _, op := range k.ops {
 		switch {
 		case op.Kind != Acquire:

@@ -3,6 +3,7 @@ package paper
 import (
 	"fmt"
 	"html"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -19,7 +20,7 @@ func Bars(groups map[string][]Bar) string {
 	const width, left, row, right = 760, 210, 24, 90
 	var b strings.Builder
 	y := 0
-	for _, title := range sortedKeys(groups) {
+	for _, title := range slices.Sorted(maps.Keys(groups)) {
 		bars := slices.Clone(groups[title])
 		slices.SortStableFunc(bars, func(a, b Bar) int { return int(b.Value) - int(a.Value) })
 		fmt.Fprintf(&b, "<text class=\"title\" x=\"0\" y=\"%d\">%s</text>\n", y+17, html.EscapeString(title))
@@ -47,15 +48,6 @@ rect.peer { fill: #a4a8ac } rect.ours { fill: #0b67b8 }
 </style>
 %s</svg>
 `, width, y, b.String())
-}
-
-func sortedKeys(groups map[string][]Bar) []string {
-	keys := make([]string, 0, len(groups))
-	for k := range groups { // order does not matter: sorted below
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
 }
 
 // short writes a rate with three digits.

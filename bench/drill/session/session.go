@@ -67,7 +67,6 @@ type Session struct {
 	releases map[string][]*Call
 	repeated map[uint64]bool // owners whose join was sent again or called off: what held by then is answered twice
 	noops    map[string]*Call
-	out      []byte
 	ended    bool
 	refusals int
 	corked   *bytes.Buffer // if not nil, collects the frames instead of the connection
