@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -80,9 +81,7 @@ func gather(args, environ []string) (*sources, error) {
 		if err != nil {
 			return nil, err
 		}
-		for name, g := range file {
-			src.values[name] = g
-		}
+		maps.Copy(src.values, file)
 		for name, g := range upstreamInFile {
 			if _, ok := upstream[name]; !ok {
 				upstream[name] = g
@@ -98,11 +97,8 @@ func gather(args, environ []string) (*sources, error) {
 	if len(overruled) > 0 { // a shell in which the cluster's commands ran has such names
 		src.warnings = append(src.warnings, "the environment overrides the configuration file: "+strings.Join(froms(overruled), ", "))
 	}
-	for _, m := range []map[string]given{env, flags} {
-		for name, g := range m {
-			src.values[name] = g
-		}
-	}
+	maps.Copy(src.values, env)
+	maps.Copy(src.values, flags)
 	_, hasToken := src.values["ADMIN_TOKEN"]
 	_, hasFile := src.values["ADMIN_TOKEN_FILE"]
 	if !hasToken && !hasFile {
