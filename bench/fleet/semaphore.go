@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/ticketing-go/ticketing/admin/answer"
-	"github.com/ticketing-go/ticketing/bench/daemon"
 )
 
 // Semaphore calls the node's admin route /semaphores/PATH with the ADMIN_TOKEN of Options.Env, and returns the resulting state.
@@ -45,10 +45,14 @@ func (n *Node) Term() (uint64, error) {
 // HTTPRequests counts the requests to the HTTP API since each node's start, and those that were
 // served directly. It leaves out nodes that do not respond, or whose release does not count them.
 func (f *Fleet) HTTPRequests() (all, direct int) {
+	sums := map[string]float64{}
 	for _, n := range f.Nodes {
-		metrics, _ := (&daemon.Process{Admin: n.Admin}).Metrics()
-		all += int(metrics["ticketing_http_requests_total"])
-		direct += int(metrics["ticketing_http_direct_requests_total"])
+		page, _, _ := n.get("/metrics")
+		for line := range strings.Lines(string(page)) {
+			name, text, _ := strings.Cut(strings.TrimSpace(line), " ")
+			value, _ := strconv.ParseFloat(text, 64)
+			sums[name] += value
+		}
 	}
-	return all, direct
+	return int(sums["ticketing_http_requests_total"]), int(sums["ticketing_http_direct_requests_total"])
 }
