@@ -28,6 +28,9 @@ module Fencing
         trace.enable(target_thread: Thread.current) { guard(holder(1)) }
       end.join
       assert_equal %w[mariadb mysql].include?(kind), !@seats.connection_pool.connections.include?(used)
+      return unless @seats.connection_pool.connections.include?(used)
+
+      used.transaction { refute_predicate used, :ticketing_fenced?, "the connection's next transaction counts as fenced" }
     end
 
     # The savepoint is gone, so ActiveRecord fails to roll back to it, and runs none of the nested transaction's callbacks.

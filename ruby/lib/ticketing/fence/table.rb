@@ -51,7 +51,7 @@ module Ticketing
       def restore(abandoned:); end
 
       # Takes the place of a #restore that an interrupt has prevented.
-      def discard_session; end
+      def discard_session = @connection.ticketing_fenced = false
 
       # Lets the block's locking reads wait for other transactions without failing. Call it after +lock+.
       def without_snapshot_isolation = yield
