@@ -7,9 +7,9 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"strconv"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/launch"
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/paper"
 )
@@ -51,27 +51,15 @@ func run(compare benchmark, rounds int, length time.Duration) error {
 		return err
 	}
 	defer ticketing.Kill()
-	redis, redisAddr, err := startRedis(dir)
+	redis, err := launch.Redis(context.Background(), daemon.Options{Bin: "redis-server", Args: []string{"--dir", dir}})
 	if err != nil {
 		return err
 	}
 	defer redis.Kill()
 
-	python := []string{"python", "-B", "bench/clients/python_locks.py", ticketing.HTTP, redisAddr}
-	ruby := []string{"ruby", "bench/clients/ruby_locks.rb", ticketing.Addr, redisAddr}
+	python := []string{"python", "-B", "bench/clients/python_locks.py", ticketing.HTTP, redis.Addr}
+	ruby := []string{"ruby", "bench/clients/ruby_locks.rb", ticketing.Addr, redis.Addr}
 	return compare(python, ruby, rounds, length)
-}
-
-// startRedis does not wait for the server. The drivers do.
-func startRedis(dir string) (*daemon.Process, string, error) {
-	ports, err := daemon.FreePorts(1)
-	if err != nil {
-		return nil, "", err
-	}
-	port := ports[0].Client
-	args := []string{"--bind", "127.0.0.1", "--port", strconv.Itoa(port), "--save", "", "--dir", dir}
-	redis, err := daemon.Start(daemon.Options{Bin: "redis-server", Args: args})
-	return redis, daemon.Loopback(port), err
 }
 
 // cell returns the median and the range of one figure over all rounds.

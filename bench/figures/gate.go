@@ -80,8 +80,8 @@ func (c *command) gateAgainstOld(r *report, admitted, waiting gateLoad, shop str
 }
 
 func (c *command) startCeiling(args ...string) (*daemon.Process, error) {
-	return startListener(func(addr string) (daemon.Options, error) {
-		return daemon.Options{Bin: c.ceiling, Args: append(args, "-bind", addr)}, nil
+	return launch.Server(context.Background(), func(port int) (daemon.Options, error) {
+		return daemon.Options{Bin: c.ceiling, Args: append(args, "-bind", daemon.Loopback(port))}, nil
 	})
 }
 

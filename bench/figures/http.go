@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/launch"
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/bench/load"
@@ -173,7 +173,7 @@ func (c *command) polls(r *report, s *sale) error {
 
 // parkedPolls fails unless every poll stays parked until close, and is then answered with 410.
 func (c *command) parkedPolls(r *report, s *sale) (err error) {
-	proxy, err := startListener(func(addr string) (daemon.Options, error) { return nginx(s.Dir, addr, s.follower.HTTP) })
+	proxy, err := launch.Server(context.Background(), s.nginx)
 	if err != nil {
 		return err
 	}
@@ -223,42 +223,13 @@ http {
 	}
 }`
 
-func nginx(dir, addr, upstream string) (daemon.Options, error) {
+// nginx describes a proxy in front of the follower.
+func (s *sale) nginx(port int) (daemon.Options, error) {
 	bin, err := exec.LookPath("nginx")
 	if err != nil {
 		bin = "/usr/sbin/nginx" // not on the PATH of ordinary users
 	}
-	config := filepath.Join(dir, "nginx.conf")
-	return daemon.Options{Bin: bin, Args: []string{"-p", dir, "-c", config, "-e", "stderr"}},
-		os.WriteFile(config, fmt.Appendf(nil, nginxConfig, upstream, addr), 0o600)
-}
-
-// startListener starts a program on a free port, and waits until it accepts connections.
-func startListener(options func(addr string) (daemon.Options, error)) (*daemon.Process, error) {
-	ports, err := daemon.FreePorts(1)
-	if err != nil {
-		return nil, err
-	}
-	addr := daemon.Loopback(ports[0].Client)
-	o, err := options(addr)
-	if err != nil {
-		return nil, err
-	}
-	p, err := daemon.Start(o)
-	if err != nil {
-		return nil, err
-	}
-	p.Addr = addr
-	err = retry(func() error {
-		conn, err := net.Dial("tcp", addr)
-		if err != nil {
-			return err
-		}
-		return conn.Close()
-	})
-	if err != nil {
-		p.Kill()
-		return nil, fmt.Errorf("%s: %w: %s", o.Bin, err, p.Log())
-	}
-	return p, nil
+	config := filepath.Join(s.Dir, "nginx.conf")
+	return daemon.Options{Bin: bin, Args: []string{"-p", s.Dir, "-c", config, "-e", "stderr"}},
+		os.WriteFile(config, fmt.Appendf(nil, nginxConfig, s.follower.HTTP, daemon.Loopback(port)), 0o600)
 }

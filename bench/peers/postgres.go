@@ -16,6 +16,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/ticketing-go/ticketing/internal/launch"
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/load"
 )
@@ -24,7 +25,6 @@ import (
 type postgres struct {
 	programs string
 	process  process
-	addr     string
 
 	mu       sync.Mutex
 	backends []int // processes of the connections that are open now
@@ -39,11 +39,7 @@ func (p *postgres) how() string {
 // nobody is whom the server runs as: it refuses to be root.
 const nobody = 65534
 
-func (p *postgres) start(ctx context.Context, dir string) error {
-	port, err := freePort()
-	if err != nil {
-		return err
-	}
+func (p *postgres) start(ctx context.Context, dir string) (err error) {
 	bin, data := p.bin(), filepath.Join(dir, "data")
 	var as []string
 	if os.Getuid() == 0 {
@@ -59,10 +55,11 @@ func (p *postgres) start(ctx context.Context, dir string) error {
 	if out, err := made.CombinedOutput(); err != nil {
 		return fmt.Errorf("initdb: %w: %s", err, out)
 	}
-	p.addr = daemon.Loopback(port)
-	p.process, err = launch(ctx, daemon.Options{Prefix: as, Bin: filepath.Join(bin, "postgres"), Env: []string{libraries(p.programs)}, Args: []string{
-		"-D", data, "-p", strconv.Itoa(port), "-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories=" + dir,
-		"-c", "max_connections=1200", "-c", "deadlock_timeout=1min", "-c", "fsync=off", "-c", "shared_buffers=64MB"}}, port)
+	p.process.Process, err = launch.Server(ctx, func(port int) (daemon.Options, error) {
+		return daemon.Options{Prefix: as, Bin: filepath.Join(bin, "postgres"), Env: []string{libraries(p.programs)}, Args: []string{
+			"-D", data, "-p", strconv.Itoa(port), "-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories=" + dir,
+			"-c", "max_connections=1200", "-c", "deadlock_timeout=1min", "-c", "fsync=off", "-c", "shared_buffers=64MB"}}, nil
+	})
 	return err
 }
 
@@ -132,7 +129,7 @@ func (p *postgres) untilReady(f *pgproto3.Frontend) error {
 
 func (p *postgres) talk(all [][]round, again int, d time.Duration) (load.Result, error) {
 	p.backends = nil
-	return talk(load.Target{Addr: p.addr, CPU: p.cpu, Greet: p.greet}, len(all), &rounds{of: all, again: again, ends: readyForQuery}, d)
+	return talk(load.Target{Addr: p.process.Addr, CPU: p.cpu, Greet: p.greet}, len(all), &rounds{of: all, again: again, ends: readyForQuery}, d)
 }
 
 func (p *postgres) pairs(conns, depth int, d time.Duration) (load.Result, error) {

@@ -29,31 +29,6 @@ func libraries(programs string) string {
 	return "LD_LIBRARY_PATH=" + filepath.Join(programs, "usr/lib/x86_64-linux-gnu") + ":" + filepath.Join(programs, "usr/lib/aarch64-linux-gnu")
 }
 
-// launch starts a program and waits until its port is open.
-func launch(ctx context.Context, o daemon.Options, port int) (process, error) {
-	p, err := daemon.Start(o)
-	if err != nil {
-		return process{}, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, upWithin)
-	defer cancel()
-	for {
-		conn, err := net.DialTimeout("tcp", daemon.Loopback(port), time.Second)
-		if err == nil {
-			conn.Close()
-			return process{p}, nil
-		}
-		select {
-		case <-p.Exited():
-			return process{}, fmt.Errorf("%w: %s", p.EndedByItself(), p.Log())
-		case <-ctx.Done():
-			p.Kill()
-			return process{}, fmt.Errorf("not up within %v: %s", upWithin, p.Log())
-		case <-time.After(20 * time.Millisecond):
-		}
-	}
-}
-
 func (p process) kill() {
 	if p.Process != nil {
 		p.Kill()
@@ -72,14 +47,6 @@ func versionOf(programs, bin string) string {
 		version += " (Debian's)"
 	}
 	return version
-}
-
-func freePort() (int, error) {
-	ports, err := daemon.FreePorts(1)
-	if err != nil {
-		return 0, err
-	}
-	return ports[0].Client, nil
 }
 
 // settling is how long a peer may take until each client has been granted a key once. What is measured before that is void: it shows a start.

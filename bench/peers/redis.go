@@ -11,6 +11,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
+	"github.com/ticketing-go/ticketing/internal/launch"
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/load"
 )
@@ -40,7 +41,6 @@ type redis struct {
 	programs string
 	recipe   recipe
 	process  process
-	addr     string
 	client   *goredis.Client
 	scripts  map[string]string // their names at the server
 }
@@ -66,18 +66,13 @@ func (r *redis) how() string {
 	}[r.recipe]
 }
 
-func (r *redis) start(ctx context.Context, dir string) error {
-	port, err := freePort()
+func (r *redis) start(ctx context.Context, dir string) (err error) {
+	r.process.Process, err = launch.Redis(ctx, daemon.Options{Bin: r.bin(), Env: []string{libraries(r.programs)},
+		Args: []string{"--appendonly", "no", "--maxclients", "10000", "--dir", dir}})
 	if err != nil {
 		return err
 	}
-	r.addr = daemon.Loopback(port)
-	r.process, err = launch(ctx, daemon.Options{Bin: r.bin(), Env: []string{libraries(r.programs)},
-		Args: []string{"--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--save", "", "--appendonly", "no", "--maxclients", "10000", "--dir", dir}}, port)
-	if err != nil {
-		return err
-	}
-	r.client, r.scripts = goredis.NewClient(&goredis.Options{Addr: r.addr}), map[string]string{}
+	r.client, r.scripts = goredis.NewClient(&goredis.Options{Addr: r.process.Addr}), map[string]string{}
 	for _, script := range []string{deleteOwn, setFenced, joinFair, joinLean, leave} {
 		if r.scripts[script], err = r.client.ScriptLoad(ctx, script).Result(); err != nil {
 			return err
@@ -100,7 +95,7 @@ func (r *redis) talk(conns int, s load.Speaker, d time.Duration) (load.Result, e
 	if err := r.client.FlushAll(context.Background()).Err(); err != nil {
 		return load.Result{}, err
 	}
-	return talk(load.Target{Addr: r.addr, CPU: r.cpu(), Greet: silent}, conns, s, d)
+	return talk(load.Target{Addr: r.process.Addr, CPU: r.cpu(), Greet: silent}, conns, s, d)
 }
 
 func (r *redis) pairs(conns, depth int, d time.Duration) (load.Result, error) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/ticketing-go/ticketing/internal/launch"
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/load"
 )
@@ -18,7 +19,6 @@ import (
 type zookeeper struct {
 	programs string
 	process  process
-	addr     string
 	conns    []*zk.Conn
 }
 
@@ -32,22 +32,16 @@ func (z *zookeeper) how() string {
 }
 
 func (z *zookeeper) start(ctx context.Context, dir string) error {
-	port, err := freePort()
-	if err != nil {
-		return err
-	}
-	z.addr = daemon.Loopback(port)
-	settings := fmt.Sprintf("tickTime=2000\ndataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\nmaxClientCnxns=0\nadmin.enableServer=false\nforceSync=no\n", dir, port)
-	file := filepath.Join(dir, "zoo.cfg")
-	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
-		return err
-	}
 	jars, err := globIn(z.programs, "usr/share/java/*.jar")
 	if err != nil {
 		return err
 	}
-	z.process, err = launch(ctx, daemon.Options{Bin: "java", Args: []string{"-Xmx1g", "-cp", strings.Join(jars, ":"),
-		"org.apache.zookeeper.server.ZooKeeperServerMain", file}}, port)
+	z.process.Process, err = launch.Server(ctx, func(port int) (daemon.Options, error) {
+		settings := fmt.Sprintf("tickTime=2000\ndataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\nmaxClientCnxns=0\nadmin.enableServer=false\nforceSync=no\n", dir, port)
+		file := filepath.Join(dir, "zoo.cfg")
+		args := []string{"-Xmx1g", "-cp", strings.Join(jars, ":"), "org.apache.zookeeper.server.ZooKeeperServerMain", file}
+		return daemon.Options{Bin: "java", Args: args}, os.WriteFile(file, []byte(settings), 0o600)
+	})
 	for begun, locks := time.Now(), uint64(0); err == nil && locks < warmLocks && time.Since(begun) < warmWithin; {
 		var r load.Result
 		r, err = z.pairs(64, 1, time.Second)
@@ -93,7 +87,7 @@ const sessionWithin = 5 * time.Second
 // connect gives up on a handshake long before the client would, after 200 s: a server that is still starting may never answer it.
 func (z *zookeeper) connect() (*zk.Conn, error) {
 	for range tries {
-		c, events, err := zk.Connect([]string{z.addr}, 30*time.Second, zk.WithLogger(silence{}), zk.WithLogInfo(false))
+		c, events, err := zk.Connect([]string{z.process.Addr}, 30*time.Second, zk.WithLogger(silence{}), zk.WithLogInfo(false))
 		if err != nil {
 			return nil, err
 		}
