@@ -4,10 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
-	"strconv"
-	"strings"
 	"syscall"
-	"time"
 )
 
 // Recovery is the outcome of a `ticketingd recover`.
@@ -48,16 +45,8 @@ func (f *Fleet) StartRecovered(ctx context.Context, n *Node, firstToken uint64) 
 			return err
 		}
 	}
-	bootstrap := f.At(n, formTimeout, "init", "--first-token", strconv.FormatUint(firstToken, 10), "--grace", "0")
-	for {
-		_, said, err := bootstrap.run(ctx)
-		if err == nil {
-			return f.ready(ctx)
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("fleet: %s: %w: %s", bootstrap.Words, err, strings.TrimSpace(said))
-		case <-time.After(50 * time.Millisecond): // the members may still be starting
-		}
+	if err := f.init(ctx, n, firstToken); err != nil {
+		return err
 	}
+	return f.ready(ctx)
 }
