@@ -65,26 +65,33 @@ func withLeader(bin string, measure func(leader load.Target) error) error {
 }
 
 // withFleetOf is withLeader for a measurement that needs the processes, or further options.
-func withFleetOf(o fleet.Options, measure func(f *fleet.Fleet, leader *fleet.Node) error) (err error) {
-	dir, err := os.MkdirTemp("", "ticketing-figures-")
+func withFleetOf(o fleet.Options, measure func(f *fleet.Fleet, leader *fleet.Node) error) error {
+	o.Nodes, o.Env = members, append(o.Env, "LOG_LEVEL=error")
+	return withStarted(o, func(f *fleet.Fleet) error {
+		leader := f.Leader()
+		if leader == nil {
+			return errNoLeader
+		}
+		return errors.Join(measure(f, leader), f.Stop())
+	})
+}
+
+// withStarted starts a fleet in a temporary directory, calls measure, and kills what still runs.
+func withStarted(o fleet.Options, measure func(*fleet.Fleet) error) (err error) {
+	o.Dir, err = os.MkdirTemp("", "ticketing-figures-")
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
-	o.Nodes, o.Dir, o.Env = members, dir, append(o.Env, "LOG_LEVEL=error")
+	defer os.RemoveAll(o.Dir)
 	f, err := fleet.New(o)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, f.Stop()) }()
+	defer f.Kill()
 	ctx, cancel := context.WithTimeout(context.Background(), formTimeout)
 	defer cancel()
 	if err := f.Start(ctx); err != nil {
 		return err
 	}
-	leader := f.Leader()
-	if leader == nil {
-		return errNoLeader
-	}
-	return measure(f, leader)
+	return measure(f)
 }

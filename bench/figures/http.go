@@ -49,33 +49,19 @@ func withSaleOf(bin string, nodes int, measure func(*sale) error, settings ...st
 
 // withSaleIn is withSaleOf for any fleet. It sets the directory, the HTTP API and the admin token.
 func withSaleIn(o fleet.Options, measure func(*sale) error) error {
-	dir, err := os.MkdirTemp("", "ticketing-figures-")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	s := &sale{}
-	o.Dir, o.HTTP, o.Env = dir, true, append(o.Env, "ADMIN_TOKEN="+token)
-	s.Fleet, err = fleet.New(o)
-	if err != nil {
-		return err
-	}
-	defer s.Kill()
-	ctx, cancel := context.WithTimeout(context.Background(), formTimeout)
-	defer cancel()
-	if err := s.Start(ctx); err != nil {
-		return err
-	}
-	s.leader = s.Nodes[0]
-	if o.Nodes > 1 {
-		if _, err := s.elections(); err != nil {
+	o.HTTP, o.Env = true, append(o.Env, "ADMIN_TOKEN="+token)
+	return withStarted(o, func(f *fleet.Fleet) error {
+		s := &sale{Fleet: f, leader: f.Nodes[0]}
+		if o.Nodes > 1 {
+			if _, err := s.elections(); err != nil {
+				return err
+			}
+		}
+		if err := s.control(http.MethodPatch, "door", `{"capacity":0}`); err != nil {
 			return err
 		}
-	}
-	if err := s.control(http.MethodPatch, "door", `{"capacity":0}`); err != nil {
-		return err
-	}
-	return measure(s)
+		return measure(s)
+	})
 }
 
 // roomFor returns the setting that admits count waiters.
@@ -155,15 +141,11 @@ func (c *command) polls(r *report, s *sale) error {
 			h := &load.HTTP{Status: http.StatusAccepted, Request: func(n int) (string, string, string) {
 				return http.MethodPost, buyerPath(n%c.scale.pollers) + "/wait", ""
 			}}
-			talk, err := h.Connect(s.target(sides[side]), pollConns)
+			polled, err := s.saturate(sides[side], h, round)
 			if err != nil {
 				return err
 			}
-			result, err := talk.Run(nil, round.warm, round.measure)
-			if err := errors.Join(err, talk.Close()); err != nil {
-				return err
-			}
-			rates[side] = result.GrantsPerSecond
+			rates[side] = polled.perSecond
 		}
 		r.add(leaderPolls, rates[1], rates[0])
 		r.add(followerPolls, rates[2], rates[0])
