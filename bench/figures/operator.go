@@ -116,9 +116,9 @@ func (c *command) look(s *sight, r *report) (err error) {
 	defer stopping(plain, &err)
 	seen := plain
 	if s.audit {
-		dir, err := os.MkdirTemp("", "ticketing-audit-")
-		if err != nil {
-			return err
+		dir, dirErr := os.MkdirTemp("", "ticketing-audit-")
+		if dirErr != nil {
+			return dirErr
 		}
 		defer os.RemoveAll(dir)
 		if seen, err = c.product(append(env, "AUDIT_DIR="+dir)...); err != nil {

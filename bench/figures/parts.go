@@ -112,9 +112,9 @@ func (c *command) loads(r *report, i int) (err error) {
 	sides := contest{[2]*daemon.Process{reference, product}, [2]string{name, "product"}}
 	hot := sides
 	if c.old == "" {
-		relay, err := daemon.StartCeiling(daemon.Options{Bin: c.ceiling, Args: []string{"-relay", "-loops", "1", "-read-buffer", strconv.Itoa(c.readBuffer)}, Token: token})
-		if err != nil {
-			return err
+		relay, startErr := daemon.StartCeiling(daemon.Options{Bin: c.ceiling, Args: []string{"-relay", "-loops", "1", "-read-buffer", strconv.Itoa(c.readBuffer)}, Token: token})
+		if startErr != nil {
+			return startErr
 		}
 		defer stopping(relay, &err)
 		hot.sides[0], hot.names[0] = relay, "relay"
