@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/input"
 	"github.com/ticketing-go/ticketing/admin/answer"
 	"github.com/ticketing-go/ticketing/internal/gate/calendar"
 )
@@ -174,20 +175,13 @@ func (c *doorCheck) cure(verb string, flags ...string) string {
 	var server []string
 	switch {
 	case c.target.dataDir != "":
-		server = []string{"--data-dir", shellWord(c.target.dataDir)}
+		server = []string{"--data-dir", input.ShellWord(c.target.dataDir)}
 	case c.target.admin != "":
-		server = []string{"--admin", shellWord(c.target.admin)}
+		server = []string{"--admin", input.ShellWord(c.target.admin)}
 	}
 	words := slices.Concat([]string{c.room.Name}, server, flags)
 	if strings.HasPrefix(c.room.Name, "-") {
 		words = slices.Concat(server, flags, []string{"--", c.room.Name})
 	}
 	return "ticketing semaphore " + verb + " " + strings.Join(words, " ")
-}
-
-func shellWord(word string) string {
-	if !strings.ContainsAny(word, special+" \t\n") {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
@@ -29,6 +30,16 @@ func Unquote(s string) (string, bool) {
 		return content, true
 	}
 	return s, false
+}
+
+var plainWord = regexp.MustCompile(`^[\w./:-]+$`)
+
+// ShellWord quotes s, if necessary, for a command that the operator may paste.
+func ShellWord(s string) string {
+	if plainWord.MatchString(s) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
 // isCommentStart reports whether s starts with #, or with ; or // as a word of its own.
