@@ -39,6 +39,20 @@ async def freed(grant):
     assert await grant.release(), "token %d: not held at its release" % grant.token
 
 
+async def served_in_turn(d, holder, others, wait):
+    held = await holder.acquire("k", 5, LEASE)
+    waiting = []
+    for i, b in enumerate(others):
+        waiting.append(b.begin("k", wait, LEASE))
+        await d.waiting(i + 1)
+    for i, w in enumerate(waiting):
+        assert not any(x.done() for x in waiting[i:]), "granted while held"
+        await freed(held)
+        last, held = held.token, await w
+        assert held.token > last, "token %d after %d" % (held.token, last)
+    await freed(held)
+
+
 class Clock:
     def __init__(self):
         self.start = time.monotonic()
@@ -81,17 +95,7 @@ async def first_come_first_served(s):
     """Waiters are granted in the order of their arrival, each when the one before has released."""
     d = await s.daemon()
     holder, *others = await s.brokers(6, d)
-    held = await holder.acquire("k", 5, LEASE)
-    waiting = []
-    for i, b in enumerate(others):
-        waiting.append(b.begin("k", 20, LEASE))
-        await d.waiting(i + 1)
-    for i, w in enumerate(waiting):
-        assert not any(x.done() for x in waiting[i:]), "granted while held"
-        await freed(held)
-        last, held = held.token, await w
-        assert held.token > last, "token %d after %d" % (held.token, last)
-    await freed(held)
+    await served_in_turn(d, holder, others, 20)
 
 
 @check()
@@ -446,16 +450,7 @@ async def one_queue(s, everyone):
     d = await s.daemon()
     brokers = await one_of_each(s, everyone, d)
     for turn in (brokers, brokers[::-1]):
-        held, waiting = await turn[0].acquire("k", 5, LEASE), []
-        for i, b in enumerate(turn[1:]):
-            waiting.append(b.begin("k", 30, LEASE))
-            await d.waiting(i + 1)
-        for i, w in enumerate(waiting):
-            assert not any(x.done() for x in waiting[i:]), "granted while held"
-            await freed(held)
-            last, held = held.token, await w
-            assert held.token > last, "token %d after %d" % (held.token, last)
-        await freed(held)
+        await served_in_turn(d, turn[0], turn[1:], 30)
 
 
 @together

@@ -29,7 +29,6 @@ import urllib.request
 HERE = os.path.dirname(os.path.abspath(__file__))
 TOKEN = "interop-0123456789abcdef"  # wire 3's client takes none below 16 bytes
 LISTENERS = {"1": "BIND", "3": "LISTEN_V3", "0.3": "LISTEN_0_3", "0.1": "LISTEN_0_1"}
-CRATES = ("0.1.0", "0.3.0", "0.4.0")
 PATIENCE = 10  # seconds for anything that is due at once: the machine may be busy
 
 
