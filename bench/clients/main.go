@@ -9,9 +9,9 @@ import (
 	"os"
 	"time"
 
-	"github.com/ticketing-go/ticketing/internal/launch"
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/paper"
+	"github.com/ticketing-go/ticketing/internal/launch"
 )
 
 // benchmark measures with the commands of both drivers, and prints a table.

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ticketing-go/ticketing/internal/input"
 	"github.com/ticketing-go/ticketing/admin/answer"
 	"github.com/ticketing-go/ticketing/internal/gate/calendar"
+	"github.com/ticketing-go/ticketing/internal/input"
 )
 
 // ownOpening stands for the time that only the operator knows. A command rejects it unedited.
