@@ -1,16 +1,15 @@
 package webdriver
 
 import (
-	"bufio"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
-	"regexp"
 	"strconv"
+	"syscall"
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/launch"
 )
 
 // Open starts Chromium, which ends with the test, and loads url. It skips the test under -short, or if
@@ -32,12 +31,7 @@ func Open(t *testing.T, url string) *Page {
 		args = append(args, "--no-sandbox") // Chromium does not start as root otherwise
 	}
 	binary := find(t, "chromium", "google-chrome")
-	// With port 0, the driver takes a free IPv6 port, and exits if the same IPv4 port is in use.
-	ports, err := daemon.FreePorts(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	driver := startDriver(t, `successfully on port (\d+)`, find(t, "chromedriver"), "--port="+strconv.Itoa(ports[0].Client))
+	driver := startDriver(t, find(t, "chromedriver"))
 	return openSession(t, driver, url, map[string]any{
 		"goog:chromeOptions": map[string]any{"binary": binary, "args": args, "prefs": map[string]any{"profile.cookie_controls_mode": 1}},
 		"goog:loggingPrefs":  map[string]any{"browser": "WARNING"},
@@ -54,7 +48,7 @@ func OpenFirefox(t *testing.T, url string) *Page {
 		"datareporting.policy.dataSubmissionEnabled": false, "toolkit.telemetry.enabled": false,
 	}
 	binary := find(t, "firefox-esr", "firefox")
-	driver := startDriver(t, `Listening on 127\.0\.0\.1:(\d+)`, find(t, "geckodriver"), "--port=0", "--websocket-port=0", "--profile-root", t.TempDir())
+	driver := startDriver(t, find(t, "geckodriver"), "--websocket-port=0", "--profile-root", t.TempDir())
 	return openSession(t, driver, url, map[string]any{
 		"moz:firefoxOptions": map[string]any{"binary": binary, "args": []string{"-headless"}, "prefs": prefs},
 	})
@@ -76,33 +70,21 @@ func find(t *testing.T, names ...string) string {
 	return ""
 }
 
-// startDriver returns the URL of a driver, whose output gives its port in the first group of portPattern.
-func startDriver(t *testing.T, portPattern, program string, args ...string) string {
+// startDriver returns the URL of a driver. It names a port, because with port 0, Chromium's driver
+// takes a free IPv6 port, and exits if the same IPv4 port is in use.
+func startDriver(t *testing.T, program string, args ...string) string {
 	t.Helper()
-	cmd := exec.Command(program, args...)
-	cmd.SysProcAttr = daemon.DieWithUs()
-	out, err := cmd.StdoutPipe()
+	driver, err := launch.Server(t.Context(), func(port int) (daemon.Options, error) {
+		return daemon.Options{Bin: program, Args: append(args, "--port="+strconv.Itoa(port)), Env: os.Environ()}, nil
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
+		_ = syscall.Kill(-driver.PID, syscall.SIGKILL) // a browser would keep the driver's log open
+		driver.Kill()
 	})
-	announcement := regexp.MustCompile(portPattern)
-	lastLine := ""
-	for lines := bufio.NewScanner(out); lines.Scan(); {
-		lastLine = lines.Text()
-		if m := announcement.FindStringSubmatch(lastLine); m != nil {
-			go func() { _, _ = io.Copy(io.Discard, out) }() // until Wait closes the pipe
-			return "http://127.0.0.1:" + m[1]
-		}
-	}
-	t.Fatalf("%s did not start: %s", program, lastLine)
-	return ""
+	return "http://" + driver.Addr
 }
 
 func openSession(t *testing.T, driver, url string, capabilities map[string]any) *Page {
