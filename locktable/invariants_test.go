@@ -113,7 +113,7 @@ func (t *Table) checkQueue(k *key, waiting map[*waiter]int) error {
 			return broken("key %q has a waiter for %q in its queue", k.name, w.first.key.name)
 		case l.prev != prev:
 			return broken("the queue of %q is torn", k.name)
-		case prev != nil && !prev.before(w):
+		case prev != nil && !prev.rank().less(w.rank()):
 			return broken("the queue of %q is out of order: %d before %d", k.name, prev.place, w.place)
 		case w.state != queued:
 			return broken("a waiter of %q is queued in state %d", k.name, w.state)

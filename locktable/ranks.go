@@ -31,9 +31,6 @@ func (a rank) less(b rank) bool { return a.place < b.place || a.place == b.place
 
 func (w *waiter) rank() rank { return rank{w.place, w.order} }
 
-// before says whether w stands before v in every queue that they share.
-func (w *waiter) before(v *waiter) bool { return w.rank().less(v.rank()) }
-
 // insert puts w at its place in the queue.
 func (k *key) insert(w *waiter) {
 	prev, _ := k.seek(w.rank())
