@@ -22,7 +22,7 @@ func (f *Fleet) RecoverInto(ctx context.Context, source string, n *Node, flags .
 			return Recovery{}, err
 		}
 	}
-	cmd := exec.CommandContext(ctx, f.Bin, append([]string{"recover", source, n.dataDir()}, flags...)...)
+	cmd := exec.CommandContext(ctx, f.Bin, append([]string{"recover", source, n.DataDir()}, flags...)...)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return Recovery{}, fmt.Errorf("fleet: recover: %w: %s", err, out)

@@ -3,7 +3,6 @@ package fleet
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"strconv"
 	"strings"
@@ -15,22 +14,13 @@ import (
 // Semaphore calls the node's admin route /semaphores/PATH with the ADMIN_TOKEN of Options.Env, and returns the resulting state.
 // Any goroutine may call it.
 func (n *Node) Semaphore(method, path, body string) (s answer.Semaphore, err error) {
-	r, err := http.NewRequest(method, "http://"+n.Admin+"/semaphores/"+path, strings.NewReader(body))
-	if err != nil {
-		return s, err
-	}
-	n.fleet.authorize(r)
-	response, err := (&http.Client{Transport: probing.Transport, Timeout: 10 * time.Second}).Do(r)
-	if err != nil {
-		return s, err
-	}
-	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
+	patient := &http.Client{Transport: probing.Transport, Timeout: 10 * time.Second}
+	text, status, err := n.ask(patient, method, "/semaphores/"+path, body)
 	switch {
-	case err != nil || response.StatusCode == http.StatusNoContent:
+	case err != nil || status == http.StatusNoContent:
 		return s, err
-	case response.StatusCode != http.StatusOK:
-		return s, n.wrap(fmt.Errorf("%s %s: %s: %s", method, r.URL.Path, response.Status, text))
+	case status != http.StatusOK:
+		return s, n.wrap(fmt.Errorf("%s /semaphores/%s: %d %s: %s", method, path, status, http.StatusText(status), text))
 	}
 	err = json.Unmarshal(text, &s)
 	return s, err

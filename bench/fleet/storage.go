@@ -16,9 +16,6 @@ const (
 	cycleKeys       = 500
 )
 
-// DataDir returns the node's data directory, which exists only with Options.Durable.
-func (n *Node) DataDir() string { return n.dataDir() }
-
 // SnapshotIndex returns the index of the node's newest snapshot, or 0 if it has none or does not respond.
 func (n *Node) SnapshotIndex() uint64 {
 	s, err := n.status()
