@@ -15,7 +15,7 @@ class RedisLock
 
   # @rbs (String) -> void
   def initialize(address)
-    @redis = Redis.new(url: "redis://#{address}", reconnect_attempts: 10, reconnect_delay: 0.1) # the server may still be starting
+    @redis = Redis.new(url: "redis://#{address}")
     @release = @redis.script(:load, RELEASE)
   end
 
