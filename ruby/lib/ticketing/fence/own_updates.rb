@@ -4,7 +4,7 @@ require "set"
 
 module Ticketing
   module Fence
-    # Extends an ActiveRecord adapter, to keep what a fenced transaction has written until it ends.
+    # Extends an ActiveRecord adapter, to keep what a fenced transaction has written.
     module OwnUpdates # :nodoc:
       # Matches a statement that changes existing rows.
       UPDATE = /\bUPDATE\s.*\bSET\s|\bDUPLICATE KEY UPDATE\s/im
@@ -34,9 +34,9 @@ module Ticketing
       def ticketing_settle(abandoned:)
         Writes.settle(ticketing_writes, abandoned: abandoned)
         ticketing_writes.clear
-        ticketing_saves.clear
-        ticketing_updates.clear
       end
+
+      def ticketing_forget = [ticketing_saves, ticketing_updates].each(&:clear)
 
       # An UPDATE that matches no row explains no change.
       def update(...)
