@@ -37,6 +37,9 @@ func (f *Fleet) RecoverInto(ctx context.Context, source string, n *Node, flags .
 // StartRecovered follows RecoverInto in a cluster. It starts the members that are not running, bootstraps them at n without a grace
 // period, and waits until all are ready.
 func (f *Fleet) StartRecovered(ctx context.Context, n *Node, firstToken uint64) error {
+	if firstToken == 0 {
+		return fmt.Errorf("fleet: first token %d: must be at least 1", firstToken)
+	}
 	for _, member := range f.Members {
 		if member.Running() {
 			continue
