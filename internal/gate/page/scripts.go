@@ -22,7 +22,7 @@ type Script struct {
 }
 
 var (
-	waitingScript = newScript("common", "waiting")
+	waitingScript = newScript("common", "schedule", "waiting")
 	formScript    = newScript("link", "common", "form")
 	linkScript    = newScript("link")
 )

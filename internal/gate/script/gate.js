@@ -39,7 +39,7 @@ const briefTimeout = 5000; // ms
 const pollTimeout = 35000; // ms; beyond the gate's longest poll
 const admissionTrust = 10000; // ms for which the gate's word on an admission is believed
 /** @type {Place} */
-const outage = {state: "outage", poll_after_seconds: 5};
+const outage = {state: "outage"};
 
 /** @type {Map<string, Promise<Prospect>>} Those in progress, by their route. */
 const peeks = new Map();

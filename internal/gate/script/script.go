@@ -11,18 +11,21 @@ import (
 var files embed.FS
 
 // modules are the files of gate.js, each after those that it imports.
-var modules = []string{"gate", "layer", "dialog", "admission", "order", "response", "fetch", "xhr", "handover", "main"}
+var modules = []string{"gate", "schedule", "layer", "dialog", "admission", "order", "response", "fetch", "xhr", "handover", "main"}
 
 // Source is the text of gate.js.
 var Source = []byte("// Makes a storefront's calls wait for their turn. See docs/STOREFRONTS.md of Ticketing.\n" + Join(files, modules))
 
 // Join makes one classic script of the modules, which then share a scope. A page runs that before its own scripts, whereas it
-// would defer a module. Each import must be one line, and comments are left out.
-func Join(files embed.FS, modules []string) string {
+// would defer a module. Each import must be one line, and comments are left out. A module that own lacks is taken from this package.
+func Join(own embed.FS, modules []string) string {
 	var script strings.Builder
 	script.WriteString("\"use strict\";\n(() => {\n")
 	for _, name := range modules {
-		source, _ := files.ReadFile(name + ".js") // cannot fail
+		source, err := own.ReadFile(name + ".js")
+		if err != nil {
+			source, _ = files.ReadFile(name + ".js") // cannot fail
+		}
 		for line := range strings.Lines(string(source)) {
 			if !isOmitted(strings.TrimSpace(line)) {
 				script.WriteString(strings.TrimPrefix(line, "export "))
