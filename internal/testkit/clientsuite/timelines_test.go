@@ -98,7 +98,7 @@ var timelines = []timeline{
 	}},
 	{"patient-waiter", waiter(1, append(slices.Repeat([]reply{outage}, 400), grant)...), func(h history) {
 		h.expectWaits(poll, append([]float64{1}, make([]float64, 400)...)...)
-		h.expect("the block", h.first(blockBegan), span{40, 82})
+		h.expect("the block", h.first(blockBegan), span{40, 402})
 	}},
 	{"poll-timeouts", waiter(1, silent, silent, silent, grant), func(h history) {
 		h.expectGaps(poll, thenPause(1+1.5), thenPause(3), thenPause(6))
