@@ -2,7 +2,16 @@
 
 package rawio
 
-import "net"
+import (
+	"crypto/tls"
+	"net"
+)
 
 // Wrap returns c.
 func Wrap(c net.Conn) net.Conn { return c }
+
+// WrapTLS returns c.
+func WrapTLS(c *tls.Conn) net.Conn { return c }
+
+// ClosedByAlert reports false.
+func ClosedByAlert(net.Conn) bool { return false }
