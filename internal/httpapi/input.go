@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"os"
@@ -29,7 +30,8 @@ func screenQuery(u *url.URL) *problem {
 	if err != nil {
 		return malformed("query", err.Error())
 	}
-	for name, values := range query {
+	for _, name := range slices.Sorted(maps.Keys(query)) {
+		values := query[name]
 		if len(values) > 1 || values[0] == "" {
 			return invalid("query."+name, notOneValue)
 		}

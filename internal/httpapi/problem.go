@@ -6,13 +6,18 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/validation"
 )
 
 const problemType = "application/problem+json"
+
+// unknownParameter is huma's message, for which it has no name.
+const unknownParameter = "unknown query parameter"
 
 // problem is an error response (RFC 9457).
 type problem struct {
@@ -117,12 +122,7 @@ func validationProblem(status int, message string, errs ...error) huma.StatusErr
 }
 
 func problemOfFaults(status int, message string, errs []error) *problem {
-	var fields []fieldError
-	for _, err := range errs {
-		if detail, ok := errors.AsType[*huma.ErrorDetail](err); ok {
-			fields = append(fields, fieldError{detail.Location, detail.Message})
-		}
-	}
+	fields := fieldsOf(errs)
 	if fields == nil {
 		fields = []fieldError{{"body", message}}
 	}
@@ -133,6 +133,26 @@ func problemOfFaults(status int, message string, errs []error) *problem {
 		return errMalformed.about(fields...)
 	}
 	return errInternal
+}
+
+// fieldsOf lists the known fields in the order of their schema, and then the unknown ones by name.
+// huma finds those in the random order of a map.
+func fieldsOf(errs []error) []fieldError {
+	var known, unknown []fieldError
+	for _, err := range errs {
+		detail, ok := errors.AsType[*huma.ErrorDetail](err)
+		if !ok {
+			continue
+		}
+		field := fieldError{detail.Location, detail.Message}
+		if field.Message == validation.MsgUnexpectedProperty || field.Message == unknownParameter {
+			unknown = append(unknown, field)
+		} else {
+			known = append(known, field)
+		}
+	}
+	slices.SortFunc(unknown, func(a, b fieldError) int { return strings.Compare(a.Location, b.Location) })
+	return append(known, unknown...)
 }
 
 func (p *problem) Error() string             { return p.Detail }
