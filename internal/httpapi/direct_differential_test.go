@@ -23,14 +23,39 @@ var serverTLS = &tls.Config{Certificates: []tls.Certificate{authority.New().Pair
 
 func secure(conn net.Conn) *tls.Conn { return tls.Client(conn, &tls.Config{InsecureSkipVerify: true}) }
 
+var wayConfig = Config{Connections: 4, MaxLease: time.Hour, Log: slog.New(slog.DiscardHandler)}
+
+// routesOwner has routes that scripts share, because building them costs far more than a script.
+var routesOwner = sync.OnceValue(func() *API {
+	a := &API{cfg: wayConfig}
+	a.mux = a.routes()
+	return a
+})
+
 // newWay returns an API that does not accept yet.
 func newWay(t *testing.T, secured bool, execute func(context.Context, *Request) Result) *API {
-	cfg := Config{Addr: "127.0.0.1:0", Connections: 4, MaxLease: time.Hour, Log: slog.New(slog.DiscardHandler)}
+	a := newWayWithoutRoutes(t, secured, execute)
+	a.mux = a.routes()
+	return a
+}
+
+// newWayWithSharedRoutes is newWay for one API at a time, whose requests end before the next call.
+func newWayWithSharedRoutes(t *testing.T, secured bool, execute func(context.Context, *Request) Result) *API {
+	a := newWayWithoutRoutes(t, secured, execute)
+	owner := routesOwner()
+	a.mux, a.schemas, a.negotiate = owner.mux, owner.schemas, owner.negotiate
+	owner.router, owner.parked, owner.processors = a.router, a.parked, a.processors // all that routes use
+	return a
+}
+
+func newWayWithoutRoutes(t *testing.T, secured bool, execute func(context.Context, *Request) Result) *API {
+	cfg := wayConfig
 	if secured {
 		cfg.TLS = serverTLS
 	}
 	a, err := Listen(cfg, fakeBackend{execute: execute})
 	must(t, err)
+	must(t, a.bind("127.0.0.1:0"))
 	a.SetLeader(Leader{Self: true})
 	t.Cleanup(func() { a.Stop(t.Context()) })
 	return a
@@ -151,7 +176,7 @@ func playInVirtualTime(t *testing.T, s script, directly bool) (text string, stat
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		tr := &transcript{stamp: func() string { return time.Since(began).String() }}
-		a := newWay(t, s.secured, tr.execute)
+		a := newWayWithSharedRoutes(t, s.secured, tr.execute)
 		conn := dialInMemory(a, directly)
 		if s.secured {
 			conn = secure(conn)
