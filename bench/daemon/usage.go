@@ -37,8 +37,18 @@ var scraper = &http.Client{Transport: &http.Transport{DisableKeepAlives: true, D
 type Metrics map[string]float64
 
 // Metrics reads the admin page.
-func (p *Process) Metrics() (Metrics, error) {
-	resp, err := scraper.Get("http://" + p.Admin + "/metrics")
+func (p *Process) Metrics() (Metrics, error) { return Scrape(p.Admin, "") }
+
+// Scrape reads the metrics at the address of an admin listener. It sends token unless that is empty.
+func Scrape(admin, token string) (Metrics, error) {
+	r, err := http.NewRequest(http.MethodGet, "http://"+admin+"/metrics", nil)
+	if err != nil {
+		return nil, err
+	}
+	if token != "" {
+		r.Header.Set("Authorization", "Bearer "+token)
+	}
+	resp, err := scraper.Do(r)
 	if err != nil {
 		return nil, err
 	}

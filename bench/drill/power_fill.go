@@ -14,7 +14,6 @@ import (
 
 const (
 	filledWithin = 2 * time.Minute
-	cycleKeys    = 500
 	// fillLatency is that of the witness's disk while the log is filled. A snapshot or a rotation takes some twenty writes.
 	fillLatency = 500 * time.Microsecond
 	// maxCutDelay spreads the cuts over the steps of a snapshot or a rotation.
@@ -78,7 +77,7 @@ func (d *drill) startFiller() *filler {
 	for i := range fillConnections {
 		f.running.Go(func() { // until cancel, and the end of its requests
 			for ctx.Err() == nil {
-				token, err := d.cycleNewKeys(cycleKeys)
+				token, err := d.cycleNewKeys(frames.CycleKeys)
 				f.highest[i] = max(f.highest[i], token)
 				f.errs[i] = err
 				if err != nil {

@@ -43,9 +43,9 @@ func (n *Node) Lock(format string, count int, due time.Time) error {
 	return nil
 }
 
-// Keys returns the number of active keys. The node must be on loopback, and have no ADMIN_TOKEN.
+// Keys returns the number of active keys.
 func (n *Node) Keys() (int, error) {
-	metrics, err := (&daemon.Process{Admin: n.Admin}).Metrics()
+	metrics, err := n.Metrics()
 	if err != nil {
 		return 0, err
 	}

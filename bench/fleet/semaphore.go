@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/ticketing-go/ticketing/admin/answer"
@@ -30,19 +28,4 @@ func (n *Node) Semaphore(method, path, body string) (s answer.Semaphore, err err
 func (n *Node) Term() (uint64, error) {
 	s, err := n.status()
 	return s.Term, err
-}
-
-// HTTPRequests counts the requests to the HTTP API since each node's start, and those that were
-// served directly. It leaves out nodes that do not respond, or whose release does not count them.
-func (f *Fleet) HTTPRequests() (all, direct int) {
-	sums := map[string]float64{}
-	for _, n := range f.Nodes {
-		page, _, _ := n.get("/metrics")
-		for line := range strings.Lines(string(page)) {
-			name, text, _ := strings.Cut(strings.TrimSpace(line), " ")
-			value, _ := strconv.ParseFloat(text, 64)
-			sums[name] += value
-		}
-	}
-	return int(sums["ticketing_http_requests_total"]), int(sums["ticketing_http_direct_requests_total"])
 }

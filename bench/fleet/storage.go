@@ -11,10 +11,7 @@ import (
 	"github.com/ticketing-go/ticketing/bench/frames"
 )
 
-const (
-	compactedWithin = 2 * time.Minute
-	cycleKeys       = 500
-)
+const compactedWithin = 2 * time.Minute
 
 // SnapshotIndex returns the index of the node's newest snapshot, or 0 if it has none or does not respond.
 func (n *Node) SnapshotIndex() uint64 {
@@ -70,7 +67,7 @@ func (f *Fleet) growLog() error {
 	}
 	defer conn.Close()
 	for range 10 {
-		if err := conn.Cycle(cycleKeys, formTimeout); err != nil {
+		if err := conn.Cycle(frames.CycleKeys, formTimeout); err != nil {
 			return err
 		}
 	}

@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// CycleKeys is a number of keys for Cycle that stays below the admission limit of a server.
+const CycleKeys = 500
+
 // Cycle acquires and releases the given number of keys of the greatest length, in two batches. It makes a cluster's log grow
 // quickly. Each call uses the same keys, and a failed one may leave them held for a few seconds.
 func (c *Conn) Cycle(keys int, timeout time.Duration) error {

@@ -9,7 +9,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/fleet"
 )
 
@@ -138,7 +137,7 @@ func TestAnAbsentWaiterKeepsItsRankThroughAFailover(t *testing.T) {
 	// The poll comes first, because an offer would last only for the claim time.
 	returned := c.start("POST absent/wait?wait=30")
 	eventually(t, "the poll is parked", func() bool {
-		metrics, err := (&daemon.Process{Admin: follower.Admin}).Metrics()
+		metrics, err := follower.Metrics()
 		must(t, err)
 		parked, err := metrics.Get("ticketing_http_parked_polls")
 		must(t, err)
