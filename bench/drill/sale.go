@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -108,10 +109,16 @@ func (d *drill) endSale() {
 func (d *drill) checkServedDirectly() {
 	all, direct := d.fleet.HTTPRequests()
 	d.result.notes = append(d.result.notes, fmt.Sprintf("sale: the running nodes served %d of %d requests directly", direct, all))
-	if direct < all && runtime.GOOS == "linux" {
+	mustCount := slices.ContainsFunc(d.fleet.Nodes, runsThisRelease) && !d.injected() // a bug cuts the sale short
+	switch {
+	case all == 0 && mustCount:
+		d.result.failures = append(d.result.failures, "no node has counted a request of the sale")
+	case direct < all && runtime.GOOS == "linux":
 		d.result.failures = append(d.result.failures, "some requests were not served directly")
 	}
 }
+
+func runsThisRelease(n *fleet.Node) bool { return n.Bin == "" && n.Running() }
 
 // stop lets the buyers finish their purchases, and fails if one is never served.
 func (s *sale) stop() error {

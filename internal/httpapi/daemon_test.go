@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -59,7 +60,11 @@ func startFleet(t *testing.T, nodes int, env ...string) *fleet.Fleet {
 	defer cancel()
 	must(t, f.Start(ctx))
 	t.Cleanup(func() {
-		if all, direct := f.HTTPRequests(); direct < all && runtime.GOOS == "linux" {
+		all, direct := f.HTTPRequests()
+		if all == 0 && slices.ContainsFunc(f.Nodes, (*fleet.Node).Running) {
+			t.Error("no node has counted a request")
+		}
+		if direct < all && runtime.GOOS == "linux" {
 			t.Errorf("only %d of %d requests were served directly", direct, all)
 		}
 	})
@@ -193,6 +198,7 @@ func TestParkedPollsSurviveTheLeaderInOrder(t *testing.T) {
 				polls[i] = clients[i%2].park(fmt.Sprint(i))
 			}
 			must(t, leader.Signal(signal))
+			defer leader.Kill() // the cleanup would wait for a paused node
 			eventually(t, "another member leads", func() bool { l := f.Leader(); return l != nil && l != leader })
 			control(t, followers[0], "PATCH", "door", `{"capacity":1}`)
 			for i, poll := range polls {
