@@ -118,7 +118,7 @@ func TestGateRoomsPrintsCuresThatWork(t *testing.T) {
 		code, report, _ = console{}.run(strings.Fields(check)...)
 		return code, report
 	}
-	if code, report := edit("rock,/rock/,," + from + ",,"); code != exitBad || !strings.Contains(report, "move until") || strings.Contains(report, "--open-at") {
+	if code, report := edit("rock,/rock/,," + from + ",,"); code != exitBad || !strings.Contains(report, `move "until"`) || strings.Contains(report, "--open-at") {
 		t.Errorf("exit code %d; want no advice to open earlier in:\n%s", code, report)
 	}
 	console{}.exits(t, exitGood, "", "semaphore reset --yes --open-at 2099-01-01T10:00+01:00"+dir+" -- -jazz")

@@ -68,12 +68,12 @@ func (c *doorCheck) checkOpening(s *answer.Semaphore, door calendar.Door) {
 	opening, obstacle := formatRoomTime(s.OpenAt), c.room.Obstacle(door, c.now)
 	switch {
 	case obstacle == calendar.OpensAfter: // an earlier opening would start the sale before its announced time
-		c.addProblem("the sale opens at %s, while the room is off; move until in line %d past the end of the sale", opening, c.room.Line)
+		c.addProblem("the sale opens at %s, while the room is off; move \"until\" in line %d past the end of the sale", opening, c.room.Line)
 	case obstacle == calendar.OpensBefore && s.OpenAt.After(c.now):
-		c.addProblem("the sale opens at %s, while the room is off; move from in line %d before that, or delay the opening", opening, c.room.Line)
+		c.addProblem("the sale opens at %s, while the room is off; move \"from\" in line %d before that, or delay the opening", opening, c.room.Line)
 		c.needsOpening = true
 	case obstacle == calendar.OpensBefore:
-		c.addProblem("the door is %s, and last opened at %s, while the room was off; if that was this sale, move from in line %d "+
+		c.addProblem("the door is %s, and last opened at %s, while the room was off; if that was this sale, move \"from\" in line %d "+
 			"before that; otherwise clear the door, and give it your own opening", s.State, opening, c.room.Line)
 		c.needsOpening, c.needsReset = true, true
 	case s.OpenAt.IsZero() && door.IsShut: // resuming would admit buyers as soon as the room is on
@@ -83,7 +83,7 @@ func (c *doorCheck) checkOpening(s *answer.Semaphore, door calendar.Door) {
 		c.addWarning("it has no opening, so buyers enter as soon as the room is on; set your own")
 		c.needsOpening = true
 	case s.Shuffle && s.OpenAt.Sub(c.room.From) < time.Minute:
-		c.addWarning("buyers have less than a minute to join the draw at %s; move from in line %d well before that", opening, c.room.Line)
+		c.addWarning("buyers have less than a minute to join the draw at %s; move \"from\" in line %d well before that", opening, c.room.Line)
 	}
 	if door.IsShut && s.OpenAt.After(c.now) {
 		c.addProblem("the door is %s, and so will not open at %s; if the sale is canceled, put # before line %d once the crowd has gone; "+
