@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/ticketing-go/ticketing/settings"
@@ -52,5 +53,21 @@ func TestVersionsOnlyIncrease(t *testing.T) {
 			}
 			newer = version
 		}
+	}
+}
+
+// The newest heading may lack its commit, because a commit cannot name itself.
+func TestEveryReleasedCommitIsChecked(t *testing.T) {
+	named := versionsIn(t, "CHANGELOG.md", `^## \S+(?: \((\w+)\))?$`)
+	if named[0] == "" {
+		named = named[1:]
+	}
+	checked := strings.Fields(versionsIn(t, "scripts/compat", `^releases=\((.*)\)`)[0])
+	slices.Reverse(checked)
+	if !slices.Equal(named, checked) {
+		t.Errorf("the changelog's headings name %q, and scripts/compat checks %q", named, checked)
+	}
+	if before := versionsIn(t, "scripts/drill", `BEFORE:-(\w+)`)[0]; before != checked[0] {
+		t.Errorf("the upgrade drill starts from %s, and the latest release is %s", before, checked[0])
 	}
 }
