@@ -6,6 +6,7 @@
 #   work LANE                   runs the lane's steps in order, except those that another worker has taken
 #   spawn COMMAND...            starts a worker in the background
 #   after NAME,... COMMAND...   runs a command once those steps have ended
+#   leave_out COMMAND...        runs a command that defines steps, which the summary then names as not run
 #   summary                     prints the seconds of each step and lane, what was skipped or failed, and the totals; fails if a step failed
 #
 # To add a suite, add a `step` to scripts/test, and name its tools with `needs NAME PROBE:PACKAGE...`. If a package has a service, also add
@@ -21,6 +22,7 @@
 #   idle     compilers, linters, and tests without deadlines; throughout, and in CI only on spare CPU time
 # shellcheck shell=bash disable=SC2154 # scratch and the totals come from checks.sh
 steps=             # the names of the steps to run, in order
+left_out=          # the names of the steps that leave_out has dropped
 all_steps=$scratch # has a directory for each step; within a step, scratch is that directory
 tools_required=    # if set, a missing tool fails the step
 machine_is_ours=   # only then may a step wait for idle CPU time: beside other work, it would get none
@@ -89,6 +91,13 @@ keep_steps() {
   for name in $steps; do
     ! contains "$wanted" "$name" || kept+=" $name"
   done
+  steps=$kept
+}
+
+leave_out() {
+  local kept=$steps
+  "$@"
+  left_out+=${steps#"$kept"}
   steps=$kept
 }
 
@@ -214,6 +223,7 @@ summary() {
   row total '' '' "$SECONDS" '' ''
   for name in $steps; do recall_skip "$name"; done
   for name in $failures; do recall_failure "$name"; done
+  recall_left_out
   verdict
 }
 
@@ -227,6 +237,12 @@ lane_totals() {
   }
   END { for (lane in start) print start[lane], lane, end[lane] - start[lane], cpu[lane] }' | sort -n |
     while read -r began lane seconds cpu; do row 'whole lane' "$lane" "$began" "$seconds" "$cpu" ''; done
+}
+
+recall_left_out() {
+  [ -n "$left_out" ] || return 0
+  echo "not run: the long tests, the linters, and these steps; CONTRIBUTING.md says which of them tests which folder:"
+  echo "${left_out# }" | fold -s -w 100 | sed 's/^/      /'
 }
 
 # recall_skip STEP says why the step, or some of its tests, did not run.

@@ -66,6 +66,13 @@ func TestTheSummarySaysWhatWasSkipped(t *testing.T) {
 	}
 }
 
+func TestTheSummaryNamesWhatWasLeftOut(t *testing.T) {
+	out, err := runSteps(`long() { step suites b false; step main c false; }; step main a true; leave_out long`)
+	if err != nil || !strings.Contains(out, "\nnot run: ") || !strings.HasSuffix(out, ":\n      b c\n1 passed, 0 failed, 0 skipped\n") {
+		t.Errorf("%v, want a success that names b and c before its last line\n%s", err, out)
+	}
+}
+
 func TestTheSummaryTimesEachLane(t *testing.T) {
 	const steps = `. scripts/checks.sh; . scripts/steps.sh
 		ran() { step "$1" "$2" true; echo "1 0 0 $3 $4 $5" >"$scratch/step-$2/result"; }
