@@ -21,6 +21,7 @@ import (
 // script is a simulator's input: one scoped hold, and the server's replies. Times are in seconds.
 type script struct {
 	Queue    bool    `json:"queue"`
+	Idle     float64 `json:"idle"`     // 0: the client's default
 	Deadline float64 `json:"deadline"` // 0: none
 	Block    float64 `json:"block"`    // how long the block runs
 	Linger   float64 `json:"linger"`   // from the return of the hold to the closing of the client
@@ -92,7 +93,8 @@ func simulateGo(t *testing.T, s script) []event {
 		time.Sleep(seconds(s.Block))
 		return nil
 	}
-	_ = c.Hold(ctx, reservation.Request{Keys: []string{"a"}, Queue: &s.Queue}, block) // the scenarios check outcomes
+	request := reservation.Request{Keys: []string{"a"}, Queue: &s.Queue, Idle: seconds(s.Idle)}
+	_ = c.Hold(ctx, request, block) // the scenarios check outcomes
 	server.note(holdReturned, 0)
 	time.Sleep(seconds(s.Linger))
 	c.Close()

@@ -64,6 +64,19 @@ func waiter(hint float64, polls ...reply) script {
 	return script{Queue: true, Replies: replies{create: {queued(1, hint)}, poll: polls}}
 }
 
+// outageOfWaiter returns the script of a waiter whose first 40 polls fail.
+func outageOfWaiter(hint, idle float64) script {
+	s := waiter(hint, append(slices.Repeat([]reply{outage}, 40), grant)...)
+	s.Idle = idle
+	return s
+}
+
+// secondOutage has 30 failed polls, a response, and two more failures.
+var secondOutage = waiter(3, append(slices.Repeat([]reply{outage}, 30), queued(0, 3), outage, outage, grant)...)
+
+// backoffDeadline ends a wait while its retries are 20 to 30 s apart.
+var backoffDeadline = script{Queue: true, Idle: 300, Deadline: 100, Replies: replies{create: {queued(1, 50)}, poll: {outage}}}
+
 // overdue returns a timeline in which the server falls silent, and the hold has a deadline of 3 s.
 func overdue(name string, r replies) timeline {
 	r[release] = []reply{silent}
@@ -98,7 +111,18 @@ var timelines = []timeline{
 	}},
 	{"patient-waiter", waiter(1, append(slices.Repeat([]reply{outage}, 400), grant)...), func(h history) {
 		h.expectWaits(poll, append([]float64{1}, make([]float64, 400)...)...)
-		h.expect("the block", h.first(blockBegan), span{40, 402})
+		h.expect("the block", h.first(blockBegan), span{260, 402})
+	}},
+	{"front-backoff", outageOfWaiter(1, 0), func(h history) { h.expectBackoff(1) }},
+	{"back-backoff", outageOfWaiter(50, 300), func(h history) { h.expectBackoff(30) }},
+	{"idle-backoff", outageOfWaiter(3, 0), func(h history) { h.expectBackoff(6.0 / 4) }},
+	{"second-outage", secondOutage, func(h history) {
+		polls := h.all(poll, 34)
+		h.expect("its first retry", polls[32].At-polls[31].At, thenPause(0))
+		h.expect("its second retry", polls[33].At-polls[32].At, thenPause(0))
+	}},
+	{"backoff-deadline", backoffDeadline, func(h history) {
+		h.expect("the return", h.first(holdReturned), span{100, 101})
 	}},
 	{"poll-timeouts", waiter(1, silent, silent, silent, grant), func(h history) {
 		h.expectGaps(poll, thenPause(1+1.5), thenPause(3), thenPause(6))
@@ -202,6 +226,24 @@ func (h history) expectGaps(k kind, gaps ...span) {
 	for i, want := range gaps {
 		h.expect(fmt.Sprintf("%s %d", k, i+2), requests[i+1].At-requests[i].At, want)
 	}
+}
+
+// expectBackoff checks the gaps between polls that all fail at once, but for the last.
+func (h history) expectBackoff(limit float64) {
+	h.t.Helper()
+	// A client may read its clock before or after the pause of H3, and pause between two calls.
+	const early, late = 0.1, 0.15
+	polls := h.all(poll, 41)
+	var longest []float64
+	for i, failed := range polls[:40] {
+		spacing := min((failed.At-polls[0].At)/2, limit)
+		gap := polls[i+1].At - failed.At
+		h.expect(fmt.Sprintf("poll %d", i+2), gap, span{max(0.1, spacing*2/3-early), max(0.2, spacing+late)})
+		if spacing == limit {
+			longest = append(longest, gap)
+		}
+	}
+	h.expect("the jitter", slices.Max(longest)-slices.Min(longest), span{limit / 10, limit})
 }
 
 // expectWaits checks the number of requests of a kind, and the wait parameter of each.

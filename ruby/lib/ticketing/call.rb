@@ -15,6 +15,8 @@ module Ticketing
     attr_accessor :ended
     # Whether a server has carried it out, even if an interrupt kept the response from the caller.
     attr_accessor :succeeded
+    # The PollBackoff of a waiter's poll, or nil. Its pause may outlast the client's timeout.
+    attr_accessor :backoff
 
     # [expects]  the fields that mark a success as Ticketing's; without any, only 204 does
     # [wait]     the long poll of the first attempt; retries have none

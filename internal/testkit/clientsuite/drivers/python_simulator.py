@@ -86,7 +86,7 @@ class Timeline:
     def play(self) -> None:
         """Use the blocking client."""
         with tr.Client("127.0.0.1:1") as client:
-            hold = client.hold(keys="a", queue=self.script["queue"], timeout=self.script["deadline"] or None)
+            hold = client.hold(**self._options())
             with suppress(tr.TicketingError), hold:
                 self._note("held")
                 time.sleep(self.script["block"])
@@ -97,7 +97,7 @@ class Timeline:
     async def play_asyncio(self) -> None:
         """Use the asyncio client."""
         async with tr.AsyncClient("127.0.0.1:1") as client:
-            hold = client.hold(keys="a", queue=self.script["queue"], timeout=self.script["deadline"] or None)
+            hold = client.hold(**self._options())
             with suppress(tr.TicketingError):
                 async with hold:
                     self._note("held")
@@ -117,6 +117,12 @@ class Timeline:
         seconds, outcome = self._reply(request)
         await asyncio.sleep(seconds)
         return outcome
+
+    def _options(self) -> dict[str, Any]:
+        options = {"keys": "a", "queue": self.script["queue"], "timeout": self.script["deadline"] or None}
+        if self.script["idle"]:
+            options["idle"] = self.script["idle"]
+        return options
 
     def _reply(self, request: Request) -> tuple[float, Outcome]:
         url = urlsplit(request.target)

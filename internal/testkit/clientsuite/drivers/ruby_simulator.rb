@@ -109,7 +109,7 @@ class Timeline
   private
 
   def hold(client)
-    options = {keys: "a", queue: @script["queue"], wait: @script["deadline"].nonzero?}.compact
+    options = {keys: "a", queue: @script["queue"], idle: @script["idle"].nonzero?, wait: @script["deadline"].nonzero?}.compact
     client.hold(**options) do
       note("held")
       sleep @script["block"]

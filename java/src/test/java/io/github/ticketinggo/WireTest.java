@@ -139,6 +139,21 @@ class WireTest {
     }
 
     @Test
+    void aWaiterBacksOffInAnOutage() throws Exception {
+        script = (request, exchange) -> {
+            if (request.method().equals("PUT")) {
+                respond(exchange, Json.write(Map.of("serial", "7", "state", "waiting", "poll_after_seconds", 30)));
+            } else {
+                exchange.sendResponseHeaders(502, -1);
+            }
+        };
+        Reservation waiter = ticketing.create("b", Request.semaphore("door"));
+        assertThat(waiter.await(Duration.ofSeconds(3))).isFalse();
+        // Pauses of 0.1 to 0.2 s would make at least 15. Load only lowers the number.
+        assertThat(seen("POST")).hasSizeBetween(1, 14);
+    }
+
+    @Test
     void renewalNeedsNoThreadOfTheCommonPool() throws Exception {
         script = (request, exchange) -> held(exchange, request.uri().getPath().endsWith("/renew") ? 900 : 12);
         CountDownLatch blocked = new CountDownLatch(1);

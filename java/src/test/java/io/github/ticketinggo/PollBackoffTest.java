@@ -1,0 +1,57 @@
+package io.github.ticketinggo;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+
+/** Plays outages in virtual time. */
+class PollBackoffTest {
+    private static final Duration MINUTE = Duration.ofMinutes(1);
+    private static final Duration LONGEST_POLL = Duration.ofSeconds(30);
+    private static final int WAITERS = 10_000;
+    private static final TicketingException FAILURE = IndeterminateException.unanswered(new IOException("down"));
+
+    /** Returns how long after an outage each waiter of a crowd polls again. */
+    private static List<Duration> returns(Duration interval, Duration outage) {
+        return Stream.generate(() -> returnOf(new PollBackoff(interval), outage)).limit(WAITERS).toList();
+    }
+
+    private static Duration returnOf(PollBackoff backoff, Duration outage) {
+        long now = 0;
+        while (now < outage.toNanos()) {
+            now += Durations.max(HttpTransport.backoff(FAILURE), backoff.pause(now, now)).toNanos();
+        }
+        return Duration.ofNanos(now).minus(outage);
+    }
+
+    @Test
+    void aReturningServerMeetsAtMostThreeTimesItsLoad() {
+        Duration window = LONGEST_POLL.dividedBy(2);
+        long retries = returns(LONGEST_POLL, MINUTE).stream().filter(after -> after.compareTo(window) < 0).count();
+        long polls = 2 * retries; // a long poll follows each retry
+        assertThat(polls).isBetween(1L, 3L * WAITERS / 2);
+    }
+
+    @Test
+    void aWaiterNearTheFrontReturnsWithinASecond() {
+        Duration second = Duration.ofSeconds(1);
+        assertThat(returns(second, MINUTE)).allMatch(after -> after.compareTo(second) <= 0);
+    }
+
+    @Test
+    void aFailoverAddsNoPause() {
+        Duration usualPause = HttpTransport.RETRY_PAUSE.multipliedBy(2);
+        assertThat(returns(LONGEST_POLL, Duration.ofMillis(300))).allMatch(after -> after.compareTo(usualPause) <= 0);
+    }
+
+    @Test
+    void theTimeOfAnAttemptCountsAsPause() {
+        PollBackoff backoff = new PollBackoff(Duration.ofSeconds(5));
+        backoff.pause(0, 0);
+        assertThat(backoff.pause(MINUTE.toNanos(), MINUTE.plusSeconds(7).toNanos())).isNegative();
+    }
+}
