@@ -37,6 +37,41 @@ func (p phone) choose(seats ...int) {
 	}
 }
 
+// retryPauses makes 40 requests fail in virtual time, and returns the seconds after each.
+func (p phone) retryPauses() (pauses []float64) {
+	p.Eval(`void (() => {
+		let now = Date.now();
+		Date.now = () => now;
+		window.pauses = [];
+		window.fetch = () => Promise.reject();
+		window.setTimeout = (retry, ms) => {
+			now += ms;
+			if (pauses.push(ms / 1000) < 40) retry();
+		};
+		document.onvisibilitychange();
+	})()`, nil)
+	p.Await("pauses.length === 40")
+	p.Eval("pauses", &pauses)
+	return pauses
+}
+
+func TestBrowserBacksOffAndOutlastsTheCountdown(t *testing.T) {
+	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	url, _ := d.webServer("-capacity 1 -open-in 10m")
+	p := openPhone(t, url)
+	p.shows("welcome")
+	p.Click("[data-action=join]")
+	p.shows("counting")
+
+	pauses := p.retryPauses()
+	first, last := pauses[0], pauses[20:]
+	if first > 2 || slices.Min(last) < 30 || slices.Max(last) > 60 || slices.Min(last) == slices.Max(last) {
+		t.Errorf("with a hint of 60 s, the pauses are %.1f", pauses)
+	}
+	p.shows("opening")
+	p.Text("#countdown", `^Your position is on its way\D*$`)
+}
+
 func TestBrowserKeepsItsPositionAndBuys(t *testing.T) {
 	const flags = "-capacity 4 -open-in 10m -cart 10m -claim 5m"
 	d := deploy(t, 3, filepath.Join(t.TempDir(), "db"))

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"time"
 
 	"github.com/ticketing-go/ticketing/client/reservation"
@@ -11,7 +12,7 @@ import (
 // How often a page polls, unless it is in the queue.
 const (
 	refreshSeconds       = 2
-	closedRefreshSeconds = 10
+	closedRefreshSeconds = 60 // the whole queue sees this page
 )
 
 // A view is all that the browser learns. Times are in seconds.
@@ -99,17 +100,23 @@ func (s *sale) view(ctx context.Context, b buyer) (view, error) {
 }
 
 func waitingView(door reservation.Status, stock *stock) view {
-	if door.Blocked == "not_open" {
+	poll := jittered(door.PollAfter.Seconds())
+	if door.Blocked == "not_open" { // the next poll may come after the opening; the server allows for that
 		opensIn := max(0, time.Until(door.OpenAt).Seconds())
-		return view{Stage: "countdown", Timer: opensIn, PollAfter: min(door.PollAfter.Seconds(), opensIn+1)}
+		return view{Stage: "countdown", Timer: opensIn, PollAfter: poll}
 	}
-	// The hint is an upper bound. Buyers near the front poll sooner, so that they see the queue move.
-	poll := min(door.PollAfter.Seconds(), refreshSeconds+float64(door.Ahead)/100)
+	if door.Ahead >= 0 { // buyers near the front poll sooner, so that they see the queue move
+		poll = min(poll, refreshSeconds+float64(door.Ahead)/100)
+	}
 	return view{
 		Stage: "queue", Paused: door.Blocked == "paused", Position: door.Ahead + 1, Estimate: door.ETA.Seconds(),
 		PollAfter: poll, Free: stock.free, StandingLeft: stock.standing,
 	}
 }
+
+// jittered shortens a pause by up to a fifth, so that buyers who came together drift apart. It never
+// lengthens one, because the server's hint is an upper bound.
+func jittered(seconds float64) float64 { return seconds * (1 - rand.Float64()/5) }
 
 // outsideView is for a buyer who has not joined the queue, or whose place has ended.
 func (s *sale) outsideView(ctx context.Context, ended reservation.Cause) (view, error) {
@@ -126,7 +133,7 @@ func (s *sale) outsideView(ctx context.Context, ended reservation.Cause) (view, 
 }
 
 func closedView(reason string) view {
-	return view{Stage: "closed", Reason: reason, PollAfter: closedRefreshSeconds}
+	return view{Stage: "closed", Reason: reason, PollAfter: jittered(closedRefreshSeconds)}
 }
 
 func reasonOf(closed error) string {
