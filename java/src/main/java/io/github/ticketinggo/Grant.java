@@ -128,14 +128,27 @@ final class Grant {
         listener.accept(exception(known));
     }
 
+    /** A loss ends the call, whose retries could outlast the lease. */
     void renewNow(Map<String, Object> body) {
+        Call call = reservation.call(Operation.RENEW).body(body);
+        Consumer<LeaseLostException> giveUp = lost -> call.giveUp();
+        onLost(giveUp);
         try {
-            reservation.updateOrFail(reservation.call(Operation.RENEW).body(body));
+            reservation.updateOrFail(call);
         } catch (NotFoundException e) {
             Loss found = gone(e.ended().orElse(null));
             lose(found);
             throw exception(found);
+        } catch (IndeterminateException e) {
+            throwIfLost();
+            throw e;
+        } finally {
+            removeListener(giveUp);
         }
+    }
+
+    private synchronized void removeListener(Consumer<LeaseLostException> listener) {
+        listeners.remove(listener);
     }
 
     private void release() {
@@ -144,11 +157,28 @@ final class Grant {
             boolean first = finish();
             if (first) {
                 onFinish.accept(this);
-                releases.release(reservation, strayPut, Deadline.FOREVER);
-                noticeLossAtRelease();
+                if (isLost()) {
+                    releaseLost();
+                } else {
+                    releases.release(reservation, strayPut, Deadline.FOREVER);
+                    noticeLossAtRelease();
+                }
             }
         } finally {
             releases.settle();
+        }
+    }
+
+    /**
+     * The holder may hear of the loss only when this returns, and must do so before a successor begins. Only an abandoned lock
+     * has lease left in which to wait for its release, which an exit could otherwise cut off.
+     */
+    private void releaseLost() {
+        Duration patience = reservation.remaining().minus(margin).minus(Releases.GRACE);
+        if (!patience.isNegative()) {
+            releases.release(reservation, strayPut, patience);
+        } else if (strayPut || reservation.state() != Reservation.State.ENDED) {
+            releases.releaseInBackground(reservation, strayPut);
         }
     }
 
@@ -224,6 +254,10 @@ final class Grant {
                 LOG.log(Level.WARNING, "an onLost action failed", e);
             }
         }
+    }
+
+    private synchronized boolean isLost() {
+        return loss != null;
     }
 
     private synchronized void throwIfLost() {

@@ -80,7 +80,8 @@ public final class Hold implements Holder, AutoCloseable {
 
     /**
      * Ends reentrancy, so that the thread that took the lock queues for these keys like any other. Call it before you pass the hold
-     * to another thread. Otherwise the next task of a pooled thread could re-enter a lock that is in use elsewhere.
+     * to another thread, and in a coroutine or a reactive chain. Otherwise the next task of a pooled thread could re-enter a lock
+     * that is in use elsewhere.
      *
      * @return this hold
      */
@@ -91,7 +92,8 @@ public final class Hold implements Holder, AutoCloseable {
 
     /**
      * Releases the lock, unless its thread has other holds on it. This works on an interrupted thread too. A release that no server
-     * confirms is logged, and continues in the background. Further calls do nothing.
+     * confirms is logged, and continues in the background. Once the lease has run out, this does not wait for the server. Further
+     * calls do nothing.
      *
      * @throws LeaseLostException if the lease was lost before this call; what a fence has committed stays valid
      */

@@ -38,6 +38,7 @@ class WireTest {
     private final List<Seen> seen = new CopyOnWriteArrayList<>();
     private final ExecutorService threads = Executors.newCachedThreadPool();
     private volatile Script script = (request, exchange) -> held(exchange, 900);
+    private volatile Script deletions = (request, exchange) -> exchange.sendResponseHeaders(204, -1);
     private HttpServer server;
     private Ticketing ticketing;
 
@@ -64,7 +65,7 @@ class WireTest {
                     exchange.getRequestMethod(), exchange.getRequestURI(), exchange.getRequestHeaders().containsKey("Upgrade"), body);
             seen.add(request);
             if (request.method().equals("DELETE")) {
-                exchange.sendResponseHeaders(204, -1);
+                deletions.answer(request, exchange);
             } else {
                 script.answer(request, exchange);
             }
@@ -164,6 +165,29 @@ class WireTest {
             Waits.until(() -> hold.remaining().toMinutes() > 5);
         } finally {
             blocked.countDown();
+        }
+    }
+
+    /** The client retries for longer than the test waits. */
+    @Test
+    void noReportOfALossWaitsForASilentServer() throws Exception {
+        CountDownLatch healed = new CountDownLatch(1);
+        script = (request, exchange) -> {
+            if (request.uri().getPath().endsWith("/renew")) {
+                healed.await();
+            }
+            held(exchange, 1);
+        };
+        deletions = (request, exchange) -> {
+            healed.await();
+            exchange.sendResponseHeaders(204, -1);
+        };
+        try (Ticketing patient = Ticketing.at("localhost:" + server.getAddress().getPort()).retryFor(Duration.ofDays(1)).build()) {
+            Hold hold = patient.lock("a", Waits.PATIENCE);
+            assertThatThrownBy(() -> Waits.elsewhere(Executors.callable(() -> hold.renew()))).isInstanceOf(LeaseLostException.class);
+            assertThatThrownBy(() -> Waits.elsewhere(Executors.callable(hold::close))).isInstanceOf(LeaseLostException.class);
+            Waits.until(() -> !seen("DELETE").isEmpty());
+            healed.countDown();
         }
     }
 
