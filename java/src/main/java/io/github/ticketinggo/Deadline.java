@@ -18,6 +18,10 @@ record Deadline(long startNanos, Duration length) {
         return after(FOREVER);
     }
 
+    static Deadline earlier(Deadline a, Deadline b) {
+        return a.left().compareTo(b.left()) <= 0 ? a : b;
+    }
+
     Duration left() {
         return Durations.max(Duration.ZERO, length.minusNanos(System.nanoTime() - startNanos));
     }

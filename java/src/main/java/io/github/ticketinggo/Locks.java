@@ -2,12 +2,14 @@ package io.github.ticketinggo;
 
 import java.time.Duration;
 import java.util.Collections;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Supplier;
 
 /**
  * The locks of one client. It knows only those that are held now, and never queues threads itself: a local queue in front of the
@@ -52,22 +54,40 @@ final class Locks {
     void close() {
         closed = true;
         open.forEach(Grant::abort);
-        releases.close(Deadline.after(CLOSE_TIMEOUT), () -> true);
+        Deadline deadline = Deadline.after(CLOSE_TIMEOUT);
+        releases.close(() -> deadline, () -> true);
     }
 
     /** Like {@link #close}, but leaves the locks of other threads to them. Returns whether all are closed. */
     boolean abandon() {
         closed = true;
+        Map<Grant, Deadline> limits = halfLeases();
         open.forEach(Grant::abandon);
         reentrant.forEach((owned, grant) -> {
             if (owned.thread().equals(Thread.currentThread())) {
                 grant.abort();
             }
         });
-        Deadline deadline = ExitDelay.deadline();
-        releases.close(deadline, open::isEmpty);
-        ExitDelay.charge(deadline);
+        Deadline exit = ExitDelay.deadline();
+        Supplier<Deadline> earliest = () -> open.stream().map(grant -> limits.getOrDefault(grant, exit)).reduce(exit, Deadline::earlier);
+        releases.close(earliest, open::isEmpty);
+        ExitDelay.charge(earliest.get()); // a limit that has passed also cuts the waits of other clients short
         return open.isEmpty();
+    }
+
+    /**
+     * Returns how long an exit may wait while each lock is open. The wait keeps the holder's code running on a lease that is no
+     * longer renewed. The other half of that lease is for the JVM to end.
+     */
+    private Map<Grant, Deadline> halfLeases() {
+        Map<Grant, Deadline> limits = new HashMap<>();
+        for (Grant grant : open) {
+            Duration remaining = grant.remaining();
+            if (!remaining.isZero()) { // a lock that is lost already must not cost the others their releases
+                limits.put(grant, Deadline.after(remaining.dividedBy(2)));
+            }
+        }
+        return limits;
     }
 
     private Optional<Hold> reenter(List<Owned> owned) {

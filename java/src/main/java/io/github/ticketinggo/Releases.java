@@ -4,6 +4,7 @@ import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /** Ends the reservations of locks, and retries in the background those that no server has confirmed. Their IDs are never reused. */
@@ -91,12 +92,15 @@ final class Releases {
         }
     }
 
-    /** Waits for the unsettled releases and for open holds, also on an interrupted thread. Without those, the background work stops. */
-    synchronized void close(Deadline deadline, BooleanSupplier noneIsOpen) {
+    /**
+     * Waits for the unsettled releases and for open holds, also on an interrupted thread. Without those, the background work stops.
+     * The deadline may move when a hold is closed.
+     */
+    synchronized void close(Supplier<Deadline> deadline, BooleanSupplier noneIsOpen) {
         boolean interrupted = false;
-        while ((unsettled > 0 || !noneIsOpen.getAsBoolean()) && !deadline.passed()) {
+        while ((unsettled > 0 || !noneIsOpen.getAsBoolean()) && !deadline.get().passed()) {
             try {
-                TimeUnit.NANOSECONDS.timedWait(this, deadline.left().toNanos());
+                TimeUnit.NANOSECONDS.timedWait(this, deadline.get().left().toNanos());
             } catch (InterruptedException e) {
                 interrupted = true;
             }

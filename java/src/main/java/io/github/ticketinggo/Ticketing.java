@@ -46,6 +46,7 @@ public interface Ticketing extends AutoCloseable {
      * @param waitFor how long to queue; with zero, the call makes one request and does not queue
      * @throws UnavailableException if there was no grant in time; see {@link WaitTimeoutException#outage}
      * @throws LeaseLostException if the thread already has the keys, but their lease is lost
+     * @throws NotFoundException if the reservation ended before the call could return it, for example in an outage
      * @throws InvalidRequestException if the thread already has only some of the keys
      */
     Hold lock(Request request, Duration waitFor) throws InterruptedException;
@@ -106,7 +107,8 @@ public interface Ticketing extends AutoCloseable {
 
     /**
      * Like {@link #close}, but releases no hold under another thread, whose code may still run. It reports them as lost, and waits
-     * up to 5 s for them to be closed. The others expire, unless they are closed later. Spring calls this when its context closes.
+     * for them to be closed: up to 5 s, and at most half of the lease that any open one had left. The others expire, unless they are
+     * closed later. Spring calls this when its context closes.
      */
     default void abandon() {
         close();
