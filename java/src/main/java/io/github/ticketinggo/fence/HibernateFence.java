@@ -39,7 +39,7 @@ public final class HibernateFence {
             session.doWork(connection -> Fence.of(connection).guardManaged(connection, holder));
             reload(entityManager);
         } catch (RuntimeException e) {
-            session.getTransaction().setRollbackOnly();
+            setRollbackOnly(entityManager);
             throw e;
         }
     }
@@ -51,6 +51,10 @@ public final class HibernateFence {
     /** Spring's proxies answer isJoinedToTransaction for their own bookkeeping, so this asks the session. */
     static boolean inTransaction(EntityManager entityManager) {
         return entityManager.unwrap(Session.class).getTransaction().isActive();
+    }
+
+    static void setRollbackOnly(EntityManager entityManager) {
+        entityManager.unwrap(Session.class).getTransaction().setRollbackOnly();
     }
 
     static void rejectManualFlush(EntityManager entityManager) {

@@ -79,6 +79,11 @@ record JpaCache(EntityManager entityManager, @Nullable JpaDialect dialect) imple
     }
 
     @Override
+    public void setRollbackOnly() {
+        HibernateFence.setRollbackOnly(entityManager);
+    }
+
+    @Override
     public boolean keepsConnection() {
         return HibernateFence.keepsConnection(entityManager);
     }

@@ -29,6 +29,9 @@ interface SessionCache {
     /** Sends buffered writes. */
     default void flush() {}
 
+    /** Keeps the framework from writing at the commit, and from reporting success. */
+    default void setRollbackOnly() {}
+
     /** Reports whether the transaction's connection is still ours after the commit. */
     default boolean keepsConnection() {
         return true;

@@ -10,6 +10,8 @@ import java.sql.Connection;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.Future;
+import java.util.function.Consumer;
+import java.util.function.ToIntFunction;
 import java.util.function.UnaryOperator;
 import java.util.stream.IntStream;
 import javax.sql.DataSource;
@@ -20,6 +22,9 @@ import org.junit.jupiter.params.provider.MethodSource;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
 import org.springframework.jdbc.datasource.SingleConnectionDataSource;
+import org.springframework.transaction.TransactionStatus;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.transaction.support.TransactionTemplate;
 
 /** What the fence's statements cost, and what they lock. */
@@ -51,6 +56,27 @@ class FenceStatementsTest {
                     assertThat(List.of(block - plain, guard - plain)).containsOnly(database == Database.POSTGRESQL ? 4 : 7);
                 }
             }
+        }
+    }
+
+    @ParameterizedTest
+    @MethodSource(FenceTest.SERVERS)
+    void onlyACommitWithALaterCallbackIsCheckedTwice(Database database) throws Exception {
+        Holder holder = FixedHolder.of(database.newSeat(), 1);
+        Relay relay = new Relay();
+        try (Connection connection = relay.connect(database, UnaryOperator.identity())) {
+            DataSource source = new SingleConnectionDataSource(connection, true);
+            TransactionTemplate spring = new TransactionTemplate(new DataSourceTransactionManager(source));
+            ToIntFunction<Consumer<TransactionStatus>> count = work -> relay.count(() -> spring.executeWithoutResult(status -> {
+                new SpringFence(source).guard(holder);
+                work.accept(status);
+            }));
+            TransactionSynchronization callback = new TransactionSynchronization() {};
+            Consumer<TransactionStatus> listen = status -> TransactionSynchronizationManager.registerSynchronization(callback);
+            int unused = count.applyAsInt(listen); // a driver may ask for settings at first
+            int commit = count.applyAsInt(status -> {});
+            assertThat(count.applyAsInt(listen)).isEqualTo(commit + 2);
+            assertThat(count.applyAsInt(listen.andThen(TransactionStatus::setRollbackOnly))).isEqualTo(commit - 1);
         }
     }
 
