@@ -1,22 +1,34 @@
 package io.github.ticketinggo.spring;
 
+import java.lang.System.Logger.Level;
 import java.lang.reflect.Method;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.UnaryOperator;
+import org.jspecify.annotations.Nullable;
+import org.springframework.beans.factory.config.BeanDefinition;
 import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.core.annotation.AnnotationUtils;
 import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
 
-/** Fails the start of an application that has a {@link Locked} method which would not be protected. */
+/**
+ * Fails the start of an application that has a {@link Locked} method which would not be protected. A lifecycle callback only
+ * causes a warning: calls through its bean do take the lock.
+ */
 final class LockedMethodCheck implements BeanPostProcessor {
+    private static final System.Logger LOG = System.getLogger(Locked.class.getName());
+
+    private final ConfigurableListableBeanFactory beans;
     private final UnaryOperator<String> placeholders;
     private final Set<Class<?>> checked = ConcurrentHashMap.newKeySet();
 
-    LockedMethodCheck(UnaryOperator<String> placeholders) {
+    LockedMethodCheck(ConfigurableListableBeanFactory beans, UnaryOperator<String> placeholders) {
+        this.beans = beans;
         this.placeholders = placeholders;
     }
 
@@ -24,13 +36,13 @@ final class LockedMethodCheck implements BeanPostProcessor {
     public Object postProcessBeforeInitialization(Object bean, String beanName) {
         Class<?> type = ClassUtils.getUserClass(bean);
         if (!checked.contains(type) && AnnotationUtils.isCandidateClass(type, Locked.class)) {
-            ReflectionUtils.doWithMethods(type, method -> check(method, type), ReflectionUtils.USER_DECLARED_METHODS);
+            ReflectionUtils.doWithMethods(type, method -> check(method, type, beanName), ReflectionUtils.USER_DECLARED_METHODS);
             checked.add(type);
         }
         return bean;
     }
 
-    private void check(Method method, Class<?> bean) {
+    private void check(Method method, Class<?> bean, String beanName) {
         Locked locked = AnnotatedElementUtils.findMergedAnnotation(method, Locked.class);
         if (locked == null) {
             return;
@@ -41,5 +53,16 @@ final class LockedMethodCheck implements BeanPostProcessor {
             throw new IllegalStateException("cannot apply @Locked to " + method + ": " + String.join(", ", callers)
                     + " calls it directly, which takes no lock and sets no fence; call it through its bean");
         }
+        Optional<String> callback = LifecycleCallbacks.describe(method, bean, definition(beanName));
+        if (callback.isPresent()) {
+            LOG.log(Level.WARNING, "the @Locked method {0}.{1} takes no lock and sets no fence when Spring calls it as {2}; "
+                    + "use Ticketing.lock in it, or an @EventListener of ApplicationReadyEvent or ContextClosedEvent",
+                    bean.getName(), method.getName(), callback.get());
+        }
+    }
+
+    /** An inner bean, or one that the application has created itself, has none. */
+    private @Nullable BeanDefinition definition(String beanName) {
+        return beans.containsBeanDefinition(beanName) ? beans.getMergedBeanDefinition(beanName) : null;
     }
 }

@@ -12,6 +12,7 @@ import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.config.BeanDefinition;
 import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.beans.factory.support.BeanDefinitionRegistry;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
@@ -88,8 +89,8 @@ public final class TicketingAutoConfiguration {
 
     @Bean
     @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
-    static BeanPostProcessor ticketingLockedMethodCheck(Environment environment) {
-        return new LockedMethodCheck(environment::resolveRequiredPlaceholders);
+    static BeanPostProcessor ticketingLockedMethodCheck(ConfigurableListableBeanFactory beans, Environment environment) {
+        return new LockedMethodCheck(beans, environment::resolveRequiredPlaceholders);
     }
 
     /** Has advisors applied even with {@code spring.aop.auto=false}. */

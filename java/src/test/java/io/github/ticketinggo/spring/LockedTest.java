@@ -16,6 +16,8 @@ import io.github.ticketinggo.fence.Fence;
 import io.github.ticketinggo.fence.SpringFence;
 import io.github.ticketinggo.fence.StaleTokenException;
 import io.github.ticketinggo.fence.UnsafeFenceException;
+import jakarta.annotation.PostConstruct;
+import jakarta.annotation.PreDestroy;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -38,6 +40,8 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.mockito.Mockito;
+import org.springframework.beans.factory.DisposableBean;
+import org.springframework.beans.factory.InitializingBean;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
@@ -224,6 +228,36 @@ class LockedTest {
     static class WaitWithoutUnit {
         @Locked(keys = "1", waitFor = "3")
         public void sell() {}
+    }
+
+    static class Stock implements InitializingBean, DisposableBean {
+        @PostConstruct
+        @Locked(keys = "1")
+        public void load() {}
+
+        @PreDestroy
+        @Locked(keys = "1")
+        public void save() {}
+
+        @Override
+        @Locked(keys = "1")
+        public void afterPropertiesSet() {}
+
+        @Override
+        @Locked(keys = "1")
+        public void destroy() {}
+
+        @Locked(keys = "1")
+        public void open() {}
+
+        @Locked(keys = "1")
+        public void open(String door) {}
+
+        @Locked(keys = "1")
+        public void shut() {}
+
+        @Locked(keys = "1")
+        public void count() {}
     }
 
     private static AnnotationConfigApplicationContext context;
@@ -432,6 +466,29 @@ class LockedTest {
                 .withBean(Ticketing.class, InMemoryTicketing::new)
                 .withUserConfiguration(bean)
                 .run(failed -> assertThat(failed).getFailure().hasMessageContaining("cannot apply @Locked"));
+    }
+
+    @Test
+    void aLifecycleCallbackWarnsAndTheApplicationStarts() {
+        List<String> warned = new ArrayList<>();
+        Logger log = Logger.getLogger(Locked.class.getName());
+        log.setFilter(warning -> warned.add(warning.getParameters()[1] + " as " + warning.getParameters()[2]));
+        try {
+            new ApplicationContextRunner()
+                    .withConfiguration(AutoConfigurations.of(TicketingAutoConfiguration.class))
+                    .withBean(Ticketing.class, InMemoryTicketing::new)
+                    .withBean("stock", Stock.class, Stock::new, bean -> bean.setInitMethodName("open"), bean -> bean.setDestroyMethodName("shut"))
+                    .run(started -> assertThat(started).hasNotFailed());
+        } finally {
+            log.setFilter(null);
+        }
+        assertThat(warned).containsExactlyInAnyOrder(
+                "load as @PostConstruct",
+                "save as @PreDestroy",
+                "afterPropertiesSet as InitializingBean.afterPropertiesSet",
+                "destroy as DisposableBean.destroy",
+                "open as initMethod",
+                "shut as destroyMethod");
     }
 
     @Test
