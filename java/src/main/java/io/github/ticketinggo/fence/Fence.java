@@ -80,7 +80,8 @@ public enum Fence {
 
     /**
      * Begins a transaction, fences it, runs the work, and commits. It rolls back after any exception. The database aborts the
-     * transaction once it has been idle for the lease that remained at the fence.
+     * transaction once it has been idle for the lease that remained at the fence. Inside a transaction of a framework other than
+     * Spring, use {@link #guard}: this call would commit that transaction if the data source returns its connection.
      *
      * @throws StaleTokenException if a later holder has passed, or if no lease is left
      * @throws TransactionLostException if the fenced transaction did not last until the work returned

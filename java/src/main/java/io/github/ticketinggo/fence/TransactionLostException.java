@@ -6,7 +6,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The fenced transaction ended or failed before its commit: through a commit or rollback, DDL with an implicit commit, an ignored
- * error or a lost connection. What is uncommitted is rolled back, but the fence cannot undo a commit.
+ * error or a lost connection. What is uncommitted is rolled back, but the fence cannot undo a commit. If one of the application's
+ * statements or the commit meets the lost connection first, the driver's or the framework's exception is thrown instead.
  */
 public final class TransactionLostException extends TicketingException {
     private static final long serialVersionUID = 1L;
