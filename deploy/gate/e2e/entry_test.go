@@ -33,7 +33,9 @@ func TestEntry(t *testing.T) {
 		{"an abandoned order is not sent", (*sale).checkAbandonedOrder},
 		{"one gate is enough for an order", (*sale).checkOrdersWithOneGate},
 	}
-	for name, f := range allFronts() {
+	fronts := allFronts()
+	fronts["nginx in front"] = nginxInFront
+	for name, f := range fronts {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := &sale{standIn: gatetest.NewShop()}

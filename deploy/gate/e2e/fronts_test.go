@@ -72,29 +72,25 @@ func readdress(t *testing.T, text string, a addresses, further ...string) string
 	return strings.NewReplacer(append(pairs, further...)...).Replace(text)
 }
 
+// printed returns the block of a page of the manual that has this language and contains the text.
+func printed(t *testing.T, page, language, text string) string {
+	t.Helper()
+	manual, err := os.ReadFile("../../../docs/" + page)
+	check(t, err)
+	for _, block := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(string(manual), -1) {
+		if strings.Contains(block[1], text) {
+			return block[1]
+		}
+	}
+	t.Fatalf("docs/%s has no %s block with %q", page, language, text)
+	return ""
+}
+
 func write(t *testing.T, dir, name, text string) string {
 	t.Helper()
 	path := filepath.Join(dir, name)
 	check(t, os.WriteFile(path, []byte(text), 0o600))
 	return path
-}
-
-func startNginx(t *testing.T, program string, a addresses) *daemon.Process {
-	t.Helper()
-	return runNginx(t, program, shipped(t, "nginx.conf", a))
-}
-
-// runNginx runs a single process, which writes only to a temporary directory.
-func runNginx(t *testing.T, program, httpBlock string) *daemon.Process {
-	t.Helper()
-	dir := t.TempDir()
-	config := write(t, dir, "nginx.conf", `daemon off; master_process off; pid pid; events { worker_connections 8192; }
-		http {
-			access_log off;
-			client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path fastcgi; uwsgi_temp_path uwsgi; scgi_temp_path scgi;
-			`+httpBlock+`
-		}`)
-	return start(t, daemon.Options{Bin: program, Args: []string{"-p", dir, "-e", "stderr", "-c", config}})
 }
 
 func startTraefik(t *testing.T, program string, a addresses) *daemon.Process {
@@ -114,13 +110,8 @@ func startCaddy(t *testing.T, program string, a addresses) *daemon.Process {
 // startBalancer takes the Caddyfile from the manual, and turns off TLS.
 func startBalancer(t *testing.T, program string, a addresses) *daemon.Process {
 	t.Helper()
-	manual, err := os.ReadFile("../../../docs/GATE-DEPLOYMENT.md")
-	check(t, err)
-	site := regexp.MustCompile("(?s)```caddyfile\n\\S+ {\n(.*?)```").FindSubmatch(manual)
-	if site == nil {
-		t.Fatal("docs/GATE-DEPLOYMENT.md has no Caddyfile")
-	}
-	return runCaddy(t, program, readdress(t, "http://:8000 {\nbind 127.0.0.1\n"+string(site[1]), a))
+	_, site, _ := strings.Cut(printed(t, "GATE-DEPLOYMENT.md", "caddyfile", "reverse_proxy"), "\n")
+	return runCaddy(t, program, readdress(t, "http://:8000 {\nbind 127.0.0.1\n"+site, a))
 }
 
 // runCaddy turns off the admin endpoint, which has a fixed port.

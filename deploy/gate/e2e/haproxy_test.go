@@ -1,8 +1,12 @@
 package e2e
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
+	"os"
+	"regexp"
 	"testing"
 	"time"
 
@@ -32,6 +36,21 @@ listen room
 	return start(t, daemon.Options{Bin: program, Args: []string{"-db", "-f", config}})
 }
 
+// debianHAProxy is Debian's haproxy.cfg with a section for the gates.
+var debianHAProxy = front{program: "haproxy", balancesOnly: true, start: func(t *testing.T, program string, a addresses) *daemon.Process {
+	needsInstallation := regexp.MustCompile(`(?m)^\s*(log|chroot|stats|user|group|daemon|errorfile)\b.*`)
+	stock := needsInstallation.ReplaceAllString(debianFile(t, program, "haproxy", "etc/haproxy/haproxy.cfg"), "")
+	config := write(t, t.TempDir(), "haproxy.cfg", stock+readdress(t, `
+listen room
+	bind 127.0.0.1:8000
+	option forwardfor
+	option abortonclose
+	server a 127.0.0.1:8080
+	server b 127.0.0.1:8081
+`, a))
+	return start(t, daemon.Options{Bin: program, Args: []string{"-db", "-f", config}})
+}}
+
 // TestASecondClickBehindHAProxyIsOneOrder has a buyer who is next in line give up on an order after 2 s, and send it again.
 func TestASecondClickBehindHAProxyIsOneOrder(t *testing.T) {
 	t.Parallel()
@@ -56,5 +75,27 @@ func TestASecondClickBehindHAProxyIsOneOrder(t *testing.T) {
 	}
 	if got := s.ordersOf("clicked twice"); got != 1 {
 		t.Errorf("%d orders, want 1", got)
+	}
+}
+
+// HAProxy opens a connection for each client. It resets those that it does not keep, which leaves no port in TIME_WAIT.
+func TestHAProxyFreesItsPorts(t *testing.T) {
+	t.Parallel()
+	const rounds = 6
+	s := startStalledSale(t, debianHAProxy)
+	for range rounds {
+		s.hold(t, batch, heldShortPoll)
+		s.release(t)
+	}
+	sockets, err := os.ReadFile("/proc/net/tcp")
+	check(t, err)
+	used := 0
+	for _, relay := range s.relays {
+		// A row has the remote address in hexadecimal, followed by the state.
+		toRelay := regexp.MustCompile(fmt.Sprintf(`:%04X [0-9A-F]{2} `, netip.MustParseAddrPort(relay).Port()))
+		used += len(toRelay.FindAll(sockets, -1))
+	}
+	if used > rounds*batch/2 {
+		t.Errorf("%d ports are in use after %d polls", used, rounds*batch)
 	}
 }

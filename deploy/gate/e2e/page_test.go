@@ -3,7 +3,6 @@ package e2e
 import (
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"os/exec"
 	"regexp"
 	"strings"
@@ -13,30 +12,14 @@ import (
 	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
 )
 
-// printed returns the block of a page of the manual that has this language and contains the text.
-func printed(t *testing.T, page, language, text string) string {
-	t.Helper()
-	manual, err := os.ReadFile("../../../docs/" + page)
-	check(t, err)
-	for _, block := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(string(manual), -1) {
-		if strings.Contains(block[1], text) {
-			return block[1]
-		}
-	}
-	t.Fatalf("docs/%s has no %s block with %q", page, language, text)
-	return ""
-}
-
 // TestNginxRuleAgainstHiddenFiles runs the manual's rehearsal and a drill through nginx, without and with the manual's cure.
 func TestNginxRuleAgainstHiddenFiles(t *testing.T) {
 	t.Parallel()
-	const server = `server { listen LISTEN; location / { proxy_pass http://127.0.0.1:8080; proxy_set_header Host $http_host; }
-		location ~ /\. { deny all; } CURE }`
+	const rule = `location ~ /\. { deny all; }`
 	uncured := freeAddress(t)
 	nginx := front{program: "nginx", balancesOnly: true, start: func(t *testing.T, program string, a addresses) *daemon.Process {
-		without := strings.NewReplacer("LISTEN", uncured, "CURE", "").Replace(server)
-		with := strings.NewReplacer("LISTEN", a.front, "CURE", printed(t, "GATE-DEPLOYMENT.md", "nginx", "/.gate/")).Replace(server)
-		return runNginx(t, program, readdress(t, without+with, a))
+		without := `server { listen ` + uncured + `; location / { proxy_pass http://ticketing_gates; proxy_set_header Host $http_host; } ` + rule + ` }`
+		return runNginx(t, program, manualNginxSite(t, a, rule)+without)
 	}}
 	shop := httptest.NewServer(gatetest.NewShop())
 	t.Cleanup(shop.Close)

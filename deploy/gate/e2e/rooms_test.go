@@ -65,11 +65,6 @@ func (v twoRooms) sendVerbatim(b *gatetest.Browser, target string, headers ...st
 	return response.StatusCode
 }
 
-func startNginxInFront(t *testing.T, program string, a addresses) *daemon.Process {
-	return runNginx(t, program, readdress(t, `upstream gates { server 127.0.0.1:8080; server 127.0.0.1:8081; }
-		server { listen 127.0.0.1:8000; location / { proxy_set_header Host $http_host; proxy_pass http://gates; } }`, a))
-}
-
 func startTraefikInFront(t *testing.T, program string, a addresses) *daemon.Process {
 	dir := t.TempDir()
 	write(t, dir, "traefik-routes.yml", readdress(t, "http:\n  routers: {all: {rule: 'PathPrefix(`/`)', service: gates}}\n"+
@@ -81,7 +76,7 @@ func startTraefikInFront(t *testing.T, program string, a addresses) *daemon.Proc
 func TestRoomsBehindEveryProxy(t *testing.T) {
 	fronts := allFronts()
 	fronts["haproxy"] = haproxy
-	fronts["nginx in front"] = front{program: "nginx", balancesOnly: true, start: startNginxInFront}
+	fronts["nginx in front"] = nginxInFront
 	fronts["traefik in front"] = front{program: "traefik", balancesOnly: true, start: startTraefikInFront}
 	for name, f := range fronts {
 		t.Run(name, func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -97,6 +98,14 @@ func start(t *testing.T, o daemon.Options) *daemon.Process {
 	p, err := daemon.Start(o)
 	check(t, err)
 	endWithTest(t, o.Bin, p)
+	return p
+}
+
+// startWorkers starts a process that forks, and kills its whole group at the end.
+func startWorkers(t *testing.T, env []string, name string, args ...string) *daemon.Process {
+	t.Helper()
+	p := start(t, daemon.Options{Bin: name, Args: args, Env: env})
+	t.Cleanup(func() { _ = syscall.Kill(-p.PID, syscall.SIGKILL) }) // it may have ended
 	return p
 }
 

@@ -1,0 +1,96 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/ticketing-go/ticketing/bench/daemon"
+)
+
+const nginxTempPaths = "client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path fastcgi; uwsgi_temp_path uwsgi; scgi_temp_path scgi;"
+
+var (
+	// nginxInFront is the nginx of docs/GATE-DEPLOYMENT.md, for gates with --shop.
+	nginxInFront = front{program: "nginx", balancesOnly: true, start: func(t *testing.T, program string, a addresses) *daemon.Process {
+		return runNginx(t, program, manualNginxSite(t, a, ""))
+	}}
+
+	// These two are nginxInFront and the shipped file in Debian's own nginx.conf.
+	debianNginxInFront = front{program: "nginx", balancesOnly: true, start: func(t *testing.T, program string, a addresses) *daemon.Process {
+		return runDebianNginx(t, program, manualNginxSite(t, a, ""))
+	}}
+	debianNginx = front{program: "nginx", start: func(t *testing.T, program string, a addresses) *daemon.Process {
+		return runDebianNginx(t, program, shipped(t, "nginx.conf", a))
+	}}
+)
+
+// manualNginxSite returns the manual's site, with further directives in its server block.
+func manualNginxSite(t *testing.T, a addresses, further string) string {
+	t.Helper()
+	upstream := printed(t, "GATE-DEPLOYMENT.md", "nginx", "upstream ticketing_gates")
+	locations := printed(t, "GATE-DEPLOYMENT.md", "nginx", "/.gate/")
+	return readdress(t, upstream+"server { listen 127.0.0.1:8000;\n"+locations+further+"}\n", a)
+}
+
+// manualNginxLimits returns the lines that replace the events block of nginx.conf.
+func manualNginxLimits(t *testing.T) string {
+	t.Helper()
+	return printed(t, "GATE-DEPLOYMENT.md", "nginx", "worker_connections")
+}
+
+func startNginx(t *testing.T, program string, a addresses) *daemon.Process {
+	t.Helper()
+	return runNginx(t, program, shipped(t, "nginx.conf", a))
+}
+
+// runNginx runs a single process, which writes only to a temporary directory.
+func runNginx(t *testing.T, program, httpBlock string) *daemon.Process {
+	t.Helper()
+	dir := t.TempDir()
+	config := write(t, dir, "nginx.conf", "daemon off; master_process off; pid pid;\n"+manualNginxLimits(t)+
+		"http { access_log off; "+nginxTempPaths+"\n"+httpBlock+"}")
+	return start(t, daemon.Options{Bin: program, Args: []string{"-p", dir, "-e", "stderr", "-c", config}})
+}
+
+// runDebianNginx runs Debian's nginx.conf with the manual's change, as systemd would on two cores. All its files are moved to a
+// temporary directory.
+func runDebianNginx(t *testing.T, program, site string) *daemon.Process {
+	t.Helper()
+	dir := t.TempDir()
+	write(t, dir, "site.conf", nginxTempPaths+site)
+	write(t, dir, "mime.types", debianFile(t, program, "nginx-light", "etc/nginx/mime.types"))
+	stock := debianFile(t, program, "nginx-light", "etc/nginx/nginx.conf")
+	changed := regexp.MustCompile(`(?s)\nevents {.*?}`).ReplaceAllLiteralString(stock, "\n"+manualNginxLimits(t))
+	config := write(t, dir, "nginx.conf", strings.NewReplacer(
+		"user www-data;", "", "worker_processes auto;", "worker_processes 2;", "/var/log/nginx/error.log", "stderr",
+		"/etc/nginx/conf.d/*.conf", "site.conf", "/etc/nginx/", "", "/var/log/nginx/", "", "/run/", "",
+	).Replace(changed))
+	const withSystemdsLimit = `ulimit -S -n 1024 && exec "$0" "$@"`
+	return startWorkers(t, nil, "sh", "-c", withSystemdsLimit, program, "-p", dir, "-e", "stderr", "-c", config, "-g", "daemon off;")
+}
+
+// debianFile returns a file of the package that scripts/tools.sh has unpacked for program, or else of the installed one.
+func debianFile(t *testing.T, program, pkg, name string) string {
+	t.Helper()
+	for _, root := range []string{filepath.Join(filepath.Dir(program), "..", pkg), "/"} {
+		text, err := os.ReadFile(filepath.Join(root, name))
+		if err == nil {
+			return string(text)
+		}
+	}
+	t.Skipf("needs Debian's /%s; .ci/run gate-proxies installs it", name)
+	return ""
+}
+
+func TestShippedNginxFileNamesTheManualsLimits(t *testing.T) {
+	text, err := os.ReadFile("../nginx.conf")
+	check(t, err)
+	for _, limit := range regexp.MustCompile(`worker_\w+ \d+;`).FindAllString(manualNginxLimits(t), -1) {
+		if !strings.Contains(string(text), limit) {
+			t.Errorf("nginx.conf does not name %q", limit)
+		}
+	}
+}
