@@ -26,12 +26,29 @@ BAIT = "SELECT id FROM seats WHERE id = 1 FOR UPDATE"
 KEY = "SELECT token FROM ticketing_fence WHERE name = 'other' FOR UPDATE"
 
 
+@contextmanager
+def committing(driver):
+    try:
+        yield
+    except BaseException:
+        driver.rollback()
+        raise
+    driver.commit()
+
+
+def using(*frameworks):
+    return pytest.mark.parametrize("shop", frameworks, indirect=True)
+
+
 @pytest.fixture(params=["django", "session", "connection"])
 def shop(request, kind, connection, engine):
     with ExitStack() as stack:
         if request.param == "django":
             atomic = partial(transaction.atomic, kind)
             shop = SimpleNamespace(source=connection, begin=atomic, savepoint=atomic, run=partial(run, connection))
+        elif request.param == "driver":
+            source = stack.enter_context(closing(databases.connect(kind)))
+            shop = SimpleNamespace(source=source, begin=partial(committing, source), run=partial(run, source))
         else:
             source = stack.enter_context(orm.Session(engine) if request.param == "session" else engine.connect())
             shop = SimpleNamespace(source=source, begin=source.begin, savepoint=source.begin_nested)
@@ -93,6 +110,66 @@ def test_guard_stores_nothing(kind, shop, sale):
     with pytest.raises(ERRORS), shop.begin():
         shop.run(SELL)
         sale(shop)
+    assert_nothing_stored_until_the_retry(kind, shop)
+
+
+def retry_a_query(shop):
+    with suppress(*ERRORS), deadlock_at_the_other_key(shop):
+        shop.run(KEY)
+    shop.run(KEY)
+    shop.run(SELL)
+
+
+def skip_an_optional_step(shop):
+    with suppress(*ERRORS), shop.savepoint(), deadlock_at_the_other_key(shop):
+        shop.run(KEY)
+
+
+@using("django", "session", "connection", "driver")
+def test_guards_block_sees_a_deadlock_in_the_programs_own_query(kind, shop):
+    with pytest.raises(fence.TransactionLostError), shop.begin(), fence.MYSQL.guard(shop.source, holder(1)):
+        shop.run(SELL)
+        retry_a_query(shop)
+    assert_nothing_stored_until_the_retry(kind, shop)
+
+
+@pytest.mark.parametrize(
+    "sale", [retry_at_the_fence, retry_in_a_savepoint, fence_in_a_savepoint_afterwards, skip_an_optional_step]
+)
+def test_guards_block_stores_nothing(kind, shop, sale):
+    with pytest.raises(ERRORS), shop.begin(), fence.MYSQL.guard(shop.source, holder(1)):
+        shop.run(SELL)
+        sale(shop)
+    assert_nothing_stored_until_the_retry(kind, shop)
+
+
+def test_guards_block_cannot_be_retried_in_the_same_transaction(kind, shop):
+    with pytest.raises(ERRORS), shop.begin():
+        shop.run(SELL)
+        with suppress(*ERRORS), fence.MYSQL.guard(shop.source, holder(1)), deadlock_at_the_other_key(shop):
+            shop.run(KEY)
+        with fence.MYSQL.guard(shop.source, holder(1)):
+            shop.run(SELL)
+    assert_nothing_stored_until_the_retry(kind, shop)
+
+
+@using("django", "driver")
+def test_bare_guard_cannot_see_a_deadlock_in_the_programs_own_query(kind, shop):
+    """FENCING.md states this limit: the second of two writes commits, and without the token."""
+    with shop.begin():
+        fence.MYSQL.guard(shop.source, holder(2))
+        shop.run(SELL)
+        retry_a_query(shop)
+    assert execute(kind, SALES) == 1
+    assert execute(kind, "SELECT token FROM ticketing_fence WHERE name = 'seat'") == 1
+
+
+@using("session", "connection")
+def test_bare_guard_sees_that_deadlock_through_sqlalchemy(kind, shop):
+    with pytest.raises(fence.TransactionLostError), shop.begin():
+        fence.MYSQL.guard(shop.source, holder(1))
+        shop.run(SELL)
+        retry_a_query(shop)
     assert_nothing_stored_until_the_retry(kind, shop)
 
 

@@ -76,10 +76,15 @@ def test_round_trips_do_not_grow_with_the_keys(kind, size):
             dialect.guard(connection, grant)
             plain(grant)
 
+        def guards_block(grant):
+            with dialect.guard(connection, grant):
+                run(connection, SELL)
+            connection.commit()
+
         for token in 1, 1, 2:  # new rows, the same token, and a higher one
             grant = holder(token, *keys)
-            added = [count(transact, grant) - count(plain, grant) for transact in (block, guard)]
-            assert added == ([4, 2] if dialect is fence.POSTGRESQL else [7, 3])
+            added = [count(transact, grant) - count(plain, grant) for transact in (block, guard, guards_block)]
+            assert added == ([4, 2, 4] if dialect is fence.POSTGRESQL else [7, 3, 5])
     assert execute(kind, "SELECT count(*) FROM ticketing_fence WHERE token = 2") == size
 
 

@@ -52,7 +52,7 @@ class DBAPITarget(Target):
     @contextmanager
     def transaction(self, cleanup: str | None) -> Iterator[None]:
         if id(self._driver) in _in_block:
-            raise InvalidError("transaction() cannot commit inside another transaction(); call guard() there")
+            raise InvalidError("transaction() cannot commit inside another transaction(); use `with guard():` there")
         with ExitStack() as stack:
             _in_block.add(id(self._driver))
             stack.callback(_in_block.discard, id(self._driver))

@@ -5,7 +5,7 @@ from contextlib import ExitStack, contextmanager
 from typing import Any
 
 from django.conf import settings
-from django.db import DatabaseError, connections, transaction
+from django.db import DatabaseError, Error, connections, transaction
 
 from .._errors import InvalidError
 from .._signals import IgnoreFailure
@@ -33,9 +33,24 @@ class DjangoTarget(Target):
         try:
             return run(self._connection, statement)
         except DatabaseError as error:
-            if has_undone_transaction(error) and self._connection.in_atomic_block:
-                self._connection.set_rollback(True)  # as Django does after a failed save()
+            if has_undone_transaction(error):
+                self._prevent_commit()
             raise
+
+    def release(self, savepoint: str) -> None:
+        try:
+            super().release(savepoint)
+        except Error:
+            self._prevent_commit()
+            raise
+
+    def release_after_error(self, savepoint: str) -> None:
+        with IgnoreFailure():
+            self.release(savepoint)
+
+    def _prevent_commit(self) -> None:
+        if self._connection.in_atomic_block:
+            self._connection.set_rollback(True)  # as Django does after a failed save()
 
     def expire(self) -> None:
         watch(self._connection)
@@ -49,7 +64,7 @@ class DjangoTarget(Target):
                 stack.enter_context(transaction.atomic(using=self._connection.alias, durable=True))
             except RuntimeError as error:
                 raise InvalidError(
-                    "transaction() cannot commit inside atomic() or with ATOMIC_REQUESTS; call guard() there"
+                    "transaction() cannot commit inside atomic() or with ATOMIC_REQUESTS; use `with guard():` there"
                 ) from error
             # Only now is the driver known: Django's health check may have replaced it on the way into atomic().
             restore.callback(clean_up, self.driver, cleanup)

@@ -23,4 +23,7 @@ class SnapshotError(TicketingError):
 
 
 class TransactionLostError(TicketingError):
-    """The fenced transaction ended or failed inside the block. What the block did not commit itself is rolled back."""
+    """The fenced transaction ended or failed inside the block.
+
+    `transaction` has rolled back what the block did not commit itself. After `guard`, the caller must roll back.
+    """

@@ -98,7 +98,7 @@ class _ConnectionTarget(Target):
     @contextmanager
     def transaction(self, cleanup: str | None) -> Iterator[None]:
         if self._owner.in_nested_transaction():
-            raise InvalidError("transaction() cannot commit inside begin_nested(); call guard() there")
+            raise InvalidError("transaction() cannot commit inside begin_nested(); use `with guard():` there")
         pooled = self._connection.connection
         pooled.info[_CLEANUP] = cleanup
         try:

@@ -43,6 +43,14 @@ class Target(ABC):
         """Send the writes that are still buffered."""
         return
 
+    def release(self, savepoint: str) -> None:
+        """Release a savepoint, or raise."""
+        self.run(f"RELEASE SAVEPOINT {savepoint}")
+
+    def release_after_error(self, savepoint: str) -> None:
+        """Prevent the commit if the savepoint is gone, where a framework can. The program may catch its error."""
+        return
+
 
 def run(connection: Any, statement: str) -> Any:
     """Implement Target.run on a DB-API connection."""
