@@ -1,5 +1,7 @@
 # frozen_string_literal: true
 
+require "English"
+
 module Ticketing
   # Closes one exchange after the program's last exit handler. An exit handler of our own could run
   # before one that waits for jobs. But Ruby kills the other threads only after the last handler, so
@@ -11,6 +13,8 @@ module Ticketing
     LEAST_SECONDS = 0.25
     # What all those attempts get together.
     OVERTIME_SECONDS = 0.4
+    # After this long, killed threads that still run are told that the broker is closed.
+    UNWIND_SECONDS = 4
     THREAD_PREFIX = "ticketing "
     DEFER_KILL = {Exception => :immediate, Object => :never}.freeze
 
@@ -23,7 +27,7 @@ module Ticketing
     # Yields the seconds that a wait for a server may take: the end of the +range+, or during the
     # exit what is left of its patience. Quick waits cost none.
     def self.wait(range)
-      exiting = !Thread.main.alive? || $!.is_a?(SystemExit) || $!.is_a?(SignalException) # rubocop:disable Style/SpecialGlobalVars
+      exiting = !Thread.main.alive? || $ERROR_INFO.is_a?(SystemExit) || $ERROR_INFO.is_a?(SignalException)
       @patience = PATIENCE_SECONDS if !exiting && Thread.current == Thread.main # it has rescued any earlier exit
       return yield range.end unless exiting
 
@@ -85,7 +89,7 @@ module Ticketing
     def finish
       return if Thread.main.alive?
 
-      await_program(Clock.now + PATIENCE_SECONDS)
+      await_program(Clock.now + UNWIND_SECONDS)
       @exchange.end_calls # a killed thread may be waiting for a key
       await_program(Clock.now + Terms::LEASE_SECONDS.end) # any thread may use any ticket, and Ruby waits for them anyway
       Shutdown.wait(Shutdown.least_seconds..) { |seconds| @exchange.close(Clock.now + seconds) }
