@@ -37,6 +37,16 @@ module Fencing
       assert_equal [1, nil], [failures.size, seat.reload.sold_to]
     end
 
+    def test_the_readme_retries_no_ordinary_error
+      {
+        ActiveRecord::RecordNotUnique => -> { @seats.create!(id: @seat.id) },
+        ActiveRecord::StatementInvalid => -> { connection.execute("SELECT * FROM nothing") },
+        ActiveRecord::ConnectionTimeoutError => -> { raise ActiveRecord::ConnectionTimeoutError }
+      }.each do |error, failure|
+        assert_raises(error) { sell_as_printed(failing_seat([failure])) } # a retry would succeed
+      end
+    end
+
     def test_a_changed_record_gets_the_advice_to_reload
       @seats.transaction { Fence.guard(holder(1), @seat) || (@seat.update!(sold_to: "buyer") && raise(ActiveRecord::Rollback)) }
       assert_match(/reload them before a retry/, assert_raises(Ticketing::InvalidInput) { sell_as_printed(@seat) }.message)

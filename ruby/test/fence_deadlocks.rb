@@ -26,7 +26,7 @@ module Fencing
         guard(holder(1))
         swallow { deadlock }
         swallow { @seats.transaction(requires_new: true) { guard(holder(1)) || sell } }
-        order.call
+        swallow(&order) # PostgreSQL rejects it
       end
     end
 
@@ -74,13 +74,18 @@ module Fencing
     def assert_whole_or_nothing
       @seat = @seats.create!
       status = "order-#{@seat.id}"
-      has_committed = swallow do
-        @seats.transaction { yield -> { orders.create!(status: status) } }
-        true
-      end
+      has_committed = commits? { yield -> { orders.create!(status: status) } }
       faults.close
       stored = elsewhere { [@seats.find(@seat.id).sold_to.present?, orders.exists?(status: status)] }.value
-      assert_equal [has_committed || false] * 2, stored
+      assert_equal [has_committed] * 2, stored
+    end
+
+    # A deadlock must not surface as any other error, such as a lost connection.
+    def commits?(&)
+      @seats.transaction(&)
+      true
+    rescue Fence::TransactionLost, ActiveRecord::TransactionRollbackError
+      false
     end
   end
 end

@@ -43,10 +43,14 @@ module Fencing
       session = session_of(connection)
       return unless session
 
-      sessions = @is_postgresql ? "pg_stat_activity WHERE pid" : "information_schema.processlist WHERE id"
-      is_gone = -> { !ask("SELECT 1 FROM #{sessions} = #{session}") }
-      ask(@is_postgresql ? "SELECT pg_terminate_backend(#{session})" : "KILL #{session}") unless is_gone.call
-      poll(&is_gone)
+      ask(@is_postgresql ? "SELECT pg_terminate_backend(#{session})" : "KILL #{session}") unless gone?(session)
+      poll { gone?(session) }
+    end
+
+    # Waits until the server has ended the connection's session by itself.
+    def await_disconnect(connection)
+      session = session_of(connection)
+      poll { gone?(session) }
     end
 
     # Waits for the rivals, which end with the victim's transaction at the latest.
@@ -71,6 +75,11 @@ module Fencing
       @is_postgresql ? driver&.backend_pid : driver&.thread_id
     rescue StandardError
       nil
+    end
+
+    def gone?(session)
+      sessions = @is_postgresql ? "pg_stat_activity WHERE pid" : "information_schema.processlist WHERE id"
+      !ask("SELECT 1 FROM #{sessions} = #{session}")
     end
 
     def ask(query) = Thread.new { @pool.with_connection { |connection| connection.execute(query)&.first } }.value

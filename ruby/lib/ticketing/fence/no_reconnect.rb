@@ -7,6 +7,9 @@ module Ticketing
       # With <tt>reconnect: true</tt> in database.yml, mysql2 reconnects in a ping, and in the statement after a failed one. That
       # cannot be turned off on an open connection.
       module Mysql2Driver
+        # The errors that roll back the whole transaction: a snapshot conflict and a deadlock.
+        CONFLICTS = [1020, 1213].freeze
+
         def active?
           return super if !ticketing_fenced? || transaction_manager.try(:restorable?) # a statement would ask again
 
@@ -18,12 +21,22 @@ module Ticketing
 
         private
 
-        # After a snapshot conflict (1020) or a deadlock (1213), the driver sees no transaction, and would reconnect in silence.
-        # From 7.1 on, +raw_connection+ would keep ActiveRecord from reconnecting after the transaction.
         def translate_exception(exception, **)
-          has_ended = exception.is_a?(Mysql2::Error::ConnectionError) || [1020, 1213].include?(exception.try(:error_number))
-          (@raw_connection || @connection)&.close if ticketing_fenced? && has_ended
+          ticketing_prevent_reconnect(exception) if ticketing_fenced?
           super
+        end
+
+        # The driver reconnects in silence unless it sees a transaction, so a conflict is followed by an empty one, which lacks the
+        # fence's savepoint and cannot commit. Closing the connection instead would discard its state, such as the current database.
+        def ticketing_prevent_reconnect(exception)
+          driver = @raw_connection || @connection # from 7.1 on, +raw_connection+ would turn off ActiveRecord's own reconnects
+          if exception.is_a?(Mysql2::Error::ConnectionError)
+            driver&.close
+          elsif CONFLICTS.include?(exception.try(:error_number))
+            driver.query("ROLLBACK AND CHAIN")
+          end
+        rescue Mysql2::Error
+          driver.close
         end
       end
 
