@@ -20,6 +20,7 @@ check() {
     sed 's/^/      /' "$said"
   else
     [ "$s" -eq 0 ] || grep -i skip "$said" | head -n 40 | sed 's/^/      /'
+    sed -n 's/^retrying /      &/p' "$said"
   fi
 }
 

@@ -1,4 +1,4 @@
-# The only retry of failed tests. Sourced by scripts/test.
+# Retries the Go tests that CONTRIBUTING.md allows to be retried. Sourced by scripts/test.
 # shellcheck shell=bash
 
 # Tests that measure real processes against the wall clock get one retry. Each is "PACKAGE TEST", with its reason.

@@ -103,6 +103,14 @@ func TestTheWorkflowHasAJobForEachLane(t *testing.T) {
 	}
 }
 
+func TestAStepThatPassesShowsItsRetries(t *testing.T) {
+	const retry = "retrying a wall-clock test: TestExits"
+	out, err := runSteps("step suites a echo " + retry)
+	if err != nil || !strings.Contains(out, retry) {
+		t.Errorf("%v, want a pass with its retry\n%s", err, out)
+	}
+}
+
 func TestTheSummaryRepeatsWhatFailed(t *testing.T) {
 	const script = `. scripts/checks.sh; . scripts/steps.sh; step idle a eval "echo $0; false"; work idle >/dev/null; summary`
 	for _, cause := range []string{"FAIL the cause", "a cause without a keyword"} {

@@ -209,7 +209,7 @@ class Said < Array
   end
 end
 
-# These tests race a real server's clock, so a stalled machine can fail them. Each gets one retry; no other test does.
+# These tests race a real server's clock, so a stalled machine can fail them. Each gets one retry; no other test of the gem does.
 module WallClock
   TESTS = {
     "PlacesTest#test_a_lease_that_begins_anew_while_the_work_runs" => "each renewal must reach the server within 2 s",

@@ -3,6 +3,7 @@
 package clientsuite
 
 import (
+	"fmt"
 	"regexp"
 	"sync"
 	"testing"
@@ -150,11 +151,15 @@ func TestExits(t *testing.T) {
 }
 
 func testExit(t *testing.T, server, build string, p exitingProgram, e exit) {
-	for range exitRounds {
+	for round := 1; round <= exitRounds; round++ {
 		delay := startExiting(newStage(t, server, build, client{}, scenario{}), p, e).play()
 		t.Logf("the client delayed the exit by %.1f s", delay.Seconds())
 		if delay <= longestExitDelay {
 			return
+		}
+		if round < exitRounds {
+			// A test that passes shows no log.
+			fmt.Printf("retrying a wall-clock test: %s delayed the exit by %.1f s\n", t.Name(), delay.Seconds())
 		}
 	}
 	t.Errorf("the limit is %v", longestExitDelay)
