@@ -121,7 +121,7 @@ const rehearseHelp = `
 Starts temporary nodes unless --servers is given; TICKETING_ADDR is ignored.
 Never load-test locks in production: that saturates the servers.
 
-Exit codes: 0 passed, 1 a guarantee was violated or the run is invalid, 2 invalid usage.`
+Exit codes: 0 passed, 1 failed or the run is invalid, 2 invalid usage.`
 
 func (w *World) drillCommand() *cobra.Command {
 	var f stageFlags
@@ -172,7 +172,7 @@ func (w *World) drillCommand() *cobra.Command {
 		map[string]string{"over": "period over which buyers arrive (ramp, poisson)", "hold": "mean time that a buyer holds the lock", "lease": "lease of each lock",
 			"wait": "maximum wait per acquire; a buyer that times out retries", "kill-leader": "kill the leader at this interval; requires --nodes 3 or 5"})
 	addRoomDefault(set.Lookup("buyers"), "enough to keep the queue full")
-	addRoomDefault(set.Lookup("connections"), fmt.Sprint(room.Conns))
+	addRoomDefault(set.Lookup("connections"), fmt.Sprintf("%d, or %d for browsers", room.Conns, rehearse.MaxConns))
 	addRoomDefault(set.Lookup("over"), room.Over.String())
 	return c
 }

@@ -24,6 +24,9 @@ It refuses a cluster that has reservations, stops when buyers arrive at another 
 With --url the same buyers are browsers at a running gate, whose --rate you may give to have it checked. They take real
 places, and stop at admission unless --enter or --done is given. --gates starts temporary gates and a stand-in shop instead.
 Each browser claims its own address in X-Forwarded-For, and with --codes it enters its own code. Never aim --url at production.
+
+A waiting room passes only if its crowd was served: every buyer got a place, no request of an admitted buyer failed, and
+each kind of request, timed from when it was due, kept --max-p99. Otherwise the drill says who was too slow.
 `
 
 // drillFlags lists, for each kind of drill, the flags that not every kind accepts. The empty kind is the drill of locks.
@@ -34,7 +37,7 @@ var drillFlags = map[string]string{
 	"gates":     "nodes ticketingd kill-leader codes addresses places-per-address " + crowdFlags,
 }
 
-const crowdFlags = "capacity rate visit duration leave hide sleep rare"
+const crowdFlags = "capacity rate visit duration max-p99 leave hide sleep rare"
 
 // roomKinds are the flags that select the drill of a waiting room.
 var roomKinds = []string{"semaphore", "url", "gates"}
@@ -66,8 +69,9 @@ func (f *roomFlags) add(c *cobra.Command) {
 	set.Float64Var(&f.Mix.Hide, "hide", f.Mix.Hide, "waiting room: fraction that hide the tab, and then poll once a minute")
 	set.Float64Var(&f.Mix.Sleep, "sleep", f.Mix.Sleep, "waiting room: fraction that sleep once, for 1 to 4 minutes")
 	set.Float64Var(&f.Mix.Rare, "rare", f.Mix.Rare, "waiting room: fraction that poll every 2 minutes")
-	times(c, map[string]*time.Duration{"visit": &f.Visit, "duration": &f.Duration},
-		map[string]string{"visit": "waiting room: mean time that a buyer stays inside", "duration": "waiting room: longest time that the drill runs"})
+	times(c, map[string]*time.Duration{"visit": &f.Visit, "duration": &f.Duration, "max-p99": &f.MaxP99},
+		map[string]string{"visit": "waiting room: mean time that a buyer stays inside", "duration": "waiting room: time after which buyers send no new requests",
+			"max-p99": "waiting room: highest p99 of first visits, polls or admitted buyers' requests with which the drill passes"})
 
 	otherArgs := c.Args
 	c.Args = func(c *cobra.Command, args []string) error {
@@ -110,14 +114,18 @@ func (f *roomFlags) kind(c *cobra.Command) (string, error) {
 func (f *roomFlags) adopt(given func(flag string) bool, shared *rehearse.DrillOptions) error {
 	f.Seed = shared.Seed
 	f.Over = min(f.Over, f.Duration/2)
+	f.AutoOver = !given("over")
 	if given("over") {
 		f.Over = shared.Over
 	}
 	if given("buyers") {
 		f.Buyers = shared.Buyers
 	}
-	if given("connections") {
+	switch {
+	case given("connections"):
 		f.Conns = shared.Conns
+	case !f.semaphore: // browsers do not wait for each other
+		f.Conns = rehearse.MaxConns
 	}
 	shares := map[string]*float64{"leave": &f.Mix.Leave, "hide": &f.Mix.Hide, "sleep": &f.Mix.Sleep, "rare": &f.Mix.Rare}
 	ownMix := given("leave") || given("hide") || given("sleep") || given("rare")
@@ -133,6 +141,8 @@ func (f *roomFlags) adopt(given func(flag string) bool, shared *rehearse.DrillOp
 		return usage("--capacity must be at least 1")
 	case given("addresses") && f.Addresses == 0:
 		return usage("--addresses must be at least 1")
+	case given("max-p99") && f.MaxP99 == 0:
+		return usage("--max-p99 must be above 0")
 	case given("gates") && f.Gates == 0:
 		return usage("--gates must be at least 1")
 	case given("url") && given("visit") && f.Done == "":

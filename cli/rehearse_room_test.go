@@ -37,6 +37,8 @@ func TestMisuseOfAWaitingRoomDrill(t *testing.T) {
 		"--semaphore --leave NaN":                   "add up to at most 1",
 		"--semaphore --buyers 0":                    "--buyers",
 		"--semaphore --capacity 0":                  "--capacity",
+		"--semaphore --max-p99 0":                   "--max-p99",
+		"--semaphore --max-p99 1h":                  "--max-p99",
 		"--semaphore --visit 1h":                    "--visit",
 		"--semaphore --servers 127.0.0.1:1":         "needs --admin",
 		"--gates 1 --codes missing.csv":             "--codes: ",

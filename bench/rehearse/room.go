@@ -23,6 +23,7 @@ const (
 	MaxGates      = 8
 	maxCapacity   = 50_000 // permits; the server's limit
 	maxDuration   = 24 * time.Hour
+	maxMaxP99     = 5 * time.Minute  // a histogram holds twice that
 	maxVisit      = 15 * time.Minute // the longest visit and its margin fit the default MAX_RESERVATION_LEASE
 )
 
@@ -34,6 +35,10 @@ const (
 	spareBuyers    = 1.25
 	leaseMargin    = 2 * time.Minute // beyond the longest visit, so that an outage does not expire a permit
 	requestTimeout = 40 * time.Second
+	// defaultMaxP99 outlasts a failover, but not the pause after which a browser repeats a failed request.
+	defaultMaxP99 = 3 * time.Second
+	// gentleArrivals, in buyers per second, is what one core of a gate serves with time to spare.
+	gentleArrivals = 500
 )
 
 // RoomOptions describe the drill of a waiting room. It goes to URLs if there are any, and otherwise to a semaphore of its own: on
@@ -61,9 +66,11 @@ type RoomOptions struct {
 	Buyers   int // 0: enough to keep the queue full
 	Mix      crowd.Mix
 	Over     time.Duration
+	AutoOver bool // lengthens Over for a large default number of Buyers
 	Visit    time.Duration
 	Duration time.Duration
-	Conns    int
+	MaxP99   time.Duration // of each kind of request, for the crowd to count as served; 0: 3 s
+	Conns    int           // requests in flight; browsers need MaxConns to arrive on time at a slow gate
 	Seed     uint64
 	Output   Output
 
@@ -73,7 +80,7 @@ type RoomOptions struct {
 
 // RoomDefaults is the mixed crowd, for seven minutes.
 func RoomDefaults() RoomOptions {
-	return RoomOptions{Mix: crowd.Mixed(), Over: 10 * time.Second, Visit: time.Minute, Duration: 7 * time.Minute, Conns: 128}
+	return RoomOptions{Mix: crowd.Mixed(), Over: 10 * time.Second, Visit: time.Minute, Duration: 7 * time.Minute, MaxP99: defaultMaxP99, Conns: 128}
 }
 
 func badOption(format string, args ...any) error {
@@ -96,8 +103,10 @@ func (o *RoomOptions) complete() error {
 			o.Mix.Leave, o.Mix.Hide, o.Mix.Sleep, o.Mix.Rare)
 	case o.Duration < time.Second || o.Duration > maxDuration:
 		return badOption("--duration must be 1s to %v, not %v", maxDuration, o.Duration)
-	case o.Over < 0 || o.Over > o.Duration:
-		return badOption("--over must be 0 to the --duration of %v, not %v", o.Duration, o.Over)
+	case o.Over < 0 || o.Over > maxDuration:
+		return badOption("--over must be 0 to %v, not %v", maxDuration, o.Over)
+	case o.MaxP99 < 0 || o.MaxP99 > maxMaxP99:
+		return badOption("--max-p99 must be above 0 and at most %v, not %v", maxMaxP99, o.MaxP99)
 	case o.Visit <= 0 || o.Visit > maxVisit:
 		return badOption("--visit must be above 0 and at most %v, not %v", maxVisit, o.Visit)
 	case o.Conns < 1 || o.Conns > MaxConns:
@@ -124,13 +133,24 @@ func (o *RoomOptions) complete() error {
 		return err
 	}
 	if o.Buyers == 0 {
-		pace, _ := o.ideal()
-		admissions := cmp.Or(pace, assumedPace) * (o.Duration + o.Visit).Seconds()
-		stay := max(1-o.Mix.Leave-o.Mix.Rare, 0.01)
-		o.Buyers = int(min(math.Ceil(spareBuyers*admissions/stay), MaxRoomBuyers))
-		o.Buyers = min(o.Buyers, cmp.Or(len(o.codes), o.Buyers))
+		o.chooseBuyers()
 	}
+	o.MaxP99 = cmp.Or(o.MaxP99, defaultMaxP99)
 	return o.Output.check()
+}
+
+// chooseBuyers sets enough buyers to keep the queue full. Nobody has asked for the rate at which
+// they arrive, so it should not be what fails the drill.
+func (o *RoomOptions) chooseBuyers() {
+	pace, _ := o.ideal()
+	admissions := cmp.Or(pace, assumedPace) * (o.Duration + o.Visit).Seconds()
+	stay := max(1-o.Mix.Leave-o.Mix.Rare, 0.01)
+	o.Buyers = int(min(math.Ceil(spareBuyers*admissions/stay), MaxRoomBuyers))
+	o.Buyers = min(o.Buyers, cmp.Or(len(o.codes), o.Buyers))
+	if o.AutoOver {
+		gentle := time.Duration(o.Buyers) * time.Second / gentleArrivals
+		o.Over = max(o.Over, min(gentle, o.Duration/2))
+	}
 }
 
 // parseRate returns the grants per second of N/s or N/m, or 0 for an empty text.
@@ -167,7 +187,10 @@ func (o *RoomOptions) say(format string, args ...any) {
 // client returns an HTTP client that keeps its connections and follows no redirect.
 func (o *RoomOptions) client() *http.Client {
 	return &http.Client{
-		Transport:     &http.Transport{TLSClientConfig: o.TLS, MaxIdleConnsPerHost: MaxConns, DisableCompression: true, IdleConnTimeout: requestTimeout},
+		Transport: &http.Transport{
+			DialContext: crowd.Dial, TLSClientConfig: o.TLS, DisableCompression: true,
+			MaxIdleConnsPerHost: MaxConns, IdleConnTimeout: requestTimeout,
+		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Timeout:       requestTimeout,
 	}
@@ -179,10 +202,13 @@ type roomDrill struct {
 	http    *http.Client
 	service *running
 	gates   []*daemon.Process // that were started here
+
+	stopwatch *stopwatch
+	stalls    stalls
 }
 
 // Room sends a simulated crowd to a waiting room, and shows the outcome. The error is ErrOptions, ErrFailed if a guarantee was
-// violated, ErrVoid if the run shows nothing, or what ended the drill early.
+// violated or the crowd was not served, ErrVoid if the run shows nothing, or what ended the drill early.
 func Room(ctx context.Context, o RoomOptions) (*RoomOutcome, error) {
 	if err := o.complete(); err != nil {
 		return nil, err
@@ -198,7 +224,7 @@ func Room(ctx context.Context, o RoomOptions) (*RoomOutcome, error) {
 		return nil, err
 	}
 	defer service.stop()
-	d := &roomDrill{RoomOptions: o, http: o.client(), service: service}
+	d := &roomDrill{RoomOptions: o, http: o.client(), service: service, stopwatch: newStopwatch(o.MaxP99)}
 	defer d.http.CloseIdleConnections()
 	if service.fleet != nil {
 		d.Token = service.fleet.Token
@@ -246,10 +272,15 @@ func (d *roomDrill) send(ctx context.Context, room crowd.Room) (*crowd.Result, e
 		}
 		words := fmt.Sprintf("waiting %s  inside %s  admitted %s  left %s  lost %s", grouped(s.Stages[crowd.Queued]),
 			grouped(s.Stages[crowd.Inside]), grouped(s.Admitted()), grouped(s.Stages[crowd.Left]), grouped(s.Stages[crowd.Lost]))
-		shown.show(int(s.At.Seconds()), words, math.Round(s.At.Seconds()))
+		shown.show(min(int(s.At.Seconds()), total), words, math.Round(s.At.Seconds()))
 	}
 	pace, _ := d.ideal()
 	d.service.watch(time.Now())
-	return crowd.Run(ctx, room, crowd.Options{Buyers: d.Buyers, Mix: d.Mix, Seed: d.Seed, Pace: cmp.Or(pace, assumedPace),
-		Over: d.Over, Visit: d.Visit, Duration: d.Duration, Workers: d.Conns, Progress: show})
+	stopWatching := watchStalls(ctx, room)
+	result, err := crowd.Run(ctx, room, crowd.Options{
+		Buyers: d.Buyers, Mix: d.Mix, Seed: d.Seed, Pace: cmp.Or(pace, assumedPace), Over: d.Over, Visit: d.Visit,
+		Duration: d.Duration, Grace: d.MaxP99, Workers: d.Conns, Progress: show, Timed: d.stopwatch.note,
+	})
+	d.stalls = stopWatching()
+	return result, err
 }

@@ -206,9 +206,6 @@ func (d *roomDrill) browsersOutcome(r *crowd.Result, ended error, browsers *crow
 		if leaks > 0 {
 			out.violated("%s requests of waiting buyers reached the shop", grouped(leaks))
 		}
-		if out.Shop.Failed > 0 {
-			out.violated("%s admitted buyers did not reach the shop", grouped(out.Shop.Failed))
-		}
 	}
 	out.judge(ended)
 	return out

@@ -37,12 +37,16 @@ type RoomOutcome struct {
 	LongETA      Ratios      `json:"long_eta_ratio"` // the same, of estimates of a minute or more
 	Shop         *ShopCount  `json:"shop,omitempty"` // nil unless browsers entered it
 
+	Latency Latencies `json:"latency"`
+	TooSlow string    `json:"too_slow,omitempty"` // gate, server, shop or drill, if the crowd was not served
+
 	Requests    int     `json:"requests"`
 	Retries     int     `json:"retries"`
-	LastProblem string  `json:"last_problem,omitempty"` // the reason for the last retry
+	LastProblem string  `json:"last_problem,omitempty"` // why the last failed request failed
 	Lag         float64 `json:"generator_lag_seconds"`  // the longest delay of a poll
 	ArrivalLag  float64 `json:"arrival_lag_seconds"`
 	Joined      int     `json:"joined"` // buyers that got a place
+	Due         int     `json:"due"`    // buyers that were to arrive before the end
 
 	Gates   int          `json:"gates,omitempty"`
 	Nodes   int          `json:"nodes,omitempty"`
@@ -52,7 +56,8 @@ type RoomOutcome struct {
 	Samples []RoomSample `json:"samples"`
 	Err     error        `json:"-"`
 
-	overloaded bool // the generator sent polls so late that buyers became overdue, or could not send every buyer
+	pollsLate bool   // the generator sent polls so late that buyers became overdue
+	blame     string // explains TooSlow
 }
 
 // Admissions is the pace of a room from the end of the warm-up until its queue emptied.
@@ -105,6 +110,7 @@ func (d *roomDrill) measure(r *crowd.Result, inOrder bool) *RoomOutcome {
 		Buyers: d.Buyers, Mix: d.Mix, Capacity: d.Capacity, Rate: d.Rate, Visit: d.Visit.Seconds(), Seed: d.Seed,
 		Admissions: d.admissions(r), ETA: summarize(r.ETARatios(0)), LongETA: summarize(r.ETARatios(longEstimate)),
 		Requests: r.Requests, Retries: r.Retries, LastProblem: r.LastProblem, Lag: r.Lag.Seconds(), ArrivalLag: r.ArrivalLag.Seconds(),
+		Latency: d.stopwatch.latencies(), Due: r.Due,
 		Nodes: d.Stage.Nodes, Machine: machine(), Taken: time.Now().UTC().Truncate(time.Second)}
 	for kind, n := range r.Count() {
 		count := KindCount{Kind: crowd.Kind(kind).String(), Admitted: n[crowd.Inside] + n[crowd.Served],
@@ -127,10 +133,11 @@ func (d *roomDrill) measure(r *crowd.Result, inOrder bool) *RoomOutcome {
 	if inOrder {
 		out.checkOrder(r)
 	}
-	pollsLate := r.Lag > r.Options.Claim
-	arrivalsMissing := r.ArrivalLag > r.Options.Claim && out.Joined < len(r.Buyers)
-	out.overloaded = pollsLate || arrivalsMissing
-	if !pollsLate { // otherwise the buyers came back later than their kinds do
+	if out.Latency.shortfall() != "" {
+		out.TooSlow, out.blame = d.blame(r, &out.Latency)
+	}
+	out.pollsLate = r.Lag > r.Options.Claim
+	if !out.pollsLate { // otherwise the buyers came back later than their kinds do
 		out.checkPlaces(r)
 	}
 	return out
@@ -208,9 +215,15 @@ func (o *RoomOutcome) judge(ended error) {
 		o.Err, o.Verdict = ended, fmt.Sprintf("Interrupted after %s, with no guarantee violated.", elapsed)
 	case ended != nil:
 		o.Err, o.Verdict = ended, fmt.Sprintf("ABORTED after %s: %v", elapsed, ended)
-	case o.overloaded:
+	case o.TooSlow == slowDrill:
 		o.Err = fmt.Errorf("%w: the generator fell behind", ErrVoid)
-		o.Verdict = fmt.Sprintf("Invalid run: requests were sent up to %s late. Use fewer --buyers or more --connections.", seconds(max(o.Lag, o.ArrivalLag)*1e3))
+		o.Verdict = fmt.Sprintf("Invalid run: %s. %s", o.Latency.shortfall(), o.blame)
+	case o.TooSlow != "":
+		o.Err = fmt.Errorf("%w: %s", ErrFailed, o.Latency.shortfall())
+		o.Verdict = fmt.Sprintf("FAILED: %s. %s", o.Latency.shortfall(), o.blame)
+	case o.pollsLate:
+		o.Err = fmt.Errorf("%w: the generator fell behind", ErrVoid)
+		o.Verdict = fmt.Sprintf("Invalid run: polls were sent up to %s late. Use fewer --buyers or more --connections.", seconds(o.Lag*1e3))
 	case o.Admitted == 0:
 		o.Err, o.Verdict = fmt.Errorf("%w: no buyer was admitted", ErrVoid), "Invalid run: no buyer was admitted."
 	default:

@@ -65,15 +65,33 @@ func (o *RoomOutcome) rows() (rows [][2]string) {
 	if o.LongETA.Count > 0 {
 		add("long eta / wait", "%s", o.LongETA.text())
 	}
-	add("arrivals", "%s of %s buyers joined, at most %s late", grouped(o.Joined), grouped(o.Buyers), seconds(o.ArrivalLag*1e3))
-	add("requests", "%s joins, polls and releases; polls were sent at most %s late", grouped(o.Requests), seconds(o.Lag*1e3))
-	if o.Retries > 0 {
-		add("retries", "%s; the last after %s", grouped(o.Retries), o.LastProblem)
-	}
+	rows = append(rows, o.serviceRows()...)
 	for _, e := range o.Events {
 		add(fmt.Sprintf("at %.1f s", e.At), "%s", e.Text)
 	}
 	add("reproduce", "--seed %d; %s", o.Seed, o.Machine)
+	return rows
+}
+
+// serviceRows say how well the crowd's requests were served.
+func (o *RoomOutcome) serviceRows() (rows [][2]string) {
+	add := func(name, format string, args ...any) {
+		rows = append(rows, [2]string{name, fmt.Sprintf(format, args...)})
+	}
+	add("arrivals", "%s of %s buyers joined, and were sent at most %s late", grouped(o.Joined), grouped(o.Due), seconds(o.ArrivalLag*1e3))
+	if o.Due < o.Buyers {
+		add("", "the run ended before the other %s were due", grouped(o.Buyers-o.Due))
+	}
+	for _, kind := range o.Latency.named() {
+		add(kind.label, "%s", kind.text())
+	}
+	add("requests", "%s in all; polls were sent at most %s late", grouped(o.Requests), seconds(o.Lag*1e3))
+	if o.LastProblem != "" {
+		add("retries", "%s; the last problem: %s", grouped(o.Retries), o.LastProblem)
+	}
+	if len(o.Broken) > 0 && o.TooSlow != "" { // the verdict names only the violation
+		add("not served", "%s. %s", o.Latency.shortfall(), o.blame)
+	}
 	return rows
 }
 
@@ -120,6 +138,11 @@ func (o *RoomOutcome) page() page {
 	}
 	if o.ETA.Count > 0 {
 		p.Figures = append(p.Figures, figure{"Estimate", fmt.Sprintf("%.2f", o.ETA.Median), "of the real wait, median"})
+	}
+	for _, kind := range o.Latency.named() {
+		if kind.Count > 0 {
+			p.Figures = append(p.Figures, figure{"p99 of " + kind.label, seconds(kind.P99), "p50 " + seconds(kind.P50)})
+		}
 	}
 	marks := []mark{}
 	for _, e := range o.Events {

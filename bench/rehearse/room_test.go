@@ -24,6 +24,7 @@ func smallRoom() RoomOptions {
 	o := RoomDefaults()
 	o.Buyers, o.Capacity, o.Rate, o.Mix = 30, 15, "100/s", crowd.Mix{}
 	o.Over, o.Visit, o.Duration = 0, 50*time.Millisecond, 3*time.Minute
+	o.MaxP99 = o.Duration
 	return o
 }
 
@@ -39,8 +40,12 @@ func TestRoomOnTemporaryNodes(t *testing.T) {
 	if err := json.Unmarshal(text, &out); err != nil || !out.Passed || out.Admitted != 30 || out.PeakInside == 0 || *out.Overtakings != 0 {
 		t.Errorf("%v: %s", err, text)
 	}
-	if page, _ := os.ReadFile(o.Output.Report); !strings.Contains(string(page), "30 of 30 buyers were admitted") {
-		t.Errorf("the report lacks the verdict: %.200s", page)
+	if l := out.Latency; l.FirstVisits.Count != 30 || l.Admitted.Count != 30 || l.FirstVisits.P50 <= 0 || l.FirstVisits.P99 < l.FirstVisits.P50 {
+		t.Errorf("latencies: %+v", l)
+	}
+	if page, _ := os.ReadFile(o.Output.Report); !strings.Contains(string(page), "30 of 30 buyers were admitted") ||
+		!strings.Contains(string(page), "p99 of first visits") {
+		t.Errorf("the report lacks the verdict or a latency: %.200s", page)
 	}
 
 	o.Gates, o.CLI = 2, build(t, daemon.CLI)
@@ -208,7 +213,7 @@ func TestRoomVerdicts(t *testing.T) {
 		{"late", []crowd.Buyer{first, {Stage: crowd.Lost, Ended: "idle"}}, time.Hour, ErrVoid},
 		{"no buyer was admitted", []crowd.Buyer{{Stage: crowd.Queued}}, 0, ErrVoid},
 	} {
-		d := &roomDrill{RoomOptions: RoomOptions{Capacity: 1, Rate: "6/m", perSecond: 0.1}, service: &running{}}
+		d := &roomDrill{RoomOptions: RoomOptions{Capacity: 1, Rate: "6/m", perSecond: 0.1}, service: &running{}, stopwatch: newStopwatch(defaultMaxP99)}
 		out := d.measure(&crowd.Result{Options: crowd.Options{Claim: time.Minute}, Buyers: tc.buyers, Elapsed: 2 * time.Minute, Lag: tc.lag}, true)
 		out.judge(nil)
 		if !errors.Is(out.Err, tc.want) || out.Passed != (tc.want == nil) || !strings.Contains(out.Verdict, tc.verdict) {
@@ -220,7 +225,7 @@ func TestRoomVerdicts(t *testing.T) {
 func TestAWaitingBuyerAtTheShopFailsTheDrill(t *testing.T) {
 	shop := &standInShop{browsers: &crowd.Browsers{Enter: true}}
 	shop.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil))
-	d := &roomDrill{service: &running{}}
+	d := &roomDrill{service: &running{}, stopwatch: newStopwatch(defaultMaxP99)}
 	out := d.browsersOutcome(&crowd.Result{}, nil, shop.browsers, shop)
 	if !errors.Is(out.Err, ErrFailed) || !strings.Contains(out.Verdict, "reached the shop") {
 		t.Fatal(out.Text())

@@ -67,7 +67,7 @@ func (a *API) request(ctx context.Context, q Request) (*http.Request, error) {
 			return nil, err
 		}
 		method, body = http.MethodPut, string(text)
-	case Poll, LongPoll:
+	case Poll, Reload, LongPoll, Enter:
 		method, target = http.MethodPost, target+"/wait"
 	case Release:
 	}

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/ticketing-go/ticketing/internal/visitor"
 )
@@ -22,7 +23,8 @@ const (
 	textsRoute  = "/.gate/texts"
 	agentPrefix = "ticketing-drill buyer/"
 
-	reloadOneIn = 16 // polls is a reload of the page, which asks for the shop's URL
+	// pollTimeout is how long the waiting page waits for the response to a poll.
+	pollTimeout = 35 * time.Second
 
 	// MaxAddresses is the size of 198.18.0.0/15, the range for benchmarks, from which browsers claim to come.
 	MaxAddresses = 1 << 17
@@ -46,6 +48,9 @@ type Browsers struct {
 	Codes     []string // one for each buyer, in a room that needs them
 	Addresses int      // how many client addresses the browsers share in X-Forwarded-For; 0 for MaxAddresses
 
+	Header http.Header // replaces headers of the same names in every request
+
+	client          *http.Client
 	browsers        []browser
 	sent            atomic.Uint64
 	entered, failed atomic.Int64
@@ -54,17 +59,20 @@ type Browsers struct {
 
 type browser struct {
 	visitor.Browser
+	onPage   bool             // it shows the waiting page, whose polls also join
+	schedule visitor.Schedule // of that page
 	admitted atomic.Bool
 }
 
-// NewBrowsers returns a browser for each buyer; set Pages before using them. The client's timeout must exceed
-// the gate's long poll.
+// NewBrowsers returns a browser for each buyer; set Pages before using them. The client's
+// timeout must exceed the gate's long poll. Each first visit opens a connection of its own, and
+// later requests share those of the client.
 func NewBrowsers(client *http.Client, buyers int) *Browsers {
 	browsers := make([]browser, buyers)
 	for i := range browsers {
 		browsers[i].Client = client
 	}
-	return &Browsers{browsers: browsers}
+	return &Browsers{client: client, browsers: browsers}
 }
 
 // Probe fails with ErrNoGate unless a gate protects every page, or with ErrCodes or ErrHiddenRoutes. It joins no queue.
@@ -77,7 +85,7 @@ func (b *Browsers) Probe(ctx context.Context) error {
 		if !response.FromGate() {
 			return fmt.Errorf("%w: %s responds with status %d", ErrNoGate, page, response.Status)
 		}
-		if needsCode := response.Place().State == "code"; needsCode != (b.Codes != nil) {
+		if needsCode := decompressed(response).Place().State == "code"; needsCode != (b.Codes != nil) {
 			return fmt.Errorf("%w: %s", ErrCodes, page)
 		}
 		b.browsers[0].Cookie = ""
@@ -111,27 +119,58 @@ func (b *Browsers) Entered() (loaded, failed int) { return int(b.entered.Load())
 // SawCountdown reports whether a browser came before the opening. Such browsers may be admitted in random order.
 func (b *Browsers) SawCountdown() bool { return b.countdown.Load() }
 
+// Ping requests a route that the gate of a page serves without its server, on a new connection.
+func (b *Browsers) Ping(ctx context.Context, page *url.URL) error {
+	request, err := b.newRequest(ctx, 0, http.MethodGet, &url.URL{Scheme: page.Scheme, Host: page.Host, Path: textsRoute}, "")
+	if err != nil {
+		return err
+	}
+	browser := visitor.Browser{Client: withOwnConnections(b.client)}
+	defer browser.Client.CloseIdleConnections()
+	response, err := browser.Send(request)
+	if err == nil && !response.FromGate() {
+		return fmt.Errorf("status %d, not from the gate", response.Status)
+	}
+	return err
+}
+
 // Ask implements Room.
-func (b *Browsers) Ask(ctx context.Context, q Request) (reply Reply, err error) {
+func (b *Browsers) Ask(ctx context.Context, q Request) (Reply, error) {
 	page := b.Pages[b.sent.Add(1)%uint64(len(b.Pages))]
-	reloads := q.Verb == Poll && rand.IntN(reloadOneIn) == 0
+	browser := &b.browsers[q.Buyer]
+	var reply Reply
+	var err error
 	switch {
+	case q.Verb == Enter:
+		return b.enter(ctx, q.Buyer, page), nil
 	case q.Verb == Release:
-		if _, err := b.load(ctx, q.Buyer, page.ResolveReference(b.Done)); err != nil {
-			return Reply{Problem: err.Error()}, nil
-		}
-		return Reply{State: Gone}, nil
-	case q.Verb == Join && b.Codes != nil:
-		reply, err = b.sendCode(ctx, q.Buyer, page)
-	case q.Verb == Join, reloads:
+		return b.leave(ctx, q.Buyer, page), nil
+	case q.Verb == Join && !browser.onPage:
+		reply, err = b.arrive(ctx, q.Buyer, page)
+	case q.Verb == Reload:
 		reply, err = b.navigate(ctx, q.Buyer, page)
 	default:
 		reply, err = b.poll(ctx, q, page)
 	}
 	if reply.State == Held {
-		b.admit(ctx, q.Buyer, page)
+		browser.admitted.Store(true)
+		reply.Enter = b.Enter
 	}
 	return reply, err
+}
+
+// arrive makes a first visit.
+func (b *Browsers) arrive(ctx context.Context, buyer int, page *url.URL) (Reply, error) {
+	browser := &b.browsers[buyer]
+	browser.Client = withOwnConnections(b.client)
+	defer func() {
+		browser.Client.CloseIdleConnections()
+		browser.Client = b.client
+	}()
+	if b.Codes != nil {
+		return b.sendCode(ctx, buyer, page)
+	}
+	return b.navigate(ctx, buyer, page)
 }
 
 // navigate loads the page, and follows the gate's redirects as far as the waiting page or the admission.
@@ -147,12 +186,18 @@ func (b *Browsers) navigate(ctx context.Context, buyer int, page *url.URL) (Repl
 	case errors.Is(err, visitor.ErrBadRedirect):
 		return Reply{}, fmt.Errorf("%w: %w", ErrRefused, err)
 	case err != nil:
-		return Reply{Problem: err.Error()}, nil
+		return b.browsers[buyer].unreachable(err.Error()), nil
 	}
-	return b.readPlace(response)
+	if response.FromGate() {
+		b.browsers[buyer].onPage = true
+		b.browsers[buyer].schedule = visitor.Schedule{}
+	}
+	return b.readPlace(&b.browsers[buyer], response)
 }
 
 func (b *Browsers) poll(ctx context.Context, q Request, page *url.URL) (Reply, error) {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
 	route := &url.URL{Scheme: page.Scheme, Host: page.Host, Path: pollRoute}
 	if q.Verb == LongPoll {
 		route.RawQuery = "wait"
@@ -164,7 +209,7 @@ func (b *Browsers) poll(ctx context.Context, q Request, page *url.URL) (Reply, e
 func (b *Browsers) sendCode(ctx context.Context, buyer int, page *url.URL) (Reply, error) {
 	if b.browsers[buyer].Cookie == "" {
 		if _, err := b.load(ctx, buyer, page); err != nil {
-			return Reply{Problem: err.Error()}, nil
+			return b.browsers[buyer].unreachable(err.Error()), nil
 		}
 	}
 	route := &url.URL{Scheme: page.Scheme, Host: page.Host, Path: codeRoute}
@@ -178,16 +223,27 @@ func (b *Browsers) post(ctx context.Context, buyer int, route *url.URL, form str
 	}
 	response, err := b.browsers[buyer].Send(request)
 	if err != nil {
-		return Reply{Problem: err.Error()}, nil
+		return b.browsers[buyer].unreachable(err.Error()), nil
 	}
-	return b.readPlace(response)
+	return b.readPlace(&b.browsers[buyer], response)
+}
+
+// pauseAfter returns how long the waiting page waits after it has received a place.
+func (b *browser) pauseAfter(place visitor.Place) time.Duration {
+	return visitor.WithJitter(b.schedule.PauseAfter(place), rand.Float64())
+}
+
+// unreachable is the reply to a request that no gate has answered. A person whose page did not load
+// tries again as patiently as the page would.
+func (b *browser) unreachable(problem string) Reply {
+	return Reply{Problem: problem, PollAfter: b.pauseAfter(visitor.Unreachable)}
 }
 
 // foreign interprets a response that is not the gate's. An error status may be that of a proxy in front of it.
-func foreign(status int) (Reply, error) {
+func (b *browser) foreign(status int) (Reply, error) {
 	switch {
-	case status >= http.StatusInternalServerError:
-		return Reply{Problem: fmt.Sprintf("status %d, not from the gate", status)}, nil
+	case status >= http.StatusInternalServerError, status == http.StatusTooManyRequests:
+		return b.unreachable(fmt.Sprintf("status %d, not from the gate", status)), nil
 	case status >= http.StatusBadRequest:
 		return Reply{}, fmt.Errorf("%w: status %d, not from the gate", ErrRefused, status)
 	}
@@ -198,15 +254,15 @@ func foreign(status int) (Reply, error) {
 var admission = Reply{State: Held, ExpiresIn: longestWait}
 
 // readPlace interprets a waiting page, or the response to a poll.
-func (b *Browsers) readPlace(response visitor.Response) (Reply, error) {
+func (b *Browsers) readPlace(browser *browser, response visitor.Response) (Reply, error) {
 	if !response.FromGate() {
-		return foreign(response.Status)
+		return browser.foreign(response.Status)
 	}
-	place := response.Place()
+	place := decompressed(response).Place()
 	if place.State == "" {
 		return Reply{}, fmt.Errorf("%w: status %d without a place in the queue", ErrRefused, response.Status)
 	}
-	pollAfter := seconds(float64(place.PollAfter) * (0.7 + 0.3*rand.Float64())) // the page's jitter
+	pollAfter := browser.pauseAfter(place)
 	if place.State == "countdown" {
 		b.countdown.Store(true)
 	}
@@ -221,8 +277,10 @@ func (b *Browsers) readPlace(response visitor.Response) (Reply, error) {
 		return Reply{State: Gone, Ended: place.Ended}, nil
 	case place.State == "admitted":
 		return admission, nil
+	case place.State == "full" && place.SharedAddress:
+		return Reply{PollAfter: pollAfter, Deferred: true, Problem: "the gate reported an address at its --places-per-address"}, nil
 	case place.State == "full":
-		return Reply{PollAfter: pollAfter, Problem: "the gate reported a full queue, or an address at its --places-per-address"}, nil
+		return Reply{PollAfter: pollAfter, Problem: "the gate reported a full queue"}, nil
 	case place.State == "outage":
 		return Reply{PollAfter: pollAfter, Problem: "the gate reported an outage"}, nil
 	case place.State == "waiting", place.State == "paused", place.State == "countdown":
@@ -231,18 +289,35 @@ func (b *Browsers) readPlace(response visitor.Response) (Reply, error) {
 	return Reply{}, fmt.Errorf("%w: the gate reports the state %.20q %.200q", ErrRefused, place.State, place.Reason)
 }
 
-func (b *Browsers) admit(ctx context.Context, buyer int, page *url.URL) {
-	b.browsers[buyer].admitted.Store(true)
-	if !b.Enter {
-		return
-	}
+// enter loads the shop's page, once.
+func (b *Browsers) enter(ctx context.Context, buyer int, page *url.URL) Reply {
+	reply := Reply{State: Held}
 	response, err := b.load(ctx, buyer, page)
 	switch {
-	case err == nil && !response.FromGate() && response.Status < http.StatusBadRequest:
+	case err != nil:
+		reply.Problem = err.Error()
+	case response.FromGate() || response.Status >= http.StatusBadRequest:
+		reply.Problem = fmt.Sprintf("status %d for an admitted buyer", response.Status)
+	}
+	switch {
+	case reply.Problem == "":
 		b.entered.Add(1)
 	case ctx.Err() == nil:
 		b.failed.Add(1)
 	}
+	return reply
+}
+
+// leave requests the path that ends a visit. The shop need not have a page there.
+func (b *Browsers) leave(ctx context.Context, buyer int, page *url.URL) Reply {
+	response, err := b.load(ctx, buyer, page.ResolveReference(b.Done))
+	switch {
+	case err != nil:
+		return Reply{Problem: err.Error()}
+	case response.Status >= http.StatusInternalServerError, response.Refused():
+		return Reply{State: Gone, Problem: fmt.Sprintf("status %d for an admitted buyer", response.Status)}
+	}
+	return Reply{State: Gone}
 }
 
 // load sends one page load, which a gate never lets pass as a guest.
@@ -252,24 +327,6 @@ func (b *Browsers) load(ctx context.Context, buyer int, page *url.URL) (visitor.
 		return visitor.Response{}, err
 	}
 	return b.browsers[buyer].Send(request)
-}
-
-// newRequest returns a navigation (GET) or a script's fetch (POST).
-func (b *Browsers) newRequest(ctx context.Context, buyer int, method string, target *url.URL, form string) (*http.Request, error) {
-	request, err := http.NewRequestWithContext(ctx, method, target.String(), strings.NewReader(form))
-	if err != nil {
-		return nil, err
-	}
-	mode, destination, accept := "navigate", "document", "text/html,application/xhtml+xml,*/*;q=0.8"
-	if method == http.MethodPost {
-		mode, destination, accept = "cors", "empty", "*/*"
-	}
-	request.Header = http.Header{"User-Agent": {agentPrefix + strconv.Itoa(buyer)}, "Accept": {accept}, "Accept-Language": {"en"},
-		"Sec-Fetch-Mode": {mode}, "Sec-Fetch-Dest": {destination}, "X-Forwarded-For": {b.address(buyer).String()}}
-	if form != "" {
-		request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	}
-	return request, nil
 }
 
 // address returns the client address that a browser claims. A gate believes it only if every hop on the way is a trusted proxy.

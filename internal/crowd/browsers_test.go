@@ -1,6 +1,7 @@
 package crowd
 
 import (
+	"compress/gzip"
 	"errors"
 	"io"
 	"net/http"
@@ -8,6 +9,8 @@ import (
 	"net/url"
 	"sync/atomic"
 	"testing"
+
+	"github.com/ticketing-go/ticketing/internal/visitor"
 )
 
 const gateHeader = "Ticketing-Gate"
@@ -30,7 +33,7 @@ func fakeGate(t *testing.T, withCookie http.HandlerFunc) *Browsers {
 	}))
 	t.Cleanup(server.Close)
 	page, _ := url.Parse(server.URL + "/tickets")
-	b := NewBrowsers(server.Client(), 1)
+	b := NewBrowsers(server.Client(), 2)
 	b.Pages = []*url.URL{page}
 	if err := b.Probe(t.Context()); err != nil {
 		t.Fatal(err)
@@ -52,6 +55,9 @@ func TestABrowserEntersOnlyIfToldTo(t *testing.T) {
 		})
 		b.Enter = enter
 		reply, err := b.Ask(t.Context(), Request{Verb: Join})
+		if reply.Enter {
+			reply, err = b.Ask(t.Context(), Request{Verb: Enter})
+		}
 		loaded, failed := b.Entered()
 		if reply.State != Held || (atShop.Load() == 1) != enter || loaded != int(atShop.Load()) || failed != 0 {
 			t.Errorf("enter %v: %+v, %v; %d requests at the shop", enter, reply, err, atShop.Load())
@@ -95,5 +101,57 @@ func TestResponsesOfAGate(t *testing.T) {
 		if reply, err := b.Ask(t.Context(), Request{Verb: tc.verb}); reply.State != tc.want || !errors.Is(err, tc.err) {
 			t.Errorf("%+v: %+v, %v", tc, reply, err)
 		}
+	}
+}
+
+func TestABrowserBacksOffAsThePageDoes(t *testing.T) {
+	place := visitor.Place{State: "waiting", ID: "a", PollAfter: 60}
+	b := fakeGate(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			w.Header().Del(gateHeader)
+			w.WriteHeader(http.StatusBadGateway)
+			return
+		}
+		w.Header().Set("Content-Encoding", "gzip")
+		page := gzip.NewWriter(w)
+		_, _ = io.WriteString(page, `<script id="place">{"state":"waiting","id":"a","poll_after_seconds":60}</script>`)
+		_ = page.Close()
+	})
+	var page visitor.Schedule
+	for _, verb := range []Verb{Join, Poll, Poll, Poll} {
+		want := page.PauseAfter(place)
+		reply, err := b.Ask(t.Context(), Request{Verb: verb})
+		if err != nil || reply.PollAfter < visitor.WithJitter(want, 0) || reply.PollAfter > want {
+			t.Errorf("after %q: %+v, %v; want a pause of up to %v", place.State, reply, err, want)
+		}
+		place = visitor.Unreachable
+	}
+}
+
+func TestAPageThatReportsAnOutageJoinsByPolling(t *testing.T) {
+	b := fakeGate(t, func(w http.ResponseWriter, r *http.Request) {
+		state := map[string]string{http.MethodGet: "outage", http.MethodPost: "waiting"}[r.Method]
+		_, _ = io.WriteString(w, `{"state":"`+state+`"}`)
+	})
+	for _, want := range []State{Unknown, Waiting} {
+		if reply, err := b.Ask(t.Context(), Request{Verb: Join}); err != nil || reply.State != want {
+			t.Fatalf("%+v, %v; want state %d", reply, err, want)
+		}
+	}
+}
+
+func TestEachFirstVisitOpensAConnection(t *testing.T) {
+	peers := make(chan string, 2) // one for each visit
+	b := fakeGate(t, func(w http.ResponseWriter, r *http.Request) {
+		peers <- r.RemoteAddr
+		_, _ = io.WriteString(w, `{"state":"waiting"}`)
+	})
+	for buyer := range 2 {
+		if _, err := b.Ask(t.Context(), Request{Buyer: buyer, Verb: Join}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if first, second := <-peers, <-peers; first == second {
+		t.Errorf("both came from %s", first)
 	}
 }

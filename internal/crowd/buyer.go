@@ -93,6 +93,7 @@ type Buyer struct {
 	asked     bool          // it has sent a request
 	changeAt  time.Duration // when it starts to behave as its kind
 	slept     bool
+	leaveAt   time.Duration // when its visit ends
 	overdueAt time.Duration // a request that is answered before this is on time
 	estimates []estimate    // of attentive buyers only
 }

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"math"
 	"math/rand/v2"
+	"sort"
 	"time"
 )
 
@@ -17,6 +18,7 @@ const (
 	defaultWorkers = 64
 	defaultClaim   = 30 * time.Second
 	maxLongPolls   = 4096 // in flight; a buyer beyond that polls without waiting
+	reloadOneIn    = 16   // polls is a Reload
 	retryAfter     = time.Second
 	progressEvery  = time.Second
 	// longestWait caps an ideal wait, which could otherwise overflow.
@@ -36,11 +38,13 @@ type Options struct {
 	Over     time.Duration // buyers arrive evenly over this time
 	Visit    time.Duration // mean time from admission to Release, ±50%; 0: buyers stop at admission
 	Duration time.Duration // the run ends after this, or when no buyer has a request left
+	Grace    time.Duration // after Duration, the longest wait for the requests that were due by then
 
 	Habits   Habits        // zero: a hidden tab polls every minute, a rare poller every 2, and a sleep takes 1 to 4
 	Claim    time.Duration // claim_seconds of the reservations; 0: the server's default
 	Workers  int           // requests in flight, long polls aside; 0: 64
 	Progress func(Sample)  // if not nil, is called every second on Run's goroutine, and must not block
+	Timed    func(Timing)  // the same, for each request but a successful long poll
 }
 
 // Sample counts the buyers in each stage at one time.
@@ -56,6 +60,7 @@ func (s Sample) Admitted() int { return s.Stages[Inside] + s.Stages[Served] }
 type exchange struct {
 	Request
 	Reply
+	due            time.Duration // of the first attempt
 	sent, answered time.Duration
 	err            error
 }
@@ -71,6 +76,10 @@ type run struct {
 	stages          [Stages]int
 	working, parked int // requests in flight
 	replies         chan exchange
+
+	longPolls context.Context // ends with Duration
+	ending    bool            // Duration is over
+	lastPolls int             // that have replaced a long poll since
 }
 
 // Run sends the crowd to room, and returns when no request is in flight any more. It leaves the reservations in place. If ctx ends
@@ -93,17 +102,23 @@ func Run(ctx context.Context, room Room, o Options) (*Result, error) {
 	r.start = time.Now()
 
 	asking, cancel := context.WithCancel(ctx)
-	err := r.loop(asking)
+	longPolls, endLongPolls := context.WithCancel(asking)
+	defer endLongPolls()
+	r.longPolls = longPolls
+	err := r.loop(asking, o.Duration)
 	r.Elapsed = r.now()
 	r.Complete = r.finished() && err == nil
-	if r.arrived < o.Buyers {
-		r.ArrivalLag = max(r.ArrivalLag, r.Elapsed-r.nextArrival())
+	r.Due = r.dueBefore(min(r.Elapsed+1, o.Duration))
+	if err == nil && !r.Complete {
+		endLongPolls()
+		err = r.end(asking)
+	}
+	if r.arrived < r.Due {
+		r.ArrivalLag = max(r.ArrivalLag, r.now()-r.arrival(r.arrived))
 	}
 	r.sample()
 	cancel()
-	for range r.working + r.parked {
-		<-r.replies
-	}
+	r.abandon(err == nil)
 	return r.Result, err
 }
 
@@ -119,11 +134,29 @@ func (r *run) populate() {
 	r.stages[Outside] = o.Buyers
 }
 
+// arrival returns when a buyer is due.
+func (r *run) arrival(buyer int) time.Duration {
+	return time.Duration(float64(r.Options.Over) * float64(buyer) / float64(len(r.Buyers)))
+}
+
+// dueBefore returns the number of buyers that are due before that time.
+func (r *run) dueBefore(end time.Duration) int {
+	return sort.Search(len(r.Buyers), func(buyer int) bool { return r.arrival(buyer) >= end })
+}
+
 func (r *run) nextArrival() time.Duration {
-	if r.arrived == len(r.Buyers) {
+	if r.arrived == r.expected() {
 		return never
 	}
-	return time.Duration(float64(r.Options.Over) * float64(r.arrived) / float64(len(r.Buyers)))
+	return r.arrival(r.arrived)
+}
+
+// expected returns the number of buyers that are still to arrive, or have arrived.
+func (r *run) expected() int {
+	if r.ending {
+		return r.Due
+	}
+	return len(r.Buyers)
 }
 
 func (r *run) nextTimer() time.Duration {
@@ -134,20 +167,21 @@ func (r *run) nextTimer() time.Duration {
 }
 
 func (r *run) finished() bool {
-	return r.arrived == len(r.Buyers) && len(r.timers)+r.working+r.parked == 0
+	return r.arrived == r.expected() && len(r.timers)+r.working+r.parked == 0
 }
 
-func (r *run) loop(ctx context.Context) error {
+// loop sends requests and receives their replies until that time, or until none is left.
+func (r *run) loop(ctx context.Context, until time.Duration) error {
 	progress := time.NewTicker(progressEvery)
 	defer progress.Stop()
 	wake := time.NewTimer(0)
 	defer wake.Stop()
-	for r.now() < r.Options.Duration {
+	for r.now() < until {
 		r.sendDue(ctx)
 		if r.finished() {
 			break
 		}
-		next := r.Options.Duration
+		next := until
 		if r.working < r.Options.Workers {
 			next = min(next, r.nextTimer(), r.nextArrival())
 		}
@@ -177,41 +211,47 @@ func (r *run) inFlight(verb Verb) *int {
 	return &r.working
 }
 
-// sendDue starts the requests that are due, as far as workers are free. Arrivals come last: a late arrival is harmless, but a
-// late poll changes how its buyer behaves.
+// sendDue starts the requests that are due, as far as workers are free. Arrivals come last, because a late poll
+// can cost its buyer the place.
 func (r *run) sendDue(ctx context.Context) {
 	now := r.now()
 	for r.nextTimer() <= now && r.working < r.Options.Workers {
-		due := heap.Pop(&r.timers).(timer)
-		b := &r.Buyers[due.buyer]
+		next := heap.Pop(&r.timers).(timer)
+		b := &r.Buyers[next.buyer]
 		if b.Stage == Queued && b.behavior(now) == Leaves {
 			r.move(b, Left)
 			continue
 		}
-		if due.verb == LongPoll && r.parked == maxLongPolls {
-			r.schedule(due.buyer, Poll, now+retryAfter)
+		if next.verb == LongPoll && r.parked == maxLongPolls {
+			r.schedule(next.buyer, Poll, now+retryAfter)
 			continue
 		}
-		r.Lag = max(r.Lag, now-due.at)
-		r.send(ctx, due.buyer, due.verb)
+		if next.verb == Poll && next.due == next.at && r.random.IntN(reloadOneIn) == 0 {
+			next.verb = Reload
+		}
+		r.Lag = max(r.Lag, now-next.at)
+		r.send(ctx, next.buyer, next.verb, next.due)
 	}
 	for r.nextArrival() <= now && r.working < r.Options.Workers {
 		b := &r.Buyers[r.arrived]
 		b.asked, b.JoinSent = true, now
 		r.ArrivalLag = max(r.ArrivalLag, now-r.nextArrival())
-		r.send(ctx, r.arrived, Join)
+		r.send(ctx, r.arrived, Join, r.nextArrival())
 		r.arrived++
 	}
 }
 
-func (r *run) send(ctx context.Context, buyer int, verb Verb) {
+func (r *run) send(ctx context.Context, buyer int, verb Verb, due time.Duration) {
 	b := &r.Buyers[buyer]
 	*r.inFlight(verb)++
-	go r.ask(ctx, Request{Buyer: buyer, Kind: b.Kind, Verb: verb, Serial: b.Serial}) // Run waits for its reply
+	if verb == LongPoll {
+		ctx = r.longPolls
+	}
+	go r.ask(ctx, Request{Buyer: buyer, Kind: b.Kind, Verb: verb, Serial: b.Serial}, due) // Run waits for its reply
 }
 
-func (r *run) ask(ctx context.Context, q Request) {
-	x := exchange{Request: q, sent: r.now()}
+func (r *run) ask(ctx context.Context, q Request, due time.Duration) {
+	x := exchange{Request: q, due: due, sent: r.now()}
 	x.Reply, x.err = r.room.Ask(ctx, q)
 	x.answered = r.now()
 	r.replies <- x
@@ -219,13 +259,20 @@ func (r *run) ask(ctx context.Context, q Request) {
 
 // receive records a reply, and schedules the buyer's next request.
 func (r *run) receive(x *exchange) {
+	if r.ending && x.Verb == LongPoll && x.State == Unknown {
+		r.pollOnceMore(x.Buyer)
+		return
+	}
 	b, o := &r.Buyers[x.Buyer], &r.Options
 	r.Requests++
+	r.LastProblem = cmp.Or(x.Problem, r.LastProblem)
+	r.time(x)
 	switch {
 	case x.State == Unknown:
 		r.Retries++
-		r.LastProblem = x.Problem
 		r.retry(x)
+	case x.Verb == Enter:
+		r.scheduleRelease(x)
 	case x.Verb == Release:
 		r.move(b, Served)
 	case x.State == Gone:
@@ -237,29 +284,57 @@ func (r *run) receive(x *exchange) {
 		gap, verb := b.nextPoll(x.answered, x.Reply, o.Habits, r.random)
 		r.schedule(x.Buyer, verb, x.answered+gap)
 	default:
-		b.note(x, o.Claim)
-		r.move(b, Inside)
-		b.HeldUntil = x.sent + x.ExpiresIn
-		if o.Visit > 0 {
-			end := x.answered + between(r.random, o.Visit/2, o.Visit*3/2)
-			b.HeldUntil = min(b.HeldUntil, end)
-			r.schedule(x.Buyer, Release, end)
-		}
+		r.admit(x)
 	}
 }
 
-// retry repeats a request with jitter, so that an outage does not synchronize the crowd.
-func (r *run) retry(x *exchange) {
-	verb := x.Verb
-	if verb == LongPoll {
-		verb = Poll
+func (r *run) admit(x *exchange) {
+	b, o := &r.Buyers[x.Buyer], &r.Options
+	b.note(x, o.Claim)
+	r.move(b, Inside)
+	b.HeldUntil = x.sent + x.ExpiresIn
+	if o.Visit > 0 {
+		b.leaveAt = x.answered + between(r.random, o.Visit/2, o.Visit*3/2)
+		b.HeldUntil = min(b.HeldUntil, b.leaveAt)
 	}
-	pause := cmp.Or(x.PollAfter, retryAfter)
-	r.schedule(x.Buyer, verb, x.answered+between(r.random, pause/2, pause))
+	if x.Enter {
+		r.schedule(x.Buyer, Enter, x.answered)
+		return
+	}
+	r.scheduleRelease(x)
+}
+
+func (r *run) scheduleRelease(x *exchange) {
+	if r.Options.Visit > 0 {
+		r.schedule(x.Buyer, Release, max(r.Buyers[x.Buyer].leaveAt, x.answered))
+	}
+}
+
+// retry repeats a request after the pause that the room has named, or else with jitter, so that an
+// outage does not synchronize the crowd. A request that has failed stays due.
+func (r *run) retry(x *exchange) {
+	pause := cmp.Or(x.PollAfter, between(r.random, retryAfter/2, retryAfter))
+	next := timer{at: x.answered + pause, due: x.due, buyer: x.Buyer, verb: x.Verb}
+	switch {
+	case x.Deferred:
+		next.due = next.at
+	case x.Verb == LongPoll: // it was free to wait until it failed
+		next.due = x.answered
+	}
+	if x.Verb == LongPoll || x.Verb == Reload {
+		next.verb = Poll
+	}
+	r.push(next)
 }
 
 func (r *run) schedule(buyer int, verb Verb, at time.Duration) {
-	heap.Push(&r.timers, timer{at, buyer, verb})
+	r.push(timer{at: at, due: at, buyer: buyer, verb: verb})
+}
+
+func (r *run) push(t timer) {
+	if !r.ending || r.outlasts(t) {
+		heap.Push(&r.timers, t)
+	}
 }
 
 func (r *run) move(b *Buyer, to Stage) {
@@ -274,28 +349,4 @@ func (r *run) sample() {
 	if r.Options.Progress != nil {
 		r.Options.Progress(s)
 	}
-}
-
-// timer is a buyer's next request.
-type timer struct {
-	at    time.Duration
-	buyer int
-	verb  Verb
-}
-
-// timers implements heap.Interface: earliest first, and then in order of arrival.
-type timers []timer
-
-func (t timers) Len() int      { return len(t) }
-func (t timers) Swap(i, j int) { t[i], t[j] = t[j], t[i] }
-func (t *timers) Push(x any)   { *t = append(*t, x.(timer)) }
-
-func (t timers) Less(i, j int) bool {
-	return cmp.Or(cmp.Compare(t[i].at, t[j].at), cmp.Compare(t[i].buyer, t[j].buyer)) < 0
-}
-
-func (t *timers) Pop() any {
-	last := (*t)[len(*t)-1]
-	*t = (*t)[:len(*t)-1]
-	return last
 }

@@ -20,12 +20,14 @@ type Result struct {
 	Samples  []Sample
 	Elapsed  time.Duration
 	Complete bool // no buyer had a request left
+	Due      int  // buyers whose time to arrive had come
 
 	Requests    int
 	Retries     int           // replies in state Unknown
-	LastProblem string        // of the latest of those
+	LastProblem string        // of the latest reply that had one
 	Lag         time.Duration // the longest that a due request waited for a worker, arrivals aside
 	ArrivalLag  time.Duration // the same, of arrivals
+	Slowest     time.Duration // the longest that a request was in flight, long polls aside
 }
 
 // Count returns the number of buyers of each kind in each stage.

@@ -19,7 +19,9 @@ type Verb uint8
 const (
 	Join     Verb = iota // take a place
 	Poll                 // ask without waiting
+	Reload               // the same, for which a browser loads the whole page
 	LongPoll             // ask and wait; sent only after a reply with Chain
+	Enter                // load the shop's page; sent only after a reply with Enter
 	Release              // end the visit
 )
 
@@ -48,9 +50,11 @@ type Reply struct {
 	Serial    uint64
 	Token     uint64
 	ETA       time.Duration
-	PollAfter time.Duration
+	PollAfter time.Duration // the pause before the next poll or retry
 	ExpiresIn time.Duration
 	Chain     bool   // follow up at once with a LongPoll, which a hidden tab does not delay
+	Enter     bool   // the admitted buyer follows up at once with Enter
+	Deferred  bool   // the state is Unknown because a rule makes this buyer wait outside, which is no failure
 	Ended     string // why the place is Gone
-	Problem   string // why the state is Unknown
+	Problem   string // why the request has failed; it is repeated only in state Unknown
 }
