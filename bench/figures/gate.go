@@ -70,8 +70,7 @@ func (c *command) gate(r *report, _ int) error {
 }
 
 func (c *command) gateAgainstOld(r *report, admitted, waiting gateLoad, shop string) error {
-	oldCLI := filepath.Join(filepath.Dir(c.old), "ticketing")
-	return c.withGate(oldCLI, c.old, shop, func(oldAdmitted, oldWaiting gateLoad) error {
+	return c.withGate(cliBeside(c.old), c.old, shop, func(oldAdmitted, oldWaiting gateLoad) error {
 		if err := c.compareLoads(r, gateForwards, pollConns, admitted, oldAdmitted); err != nil {
 			return err
 		}
@@ -85,17 +84,26 @@ func (c *command) startCeiling(args ...string) (*daemon.Process, error) {
 	})
 }
 
+// startGate starts a gate with the pretix preset for the sale's semaphore.
+func (s *sale) startGate(cli, shop string, flags ...string) (*daemon.Process, error) {
+	args := []string{"--metrics", daemon.Loopback(0), "--shop", shop, "--preset", "pretix", "--ticketing", s.leader.HTTP}
+	return launch.Gate(context.Background(), daemon.Options{
+		Bin:  cli,
+		Args: append(args, flags...),
+		Env:  []string{"TICKETING_GATE_SECRET=" + token, "TICKETING_CLIENT_TOKEN=" + s.Token},
+	})
+}
+
+// cliBeside returns the program `ticketing` in the directory of a server.
+func cliBeside(server string) string { return filepath.Join(filepath.Dir(server), "ticketing") }
+
 // withGate runs a gate and its server, fills the room and the queue, and passes the loads of both kinds of buyer to measure.
 func (c *command) withGate(cli, server, shop string, measure func(admitted, waiting gateLoad) error) error {
 	return withSaleOf(server, 1, func(s *sale) error {
 		if err := s.control(http.MethodPatch, "door", fmt.Sprintf(`{"capacity":%d}`, gateAdmitted)); err != nil {
 			return err
 		}
-		gate, err := launch.Gate(context.Background(), daemon.Options{
-			Bin:  cli,
-			Args: []string{"--metrics", daemon.Loopback(0), "--shop", shop, "--preset", "pretix", "--ticketing", s.leader.HTTP},
-			Env:  []string{"TICKETING_GATE_SECRET=" + token, "TICKETING_CLIENT_TOKEN=" + s.Token},
-		})
+		gate, err := s.startGate(cli, shop)
 		if err != nil {
 			return err
 		}

@@ -35,6 +35,7 @@ const place = "figures: written by scripts/bench"
 // ownTables are the parts that have a table of their own, and are measured when they are asked for.
 var ownTables = []string{
 	"growth", "commit", "places", "operator", "http", "reservations", "absent", "batches", "crowd", "gate", "codes", "routes",
+	"costs", "opening",
 	"waiters", "waiters-10x", "waiters-return", "leader-kill", "recovery", "locks",
 }
 
@@ -62,23 +63,27 @@ type scale struct {
 	crowd          int // waiting reservations of a standalone node
 	heapWait       time.Duration
 	lease          time.Duration // of the part locks, whose faults must fit into it
+	costs          costScale
+	opening        openingScale
 }
 
 var (
 	whole = scale{
 		warm: time.Second, measure: 3 * time.Second, rounds: 9, waiters: 1_000_000, lease: 2 * time.Minute,
 		ballastKeys: 1_000_000, ballastWaiters: 58_000, idle: 4000, pollers: 10_000, reservations: 1_000_000, crowd: 10_000_000, heapWait: time.Minute,
+		costs: wholeCosts, opening: wholeOpening,
 	}
 	quick = scale{
 		warm: 100 * time.Millisecond, measure: 300 * time.Millisecond, rounds: 1, waiters: 20_000, lease: time.Minute,
 		ballastKeys: 20_000, ballastWaiters: 2000, idle: 500, pollers: 500, reservations: 20_000, crowd: 20_000, heapWait: time.Minute,
+		costs: quickCosts, opening: quickOpening,
 	}
 )
 
 // command is what the flags have asked for.
 type command struct {
 	server, old, ceiling string // programs; empty: built here, but old, which is then not part of it
-	cli                  string // `ticketing`; built here
+	cli                  string // `ticketing`; empty: built here
 	noLocks              string // the product without lock logic; built here
 	runs                 int
 	readBuffer           int
@@ -92,14 +97,15 @@ func main() {
 	var c command
 	short := flag.Bool("quick", false, "smoke test: one short run, at smaller sizes than the row labels state")
 	flag.StringVar(&c.server, "server", "", "ticketingd to measure, `BIN`; built from this tree if not given")
-	flag.StringVar(&c.old, "old", "", "older ticketingd to compare with, `BIN`, instead of the no-op baseline; the part gate also takes the ticketing beside it")
+	flag.StringVar(&c.old, "old", "", "older ticketingd to compare with, `BIN`, instead of the no-op baseline; the parts gate and costs also take the ticketing beside it")
+	flag.StringVar(&c.cli, "cli", "", "ticketing whose gate to measure, `BIN`; built from this tree if not given")
 	flag.StringVar(&c.ceiling, "ceiling", "", "no-op baseline server, `BIN`; built from this tree if not given")
 	flag.IntVar(&c.runs, "runs", 5, "runs of each measurement")
 	flag.IntVar(&c.readBuffer, "read-buffer", 64<<10, "read buffer of the no-op baseline in `bytes`; the default matches ticketingd")
 	flag.StringVar(&c.only, "only", "", "only these `PARTS`, with commas: the tables of BENCHMARKS.md, which are capacity, waiting-room and failover; or "+
-		"loads, 64x1, waiters, waiters-10x, waiters-return, ballast, memory, cluster, commit, growth, http, reservations, absent, batches, crowd, gate, codes, routes, leader-kill, locks, recovery, places or operator")
+		"loads, 64x1, waiters, waiters-10x, waiters-return, ballast, memory, cluster, commit, growth, http, reservations, absent, batches, crowd, gate, costs, opening, codes, routes, leader-kill, locks, recovery, places or operator")
 	flag.StringVar(&c.write, "write", "", "put the table between the marks in `FILE`, instead of printing it")
-	waiting := flag.Int("waiting", 0, "waiting reservations in the parts absent, batches and crowd; 0: 1,000,000, and 10,000,000 in crowd")
+	waiting := flag.Int("waiting", 0, "waiting buyers in the parts absent, batches, crowd and opening; 0: 1,000,000, but 10,000,000 in crowd and 100,000 in opening")
 	flag.Usage = func() {
 		fmt.Fprintln(os.Stderr, "scripts/bench [FLAG...] benchmarks this tree. It prints Markdown tables, and its progress to stderr.")
 		flag.PrintDefaults()
@@ -111,6 +117,7 @@ func main() {
 	}
 	if *waiting > 0 {
 		c.scale.reservations, c.scale.crowd = *waiting, *waiting
+		c.scale.opening.buyers = *waiting
 	}
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
@@ -151,7 +158,7 @@ func (c *command) check(name string) error {
 	switch {
 	case placeOf(name) == "":
 		return fmt.Errorf("--only: unknown part %q; --help lists the parts", name)
-	case sections[name] != nil && c.old != "":
+	case c.old != "" && (sections[name] != nil || name == "opening"):
 		return fmt.Errorf("--only %s does not take --old", name)
 	case c.write != "":
 		return marks.Check(c.write, placeOf(name))
@@ -171,6 +178,9 @@ func (c *command) show(ctx context.Context, dir, name string) error {
 	started := time.Now()
 	if c.only == "growth" {
 		return c.showGrowth(ctx, started)
+	}
+	if c.only == "opening" {
+		return c.showOpening(ctx, started)
 	}
 	report, err := c.measure(ctx, c.runs)
 	if err != nil {
@@ -219,13 +229,13 @@ func (c *command) build(ctx context.Context, dir string) (err error) {
 			return err
 		}
 	}
-	if c.only == "gate" || c.only == "codes" || c.only == "recovery" {
+	if c.cli == "" && slices.Contains([]string{"gate", "costs", "opening", "codes", "recovery"}, c.only) {
 		c.cli, err = daemon.Build(ctx, daemon.CLI, dir)
 		if err != nil {
 			return err
 		}
 	}
-	if (c.only == "http" || c.only == "gate") && c.ceiling == "" {
+	if c.ceiling == "" && slices.Contains([]string{"http", "gate", "costs", "opening"}, c.only) {
 		c.ceiling, err = daemon.Build(ctx, daemon.Ceiling, dir)
 		return err
 	}
@@ -252,11 +262,11 @@ func (c *command) measure(ctx context.Context, runs int) (*report, error) {
 			name string
 			run  func(*report, int) error
 		}{{"loads", c.loads}, {"ballast", c.ballast}, {"memory", c.memory}, {"cluster", c.cluster}, {"commit", c.commit}, {"places", c.places}, {"operator", c.operator},
-			{"http", c.httpAPI}, {"reservations", c.reservations}, {"absent", c.absent}, {"batches", c.batches}, {"crowd", c.crowd}, {"gate", c.gate}, {"codes", c.codes}, {"routes", c.routes},
+			{"http", c.httpAPI}, {"reservations", c.reservations}, {"absent", c.absent}, {"batches", c.batches}, {"crowd", c.crowd}, {"gate", c.gate}, {"costs", c.costs}, {"codes", c.codes}, {"routes", c.routes},
 			{"waiters", c.waiters}, {"waiters-10x", c.tenfold}, {"waiters-return", c.waitersReturn}, {"leader-kill", c.leaderKill}, {"locks", c.locks}, {"recovery", c.recovery}} {
 			byDefault := c.only == "" && !slices.Contains(ownTables, part.name)
 			asked := only == part.name || byDefault
-			possible := c.old == "" || slices.Contains([]string{"loads", "cluster", "commit", "routes", "gate", "leader-kill"}, part.name)
+			possible := c.old == "" || slices.Contains([]string{"loads", "cluster", "commit", "routes", "gate", "costs", "leader-kill"}, part.name)
 			if !asked || !possible {
 				continue
 			}

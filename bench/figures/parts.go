@@ -16,7 +16,7 @@ const (
 	voidTries  = 3 // a void run is run again so often
 	hotKeys    = 4 // 16384 waiters a key at most, so 58,000 need four
 	lightCount = 64
-	crowd      = 1000 // waiters of one key, each with a connection
+	crowdCount = 1000 // waiters of one key, each with a connection
 )
 
 var errVoid = errors.New("every attempt was invalid")
@@ -174,7 +174,7 @@ func (c *command) hotKeys(r *report, round int, sides contest, single [2]load.Re
 	for _, l := range []struct {
 		waiters              int
 		rate, relayed, relay *definition
-	}{{lightCount, hotRate, relayedRate, relayRate}, {crowd, crowdedRate, relayedCrowd, relayCrowd}} {
+	}{{lightCount, hotRate, relayedRate, relayRate}, {crowdCount, crowdedRate, relayedCrowd, relayCrowd}} {
 		hot, err := c.pair(sides, c.hotKey(l.waiters), round, r)
 		if err != nil {
 			return err

@@ -92,6 +92,10 @@ func (r *report) middle(rounds int, round func(r *report, n int) error) error {
 	}
 	r.voids += all.voids
 	for _, o := range all.rows {
+		if o.absolute {
+			r.add(o.definition, paper.Median(o.products), 0)
+			continue
+		}
 		order := make([]int, len(o.ratios))
 		for i := range order {
 			order[i] = i
