@@ -3,7 +3,7 @@
 module Ticketing
   # Spreads the retries of a waiter over an outage, which may span many calls. Times are in seconds.
   class PollBackoff # :nodoc:
-    JITTER = (2 / 3.0..1.0)
+    JITTER = ((2 / 3.0)..1.0)
 
     def initialize(limit)
       @limit = limit
