@@ -97,6 +97,11 @@ func (v view) Countdown() string {
 	return v.duration(v.Place.OpensIn)
 }
 
+// OutlastsCountdown reports whether the sale opens before a page without scripts reloads.
+func (v view) OutlastsCountdown() bool {
+	return v.Place.State == queue.StateCountdown && v.Place.OpensIn <= v.Place.PollAfter
+}
+
 // Opening returns the time of the opening in UTC, or "". The page's script replaces it with the browser's local time.
 func (v view) Opening() string {
 	if v.Place.OpensAt.IsZero() {
