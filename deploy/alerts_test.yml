@@ -293,11 +293,16 @@ tests:
       - {series: 'ticketing_gate_server_up{job="cut", instance="g"}', values: '0x40'}
       - {series: 'ticketing_gate_server_errors_total{job="cut", instance="g"}', values: '0+30x40'}
       - {series: 'ticketing_gate_overloaded_total{job="busy", instance="g"}', values: '0+30x40'}
+      - {series: 'ticketing_gate_behind_seconds_total{job="healthy", instance="g"}', values: '0x37 10x2'}
+      - {series: 'ticketing_gate_behind_seconds_total{job="cut", instance="g"}', values: '0+1x40'}
+      - {series: 'ticketing_gate_behind_seconds_total{job="busy", instance="g"}', values: '0x40'}
+      - {series: 'ticketing_gate_behind_seconds_total{job="starved", instance="g"}', values: '0x33 0+14x6'}
     promql_expr_test:
       - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
         eval_time: 10m
         exp_samples:
           - {labels: '{alertname="TicketingGateAbsent", job="gone"}', value: 1}
+          - {labels: '{alertname="TicketingGateBehind", job="starved"}', value: 1}
           - {labels: '{alertname="TicketingGateCannotQueue", job="cut"}', value: 1}
           - {labels: '{alertname="TicketingGateHasNoRoom", job="cut"}', value: 1}
           - {labels: '{alertname="TicketingGateOverloaded", job="busy"}', value: 1}

@@ -451,7 +451,7 @@ func TestNothingOfRoomsShowsWithoutACalendar(t *testing.T) {
 	for _, match := range regexp.MustCompile(`(?m)^ticketing_gate_(\w+(?:\{\w+)?)`).FindAllStringSubmatch(monitor.Send("GET", "/metrics").Body, -1) {
 		series = append(series, match[1])
 	}
-	equal(t, "metrics", strings.Join(slices.Compact(series), " "), "admissions_total codes codes_stale inside joins_total overloaded_total "+
+	equal(t, "metrics", strings.Join(slices.Compact(series), " "), "admissions_total behind_seconds_total codes codes_stale inside joins_total overloaded_total "+
 		"requests_total{outcome server_errors_total server_up shop_errors_total shop_failures_total shop_response_seconds_total "+
 		"shop_responses_total staff_codes waiting")
 

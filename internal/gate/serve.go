@@ -67,6 +67,7 @@ func (g *Gate) Serve(ctx context.Context, l Listeners) error {
 	failures := make(chan error, 2)                                          // one for each server
 	running.Go(func() { failures <- room.Serve(clientListener{l.Room, g}) }) // until Shutdown
 	running.Go(func() { failures <- monitoring.Serve(l.Monitoring) })        // until Close
+	running.Go(func() { g.watchLag(ctx) })                                   // until ctx ends
 	var err error
 	select {
 	case <-ctx.Done():
@@ -78,6 +79,13 @@ func (g *Gate) Serve(ctx context.Context, l Listeners) error {
 	err = errors.Join(err, monitoring.Close())
 	running.Wait()
 	return err
+}
+
+func (g *Gate) watchLag(ctx context.Context) {
+	err := g.lag.Watch(ctx)
+	if err != nil {
+		g.cfg.Log.Warn("the gate cannot tell whether it is behind", "error", err)
+	}
 }
 
 // isLeaving reports whether balancers should send the gate no more requests.

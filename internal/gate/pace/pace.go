@@ -1,5 +1,5 @@
 // Package pace bounds how often the gate does something: periodic work, and warnings that a crowd
-// would repeat.
+// would repeat. It also measures whether the gate keeps up.
 package pace
 
 import (

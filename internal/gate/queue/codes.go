@@ -165,7 +165,7 @@ func (q *Queue) findOrJoinCode(ctx context.Context, v ticket.Visitor, how Inquir
 	if p.State == StateAdmitted && !q.visits.isRunning(v) {
 		// The server still has the permit of the previous visit, because its release or its expiry is on the way.
 		if err := q.server.call(q.server.client.Ref(v.Reference(), v.SerialText()).End); err != nil {
-			return q.describeFailure(Place{ID: p.ID}, err), v
+			return q.describeFailure(v, err), v
 		}
 		p, v = q.joinCode(v.ID)
 	}

@@ -22,10 +22,6 @@ const (
 	nearETA = time.Minute
 	// NearPlaces is the number of places within which that holds too.
 	NearPlaces = 10
-
-	// Poll intervals where the server gives no hint.
-	outagePoll = 5 * time.Second
-	closedPoll = 30 * time.Second
 )
 
 // Inquiry is how a client asks for its place.
@@ -64,7 +60,7 @@ func (q *Queue) Locate(ctx context.Context, v ticket.Visitor, how Inquiry, from 
 		p, v = q.Locate(ctx, v, Retry, from)
 	}
 	if isPoll && p.State == StateLost && p.Ended == reservation.CauseRemoved { // a reset schedules its draw after the purge
-		p.PollAfter = wholeSeconds(closedPoll)
+		p.PollAfter = q.hints.whileClosed(q.opts.Now(), v.ID)
 	}
 	return p, v
 }
@@ -209,7 +205,7 @@ func (q *Queue) describe(v ticket.Visitor, res *reservation.Reservation, mayPoll
 		serial, err = strconv.ParseUint(res.Serial(), 10, 64)
 	}
 	if err != nil {
-		return q.describeFailure(p, err), v
+		return q.describeFailure(v, err), v
 	}
 	if q.turnsAway(v) { // its code was deleted during the call
 		return Place{State: StateCode}, v
@@ -239,21 +235,31 @@ func (q *Queue) describe(v ticket.Visitor, res *reservation.Reservation, mayPoll
 		p.OpensAt = status.OpenAt
 		p.OpensIn = max(1, wholeSeconds(status.OpenAt.Sub(q.opts.Now())))
 	}
+	q.hints.note(q.opts.Now(), v.ID, p)
 	return p, v
 }
 
-func (q *Queue) describeFailure(p Place, err error) Place {
+func (q *Queue) describeFailure(v ticket.Visitor, err error) Place {
+	p := Place{ID: v.Reference()}
 	if e, ok := errors.AsType[*reservation.Error](err); ok && errors.Is(err, reservation.ErrClosed) {
-		p.State, p.Reason, p.PollAfter = StateClosed, e.Reason, wholeSeconds(closedPoll)
+		p.State, p.Reason = StateClosed, e.Reason
+		p.PollAfter = q.hints.whileClosed(q.opts.Now(), v.ID)
 		return p
 	}
-	p.State, p.PollAfter = StateOutage, wholeSeconds(outagePoll)
+	p.State = StateOutage
+	if errors.Is(err, context.Canceled) { // a long poll, whose buyer is near the front
+		p.PollAfter = wholeSeconds(shortestRetry)
+		return p
+	}
+	p.PollAfter = q.hints.afterFailure(q.opts.Now(), v.ID)
 	if errors.Is(err, reservation.ErrBusy) {
 		p.State = StateFull
 	}
-	if !errors.Is(err, context.Canceled) {
-		q.opts.Metrics.ServerErrors.Inc()
-		q.opts.Faults.Warn("buyers cannot join or poll; those who are admitted still pass", "error", err)
+	if q.server.isGatesFault(err) {
+		q.opts.Faults.Warn("buyers cannot join or poll because this gate lacks CPU; add a gate or cores", "error", err)
+		return p
 	}
+	q.opts.Metrics.ServerErrors.Inc()
+	q.opts.Faults.Warn("buyers cannot join or poll; those who are admitted still pass", "error", err)
 	return p
 }

@@ -87,7 +87,8 @@ func (q *Queue) Newcomer() Place {
 	p.Message = s.Message
 	switch s.State {
 	case reservation.SemaphoreClosed:
-		p.State, p.Reason, p.PollAfter, p.Long = StateClosed, s.Reason, wholeSeconds(closedPoll), false
+		p.State, p.Reason, p.Long = StateClosed, s.Reason, false
+		p.PollAfter = q.hints.whileClosed(q.opts.Now(), 0)
 	case reservation.SemaphorePaused:
 		p.State = StatePaused
 	case reservation.SemaphoreNotOpen:

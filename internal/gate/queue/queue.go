@@ -6,8 +6,9 @@
 // server says why its permit is gone, or the gate has seen no use for a whole lease.
 //
 // A buyer joins and polls in locate.go, within the limit per address of places.go, and is told the
-// operator's news by notice.go. After the grant, visits.go keeps the permit. A code (codes.go) is a
-// reservation's ID, so the server itself allows it one place. Joins and polls travel in batches.
+// operator's news by notice.go. Where the server gives no poll hint, hints.go does. After the grant,
+// visits.go keeps the permit. A code (codes.go) is a reservation's ID, so the server itself allows it
+// one place. Joins and polls travel in batches.
 package queue
 
 import (
@@ -76,6 +77,7 @@ type Queue struct {
 	server *Server
 	codes  *List // nil if anyone may join
 	notice notice
+	hints  hints
 }
 
 // New returns a queue that only the listed codes may join, or anyone if presale is nil. Of the queues
@@ -104,6 +106,7 @@ func (q *Queue) Watch(ctx context.Context) {
 	s, err := q.server.client.Semaphore(ctx, q.opts.Semaphore)
 	if err == nil {
 		q.places.endRead(read, s)
+		q.hints.noteCrowd(s.Waiting)
 		q.opts.Metrics.ServerUp.Set(1)
 		q.opts.Metrics.Waiting.Set(float64(s.Waiting))
 		q.opts.Metrics.Inside.Set(float64(s.Inside))
@@ -116,6 +119,7 @@ func (q *Queue) Watch(ctx context.Context) {
 // Sweep forgets the places and visits that are over, and confirms the permits that are due.
 func (q *Queue) Sweep(ctx context.Context) {
 	q.places.sweep()
+	q.hints.sweep(q.opts.Now())
 	q.visits.sweep(ctx)
 }
 

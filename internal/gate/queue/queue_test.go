@@ -1,14 +1,20 @@
 package queue
 
 import (
+	"context"
+	"log/slog"
+	"net/http"
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ticketing-go/ticketing/client/clienttest"
+	"github.com/ticketing-go/ticketing/client/reservation"
 	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+	"github.com/ticketing-go/ticketing/internal/gate/pace"
 	"github.com/ticketing-go/ticketing/internal/gate/ticket"
 )
 
@@ -20,9 +26,10 @@ func newQueue(t *testing.T, capacity int, placesFile string) (*Queue, *clienttes
 	counter := prometheus.NewCounter(prometheus.CounterOpts{})
 	opts := Options{
 		Semaphore: "door", Visit: 30 * time.Minute, MaxVisit: time.Hour, PlacesPerAddress: 2, PlacesFile: placesFile,
-		Metrics: Metrics{Joins: counter, Admissions: counter}, Now: server.Now,
+		Metrics: Metrics{Joins: counter, Admissions: counter, ServerErrors: counter}, Now: server.Now,
+		Faults: pace.NewLog(slog.New(slog.DiscardHandler), server.Now),
 	}
-	shared := NewServer(t.Context(), server.Reservations(), ServerOptions{MaxCalls: 1, CallTimeout: time.Minute})
+	shared := NewServer(t.Context(), server.Reservations(), ServerOptions{MaxCalls: 1, CallTimeout: time.Minute, GateIsBehind: func() bool { return false }})
 	return New(shared, opts, nil, NewMemory(shared, opts, nil)), server
 }
 
@@ -59,3 +66,35 @@ func TestRememberedVisitsAreBounded(t *testing.T) {
 	}
 	gatetest.Equal(t, "visits", len(s.known), maxVisits)
 }
+
+func TestAGateThatIsBehindDoesNotBlameItsServer(t *testing.T) {
+	refused := &reservation.Error{Status: http.StatusServiceUnavailable}
+	for _, c := range []struct {
+		behind       bool
+		err          error
+		serverErrors float64
+		says         string
+	}{
+		{true, errOverloaded, 0, "lacks CPU"},
+		{true, context.DeadlineExceeded, 0, "lacks CPU"},
+		{true, refused, 1, "admitted still pass"},
+		{false, errOverloaded, 1, "admitted still pass"},
+		{false, context.DeadlineExceeded, 1, "admitted still pass"},
+	} {
+		var log strings.Builder
+		counter := &tally{}
+		opts := Options{Metrics: Metrics{ServerErrors: counter}, Now: time.Now, Faults: pace.NewLog(slog.New(slog.NewTextHandler(&log, nil)), time.Now)}
+		server := NewServer(t.Context(), nil, ServerOptions{GateIsBehind: func() bool { return c.behind }})
+		p := New(server, opts, nil, nil).describeFailure(ticket.NewVisitor(), c.err)
+		if p.State != StateOutage || counter.count != c.serverErrors || !strings.Contains(log.String(), c.says) {
+			t.Errorf("%+v: the state is %s after %v server errors, and the log says %q", c, p.State, counter.count, &log)
+		}
+	}
+}
+
+type tally struct {
+	prometheus.Counter
+	count float64
+}
+
+func (c *tally) Inc() { c.count++ }

@@ -19,6 +19,8 @@ type ServerOptions struct {
 	// takes one of the server's.
 	MaxCalls, MaxLongPolls int
 	CallTimeout            time.Duration
+	// GateIsBehind reports whether the gate lacks CPU. Its calls then pile up and time out, however quick the server is.
+	GateIsBehind func() bool
 }
 
 // Server is the Ticketing server, as the queues of one gate share it.
@@ -54,6 +56,12 @@ func (s *Server) call(f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), s.opts.CallTimeout)
 	defer cancel()
 	return f(ctx)
+}
+
+// isGatesFault reports whether a call has failed for the gate's own lack of CPU.
+func (s *Server) isGatesFault(err error) bool {
+	tooSlow := errors.Is(err, errOverloaded) || errors.Is(err, context.DeadlineExceeded)
+	return tooSlow && s.opts.GateIsBehind()
 }
 
 // free ends a reservation, and reports whether it is certainly gone.
