@@ -47,3 +47,14 @@ func followInstallPage(t *testing.T, machine, packages, version string) {
 		run(t, "chroot", machine, "dpkg", "--purge", "ticketing")
 	}
 }
+
+// By name, 1.10.0 sorts before 1.9.0, and dpkg keeps the last package that it is given.
+func TestTheInstallPageTakesTheNewestVersion(t *testing.T) {
+	install, _ := installPage(t)
+	dir := t.TempDir()
+	const prepare = `cd "$0"; touch "$@"; sha256sum() { :; }; ticketing() { :; }; sudo() { echo "$@"; }` + "\n"
+	out := run(t, "bash", "-ec", prepare+install[0].Code, dir, deb("1.9.0"), deb("1.10.0"))
+	if want := "dpkg --install " + deb("1.10.0"); strings.TrimSpace(out) != want {
+		t.Errorf("got %q, want %q", out, want)
+	}
+}

@@ -28,6 +28,7 @@ func TestEverythingSharesOneVersion(t *testing.T) {
 	want, _ := settings.Version()
 	for path, pattern := range map[string]string{
 		"CHANGELOG.md":                  changelogHeading,
+		"deploy/kubernetes.yaml":        `docker push \S+:(\S+)`,
 		"java/README.md":                `^  <version>(.*)</version>`,
 		"java/pom.xml":                  `^  <version>(.*)</version>`,
 		"python/pyproject.toml":         `^version = "(.*)"`,
