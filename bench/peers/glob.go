@@ -14,13 +14,3 @@ func globIn(dir, pattern string) ([]string, error) {
 	}
 	return paths, err
 }
-
-// firstIn returns a path in dir that matches the earliest possible of the patterns, or "".
-func firstIn(dir string, patterns ...string) string {
-	for _, pattern := range patterns {
-		if found, _ := globIn(dir, pattern); len(found) > 0 {
-			return found[len(found)-1]
-		}
-	}
-	return ""
-}

@@ -51,12 +51,12 @@ func (p *postgres) start(ctx context.Context, dir string) (err error) {
 	}
 	line := append(as, filepath.Join(bin, "initdb"), "--auth=trust", "--username="+pgUser, "--no-sync", "--pgdata="+data)
 	made := exec.CommandContext(ctx, line[0], line[1:]...)
-	made.Env, made.Dir = append(os.Environ(), libraries(p.programs)), dir
+	made.Dir = dir
 	if out, err := made.CombinedOutput(); err != nil {
 		return fmt.Errorf("initdb: %w: %s", err, out)
 	}
 	p.process.Process, err = launch.Server(ctx, func(port int) (daemon.Options, error) {
-		return daemon.Options{Prefix: as, Bin: filepath.Join(bin, "postgres"), Env: []string{libraries(p.programs)}, Args: []string{
+		return daemon.Options{Prefix: as, Bin: filepath.Join(bin, "postgres"), Args: []string{
 			"-D", data, "-p", strconv.Itoa(port), "-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories=" + dir,
 			"-c", "max_connections=1200", "-c", "deadlock_timeout=1min", "-c", "fsync=off", "-c", "shared_buffers=64MB"}}, nil
 	})
@@ -65,7 +65,7 @@ func (p *postgres) start(ctx context.Context, dir string) (err error) {
 
 // bin is the folder of its programs.
 func (p *postgres) bin() string {
-	return firstIn(p.programs, "postgresql.bin", "usr/lib/postgresql/*/bin")
+	return filepath.Join(p.programs, "postgres.bin")
 }
 
 func (p *postgres) stop() {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -24,11 +23,6 @@ const upWithin = 30 * time.Second
 // process is a peer's server.
 type process struct{ *daemon.Process }
 
-// libraries is where the unpacked packages have theirs.
-func libraries(programs string) string {
-	return "LD_LIBRARY_PATH=" + filepath.Join(programs, "usr/lib/x86_64-linux-gnu") + ":" + filepath.Join(programs, "usr/lib/aarch64-linux-gnu")
-}
-
 func (p process) kill() {
 	if p.Process != nil {
 		p.Kill()
@@ -37,16 +31,10 @@ func (p process) kill() {
 
 var versionNumber = regexp.MustCompile(`\d+(\.\d+)+`)
 
-// versionOf is what a program says of itself; "": nothing.
+// versionOf returns what scripts/peers has recorded of a program, or "".
 func versionOf(programs, bin string) string {
-	ask := exec.Command(bin, "--version")
-	ask.Env = append(os.Environ(), libraries(programs))
-	said, _ := ask.CombinedOutput() // what fails has no version to show
-	version := string(versionNumber.Find(said))
-	if strings.HasPrefix(bin, filepath.Join(programs, "usr")+"/") {
-		version += " (Debian's)"
-	}
-	return version
+	version, _ := os.ReadFile(filepath.Join(programs, filepath.Base(bin)+".version"))
+	return strings.TrimSpace(string(version))
 }
 
 // settling is how long a peer may take until each client has been granted a key once. What is measured before that is void: it shows a start.

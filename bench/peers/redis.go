@@ -51,7 +51,7 @@ func (r *redis) bin() string {
 	if r.recipe == valkey {
 		return filepath.Join(r.programs, "valkey-server.bin/valkey-server")
 	}
-	return firstIn(r.programs, "redis-server.bin/redis-server", "usr/bin/redis-server")
+	return filepath.Join(r.programs, "redis-server.bin/redis-server")
 }
 
 func (r *redis) how() string {
@@ -67,7 +67,7 @@ func (r *redis) how() string {
 }
 
 func (r *redis) start(ctx context.Context, dir string) (err error) {
-	r.process.Process, err = launch.Redis(ctx, daemon.Options{Bin: r.bin(), Env: []string{libraries(r.programs)},
+	r.process.Process, err = launch.Redis(ctx, daemon.Options{Bin: r.bin(),
 		Args: []string{"--appendonly", "no", "--maxclients", "10000", "--dir", dir}})
 	if err != nil {
 		return err
