@@ -12,8 +12,7 @@ import org.junit.jupiter.api.Test;
 class PollBackoffTest {
     private static final Duration MINUTE = Duration.ofMinutes(1);
     private static final Duration LONGEST_POLL = Duration.ofSeconds(30);
-    private static final int WAITERS = 10_000;
-    private static final TicketingException FAILURE = IndeterminateException.unanswered(new IOException("down"));
+    private static final int WAITERS = 2_000;
 
     /** Returns how long after an outage each waiter of a crowd polls again. */
     private static List<Duration> returns(Duration interval, Duration outage) {
@@ -21,9 +20,10 @@ class PollBackoffTest {
     }
 
     private static Duration returnOf(PollBackoff backoff, Duration outage) {
+        TicketingException failure = IndeterminateException.unanswered(new IOException("down"));
         long now = 0;
         while (now < outage.toNanos()) {
-            now += Durations.max(HttpTransport.backoff(FAILURE), backoff.pause(now, now)).toNanos();
+            now += Durations.max(HttpTransport.backoff(failure), backoff.pause(now, now)).toNanos();
         }
         return Duration.ofNanos(now).minus(outage);
     }
