@@ -33,8 +33,8 @@ type costScale struct {
 }
 
 var (
-	wholeCosts = costScale{rounds: 5, visits: 1000, reloads: 2000, polls: 5000, admissionRate: 25, settle: 8 * time.Second, admit: 6 * time.Second}
-	quickCosts = costScale{rounds: 1, visits: 300, reloads: 300, polls: 300, admissionRate: 5, settle: time.Second, admit: 2 * time.Second}
+	wholeCosts = costScale{rounds: 5, visits: 1000, reloads: 2000, polls: 5000, admissionRate: 10, settle: 7 * time.Second, admit: 8 * time.Second}
+	quickCosts = costScale{rounds: 1, visits: 300, reloads: 300, polls: 300, admissionRate: 5, settle: 2 * time.Second, admit: 3 * time.Second}
 )
 
 // cost is what a gate, its server and their browsers have used, in the order of costFigures.
@@ -242,7 +242,8 @@ func (s costScale) admissionCost(side programs, shop string) (mean cost, err err
 		var admitted []int
 		var readErr error
 		read := func(sample crowd.Sample) {
-			if sample.At >= s.settle && sample.At < duration+time.Second/2 {
+			settled := sample.At >= s.settle && sample.Stages[crowd.Outside] == 0
+			if settled && sample.At < duration+time.Second/2 {
 				used, err := rooms[0].used()
 				readings, admitted = append(readings, used), append(admitted, sample.Admitted())
 				readErr = errors.Join(readErr, err)
