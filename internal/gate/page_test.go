@@ -59,10 +59,10 @@ func TestTemplateDecidesOnRefresh(t *testing.T) {
 	}
 }
 
-func TestPageFitsItsBuffer(t *testing.T) {
+func TestPageStaysSmall(t *testing.T) {
 	b := newSite(t, 0).gate().waiter()
 	for _, language := range []string{"en", "de", "es", "fr", "ko", "ja"} {
-		if size := len(b.Send("GET", "/", navigate, "Accept-Language: "+language).Body); size > page.BufferBytes {
+		if size := len(b.Send("GET", "/", navigate, "Accept-Language: "+language).Body); size > 16<<10 {
 			t.Errorf("the page in %s has %d bytes", language, size)
 		}
 	}

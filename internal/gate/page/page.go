@@ -1,14 +1,11 @@
 // Package page renders the waiting page and the form for a code, from the templates, texts and
 // scripts in its directory, and from the operator's own template.
-//
-// Operators' templates use the fields and methods of view, so none of those can be renamed.
 package page
 
 import (
 	"bytes"
 	"cmp"
 	_ "embed"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"html/template"
@@ -25,8 +22,6 @@ const (
 	defaultLanguage = "en"
 	// maxLanguageRanges bounds the work on one Accept-Language header.
 	maxLanguageRanges = 32
-	// BufferBytes fits the built-in page in every language.
-	BufferBytes = 16 << 10
 	// contentPolicy applies to the built-in page. A custom one may load a logo or a font.
 	contentPolicy = "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline' 'self'; connect-src 'self'; img-src data:"
 )
@@ -51,84 +46,6 @@ type Content struct {
 	Room string // its name, if the gate has several
 }
 
-// view is the data of the page's template.
-type view struct {
-	Content
-
-	Title    string
-	Language string
-	Text     map[string]string
-	TextJSON template.JS // Text, encoded once
-
-	Script          *Script
-	EarlyScript     *Script // runs before the scripts of a custom template; nil if that has none
-	FallbackRefresh int     // seconds until a reload if Script cannot run; 0 for none
-}
-
-// Topic returns the name of the heading in Text. Usually that is the state. The page's script has the same rule.
-func (v view) Topic() string {
-	if v.Place.SharedAddress {
-		return "shared_address"
-	}
-	return v.Place.State
-}
-
-// Position returns the buyer's position, counted from 1, or "" if it is unknown.
-func (v view) Position() string {
-	if v.Place.Ahead == nil {
-		return ""
-	}
-	return strconv.Itoa(*v.Place.Ahead + 1)
-}
-
-// Estimate returns the expected wait in words, or "" if it is unknown. The page's script has the same rule.
-func (v view) Estimate() string {
-	if v.Place.ETA == nil || v.Place.State != queue.StateWaiting {
-		return ""
-	}
-	return v.duration(*v.Place.ETA)
-}
-
-// Countdown returns the time until the opening in words, or "". The page's script replaces it with a clock.
-func (v view) Countdown() string {
-	if v.Place.OpensIn == 0 {
-		return ""
-	}
-	return v.duration(v.Place.OpensIn)
-}
-
-// OutlastsCountdown reports whether the sale opens before a page without scripts reloads.
-func (v view) OutlastsCountdown() bool {
-	return v.Place.State == queue.StateCountdown && v.Place.OpensIn <= v.Place.PollAfter
-}
-
-// Opening returns the time of the opening in UTC, or "". The page's script replaces it with the browser's local time.
-func (v view) Opening() string {
-	if v.Place.OpensAt.IsZero() {
-		return ""
-	}
-	return v.Place.OpensAt.UTC().Format("2006-01-02 15:04 UTC")
-}
-
-func (v view) duration(seconds int) string {
-	minutes := (seconds + 30) / 60
-	switch {
-	case seconds < 60:
-		return v.Text["soon"]
-	case minutes < 120:
-		return strings.Replace(v.Text["minutes"], "#", strconv.Itoa(minutes), 1)
-	}
-	return strings.Replace(v.Text["hours"], "#", strconv.Itoa((minutes+30)/60), 1)
-}
-
-// Cause says why the previous place or visit is gone, or returns "".
-func (v view) Cause() string {
-	if v.Place.Ended == "" {
-		return ""
-	}
-	return cmp.Or(v.Text["ended_"+string(v.Place.Ended)], v.Text["ended_unknown"])
-}
-
 // Renderer renders the pages of one room. It is safe for concurrent use.
 type Renderer struct {
 	template    *template.Template
@@ -146,8 +63,7 @@ func NewRenderer(title, custom string) (*Renderer, error) {
 	}
 	p := &Renderer{custom: custom != "", languages: map[string]view{}}
 	for language, text := range texts {
-		encoded, _ := json.Marshal(text) // cannot fail, and escapes <
-		p.languages[language] = view{Title: cmp.Or(title, text["title"]), Language: language, Text: text, TextJSON: template.JS(encoded), Script: waitingScript}
+		p.languages[language] = newView(title, language, text)
 	}
 
 	p.template = template.Must(template.New("page").Parse(pageSource))
@@ -160,8 +76,8 @@ func NewRenderer(title, custom string) (*Renderer, error) {
 	_, err = p.template.Parse(custom)
 	p.ownRefresh = p.template.Lookup("refresh").Tree != refresh
 	if err == nil { // html/template finds most mistakes only when it runs
-		sample := p.languages[defaultLanguage]
-		sample.Place = queue.Place{State: queue.StateWaiting, ID: ticket.Visitor{}.Reference(), Ahead: new(1), ETA: new(1), PollAfter: 1}
+		place := queue.Place{State: queue.StateWaiting, ID: ticket.Visitor{}.Reference(), Ahead: new(1), ETA: new(1), PollAfter: 1}
+		sample := p.languages[defaultLanguage].with(Content{Place: place})
 		err = p.template.Execute(&rendered, sample)
 		err = cmp.Or(err, p.template.ExecuteTemplate(io.Discard, queue.StateCode, sample))
 	}
@@ -199,17 +115,15 @@ func (p *Renderer) Texts(acceptLanguage string) map[string]string {
 	return texts
 }
 
-// Page is a rendered page.
+// Page has the headers of a rendered page.
 type Page struct {
-	Body     []byte
 	Language string
 	Policy   string // for Content-Security-Policy; empty with a custom template
 }
 
-// Render uses the language that an Accept-Language header prefers. Only a custom template can fail.
-func (p *Renderer) Render(acceptLanguage string, content Content) (Page, error) {
-	v := p.languages[p.language(acceptLanguage)]
-	v.Content = content
+// Render writes a page to body, in the language that an Accept-Language header prefers. Only a custom template can fail.
+func (p *Renderer) Render(body *bytes.Buffer, acceptLanguage string, content Content) (Page, error) {
+	v := p.languages[p.language(acceptLanguage)].with(content)
 	layout := p.template
 	if v.Place.State == queue.StateCode {
 		layout = layout.Lookup(queue.StateCode)
@@ -217,11 +131,10 @@ func (p *Renderer) Render(acceptLanguage string, content Content) (Page, error) 
 	} else if !p.ownRefresh {
 		v.FallbackRefresh = v.Place.PollAfter
 	}
-	body := bytes.NewBuffer(make([]byte, 0, BufferBytes))
 	if err := layout.Execute(body, v); err != nil {
 		return Page{}, fmt.Errorf("--template: %w", err)
 	}
-	page := Page{Body: body.Bytes(), Language: v.Language}
+	page := Page{Language: v.Language}
 	if !p.custom {
 		page.Policy = contentPolicy
 	}

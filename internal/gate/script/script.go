@@ -17,7 +17,8 @@ var modules = []string{"gate", "schedule", "layer", "dialog", "admission", "orde
 var Source = []byte("// Makes a storefront's calls wait for their turn. See docs/STOREFRONTS.md of Ticketing.\n" + Join(files, modules))
 
 // Join makes one classic script of the modules, which then share a scope. A page runs that before its own scripts, whereas it
-// would defer a module. Each import must be one line, and comments are left out. A module that own lacks is taken from this package.
+// would defer a module. Each import must be one line, and comments and indentation are left out.
+// A module that own lacks is taken from this package.
 func Join(own embed.FS, modules []string) string {
 	var script strings.Builder
 	script.WriteString("\"use strict\";\n(() => {\n")
@@ -27,8 +28,9 @@ func Join(own embed.FS, modules []string) string {
 			source, _ = files.ReadFile(name + ".js") // cannot fail
 		}
 		for line := range strings.Lines(string(source)) {
-			if !isOmitted(strings.TrimSpace(line)) {
-				script.WriteString(strings.TrimPrefix(line, "export "))
+			line = strings.TrimSpace(line)
+			if !isOmitted(line) {
+				script.WriteString(strings.TrimPrefix(line, "export ") + "\n")
 			}
 		}
 	}
@@ -39,7 +41,7 @@ func Join(own embed.FS, modules []string) string {
 func isOmitted(line string) bool {
 	first, _, _ := strings.Cut(line, " ")
 	switch first {
-	case "import", "//", "*", "*/":
+	case "", "import", "//", "*", "*/":
 		return true
 	case "/**":
 		_, code, _ := strings.Cut(line, "*/")

@@ -1,0 +1,108 @@
+package page
+
+import (
+	"cmp"
+	"encoding/json"
+	"html/template"
+	"strconv"
+	"strings"
+
+	"github.com/ticketing-go/ticketing/internal/gate/queue"
+)
+
+// view is the data of the page's template. Operators' templates use its fields, so none can be renamed.
+//
+// It has neither methods nor an embedded struct, because a template takes several times as long to find those.
+type view struct {
+	// The same for all buyers of one language:
+	Title    string
+	Language string
+	Text     map[string]string
+	TextJSON template.JS // Text, encoded once
+
+	Script          *Script
+	EarlyScript     *Script // runs before the scripts of a custom template; nil if that has none
+	FallbackRefresh int     // seconds until a reload if Script cannot run; 0 for none
+
+	// Content, and each of its fields:
+	Content      Content
+	Place        queue.Place
+	Next, Self   string
+	Unsent       bool
+	CodeOptional bool
+	RejectedCode string
+	Room         string
+
+	// Each of these is "" if it is unknown or does not apply. The page's script has the same rules.
+	Topic     string // the name of the heading in Text; usually the state
+	Heading   string
+	Advice    string
+	Action    string // the label of the link to Next
+	Position  string // counted from 1
+	Estimate  string // the expected wait in words
+	Countdown string // the time until the opening in words, which the script replaces with a clock
+	Opening   string // its time in UTC, which the script replaces with the browser's local time
+	Cause     string // why the previous place or visit is gone
+
+	OutlastsCountdown bool // the sale opens before a page without scripts reloads
+}
+
+// newView returns what the pages of one language share.
+func newView(title, language string, text map[string]string) view {
+	encoded, _ := json.Marshal(text) // cannot fail, and escapes <
+	return view{Title: cmp.Or(title, text["title"]), Language: language, Text: text, TextJSON: template.JS(encoded), Script: waitingScript}
+}
+
+// with returns a copy of v for one request.
+func (v view) with(c Content) *view {
+	v.Content = c
+	v.Place = c.Place
+	v.Next, v.Self = c.Next, c.Self
+	v.Unsent = c.Unsent
+	v.CodeOptional = c.CodeOptional
+	v.RejectedCode = c.RejectedCode
+	v.Room = c.Room
+	v.chooseWords(c.Place)
+	v.formatFigures(c.Place)
+	return &v
+}
+
+func (v *view) chooseWords(p queue.Place) {
+	v.Topic = p.State
+	if p.SharedAddress {
+		v.Topic = "shared_address"
+	}
+	v.Heading = v.Text[v.Topic]
+	v.Advice = v.Text[v.Topic+"_advice"]
+	v.Action = v.Text[p.State+"_action"]
+	if p.Ended != "" {
+		v.Cause = cmp.Or(v.Text["ended_"+string(p.Ended)], v.Text["ended_unknown"])
+	}
+	v.OutlastsCountdown = p.State == queue.StateCountdown && p.OpensIn <= p.PollAfter
+}
+
+func (v *view) formatFigures(p queue.Place) {
+	if p.Ahead != nil {
+		v.Position = strconv.Itoa(*p.Ahead + 1)
+	}
+	if p.ETA != nil && p.State == queue.StateWaiting {
+		v.Estimate = v.duration(*p.ETA)
+	}
+	if p.OpensIn != 0 {
+		v.Countdown = v.duration(p.OpensIn)
+	}
+	if !p.OpensAt.IsZero() {
+		v.Opening = p.OpensAt.UTC().Format("2006-01-02 15:04 UTC")
+	}
+}
+
+func (v *view) duration(seconds int) string {
+	minutes := (seconds + 30) / 60
+	switch {
+	case seconds < 60:
+		return v.Text["soon"]
+	case minutes < 120:
+		return strings.Replace(v.Text["minutes"], "#", strconv.Itoa(minutes), 1)
+	}
+	return strings.Replace(v.Text["hours"], "#", strconv.Itoa((minutes+30)/60), 1)
+}
