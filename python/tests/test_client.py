@@ -101,6 +101,15 @@ def test_hold_reports_a_lost_lease(client):
         assert held.lost.wait(PATIENCE)
 
 
+def test_closing_the_client_does_not_delay_the_report_of_a_loss(node, monkeypatch):
+    monkeypatch.setattr(tr._cleanup, "drain", lambda _: pytest.fail("the client waited for its releases"))
+    client = tr.Client(node.address, token=TOKEN)
+    with pytest.raises(tr.LeaseLostError), client, client.hold(keys="a") as held:
+        client.ref(held.id).end()
+        with pytest.raises(tr.NotFoundError):
+            held.renew()
+
+
 def run(node, scenario):
     async def main():
         async with asyncio.timeout(PATIENCE), tr.AsyncClient(node.address, token=TOKEN) as client:
