@@ -163,6 +163,7 @@ type affirmation struct {
 // apply changes the replicated part, deterministically. Grants dropped are listed in t.dropped: the stint still speaks
 // of them until the record is resolved.
 func (t *Table) apply(r *Record) {
+	t.requireState()
 	res := &t.results
 	res.ended, res.affirms, res.tokens = res.ended[:0], res.affirms[:0], res.tokens[:0]
 	counts := true

@@ -29,21 +29,48 @@ func (t *Table) Install(now time.Duration, s *Snapshot) error {
 		return ErrRecord
 	}
 	s.state = nil
-	t.Lose(now)
-	t.capture.leave()
-	t.capture = nil
-	t.rep, t.index, t.clients = from.rep, from.index, from.clients
-	t.held, t.unarmed = from.held, from.unarmed
-	t.engine.sales = from.engine.sales
+	t.replace(now, from)
+	t.rep, t.clients = from.rep, from.clients
 	t.issued = t.rep.next - 1
 	t.lastPlace = max(t.lastPlace, t.engine.sales.lastSerial)
-	t.exemptKeys = t.engine.sales.heldKeys
-	t.keysGate = NewGate(t.limits.MaxKeys)
-	t.keysGate.Use(t.lockKeys())
+	t.discarded = false
 	if t.witness != nil {
 		t.witness.Restored(t.rep.next)
 	}
 	return nil
+}
+
+// Discard drops all grants, reservations and semaphores and ends this node's leader epoch, so that
+// the next snapshot can be read into their memory. The table remembers its tokens.
+//
+// Until Install or Restore succeeds, Commit and Capture panic, so the table cannot lead either.
+func (t *Table) Discard(now time.Duration) {
+	t.replace(now, New(Limits{}, 1, nil))
+	t.rep.grants = 0
+	t.discarded = true
+}
+
+// requireState stops the process before an emptied table could pass for the replicated state.
+func (t *Table) requireState() {
+	if t.discarded {
+		panic("locktable: stopping to prevent two holders: the state was discarded for a snapshot that was not installed")
+	}
+}
+
+// replace ends the leader epoch, and takes over the keys, grants and sales of another table.
+func (t *Table) replace(now time.Duration, from *Table) {
+	t.Lose(now)
+	t.capture.leave()
+	t.capture = nil
+	t.index, t.held, t.unarmed = from.index, from.held, from.unarmed
+	t.engine.sales = from.engine.sales
+	t.exemptKeys = t.engine.sales.heldKeys
+	t.keysGate = NewGate(t.limits.MaxKeys)
+	t.keysGate.Use(t.lockKeys())
+
+	// Grants are linked, so one stale pointer in this scratch space would keep all old keys alive.
+	t.touched, t.sets = nil, pool[set]{}
+	clear(t.named[:])
 }
 
 // Restore is ReadSnapshot and Install in one step. It keeps no reference to b. After an error, ErrRecord, the table is unchanged.

@@ -12,7 +12,10 @@ import (
 
 var _ raftglue.SnapshotStreamer = (*member)(nil)
 
-var errSnapshotAfterStop = errors.New("server: cannot take a snapshot: the server has stopped")
+var (
+	errSnapshotAfterStop = errors.New("server: cannot take a snapshot: the server has stopped")
+	errRestoreAfterStop  = errors.New("server: cannot restore a snapshot: the server has stopped")
+)
 
 // CaptureSnapshot implements raftglue.SnapshotStreamer. write holds the table only for short steps.
 func (m *member) CaptureSnapshot() (write func(io.Writer) error, release func()) {
@@ -32,17 +35,25 @@ func (m *member) CaptureSnapshot() (write func(io.Writer) error, release func())
 	return write, func() { m.decider.call(c.Release) }
 }
 
-// RestoreSnapshot implements raftglue.SnapshotStreamer. It holds the table only to swap in the finished state.
+// RestoreSnapshot implements raftglue.SnapshotStreamer. It holds the table only to swap states.
+//
+// The old state goes first, or the member would need memory for two. Raft has stored the whole
+// snapshot by now, applies and captures nothing meanwhile, and after an error never does again.
 func (m *member) RestoreSnapshot(r io.Reader) error {
 	defer m.procs.duringSnapshot()()
+	m.decider.call(func() { m.decider.table.Discard(m.decider.now()) })
 	state, err := locktable.ReadSnapshot(r)
-	if err == nil {
-		m.decider.call(func() {
-			err = m.decider.table.Install(m.decider.now(), state)
-			m.unsure = true
-			m.tellClients()
-			m.highest.Store(uint64(m.decider.table.NextToken()) - 1)
-		})
+	if err != nil {
+		return fmt.Errorf("%w: %w", errLog, err)
+	}
+	running := m.decider.call(func() {
+		err = m.decider.table.Install(m.decider.now(), state)
+		m.unsure = true
+		m.tellClients()
+		m.highest.Store(uint64(m.decider.table.NextToken()) - 1)
+	})
+	if !running {
+		return errRestoreAfterStop
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", errLog, err)

@@ -80,6 +80,8 @@ func (t *lockTable) GraceLeft(time.Duration) time.Duration { return 0 }
 
 func (t *lockTable) Undelivered(time.Duration, locktable.Session, []byte, locktable.Token) {}
 
+func (t *lockTable) Discard(time.Duration) {}
+
 func (t *lockTable) Install(time.Duration, *locktable.Snapshot) error {
 	return errors.New("server: the no-op lock table does not support snapshots")
 }
