@@ -20,13 +20,14 @@ import (
 
 	"github.com/ticketing-go/ticketing/admin/dashboard"
 	"github.com/ticketing-go/ticketing/internal/connlimit"
+	"github.com/ticketing-go/ticketing/locktable"
 )
 
 // Limits of the admin pages. They serve few readers, and must not cost the lock service anything.
 const (
 	maxConnections  = 256 // when all are taken, a newcomer takes the place of the one that has been silent the longest
 	maxStreams      = 64  // readers of /live and /watch; they hold their connections for hours
-	maxRequests     = 16  // others under way; one more waits, queueTime at most
+	maxRequests     = 16  // listings of keys under way, and as many others; one more waits, queueTime at most
 	queueTime       = 5 * time.Second
 	readTime        = 5 * time.Second
 	answerTime      = 8 * time.Second // for a request that is no stream, its wait included: an answer after writeTime reaches nobody
@@ -52,6 +53,10 @@ type Config struct {
 	Semaphores   Semaphores                  // nil: no semaphore routes
 	Reservations Reservations                // nil: no reservation routes
 	MemberRoutes map[string]http.HandlerFunc // further routes that the leader serves to other members, by pattern
+
+	// WalkQueues is Source.WalkKeys for the keys that connected waiters or reservations wait for. It
+	// may show a key again, and between is never nil. Without it, every listing scans all keys.
+	WalkQueues func(show func(v *locktable.KeyView), between func() bool) bool
 }
 
 // Pages are the admin pages of one server.
@@ -170,14 +175,14 @@ type pages struct {
 	reservations Reservations
 	memberRoutes map[string]http.HandlerFunc
 
-	streams, requests chan struct{} // a place for each that is under way
+	streams, requests, listings chan struct{} // a place for each that is under way
 }
 
 func newPages(ended context.Context, source Source, cfg Config) *pages {
 	p := &pages{
 		source: source, log: cfg.Log, auditDir: cfg.AuditDir, watch: newWatch(source), ended: ended,
-		surveys: surveys{source: source, semaphores: cfg.Semaphores},
-		streams: make(chan struct{}, maxStreams), requests: make(chan struct{}, maxRequests),
+		surveys: surveys{source: source, semaphores: cfg.Semaphores, walkQueues: cfg.WalkQueues},
+		streams: make(chan struct{}, maxStreams), requests: make(chan struct{}, maxRequests), listings: make(chan struct{}, maxRequests),
 		settled: cfg.Settled, semaphores: cfg.Semaphores, reservations: cfg.Reservations, memberRoutes: cfg.MemberRoutes,
 	}
 	p.leader = newLeaderProxy(source, debugLog(cfg.Log))
@@ -194,7 +199,7 @@ func (p *pages) forOperators(access *access) http.Handler {
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("ok\n")) })
 	mux.HandleFunc("GET /readyz", p.readyz)
 	mux.Handle("GET /status", p.short(http.HandlerFunc(p.status)))
-	mux.Handle("GET /keys", p.short(p.atLeader(p.keys)))
+	mux.Handle("GET /keys", p.listing(p.atLeader(p.keys)))
 	mux.Handle("GET /keys/", p.short(p.atLeader(p.key)))
 	mux.Handle("POST /keys/", p.short(p.atLeader(p.release)))
 	mux.Handle("GET /holds", p.short(http.HandlerFunc(p.holds)))
@@ -220,7 +225,7 @@ func (p *pages) forOperators(access *access) http.Handler {
 // forMembers are the pages that a member asks of the leader. It has let in whoever wants to know.
 func (p *pages) forMembers() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /keys", p.keys)
+	mux.HandleFunc("GET /keys", func(w http.ResponseWriter, r *http.Request) { p.keys(lasting(w), r) })
 	mux.HandleFunc("GET /keys/", p.key)
 	mux.HandleFunc("POST /keys/", p.release)
 	mux.HandleFunc("GET /holds", p.holds)
@@ -256,18 +261,29 @@ func (p *pages) short(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), answerTime)
 		defer cancel()
-		r = r.WithContext(ctx)
-		late := time.NewTimer(queueTime)
-		defer late.Stop()
-		select {
-		case p.requests <- struct{}{}:
-			defer func() { <-p.requests }()
-			h.ServeHTTP(w, r)
-		case <-r.Context().Done():
-		case <-late.C:
-			http.Error(w, "too many concurrent requests; retry", http.StatusServiceUnavailable)
-		}
+		admit(p.requests, h, w, r.WithContext(ctx))
 	})
+}
+
+// admit serves a request once one of the places is free, or rejects it after queueTime.
+func admit(places chan struct{}, h http.Handler, w http.ResponseWriter, r *http.Request) {
+	late := time.NewTimer(queueTime)
+	defer late.Stop()
+	select {
+	case places <- struct{}{}:
+		defer func() { <-places }()
+		h.ServeHTTP(w, r)
+	case <-r.Context().Done():
+	case <-late.C:
+		http.Error(w, "too many concurrent requests; retry", http.StatusServiceUnavailable)
+	}
+}
+
+// lasting lifts the time limits of a short request that has been read.
+func lasting(w http.ResponseWriter) http.ResponseWriter {
+	stream := http.NewResponseController(w)
+	_ = stream.SetReadDeadline(time.Time{}) // a writer without deadlines is that of a test
+	return patient{w, stream}
 }
 
 // patient is an answer that may go on for hours, as long as its reader takes each part within writeTime.
@@ -291,9 +307,7 @@ func (p *pages) stream(h http.Handler) http.Handler {
 		select {
 		case p.streams <- struct{}{}:
 			defer func() { <-p.streams }()
-			stream := http.NewResponseController(w)
-			_ = stream.SetReadDeadline(time.Time{}) // the request has been read
-			h.ServeHTTP(patient{w, stream}, r)
+			h.ServeHTTP(lasting(w), r)
 		default:
 			http.Error(w, "too many open streams; close a dashboard tab or a watch", http.StatusServiceUnavailable)
 		}

@@ -25,6 +25,9 @@ func (f keyFilter) matcher(semaphores Semaphores) func(key []byte) bool {
 	}
 	prefix := []byte(f.prefix)
 	return func(key []byte) bool {
+		if len(owners) == 0 {
+			return bytes.HasPrefix(key, prefix)
+		}
 		stem := bytes.TrimRight(key, "0123456789")
 		owner, hasMark := bytes.CutSuffix(stem, []byte("#"))
 		isPermit := hasMark && len(stem) < len(key) && owners[string(owner)]

@@ -232,13 +232,13 @@ func TestSurveyOfManyKeys(t *testing.T) {
 		old                bool // the last survey is no longer new
 	}{{20, keysKept, 1, false}, {keysMost, keysMost, 2, false}, {20, keysMost, 2, false}, {20, keysMost, 3, true}, {20, keysKept, 4, true}} {
 		if c.old {
-			ss.last[0].at = time.Time{}
+			ss.last[0].until = time.Time{}
 		}
-		s, ok := ss.of(keyFilter{}, c.limit)
-		if !ok || s.kept != c.kept || src.walks != c.walks || len(s.first["held"]) != c.kept {
+		s, err := ss.of(t.Context(), subject{}, c.limit, func(int) {})
+		if err != nil || s.kept != c.kept || src.walks != c.walks || len(s.first["held"]) != c.kept {
 			t.Errorf("look %d: %d keys are kept, after %d walks; want %+v", i, s.kept, src.walks, c)
 		}
-		s.at = time.Now().Add(time.Hour) // new, however slow this machine is
+		s.until = time.Now().Add(time.Hour) // new, however slow this machine is
 	}
 }
 

@@ -3,12 +3,14 @@ package admin
 import (
 	"context"
 	"encoding/json"
+	"math"
 	"net/http"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/ticketing-go/ticketing/admin/answer"
+	"github.com/ticketing-go/ticketing/internal/input"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -182,6 +184,10 @@ func (w *watch) now() uint64 {
 
 // watchKeys is GET /watch.
 func (p *pages) watchKeys(w http.ResponseWriter, r *http.Request) {
+	sample, ok := readSample(w, r)
+	if !ok {
+		return
+	}
 	p.watch.join(p.ended)
 	defer p.watch.leave()
 	w.Header().Set("Content-Type", "text/event-stream")
@@ -194,7 +200,7 @@ func (p *pages) watchKeys(w http.ResponseWriter, r *http.Request) {
 		steps, more, ok := p.watch.after(next)
 		if next == 0 || !ok {
 			next = p.watch.now()
-			if !e.snapshot(p.source, next) {
+			if !e.snapshot(r.Context(), p.source, next, sample) {
 				return
 			}
 			continue
@@ -223,6 +229,21 @@ func (p *pages) watchKeys(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// readSample returns after how many keys a snapshot may end. If the parameter is invalid, it writes
+// the error and reports false.
+func readSample(w http.ResponseWriter, r *http.Request) (keys int, ok bool) {
+	text := r.URL.Query().Get("sample")
+	if text == "" {
+		return math.MaxInt, true
+	}
+	err := input.SetCount(&keys, text)
+	if err != nil || keys < 1 {
+		http.Error(w, "sample must be a positive number of keys", http.StatusBadRequest)
+		return 0, false
+	}
+	return keys, true
+}
+
 // keepAlivePeriod keeps an idle stream open behind proxies; nginx closes one after 60 s by default.
 const keepAlivePeriod = 15 * time.Second
 
@@ -234,24 +255,25 @@ type events struct {
 	semaphores Semaphores
 }
 
-// snapshot sends all keys that are not free, as many at a time as one look shows.
-func (e *events) snapshot(source Source, number uint64) bool {
+// snapshot sends the keys that are not free, as many at a time as one look shows. It stops early once it has a sample of that size.
+func (e *events) snapshot(ctx context.Context, source Source, number uint64, sample int) bool {
 	name, gone := "snapshot", false
 	var part []answer.Change
 	matches := e.filter.matcher(e.semaphores)
-	ok := source.WalkKeys(func(v *locktable.KeyView) {
+	complete := source.WalkKeys(func(v *locktable.KeyView) {
 		if state := v.State(); state != locktable.Free && matches(v.Key) {
 			part = append(part, answer.Change{Key: string(v.Key), State: stateNames[state]})
+			sample--
 		}
 	}, func() bool {
-		if len(part) < keysMost {
-			return true
+		if len(part) >= keysMost {
+			gone = !e.write(name, &answer.Changes{Number: number, Keys: part, More: true})
+			name, part = "change", part[:0]
 		}
-		gone = !e.write(name, &answer.Changes{Number: number, Keys: part, More: true})
-		name, part = "change", part[:0]
-		return !gone
+		return !gone && sample > 0 && ctx.Err() == nil
 	})
-	return ok && !gone && e.write(name, &answer.Changes{Number: number, Keys: part})
+	enough := complete || sample <= 0
+	return enough && !gone && e.write(name, &answer.Changes{Number: number, Keys: part})
 }
 
 // send writes what the reader wants to know of a step.

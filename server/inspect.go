@@ -19,29 +19,64 @@ const (
 	lookRest = 5
 )
 
+// A walk over the queues answers scrapes and the dashboard, so it may save up its pauses: after
+// queueSavings without one, a million queues are shown at once.
+const (
+	queuesPerLook = 512
+	queueSavings  = 6 * time.Second
+)
+
 // looks paces all who look at many keys.
 type looks struct {
 	sync.Mutex
 	next time.Time // nobody looks before
 }
 
-// look runs f with the turn when it is its time; false: the server has ended.
-func (l *looks) look(d *decider, f func()) bool {
+// look runs f with the turn when it is its time; false: the server has ended. Up to savings of
+// the time without looks counts as rest for later ones.
+func (l *looks) look(d *decider, savings time.Duration, f func()) bool {
 	l.Lock()
 	defer l.Unlock()
 	if wait := time.Until(l.next); wait > 0 {
 		<-time.After(wait)
 	}
+	run := d.call
+	if d.waiting() {
+		run = d.do // requests get a round between two looks, even without a rest
+	}
 	took := time.Duration(0)
-	if !d.call(func() {
+	if !run(func() {
 		from := d.now()
 		f()
 		took = d.now() - from
 	}) {
 		return false
 	}
-	l.next = time.Now().Add(lookRest * took)
+	saved := min(time.Since(l.next)-took, savings)
+	l.next = time.Now().Add(lookRest*took - saved)
 	return true
+}
+
+// walkQueues is WalkKeys for the keys that are waited for; see locktable.Table.WalkQueues.
+func (l *looks) walkQueues(d *decider, withReservations bool, show func(*locktable.KeyView), between func() bool) bool {
+	var walk *locktable.QueueWalk
+	if !d.call(func() { walk = d.table.WalkQueues(withReservations) }) {
+		return false
+	}
+	defer d.call(walk.Close)
+	now := d.now()
+	for more := true; more; {
+		running := l.look(d, queueSavings, func() { more = walk.Step(now, queuesPerLook, show) })
+		if !running || !between() {
+			return false
+		}
+	}
+	return true
+}
+
+// walkQueues implements admin.Config.WalkQueues.
+func (s *Server) walkQueues(show func(*locktable.KeyView), between func() bool) bool {
+	return s.queueLooks.walkQueues(s.decider, true, show, between)
 }
 
 // WalkKeys is admin.Source's.
@@ -49,7 +84,7 @@ func (s *Server) WalkKeys(show func(*locktable.KeyView), between func() bool) bo
 	d := s.decider
 	now := d.now()
 	for shard := 0; shard < locktable.Shards; {
-		if !s.looks.look(d, func() {
+		if !s.looks.look(d, 0, func() {
 			for until := d.now() + lookTime; shard < locktable.Shards && d.now() < until; shard++ {
 				d.table.View(now, shard, show)
 			}

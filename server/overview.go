@@ -8,41 +8,58 @@ import (
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
-// overview is what a look at all keys found. It is shared by all who ask, since a look costs the table time.
+// overview is what a walk over the queues found. It is shared by all who ask, since a walk costs the table time.
 type overview struct {
-	mu                      sync.Mutex
-	until                   time.Time // before it nobody looks again
+	mu    sync.Mutex
+	looks looks     // its own, so that no listing delays a scrape
+	at    time.Time // when the walk began: its times are of that moment
+	until time.Time // before it nobody looks again
+
 	oldestWait, longestHold admin.KeyTime
 	idle                    int // free keys whose first waiter needs nothing else
 	behindReservations      int
 	anyReserved             bool // a reservation holds some key
 }
 
-// overviewRest: after a look at all keys there is none for this many times as long as it took. The look itself mostly pauses (inspect.go),
-// so all this takes a thirtieth of the table's time at most, also with a million keys.
-const overviewRest = 4
+// overviewRest: after a walk of several looks there is none for this many times as long as it took.
+// Under load it alternates with requests, so it gets about a thirtieth of the table's time.
+const overviewRest = 15
 
 // lookOver tells of the keys that are waited for.
 func (s *Server) lookOver(n *admin.Numbers) {
+	if n.Table.Waiters == 0 {
+		return
+	}
 	o := &s.overview
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if began := time.Now(); began.After(o.until) {
-		o.oldestWait, o.longestHold, o.idle, o.behindReservations = admin.KeyTime{}, admin.KeyTime{}, 0, 0
-		if n.Table.Waiters > 0 {
-			o.anyReserved = n.Reservations.Keys > 0
-			s.WalkKeys(o.see, nil)
-		}
-		took := time.Since(began)
-		for _, k := range [2]*admin.KeyTime{&o.oldestWait, &o.longestHold} {
-			if k.Key != "" {
-				k.Time += took // it was seen as it was when the walk began
-			}
-		}
-		o.until = time.Now().Add(overviewRest * took)
+	if time.Now().After(o.until) {
+		o.walk(s.decider, n.Reservations.Keys > 0)
 	}
-	n.OldestWait, n.LongestHold, n.IdleKeys = o.oldestWait, o.longestHold, o.idle
-	n.BehindReservations = o.behindReservations
+	n.OldestWait, n.LongestHold = o.aged(o.oldestWait), o.aged(o.longestHold)
+	n.IdleKeys, n.BehindReservations = o.idle, o.behindReservations
+}
+
+func (o *overview) walk(d *decider, anyReserved bool) {
+	o.at, o.anyReserved = time.Now(), anyReserved
+	o.oldestWait, o.longestHold = admin.KeyTime{}, admin.KeyTime{}
+	o.idle, o.behindReservations = 0, 0
+	steps := 0
+	o.looks.walkQueues(d, false, o.see, func() bool {
+		steps++
+		return true
+	})
+	if steps > 1 {
+		o.until = time.Now().Add(overviewRest * time.Since(o.at))
+	}
+}
+
+// aged adds the time since the walk began.
+func (o *overview) aged(k admin.KeyTime) admin.KeyTime {
+	if k.Key != "" {
+		k.Time += time.Since(o.at)
+	}
+	return k
 }
 
 func (o *overview) see(v *locktable.KeyView) {

@@ -1,9 +1,11 @@
 package server
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/admin"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -14,5 +16,36 @@ func TestOverviewIgnoresWaitsCausedByReservations(t *testing.T) {
 	o.see(&locktable.KeyView{Key: []byte("lock"), Token: 2, Held: time.Minute, Waiters: 1, OldestWait: time.Minute})
 	if o.oldestWait.Key != "lock" || o.longestHold.Key != "lock" || o.behindReservations != 2 {
 		t.Errorf("oldest wait %v, longest hold %v, %d behind reservations", o.oldestWait, o.longestHold, o.behindReservations)
+	}
+}
+
+func TestOverviewVisitsOnlyQueuesAndMissesNone(t *testing.T) {
+	const keys, queues = 10 * queuesPerLook, 3 * queuesPerLook
+	limits := locktable.Limits{MaxKeys: 2 * keys, MaxWaiters: 10, MaxTotalWaiters: keys}
+	d := newDesk(t, deskSizes{loops: 1, requests: 16, replies: 16, limits: limits}).decider
+	clock := time.Duration(0)
+	acquire := func(i int) {
+		clock += time.Millisecond
+		key := fmt.Sprint("seat-", i)
+		set := append([]byte{byte(len(key))}, key...)
+		d.table.Acquire(clock, &locktable.Acquire{Session: d.operators.session, ID: 1, Keys: set, Wait: time.Hour, Lease: time.Hour})
+		d.propose(clock)
+	}
+	for i := range keys {
+		acquire(i)
+	}
+	for i := range queues { // the longest hold with a waiter has the latest queue
+		acquire(queues - i)
+	}
+	d.now = func() time.Duration { return clock }
+
+	s := &Server{decider: d}
+	n := admin.Numbers{Table: d.table.Counts()}
+	s.lookOver(&n)
+	if n.OldestWait.Key != fmt.Sprint("seat-", queues) || n.LongestHold.Key != "seat-1" {
+		t.Errorf("oldest wait %v, longest hold %v", n.OldestWait, n.LongestHold)
+	}
+	if !s.looks.next.IsZero() {
+		t.Error("the overview has walked all keys")
 	}
 }

@@ -80,6 +80,10 @@ func (t *lockTable) GraceLeft(time.Duration) time.Duration { return 0 }
 
 func (t *lockTable) Undelivered(time.Duration, locktable.Session, []byte, locktable.Token) {}
 
+func (t *lockTable) WalkQueues(bool) *locktable.QueueWalk {
+	return locktable.New(t.limits, t.next, t.sink).WalkQueues(false)
+}
+
 func (t *lockTable) Discard(time.Duration) {}
 
 func (t *lockTable) Install(time.Duration, *locktable.Snapshot) error {

@@ -8,6 +8,12 @@ type Keys struct {
 	Keys []Key `json:"keys"`
 }
 
+// Progress precedes Keys any number of times in the response to GET /keys?progress=true.
+type Progress struct {
+	Scanned int `json:"scanned"` // keys so far
+	Total   int `json:"total"`   // an estimate, because keys come and go
+}
+
 // Key is an active key. Times are seconds, as the present leader has seen them.
 type Key struct {
 	Key        string  `json:"key"`

@@ -65,7 +65,7 @@ func ActiveKeys(ctx context.Context, w *World, prefix string) (names []string) {
 	if err != nil {
 		return nil
 	}
-	keys, err := p.keys(ctx, prefix, "waiters", maxCompleted)
+	keys, err := p.keys(ctx, prefix, "waiters", maxCompleted, nil)
 	if err != nil {
 		return nil
 	}

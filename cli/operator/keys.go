@@ -24,7 +24,9 @@ func (w *World) keysCommand() *Command {
 	c := w.operator("list active keys with their holders and waiters",
 		"Lists active keys, by default those with the most waiters. WAITERS includes reservations; OLDEST does not.",
 		func(ctx context.Context, p *pages, _ []string) error {
-			keys, err := p.keys(ctx, prefix, sort, limit)
+			progress := newProgressLine(w.Errs)
+			keys, err := p.keys(ctx, prefix, sort, limit, progress.show)
+			progress.clear()
 			switch {
 			case err != nil:
 				return err
@@ -41,11 +43,6 @@ func (w *World) keysCommand() *Command {
 	limit = 20
 	c.flags.Func("limit", "`number` of keys to list, up to 1000 (default 20)", setCount(&limit))
 	return c
-}
-
-func (p *pages) keys(ctx context.Context, prefix, sort string, limit int) (keys answer.Keys, err error) {
-	q := url.Values{"prefix": {prefix}, "sort": {sort}, "limit": {strconv.Itoa(limit)}}
-	return keys, p.get(ctx, "/keys?"+q.Encode(), &keys)
 }
 
 // printKeys prints keys as a table. Columns of figures are on the right.

@@ -88,7 +88,7 @@ func (p *pages) look(ctx context.Context, most int) (v view, err error) {
 	if err := p.get(ctx, "/status?of=leader", &v.Status); err != nil {
 		return v, err
 	}
-	keys, err := p.keys(ctx, "", "waiters", min(max(most, 1), 1000))
+	keys, err := p.keys(ctx, "", "waiters", min(max(most, 1), 1000), nil)
 	v.Keys = keys.Keys
 	return v, err
 }

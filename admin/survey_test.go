@@ -1,0 +1,227 @@
+package admin
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ticketing-go/ticketing/admin/answer"
+	"github.com/ticketing-go/ticketing/locktable"
+)
+
+const (
+	stadiumKeys     = 2 * sampleKeys
+	stadiumStepKeys = 1024
+	lastSeat        = stadiumKeys - 1
+)
+
+// stadium has more keys than a sample. Its first and last seats are waited for, and the one before
+// the last has been held longest.
+type stadium struct {
+	pageSource
+	pause   func() // between two steps; nil: none
+	scanned atomic.Int64
+}
+
+func showSeat(v *locktable.KeyView, seat int, show func(*locktable.KeyView)) {
+	*v = locktable.KeyView{Key: strconv.AppendInt(append(v.Key[:0], "seat-"...), int64(seat), 10), Token: 1, Held: time.Second}
+	switch seat {
+	case 0:
+		v.Waiters = 1
+	case lastSeat:
+		v.Waiters = 2
+	case lastSeat - 1:
+		v.Held = time.Hour
+	}
+	show(v)
+}
+
+func (s *stadium) WalkKeys(show func(*locktable.KeyView), between func() bool) bool {
+	var v locktable.KeyView
+	for first := 0; first < stadiumKeys; first += stadiumStepKeys {
+		for i := range stadiumStepKeys {
+			showSeat(&v, first+i, show)
+		}
+		s.scanned.Add(stadiumStepKeys)
+		if s.pause != nil {
+			s.pause()
+		}
+		if !between() {
+			return false
+		}
+	}
+	return true
+}
+
+func (*stadium) walkQueues(show func(*locktable.KeyView), between func() bool) bool {
+	showSeat(new(locktable.KeyView), 0, show)
+	showSeat(new(locktable.KeyView), lastSeat, show)
+	return between()
+}
+
+func (s *stadium) routes(t *testing.T) http.Handler {
+	p := newPages(t.Context(), s, Config{Log: slog.New(slog.DiscardHandler), WalkQueues: s.walkQueues})
+	return p.forOperators(newAccess([]byte(adminToken), nil))
+}
+
+func record(ctx context.Context, h http.Handler, path string) *httptest.ResponseRecorder {
+	r := httptest.NewRequestWithContext(ctx, http.MethodGet, path, nil)
+	r.Header.Set("Authorization", "Bearer "+adminToken)
+	w := httptest.NewRecorder()
+	h.ServeHTTP(w, r)
+	return w
+}
+
+func namesIn(t *testing.T, body string) (names []string) {
+	t.Helper()
+	var list answer.Keys
+	if err := json.Unmarshal([]byte(body), &list); err != nil {
+		t.Fatalf("%v in %s", err, body)
+	}
+	for _, k := range list.Keys {
+		names = append(names, k.Key)
+	}
+	return names
+}
+
+func TestListingScansAllKeysOnlyIfItMust(t *testing.T) {
+	s := &stadium{}
+	h := s.routes(t)
+	for _, c := range []struct {
+		query   string
+		want    []string
+		allKeys bool
+	}{
+		{"sort=waiters&limit=3", []string{"seat-131071", "seat-0", "seat-1"}, false},
+		{"sort=held&limit=1", []string{"seat-131070"}, true},
+		{"sort=stuck&limit=2&permits=false", []string{"seat-0", "seat-131071"}, false},
+		{"prefix=seat-13107&limit=9", []string{"seat-131071", "seat-13107", "seat-131070"}, true},
+	} {
+		s.scanned.Store(0)
+		got := namesIn(t, record(t.Context(), h, "/keys?"+c.query).Body.String())
+		if !slices.Equal(got, c.want) || (s.scanned.Load() == stadiumKeys) != c.allKeys {
+			t.Errorf("%s: got %q after %d keys, want %q", c.query, got, s.scanned.Load(), c.want)
+		}
+	}
+}
+
+func TestSlowListingReportsProgressAndHasNoTimeLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &stadium{pause: func() { time.Sleep(time.Second) }}
+		h := s.routes(t)
+		if w := record(t.Context(), h, "/keys?sort=held"); w.Code != http.StatusServiceUnavailable {
+			t.Errorf("without progress: got %d, want 503 after %v", w.Code, listTime)
+		}
+
+		body := record(t.Context(), h, "/keys?sort=held&limit=1&progress=true").Body.String()
+		for scanned := stadiumStepKeys; scanned <= stadiumKeys; scanned += stadiumStepKeys {
+			var line string
+			line, body, _ = strings.Cut(body, "\n")
+			var p answer.Progress
+			if err := json.Unmarshal([]byte(line), &p); err != nil || p.Scanned != scanned || p.Total < scanned {
+				t.Fatalf("got %q, want progress of %d keys", line, scanned)
+			}
+		}
+		if got := namesIn(t, body); !slices.Equal(got, []string{"seat-131070"}) {
+			t.Errorf("got %q", got)
+		}
+	})
+}
+
+func TestListingsDelayNothingElseAndOutliveTheCallerWhoBegan(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &stadium{pause: func() { time.Sleep(100 * time.Millisecond) }}
+		h := s.routes(t)
+		first, leave := context.WithCancel(t.Context())
+		go record(first, h, "/keys?sort=held") // ends with leave
+		synctest.Wait()
+		bodies := make(chan string)
+		for range maxRequests - 1 {
+			go func() { bodies <- record(t.Context(), h, "/keys?sort=held&limit=1").Body.String() }() // ends with its response
+		}
+		synctest.Wait()
+		began := time.Now()
+		if w := record(t.Context(), h, "/status"); w.Code != http.StatusOK || time.Since(began) > 0 {
+			t.Errorf("status: %d after %v", w.Code, time.Since(began))
+		}
+
+		leave()
+		for range maxRequests - 1 {
+			if got := namesIn(t, <-bodies); !slices.Equal(got, []string{"seat-131070"}) {
+				t.Errorf("got %q", got)
+			}
+		}
+		if got, want := s.scanned.Load(), int64(stadiumStepKeys+stadiumKeys); got != want {
+			t.Errorf("%d keys were scanned, want %d: one step, and one shared scan", got, want)
+		}
+	})
+}
+
+func TestScanStopsWhenItsCallerDisconnects(t *testing.T) {
+	for _, path := range []string{"/keys?sort=held", "/watch?prefix=none"} {
+		caller, leave := context.WithCancel(t.Context())
+		served := make(chan context.Context, 1) // the one request
+		s := &stadium{pause: func() {
+			leave()
+			request := <-served
+			<-request.Done()
+			served <- request
+		}}
+		h := s.routes(t)
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			served <- r.Context()
+			h.ServeHTTP(w, r)
+		}))
+		r, _ := http.NewRequestWithContext(caller, http.MethodGet, server.URL+path, nil)
+		if resp, err := server.Client().Do(r); err == nil {
+			resp.Body.Close()
+		}
+		server.Close()
+		if got := s.scanned.Load(); got != stadiumStepKeys {
+			t.Errorf("%s: %d keys were scanned, want one step of %d", path, got, stadiumStepKeys)
+		}
+	}
+}
+
+func TestWatchCanBeginWithASample(t *testing.T) {
+	s := &stadium{}
+	h := s.routes(t)
+	if w := record(t.Context(), h, "/watch?sample=0"); w.Code != http.StatusBadRequest {
+		t.Errorf("sample=0: got %d, want 400", w.Code)
+	}
+	server := httptest.NewServer(h)
+	defer server.Close()
+	resp, err := server.Client().Get(server.URL + "/watch?sample=2000")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	keys := 0
+	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
+		data, ok := strings.CutPrefix(lines.Text(), "data: ")
+		if !ok {
+			continue
+		}
+		var part answer.Changes
+		if err := json.Unmarshal([]byte(data), &part); err != nil {
+			t.Fatal(err)
+		}
+		keys += len(part.Keys)
+		if !part.More {
+			break
+		}
+	}
+	if want := 2 * stadiumStepKeys; keys != want || s.scanned.Load() != int64(want) {
+		t.Errorf("%d keys were sent and %d scanned, want %d", keys, s.scanned.Load(), want)
+	}
+}
