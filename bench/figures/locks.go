@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -9,86 +10,117 @@ import (
 )
 
 const (
-	// lateAtMost is how long a lease may outlast its due time.
-	lateAtMost = 5 * time.Second
-	// The leases of a wave are due together, and those of the next only after lateAtMost. So the count of keys tells of each lease.
-	waves     = 4
-	waveEvery = lateAtMost + time.Second
+	// beforeDue is how long before the leases are due the faults must have ended.
+	beforeDue = 5 * time.Second
+	// expiryPatience only keeps a run from hanging.
+	expiryPatience = 2 * time.Minute
 )
 
 var (
 	locksFailover = &definition{load: "3 durable nodes, 1,000,000 locked keys", figure: leaderKillFigure, absolute: true}
-	locksLate     = &definition{load: locksFailover.load, figure: "250,000 leases due at once → last one ended, none early, s", absolute: true, digits: 1}
+	locksLate     = &definition{load: locksFailover.load, figure: "all leases due at once → last one ended, none early, s", absolute: true, digits: 1}
+	locksRenewal  = &definition{load: locksFailover.load, figure: "slowest renewal meanwhile, ms", absolute: true}
 	locksMemory   = &definition{load: locksFailover.load, figure: queueMemory.figure, absolute: true}
 )
 
-// locks holds keys through a snapshot, the replacement of a member and the death of the leader.
+// locks holds keys while members catch up and the leader dies, and then lets them all expire.
 func (c *command) locks(r *report, _ int) error {
 	options := fleet.Options{Bin: c.server, Durable: true, Env: []string{"MAX_KEYS=1200000"}}
 	return withFleetOf(options, func(f *fleet.Fleet, leader *fleet.Node) error {
 		s := &sale{Fleet: f}
 		due := time.Now().Add(c.scale.lease)
-		size := c.scale.ballastKeys / waves
-		for wave := range waves {
-			if err := leader.Lock(fmt.Sprint("stadium/", wave, "/seat-%d"), size, due.Add(time.Duration(wave)*waveEvery)); err != nil {
-				return err
-			}
-		}
-		if err := s.replaceFollower(); err != nil {
+		if err := leader.Lock("stadium/seat-%010d", c.scale.ballastKeys, due); err != nil {
 			return err
 		}
-		peakBefore, unread := s.peakMiB()
-		millis, err := killLeader(f, s.leader)
-		if err := errors.Join(unread, err, s.leader.Start()); err != nil {
-			return err
-		}
-		r.add(locksFailover, millis, 0)
-		latest, err := s.awaitExpiry(size, due)
+		peakBefore, err := s.catchUpFollower()
 		if err != nil {
 			return err
 		}
-		r.add(locksLate, latest.Seconds(), 0)
+		millis, err := killLeader(f, s.leader)
+		if err := errors.Join(err, s.leader.Start(), s.Ready(formTimeout)); err != nil {
+			return err
+		}
+		r.add(locksFailover, millis, 0)
+		last, slowest, err := s.expireAmongHolders(c.scale.ballastKeys, due)
+		if err != nil {
+			return err
+		}
+		r.add(locksLate, last.Seconds(), 0)
+		r.add(locksRenewal, slowest.Seconds()*1000, 0)
 		peak, err := s.peakMiB()
 		r.add(locksMemory, max(peakBefore, peak), 0)
 		return err
 	})
 }
 
-// replaceFollower has an empty member catch up from a snapshot.
-func (s *sale) replaceFollower() error {
-	if err := s.Compact(); err != nil {
+// catchUpFollower has a member install a snapshot twice: over its old state, and on an empty disk.
+// It returns the peak memory of any process so far.
+func (s *sale) catchUpFollower() (peak float64, err error) {
+	notePeak := func() error {
+		now, err := s.peakMiB()
+		peak = max(peak, now)
 		return err
 	}
-	if _, err := s.elections(); err != nil {
-		return err
+	if err := s.Compact(); err != nil { // so that the member restarts with all keys
+		return 0, err
 	}
-	s.follower.Kill()
-	return errors.Join(s.follower.Forget(), s.follower.Start(), s.Ready(formTimeout))
-}
-
-// awaitExpiry follows the waves, which have that size, and returns the longest time by which one outlasted its leases.
-func (s *sale) awaitExpiry(size int, due time.Time) (latest time.Duration, err error) {
 	if _, err := s.elections(); err != nil {
 		return 0, err
 	}
-	if time.Until(due) < lateAtMost {
-		return 0, errors.New("the machine is too slow: the leases were due before the faults had ended")
+	member := s.follower
+	for _, whileDown := range []func() error{s.Compact, member.Forget} {
+		if err := notePeak(); err != nil {
+			return 0, err
+		}
+		member.Kill()
+		if err := errors.Join(whileDown(), member.Start(), s.Ready(formTimeout)); err != nil {
+			return 0, err
+		}
 	}
-	for left := waves * size; left > 0; time.Sleep(50 * time.Millisecond) {
-		held, err := s.leader.Keys()
+	_, err = s.elections()
+	err = errors.Join(err, notePeak())
+	return peak, err
+}
+
+// expireAmongHolders waits for count leases to end while other holders renew theirs. It returns how
+// long after due the last lease ended, and the slowest renewal.
+func (s *sale) expireAmongHolders(count int, due time.Time) (last, slowest time.Duration, err error) {
+	if _, err := s.elections(); err != nil {
+		return 0, 0, err
+	}
+	if time.Until(due) < beforeDue {
+		return 0, 0, errors.New("the machine is too slow: the leases were due before the faults had ended")
+	}
+	time.Sleep(time.Until(due) - beforeDue/2)
+	live, err := holdKeys(s.leader.Addr, s.Token)
+	if err != nil {
+		return 0, 0, err
+	}
+	defer live.close()
+	ctx, stop := context.WithCancel(context.Background())
+	renewed := make(chan error)
+	go func() { renewed <- live.renewUntil(ctx) }() // ends with stop
+	last, err = s.awaitExpiry(count, due)
+	stop()
+	err = errors.Join(err, <-renewed)
+	return last, live.slowest, err
+}
+
+// awaitExpiry returns how long after due only the live holders' keys were left.
+func (s *sale) awaitExpiry(count int, due time.Time) (time.Duration, error) {
+	for ; ; time.Sleep(50 * time.Millisecond) {
+		keys, err := s.leader.Keys()
+		left := keys - liveHolders
 		late := time.Since(due)
 		switch {
 		case err != nil:
 			return 0, err
-		case late < 0 && held < left:
-			return 0, fmt.Errorf("%d leases ended %v early", left-held, -late)
-		case late > lateAtMost:
-			return 0, fmt.Errorf("%d keys are held %v after their leases", held-left+size, late)
-		case held <= left-size:
-			latest = max(latest, late)
-			left -= size
-			due = due.Add(waveEvery)
+		case late < 0 && left < count:
+			return 0, fmt.Errorf("%d leases ended %v early", count-left, -late)
+		case left <= 0:
+			return late, nil
+		case late > expiryPatience:
+			return 0, fmt.Errorf("%d keys are held %v after their leases", left, late)
 		}
 	}
-	return latest, nil
 }

@@ -48,6 +48,7 @@ const (
 	Queued    Op = 'Q'
 	Placed    Op = 'G' // a join's Granted
 	Timed     Op = 'W' // a resumable acquire that needs no re-sends, and its grant
+	Renew     Op = 'X' // a renewal, and its confirmation
 )
 
 // Errors of Decode and AppendAnswer.
@@ -82,7 +83,7 @@ func Decode(buf []byte, r *Reply) (n int, err error) {
 		header = 19
 	case Queued, Timed:
 		header = 21
-	case Released, NotHeld, TimedOut, Busy:
+	case Released, NotHeld, TimedOut, Busy, Renew:
 		header = 9
 	case Moved, Leader, Error:
 	default:
@@ -102,7 +103,7 @@ func Decode(buf []byte, r *Reply) (n int, err error) {
 	switch r.Op {
 	case Granted, Placed, Timed:
 		r.Token, r.Owner = binary.BigEndian.Uint64(buf[1:]), binary.BigEndian.Uint64(buf[9:])
-	case Released, NotHeld:
+	case Released, NotHeld, Renew:
 		r.Token = binary.BigEndian.Uint64(buf[1:])
 	case Queued:
 		r.Owner, r.Place = binary.BigEndian.Uint64(buf[1:]), binary.BigEndian.Uint64(buf[9:])
@@ -137,6 +138,14 @@ func AppendTimed[K []byte | string](dst []byte, wait time.Duration, lease uint8,
 	dst = binary.BigEndian.AppendUint64(dst, place)
 	dst = append(dst, 1, byte(len(key)))
 	return append(append(dst, key...), '\n')
+}
+
+// AppendRenew appends a renewal; lease is in seconds.
+func AppendRenew[K []byte | string](dst []byte, token uint64, lease uint8, key K) []byte {
+	dst = binary.BigEndian.AppendUint64(append(dst, byte(Renew)), token)
+	dst = append(dst, lease)
+	dst = append(dst, key...)
+	return append(dst, '\n')
 }
 
 // AppendRelease appends a release.

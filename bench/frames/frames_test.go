@@ -38,7 +38,7 @@ func TestDecode(t *testing.T) {
 }
 
 func TestDecodeRefuses(t *testing.T) {
-	for _, in := range []string{"X\n", "E" + string(bytes.Repeat([]byte("x"), MaxBytes))} {
+	for _, in := range []string{"Z\n", "E" + string(bytes.Repeat([]byte("x"), MaxBytes))} {
 		if _, err := Decode([]byte(in), new(Reply)); !errors.Is(err, ErrReply) {
 			t.Errorf("Decode(%q) = %v, want %v", in, err, ErrReply)
 		}
