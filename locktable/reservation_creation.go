@@ -1,6 +1,7 @@
 package locktable
 
 import (
+	"errors"
 	"fmt"
 	"time"
 )
@@ -64,6 +65,9 @@ func budgetBytes(reservations int) int { return max(reservations*budgetBytesEach
 func (e *engine) rejectBusy(q *ReservationRequest, err error) {
 	e.afterBarrier(q, func() {
 		e.counts.Busy++
+		if errors.Is(err, errGrace) {
+			e.counts.BusyGrace++
+		}
 		q.fail(err)
 	})
 }

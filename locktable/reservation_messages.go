@@ -186,6 +186,7 @@ type ReservationCounts struct {
 	Created, IdledOut, MissedOffers uint64 // counted by the leader
 	Expiries                        uint64 // of leases and offers: part of Counts.Expiries
 	Busy                            uint64 // creations rejected with ErrBusy
+	BusyGrace                       uint64 // part of Busy: in a grace period, and not for Limits.MaxReservations
 	DirectAcquires                  uint64 // acquires rejected for naming a semaphore's key
 }
 

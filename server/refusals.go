@@ -21,6 +21,7 @@ const (
 // limitSettings has the setting that raises the limit behind a reason.
 var limitSettings = map[string]string{
 	"keys": "MAX_KEYS", "waiters": "MAX_TOTAL_WAITERS", "key_waiters": "MAX_WAITERS", "resumable_waiters": "MAX_RESUMABLE_WAITERS",
+	"reservations": "MAX_RESERVATIONS",
 }
 
 // refusals compares the server's counters with what the log was told. One goroutine calls it.
@@ -47,12 +48,15 @@ func (s *Server) watchRefusals() {
 				return
 			case <-tick.C:
 			}
-			var counts locktable.Counts
-			var turnedAway uint64
-			if !s.decider.call(func() { counts, turnedAway = s.decider.table.Counts(), s.decider.turnedAway }) {
+			var acquires, reservations []busyCount
+			if !s.decider.call(func() { acquires, reservations = s.decider.busyAcquires(), s.decider.busyReservations() }) {
 				return
 			}
-			r.look(time.Since(s.started), s.engine.Stats(), busyCounts(&counts, turnedAway))
+			now := time.Since(s.started)
+			r.look(now, s.engine.Stats(), acquires)
+			for _, b := range reservations {
+				r.tell(now, "reservations rejected as busy", b.reason, b.count)
+			}
 		}
 	})
 }
@@ -95,24 +99,31 @@ func (r *refusals) tell(now time.Duration, what, reason string, count uint64) {
 	t.count, t.next, t.pause = count, now+t.pause, min(2*t.pause, refusalsLongest)
 }
 
-// busyCount is how many acquires were answered busy for one reason.
+// busyCount is how many requests were answered busy for one reason.
 type busyCount struct {
-	reason string // as the metrics name it
+	reason string // as the metrics name it for acquires
 	count  uint64
 }
 
-func busyCounts(c *locktable.Counts, turnedAway uint64) []busyCount {
+// busyAcquires is called with the turn, as is busyReservations.
+func (d *decider) busyAcquires() []busyCount {
+	c := d.table.Counts()
 	return []busyCount{
-		{"in_flight", turnedAway}, {"keys", c.BusyKeys}, {"waiters", c.BusyWaiters}, {"key_waiters", c.BusyKeyWaiters},
+		{"in_flight", d.turnedAway}, {"keys", c.BusyKeys}, {"waiters", c.BusyWaiters}, {"key_waiters", c.BusyKeyWaiters},
 		{"tokens_spent", c.BusySpent}, {"grace", c.BusyGrace}, {"resumable_waiters", c.BusyResumable},
+		{"semaphore_key", d.table.ReservationCounts().DirectAcquires},
 	}
+}
+
+func (d *decider) busyReservations() []busyCount {
+	c := d.table.ReservationCounts()
+	return []busyCount{{"reservations", c.Busy - c.BusyGrace}, {"grace", c.BusyGrace}, {"in_flight", d.overloaded}}
 }
 
 // logBusy logs one acquire that is answered busy, with the turn: the reason is the counter that has moved. An answer that was
 // held back for older ones (wire 0.1) has none any more.
 func (d *decider) logBusy(r *locktable.Reply) {
-	counts := d.table.Counts()
-	now := busyCounts(&counts, d.turnedAway)
+	now := d.busyAcquires()
 	reason := "held back"
 	for i := range now {
 		if d.busySeen != nil && now[i].count > d.busySeen[i].count || d.busySeen == nil && now[i].count > 0 {
