@@ -17,9 +17,9 @@ const (
 	// surveysKept is for how many subjects the last survey is kept.
 	surveysKept = 8
 	// sampleKeys is how many keys a survey scans before it may turn to those that are waited for.
-	sampleKeys = 1 << 16
+	sampleKeys = 1 << 14
 	// A survey is shown again for surveyPace times as long as its scan took, and a second at least.
-	// The scan mostly pauses, so it gets a thirtieth of the table's time at most. A walk over the
+	// A long scan mostly pauses, so it gets about a thirtieth of the table's time. A walk over the
 	// queues does not pause, and counts queuesPace times.
 	surveyPace = 4
 	queuesPace = 15

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	stadiumKeys     = 2 * sampleKeys
+	stadiumKeys     = 1 << 17
 	stadiumStepKeys = 1024
 	lastSeat        = stadiumKeys - 1
 )

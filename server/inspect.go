@@ -13,18 +13,21 @@ import (
 )
 
 // A look at many keys has the turn for lookTime at a time, but for what the last part takes. Then nobody looks for lookRest times
-// as long, so that looking takes a sixth of the table's time at most, however many look.
+// as long, so that looking takes a sixth of the table's time in the long run, however many look.
 const (
 	lookTime = 200 * time.Microsecond
 	lookRest = 5
 )
 
-// A walk over the queues answers scrapes and the dashboard, so it may save up its pauses: after
-// queueSavings without one, a million queues are shown at once.
+// Time without looks counts as rest for later ones, up to these savings. So the dashboard gets its
+// sample of the keys without a pause, and a scrape even a million queues.
 const (
-	queuesPerLook = 512
-	queueSavings  = 6 * time.Second
+	keySavings   = time.Second
+	queueSavings = 6 * time.Second
 )
+
+// queuesPerLook take about lookTime.
+const queuesPerLook = 512
 
 // looks paces all who look at many keys.
 type looks struct {
@@ -32,8 +35,7 @@ type looks struct {
 	next time.Time // nobody looks before
 }
 
-// look runs f with the turn when it is its time; false: the server has ended. Up to savings of
-// the time without looks counts as rest for later ones.
+// look runs f with the turn when it is its time; false: the server has ended.
 func (l *looks) look(d *decider, savings time.Duration, f func()) bool {
 	l.Lock()
 	defer l.Unlock()
@@ -84,7 +86,7 @@ func (s *Server) WalkKeys(show func(*locktable.KeyView), between func() bool) bo
 	d := s.decider
 	now := d.now()
 	for shard := 0; shard < locktable.Shards; {
-		if !s.looks.look(d, 0, func() {
+		if !s.looks.look(d, keySavings, func() {
 			for until := d.now() + lookTime; shard < locktable.Shards && d.now() < until; shard++ {
 				d.table.View(now, shard, show)
 			}

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -108,4 +109,23 @@ func TestLooksAtOneMoment(t *testing.T) {
 	if !(&Server{decider: d.decider}).WalkKeys(func(v *locktable.KeyView) { seen[v.Held]++ }, nil) || len(seen) != 1 {
 		t.Errorf("keys that were granted together are held for %v", seen)
 	}
+}
+
+func TestLooksRestOnceTheirSavingsAreSpent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const steps, each = 1000, time.Millisecond
+		d := newDecider(newHost(1), locktable.Limits{}, 1)
+		d.kick = func(int) {}
+		var l looks
+		began := time.Now()
+		for step := 1; step <= steps; step++ {
+			l.look(d, keySavings, func() { time.Sleep(each) })
+			if step == 100 && time.Since(began) != 100*each {
+				t.Errorf("the first 100 looks took %v, want no rest", time.Since(began))
+			}
+		}
+		if least := (steps-1)*(1+lookRest)*each - keySavings; time.Since(began) < least {
+			t.Errorf("%d looks took %v, want at least %v", steps, time.Since(began), least)
+		}
+	})
 }

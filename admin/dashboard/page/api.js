@@ -2,6 +2,8 @@
 
 let adminToken = '' // in memory of this tab only
 
+const searchTimeoutMs = 60000 // a search for a rare prefix scans all keys
+
 export class Refusal extends Error {
   constructor(status, text) {
     super(text)
@@ -9,10 +11,10 @@ export class Refusal extends Error {
   }
 }
 
-export async function ask(path, options = {}) {
+export async function ask(path, options = {}, timeoutMs = 10000) {
   const headers = {...options.headers}
   if (adminToken) headers.Authorization = `Bearer ${adminToken}`
-  const answer = await fetch(path, {...options, headers, signal: AbortSignal.timeout(10000)})
+  const answer = await fetch(path, {...options, headers, signal: AbortSignal.timeout(timeoutMs)})
   const text = await answer.text()
   if (!answer.ok) throw new Refusal(answer.status, text.trim() || answer.statusText)
   return text
@@ -23,7 +25,8 @@ const read = text => JSON.parse(text.replace(/"token": ?(\d+)/g, '"token":"$1"')
 
 // keys asks for the first keys by waiters, oldest, held or stuck. Only a search finds permits.
 export async function keys({prefix = '', sort = 'waiters', limit = 20} = {}) {
-  const {keys} = read(await ask(`keys?${new URLSearchParams({prefix, sort, limit, permits: prefix !== ''})}`))
+  const query = new URLSearchParams({prefix, sort, limit, permits: prefix !== ''})
+  const {keys} = read(await ask(`keys?${query}`, {}, prefix ? searchTimeoutMs : undefined))
   return keys
 }
 
