@@ -141,6 +141,7 @@ func (p page) table(s *Numbers) {
 	p.counter("lease_extensions_total", float64(t.Extensions))
 	p.counter("queued_total", float64(t.Queued))
 	p.gauge("keys", float64(t.Keys))
+	p.gauge("keys_limit", float64(s.MaxKeys))
 	p.gauge("keys_held", float64(t.Held))
 	p.gauge("waiters", float64(t.Waiters))
 	p.gauge("resumable_waiters", float64(t.ResumableWaiters))

@@ -340,6 +340,26 @@ tests:
         exp_samples:
           - {labels: '{alertname="TicketingDiskStalled", job="stalled"}', value: 1}
 
+  - name: key limits that differ, in a rolling restart, or between standalone nodes
+    interval: 1m
+    input_series:
+      - {series: 'ticketing_build_info{job="t", instance="a"}', values: '1x20'}
+      - {series: 'ticketing_keys_limit{job="forgotten", instance="a"}', values: '1200000x20'}
+      - {series: 'ticketing_keys_limit{job="forgotten", instance="b"}', values: '65536x20'}
+      - {series: 'ticketing_raft_term{job="forgotten", instance="a"}', values: '2x20'}
+      - {series: 'ticketing_raft_term{job="forgotten", instance="b"}', values: '2x20'}
+      - {series: 'ticketing_keys_limit{job="rolling", instance="a"}', values: '65536x10 1200000x9'}
+      - {series: 'ticketing_keys_limit{job="rolling", instance="b"}', values: '65536x20'}
+      - {series: 'ticketing_raft_term{job="rolling", instance="a"}', values: '2x20'}
+      - {series: 'ticketing_raft_term{job="rolling", instance="b"}', values: '2x20'}
+      - {series: 'ticketing_keys_limit{job="standalone", instance="a"}', values: '1000x20'}
+      - {series: 'ticketing_keys_limit{job="standalone", instance="b"}', values: '2000x20'}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertstate="firing", alertname="TicketingKeyLimitsDiffer"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{job="forgotten"}', value: 1}
+
   - name: clocks and codes that differ, or agree again
     interval: 15s
     input_series:

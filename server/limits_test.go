@@ -67,3 +67,9 @@ func putCartsUntilBusy(t *testing.T, addr string) {
 	}
 	t.Fatal("no cart was rejected as busy")
 }
+
+func TestMemberReportsTheKeyLimitInEffect(t *testing.T) {
+	if got := outsider(t).Numbers().MaxKeys; got != settings.LeastClusterKeys {
+		t.Errorf("with MAX_KEYS=5: got %d, want %d", got, settings.LeastClusterKeys)
+	}
+}
