@@ -31,15 +31,27 @@ func (r *Reservation) release(ctx context.Context) error {
 	if r.Serial() == "" && r.Status().State == Ended && !r.strayPut {
 		return nil // the handle found no reservation, so any that has the ID now is another's
 	}
-	leased := max(r.Remaining(), duration(float64(r.terms.Lease)))
-	r.markReleased()
 	waiting, cancel := outlive(ctx, releaseGrace)
 	defer cancel()
+	return r.releaseUntil(waiting)
+}
+
+// releaseLost leaves the whole release to the background, because the report of a loss must not wait for the network.
+func (r *Reservation) releaseLost(ctx context.Context) {
+	ended, cancel := context.WithCancel(ctx)
+	cancel()
+	_ = r.releaseUntil(ended) // the caller reports the loss, and a lost lease expires by itself
+}
+
+// releaseUntil ends the reservation, and waits for one call or until waiting ends.
+func (r *Reservation) releaseUntil(waiting context.Context) error {
+	leased := max(r.Remaining(), duration(float64(r.terms.Lease)))
+	r.markReleased()
 	if r.Serial() == "" && !r.strayPut { // a later DELETE could end another reservation with the caller's ID
 		return r.delete(waiting)
 	}
 
-	background, stop := context.WithTimeout(context.WithoutCancel(ctx), leased+releaseFor)
+	background, stop := context.WithTimeout(context.WithoutCancel(waiting), leased+releaseFor)
 	job := &pendingRelease{reservation: r, stop: stop, settled: make(chan struct{}), done: make(chan struct{})}
 	if !r.client.releases.add(job) {
 		stop()

@@ -6,7 +6,6 @@ import (
 	"math"
 	"net/http"
 	"slices"
-	"strings"
 	"testing"
 )
 
@@ -198,9 +197,6 @@ func testTimelines(t *testing.T, c client, build string) {
 	}
 	for i, events := range simulate(t, c, build, scripts) {
 		t.Run(timelines[i].name, func(t *testing.T) {
-			if c.name == "go" && strings.HasPrefix(timelines[i].name, "loss-") {
-				t.Skip("Hold still waits for the release of a lost lease")
-			}
 			timelines[i].check(history{t, events})
 			if t.Failed() {
 				t.Logf("the first events: %+v", events[:min(len(events), 20)])
