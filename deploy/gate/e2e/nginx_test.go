@@ -1,10 +1,13 @@
 package e2e
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
@@ -92,5 +95,37 @@ func TestShippedNginxFileNamesTheManualsLimits(t *testing.T) {
 		if !strings.Contains(string(text), limit) {
 			t.Errorf("nginx.conf does not name %q", limit)
 		}
+	}
+}
+
+// nginx takes a PUT for safe to repeat. Its read timeout is 60 s unless it is shortened, as here.
+func TestNginxRepeatsNoRequestThatASlowShopHas(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for nginx's timeout")
+	}
+	t.Parallel()
+	var orders atomic.Int64
+	slow := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut {
+			orders.Add(1)
+			<-r.Context().Done()
+		}
+	})
+	a := addresses{front: freeAddress(t)}
+	for i := range a.gates {
+		gate := httptest.NewServer(slow)
+		t.Cleanup(gate.Close)
+		a.gates[i] = gate.Listener.Addr().String()
+	}
+	nginx := runNginx(t, lookPath(t, "nginx"), manualNginxSite(t, a, "proxy_read_timeout 4s;"))
+	awaitStatus(t, nginx, "http://"+a.front, http.StatusOK)
+
+	order, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+a.front+"/order", nil)
+	check(t, err)
+	response, err := http.DefaultClient.Do(order)
+	check(t, err)
+	response.Body.Close()
+	if response.StatusCode != http.StatusGatewayTimeout || orders.Load() != 1 {
+		t.Errorf("got %s after %d orders, want 504 after one", response.Status, orders.Load())
 	}
 }
