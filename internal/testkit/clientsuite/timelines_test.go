@@ -66,15 +66,12 @@ func waiter(hint float64, polls ...reply) script {
 	return script{Queue: true, Replies: replies{create: {queued(1, hint)}, poll: polls}}
 }
 
-// outageOfWaiter returns the script of a waiter whose first 40 polls fail.
-func outageOfWaiter(hint, idle float64) script {
-	s := waiter(hint, append(slices.Repeat([]reply{outage}, 40), grant)...)
+// outageOfWaiter returns the script of a waiter whose first 40 polls fail, and whose next get these replies.
+func outageOfWaiter(hint, idle float64, then ...reply) script {
+	s := waiter(hint, slices.Concat(slices.Repeat([]reply{outage}, 40), then, []reply{grant})...)
 	s.Idle = idle
 	return s
 }
-
-// secondOutage has 30 failed polls, a response, and two more failures.
-var secondOutage = waiter(3, append(slices.Repeat([]reply{outage}, 30), queued(0, 3), outage, outage, grant)...)
 
 // backoffDeadline ends a wait while its retries are 20 to 30 s apart.
 var backoffDeadline = script{Queue: true, Idle: 300, Deadline: 100, Replies: replies{create: {queued(1, 50)}, poll: {outage}}}
@@ -124,13 +121,21 @@ var timelines = []timeline{
 		h.expectWaits(poll, append([]float64{1}, make([]float64, 400)...)...)
 		h.expect("the block", h.first(blockBegan), span{260, 402})
 	}},
-	{"front-backoff", outageOfWaiter(1, 0), func(h history) { h.expectBackoff(1) }},
+	{"front-backoff", outageOfWaiter(1, 300), func(h history) { h.expectBackoff(1) }},
 	{"back-backoff", outageOfWaiter(50, 300), func(h history) { h.expectBackoff(30) }},
-	{"idle-backoff", outageOfWaiter(3, 0), func(h history) { h.expectBackoff(6.0 / 4) }},
-	{"second-outage", secondOutage, func(h history) {
-		polls := h.all(poll, 34)
-		h.expect("its first retry", polls[32].At-polls[31].At, thenPause(0))
-		h.expect("its second retry", polls[33].At-polls[32].At, thenPause(0))
+	{"idle-backoff", outageOfWaiter(6, 12), func(h history) { h.expectBackoff(12.0 / 4) }},
+	{"short-idle", waiter(3, append(slices.Repeat([]reply{outage}, 80), grant)...), func(h history) {
+		const idle = 6
+		polls := h.all(poll, 81)
+		for i := 1; polls[i].At < polls[0].At+idle; i++ {
+			h.expect(fmt.Sprintf("poll %d", i+1), polls[i].At-polls[i-1].At, thenPause(0))
+		}
+		h.expect("the last poll", polls[80].At-polls[79].At, span{1, 1.65})
+	}},
+	{"second-outage", outageOfWaiter(3, 300, queued(0, 3), outage, outage), func(h history) {
+		polls := h.all(poll, 44)
+		h.expect("its first retry", polls[42].At-polls[41].At, thenPause(0))
+		h.expect("its second retry", polls[43].At-polls[42].At, thenPause(0))
 	}},
 	{"backoff-deadline", backoffDeadline, func(h history) {
 		h.expect("the return", h.first(holdReturned), span{100, 101})

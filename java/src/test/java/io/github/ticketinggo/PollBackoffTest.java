@@ -12,11 +12,12 @@ import org.junit.jupiter.api.Test;
 class PollBackoffTest {
     private static final Duration MINUTE = Duration.ofMinutes(1);
     private static final Duration LONGEST_POLL = Duration.ofSeconds(30);
+    private static final Duration DEFAULT_IDLE = Duration.ofMinutes(5);
     private static final int WAITERS = 2_000;
 
     /** Returns how long after an outage each waiter of a crowd polls again. */
     private static List<Duration> returns(Duration interval, Duration outage) {
-        return Stream.generate(() -> returnOf(new PollBackoff(interval), outage)).limit(WAITERS).toList();
+        return Stream.generate(() -> returnOf(new PollBackoff(interval, DEFAULT_IDLE), outage)).limit(WAITERS).toList();
     }
 
     private static Duration returnOf(PollBackoff backoff, Duration outage) {
@@ -49,8 +50,18 @@ class PollBackoffTest {
     }
 
     @Test
+    void aShortIdleTimePassesBeforeTheBackoffBegins() {
+        Duration idle = Duration.ofSeconds(6);
+        PollBackoff backoff = new PollBackoff(Duration.ofSeconds(3), idle);
+        long idleNanos = idle.toNanos();
+        backoff.pause(0, 0);
+        assertThat(backoff.pause(idleNanos - 1, idleNanos - 1)).isZero();
+        assertThat(backoff.pause(idleNanos, idleNanos)).isBetween(Duration.ofSeconds(1), idle.dividedBy(4));
+    }
+
+    @Test
     void theTimeOfAnAttemptCountsAsPause() {
-        PollBackoff backoff = new PollBackoff(Duration.ofSeconds(5));
+        PollBackoff backoff = new PollBackoff(Duration.ofSeconds(5), DEFAULT_IDLE);
         backoff.pause(0, 0);
         assertThat(backoff.pause(MINUTE.toNanos(), MINUTE.plusSeconds(7).toNanos())).isNegative();
     }
