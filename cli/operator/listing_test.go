@@ -70,3 +70,12 @@ func TestListingWaitsAsLongAsItAdvances(t *testing.T) {
 		}
 	})
 }
+
+func TestWaiterThatGoesAwayIsListedOnce(t *testing.T) {
+	s, _ := scriptedNode(t,
+		reply{http.StatusOK, `{"reservations":[{"id":"anna","serial":1},{"id":"bob","serial":2}],"next":"away"}`},
+		reply{http.StatusOK, `{"reservations":[{"id":"anna","serial":1}],"next":"away.3.3"}`},
+		reply{http.StatusOK, `{"reservations":[{"id":"bob","serial":2},{"id":"carol","serial":3}]}`},
+	)
+	s.wantListed("--all", "anna", "bob", "carol")
+}

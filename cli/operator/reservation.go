@@ -123,7 +123,7 @@ func (w *World) listReservationsCommand() *Command {
 	var l listing
 	c := w.operator("list who is inside a semaphore and who waits", `
 Lists a page of a semaphore's reservations: those inside, then the waiters in order, then those who are away. A reservation that
-changes between two pages may appear in both or neither.
+changes between two pages may be missed, or appear again after --from. With --all, none is printed twice.
 
     ticketing reservation list --semaphore door --from waiting`,
 		func(ctx context.Context, p *pages, _ []string) error {
@@ -142,11 +142,17 @@ changes between two pages may appear in both or neither.
 }
 
 func (w *World) listReservations(ctx context.Context, p *pages, l listing) error {
+	listed := map[uint64]bool{} // by serial: a waiter that goes away moves to a later page
 	for first := true; ; first = false {
 		page, err := p.nextPage(ctx, &l)
 		if err != nil {
 			return err
 		}
+		page.Reservations = slices.DeleteFunc(page.Reservations, func(r answer.Reservation) bool {
+			repeated := listed[r.Serial]
+			listed[r.Serial] = true
+			return repeated
+		})
 		if err := p.printPage(page, first); err != nil {
 			return err
 		}
