@@ -34,13 +34,13 @@ func (l *Lag) Watch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer in.Close()
-	defer out.Close()
+	closePipe := func() { _, _ = in.Close(), out.Close() } // it holds nothing that could be lost
+	defer closePipe()
 
 	probe := []byte{0}
-	send := time.AfterFunc(probeInterval, func() { _, _ = out.Write([]byte{0}) }) // fails only once Watch has returned
+	send := time.AfterFunc(probeInterval, func() { _, _ = out.Write([]byte{0}) }) // fails only once the pipe is closed
 	defer send.Stop()
-	defer context.AfterFunc(ctx, func() { in.Close() })()
+	defer context.AfterFunc(ctx, closePipe)()
 	for {
 		began := time.Now()
 		_, err = in.Read(probe)
