@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/docs/tables"
+	"github.com/ticketing-go/ticketing/internal/gate/pace"
 )
 
 const referencePage = "../../docs/GATE-REFERENCE.md"
@@ -23,6 +24,7 @@ var internalNames = []string{
 func TestMetricsTable(t *testing.T) {
 	m := newMetrics()
 	m.observeCodes(nil, nil)
+	m.observeLag(&pace.Lag{})
 	families, err := m.registry.Gather()
 	if err != nil {
 		t.Fatal(err)
