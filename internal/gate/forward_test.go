@@ -95,8 +95,9 @@ func TestFatalRequestDoesNotReachEveryWorker(t *testing.T) {
 	const workers = 3 * maxAttempts
 	var crashes atomic.Int32
 	arrived, release := make(chan struct{}, workers), make(chan struct{})
-	g := newSite(t, 0).extend(map[string]http.HandlerFunc{"/static/busy": blocked(arrived, release), "/static/fatal": dieAfter("", &crashes)})
-	g.shop.transport.IdleConnTimeout = time.Hour
+	s := newSite(t, 0)
+	s.prepare = func(g *Gate) { g.shop.transport.IdleConnTimeout = time.Hour }
+	g := s.extend(map[string]http.HandlerFunc{"/static/busy": blocked(arrived, release), "/static/fatal": dieAfter("", &crashes)})
 	var busy []*rawConn
 	for range workers {
 		busy = append(busy, g.dial("GET /static/busy HTTP/1.1\nHost: shop\n\n"))
@@ -310,10 +311,10 @@ func TestShopHost(t *testing.T) {
 		fmt.Fprintln(w, r.Host, r.TLS.ServerName, r.Header.Get("X-Forwarded-Host"))
 	}))
 	defer shop.Close()
-	g := s.gate(func(c *Config) { c.Shop, c.ShopHost = shop.URL, "example.com:8443" })
 	roots := x509.NewCertPool()
 	roots.AddCert(shop.Certificate())
-	g.shop.transport.TLSClientConfig.RootCAs = roots
+	s.prepare = func(g *Gate) { g.shop.transport.TLSClientConfig.RootCAs = roots }
+	g := s.gate(func(c *Config) { c.Shop, c.ShopHost = shop.URL, "example.com:8443" })
 	response := httptest.NewRecorder()
 	g.ServeHTTP(response, httptest.NewRequest("GET", "http://tickets.example/static/", nil))
 	line, _ := bufio.NewReader(response.Body).ReadString('\n')

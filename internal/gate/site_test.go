@@ -35,6 +35,7 @@ type site struct {
 	api     atomic.Pointer[http.Handler] // what the gates reach as their server
 	gates   []*testGate
 	log     syncBuffer
+	prepare func(*Gate) // if set, it changes each new gate before that serves
 }
 
 type testGate struct {
@@ -114,6 +115,9 @@ func (s *site) gate(changes ...func(*Config)) *testGate {
 	}
 	g, err := New(cfg, client)
 	must(s.t, err)
+	if s.prepare != nil {
+		s.prepare(g)
+	}
 	listeners, err := g.Listen("127.0.0.1:0", "127.0.0.1:0")
 	must(s.t, err)
 	ctx, cancel := context.WithCancel(context.Background())
