@@ -102,7 +102,18 @@ func (d *drill) endSale() {
 	if s.crowd != nil {
 		d.result.addCrowd(s.crowd)
 	}
+	s.touchNodes()
 	d.checkServedDirectly()
+}
+
+// touchNodes sends each node a request, because one that has just restarted has counted none.
+func (s *sale) touchNodes() {
+	defer s.http.CloseIdleConnections()
+	for _, n := range s.nodes {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		_, _ = s.send(ctx, http.MethodGet, n.HTTP+"/readyz", s.token, nil) // only the count matters
+		cancel()
+	}
 }
 
 // checkServedDirectly fails if the sale has missed the way in which real callers are served.
