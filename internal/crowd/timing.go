@@ -38,7 +38,7 @@ func (v Verb) class() Class {
 type Timing struct {
 	Class    Class
 	Due, End time.Duration
-	Served   bool // otherwise it has failed for good, or the run has ended first
+	Served   bool // false if it failed and is not retried, or if the run ended first
 }
 
 func (r *run) report(verb Verb, due, end time.Duration, served bool) {
