@@ -15,6 +15,9 @@ func readKeyFilter(q url.Values) keyFilter {
 	return keyFilter{prefix: q.Get("prefix"), withoutPermits: q.Get("permits") == "false"}
 }
 
+// isQuick reports whether the caller prefers a partial result to a scan of more than quickKeys.
+func isQuick(q url.Values) bool { return q.Get("quick") == "true" }
+
 // matcher returns a test of keys for the semaphores that exist now. The test does not call the lock table, so a walk may use it.
 func (f keyFilter) matcher(semaphores Semaphores) func(key []byte) bool {
 	owners := map[string]bool{}

@@ -51,7 +51,8 @@ func (p *pages) keys(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	progress := &progressLines{w: w, source: p.source, wanted: wantsProgress(r)}
-	s, err := p.surveys.of(r.Context(), subject{readKeyFilter(q), needsAllKeys(sort)}, limit, progress.report)
+	about := subject{filter: readKeyFilter(q), allKeys: needsAllKeys(sort), quick: isQuick(q)}
+	s, err := p.surveys.of(r.Context(), about, limit, progress.report)
 	if err != nil {
 		progress.fail(err)
 		return
@@ -63,7 +64,7 @@ func (p *pages) keys(w http.ResponseWriter, r *http.Request) {
 		holders[i] = found[i].Session
 	}
 	who, age := p.source.Connections(r.Context(), holders), time.Since(s.at)
-	list := answer.Keys{Keys: []answer.Key{}}
+	list := answer.Keys{Keys: []answer.Key{}, Partial: s.partial}
 	for i := range found {
 		list.Keys = append(list.Keys, answerOf(string(found[i].Key), &found[i], age, who[i]))
 	}

@@ -18,6 +18,8 @@ const (
 	surveysKept = 8
 	// sampleKeys is how many keys a survey scans before it may turn to those that are waited for.
 	sampleKeys = 1 << 14
+	// quickKeys is how many keys a quick search scans in vain before it gives up.
+	quickKeys = 100_000
 	// A survey is shown again for surveyPace times as long as its scan took, and a second at least.
 	// A long scan mostly pauses, so it gets about a thirtieth of the table's time. A walk over the
 	// queues does not pause, and counts queuesPace times.
@@ -36,6 +38,7 @@ type walkFunc = func(show func(*locktable.KeyView), between func() bool) bool
 type subject struct {
 	filter  keyFilter
 	allKeys bool // see needsAllKeys; otherwise, a large table is only sampled for keys without waiters
+	quick   bool // the scan ends after quickKeys, even if the list is not full
 }
 
 // survey is what one walk has found.
@@ -47,14 +50,15 @@ type survey struct {
 	kept  int // keys of each order, if there are as many
 	asked int // the most that somebody wanted to see of them; guarded by surveys.mu
 
-	at    time.Time                      // when it began: its times are of that moment
-	until time.Time                      // how long it is shown
-	first map[string][]locktable.KeyView // by order, sorted
+	at      time.Time                      // when it began: its times are of that moment
+	until   time.Time                      // how long it is shown
+	first   map[string][]locktable.KeyView // by order, sorted
+	partial bool                           // a quick search gave up, and may have missed keys without waiters
 }
 
 // answers reports whether a finished survey can be shown for a subject.
 func (s *survey) answers(about subject, limit int) bool {
-	sameResult := s.allKeys == about.allKeys || s.scanned.Load() <= sampleKeys
+	sameResult := s.subject == about || s.scanned.Load() <= sampleKeys
 	return s.filter == about.filter && sameResult && limit <= s.kept && time.Now().Before(s.until)
 }
 
@@ -165,7 +169,7 @@ func (ss *surveys) finish(s *survey) {
 }
 
 // walk scans the keys. Once it has a sample that fills the list, and the orders rank only keys that
-// are waited for, it visits just those instead of the rest.
+// are waited for, it visits just those instead of the rest. So does a quick search that gives up.
 func (ss *surveys) walk(s *survey, goOn func() bool) (complete bool) {
 	s.at = time.Now()
 	found := newRanking(2 * s.kept) // the sample and the queues may both show a key
@@ -183,10 +187,13 @@ func (ss *surveys) walk(s *survey, goOn func() bool) (complete bool) {
 		return goOn()
 	}
 
-	maySample := !s.allKeys && ss.walkQueues != nil
 	sampled := false
 	complete = ss.source.WalkKeys(show, func() bool {
-		sampled = maySample && scanned > sampleKeys && matched >= s.kept
+		if ss.walkQueues != nil {
+			filled := !s.allKeys && scanned > sampleKeys && matched >= s.kept
+			s.partial = s.quick && !filled && scanned > quickKeys
+			sampled = filled || s.partial
+		}
 		return between() && !sampled
 	})
 	rest := surveyPace * time.Since(s.at)

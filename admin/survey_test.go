@@ -115,6 +115,29 @@ func TestListingScansAllKeysOnlyIfItMust(t *testing.T) {
 	}
 }
 
+func TestQuickSearchGivesUpAndSaysSo(t *testing.T) {
+	s := &stadium{}
+	h := s.routes(t)
+	for _, c := range []struct {
+		query   string
+		want    []string
+		partial bool
+	}{
+		{"prefix=seat-13107&quick=true", []string{"seat-131071", "seat-13107"}, true},
+		{"prefix=seat-13107", []string{"seat-131071", "seat-13107", "seat-131070"}, false},
+		{"prefix=seat-1&quick=true&limit=2", []string{"seat-131071", "seat-1"}, false},
+	} {
+		s.scanned.Store(0)
+		body := record(t.Context(), h, "/keys?"+c.query).Body.String()
+		if got := namesIn(t, body); !slices.Equal(got, c.want) || strings.Contains(body, `"partial"`) != c.partial {
+			t.Errorf("%s: got %s, want %q with partial %v", c.query, body, c.want, c.partial)
+		}
+		if got := s.scanned.Load(); c.partial && got > quickKeys+stadiumStepKeys {
+			t.Errorf("%s: %d keys were scanned, want about %d", c.query, got, quickKeys)
+		}
+	}
+}
+
 func TestSlowListingReportsProgressAndHasNoTimeLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &stadium{pause: func() { time.Sleep(time.Second) }}
@@ -199,14 +222,30 @@ func TestWatchCanBeginWithASample(t *testing.T) {
 	if w := record(t.Context(), h, "/watch?sample=0"); w.Code != http.StatusBadRequest {
 		t.Errorf("sample=0: got %d, want 400", w.Code)
 	}
+	keys := snapshotSize(t, h, "/watch?sample=2000")
+	if want := 2 * stadiumStepKeys; keys != want || s.scanned.Load() != int64(want) {
+		t.Errorf("%d keys were sent and %d scanned, want %d", keys, s.scanned.Load(), want)
+	}
+}
+
+func TestQuickWatchGivesUp(t *testing.T) {
+	s := &stadium{}
+	keys := snapshotSize(t, s.routes(t), "/watch?prefix=seat-13107&quick=true")
+	if keys != 1 || s.scanned.Load() > quickKeys+stadiumStepKeys {
+		t.Errorf("%d keys were sent and %d scanned, want 1 of about %d", keys, s.scanned.Load(), quickKeys)
+	}
+}
+
+// snapshotSize returns the number of keys in the first snapshot of a watch.
+func snapshotSize(t *testing.T, h http.Handler, path string) (keys int) {
+	t.Helper()
 	server := httptest.NewServer(h)
 	defer server.Close()
-	resp, err := server.Client().Get(server.URL + "/watch?sample=2000")
+	resp, err := server.Client().Get(server.URL + path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	keys := 0
 	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
 		data, ok := strings.CutPrefix(lines.Text(), "data: ")
 		if !ok {
@@ -218,10 +257,9 @@ func TestWatchCanBeginWithASample(t *testing.T) {
 		}
 		keys += len(part.Keys)
 		if !part.More {
-			break
+			return keys
 		}
 	}
-	if want := 2 * stadiumStepKeys; keys != want || s.scanned.Load() != int64(want) {
-		t.Errorf("%d keys were sent and %d scanned, want %d", keys, s.scanned.Load(), want)
-	}
+	t.Fatal("the stream ended before its snapshot")
+	return 0
 }

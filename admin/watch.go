@@ -191,7 +191,8 @@ func (p *pages) watchKeys(w http.ResponseWriter, r *http.Request) {
 	p.watch.join(p.ended)
 	defer p.watch.leave()
 	w.Header().Set("Content-Type", "text/event-stream")
-	e := &events{w: w, stream: http.NewResponseController(w), filter: readKeyFilter(r.URL.Query()), semaphores: p.semaphores}
+	q := r.URL.Query()
+	e := &events{w: w, stream: http.NewResponseController(w), filter: readKeyFilter(q), quick: isQuick(q), semaphores: p.semaphores}
 	look := time.NewTicker(time.Second)
 	defer look.Stop()
 	keepAlive := time.NewTicker(keepAlivePeriod)
@@ -252,28 +253,34 @@ type events struct {
 	w          http.ResponseWriter
 	stream     *http.ResponseController
 	filter     keyFilter
+	quick      bool
 	semaphores Semaphores
 }
 
-// snapshot sends the keys that are not free, as many at a time as one look shows. It stops early once it has a sample of that size.
+// snapshot sends the keys that are not free, as many at a time as one look shows. It stops early once it has a sample of that size,
+// or if it is quick and has passed over quickKeys.
 func (e *events) snapshot(ctx context.Context, source Source, number uint64, sample int) bool {
 	name, gone := "snapshot", false
 	var part []answer.Change
 	matches := e.filter.matcher(e.semaphores)
+	passedOver := 0
+	enough := func() bool { return sample <= 0 || e.quick && passedOver > quickKeys }
 	complete := source.WalkKeys(func(v *locktable.KeyView) {
-		if state := v.State(); state != locktable.Free && matches(v.Key) {
-			part = append(part, answer.Change{Key: string(v.Key), State: stateNames[state]})
-			sample--
+		state := v.State()
+		if state == locktable.Free || !matches(v.Key) {
+			passedOver++
+			return
 		}
+		part = append(part, answer.Change{Key: string(v.Key), State: stateNames[state]})
+		sample--
 	}, func() bool {
 		if len(part) >= keysMost {
 			gone = !e.write(name, &answer.Changes{Number: number, Keys: part, More: true})
 			name, part = "change", part[:0]
 		}
-		return !gone && sample > 0 && ctx.Err() == nil
+		return !gone && !enough() && ctx.Err() == nil
 	})
-	enough := complete || sample <= 0
-	return enough && !gone && e.write(name, &answer.Changes{Number: number, Keys: part})
+	return (complete || enough()) && !gone && e.write(name, &answer.Changes{Number: number, Keys: part})
 }
 
 // send writes what the reader wants to know of a step.

@@ -6,6 +6,8 @@ package answer
 // Keys answers GET /keys.
 type Keys struct {
 	Keys []Key `json:"keys"`
+	// Partial says that a search with quick=true did not scan all keys. Those that are waited for were searched.
+	Partial bool `json:"partial,omitempty"`
 }
 
 // Progress precedes Keys any number of times in the response to GET /keys?progress=true.

@@ -220,6 +220,24 @@ func TestManyKeys(t *testing.T) {
 	p.Shoot("many")
 }
 
+func TestSearchAmongManyKeys(t *testing.T) {
+	f := start(t, 1)
+	f.Token = string(tokenOf(clients[0]))
+	node := f.Nodes[0]
+	if err := node.Lock("seat-%06d", 150_000, time.Now().Add(4*time.Minute)); err != nil {
+		t.Fatal(err)
+	}
+	p := openPage(t, "http://"+node.Admin+"/")
+	p.Look(1280, 800, "light")
+	p.Text("#keys", "seat-")
+	p.Text("#keys-note", "^$")
+	p.press("/" + "seat-123456")
+	p.Text("#keys-note", "^Only some of the keys")
+	p.fits()
+	p.press(keyEnter)
+	p.Text("#panel", "seat-123456.*No connected waiters")
+}
+
 // Everything can be reached and used without a pointer, also with fencing tokens that JavaScript would round.
 func TestKeyboardOnly(t *testing.T) {
 	f := start(t, 1, "FIRST_TOKEN=9007199254740993")

@@ -2,8 +2,6 @@
 
 let adminToken = '' // in memory of this tab only
 
-const searchTimeoutMs = 60000 // a search for a rare prefix scans all keys
-
 export class Refusal extends Error {
   constructor(status, text) {
     super(text)
@@ -11,10 +9,10 @@ export class Refusal extends Error {
   }
 }
 
-export async function ask(path, options = {}, timeoutMs = 10000) {
+export async function ask(path, options = {}) {
   const headers = {...options.headers}
   if (adminToken) headers.Authorization = `Bearer ${adminToken}`
-  const answer = await fetch(path, {...options, headers, signal: AbortSignal.timeout(timeoutMs)})
+  const answer = await fetch(path, {...options, headers, signal: AbortSignal.timeout(10000)})
   const text = await answer.text()
   if (!answer.ok) throw new Refusal(answer.status, text.trim() || answer.statusText)
   return text
@@ -24,10 +22,11 @@ export async function ask(path, options = {}, timeoutMs = 10000) {
 const read = text => JSON.parse(text.replace(/"token": ?(\d+)/g, '"token":"$1"'))
 
 // keys asks for the first keys by waiters, oldest, held or stuck. Only a search finds permits.
+// The result is partial if the server has too many keys to search them all quickly.
 export async function keys({prefix = '', sort = 'waiters', limit = 20} = {}) {
-  const query = new URLSearchParams({prefix, sort, limit, permits: prefix !== ''})
-  const {keys} = read(await ask(`keys?${query}`, {}, prefix ? searchTimeoutMs : undefined))
-  return keys
+  const query = new URLSearchParams({prefix, sort, limit, permits: prefix !== '', quick: true})
+  const {keys, partial = false} = read(await ask(`keys?${query}`))
+  return {keys, partial}
 }
 
 // at is where a key is asked for, and where something is done with it. Browsers take the keys . and .. out of paths.

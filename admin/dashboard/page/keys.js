@@ -19,18 +19,25 @@ let asking = false
 async function fetchEntries() {
   const asked = {prefix: prefix.value, limit: shown}
   const [most, held] = await Promise.all([keys({...asked, sort: 'waiters'}), keys({...asked, sort: 'stuck', limit: 5})])
-  const stuck = held.filter(isStuck)
+  const stuck = held.keys.filter(isStuck)
   const names = new Set(stuck.map(entry => entry.key))
-  return stuck.concat(most.filter(entry => !names.has(entry.key))).slice(0, shown)
+  const entries = stuck.concat(most.keys.filter(entry => !names.has(entry.key))).slice(0, shown)
+  return {entries, partial: most.partial}
+}
+
+function noteOn({entries, partial}) {
+  if (partial) return 'Only some of the keys without waiters were searched. Enter opens a key by its full name, and “ticketing keys --prefix” searches all.'
+  if (entries.length) return ''
+  return prefix.value ? `No active keys with the prefix ${prefix.value}` : 'No active keys'
 }
 
 async function refresh() {
   if (asking || document.hidden || document.body.classList.contains('old')) return // nobody would know
   asking = true
   try {
-    const entries = await fetchEntries()
-    show(entries)
-    write(note, entries.length ? '' : prefix.value ? `No active keys with the prefix ${prefix.value}` : 'No active keys')
+    const found = await fetchEntries()
+    show(found.entries)
+    write(note, noteOn(found))
   } catch (error) {
     write(note, `Cannot load keys: ${error.message}`)
   } finally {

@@ -124,7 +124,7 @@ function listen() {
     document.addEventListener('visibilitychange', listen, {once: true})
     return
   }
-  const source = new EventSource(`watch?permits=false&sample=${most}`)
+  const source = new EventSource(`watch?permits=false&quick=true&sample=${most}`)
   const left = new AbortController()
   const leave = () => {
     left.abort()
