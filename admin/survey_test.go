@@ -222,7 +222,7 @@ func TestWatchCanBeginWithASample(t *testing.T) {
 	if w := record(t.Context(), h, "/watch?sample=0"); w.Code != http.StatusBadRequest {
 		t.Errorf("sample=0: got %d, want 400", w.Code)
 	}
-	keys := snapshotSize(t, h, "/watch?sample=2000")
+	keys := partialSnapshot(t, h, "/watch?sample=2000")
 	if want := 2 * stadiumStepKeys; keys != want || s.scanned.Load() != int64(want) {
 		t.Errorf("%d keys were sent and %d scanned, want %d", keys, s.scanned.Load(), want)
 	}
@@ -230,14 +230,14 @@ func TestWatchCanBeginWithASample(t *testing.T) {
 
 func TestQuickWatchGivesUp(t *testing.T) {
 	s := &stadium{}
-	keys := snapshotSize(t, s.routes(t), "/watch?prefix=seat-13107&quick=true")
+	keys := partialSnapshot(t, s.routes(t), "/watch?prefix=seat-13107&quick=true")
 	if keys != 1 || s.scanned.Load() > quickKeys+stadiumStepKeys {
 		t.Errorf("%d keys were sent and %d scanned, want 1 of about %d", keys, s.scanned.Load(), quickKeys)
 	}
 }
 
-// snapshotSize returns the number of keys in the first snapshot of a watch.
-func snapshotSize(t *testing.T, h http.Handler, path string) (keys int) {
+// partialSnapshot returns the number of keys in the first snapshot of a watch, which must be marked as partial.
+func partialSnapshot(t *testing.T, h http.Handler, path string) (keys int) {
 	t.Helper()
 	server := httptest.NewServer(h)
 	defer server.Close()
@@ -256,6 +256,9 @@ func snapshotSize(t *testing.T, h http.Handler, path string) (keys int) {
 			t.Fatal(err)
 		}
 		keys += len(part.Keys)
+		if part.Partial == part.More {
+			t.Errorf("a part has more %v and partial %v", part.More, part.Partial)
+		}
 		if !part.More {
 			return keys
 		}

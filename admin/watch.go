@@ -280,7 +280,7 @@ func (e *events) snapshot(ctx context.Context, source Source, number uint64, sam
 		}
 		return !gone && !enough() && ctx.Err() == nil
 	})
-	return (complete || enough()) && !gone && e.write(name, &answer.Changes{Number: number, Keys: part})
+	return (complete || enough()) && !gone && e.write(name, &answer.Changes{Number: number, Keys: part, Partial: !complete})
 }
 
 // send writes what the reader wants to know of a step.

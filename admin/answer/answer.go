@@ -6,7 +6,7 @@ package answer
 // Keys answers GET /keys.
 type Keys struct {
 	Keys []Key `json:"keys"`
-	// Partial says that a search with quick=true did not scan all keys. Those that are waited for were searched.
+	// Partial says that a search with quick=true gave up. It has still searched all keys that are waited for.
 	Partial bool `json:"partial,omitempty"`
 }
 
@@ -77,6 +77,8 @@ type Changes struct {
 	Number uint64   `json:"number"` // rises; the parts of a snapshot have the same
 	Keys   []Change `json:"keys"`
 	More   bool     `json:"more,omitempty"`
+	// Partial, in the last part, says that sample or quick ended the snapshot early, so a key that it omits may be held.
+	Partial bool `json:"partial,omitempty"`
 }
 
 // Change is what a key is now.

@@ -231,6 +231,7 @@ func TestSearchAmongManyKeys(t *testing.T) {
 	p.Look(1280, 800, "light")
 	p.Text("#keys", "seat-")
 	p.Text("#keys-note", "^$")
+	p.Text("#all-counts", "more not shown")
 	p.press("/" + "seat-123456")
 	p.Text("#keys-note", "^Only some of the keys")
 	p.fits()

@@ -13,6 +13,7 @@ const free = new Set() // those of level 0
 let order = null       // groups of keys in their order; null: a key has come or gone since
 let cells = []         // what was drawn: {x, y, size, keys}
 let changed = true
+let partial = false    // the last snapshot left keys out
 
 const byName = new Intl.Collator('en', {numeric: true}).compare
 
@@ -86,8 +87,9 @@ function paint() {
   cells = []
   const tally = [0, 0, 0]
   for (const level of keys.values()) tally[level]++
+  const incomplete = partial || (keys.size >= most && !free.size)
   counts.replaceChildren(...['free', 'held', 'queued'].flatMap((name, i) =>
-    [element('span', `level-${i}`, `${name} `, element('b', '', number(tally[i]))), ' ']), keys.size < most || free.size ? '' : 'more not shown')
+    [element('span', `level-${i}`, `${name} `, element('b', '', number(tally[i]))), ' ']), incomplete ? 'more not shown' : '')
   if (!order.length) return
   const {columns, gap, title, groupWidth, size, each, rows} = plan(width, height, em)
   let top = 0
@@ -118,6 +120,18 @@ function paint() {
 const cellAt = event => cells.find(cell => event.offsetX >= cell.x && event.offsetX < cell.x + cell.size &&
   event.offsetY >= cell.y && event.offsetY < cell.y + cell.size)
 
+// take applies an event of /watch. After a partial snapshot, a key that seems free may only have been left out.
+function take(event) {
+  const changes = JSON.parse(event.data)
+  for (const {key, state} of changes.keys) set(key, levels[state])
+  if (!changes.partial) return
+  for (const key of free) keys.delete(key)
+  free.clear()
+  order = null
+  partial = true
+  changed = true
+}
+
 // listen follows the keys while somebody can see them: of all that a dashboard asks for, this costs the server most.
 function listen() {
   if (document.hidden) {
@@ -135,12 +149,11 @@ function listen() {
   for (const sign of ['visibilitychange', 'silence']) document.addEventListener(sign, leave, {signal: left.signal})
   source.addEventListener('snapshot', event => {
     for (const key of keys.keys()) set(key, 0)
-    for (const {key, state} of JSON.parse(event.data).keys) set(key, levels[state])
+    partial = false
+    take(event)
     changed = true
   })
-  source.addEventListener('change', event => {
-    for (const {key, state} of JSON.parse(event.data).keys) set(key, levels[state])
-  })
+  source.addEventListener('change', take)
   source.onerror = () => {
     if (source.readyState !== EventSource.CLOSED) return
     left.abort()
