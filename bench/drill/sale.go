@@ -94,6 +94,7 @@ func (d *drill) endSale() {
 		err = s.awaitAdmissions(1)
 		s.cancel()
 		err = errors.Join(err, s.stop())
+		s.touchNodes()
 	default:
 		err = errors.Join(s.awaitAdmission(), s.stop())
 	}
@@ -102,11 +103,10 @@ func (d *drill) endSale() {
 	if s.crowd != nil {
 		d.result.addCrowd(s.crowd)
 	}
-	s.touchNodes()
 	d.checkServedDirectly()
 }
 
-// touchNodes sends each node a request, because one that has just restarted has counted none.
+// touchNodes sends each node a request, because a crowd's sale can end right after a restart.
 func (s *sale) touchNodes() {
 	defer s.http.CloseIdleConnections()
 	for _, n := range s.nodes {
