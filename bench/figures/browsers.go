@@ -36,7 +36,8 @@ type browsers struct {
 // newBrowsers returns browsers that load the shop's page when they are admitted. The caller closes them.
 func newBrowsers(gate string, count int) *browsers {
 	b := &browsers{}
-	transport := &http.Transport{DialContext: b.dial, MaxIdleConnsPerHost: browserConns, DisableCompression: true}
+	// At a gate that has collapsed, unbounded dials would use up the generator's own descriptors.
+	transport := &http.Transport{DialContext: b.dial, MaxConnsPerHost: browserConns, MaxIdleConnsPerHost: browserConns, DisableCompression: true}
 	b.client = &http.Client{Transport: transport, Timeout: browserTimeout}
 	b.Browsers = crowd.NewBrowsers(b.client, count)
 	b.Pages = []*url.URL{{Scheme: "http", Host: gate, Path: gatePage}}
