@@ -3,6 +3,7 @@ package rehearse
 import (
 	"context"
 	"fmt"
+	"os"
 	"runtime"
 	"slices"
 	"sync"
@@ -60,6 +61,7 @@ func covered(whole, parts []span) float64 {
 // explain a run that was not served, and never fail one.
 type stalls struct {
 	drill []span
+	files []span // the drill could not open one
 	gates [][]span
 }
 
@@ -69,7 +71,8 @@ func watchStalls(ctx context.Context, room crowd.Room) (stop func() stalls) {
 	start := time.Now()
 	var found stalls
 	var watchers sync.WaitGroup
-	watchers.Go(func() { found.drill = stallsOf(ctx, start, yield) }) // stop ends it
+	watchers.Go(func() { found.drill = stallsOf(ctx, start, yield) })    // stop ends it
+	watchers.Go(func() { found.files = stallsOf(ctx, start, openFile) }) // stop ends it
 	if browsers, ok := room.(*crowd.Browsers); ok {
 		found.gates = make([][]span, len(browsers.Pages))
 		for i, page := range browsers.Pages {
@@ -88,6 +91,15 @@ func watchStalls(ctx context.Context, room crowd.Room) (stop func() stalls) {
 func yield() error {
 	runtime.Gosched()
 	return nil
+}
+
+// openFile fails if the drill has no descriptor left, and so cannot connect either.
+func openFile() error {
+	file, err := os.Open(os.DevNull)
+	if err != nil {
+		return err
+	}
+	return file.Close()
 }
 
 // stallsOf repeats a check until ctx ends, and returns the periods in which it was slow or failed.
@@ -115,6 +127,7 @@ func stallsOf(ctx context.Context, start time.Time, check func() error) (found [
 // blame says who was too slow for a crowd that was not served, and why the drill thinks so.
 func (d *roomDrill) blame(r *crowd.Result, latencies *Latencies) (who, why string) {
 	drill := covered(d.stopwatch.trouble, d.stalls.drill)
+	files := covered(d.stopwatch.trouble, d.stalls.files)
 	gates := []float64{0}
 	for _, stalled := range d.stalls.gates {
 		gates = append(gates, covered(d.stopwatch.trouble, stalled))
@@ -126,6 +139,9 @@ func (d *roomDrill) blame(r *crowd.Result, latencies *Latencies) (who, why strin
 	case drill >= guiltyShare && drill >= gate/2: // its own stalls delay its checks of the gates too
 		return slowDrill, fmt.Sprintf("The drill itself lacked CPU for %.0f%% of the time in which requests were late. "+
 			"Give it a machine of its own, or a longer --over.", 100*drill)
+	case files >= guiltyShare && files >= gate/2:
+		return slowDrill, fmt.Sprintf("The drill itself lacked file descriptors for %.0f%% of the time in which requests were late. "+
+			"Raise its limit with 'ulimit -n'.", 100*files)
 	case gate >= guiltyShare:
 		return slowGate, fmt.Sprintf("A gate was too slow, or the proxy in front of it: for %.0f%% of the time in which requests were late, "+
 			"it also delayed or failed those that need no server.", 100*gate)
