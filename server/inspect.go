@@ -13,7 +13,7 @@ import (
 )
 
 // A look at many keys has the turn for lookTime at a time, but for what the last part takes. Then nobody looks for lookRest times
-// as long, so that looking takes a sixth of the table's time in the long run, however many look.
+// as long, so that each kind of look takes a sixth of the table's time in the long run, however many look.
 const (
 	lookTime = 200 * time.Microsecond
 	lookRest = 5
@@ -25,6 +25,10 @@ const (
 	keySavings   = time.Second
 	queueSavings = 6 * time.Second
 )
+
+// longWalkKeys is after how many keys a walk is paced with the other long ones instead, so that a
+// listing cannot delay the dashboard. That ends its samples and searches before.
+const longWalkKeys = 1 << 17
 
 // queuesPerLook take about lookTime.
 const queuesPerLook = 512
@@ -85,10 +89,19 @@ func (s *Server) walkQueues(show func(*locktable.KeyView), between func() bool) 
 func (s *Server) WalkKeys(show func(*locktable.KeyView), between func() bool) bool {
 	d := s.decider
 	now := d.now()
+	shown := 0
+	count := func(v *locktable.KeyView) {
+		shown++
+		show(v)
+	}
 	for shard := 0; shard < locktable.Shards; {
-		if !s.looks.look(d, keySavings, func() {
+		pace := &s.looks
+		if shown > longWalkKeys {
+			pace = &s.longLooks
+		}
+		if !pace.look(d, keySavings, func() {
 			for until := d.now() + lookTime; shard < locktable.Shards && d.now() < until; shard++ {
-				d.table.View(now, shard, show)
+				d.table.View(now, shard, count)
 			}
 		}) || between != nil && !between() {
 			return false

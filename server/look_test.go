@@ -26,7 +26,9 @@ func threadTime(t *testing.T) time.Duration {
 const mostLook = time.Millisecond
 
 // crowdedDesk has manyKeys keys that are held, with 58,000 waiters for some of them: half of those for one key.
-func crowdedDesk(t *testing.T) *desk {
+func crowdedDesk(t *testing.T) *desk { return crowdedDeskOf(t, manyKeys) }
+
+func crowdedDeskOf(t *testing.T, keys int) *desk {
 	if testing.Short() {
 		t.Skip("fills a table with a million keys")
 	}
@@ -38,7 +40,7 @@ func crowdedDesk(t *testing.T) *desk {
 			Session: session, ID: uint64(i), Client: "web", Keys: append([]byte{byte(len(key))}, key...), Wait: time.Hour, Lease: time.Hour,
 		})
 	}
-	for i := range manyKeys {
+	for i := range keys {
 		acquire(i)
 		d.decider.propose(0)
 	}
@@ -91,6 +93,22 @@ func TestLongestLook(t *testing.T) {
 	}
 	t.Logf("%d looks by the clock of keys, %v at most; half of the parts take less than %v, the slowest %v",
 		looks, longest, took[len(took)/2], took[len(took)-1])
+}
+
+func TestALongWalkLeavesTheSavingsToShortOnes(t *testing.T) {
+	d := crowdedDeskOf(t, longWalkKeys+20_000)
+	s := &Server{decider: d.decider}
+	seen := 0
+	var left time.Time
+	s.WalkKeys(func(*locktable.KeyView) { seen++ }, func() bool {
+		if seen > longWalkKeys && left.IsZero() {
+			left = s.looks.next
+		}
+		return seen < longWalkKeys+10_000
+	})
+	if left.IsZero() || !s.looks.next.Equal(left) {
+		t.Errorf("after %d keys, a walk has moved the next short look from %v to %v", seen, left, s.looks.next)
+	}
 }
 
 // All keys are seen as they were at one moment, however long the walk takes: else the one that is looked at last would seem to be held
