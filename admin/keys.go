@@ -66,9 +66,22 @@ func (p *pages) keys(w http.ResponseWriter, r *http.Request) {
 	who, age := p.source.Connections(r.Context(), holders), time.Since(s.at)
 	list := answer.Keys{Keys: []answer.Key{}, Partial: s.partial}
 	for i := range found {
-		list.Keys = append(list.Keys, answerOf(string(found[i].Key), &found[i], age, who[i]))
+		key := answerOf(string(found[i].Key), &found[i], age, who[i])
+		if key.Token != 0 && key.LeaseLeft == 0 {
+			key.LeaseLeft = p.leaseNow(&found[i]).Seconds()
+		}
+		list.Keys = append(list.Keys, key)
 	}
 	writeJSON(w, &list)
+}
+
+// leaseNow returns what is left of a grant's lease, which its holder may have renewed since a survey saw it.
+func (p *pages) leaseNow(seen *locktable.KeyView) time.Duration {
+	now, _, active := p.source.Key(seen.Key, 0)
+	if !active || now.Token != seen.Token {
+		return 0
+	}
+	return max(0, now.LeaseLeft)
 }
 
 // readLimit returns the limit parameter, or fallback without one. If it is invalid, readLimit writes the error and reports false.

@@ -69,6 +69,14 @@ func (*stadium) walkQueues(show func(*locktable.KeyView), between func() bool) b
 	return between()
 }
 
+// Key shows the first seat with a renewed lease, and every other one with a new holder.
+func (*stadium) Key(name []byte, _ int) (locktable.KeyView, []Waiter, bool) {
+	if string(name) == "seat-0" {
+		return locktable.KeyView{Token: 1, LeaseLeft: time.Minute}, nil, true
+	}
+	return locktable.KeyView{Token: 2, LeaseLeft: time.Hour}, nil, true
+}
+
 func (s *stadium) routes(t *testing.T) http.Handler {
 	p := newPages(t.Context(), s, Config{Log: slog.New(slog.DiscardHandler), WalkQueues: s.walkQueues})
 	return p.forOperators(newAccess([]byte(adminToken), nil))
@@ -135,6 +143,17 @@ func TestQuickSearchGivesUpAndSaysSo(t *testing.T) {
 		if got := s.scanned.Load(); c.partial && got > quickKeys+stadiumStepKeys {
 			t.Errorf("%s: %d keys were scanned, want about %d", c.query, got, quickKeys)
 		}
+	}
+}
+
+func TestListingShowsALeaseThatWasRenewedMeanwhile(t *testing.T) {
+	body := record(t.Context(), (&stadium{}).routes(t), "/keys?limit=2").Body.Bytes()
+	var list answer.Keys
+	if err := json.Unmarshal(body, &list); err != nil || len(list.Keys) != 2 {
+		t.Fatalf("%v in %s", err, body)
+	}
+	if ended, renewed := list.Keys[0], list.Keys[1]; ended.LeaseLeft != 0 || renewed.LeaseLeft != 60 {
+		t.Errorf("got %s, want no lease for the grant that has ended, and 60 s for the renewed one", body)
 	}
 }
 
