@@ -106,7 +106,8 @@ func dashboardPortFor(listen string) int {
 // preferAdminPort puts the admin listener on a loopback port and returns it: wanted, unless that is 0 or stays taken.
 func (o *ownServer) preferAdminPort(ctx context.Context, wanted int) (port int, err error) {
 	free := false
-	if wanted != 0 {
+	isAPI := child.Loopback(wanted) == o.api // it is claimed, but looks free until the server starts
+	if wanted != 0 && !isAPI {
 		AwaitPredecessor(ctx, func() bool {
 			free = child.CanListen(wanted)
 			return free
