@@ -26,8 +26,8 @@ const (
 	queueSavings = 6 * time.Second
 )
 
-// longWalkKeys is after how many keys a walk is paced with the other long ones instead, so that a
-// listing cannot delay the dashboard. That ends its samples and searches before.
+// longWalkKeys is after how many keys a walk shares its time with the other long walks only, so that
+// a listing cannot delay the dashboard. It must exceed the keys that a quick search of admin visits.
 const longWalkKeys = 1 << 17
 
 // queuesPerLook take about lookTime.
