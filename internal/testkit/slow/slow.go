@@ -1,0 +1,24 @@
+// Package slow keeps long simulations out of a plain `go test`. CI and `scripts/test --all` turn
+// them on.
+package slow
+
+import (
+	"os"
+	"testing"
+)
+
+const variable = "TICKETING_SLOW_TESTS"
+
+// Enabled reports whether slow tests, and the long forms of other tests, should run. That needs
+// TICKETING_SLOW_TESTS=1, and is never the case with -short.
+func Enabled() bool {
+	return os.Getenv(variable) == "1" && !testing.Short()
+}
+
+// Test skips t unless slow tests are enabled.
+func Test(t testing.TB) {
+	t.Helper()
+	if !Enabled() {
+		t.Skip("slow: set " + variable + "=1, without -short")
+	}
+}
