@@ -30,14 +30,16 @@ var rules = []rule{
 
 // permittedFor finds the line of a folder: its own, or that of the nearest folder above.
 func permittedFor(dir string) ([]string, bool) {
-	for ; ; dir = path.Dir(dir) {
-		if list, ok := permitted[dir]; ok {
-			return list, true
-		}
-		if !strings.Contains(dir, "/") {
-			return nil, false
-		}
+	list, ok := permitted[lineOf(dir)]
+	return list, ok
+}
+
+// lineOf returns the key under which the import tables list a folder.
+func lineOf(dir string) string {
+	for permitted[dir] == nil && strings.Contains(dir, "/") {
+		dir = path.Dir(dir)
 	}
+	return dir
 }
 
 // covers says whether an import path is name or lies below it.
@@ -48,7 +50,7 @@ func covers(name, imported string) bool {
 func importsOutsideTable(s *source) (bad []string) {
 	allowed, _ := permittedFor(s.dir())
 	if s.isTest() {
-		allowed = append(slices.Clone(allowed), permittedInTests...)
+		allowed = slices.Concat(allowed, permittedInTests, permittedInTestsOf[lineOf(s.dir())])
 	}
 	for _, spec := range s.tree.Imports {
 		imported, _ := strconv.Unquote(spec.Path.Value)

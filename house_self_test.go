@@ -25,6 +25,7 @@ func TestRulesHaveTeeth(t *testing.T) {
 		{"imports", "server/x.go", "package server\n" + gnet, "package server\nimport _ \"github.com/valyala/bytebufferpool\""},
 		{"imports", "bench/load/x.go", "package load\nimport _ \"" + module + "server\"", "package load\nimport _ \"" + module + "bench/daemon\""},
 		{"imports", "codec/x_test.go", "package codec\nimport _ \"" + module + "server\"", "package codec_test\nimport _ \"" + module + "codec\""},
+		{"imports", "cli/x.go", "package cli\nimport _ \"" + module + "raftglue\"", "package cli\nimport _ \"" + module + "peers\""},
 		{"imports", "eventloop/x.go", "package eventloop\nimport _ \"github.com/panjf2000/gnet/v23\"", "package eventloop\n" + gnet},
 		{"purity", "codec/x.go", "package codec\nfunc f() { go f() }", "package codec\nfunc f() { f() }"},
 		{"purity", "locktable/x.go", "package locktable\nimport \"time\"\nvar x = time.Now()", "package locktable\nimport \"time\"\nvar x = time.Second"},
