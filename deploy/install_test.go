@@ -10,7 +10,7 @@ import (
 	"github.com/ticketing-go/ticketing/internal/testkit/markdown"
 )
 
-// installPage returns the procedures of docs/INSTALL.md: two that install, and one that builds.
+// installPage returns the procedures of docs/INSTALL.md: one that builds, and two that install.
 func installPage(t *testing.T) (install []markdown.Block, build markdown.Block) {
 	page, err := markdown.Read("../docs/INSTALL.md")
 	if err != nil {
@@ -19,7 +19,7 @@ func installPage(t *testing.T) (install []markdown.Block, build markdown.Block) 
 	if len(page.Blocks) != 3 {
 		t.Fatalf("the page has %d procedures", len(page.Blocks))
 	}
-	return page.Blocks[:2], page.Blocks[2]
+	return page.Blocks[1:], page.Blocks[0]
 }
 
 // buildByInstallPage builds the packages for this machine. A private mount sends them to out, and leaves the clone's dist as it is.

@@ -38,7 +38,6 @@ var isolated = []string{"unshare", "--map-root-user", "--net", "--pid", "--fork"
 //	sh ports=A,B   afterwards, wait until these ports accept connections
 //	sh downloads   also run it beforehand with the network, to fill the module cache
 //	sh skip        do not run it
-//	sh omit=CMD    run it without that command: the test command would call this test
 //	go file=NAME   save it
 //	text           the previous block must print these lines in order; … matches anything within a line
 func TestTutorials(t *testing.T) {
@@ -114,9 +113,6 @@ func commands(t *testing.T, b markdown.Block) string {
 		t.Fatalf("cannot run this %s block; give it file=NAME and a command:\n%s", b.Language, b.Code)
 	}
 	code := b.Code
-	if has(b, "omit") {
-		code = strings.ReplaceAll(code, b.Options["omit"], "true")
-	}
 	if has(b, "background") {
 		code = "{\n" + code + "} &\n"
 	}
