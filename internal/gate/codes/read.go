@@ -25,6 +25,10 @@ var failedFormula = regexp.MustCompile(`^#(N/A|NV|[A-Z/0]+[!?])$`)
 // ReadFile returns the distinct codes in the first column of a CSV file, normalized and sorted. Invalid content, or a file without
 // codes, is an *input.Error.
 //
+// Cells are separated by commas, semicolons, tabs or vertical bars. The file is UTF-8, UTF-16, or
+// any ASCII-based encoding. Headers, titles above them, rows with an empty first cell and rows that
+// begin with # are skipped. An error names the line, and never quotes a code.
+//
 // It does not use encoding/csv, which either rejects a stray quote or lets an unclosed one swallow the remaining rows.
 func ReadFile(path string) ([]string, error) {
 	var codes []string
