@@ -94,7 +94,6 @@ func (d *drill) endSale() {
 		err = s.awaitAdmissions(1)
 		s.cancel()
 		err = errors.Join(err, s.stop())
-		s.touchNodes()
 	default:
 		err = errors.Join(s.awaitAdmission(), s.stop())
 	}
@@ -106,21 +105,13 @@ func (d *drill) endSale() {
 	d.checkServedDirectly()
 }
 
-// touchNodes sends each node a request, because a crowd's sale can end right after a restart.
-func (s *sale) touchNodes() {
-	defer s.http.CloseIdleConnections()
-	for _, n := range s.nodes {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		_, _ = s.send(ctx, http.MethodGet, n.HTTP+"/readyz", s.token, nil) // only the count matters
-		cancel()
-	}
-}
-
 // checkServedDirectly fails if the sale has missed the way in which real callers are served.
 func (d *drill) checkServedDirectly() {
 	all, direct := d.fleet.HTTPRequests()
 	d.result.notes = append(d.result.notes, fmt.Sprintf("sale: the running nodes served %d of %d requests directly", direct, all))
-	mustCount := slices.ContainsFunc(d.fleet.Nodes, runsThisRelease) && !d.injected() // a bug cuts the sale short
+	// These sales are cut short, perhaps right after a restart has reset the nodes' counters.
+	cutShort := d.injected() || d.crowd > 0
+	mustCount := !cutShort && slices.ContainsFunc(d.fleet.Nodes, runsThisRelease)
 	switch {
 	case all == 0 && mustCount:
 		d.result.failures = append(d.result.failures, "no node has counted a request of the sale")
