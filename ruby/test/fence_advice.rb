@@ -87,9 +87,9 @@ module Fencing
       seat
     end
 
-    def sell_as_printed(seat)
+    def sell_as_printed(seat, sale = readme_sale)
       @broker ||= broker(keep(Programs::Daemon.new).address)
-      code = readme_sale.gsub(/\bSeat\b/, "@seats")
+      code = sale.gsub(/\bSeat\b/, "@seats")
       ->(broker, buyer) { binding.eval(code) }.call(@broker, "buyer") # rubocop:disable Security/Eval -- the code is our documentation
     end
   end

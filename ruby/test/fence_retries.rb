@@ -33,10 +33,20 @@ module Fencing
       def finish(_name, _id, _payload); end
     end
 
-    def test_the_readme_retries_a_connection_that_is_lost_at_any_statement
+    def test_the_readme_retries_a_connection_that_is_lost_before_the_commit
       with_each_reconnect_setting do
-        statements = (1..).lazy.map { |number| sell_with_a_cut(number) }.take_while(&:itself).to_a
-        assert_empty %w[BEGIN UPDATE COMMIT] - statements.map { |sql| sql[/\w+/] }
+        outcomes = at_each_statement { |cut| sell_with_a_cut(cut) }
+        before_commit = outcomes.take_while { |statement, _| statement != "COMMIT" }
+        assert_empty %w[BEGIN UPDATE] - before_commit.map { |statement, _| statement[/\w+/] }
+        assert_equal [:sold], before_commit.map(&:last).uniq
+        assert_equal :failed, outcomes.to_h.fetch("COMMIT")
+      end
+    end
+
+    def test_a_lost_connection_neither_splits_nor_repeats_an_order
+      with_each_reconnect_setting do
+        statements = at_each_statement { |cut| order_with_a_cut(cut) }.map(&:first)
+        assert_empty ["SELECT 'touch'", "COMMIT", "SELECT 'mail'"] - statements
       end
     end
 
@@ -87,14 +97,47 @@ module Fencing
       end
     end
 
-    # Returns the statement that found the connection lost, or nil if the sale has fewer.
-    def sell_with_a_cut(number)
-      connection.verify!
+    # Yields a cut for each statement of a sale, and returns the statements with the block's results.
+    def at_each_statement
+      runs = (1..).lazy.map do |number|
+        connection.verify!
+        cut = Cut.new(faults, number)
+        result = yield cut
+        [cut.statement, result]
+      end
+      runs.take_while(&:first).to_a
+    end
+
+    def outcome_of(cut, &)
+      cut.during(&)
+      :sold
+    rescue ActiveRecord::ActiveRecordError
+      :failed
+    end
+
+    def sell_with_a_cut(cut)
       seat = @seats.create!
-      cut = Cut.new(faults, number)
-      cut.during { sell_as_printed(seat) }
-      assert_equal "buyer", elsewhere { @seats.find(seat.id).sold_to }.value, cut.statement
-      cut.statement
+      outcome = outcome_of(cut) { sell_as_printed(seat) }
+      assert_equal "buyer", elsewhere { @seats.find(seat.id).sold_to }.value, cut.statement if outcome == :sold
+      outcome
+    end
+
+    # Sells a standing ticket, which no seat protects from a repeat. Its order is built before the sale.
+    def order_with_a_cut(cut)
+      seat = @seats.create!
+      @order = new_order("order #{seat.id}")
+      sale = readme_sale.sub("seat.update!(sold_to: buyer)", "@seats.create!(sold_to: 'ticket #{seat.id}') && @order.save!")
+      outcome = outcome_of(cut) { sell_as_printed(seat, sale) }
+      stored = elsewhere { %w[ticket order].map { |row| @seats.where(sold_to: "#{row} #{seat.id}").count } }.value
+      assert_includes [[:sold, 1, 1], [:failed, 1, 1], [:failed, 0, 0]], [outcome, *stored], cut.statement
+    end
+
+    def new_order(name)
+      orders = Class.new(@seats) do
+        before_commit { self.class.connection.execute("SELECT 'touch'") }
+        after_commit { self.class.connection.execute("SELECT 'mail'") }
+      end
+      orders.new(sold_to: name)
     end
 
     # A session has state, such as the database of a tenant.

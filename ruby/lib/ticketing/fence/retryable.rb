@@ -7,7 +7,8 @@ module Ticketing
     #
     #   rescue Ticketing::Fence::Retryable
     #
-    # A connection that is lost during the commit leaves the outcome unknown, so the retry must look for its own sale first.
+    # It does not match a connection that is lost during the commit or its callbacks. The sale may
+    # then be stored already, or a new record may count as saved although it is not.
     module Retryable
       # ConnectionFailed exists from ActiveRecord 7.1 on, and does not cover every loss. These are names, because a program loads
       # only its own driver.
@@ -23,6 +24,7 @@ module Ticketing
       def self.===(error)
         case error
         when TransactionLost, ActiveRecord::TransactionRollbackError then true
+        when DuringCommit then false
         when ActiveRecord::ConnectionNotEstablished then !error.is_a?(ActiveRecord::ConnectionTimeoutError)
         when ActiveRecord::StatementInvalid then lost_connection?(error)
         else false
