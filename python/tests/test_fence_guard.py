@@ -2,6 +2,8 @@
 
 import asyncio
 from contextlib import closing, suppress
+from functools import partial
+from types import SimpleNamespace
 
 import databases
 import django.db
@@ -9,6 +11,7 @@ import pytest
 import sqlalchemy as sa
 import test_fence_django
 import test_fence_sqlalchemy
+from conftest import ROOT
 from databases import DIALECTS, SALES, SELL, execute, holder, on, run
 from django.db import transaction
 from sqlalchemy import orm
@@ -61,16 +64,49 @@ def test_a_reconnect_is_reported(kind):
     assert execute(kind, SALES) == 0
 
 
+def check_printed_cart(kind, marker, request, **names):
+    """Runs the README's block in requests that catch SoldOutError, and then commit."""
+    code = example("python/README.md", marker).replace("fence.POSTGRESQL", "dialect")
+
+    def seats_bought_with(token):
+        with request(), suppress(SoldOutError):
+            buy(code, token, dialect=DIALECTS[kind], **names)
+        return execute(kind, f"SELECT count(*) FROM seats WHERE buyer = 'buyer {token}'")
+
+    execute(kind, "INSERT INTO seats (id, buyer) VALUES (12, NULL), (13, 'another')")
+    assert seats_bought_with(1) == 0
+    execute(kind, "UPDATE seats SET buyer = NULL")
+    assert seats_bought_with(2) == 2
+    assert seats_bought_with(3) == 0
+
+
+@on_all
+def test_the_readmes_view_sells_a_whole_cart_or_nothing(kind, connection):
+    atomic = partial(transaction.atomic, kind)
+    seats = SimpleNamespace(objects=Seat.objects.using(kind))
+    names = {"Seat": seats, "connection": connection, "transaction": SimpleNamespace(atomic=atomic)}
+    check_printed_cart(kind, "ATOMIC_REQUESTS", atomic, **names)
+
+
+@on_all
+def test_the_readmes_session_sells_a_whole_cart_or_nothing(kind, engine):
+    with orm.Session(engine) as session:
+        check_printed_cart(kind, "begin_nested", session.begin, Seat=test_fence_sqlalchemy.Seat, session=session)
+
+
 @on("postgresql18")
-def test_the_readmes_view_sells_a_seat_once(kind, connection):
-    execute(kind, "UPDATE seats SET id = 12")
-    seats = type("Seat", (), {"objects": Seat.objects.using(kind)})
-    code = example("python/README.md", "ATOMIC_REQUESTS")
-    with transaction.atomic(kind):
-        buy(code, 1, Seat=seats, connection=connection)
-    with pytest.raises(SoldOutError), transaction.atomic(kind):
-        buy(code, 2, Seat=seats, connection=connection)
-    assert execute(kind, "SELECT buyer FROM seats") == "buyer 1"
+def test_the_manuals_sql_is_a_fence(kind):
+    sale = (ROOT / "docs/FENCING.md").read_text().split("```sql")[1].split("```")[0]
+    fence_statement = sale.split(";")[1]
+    databases.reset(kind)
+    with closing(databases.connect(kind)) as driver:
+        driver.execute(sale)
+        with pytest.raises(fence.StaleError):
+            fence.POSTGRESQL.guard(driver, holder(41, "seat-12"))
+        driver.rollback()
+        assert driver.execute(fence_statement).rowcount == 1
+        fence.POSTGRESQL.guard(driver, holder(43, "seat-12"))
+        assert driver.execute(fence_statement).rowcount == 0
 
 
 @on("postgresql18")
@@ -127,10 +163,18 @@ def test_asyncio(kind, driver):
             if rolls_back:
                 await session.execute(sa.text("ROLLBACK"))
 
+    async def find_sold_out(session):
+        async with session.begin():
+            with suppress(SoldOutError):
+                async with session.begin_nested(), await DIALECTS[kind].async_guard(session, holder(1)):
+                    await session.execute(sa.text(SELL))
+                    raise SoldOutError
+
     async def main():
         engine = create_async_engine(url(kind, driver))
         try:
             async with AsyncSession(engine) as session:
+                await find_sold_out(session)
                 await sell(session, rolls_back=False)
                 with pytest.raises(fence.TransactionLostError):
                     await sell(session, rolls_back=True)
