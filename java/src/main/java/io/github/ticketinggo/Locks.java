@@ -9,7 +9,6 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.function.Supplier;
 
 /**
  * The locks of one client. It knows only those that are held now, and never queues threads itself: a local queue in front of the
@@ -69,10 +68,18 @@ final class Locks {
             }
         });
         Deadline exit = ExitDelay.deadline();
-        Supplier<Deadline> earliest = () -> open.stream().map(grant -> limits.getOrDefault(grant, exit)).reduce(exit, Deadline::earlier);
-        releases.close(earliest, open::isEmpty);
-        ExitDelay.charge(earliest.get()); // a limit that has passed also cuts the waits of other clients short
+        releases.close(() -> earliestLimit(limits, exit), open::isEmpty);
+        ExitDelay.charge(earliestLimit(limits, exit)); // a limit that has passed also cuts the waits of other clients short
         return open.isEmpty();
+    }
+
+    /** Returns the earliest limit of the locks that are still open, or the exit's own if that is sooner. */
+    private Deadline earliestLimit(Map<Grant, Deadline> limits, Deadline exit) {
+        Deadline earliest = exit;
+        for (Grant grant : open) {
+            earliest = Deadline.earlier(earliest, limits.getOrDefault(grant, exit));
+        }
+        return earliest;
     }
 
     /**
