@@ -9,7 +9,7 @@ tools=${TICKETING_TOOLS:-${TMPDIR:-/tmp}/ticketing-tools}
 export GOFLAGS
 
 # Debian starts these at every boot once they are installed, so they are only unpacked. Add every such package that a test needs.
-servers='haproxy mariadb-server-core nginx nginx-light pgbouncer pgpool2 postgresql prometheus redis-server'
+servers='haproxy mariadb-server-core nginx nginx-light pgbouncer pgpool2 postgresql prometheus redis-server varnish'
 [[ $PATH == *"$tools/debian/bin"* ]] || PATH=$PATH:/usr/sbin:/sbin:$tools/debian/bin
 
 # provide TOOL... installs what is missing, as far as it can. A tool is PROBE:PACKAGE, or a function such as use_proxies. For what it
@@ -173,7 +173,7 @@ use_python() { conda_tools "$@" && export PYTHON_ENVIRONMENTS=$tools/$1/environm
 
 # use_proxies installs the proxies that deploy/gate/e2e tests, and puts them on PATH.
 use_proxies() {
-  install_missing nginx:nginx-light haproxy:haproxy && conda_tools proxies traefik=3.7.1 caddy=2.11.2
+  install_missing nginx:nginx-light haproxy:haproxy varnishd:varnish && conda_tools proxies traefik=3.7.1 caddy=2.11.2
 }
 
 # use_frameworks installs what the examples of docs/ORDERS.md need. PGlite is PostgreSQL inside Node.js.
