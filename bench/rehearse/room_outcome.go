@@ -13,6 +13,9 @@ import (
 // longEstimate separates the estimates that a buyer plans by from the many that it gets in the last seconds.
 const longEstimate = time.Minute
 
+const lumpedAdvice = "The gate probably sees one address for all of them. Run it without that flag for the drill, " +
+	"or have the proxy and the gate trust this machine's X-Forwarded-For. To rehearse the limit itself, pass --addresses 1."
+
 // RoomOutcome is what the drill of a waiting room has shown.
 type RoomOutcome struct {
 	Passed  bool     `json:"passed"`
@@ -45,8 +48,9 @@ type RoomOutcome struct {
 	LastProblem string  `json:"last_problem,omitempty"` // why the last failed request failed
 	Lag         float64 `json:"generator_lag_seconds"`  // the longest delay of a poll
 	ArrivalLag  float64 `json:"arrival_lag_seconds"`
-	Joined      int     `json:"joined"` // buyers that got a place
-	Due         int     `json:"due"`    // buyers that were to arrive before the end
+	Joined      int     `json:"joined"`             // buyers that got a place
+	Due         int     `json:"due"`                // buyers that were to arrive before the end
+	KeptOut     int     `json:"kept_out,omitempty"` // buyers that a limit per address made wait for a place
 
 	Gates   int          `json:"gates,omitempty"`
 	Nodes   int          `json:"nodes,omitempty"`
@@ -58,6 +62,7 @@ type RoomOutcome struct {
 
 	pollsLate bool   // the generator sent polls so late that buyers became overdue
 	blame     string // explains TooSlow
+	lumped    bool   // buyers were kept out for an address that they were not meant to share
 }
 
 // Admissions is the pace of a room from the end of the warm-up until its queue emptied.
@@ -129,6 +134,7 @@ func (d *roomDrill) measure(r *crowd.Result, inOrder bool) *RoomOutcome {
 	out.Events = append([]Event{}, d.service.events...)
 	d.service.mu.Unlock()
 
+	out.KeptOut, out.lumped = d.keptOut(r)
 	d.checkLimits(out, r)
 	if inOrder {
 		out.checkOrder(r)
@@ -155,6 +161,22 @@ func (d *roomDrill) admissions(r *crowd.Result) Admissions {
 		a.Share = a.PerSecond / a.Ideal
 	}
 	return a
+}
+
+// keptOut counts the buyers who met a limit per address, and reports whether the options do not
+// explain that. With Addresses they do, unless such a buyer's address never had a place.
+func (d *roomDrill) keptOut(r *crowd.Result) (count int, lumped bool) {
+	deferred := r.Deferred()
+	if d.Addresses == 0 {
+		return len(deferred), len(deferred) > 0
+	}
+	hadPlace := make([]bool, d.Addresses)
+	for i := range r.Buyers {
+		if r.Buyers[i].Stage != crowd.Outside {
+			hadPlace[i%d.Addresses] = true
+		}
+	}
+	return len(deferred), slices.ContainsFunc(deferred, func(i int) bool { return !hadPlace[i%d.Addresses] })
 }
 
 func (o *RoomOutcome) violated(format string, args ...any) {
@@ -215,6 +237,10 @@ func (o *RoomOutcome) judge(ended error) {
 		o.Err, o.Verdict = ended, fmt.Sprintf("Interrupted after %s, with no guarantee violated.", elapsed)
 	case ended != nil:
 		o.Err, o.Verdict = ended, fmt.Sprintf("ABORTED after %s: %v", elapsed, ended)
+	case o.lumped:
+		o.Err = fmt.Errorf("%w: a limit per address kept buyers out", ErrVoid)
+		o.Verdict = fmt.Sprintf("Invalid run: the gate's --places-per-address kept %s of %s buyers out, so their load was not applied. %s",
+			grouped(o.KeptOut), grouped(o.Due), lumpedAdvice)
 	case o.TooSlow == slowDrill:
 		o.Err = fmt.Errorf("%w: the generator fell behind", ErrVoid)
 		o.Verdict = fmt.Sprintf("Invalid run: %s. %s", o.Latency.shortfall(), o.blame)

@@ -79,6 +79,9 @@ func (o *RoomOutcome) serviceRows() (rows [][2]string) {
 		rows = append(rows, [2]string{name, fmt.Sprintf(format, args...)})
 	}
 	add("arrivals", "%s of %s buyers joined, and were sent at most %s late", grouped(o.Joined), grouped(o.Due), seconds(o.ArrivalLag*1e3))
+	if o.KeptOut > 0 {
+		add("", "the gate's --places-per-address kept %s out, at least for a while", grouped(o.KeptOut))
+	}
 	if o.Due < o.Buyers {
 		add("", "the run ended before the other %s were due", grouped(o.Buyers-o.Due))
 	}

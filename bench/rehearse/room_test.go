@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -229,5 +230,55 @@ func TestAWaitingBuyerAtTheShopFailsTheDrill(t *testing.T) {
 	out := d.browsersOutcome(&crowd.Result{}, nil, shop.browsers, shop)
 	if !errors.Is(out.Err, ErrFailed) || !strings.Contains(out.Verdict, "reached the shop") {
 		t.Fatal(out.Text())
+	}
+}
+
+func TestALimitPerAddressInvalidatesARunThatDidNotAskForIt(t *testing.T) {
+	inside := crowd.Buyer{Stage: crowd.Served}
+	outside := crowd.Buyer{Deferred: true}
+	late := crowd.Buyer{Stage: crowd.Queued, Deferred: true}
+	for name, tc := range map[string]struct {
+		addresses int
+		buyers    []crowd.Buyer
+		want      error
+	}{
+		"an address each":            {0, []crowd.Buyer{inside, outside}, ErrVoid},
+		"a place that came late":     {0, []crowd.Buyer{inside, late}, ErrVoid},
+		"two full addresses":         {2, []crowd.Buyer{inside, inside, outside}, nil},
+		"an address without a place": {2, []crowd.Buyer{inside, outside, inside}, ErrVoid},
+	} {
+		d := &roomDrill{RoomOptions: RoomOptions{Addresses: tc.addresses}, service: &running{}, stopwatch: newStopwatch(defaultMaxP99)}
+		out := d.measure(&crowd.Result{Buyers: tc.buyers}, true)
+		out.judge(nil)
+		if !errors.Is(out.Err, tc.want) || out.KeptOut != 1 || !strings.Contains(out.Text(), "--places-per-address kept 1") {
+			t.Errorf("%s: %s", name, out.Text())
+		}
+	}
+}
+
+// scriptedGate returns a small drill at a gate with TLS that responds to each request with a place.
+func scriptedGate(t *testing.T, place func(w http.ResponseWriter, r *http.Request) string) RoomOptions {
+	gate := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Ticketing-Gate", "any")
+		_, _ = io.WriteString(w, place(w, r))
+	}))
+	t.Cleanup(gate.Close)
+	o := smallRoom()
+	o.Buyers, o.Capacity, o.Rate = 5, 0, ""
+	o.URLs, o.TLS = []string{gate.URL}, gate.Client().Transport.(*http.Transport).TLSClientConfig
+	return o
+}
+
+func TestBrowsersThatAreKeptOutInvalidateTheDrill(t *testing.T) {
+	t.Parallel()
+	o := scriptedGate(t, func(_ http.ResponseWriter, r *http.Request) string {
+		if r.Method == http.MethodGet {
+			return `{"state":"full","shared_address":true}`
+		}
+		return `{"state":"admitted"}`
+	})
+	out, err := Room(t.Context(), o)
+	if !errors.Is(err, ErrVoid) || out.KeptOut != o.Buyers || !strings.Contains(out.Verdict, "X-Forwarded-For") {
+		t.Fatalf("%v: %+v", err, out)
 	}
 }

@@ -80,6 +80,7 @@ type Buyer struct {
 	Stage         Stage
 	Serial, Token uint64
 	Ended         string // why it is Lost
+	Deferred      bool   // a rule has made it wait outside, at least once
 
 	JoinSent, Joined time.Duration // its place was created between these
 	LastWaiting      time.Duration // when it sent the last request that was answered with Waiting

@@ -270,6 +270,7 @@ func (r *run) receive(x *exchange) {
 	switch {
 	case x.State == Unknown:
 		r.Retries++
+		b.Deferred = b.Deferred || x.Deferred
 		r.retry(x)
 	case x.Verb == Enter:
 		r.scheduleRelease(x)

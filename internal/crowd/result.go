@@ -43,6 +43,9 @@ func (r *Result) Admissions(from, to time.Duration) int {
 	return len(r.where(func(b *Buyer) bool { return b.WasAdmitted() && from <= b.Admitted && b.Admitted < to }))
 }
 
+// Deferred returns the indexes of the buyers whom a rule has made wait outside.
+func (r *Result) Deferred() []int { return r.where(func(b *Buyer) bool { return b.Deferred }) }
+
 // BusyUntil returns until when a buyer who followed the hint was waiting. After that the room may have lacked demand.
 func (r *Result) BusyUntil() (until time.Duration) {
 	for i := range r.Buyers {
