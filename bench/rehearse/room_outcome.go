@@ -13,6 +13,13 @@ import (
 // longEstimate separates the estimates that a buyer plans by from the many that it gets in the last seconds.
 const longEstimate = time.Minute
 
+// After an opening with more than promptCrowd buyers, a server waits for the head of its queue to
+// poll, for up to openingWait.
+const (
+	promptCrowd = 4000
+	openingWait = time.Minute
+)
+
 const lumpedAdvice = "The gate probably sees one address for all of them. Run it without that flag for the drill, " +
 	"or have the proxy and the gate trust this machine's X-Forwarded-For. To rehearse the limit itself, pass --addresses 1."
 
@@ -60,9 +67,10 @@ type RoomOutcome struct {
 	Samples []RoomSample `json:"samples"`
 	Err     error        `json:"-"`
 
-	pollsLate bool   // the generator sent polls so late that buyers became overdue
-	blame     string // explains TooSlow
-	lumped    bool   // buyers were kept out for an address that they were not meant to share
+	pollsLate  bool   // the generator sent polls so late that buyers became overdue
+	blame      string // explains TooSlow
+	lumped     bool   // buyers were kept out for an address that they were not meant to share
+	beforeSale bool   // the run ended during a countdown, or the wait that follows it
 }
 
 // Admissions is the pace of a room from the end of the warm-up until its queue emptied.
@@ -134,6 +142,7 @@ func (d *roomDrill) measure(r *crowd.Result, inOrder bool) *RoomOutcome {
 	out.Events = append([]Event{}, d.service.events...)
 	d.service.mu.Unlock()
 
+	out.beforeSale = r.Elapsed < saleStart(r)
 	out.KeptOut, out.lumped = d.keptOut(r)
 	d.checkLimits(out, r)
 	if inOrder {
@@ -149,9 +158,18 @@ func (d *roomDrill) measure(r *crowd.Result, inOrder bool) *RoomOutcome {
 	return out
 }
 
+// saleStart returns the time from which a room owes its full rate.
+func saleStart(r *crowd.Result) time.Duration {
+	if r.Opening > 0 && r.Due > promptCrowd {
+		return r.Opening + openingWait
+	}
+	return r.Opening
+}
+
 func (d *roomDrill) admissions(r *crowd.Result) Admissions {
 	to := r.BusyUntil()
-	from := min(max(2*d.Visit, d.Over), to/2) // a room starts empty, and takes two visits to settle
+	start := min(saleStart(r), to)
+	from := min(max(start+2*d.Visit, d.Over), (start+to)/2) // a room starts empty, and takes two visits to settle
 	a := Admissions{From: from.Seconds(), To: to.Seconds()}
 	a.Ideal, a.LimitedBy = d.ideal()
 	if to > from {
@@ -250,6 +268,9 @@ func (o *RoomOutcome) judge(ended error) {
 	case o.pollsLate:
 		o.Err = fmt.Errorf("%w: the generator fell behind", ErrVoid)
 		o.Verdict = fmt.Sprintf("Invalid run: polls were sent up to %s late. Use fewer --buyers or more --connections.", seconds(o.Lag*1e3))
+	case o.Admitted == 0 && o.beforeSale:
+		o.Err = fmt.Errorf("%w: no buyer was admitted", ErrVoid)
+		o.Verdict = "Invalid run: no buyer was admitted yet. A large crowd starts to enter up to a minute after the opening, so use a longer --duration."
 	case o.Admitted == 0:
 		o.Err, o.Verdict = fmt.Errorf("%w: no buyer was admitted", ErrVoid), "Invalid run: no buyer was admitted."
 	default:

@@ -102,6 +102,9 @@ func (a Admissions) text() string {
 	if a.To < 1 {
 		return "not measured, because no queue formed"
 	}
+	if a.From == a.To {
+		return "not measured, because the run or its queue ended before the opening, or within a minute of it"
+	}
 	measured := fmt.Sprintf("%.2f per second from %.0f s to %.0f s", a.PerSecond, a.From, a.To)
 	if a.Ideal == 0 {
 		return measured + "; pass the gate's --rate to compare and check it"

@@ -282,3 +282,31 @@ func TestBrowsersThatAreKeptOutInvalidateTheDrill(t *testing.T) {
 		t.Fatalf("%v: %+v", err, out)
 	}
 }
+
+func TestTheWaitAfterAnOpeningIsNoStall(t *testing.T) {
+	const s = time.Second
+	for name, tc := range map[string]struct {
+		crowd         int
+		first, length time.Duration // from the opening to the first admission, and to the end
+		want          string
+	}{
+		"a large crowd":             {100_000, 50 * s, 120 * s, "1.00 of the ideal"},
+		"a small crowd":             {promptCrowd, 0, 30 * s, "1.00 of the ideal"},
+		"a small crowd that stalls": {promptCrowd, 60 * s, 120 * s, "0.50 of the ideal"},
+		"a large crowd that stalls": {100_000, 90 * s, 120 * s, "0.50 of the ideal"},
+		"an end during the wait":    {100_000, 20 * s, 30 * s, "not measured"},
+		"an end before any entry":   {100_000, 50 * s, 30 * s, "longer --duration"},
+	} {
+		r := &crowd.Result{Due: tc.crowd, Opening: 300 * s, Elapsed: 300*s + tc.length}
+		r.Buyers = []crowd.Buyer{{Stage: crowd.Queued, PunctualUntil: r.Elapsed}}
+		for at := r.Opening + tc.first; at < r.Elapsed; at += s {
+			r.Buyers = append(r.Buyers, crowd.Buyer{Stage: crowd.Served, Admitted: at})
+		}
+		d := &roomDrill{RoomOptions: RoomOptions{Rate: "1/s", perSecond: 1}, service: &running{}, stopwatch: newStopwatch(defaultMaxP99)}
+		out := d.measure(r, false)
+		out.judge(nil)
+		if !strings.Contains(out.Text(), tc.want) {
+			t.Errorf("%s: want %q: %s", name, tc.want, out.Text())
+		}
+	}
+}

@@ -284,7 +284,8 @@ func (b *Browsers) readPlace(browser *browser, response visitor.Response) (Reply
 	case place.State == "outage":
 		return Reply{PollAfter: pollAfter, Problem: "the gate reported an outage"}, nil
 	case place.State == "waiting", place.State == "paused", place.State == "countdown":
-		return Reply{State: Waiting, ETA: seconds(place.ETA), PollAfter: pollAfter, Chain: place.Long}, nil
+		opensIn := time.Duration(place.OpensIn) * time.Second
+		return Reply{State: Waiting, ID: place.ID, OpensIn: opensIn, ETA: seconds(place.ETA), PollAfter: pollAfter, Chain: place.Long}, nil
 	}
 	return Reply{}, fmt.Errorf("%w: the gate reports the state %.20q %.200q", ErrRefused, place.State, place.Reason)
 }

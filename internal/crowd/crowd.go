@@ -267,6 +267,9 @@ func (r *run) receive(x *exchange) {
 	r.Requests++
 	r.LastProblem = cmp.Or(x.Problem, r.LastProblem)
 	r.time(x)
+	if x.OpensIn > 0 {
+		r.Opening = x.answered + x.OpensIn
+	}
 	switch {
 	case x.State == Unknown:
 		r.Retries++

@@ -19,8 +19,9 @@ type Result struct {
 	Buyers   []Buyer
 	Samples  []Sample
 	Elapsed  time.Duration
-	Complete bool // no buyer had a request left
-	Due      int  // buyers whose time to arrive had come
+	Complete bool          // no buyer had a request left
+	Due      int           // buyers whose time to arrive had come
+	Opening  time.Duration // when the countdown was to end, by the latest reply that had one; otherwise 0
 
 	Requests    int
 	Retries     int           // replies in state Unknown

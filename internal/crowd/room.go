@@ -48,7 +48,9 @@ const (
 type Reply struct {
 	State     State
 	Serial    uint64
+	ID        string // of the reservation, as a waiting page shows it
 	Token     uint64
+	OpensIn   time.Duration // during a countdown
 	ETA       time.Duration
 	PollAfter time.Duration // the pause before the next poll or retry
 	ExpiresIn time.Duration
