@@ -33,7 +33,7 @@ each kind of request, timed from when it was due, kept --max-p99. Otherwise the 
 var drillFlags = map[string]string{
 	"":          "servers client-token-file admin nodes ticketingd kill-leader sections seats arrive die hold lease wait histograms",
 	"semaphore": "servers client-token-file admin nodes ticketingd kill-leader " + crowdFlags,
-	"url":       "enter done codes addresses " + crowdFlags,
+	"url":       "enter done keep-connections codes addresses " + crowdFlags,
 	"gates":     "nodes ticketingd kill-leader codes addresses places-per-address " + crowdFlags,
 }
 
@@ -57,6 +57,7 @@ func (f *roomFlags) add(c *cobra.Command) {
 	set.Lookup("gates").DefValue = "0"
 	set.BoolVar(&f.Enter, "enter", false, "with --url: admitted browsers load the URL from the shop")
 	set.StringVar(&f.Done, "done", "", "with --url: browsers enter, and after --visit request this `PATH`, which the gate's --done matches")
+	set.BoolVar(&f.KeepConnections, "keep-connections", false, "with --url: each browser keeps a connection of its own, and the report counts them")
 	set.Func("codes", "with --url or --gates: the gates' list of codes, a CSV `file`; each browser takes one", setListPath(&f.Codes))
 	set.Var(countFlag[int]{&f.Addresses}, "addresses", "with --url or --gates: browsers share this many client addresses (default: one each)")
 	set.Lookup("addresses").DefValue = "0"

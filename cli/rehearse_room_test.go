@@ -44,6 +44,7 @@ func TestMisuseOfAWaitingRoomDrill(t *testing.T) {
 		"--gates 1 --codes missing.csv":             "--codes: ",
 		"--gates 1 --addresses 1000000":             "--addresses",
 		"--url 127.0.0.1:1 --places-per-address 1":  "does not apply with --url",
+		"--keep-connections":                        "requires --url",
 		"--gates 0":                                 "--gates",
 		"--url 127.0.0.1:1 --nodes 3":               "--nodes does not apply with --url",
 		"--url 127.0.0.1:1 --capacity 3":            "needs --done",

@@ -59,6 +59,7 @@ type RoomOptions struct {
 	Codes            string // with URLs or Gates: the path of the gates' list of codes, of which each buyer takes one
 	Addresses        int    // with URLs or Gates: how many client addresses the buyers share; 0: one each
 	PlacesPerAddress int    // with Gates: their limit; 0: none
+	KeepConnections  bool   // with URLs: each browser keeps a connection of its own
 
 	Capacity int    // 0: 300 without a Rate, and otherwise no limit. With URLs it describes the gate, and 0 means unknown.
 	Rate     string // N/s or N/m; empty: no limit, or unknown

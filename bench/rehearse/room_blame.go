@@ -15,6 +15,8 @@ import (
 const (
 	// checkEvery is the pause between two checks of the drill, or of a gate.
 	checkEvery = 100 * time.Millisecond
+	// checkSeldom replaces it at a gate where the handshakes of the checks would outnumber the buyers'.
+	checkSeldom = time.Second
 	// slowCheck is how much longer than the fastest one a check may take. The rest counts as a stall.
 	slowCheck = 200 * time.Millisecond
 	// firstCheck stands in for the fastest check until one has been faster.
@@ -71,13 +73,17 @@ func watchStalls(ctx context.Context, room crowd.Room) (stop func() stalls) {
 	start := time.Now()
 	var found stalls
 	var watchers sync.WaitGroup
-	watchers.Go(func() { found.drill = stallsOf(ctx, start, yield) })    // stop ends it
-	watchers.Go(func() { found.files = stallsOf(ctx, start, openFile) }) // stop ends it
+	watchers.Go(func() { found.drill = stallsOf(ctx, start, checkEvery, yield) })    // stop ends it
+	watchers.Go(func() { found.files = stallsOf(ctx, start, checkEvery, openFile) }) // stop ends it
 	if browsers, ok := room.(*crowd.Browsers); ok {
+		every := checkEvery
+		if browsers.KeepsConnections() {
+			every = checkSeldom
+		}
 		found.gates = make([][]span, len(browsers.Pages))
 		for i, page := range browsers.Pages {
 			ping := func() error { return browsers.Ping(ctx, page) }
-			watchers.Go(func() { found.gates[i] = stallsOf(ctx, start, ping) }) // stop ends it
+			watchers.Go(func() { found.gates[i] = stallsOf(ctx, start, every, ping) }) // stop ends it
 		}
 	}
 	return func() stalls {
@@ -103,14 +109,14 @@ func openFile() error {
 }
 
 // stallsOf repeats a check until ctx ends, and returns the periods in which it was slow or failed.
-func stallsOf(ctx context.Context, start time.Time, check func() error) (found []span) {
+func stallsOf(ctx context.Context, start time.Time, every time.Duration, check func() error) (found []span) {
 	fastest := firstCheck // leaves out the round trip to a distant gate
 	for ctx.Err() == nil {
 		began := time.Since(start)
-		pause(ctx, checkEvery)
+		pause(ctx, every)
 		err := check()
 		ended := time.Since(start)
-		took := ended - began - checkEvery
+		took := ended - began - every
 		switch excess := took - fastest - slowCheck; {
 		case err != nil && ctx.Err() == nil:
 			found = extend(found, span{began, ended})

@@ -43,6 +43,12 @@ func (d *roomDrill) atURLs(ctx context.Context) (*RoomOutcome, error) {
 		return nil, err
 	}
 	browsers.Enter = d.Enter || d.Done != ""
+	if d.KeepConnections {
+		if err := browsers.KeepConnections(); err != nil {
+			return nil, badOption("--keep-connections: %v", err)
+		}
+		defer browsers.Close()
+	}
 	d.say("%s\nTarget: %s", productionWarning, strings.Join(d.URLs, "  "))
 	err = browsers.Probe(ctx)
 	if errors.Is(err, crowd.ErrNoGate) {
@@ -193,6 +199,7 @@ func (d *roomDrill) failed() error {
 func (d *roomDrill) browsersOutcome(r *crowd.Result, ended error, browsers *crowd.Browsers, shop *standInShop) *RoomOutcome {
 	out := d.measure(r, !browsers.SawCountdown())
 	out.Gates = len(browsers.Pages)
+	out.Connections = browsers.Connections()
 	if browsers.Enter {
 		out.Shop = &ShopCount{}
 		out.Shop.Loaded, out.Shop.Failed = browsers.Entered()

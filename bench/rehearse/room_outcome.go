@@ -55,9 +55,10 @@ type RoomOutcome struct {
 	LastProblem string  `json:"last_problem,omitempty"` // why the last failed request failed
 	Lag         float64 `json:"generator_lag_seconds"`  // the longest delay of a poll
 	ArrivalLag  float64 `json:"arrival_lag_seconds"`
-	Joined      int     `json:"joined"`             // buyers that got a place
-	Due         int     `json:"due"`                // buyers that were to arrive before the end
-	KeptOut     int     `json:"kept_out,omitempty"` // buyers that a limit per address made wait for a place
+	Joined      int     `json:"joined"`                // buyers that got a place
+	Due         int     `json:"due"`                   // buyers that were to arrive before the end
+	KeptOut     int     `json:"kept_out,omitempty"`    // buyers that a limit per address made wait for a place
+	Connections int     `json:"connections,omitempty"` // that the buyers opened, with KeepConnections
 
 	Gates   int          `json:"gates,omitempty"`
 	Nodes   int          `json:"nodes,omitempty"`
@@ -253,6 +254,9 @@ func (o *RoomOutcome) judge(ended error) {
 		o.Err, o.Verdict = fmt.Errorf("%w: %s", ErrFailed, o.Broken[0]), "FAILED: "+o.Broken[0]+"."
 	case errors.Is(ended, context.Canceled):
 		o.Err, o.Verdict = ended, fmt.Sprintf("Interrupted after %s, with no guarantee violated.", elapsed)
+	case errors.Is(ended, crowd.ErrNoDescriptors), errors.Is(ended, crowd.ErrNoPorts):
+		o.TooSlow = slowDrill
+		o.Err, o.Verdict = fmt.Errorf("%w: %w", ErrVoid, ended), fmt.Sprintf("Invalid run: after %s, %v.", elapsed, ended)
 	case ended != nil:
 		o.Err, o.Verdict = ended, fmt.Sprintf("ABORTED after %s: %v", elapsed, ended)
 	case o.lumped:

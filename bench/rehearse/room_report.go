@@ -11,6 +11,9 @@ import (
 // settledAfter is how long a run must be for most absent buyers to be overdue by the time that they are next.
 const settledAfter = 4 * time.Minute
 
+// mostConnections is how many a buyer opens on average at a proxy that keeps them.
+const mostConnections = 1.1
+
 var kindLabels = map[string]string{
 	"attentive": "follow the hint", "leaves": "leave", "hides": "hide the tab", "sleeps": "sleep once", "rare": "poll rarely",
 }
@@ -89,6 +92,13 @@ func (o *RoomOutcome) serviceRows() (rows [][2]string) {
 		add(kind.label, "%s", kind.text())
 	}
 	add("requests", "%s in all; polls were sent at most %s late", grouped(o.Requests), seconds(o.Lag*1e3))
+	if o.Connections > 0 {
+		perBuyer := float64(o.Connections) / float64(o.Due)
+		add("connections", "%s were opened, %.2f per buyer", grouped(o.Connections), perBuyer)
+		if perBuyer > mostConnections {
+			add("", "they did not stay open between polls: check the proxy's limit on connections, and its idle timeout")
+		}
+	}
 	if o.LastProblem != "" {
 		add("retries", "%s; the last problem: %s", grouped(o.Retries), o.LastProblem)
 	}

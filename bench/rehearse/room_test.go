@@ -310,3 +310,38 @@ func TestTheWaitAfterAnOpeningIsNoStall(t *testing.T) {
 		}
 	}
 }
+
+func TestEachBrowserKeepsItsConnection(t *testing.T) {
+	t.Parallel()
+	for _, connection := range []string{"keep-alive", "close"} {
+		var resumed atomic.Int64
+		o := scriptedGate(t, func(w http.ResponseWriter, r *http.Request) string {
+			w.Header().Set("Connection", connection)
+			if r.TLS.DidResume {
+				resumed.Add(1)
+			}
+			if r.Method == http.MethodGet {
+				return `{"state":"waiting","long":true}`
+			}
+			return `{"state":"admitted"}`
+		})
+		o.KeepConnections = true
+		out, err := Room(t.Context(), o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		warned := strings.Contains(out.Text(), "did not stay open")
+		again := int(resumed.Load()) // on a stalled machine, net/http may drop a sound connection
+		if out.Connections != o.Buyers+again || (again == o.Buyers) != (connection == "close") || warned != (again > 0) {
+			t.Errorf("%s: %d sessions were resumed: %s", connection, again, out.Text())
+		}
+	}
+}
+
+func TestADrillWithoutPortsIsInvalid(t *testing.T) {
+	var out RoomOutcome
+	out.judge(crowd.ErrNoPorts)
+	if !errors.Is(out.Err, ErrVoid) || out.TooSlow != slowDrill || !strings.Contains(out.Verdict, "ip_local_port_range") {
+		t.Errorf("%+v", out)
+	}
+}

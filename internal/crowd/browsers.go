@@ -51,6 +51,7 @@ type Browsers struct {
 	Header http.Header // replaces headers of the same names in every request
 
 	client          *http.Client
+	kept            *keptConnections // nil if polls share the connections of client
 	browsers        []browser
 	sent            atomic.Uint64
 	entered, failed atomic.Int64
@@ -66,7 +67,7 @@ type browser struct {
 
 // NewBrowsers returns a browser for each buyer; set Pages before using them. The client's
 // timeout must exceed the gate's long poll. Each first visit opens a connection of its own, and
-// later requests share those of the client.
+// later requests share those of the client, unless KeepConnections is called.
 func NewBrowsers(client *http.Client, buyers int) *Browsers {
 	browsers := make([]browser, buyers)
 	for i := range browsers {
@@ -136,7 +137,13 @@ func (b *Browsers) Ping(ctx context.Context, page *url.URL) error {
 
 // Ask implements Room.
 func (b *Browsers) Ask(ctx context.Context, q Request) (Reply, error) {
-	page := b.Pages[b.sent.Add(1)%uint64(len(b.Pages))]
+	if b.kept != nil {
+		return b.askOnOwnConnection(ctx, q)
+	}
+	return b.askAt(ctx, q, b.Pages[b.sent.Add(1)%uint64(len(b.Pages))])
+}
+
+func (b *Browsers) askAt(ctx context.Context, q Request, page *url.URL) (Reply, error) {
 	browser := &b.browsers[q.Buyer]
 	var reply Reply
 	var err error
@@ -161,12 +168,14 @@ func (b *Browsers) Ask(ctx context.Context, q Request) (Reply, error) {
 
 // arrive makes a first visit.
 func (b *Browsers) arrive(ctx context.Context, buyer int, page *url.URL) (Reply, error) {
-	browser := &b.browsers[buyer]
-	browser.Client = withOwnConnections(b.client)
-	defer func() {
-		browser.Client.CloseIdleConnections()
-		browser.Client = b.client
-	}()
+	if b.kept == nil {
+		browser := &b.browsers[buyer]
+		browser.Client = withOwnConnections(b.client)
+		defer func() {
+			browser.Client.CloseIdleConnections()
+			browser.Client = b.client
+		}()
+	}
 	if b.Codes != nil {
 		return b.sendCode(ctx, buyer, page)
 	}

@@ -62,6 +62,11 @@ func (b *Browsers) newRequest(ctx context.Context, buyer int, method string, tar
 	if form != "" {
 		header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
+	if b.kept != nil {
+		// A proxy may close an idle connection just as it is used. This key, which is not sent, makes
+		// net/http repeat even a POST then, as a browser does.
+		header["Idempotency-Key"] = nil
+	}
 	maps.Copy(header, b.Header)
 	return request, nil
 }
