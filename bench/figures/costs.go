@@ -64,7 +64,7 @@ func newCostRows(absolute bool) costRows {
 		return rows
 	}
 	return costRows{
-		visit:     of("a first visit: a new connection, two redirects and the page"),
+		visit:     of("an arrival: a new connection, two redirects and the page"),
 		reload:    of("a reload"),
 		poll:      of("a poll"),
 		admission: of("an admission: a minute of long polls, and one page of the shop"),

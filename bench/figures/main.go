@@ -97,7 +97,7 @@ func main() {
 	var c command
 	short := flag.Bool("quick", false, "smoke test: one short run, at smaller sizes than the row labels state")
 	flag.StringVar(&c.server, "server", "", "ticketingd to measure, `BIN`; built from this tree if not given")
-	flag.StringVar(&c.old, "old", "", "older ticketingd to compare with, `BIN`, instead of the no-op baseline; the parts gate and costs also take the ticketing beside it")
+	flag.StringVar(&c.old, "old", "", "older ticketingd to compare with, `BIN`, instead of the no-op baseline; the parts gate, costs and opening also take the ticketing beside it")
 	flag.StringVar(&c.cli, "cli", "", "ticketing whose gate to measure, `BIN`; built from this tree if not given")
 	flag.StringVar(&c.ceiling, "ceiling", "", "no-op baseline server, `BIN`; built from this tree if not given")
 	flag.IntVar(&c.runs, "runs", 5, "runs of each measurement")
@@ -158,7 +158,7 @@ func (c *command) check(name string) error {
 	switch {
 	case placeOf(name) == "":
 		return fmt.Errorf("--only: unknown part %q; --help lists the parts", name)
-	case c.old != "" && (sections[name] != nil || name == "opening"):
+	case c.old != "" && sections[name] != nil:
 		return fmt.Errorf("--only %s does not take --old", name)
 	case c.write != "":
 		return marks.Check(c.write, placeOf(name))

@@ -50,6 +50,8 @@ type opening struct {
 	listen    string
 	start     time.Time
 	browsers  *browsers
+	pages     []openingPage
+	drawn     []string // the IDs of the first places, in order
 
 	mu            sync.Mutex
 	gate          *daemon.Process // nil while it is down
@@ -57,31 +59,48 @@ type opening struct {
 	seen          openingRecord
 }
 
-// showOpening publishes the table also if a check has failed, and then returns that failure.
+// showOpening publishes the table also if a check has failed, and then returns that failure. With
+// --old, a second table follows, whose checks fail nothing.
 func (c *command) showOpening(ctx context.Context, started time.Time) error {
 	// Unlike the other generators, a crowd has many goroutines, and must not be what falls behind.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(runtime.NumCPU()))
-	shop, err := c.startCeiling("-http")
+	rows, err := c.playOpening(ctx, programs{c.cli, c.server})
 	if err != nil {
 		return err
+	}
+	text := c.scale.opening.table(rows)
+	if c.old != "" {
+		oldRows, err := c.playOpening(ctx, programs{cliBeside(c.old), c.old})
+		if err != nil {
+			return err
+		}
+		text += "\nWith the older gate and server:\n\n" + c.scale.opening.table(oldRows)
+	}
+	return errors.Join(c.say(placeOf("opening"), started, 1, text), failedChecks(rows))
+}
+
+func (c *command) playOpening(ctx context.Context, side programs) ([]openingRow, error) {
+	shop, err := c.startCeiling("-http")
+	if err != nil {
+		return nil, err
 	}
 	defer shop.Kill()
 	ports, err := daemon.FreePorts(1)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	o := &opening{openingScale: c.scale.opening, cli: c.cli, shop: shop.Addr, listen: daemon.Loopback(ports[0].Client), seen: newOpeningRecord()}
+	o := &opening{openingScale: c.scale.opening, cli: side.cli, shop: shop.Addr, listen: daemon.Loopback(ports[0].Client), seen: newOpeningRecord()}
+	o.pages = make([]openingPage, o.buyers)
 	var result *crowd.Result
-	err = withSaleOf(c.server, 1, func(s *sale) (err error) {
+	err = withSaleOf(side.server, 1, func(s *sale) (err error) {
 		o.sale = s
 		result, err = o.run(ctx)
 		return err
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	rows := o.rows(result)
-	return errors.Join(c.say(placeOf("opening"), started, 1, o.table(rows)), failedChecks(rows))
+	return o.rows(result), nil
 }
 
 func (o *opening) run(ctx context.Context) (*crowd.Result, error) {
@@ -98,20 +117,20 @@ func (o *opening) run(ctx context.Context) (*crowd.Result, error) {
 	defer o.browsers.close()
 
 	o.start = time.Now()
-	controls := fmt.Sprintf(`{"capacity":%d,"rate":"%d/s","shuffle":true,"open_at":%q}`,
-		allPermits, openingRate, o.start.Add(o.countdown).Format(time.RFC3339Nano))
-	if err := o.sale.control(http.MethodPatch, "door", controls); err != nil {
+	if err := o.sale.announceDraw(o.start.Add(o.countdown), openingRate); err != nil {
 		return nil, err
 	}
 	ctx, abort := context.WithCancelCause(ctx)
-	var outage sync.WaitGroup
-	defer outage.Wait()
+	var events sync.WaitGroup
+	defer events.Wait()
 	defer abort(nil)
-	outage.Go(func() { // ends with ctx
-		if err := o.interrupt(ctx); err != nil {
-			abort(err)
-		}
-	})
+	for _, event := range []func(context.Context) error{o.readDraw, o.interrupt} {
+		events.Go(func() { // ends with ctx
+			if err := event(ctx); err != nil {
+				abort(err)
+			}
+		})
+	}
 	return crowd.Run(ctx, o, crowd.Options{
 		Buyers: o.buyers, Pace: openingRate, Over: o.countdown - lastArrival, Visit: o.visit,
 		Duration: o.countdown + o.open + o.outage + o.reopen, Grace: openingGrace, Workers: browserConns,
@@ -121,6 +140,12 @@ func (o *opening) run(ctx context.Context) (*crowd.Result, error) {
 			}
 		},
 	})
+}
+
+// announceDraw starts a countdown, after which the room admits rate buyers per second in random order.
+func (s *sale) announceDraw(opens time.Time, rate int) error {
+	controls := fmt.Sprintf(`{"capacity":%d,"rate":"%d/s","shuffle":true,"open_at":%q}`, allPermits, rate, opens.Format(time.RFC3339Nano))
+	return s.control(http.MethodPatch, "door", controls)
 }
 
 func (o *opening) now() time.Duration { return time.Since(o.start) }
@@ -155,10 +180,14 @@ func (o *opening) interrupt(ctx context.Context) error {
 }
 
 func (o *opening) sleepUntil(ctx context.Context, at time.Duration) error {
+	return sleep(ctx, at-o.now())
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
 		return context.Cause(ctx)
-	case <-time.After(at - o.now()):
+	case <-time.After(d):
 		return nil
 	}
 }
@@ -177,7 +206,7 @@ func (o *opening) phaseOf(sent time.Duration) phase {
 // Ask implements crowd.Room, and records what each attempt of a browser has met.
 func (o *opening) Ask(ctx context.Context, q crowd.Request) (crowd.Reply, error) {
 	sent := o.now()
-	reply, err := o.browsers.Ask(ctx, q)
+	reply, err := o.askOrReload(ctx, q)
 	canceled := ctx.Err() != nil
 	o.mu.Lock()
 	defer o.mu.Unlock()

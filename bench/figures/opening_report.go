@@ -139,16 +139,19 @@ func (o *opening) rows(r *crowd.Result) []openingRow {
 	})
 	admitted.failed = before.admittedFailed+after.admittedFailed > 0 || min(before.admittedSent, after.admittedSent) == 0
 	lost, unheard := o.placesInDoubt(r)
+	overtakers, overtaken := o.orderRows(r)
 	lag := max(r.Lag, r.ArrivalLag)
 	return []openingRow{
 		outages,
 		admitted,
 		{figure: "buyers who lost their place, in the whole sale", after: grouped(lost), failed: lost > 0},
 		{figure: "buyers whose place was not confirmed by the end", after: grouped(unheard), failed: unheard > 0},
+		overtakers,
+		overtaken,
 		both("peak of polls/s", (*phaseRecord).peakPolls),
 		{figure: "opening or return → first admission, s", before: firstAdmission(r, o.countdown, o.stopped), after: firstAdmission(r, o.back, r.Elapsed)},
 		{figure: "opening or return → full rate, s", before: fullRate(r, o.countdown, o.stopped), after: fullRate(r, o.back, r.Elapsed)},
-		both("p99 of first visits, ms", func(p *phaseRecord) string { return p.p99(crowd.FirstVisits) }),
+		both("p99 of arrivals, ms", func(p *phaseRecord) string { return p.p99(crowd.FirstVisits) }),
 		both("p99 of polls, ms", func(p *phaseRecord) string { return p.p99(crowd.Polls) }),
 		both("p99 of admitted buyers' requests, ms", func(p *phaseRecord) string { return p.p99(crowd.AdmittedRequests) }),
 		both("the gate's cores: mean, busiest second", func(p *phaseRecord) string { return p.cores(gateProcess) }),
@@ -197,7 +200,7 @@ func fullRate(r *crowd.Result, from, to time.Duration) string {
 	return "never"
 }
 
-func (o *opening) table(rows []openingRow) string {
+func (o openingScale) table(rows []openingRow) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "| %s browsers, %d admissions/s | countdown of %.0f s, and %.0f s of the sale | %.0f s after an outage of %.0f s |\n",
 		grouped(o.buyers), openingRate, o.countdown.Seconds(), o.open.Seconds(), o.reopen.Seconds(), o.outage.Seconds())

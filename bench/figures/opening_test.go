@@ -1,6 +1,8 @@
 package main
 
 import (
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -17,6 +19,10 @@ func soundOpening() (*opening, *crowd.Result) {
 	}}
 	for at := 120 * time.Second; at < o.stopped; at += time.Second / openingRate {
 		r.Buyers = append(r.Buyers, crowd.Buyer{Stage: crowd.Served, Admitted: at})
+	}
+	for buyer := range r.Buyers {
+		o.pages = append(o.pages, openingPage{id: strconv.Itoa(buyer)})
+		o.drawn = append(o.drawn, strconv.Itoa(buyer+1))
 	}
 	for in := range phases {
 		o.seen.noteAttempt(in, 0, crowd.Request{Verb: crowd.Enter}, in == duringOutage)
@@ -46,6 +52,7 @@ func TestEachCheckOfAnOpeningCanFail(t *testing.T) {
 		"admitted buyers": func(o *opening, _ *crowd.Result) {
 			o.seen.noteAttempt(afterOutage, 0, crowd.Request{Verb: crowd.Release}, true)
 		},
+		"overtaken":        func(_ *opening, r *crowd.Result) { r.Buyers[1].Admitted = 124 * time.Second },
 		"lost their place": func(_ *opening, r *crowd.Result) { r.Buyers[0].Stage = crowd.Lost },
 		"not confirmed":    func(_ *opening, r *crowd.Result) { r.Buyers[0].LastWaiting = 190 * time.Second },
 		"generator":        func(_ *opening, r *crowd.Result) { r.ArrivalLag = time.Minute },
@@ -55,5 +62,18 @@ func TestEachCheckOfAnOpeningCanFail(t *testing.T) {
 		if err := failedChecks(o.rows(r)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("want a failure with %q, got %v", want, err)
 		}
+	}
+}
+
+func TestOvertakersAreCountedByTheDraw(t *testing.T) {
+	o := &opening{stopped: 10, drawn: []string{"b", "reloads", "c", "a"}}
+	r := &crowd.Result{}
+	entered := map[string]time.Duration{"reloads": 1, "a": 2, "far back": 3, "b": 4, "c": 12, "after the outage": 11}
+	for _, id := range []string{"reloads", "a", "b", "c", "far back", "after the outage"} {
+		o.pages = append(o.pages, openingPage{id: id})
+		r.Buyers = append(r.Buyers, crowd.Buyer{Stage: crowd.Served, Admitted: entered[id]})
+	}
+	if got, want := o.overtakers(r), []int{3, 2, 0}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
