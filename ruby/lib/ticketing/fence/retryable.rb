@@ -22,9 +22,10 @@ module Ticketing
 
       # Returns whether the error is one of those.
       def self.===(error)
+        return true if error.is_a?(TransactionLost) || error.is_a?(ActiveRecord::TransactionRollbackError)
+        return false if error.is_a?(DuringCommit)
+
         case error
-        when TransactionLost, ActiveRecord::TransactionRollbackError then true
-        when DuringCommit then false
         when ActiveRecord::ConnectionNotEstablished then !error.is_a?(ActiveRecord::ConnectionTimeoutError)
         when ActiveRecord::StatementInvalid then lost_connection?(error)
         else false
