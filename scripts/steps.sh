@@ -221,6 +221,7 @@ summary() {
   cat "$all_steps/rows"
   lane_totals <"$all_steps/rows"
   row total '' '' "$SECONDS" '' ''
+  recall_skipped_tests
   for name in $steps; do recall_skip "$name"; done
   for name in $failures; do recall_failure "$name"; done
   recall_left_out
@@ -243,6 +244,31 @@ recall_left_out() {
   [ -n "$left_out" ] || return 0
   echo "not run: the long tests, the linters, and these steps; CONTRIBUTING.md says which of them tests which folder:"
   echo "${left_out# }" | fold -s -w 100 | sed 's/^/      /'
+}
+
+# collect_skips copies gotestsum's output without its list of skipped tests, and keeps their reasons
+# for the summary. A test's reason is the last message that it logged.
+collect_skips() {
+  local line reason='' message='^ +[^ ]+\.go:[0-9]+: (.*)'
+  while IFS= read -r line; do
+    if [[ -n $reason && ($line == '=== '* || $line == 'DONE '*) ]]; then
+      echo "$reason" >>"$all_steps/skips"
+      reason=
+    fi
+    if [[ $line == '=== SKIP: '* ]]; then
+      reason='no reason given'
+    elif [[ -n $reason && $line =~ $message ]]; then
+      reason=${BASH_REMATCH[1]:-$reason}
+    elif [[ -z $reason && $line != '=== Skipped' ]]; then
+      printf '%s\n' "$line"
+    fi
+  done
+}
+
+recall_skipped_tests() {
+  [ -s "$all_steps/skips" ] || return 0
+  echo "skipped Go tests, by reason:"
+  sort "$all_steps/skips" | uniq -c | sort -rn
 }
 
 # recall_skip STEP says why the step, or some of its tests, did not run.

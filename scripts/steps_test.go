@@ -120,3 +120,28 @@ func TestTheSummaryRepeatsWhatFailed(t *testing.T) {
 		}
 	}
 }
+
+func TestSkippedTestsAreGroupedByReason(t *testing.T) {
+	const report = `=== Skipped
+=== SKIP: a TestOne (0.00s)
+    a_test.go:1: a log line
+    a_test.go:2: needs nginx
+
+=== SKIP: b TestTwo (0.00s)
+    b_test.go:3: needs nginx
+
+=== SKIP: b TestThree (0.00s)
+
+=== Failed
+    c_test.go:4: wrong
+DONE 4 tests`
+	out, err := runSteps(`report() { echo '` + report + `' | collect_skips; }; step main a report`)
+	if err != nil || strings.Contains(out, "TestOne") {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	for _, want := range []string{" 2 needs nginx\n", " 1 no reason given\n", "c_test.go:4: wrong\nDONE"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("the output lacks %q:\n%s", want, out)
+		}
+	}
+}

@@ -8,6 +8,9 @@ tools=${TICKETING_TOOLS:-${TMPDIR:-/tmp}/ticketing-tools}
 [[ ${GOFLAGS-} == *-trimpath* ]] || GOFLAGS="$(go env GOFLAGS 2>/dev/null || true) -trimpath"
 export GOFLAGS
 
+# Unlike a plain `go test`, the scripts run the slow tests, unless they pass -short.
+export TICKETING_SLOW_TESTS=1
+
 # Debian starts these at every boot once they are installed, so they are only unpacked. Add every such package that a test needs.
 servers='haproxy mariadb-server-core nginx nginx-light pgbouncer pgpool2 postgresql prometheus redis-server varnish'
 [[ $PATH == *"$tools/debian/bin"* ]] || PATH=$PATH:/usr/sbin:/sbin:$tools/debian/bin
