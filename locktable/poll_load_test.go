@@ -1,12 +1,14 @@
 package locktable_test
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/internal/visitor"
 	"github.com/ticketing-go/ticketing/locktable"
 )
@@ -37,13 +39,16 @@ type simulatedPage struct {
 	schedule visitor.Schedule
 	ahead    int
 	servedAt time.Duration
+	admitted bool
+	absent   bool
+	nextPoll int // the step; any other entry in due is superseded
 }
 
 // pageLoad counts by the second.
 type pageLoad struct{ polls, admissions []int }
 
 func crowdSizes() []int {
-	if testing.Short() {
+	if !slow.Enabled() {
 		return []int{2000, 3999}
 	}
 	return []int{2000, 3999, 19_000, 60_000, manyKeys}
@@ -82,9 +87,13 @@ func (c *pageCrowd) ask(i int) visitor.Place {
 		return visitor.Unreachable
 	}
 	v, err := c.request(&locktable.ReservationRequest{Op: locktable.WaitReservation, Client: "-", ID: c.pages[i].id})
+	if errors.Is(err, locktable.ErrClosed) {
+		return visitor.Place{State: "closed", ID: "a", PollAfter: 30}
+	}
 	must(err == nil, "buyer %d: %v", i, err)
 	c.pages[i].ahead, c.pages[i].servedAt = v.Ahead, c.now
 	if v.State == locktable.ReservationHeld {
+		c.pages[i].admitted = true
 		return visitor.Place{State: "admitted"}
 	}
 	return visitor.Place{State: "waiting", ID: "a", PollAfter: int(v.PollAfter.Seconds())}
@@ -94,6 +103,7 @@ func (c *pageCrowd) pollAfter(i int, pause time.Duration) {
 	if pause > 0 {
 		step := c.step + max(int(pause.Round(pageStep)/pageStep), 1)
 		c.due[step] = append(c.due[step], i)
+		c.pages[i].nextPoll = step
 	}
 }
 
@@ -103,6 +113,9 @@ func (c *pageCrowd) pass(seconds int) pageLoad {
 		c.step++
 		c.run(pageStep)
 		for _, i := range c.due[c.step] {
+			if page := &c.pages[i]; page.absent || page.admitted || page.nextPoll != c.step {
+				continue
+			}
 			pause := c.hint(i)
 			load.polls[n/stepsPerSecond]++
 			if pause == 0 {
@@ -196,16 +209,16 @@ func TestAnOutageDoesNotMultiplyThePolls(t *testing.T) {
 			}
 
 			c.down = true
-			wantPeak(t, "outage", c.pass(60), 3*usual)
+			wantPeak(t, "outage", c.pass(60), 2*usual)
 			c.down = false
 			returnedAt := c.now
-			wantPeak(t, "return", c.pass(6), 3*usual)
+			wantPeak(t, "return", c.pass(6), 2*usual)
 			for _, i := range front {
 				if c.pages[i].servedAt < returnedAt {
 					t.Fatalf("buyer %d was near the front, and is not back after 6 s", i)
 				}
 			}
-			wantPeak(t, "recovery", c.pass(30), 3*usual)
+			wantPeak(t, "recovery", c.pass(30), 2*usual)
 		})
 	}
 }

@@ -88,6 +88,7 @@ func (e *engine) beginEpoch() {
 	}
 	for _, sem := range e.sales.semaphores {
 		sem.semaphoreEpoch = semaphoreEpoch{lastGrant: e.table.born} // the predecessor's last grant was no later
+		e.inheritOpening(sem)
 	}
 	e.reviewAll()
 }

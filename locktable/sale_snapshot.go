@@ -106,6 +106,11 @@ func (e *engine) restoreSales(in *snapshotReader) {
 		in.require(restored)
 	}
 	s.lastSerial = lastSerial
+	for _, sem := range s.semaphores {
+		if sem.opened && sem.openAt != 0 {
+			sem.noteOpening(sem.openAt)
+		}
+	}
 }
 
 func (e *engine) restoreReservation(in *reader, serial uint64) bool {

@@ -100,7 +100,7 @@ func (s SemaphoreState) String() string {
 	return [...]string{"open", "not_open", "paused", "closed"}[s]
 }
 
-// SemaphoreView is the committed state of a semaphore. Every member has it, except for Stalled, Shop and Brake.
+// SemaphoreView is the committed state of a semaphore. Every member has it, except for Stalled, Opening, Shop and Brake.
 type SemaphoreView struct {
 	Name     string
 	State    SemaphoreState
@@ -123,6 +123,8 @@ type SemaphoreView struct {
 
 	// Stalled reports that views of the leader at least 5 s apart found it able to grant to a waiter, with no grant in between.
 	Stalled bool
+	// Opening is for how long the queue may still wait for a large crowd to hear that it has opened.
+	Opening time.Duration
 
 	Shop  ShopView
 	Brake BrakeView

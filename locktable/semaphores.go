@@ -22,7 +22,8 @@ type semaphore struct {
 	offered     int
 	permits     []uint64 // bit set of the holders' permits
 
-	pace pace // for estimates only; not in snapshots
+	pace    pace    // for estimates only; not in snapshots
+	opening opening // not in snapshots either
 
 	semaphoreEpoch
 }

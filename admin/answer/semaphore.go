@@ -33,6 +33,9 @@ type Semaphore struct {
 	Visit  float64 `json:"visit_seconds,omitempty"` // how long permits have recently been held; 0 if unknown
 	Drain  float64 `json:"drain_seconds,omitempty"` // until the last waiter that is not away is admitted; 0 if unknown
 
+	// Opening is for how long the queue may still wait for a large crowd to hear that it has opened.
+	Opening float64 `json:"opening_seconds,omitempty"`
+
 	Shop    *Shop  `json:"shop,omitempty"`    // nil unless its load has been reported in the last minute
 	Brake   *Brake `json:"brake,omitempty"`   // nil unless there is a rate, and a reporter asks for the brake
 	Braking bool   `json:"braking,omitempty"` // the brake is holding admissions below the rate

@@ -263,6 +263,9 @@ func (d *details) funnel(s *answer.Semaphore) {
 	if s.Waiting > s.Away {
 		d.add("drained in", estimate(s.Drain))
 	}
+	if s.Opening > 0 {
+		d.add("opening", "waiting up to "+estimate(s.Opening)+" for the first buyers to hear of it")
+	}
 }
 
 func estimate(seconds float64) string {

@@ -72,6 +72,9 @@ export function judgeSale(s, rows) {
 
 /** @type {(s: Semaphore, rows: Row[]) => Verdict} */
 function judgeOpenSale(s, rows) {
+  if (s.opening_seconds) {
+    return {word: 'OPENING', why: `waiting up to ${Math.ceil(s.opening_seconds)} s for the first buyers to hear of it`}
+  }
   const {admitted, seconds} = recentFlow(rows, s.name, rateSeconds) ?? {admitted: 0, seconds: 1}
   const present = s.waiting - (s.away ?? 0)
   const mostlyUnclaimed = s.offered > s.held && s.offered > 2 * admitted
