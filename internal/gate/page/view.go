@@ -12,7 +12,8 @@ import (
 
 // view is the data of the page's template. Operators' templates use its fields, so none can be renamed.
 //
-// It has neither methods nor an embedded struct, because a template takes several times as long to find those.
+// It repeats the fields of Content, because a template is slow to find those of an embedded struct.
+// TestAViewHasEveryFieldOfItsContent keeps the two alike.
 type view struct {
 	// The same for all buyers of one language:
 	Title    string

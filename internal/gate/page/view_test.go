@@ -2,6 +2,7 @@ package page
 
 import (
 	"bytes"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -19,13 +20,30 @@ func render(t *testing.T, custom string, content Content) string {
 	return body.String()
 }
 
-func TestCustomTemplatesKeepTheirNames(t *testing.T) {
-	content := Content{
+// fullContent has a value in every field.
+func fullContent() Content {
+	return Content{
 		Place: queue.Place{
 			State: queue.StateWaiting, ID: "ref", Ahead: new(4), ETA: new(600), OpensIn: 30, OpensAt: time.Unix(0, 0), Ended: "removed", PollAfter: 7,
 		},
 		Next: "/next", Self: "/self", Unsent: true, CodeOptional: true, RejectedCode: "<code>", Room: "rock",
 	}
+}
+
+func TestAViewHasEveryFieldOfItsContent(t *testing.T) {
+	v := reflect.ValueOf(*view{}.with(fullContent()))
+	for field, want := range reflect.ValueOf(fullContent()).Fields() {
+		if want.IsZero() {
+			t.Errorf("fullContent lacks a value for %s", field.Name)
+		}
+		got := v.FieldByName(field.Name)
+		if !got.IsValid() || !reflect.DeepEqual(got.Interface(), want.Interface()) {
+			t.Errorf("a template does not get Content.%s by its own name", field.Name)
+		}
+	}
+}
+
+func TestCustomTemplatesKeepTheirNames(t *testing.T) {
 	for names, want := range map[string]string{
 		`{{.Title}} {{.Language}} {{.Text.waiting}} {{.FallbackRefresh}}`:               "Gig en You are in the queue 7",
 		`{{.Place.ID}} {{.Next}} {{.Self}} {{.Unsent}} {{.CodeOptional}} {{.Room}}`:     "ref /next /self true true rock",
@@ -34,7 +52,7 @@ func TestCustomTemplatesKeepTheirNames(t *testing.T) {
 		`{{eq .Cause .Text.ended_removed}} {{with .Place}}{{$.Position}}{{end}}`:        "true 5",
 		`{{and .TextJSON .Script.Source .Script.Path (not .EarlyScript)}} {{.Heading}}`: "true You are in the queue",
 	} {
-		gatetest.Equal(t, names, render(t, names, content), want)
+		gatetest.Equal(t, names, render(t, names, fullContent()), want)
 	}
 }
 
