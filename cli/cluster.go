@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -23,11 +25,12 @@ const lastToken = 1<<64 - 2
 func (w *World) initCommand() *cobra.Command {
 	var peer string
 	var first, grace uint64
+	var wait time.Duration
 	var abandon, asJSON bool
 	c := &cobra.Command{
 		Use: "init", GroupID: "cluster", Args: cobra.NoArgs,
 		Short: "Bootstrap a new cluster",
-		Long: "Bootstraps a cluster. Run it once; it waits " + startPatience.String() + " for members that are still starting.\n" +
+		Long: "Bootstraps a cluster. Run it once; it waits for members that are still starting, and for their names in DNS.\n" +
 			"When replacing a cluster that lost its state, set --first-token above\n" +
 			"every token that the database has seen, or the database will reject all writes.\n" + peerHelp,
 	}
@@ -35,6 +38,9 @@ func (w *World) initCommand() *cobra.Command {
 	f.StringVar(&peer, "peer", "", "peer address of a member, `host:port`")
 	f.Var(countFlag[uint64]{&first}, "first-token", "first fencing token `N`, above any that a database has seen")
 	f.Var((*wholeSeconds)(&grace), "grace", "grace period in `seconds`, so that the previous cluster's leases expire")
+	f.Var((*seconds)(&wait), "wait", fmt.Sprintf("how many `seconds` to wait for the members (default %v, or %v with host names)",
+		startPatience.Seconds(), peers.NameDelay.Seconds()))
+	f.Lookup("wait").DefValue = "0" // which help omits
 	f.BoolVar(&abandon, "abandon", false, "cancel an unfinished bootstrap")
 	f.BoolVar(&asJSON, "json", false, "print JSON")
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -53,12 +59,23 @@ func (w *World) initCommand() *cobra.Command {
 				return nil
 			})
 		}
-		return w.atStartingPeer(c.Context(), peer, func(a peers.Admin) error {
+		if !f.Changed("wait") {
+			wait = w.initPatience(peer)
+		}
+		ctx, cancel := context.WithTimeout(c.Context(), wait)
+		defer cancel()
+		began := time.Now()
+		explained := asJSON || wait <= startPatience
+		return w.atStartingPeer(ctx, peer, func(a peers.Admin) error {
 			var g *uint64
 			if f.Changed("grace") {
 				g = &grace
 			}
 			formed, err := a.Init(first, g)
+			if !explained && mayBeStarting(err) && time.Since(began) > startPatience {
+				fmt.Fprintf(w.Errs, "ticketing: retrying for up to %v: %s\n", wait, oneLine(err))
+				explained = true
+			}
 			if err != nil {
 				return err
 			}

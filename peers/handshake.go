@@ -78,10 +78,9 @@ var (
 	ErrOtherIncarnation = errors.New("another node responds at that address: the member has restarted, or its name is stale")
 	ErrStartsFell       = errors.New("the start count fell: a data directory was restored from a backup and has forgotten " +
 		"votes; empty the directory, and the node comes back as a new member")
-	ErrUnconfirmed = errors.New("the peer does not find this process at the member's address: this node was started from a copy " +
-		"of the member's data directory, or the peer cannot reach it, as with a stale name")
-	errTooMany = errors.New("the node has too many peer connections")
-	errNoPeer  = errors.New("the remote end is not a Ticketing peer")
+	ErrUnconfirmed = errors.New("the peer does not find this process at the member's address, as with a stale name")
+	errTooMany     = errors.New("the node has too many peer connections")
+	errNoPeer      = errors.New("the remote end is not a Ticketing peer")
 )
 
 func (c VerdictCode) err() error {

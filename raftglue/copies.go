@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/ticketing-go/ticketing/peers"
 )
@@ -14,14 +15,16 @@ import (
 // contacts is what this node's handshakes have shown about copies.
 type contacts struct {
 	mu       sync.Mutex
-	welcomed map[string]bool  // peer addresses that have accepted this start
-	logged   map[finding]bool // so that retries do not fill the log
+	welcomed map[string]bool       // peer addresses that have accepted this start
+	logged   map[finding]bool      // so that retries do not fill the log
+	since    map[finding]time.Time // of those that a stale name can explain
 }
 
-// finding is a rejection at a peer address: of this node's start, or of the dialer's start given.
+// finding is a rejection at a peer address: of this node's start, or of the dialer or joiner given.
 type finding struct {
 	peer   string
 	dialer peers.Start
+	joiner peers.Incarnation
 	cause  error
 }
 
@@ -52,6 +55,26 @@ func (c *contacts) firstTime(f finding) bool {
 	return first
 }
 
+// awaitsName reports whether f is so recent that DNS may not yet have the new host of address.
+// It only chooses the words of a rejection.
+func (c *contacts) awaitsName(address string, f finding) bool {
+	if !peers.HasHostName(address) {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.since == nil {
+		c.since = map[finding]time.Time{}
+	}
+	if c.since[f].IsZero() {
+		c.since[f] = time.Now()
+	}
+	return time.Since(c.since[f]) < peers.NameDelay
+}
+
+// errStaleName is the cause of a finding for which awaitsName holds.
+var errStaleName = errors.New("the name may be stale")
+
 // judgeStart decides whether a dialer is the current start of its incarnation. A newer start of a member is accepted once it has
 // responded at the member's address. That of any other node is accepted without being recorded.
 func (n *Node) judgeStart(p *peers.Preface) peers.VerdictCode {
@@ -68,16 +91,28 @@ func (n *Node) judgeStart(p *peers.Preface) peers.VerdictCode {
 	}
 	err := n.findAtAddress(member, p.Start)
 	if err != nil {
-		if n.contacts.firstTime(finding{peer: member.Peer, dialer: p.Start}) {
-			n.log.Warn("rejected a process that has a member's identity but does not respond at its address; if it was started "+
-				"from a copy, stop it", "member", member.Client, "error", err)
-		}
+		n.logUnconfirmed(member, p.Start, err)
 		return peers.Unconfirmed
 	}
 	if !n.seen.check(p.Own, p.Start) {
 		return peers.StartsFell
 	}
 	return peers.Welcome
+}
+
+// logUnconfirmed logs why a start of member was rejected. No stale name explains two running starts.
+func (n *Node) logUnconfirmed(member peers.Member, start peers.Start, err error) {
+	early := finding{peer: member.Peer, dialer: start, cause: errStaleName}
+	if !errors.Is(err, errOtherStart) && n.contacts.awaitsName(member.Peer, early) {
+		if n.contacts.firstTime(early) {
+			n.log.Info("a member has restarted; waiting for DNS to lead to it", "member", member.Client, "error", err)
+		}
+		return
+	}
+	if n.contacts.firstTime(finding{peer: member.Peer, dialer: start}) {
+		n.log.Warn("rejected a process that has a member's identity but does not respond at its address; if it was started "+
+			"from a copy, stop it", "member", member.Client, "error", err)
+	}
 }
 
 func (n *Node) memberOf(inc peers.Incarnation) (peers.Member, bool) {
@@ -125,7 +160,22 @@ func (n *Node) heed(peer string, err error) {
 	case fell && n.contacts.firstTime(finding{peer: peer, cause: peers.ErrStartsFell}):
 		n.log.Error("a peer has taken a copy of this member for the member; stop the copy, and do not restart this node yet "+
 			"(RUNBOOK.md, \"A copy of a member was started\")", "peer", peer)
-	case errors.Is(err, peers.ErrUnconfirmed) && n.contacts.firstTime(finding{peer: peer, cause: peers.ErrUnconfirmed}):
-		n.log.Warn("a peer rejected this node", "peer", peer, "error", peers.ErrUnconfirmed)
+	case errors.Is(err, peers.ErrUnconfirmed):
+		n.logRejection(peer)
+	}
+}
+
+// logRejection is logUnconfirmed on the side of the rejected node.
+func (n *Node) logRejection(peer string) {
+	early := finding{peer: peer, cause: errStaleName}
+	if n.contacts.awaitsName(n.cfg.Self, early) {
+		if n.contacts.firstTime(early) {
+			n.log.Info("a peer does not find this node under its name yet; waiting for DNS", "peer", peer)
+		}
+		return
+	}
+	if n.contacts.firstTime(finding{peer: peer, cause: peers.ErrUnconfirmed}) {
+		n.log.Warn("a peer rejected this node", "peer", peer, "error", peers.ErrUnconfirmed,
+			"advice", "if this node was started from a copy of the member's data directory, stop it")
 	}
 }

@@ -112,8 +112,8 @@ func (n *Node) promises(p *peers.Promise, replies []*peers.Reply) error {
 	for slot, r := range replies {
 		switch {
 		case r == nil:
-			return fmt.Errorf("%s did not respond to the bootstrap request: retry; if it reports "+
-				"another pending bootstrap, clear that with `ticketing init --abandon`", p.Members[slot])
+			return fmt.Errorf("%s %w to the bootstrap request: retry; if it reports "+
+				"another pending bootstrap, clear that with `ticketing init --abandon`", p.Members[slot], errSilent)
 		case r.Error != "":
 			return fmt.Errorf("%s rejected the bootstrap: %s", p.Members[slot], r.Error)
 		}

@@ -434,6 +434,9 @@ func (n *Node) register(c *consensus, q *peers.Question, reached bool) (r *peers
 // callBack asks a joiner at the address that it gives. A learner that nobody reaches would keep all members from being ready.
 func (n *Node) callBack(j *peers.Member) error {
 	_, err := n.ask(j.Peer, j.Inc, &peers.Question{Op: peers.OpHello}, n.newcomerAnswers())
+	if err != nil && !isStranger(err) && n.contacts.awaitsName(j.Peer, finding{peer: j.Peer, joiner: j.Inc}) {
+		return fmt.Errorf("the leader, %s, cannot reach this node at %s yet: waiting for DNS", n.cfg.Self, j.Peer)
+	}
 	if errors.Is(err, peers.ErrOtherIncarnation) {
 		return fmt.Errorf("another node responds at this node's peer address %s: correct its ADVERTISE", j.Peer)
 	}
@@ -441,7 +444,7 @@ func (n *Node) callBack(j *peers.Member) error {
 		err = op.Err // without the port that it was tried from, which is another each time
 	}
 	if err != nil {
-		return fmt.Errorf("the leader, %s, cannot reach this node at %s (%w): check ADVERTISE and any firewall",
+		return fmt.Errorf("the leader, %s, cannot reach this node at %s (%w): check DNS, ADVERTISE and any firewall",
 			n.cfg.Self, j.Peer, err)
 	}
 	return nil
