@@ -1,12 +1,18 @@
 package operator
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"strings"
 	"sync"
+
+	"github.com/ticketing-go/ticketing/settings"
 )
 
 // requestFirst is a connection that reads nothing before its first write.
@@ -46,8 +52,26 @@ func (c *requestFirst) Close() error {
 // do sends a request, and explains a response that is not HTTP.
 func (p *pages) do(r *http.Request) (*http.Response, error) {
 	resp, err := p.client.Do(r)
+	_, wrongName := errors.AsType[x509.HostnameError](err)
+	if wrongName && p.localName != "" && settings.OnLoopback(r.URL.Host) {
+		return p.doAsLocal(r)
+	}
 	if err != nil && strings.Contains(err.Error(), "malformed HTTP") { // net/http has no error value for this
 		return nil, fmt.Errorf("%s is not an admin listener and may be a client port; pass --admin HOST:PORT (port 5280 by default)", r.URL.Host)
 	}
 	return resp, err
+}
+
+// doAsLocal repeats a request whose handshake has failed, and verifies the certificate for
+// p.localName. Dialing that name instead would depend on DNS, which is stale in a new pod.
+func (p *pages) doAsLocal(r *http.Request) (*http.Response, error) {
+	transport := p.client.Transport.(*http.Transport).Clone()
+	transport.DisableKeepAlives = true
+	transport.TLSClientConfig = cmp.Or(transport.TLSClientConfig, new(tls.Config))
+	transport.TLSClientConfig.ServerName = p.localName
+	r = r.Clone(r.Context())
+	if r.GetBody != nil {
+		r.Body, _ = r.GetBody() // it is in memory
+	}
+	return transport.RoundTrip(r)
 }
