@@ -23,6 +23,8 @@ type access struct {
 	names []string                          // host names of this node, in lower case
 	book  *penalty.Book
 	began time.Time
+
+	metricsToken atomic.Pointer[[sha256.Size]byte] // digest of METRICS_TOKEN; nil: none
 }
 
 func newAccess(token []byte, names []string) *access {
@@ -37,6 +39,22 @@ func newAccess(token []byte, names []string) *access {
 }
 
 func (a *access) setToken(token []byte) { a.token.Store(new(sha256.Sum256(token))) }
+
+func (a *access) setMetricsToken(token []byte) {
+	if len(token) > 0 {
+		a.metricsToken.Store(new(sha256.Sum256(token)))
+	}
+}
+
+// takesMetricsToken reports whether the node has a metrics token that suffices for r.
+func (a *access) takesMetricsToken(r *http.Request) bool {
+	return a.metricsToken.Load() != nil && isRead(r) && r.URL.Path == metricsPath
+}
+
+func hasDigest(token string, digest *[sha256.Size]byte) bool {
+	given := sha256.Sum256([]byte(token))
+	return digest != nil && subtle.ConstantTimeCompare(given[:], digest[:]) == 1
+}
 
 func bearerToken(r *http.Request) (token string, ok bool) {
 	scheme, token, ok := strings.Cut(r.Header.Get("Authorization"), " ")
@@ -70,14 +88,17 @@ func challenge(w http.ResponseWriter, r *http.Request, bearer, text string) {
 	http.Error(w, text, http.StatusUnauthorized)
 }
 
+const metricsPath = "/metrics"
+
 // public are the pages that health checks of other machines may ask for.
 var public = []string{"/healthz", "/readyz"}
 
 // permit answers a request that may not go on, and says whether it may.
 func (a *access) permit(w http.ResponseWriter, r *http.Request) bool {
+	provable := a.given || a.takesMetricsToken(r)
 	if !a.knows(r.Host) {
 		_, presented := presentedToken(r)
-		if a.given && (presented || opensPage(r)) { // a DNS rebinding page does not have the token
+		if provable && (presented || opensPage(r)) { // a DNS rebinding page does not have the token
 			return a.prove(w, r)
 		}
 		// A page of somebody else's whose name was made to mean this address must not read what its reader may.
@@ -88,9 +109,9 @@ func (a *access) permit(w http.ResponseWriter, r *http.Request) bool {
 	switch {
 	case reads && (slices.Contains(public, r.URL.Path) || onLoopback(r)):
 		return true
-	case !a.given && reads:
+	case !provable && reads:
 		http.Error(w, "remote access is disabled; set ADMIN_TOKEN on the node", http.StatusForbidden)
-	case !a.given:
+	case !provable:
 		http.Error(w, "the admin API is read-only; set ADMIN_TOKEN on the node", http.StatusForbidden)
 	default:
 		return a.prove(w, r)
@@ -98,7 +119,7 @@ func (a *access) permit(w http.ResponseWriter, r *http.Request) bool {
 	return false
 }
 
-// prove checks the admin token. An address that has been wrong too often has to wait before its next try is looked at.
+// prove checks the token. An address that has been wrong too often has to wait before its next try is looked at.
 func (a *access) prove(w http.ResponseWriter, r *http.Request) bool {
 	token, ok := presentedToken(r)
 	if !ok {
@@ -112,9 +133,15 @@ func (a *access) prove(w http.ResponseWriter, r *http.Request) bool {
 		http.Error(w, "too many invalid admin tokens from this address; retry later", http.StatusTooManyRequests)
 		return false
 	}
-	given := sha256.Sum256([]byte(token))
-	if subtle.ConstantTimeCompare(given[:], a.token.Load()[:]) == 1 {
+	if a.given && hasDigest(token, a.token.Load()) {
 		return true
+	}
+	if hasDigest(token, a.metricsToken.Load()) {
+		if a.takesMetricsToken(r) {
+			return true
+		}
+		http.Error(w, "the metrics token can read only "+metricsPath+"; send the admin token", http.StatusForbidden)
+		return false
 	}
 	a.book.Failed(from.Addr(), now)
 	challenge(w, r, `Bearer realm="ticketing", error="invalid_token"`, "invalid admin token")

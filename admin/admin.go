@@ -8,6 +8,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/json"
+	"io"
 	"log"
 	"log/slog"
 	"maps"
@@ -44,6 +45,10 @@ type Config struct {
 	Names []string    // host names by which this node may be asked
 	TLS   *tls.Config // nil: plain HTTP
 	Log   *slog.Logger
+
+	MetricsToken []byte // METRICS_TOKEN; empty: other machines need Token for the metrics
+	// Backup writes the data directory as a tar archive, for GET /backup; nil: there is none.
+	Backup func(io.Writer) error
 
 	AuditDir   string        // what GET /audit reads; empty: there is none
 	StuckAfter time.Duration // how long a key that is waited for may be held before the dashboard calls it stuck; 0: it never does
@@ -111,6 +116,7 @@ func (p *Pages) Serve(source Source, cfg Config) {
 		return
 	}
 	p.access = newAccess(cfg.Token, cfg.Names)
+	p.access.setMetricsToken(cfg.MetricsToken)
 	p.http = server(own.forOperators(p.access))
 	p.http.ConnState = p.ln.Track
 	ln := net.Listener(p.ln)
@@ -128,6 +134,14 @@ func debugLog(to *slog.Logger) *log.Logger { return slog.NewLogLogger(to.Handler
 func (p *Pages) SetToken(token []byte) {
 	if p.access != nil && len(token) > 0 {
 		p.access.setToken(token)
+	}
+}
+
+// SetMetricsToken replaces the metrics token, unless token is empty. It is safe for concurrent use
+// once Serve has returned.
+func (p *Pages) SetMetricsToken(token []byte) {
+	if p.access != nil {
+		p.access.setMetricsToken(token)
 	}
 }
 
@@ -171,6 +185,7 @@ type pages struct {
 	ended    context.Context // done when the server stops
 
 	settled      func() (ok bool, reason string)
+	backup       func(io.Writer) error
 	semaphores   Semaphores
 	reservations Reservations
 	memberRoutes map[string]http.HandlerFunc
@@ -180,7 +195,7 @@ type pages struct {
 
 func newPages(ended context.Context, source Source, cfg Config) *pages {
 	p := &pages{
-		source: source, log: cfg.Log, auditDir: cfg.AuditDir, watch: newWatch(source), ended: ended,
+		source: source, log: cfg.Log, auditDir: cfg.AuditDir, watch: newWatch(source), ended: ended, backup: cfg.Backup,
 		surveys: surveys{source: source, semaphores: cfg.Semaphores, walkQueues: cfg.WalkQueues},
 		streams: make(chan struct{}, maxStreams), requests: make(chan struct{}, maxRequests), listings: make(chan struct{}, maxRequests),
 		settled: cfg.Settled, semaphores: cfg.Semaphores, reservations: cfg.Reservations, memberRoutes: cfg.MemberRoutes,
@@ -195,7 +210,7 @@ func (p *pages) forOperators(access *access) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /", p.short(dashboard.Page()))
 	mux.Handle("GET /live", p.stream(p.feed))
-	mux.Handle("GET /metrics", p.short(promhttp.HandlerFor(newRegistry(p.source, func() int { return len(p.streams) }), promhttp.HandlerOpts{MaxRequestsInFlight: maxMetricsPages})))
+	mux.Handle("GET "+metricsPath, p.short(promhttp.HandlerFor(newRegistry(p.source, func() int { return len(p.streams) }), promhttp.HandlerOpts{MaxRequestsInFlight: maxMetricsPages})))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("ok\n")) })
 	mux.HandleFunc("GET /readyz", p.readyz)
 	mux.Handle("GET /status", p.short(http.HandlerFunc(p.status)))
@@ -203,6 +218,7 @@ func (p *pages) forOperators(access *access) http.Handler {
 	mux.Handle("GET /keys/", p.short(p.atLeader(p.key)))
 	mux.Handle("POST /keys/", p.short(p.atLeader(p.release)))
 	mux.Handle("GET /holds", p.short(http.HandlerFunc(p.holds)))
+	mux.Handle("GET /backup", &backups{access: access, write: p.backup, ready: p.selfReady, log: p.log})
 	mux.Handle("GET /audit", p.stream(http.HandlerFunc(p.audit)))
 	mux.Handle("GET /watch", p.stream(p.atLeader(p.watchKeys)))
 	for pattern, h := range p.saleRoutes() {
@@ -314,10 +330,17 @@ func (p *pages) stream(h http.Handler) http.Handler {
 	})
 }
 
+func (p *pages) selfReady() (ok bool, reason string) {
+	if p.settled == nil {
+		return p.source.Ready()
+	}
+	return p.settled()
+}
+
 func (p *pages) readyz(w http.ResponseWriter, r *http.Request) {
 	check := p.source.Ready
-	if r.URL.Query().Get("of") == "self" && p.settled != nil {
-		check = p.settled
+	if r.URL.Query().Get("of") == "self" {
+		check = p.selfReady
 	}
 	if ok, reason := check(); !ok {
 		http.Error(w, reason, http.StatusServiceUnavailable)

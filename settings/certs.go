@@ -80,7 +80,7 @@ func (f CertificateFiles) load() (*identity, error) {
 }
 
 // stamp is what tells one state of the files from another without reading them.
-type stamp [3]os.FileInfo
+type stamp [4]os.FileInfo
 
 func (f CertificateFiles) look() stamp {
 	var p stamp

@@ -153,12 +153,32 @@ func (c *checker) admin() error {
 	if n := len(s.AdminToken.Bytes()); n > 0 && n < goodTokenBytes {
 		c.warn("the admin token is shorter than %d bytes and can be guessed; use a longer token", goodTokenBytes)
 	}
+	if err := c.metricsToken(); err != nil {
+		return err
+	}
 	switch {
 	case s.AdminBind == "" || OnLoopback(s.AdminBind):
+	case s.AdminToken.Empty() && !s.MetricsToken.Empty():
 	case s.AdminToken.Empty():
 		c.warn("ADMIN_BIND is not a loopback address and ADMIN_TOKEN is not set: other hosts can access only /healthz and /readyz")
 	case s.TLSCert == "":
 		c.warn("ADMIN_BIND is not a loopback address and TLS_CERT is not set: the admin token is sent in clear text")
+	}
+	return nil
+}
+
+// metricsToken needs the admin token to have been read.
+func (c *checker) metricsToken() error {
+	s := c.s
+	if err := c.tokenOf("METRICS_TOKEN", &s.MetricsToken, s.MetricsTokenFile); err != nil {
+		return err
+	}
+	switch {
+	case s.MetricsToken.Empty():
+	case s.MetricsToken.equal(s.AdminToken):
+		return c.bad("METRICS_TOKEN", "equals the admin token, which can change a sale; use a token of its own")
+	case len(s.MetricsToken.Bytes()) < goodTokenBytes:
+		c.warn("the metrics token is shorter than %d bytes and can be guessed; use a longer token", goodTokenBytes)
 	}
 	return nil
 }

@@ -25,6 +25,7 @@ Without settings, it runs a standalone node on 127.0.0.1:5225. For a waiting roo
 
 Usage: ticketingd [--NAME VALUE ...]
        ticketingd backup DIR DEST             copy and verify a data directory; see backup --help
+       ticketingd backup --from ADMIN DEST    the same over the network
        ticketingd recover OLD_DIR [NEW_DIR]   recover the queue from a data directory; see recover --help
 
   --config FILE    read settings from FILE, one "key = value" per line

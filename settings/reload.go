@@ -8,7 +8,7 @@ import (
 
 // statTokenFiles ignores pipes and devices, which cannot be read twice.
 func (s *Settings) statTokenFiles() (files stamp) {
-	for i, path := range []string{s.ClientTokensFile, s.AdminTokenFile, s.PeerTokenFile} {
+	for i, path := range []string{s.ClientTokensFile, s.AdminTokenFile, s.PeerTokenFile, s.MetricsTokenFile} {
 		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
 			files[i] = info
 		}
@@ -42,6 +42,11 @@ func (s *Settings) WatchTokenFiles(stop <-chan struct{}, changed func()) {
 // is invalid, which is logged.
 func (s *Settings) ReloadAdminToken(log *slog.Logger) (token Secret, ok bool) {
 	return reloadToken(log, "ADMIN_TOKEN_FILE", s.AdminTokenFile)
+}
+
+// ReloadMetricsToken is ReloadAdminToken for METRICS_TOKEN_FILE.
+func (s *Settings) ReloadMetricsToken(log *slog.Logger) (token Secret, ok bool) {
+	return reloadToken(log, "METRICS_TOKEN_FILE", s.MetricsTokenFile)
 }
 
 // ReloadPeerToken is ReloadAdminToken for the PEER_TOKEN_FILE of a cluster member.

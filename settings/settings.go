@@ -71,6 +71,7 @@ type Settings struct {
 	MaxResumableWaiters int
 
 	HTTPBind            string // empty: off
+	HTTPStandard        bool   // HTTP_DIRECT=off
 	MaxReservations     int
 	MaxReservationLease time.Duration
 
@@ -98,6 +99,9 @@ type Settings struct {
 	BusyPoll       bool          // see eventloop.Config
 	LogLevel       slog.Level
 	LogJSON        bool
+
+	MetricsToken     Secret // zero: other hosts need AdminToken for the metrics
+	MetricsTokenFile string
 
 	// Report is what CheckConfig prints: a line for each setting, with its value unless it is a secret, and where that came
 	// from. nil with any other action.

@@ -116,7 +116,7 @@ func clientWarning(c Client) string {
 	return ""
 }
 
-// readOneToken reads PEER_TOKEN_FILE or ADMIN_TOKEN_FILE.
+// readOneToken reads a file such as ADMIN_TOKEN_FILE.
 func readOneToken(setting, path string) (_ Secret, warnings []string, err error) {
 	token, warning, err := input.ReadToken(path)
 	if err != nil {

@@ -15,6 +15,10 @@ const lookAheadBytes = 32 << 10
 
 // tlsConn is a TLS connection whose Read waits outside crypto/tls. A Read that waited inside would
 // hold its lock, and only that goroutine could learn of an alert, whenever it is scheduled.
+//
+// This relies on behavior that crypto/tls does not document: it keeps a partial record, and stays
+// usable, after a read error whose deprecated Temporary method returns true, as that of EAGAIN does.
+// If a Go release changes that, the tests of TLS fail, and HTTP_DIRECT=off avoids this type.
 type tlsConn struct {
 	*tls.Conn // its Read fails with EAGAIN instead of waiting
 	socket    syscall.RawConn
