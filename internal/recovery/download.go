@@ -1,0 +1,153 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/ticketing-go/ticketing/client"
+	"github.com/ticketing-go/ticketing/internal/input"
+	"github.com/ticketing-go/ticketing/settings"
+)
+
+const (
+	dialTimeout     = 5 * time.Second
+	maxRefusalBytes = 1 << 10
+)
+
+// silenceTimeout is how long a node may send nothing. Tests shorten it.
+var silenceTimeout = 30 * time.Second
+
+var (
+	errNoToken = errors.New("--from needs the admin token in ADMIN_TOKEN_FILE or TICKETING_ADMIN_TOKEN")
+	errNoRoute = errors.New("it sends no backups: name the admin listener of a node of release 1.11.0 or later, " +
+		"or run `ticketingd backup DIR DEST` on its host")
+	errTransfer = errors.New("the transfer failed")
+)
+
+// downloader reads data directories from admin listeners.
+type downloader struct {
+	transport *http.Transport // without an http.Client, so no redirect is followed
+	token     string
+	needsTLS  bool
+}
+
+func variable(name string) string { return settings.Variable(os.LookupEnv, name) }
+
+// newDownloader reads the same variables as the commands of `ticketing`.
+func newDownloader(serverName string, errs io.Writer) (*downloader, error) {
+	token, err := adminToken(errs)
+	if err != nil {
+		return nil, err
+	}
+	if token == "" {
+		return nil, errNoToken
+	}
+	trust, err := client.Trust(variable("TICKETING_TLS"))
+	if err != nil {
+		return nil, fmt.Errorf("TICKETING_TLS: %w", err)
+	}
+	config := cmp.Or(trust, new(tls.Config))
+	config.ServerName = serverName
+	return &downloader{
+		transport: &http.Transport{DialContext: dialImpatiently, TLSClientConfig: config, DisableKeepAlives: true},
+		token:     token,
+		needsTLS:  trust != nil || serverName != "",
+	}, nil
+}
+
+func adminToken(errs io.Writer) (string, error) {
+	file := variable("ADMIN_TOKEN_FILE")
+	if file == "" || variable("TICKETING_ADMIN_TOKEN") != "" {
+		return variable("ADMIN_TOKEN"), nil
+	}
+	token, warning, err := input.ReadToken(file)
+	if err != nil {
+		return "", fmt.Errorf("ADMIN_TOKEN_FILE: %w", err)
+	}
+	if warning != "" {
+		fmt.Fprintln(errs, "warning:", warning)
+	}
+	return token, nil
+}
+
+// download copies the tar archive of a node to w. node is host:port or a URL.
+func (d *downloader) download(ctx context.Context, node string, w io.Writer) error {
+	base, err := d.baseURL(ctx, node)
+	if err != nil {
+		return err
+	}
+	response, err := d.get(ctx, base+"/backup", http.Header{"Authorization": {"Bearer " + d.token}})
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK && response.StatusCode != http.StatusNotFound {
+		reason, _ := io.ReadAll(io.LimitReader(response.Body, maxRefusalBytes)) // the status suffices
+		return fmt.Errorf("status %d: %q", response.StatusCode, strings.TrimSpace(string(reason)))
+	}
+	if response.Header.Get("Content-Type") != "application/x-tar" {
+		return errNoRoute
+	}
+	if _, err := io.Copy(w, response.Body); err != nil {
+		return fmt.Errorf("%w: %w", errTransfer, err)
+	}
+	return nil
+}
+
+// baseURL finds out whether node uses TLS, before the token is sent. A listener that is bound to
+// loopback never does.
+func (d *downloader) baseURL(ctx context.Context, node string) (string, error) {
+	if strings.Contains(node, "://") {
+		return strings.TrimRight(node, "/"), nil
+	}
+	if d.needsTLS && !settings.OnLoopback(node) {
+		return "https://" + node, nil
+	}
+	response, err := d.get(ctx, "http://"+node+"/healthz", http.Header{})
+	if err != nil {
+		return "", fmt.Errorf("no admin listener responds: %w", err)
+	}
+	defer response.Body.Close()
+	if response.StatusCode == http.StatusBadRequest {
+		return "https://" + node, nil
+	}
+	return "http://" + node, nil
+}
+
+func (d *downloader) get(ctx context.Context, url string, header http.Header) (*http.Response, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
+	if err != nil {
+		return nil, err
+	}
+	request.Header = header
+	return d.transport.RoundTrip(request)
+}
+
+// impatientConn fails a read that takes longer than timeout.
+type impatientConn struct {
+	net.Conn
+	timeout time.Duration
+}
+
+func dialImpatiently(ctx context.Context, network, address string) (net.Conn, error) {
+	dialer := net.Dialer{Timeout: dialTimeout}
+	conn, err := dialer.DialContext(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return impatientConn{conn, silenceTimeout}, nil
+}
+
+func (c impatientConn) Read(b []byte) (int, error) {
+	_ = c.SetReadDeadline(time.Now().Add(c.timeout)) // Read reports a closed connection
+	return c.Conn.Read(b)
+}
