@@ -35,7 +35,7 @@ const place = "figures: written by scripts/bench"
 // ownTables are the parts that have a table of their own, and are measured when they are asked for.
 var ownTables = []string{
 	"growth", "commit", "places", "operator", "http", "reservations", "absent", "batches", "crowd", "gate", "codes", "routes",
-	"costs", "opening",
+	"costs", "opening", "overload", "tls",
 	"waiters", "waiters-10x", "waiters-return", "leader-kill", "recovery", "locks",
 }
 
@@ -65,18 +65,20 @@ type scale struct {
 	lease          time.Duration // of the part locks, whose faults must fit into it
 	costs          costScale
 	opening        openingScale
+	overload       overloadScale
+	tls            tlsScale
 }
 
 var (
 	whole = scale{
 		warm: time.Second, measure: 3 * time.Second, rounds: 9, waiters: 1_000_000, lease: 2 * time.Minute,
 		ballastKeys: 1_000_000, ballastWaiters: 58_000, idle: 4000, pollers: 10_000, reservations: 1_000_000, crowd: 10_000_000, heapWait: time.Minute,
-		costs: wholeCosts, opening: wholeOpening,
+		costs: wholeCosts, opening: wholeOpening, overload: wholeOverload, tls: wholeTLS,
 	}
 	quick = scale{
 		warm: 100 * time.Millisecond, measure: 300 * time.Millisecond, rounds: 1, waiters: 20_000, lease: time.Minute,
 		ballastKeys: 20_000, ballastWaiters: 2000, idle: 500, pollers: 500, reservations: 20_000, crowd: 20_000, heapWait: time.Minute,
-		costs: quickCosts, opening: quickOpening,
+		costs: quickCosts, opening: quickOpening, overload: quickOverload, tls: quickTLS,
 	}
 )
 
@@ -88,6 +90,7 @@ type command struct {
 	runs                 int
 	readBuffer           int
 	only                 string
+	proxy                string // of the part overload; empty: all
 	scale                scale
 	write                string
 }
@@ -103,9 +106,10 @@ func main() {
 	flag.IntVar(&c.runs, "runs", 5, "runs of each measurement")
 	flag.IntVar(&c.readBuffer, "read-buffer", 64<<10, "read buffer of the no-op baseline in `bytes`; the default matches ticketingd")
 	flag.StringVar(&c.only, "only", "", "only these `PARTS`, with commas: the tables of BENCHMARKS.md, which are capacity, waiting-room and failover; or "+
-		"loads, 64x1, waiters, waiters-10x, waiters-return, ballast, memory, cluster, commit, growth, http, reservations, absent, batches, crowd, gate, costs, opening, codes, routes, leader-kill, locks, recovery, places or operator")
+		"loads, 64x1, waiters, waiters-10x, waiters-return, ballast, memory, cluster, commit, growth, http, reservations, absent, batches, crowd, gate, costs, opening, overload, tls, codes, routes, leader-kill, locks, recovery, places or operator")
+	flag.StringVar(&c.proxy, "proxy", "", "in the part overload, only this `PROXY`: nginx, haproxy, caddy or traefik")
 	flag.StringVar(&c.write, "write", "", "put the table between the marks in `FILE`, instead of printing it")
-	waiting := flag.Int("waiting", 0, "waiting buyers in the parts absent, batches, crowd and opening; 0: 1,000,000, but 10,000,000 in crowd and 100,000 in opening")
+	waiting := flag.Int("waiting", 0, "waiting buyers in the parts absent, batches, crowd, opening and tls; 0: 1,000,000, but 10,000,000 in crowd, 100,000 in opening and 30,000 in tls")
 	flag.Usage = func() {
 		fmt.Fprintln(os.Stderr, "scripts/bench [FLAG...] benchmarks this tree. It prints Markdown tables, and its progress to stderr.")
 		flag.PrintDefaults()
@@ -117,7 +121,7 @@ func main() {
 	}
 	if *waiting > 0 {
 		c.scale.reservations, c.scale.crowd = *waiting, *waiting
-		c.scale.opening.buyers = *waiting
+		c.scale.opening.buyers, c.scale.tls.buyers = *waiting, *waiting
 	}
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
@@ -158,7 +162,7 @@ func (c *command) check(name string) error {
 	switch {
 	case placeOf(name) == "":
 		return fmt.Errorf("--only: unknown part %q; --help lists the parts", name)
-	case c.old != "" && sections[name] != nil:
+	case c.old != "" && (sections[name] != nil || name == "overload" || name == "tls"):
 		return fmt.Errorf("--only %s does not take --old", name)
 	case c.write != "":
 		return marks.Check(c.write, placeOf(name))
@@ -176,11 +180,15 @@ func (c *command) show(ctx context.Context, dir, name string) error {
 		return err
 	}
 	started := time.Now()
-	if c.only == "growth" {
+	switch c.only {
+	case "growth":
 		return c.showGrowth(ctx, started)
-	}
-	if c.only == "opening" {
+	case "opening":
 		return c.showOpening(ctx, started)
+	case "overload":
+		return c.showOverload(ctx, started)
+	case "tls":
+		return c.showTLS(ctx, started)
 	}
 	report, err := c.measure(ctx, c.runs)
 	if err != nil {
@@ -229,13 +237,13 @@ func (c *command) build(ctx context.Context, dir string) (err error) {
 			return err
 		}
 	}
-	if c.cli == "" && slices.Contains([]string{"gate", "costs", "opening", "codes", "recovery"}, c.only) {
+	if c.cli == "" && slices.Contains([]string{"gate", "costs", "opening", "overload", "tls", "codes", "recovery"}, c.only) {
 		c.cli, err = daemon.Build(ctx, daemon.CLI, dir)
 		if err != nil {
 			return err
 		}
 	}
-	if c.ceiling == "" && slices.Contains([]string{"http", "gate", "costs", "opening"}, c.only) {
+	if c.ceiling == "" && slices.Contains([]string{"http", "gate", "costs", "opening", "overload", "tls"}, c.only) {
 		c.ceiling, err = daemon.Build(ctx, daemon.Ceiling, dir)
 		return err
 	}

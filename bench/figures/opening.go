@@ -117,7 +117,7 @@ func (o *opening) run(ctx context.Context) (*crowd.Result, error) {
 	defer o.browsers.close()
 
 	o.start = time.Now()
-	if err := o.sale.announceDraw(o.start.Add(o.countdown), openingRate); err != nil {
+	if err := o.sale.announceDraw(o.start.Add(o.countdown), 60*openingRate); err != nil {
 		return nil, err
 	}
 	ctx, abort := context.WithCancelCause(ctx)
@@ -142,9 +142,9 @@ func (o *opening) run(ctx context.Context) (*crowd.Result, error) {
 	})
 }
 
-// announceDraw starts a countdown, after which the room admits rate buyers per second in random order.
-func (s *sale) announceDraw(opens time.Time, rate int) error {
-	controls := fmt.Sprintf(`{"capacity":%d,"rate":"%d/s","shuffle":true,"open_at":%q}`, allPermits, rate, opens.Format(time.RFC3339Nano))
+// announceDraw starts a countdown, after which the room admits buyers in random order.
+func (s *sale) announceDraw(opens time.Time, perMinute int) error {
+	controls := fmt.Sprintf(`{"capacity":%d,"rate":"%d/m","shuffle":true,"open_at":%q}`, allPermits, perMinute, opens.Format(time.RFC3339Nano))
 	return s.control(http.MethodPatch, "door", controls)
 }
 

@@ -128,9 +128,9 @@ func (o *opening) orderRows(r *crowd.Result) (worst, beyondBound openingRow) {
 			overtaken++
 		}
 	}
-	return openingRow{figure: "most buyers who overtook one", before: grouped(most)}, openingRow{
+	return openingRow{figure: "most buyers who overtook one", left: grouped(most)}, openingRow{
 		figure: fmt.Sprintf("buyers overtaken by more than %d", maxOvertakers),
-		before: grouped(overtaken) + " of " + grouped(len(counts)),
+		left:   grouped(overtaken) + " of " + grouped(len(counts)),
 		failed: overtaken > 0 || len(counts) == 0,
 	}
 }

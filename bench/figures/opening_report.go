@@ -121,16 +121,17 @@ func (p *phaseRecord) cores(process int) string {
 	return fmt.Sprintf("%.2f, %.2f", between(p.cpu[0], p.cpu[len(p.cpu)-1]), peak)
 }
 
-// openingRow has a cell for the time until the gate stops, and one for after its return.
+// openingRow is a figure with two cells.
 type openingRow struct {
-	figure, before, after string
-	failed                bool
+	figure, left, right string
+	failed              bool
 }
 
+// rows have a cell for the time until the gate stops, and one for after its return.
 func (o *opening) rows(r *crowd.Result) []openingRow {
 	before, after := &o.seen.phases[beforeOutage], &o.seen.phases[afterOutage]
 	both := func(figure string, of func(*phaseRecord) string) openingRow {
-		return openingRow{figure: figure, before: of(before), after: of(after)}
+		return openingRow{figure: figure, left: of(before), right: of(after)}
 	}
 	outages := both("buyers told of an outage", func(p *phaseRecord) string { return grouped(len(p.toldOfOutage)) })
 	outages.failed = len(before.toldOfOutage) > 0
@@ -144,21 +145,21 @@ func (o *opening) rows(r *crowd.Result) []openingRow {
 	return []openingRow{
 		outages,
 		admitted,
-		{figure: "buyers who lost their place, in the whole sale", after: grouped(lost), failed: lost > 0},
-		{figure: "buyers whose place was not confirmed by the end", after: grouped(unheard), failed: unheard > 0},
+		{figure: "buyers who lost their place, in the whole sale", right: grouped(lost), failed: lost > 0},
+		{figure: "buyers whose place was not confirmed by the end", right: grouped(unheard), failed: unheard > 0},
 		overtakers,
 		overtaken,
 		both("peak of polls/s", (*phaseRecord).peakPolls),
-		{figure: "opening or return → first admission, s", before: firstAdmission(r, o.countdown, o.stopped), after: firstAdmission(r, o.back, r.Elapsed)},
-		{figure: "opening or return → full rate, s", before: fullRate(r, o.countdown, o.stopped), after: fullRate(r, o.back, r.Elapsed)},
+		{figure: "opening or return → first admission, s", left: firstAdmission(r, o.countdown, o.stopped), right: firstAdmission(r, o.back, r.Elapsed)},
+		{figure: "opening or return → full rate, s", left: fullRate(r, o.countdown, o.stopped), right: fullRate(r, o.back, r.Elapsed)},
 		both("p99 of arrivals, ms", func(p *phaseRecord) string { return p.p99(crowd.FirstVisits) }),
 		both("p99 of polls, ms", func(p *phaseRecord) string { return p.p99(crowd.Polls) }),
 		both("p99 of admitted buyers' requests, ms", func(p *phaseRecord) string { return p.p99(crowd.AdmittedRequests) }),
 		both("the gate's cores: mean, busiest second", func(p *phaseRecord) string { return p.cores(gateProcess) }),
 		both("the server's cores", func(p *phaseRecord) string { return p.cores(serverProcess) }),
 		both("the generator's cores", func(p *phaseRecord) string { return p.cores(generatorProcess) }),
-		{figure: "the gate's peak RSS in the whole sale, MiB", after: grouped(int(o.seen.gateRSS >> 20))},
-		{figure: "the generator's longest delay in the whole sale, s", after: number(lag.Seconds(), 1), failed: lag > maxCrowdLag},
+		{figure: "the gate's peak RSS in the whole sale, MiB", right: grouped(int(o.seen.gateRSS >> 20))},
+		{figure: "the generator's longest delay in the whole sale, s", right: number(lag.Seconds(), 1), failed: lag > maxCrowdLag},
 	}
 }
 
@@ -201,16 +202,21 @@ func fullRate(r *crowd.Result, from, to time.Duration) string {
 }
 
 func (o openingScale) table(rows []openingRow) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "| %s browsers, %d admissions/s | countdown of %.0f s, and %.0f s of the sale | %.0f s after an outage of %.0f s |\n",
+	head := fmt.Sprintf("| %s browsers, %d admissions/s | countdown of %.0f s, and %.0f s of the sale | %.0f s after an outage of %.0f s |\n",
 		grouped(o.buyers), openingRate, o.countdown.Seconds(), o.open.Seconds(), o.reopen.Seconds(), o.outage.Seconds())
+	return head + tableRows(rows)
+}
+
+// tableRows returns a table without its first line.
+func tableRows(rows []openingRow) string {
+	var b strings.Builder
 	b.WriteString("| --- | --- | --- |\n")
 	for _, row := range rows {
 		figure := row.figure
 		if row.failed {
 			figure += " (**failed**)"
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", figure, row.before, row.after)
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", figure, row.left, row.right)
 	}
 	return b.String()
 }
