@@ -37,25 +37,37 @@ func (r *Reservation) release(ctx context.Context) error {
 }
 
 // releaseLost leaves the whole release to the background, because the report of a loss must not wait for the network.
-func (r *Reservation) releaseLost(ctx context.Context) {
-	ended, cancel := context.WithCancel(ctx)
-	cancel()
-	_ = r.releaseUntil(ended) // the caller reports the loss, and a lost lease expires by itself
-}
+// If it cannot start, the lost lease expires by itself.
+func (r *Reservation) releaseLost(ctx context.Context) { r.startRelease(ctx) }
 
 // releaseUntil ends the reservation, and waits for one call or until waiting ends.
 func (r *Reservation) releaseUntil(waiting context.Context) error {
+	first, started := r.startRelease(waiting)
+	if !started {
+		return r.delete(waiting)
+	}
+	select {
+	case err := <-first:
+		return err
+	case <-waiting.Done():
+		return errReleasePending
+	}
+}
+
+// startRelease marks the reservation as released, and ends it in the background if it can. The
+// channel gets the result of the first call. Only the values of ctx are used.
+func (r *Reservation) startRelease(ctx context.Context) (_ <-chan error, started bool) {
 	leased := max(r.Remaining(), duration(float64(r.terms.Lease)))
 	r.markReleased()
 	if r.Serial() == "" && !r.strayPut { // a later DELETE could end another reservation with the caller's ID
-		return r.delete(waiting)
+		return nil, false
 	}
 
-	background, stop := context.WithTimeout(context.WithoutCancel(waiting), leased+releaseFor)
+	background, stop := context.WithTimeout(context.WithoutCancel(ctx), leased+releaseFor)
 	job := &pendingRelease{reservation: r, stop: stop, settled: make(chan struct{}), done: make(chan struct{})}
 	if !r.client.releases.add(job) {
 		stop()
-		return r.delete(waiting)
+		return nil, false
 	}
 	first := make(chan error, 1) // the caller may have left
 	go func() {                  // ends with background, which Client.Close stops
@@ -71,12 +83,7 @@ func (r *Reservation) releaseUntil(waiting context.Context) error {
 			r.sweep(background)
 		}
 	}()
-	select {
-	case err := <-first:
-		return err
-	case <-waiting.Done():
-		return errReleasePending
-	}
+	return first, true
 }
 
 // settles reports whether the result of a DELETE is final: a success, or a rejection by Ticketing or this package.
