@@ -11,6 +11,7 @@ const (
 	finishTimeout   = 2 * time.Second        // the last words to the clients, which the loops bound by themselves
 	transferTimeout = 500 * time.Millisecond // handing leadership over
 	nodeTimeout     = 500 * time.Millisecond
+	httpDrain       = 100 * time.Millisecond // for the last request of each kept connection
 	httpTimeout     = 500 * time.Millisecond
 	adminTimeout    = 500 * time.Millisecond
 	auditTimeout    = 500 * time.Millisecond
@@ -21,6 +22,9 @@ const (
 // what is in flight, a last word to everyone, and an end. It also takes apart what Start had half built. It may be called
 // once.
 func (s *Server) Stop() {
+	if s.api != nil {
+		s.api.Drain(httpDrain)
+	}
 	if s.engine != nil {
 		s.engine.Refuse()
 	}

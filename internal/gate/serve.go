@@ -23,6 +23,8 @@ const (
 	// streams and WebSockets get streamGrace, because they may never end.
 	drainTimeout = 25 * time.Second
 	streamGrace  = 2 * time.Second
+	// lastRequestGrace is how long a stopping gate still takes one request on each open connection.
+	lastRequestGrace = 250 * time.Millisecond
 
 	maxMonitoringConnections = 64
 )
@@ -75,7 +77,7 @@ func (g *Gate) Serve(ctx context.Context, l Listeners) error {
 		cancel(err)
 	}
 
-	g.stop(room, abort)
+	g.stop(room, l.Room, abort)
 	err = errors.Join(err, monitoring.Close())
 	running.Wait()
 	return err
@@ -100,9 +102,10 @@ func (c *common) isLeaving() bool {
 
 // stop aborts the last requests before it closes their connections, so that each gets a response. A browser repeats a POST whose
 // connection closes without one.
-func (g *Gate) stop(room *http.Server, abort context.CancelFunc) {
+func (g *Gate) stop(room *http.Server, listener *connlimit.Listener, abort context.CancelFunc) {
 	g.cfg.Log.Info("stopping; finishing the requests in progress")
 	g.drain()
+	listener.Drain(lastRequestGrace)
 	timeout := time.AfterFunc(g.cfg.timeouts.drain, func() {
 		g.cfg.Log.Warn("closing requests that are still in progress", "after", g.cfg.timeouts.drain)
 		abort()

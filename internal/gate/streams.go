@@ -61,9 +61,13 @@ func (x *exchange) countAsStream() error {
 
 func (q *request) countsAsStream() bool { return q.share.from == &q.entrance.allowances.streams }
 
-// announceClose tells the client that a connection which was exempted for a stream will not be reused.
+// endsConnection reports whether the response is its connection's last. That holds for one which was
+// exempted for a stream, and for all of a leaving gate, because a balancer moves no open connection.
+func (q *request) endsConnection() bool { return q.countsAsStream() || q.entrance.isLeaving() }
+
+// announceClose tells the client if its connection will not be reused.
 func (x *exchange) announceClose(response *http.Response) {
-	if x.countsAsStream() && response.StatusCode != http.StatusSwitchingProtocols {
+	if x.endsConnection() && response.StatusCode != http.StatusSwitchingProtocols {
 		response.Header.Set("Connection", "close")
 	}
 }
