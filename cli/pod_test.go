@@ -104,11 +104,16 @@ func TestEmptyHostServesBothFamilies(t *testing.T) {
 		t.Skip("this host has no IPv6")
 	}
 	_ = trial.Close()
+	expectListenersAt(t, "127.0.0.1", "::1")
+}
+
+// expectListenersAt starts a node and a gate whose addresses have no host, and connects to each port.
+func expectListenersAt(t *testing.T, hosts ...string) {
 	p := startPod(t)
 	gate := freeNodePorts(t, 1)[0]
 	startGate(t, fmt.Sprintf("--off --forward-auth --listen :%d --metrics :%d", gate.Client, gate.Admin))
 	for _, port := range []int{p.ports.Client, p.ports.Admin, p.ports.HTTP(), gate.Client, gate.Admin} {
-		for _, host := range []string{"127.0.0.1", "::1"} {
+		for _, host := range hosts {
 			conn, err := net.Dial("tcp", net.JoinHostPort(host, fmt.Sprint(port)))
 			if err != nil {
 				t.Fatal(err)
