@@ -76,7 +76,7 @@ func (w *World) awaitStop(ctx context.Context, stops, hangups chan os.Signal, di
 	for {
 		select {
 		case <-hangups:
-			w.warnf("SIGHUP is ignored; restart the gate to apply new flags or files")
+			w.warnf("SIGHUP is ignored; token files and the CA file reload by themselves, and new flags need a restart")
 		case <-stops:
 			signal.Stop(stops) // a second signal ends the program at once
 			return

@@ -255,6 +255,7 @@ func (q *Queue) describeFailure(v ticket.Visitor, err error) Place {
 	if errors.Is(err, reservation.ErrBusy) {
 		p.State = StateFull
 	}
+	err = q.server.cause(err)
 	if q.server.isGatesFault(err) {
 		q.opts.Faults.Warn("buyers cannot join or poll because this gate lacks CPU; add a gate or cores", "error", err)
 		return p

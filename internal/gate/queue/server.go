@@ -21,6 +21,9 @@ type ServerOptions struct {
 	CallTimeout            time.Duration
 	// GateIsBehind reports whether the gate lacks CPU. Its calls then pile up and time out, however quick the server is.
 	GateIsBehind func() bool
+	// TokenIsRejected, if set, reports whether the server rejects the client's token. Calls then time
+	// out too, because it delays repeated rejections.
+	TokenIsRejected func() bool
 }
 
 // Server is the Ticketing server, as the queues of one gate share it.
@@ -56,6 +59,16 @@ func (s *Server) call(f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), s.opts.CallTimeout)
 	defer cancel()
 	return f(ctx)
+}
+
+var errTokenRejected = errors.New("wrong client token: the server rejects it; check --client-token-file or TICKETING_CLIENT_TOKEN")
+
+// cause returns why a call has failed with err.
+func (s *Server) cause(err error) error {
+	if s.opts.TokenIsRejected != nil && s.opts.TokenIsRejected() {
+		return errTokenRejected
+	}
+	return err
 }
 
 // isGatesFault reports whether a call has failed for the gate's own lack of CPU.

@@ -105,6 +105,7 @@ func (s *Supervisor) checkOwn(ctx context.Context) (err error) {
 	}
 	anyPort := child.Loopback(0)
 	cmd.Env = append(serverSettings(&s.cfg, anyPort), "ADMIN_BIND="+input.Address(cmp.Or(s.cfg.Admin, anyPort), -1))
+	cmd.Env = append(cmd.Env, "ADMIN_TOKEN="+s.cfg.AdminToken)
 	_, err = cmd.Output()
 	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
 		return fmt.Errorf("ticketingd would not start: %s", bytes.TrimSpace(failed.Stderr))

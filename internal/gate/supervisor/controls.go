@@ -93,7 +93,13 @@ func (s *Supervisor) prepareLater(ctx context.Context) {
 			return
 		case ctx.Err() == nil && !errors.Is(err, reservation.ErrIndeterminate):
 			s.cfg.Log.Error("the room is not ready", "error", err)
-			return
+			if s.own != nil {
+				return
+			}
+			select {
+			case <-s.reloaded: // a new token or CA may cure it
+			case <-ctx.Done():
+			}
 		}
 	}
 }

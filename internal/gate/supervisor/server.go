@@ -74,7 +74,6 @@ func serverSettings(cfg *Config, api string) []string {
 		"HTTP_BIND=" + api,
 		"LOG_LEVEL=warn",
 		"CLIENT_TOKENS=" + cfg.ClientToken,
-		"ADMIN_TOKEN=" + cfg.AdminToken,
 		fmt.Sprint("MAX_RESERVATION_LEASE=", math.Ceil(max(cfg.Visit, defaultLongestLease).Seconds())),
 	}
 }
@@ -142,10 +141,10 @@ func (o *ownServer) useDirectory(dir *gatedir.Dir) (err error) {
 }
 
 // start returns once the server is ready, and then copies its log to out. The log is held back until then, because a failed start
-// is retried, and reported by its last line.
-func (o *ownServer) start(ctx context.Context, client *reservation.Client, out io.Writer) error {
-	cmd := exec.Command(o.program, o.args...)
-	cmd.Env = slices.Concat(o.env, []string{"ADMIN_BIND=" + o.admin})
+// is retried, and reported by its last line. args and env are added to the server's settings.
+func (o *ownServer) start(ctx context.Context, args, env []string, client *reservation.Client, out io.Writer) error {
+	cmd := exec.Command(o.program, slices.Concat(o.args, args)...)
+	cmd.Env = slices.Concat(o.env, env, []string{"ADMIN_BIND=" + o.admin})
 	o.log = new(child.Log)
 	cmd.Stdout, cmd.Stderr = o.log, o.log
 	process := new(child.Process)

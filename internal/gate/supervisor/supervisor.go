@@ -6,12 +6,14 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ticketing-go/ticketing/client"
@@ -59,6 +61,8 @@ type Config struct {
 
 	// CookieSecrets is a list with commas. It and the tokens of the gate's own server are generated if they are empty.
 	CookieSecrets, ClientToken, AdminToken string
+	// The files from which the tokens were read, if any, are reloaded when they change.
+	ClientTokenFile, AdminTokenFile string
 
 	Log       *slog.Logger
 	Warnf     func(format string, args ...any) // for what an operator should see at the start
@@ -82,6 +86,10 @@ type Supervisor struct {
 	dir   *gatedir.Dir // nil without Config.DataDir
 	state gatedir.State
 
+	apiTransport, adminTransport *transport
+	trust                        atomic.Pointer[tls.Config]
+	reloaded                     chan struct{} // has room for one signal, which covers any later reload
+
 	withdrawAccess func()
 	cancel         context.CancelFunc
 	background     sync.WaitGroup
@@ -89,7 +97,7 @@ type Supervisor struct {
 
 // New reads or generates the secrets, and makes the clients. It starts nothing.
 func New(ctx context.Context, cfg Config) (*Supervisor, error) {
-	s := &Supervisor{cfg: cfg, withdrawAccess: func() {}, cancel: func() {}}
+	s := &Supervisor{cfg: cfg, withdrawAccess: func() {}, cancel: func() {}, reloaded: make(chan struct{}, 1)}
 	if err := s.openDir(); err != nil {
 		return nil, dirError(err)
 	}
@@ -203,13 +211,19 @@ func (s *Supervisor) placeDashboard(ctx context.Context) error {
 }
 
 func (s *Supervisor) makeClients(api, admin string, options reservation.Options) (err error) {
+	s.trust.Store(options.TLS)
+	s.adminTransport = newTransport(s.cfg.AdminToken, &s.trust)
+	s.apiTransport = newTransport(s.cfg.ClientToken, &s.trust)
+
 	options.RetryFor = serverPatience
 	options.Token = s.cfg.AdminToken
+	options.Transport = s.adminTransport
 	s.admin, err = reservation.NewAdmin(admin, options)
 	if err != nil {
 		return fmt.Errorf("--admin: %w", err)
 	}
 	options.Token = s.cfg.ClientToken
+	options.Transport = s.apiTransport
 	options.Coalesce = true
 	s.Client, err = reservation.New(api, options)
 	if err != nil {
@@ -217,6 +231,9 @@ func (s *Supervisor) makeClients(api, admin string, options reservation.Options)
 	}
 	return nil
 }
+
+// TokenIsRejected reports whether the server's latest verdict on the client token was a rejection.
+func (s *Supervisor) TokenIsRejected() bool { return s.apiTransport.rejected.Load() }
 
 // PlacesFile returns where the gate may keep its counts of waiters, or "" without a data directory.
 func (s *Supervisor) PlacesFile() string {
@@ -266,8 +283,11 @@ func (s *Supervisor) Start(ctx context.Context) error {
 		s.cfg.Warnf("without TICKETING_GATE_SECRET or --data-dir, a restart loses all places and visits, and no other gate accepts them")
 	}
 	if s.own != nil {
-		s.background.Go(func() { s.restartAfterCrashes(life) }) // until Stop
+		s.background.Go(func() { s.tendOwn(life) }) // until Stop
+	} else {
+		s.background.Go(func() { s.apiTransport.explainFailures(life) }) // until Stop
 	}
+	s.watchFiles(life)
 	return nil
 }
 
@@ -279,34 +299,51 @@ func (s *Supervisor) startOwn(ctx context.Context) (err error) {
 		s.cfg.Warnf("without a temporary directory, a crash of the server loses the queue and pauses the sale: %v", err)
 	}
 	AwaitPredecessor(ctx, func() bool {
-		err = s.own.start(ctx, s.Client, s.cfg.ServerLog)
+		err = s.launchOwn(ctx)
 		return !errors.Is(err, child.ErrExited)
 	})
-	if err != nil || s.dir == nil {
-		return err
+	if err == nil {
+		s.publishAccess()
 	}
-	withdraw, err := s.dir.Publish(gatedir.Access{Admin: s.own.admin, Token: s.cfg.AdminToken, Metrics: s.Metrics})
-	if err != nil {
-		s.cfg.Warnf("--data-dir: commands will need --admin and the admin token: %v", err)
-		return nil
-	}
-	s.withdrawAccess = withdraw
-	return nil
+	return err
 }
 
-// restartAfterCrashes restarts the gate's own server whenever it exits, until ctx ends.
-func (s *Supervisor) restartAfterCrashes(ctx context.Context) {
+func (s *Supervisor) launchOwn(ctx context.Context) error {
+	args, env := s.adminTokenSetting()
+	return s.own.start(ctx, args, env, s.Client, s.cfg.ServerLog)
+}
+
+// publishAccess gives the current admin token to the commands that name the data directory.
+func (s *Supervisor) publishAccess() {
+	if s.dir == nil {
+		return
+	}
+	s.withdrawAccess()
+	withdraw, err := s.dir.Publish(gatedir.Access{Admin: s.own.admin, Token: *s.adminTransport.token.Load(), Metrics: s.Metrics})
+	if err != nil {
+		s.cfg.Warnf("--data-dir: commands will need --admin and the admin token: %v", err)
+		withdraw = func() {}
+	}
+	s.withdrawAccess = withdraw
+}
+
+// tendOwn restarts the gate's own server whenever it exits, and publishes each new admin token,
+// until ctx ends.
+func (s *Supervisor) tendOwn(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
+		case <-s.reloaded:
+			s.publishAccess()
+			continue
 		case <-s.own.process.Exited():
 		}
 		s.cfg.Log.Error("ticketingd has exited; restarting it", "error", s.own.failure())
 		if !pause(ctx, retryInterval) {
 			return
 		}
-		if err := s.own.start(ctx, s.Client, s.cfg.ServerLog); err != nil {
+		if err := s.launchOwn(ctx); err != nil {
 			continue
 		}
 		if err := s.recreatePaused(ctx); err != nil && ctx.Err() == nil {
@@ -321,6 +358,7 @@ func (s *Supervisor) Stop() {
 	s.background.Wait()
 	s.withdrawAccess() // while the server still has the directory, so that this cannot hit a successor's file
 	if s.own != nil {
+		s.apiTransport.CloseIdleConnections() // the server would wait for them
 		s.own.stop()
 	}
 }

@@ -1,0 +1,55 @@
+package cli
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ticketing-go/ticketing/bench/daemon"
+)
+
+func TestGateFollowsARotationOfItsToken(t *testing.T) {
+	t.Parallel()
+	const next = "the-next-client-token"
+	p := startPod(t)
+	p.console().exits(t, exitGood, "door", "semaphore set door --capacity 0")
+	_, shop := standInShop(t)
+	g := startGate(t, fmt.Sprintf("--shop %s --ticketing %s --client-token-file %s",
+		shop, daemon.Loopback(p.ports.HTTP()), p.write("gate-token", podClientToken)), "TICKETING_TLS="+p.path("ca"))
+	buyer := g.join()
+
+	p.write("client-tokens", next)
+	eventually(t, "the node rejects the old token", time.Minute, func() bool {
+		return p.get(p.ports.HTTP(), "/v1/semaphores/door", podClientToken) == http.StatusUnauthorized
+	})
+	eventually(t, "the gate names the cause", 2*time.Minute, func() bool {
+		g.browser("").Visit("/")
+		return strings.Contains(g.Log(), "check --client-token-file")
+	})
+	p.write("gate-token", next)
+	g.awaitLog("file reloaded")
+	p.console().exits(t, exitGood, "door", "semaphore set door --capacity 1")
+	awaitPlace(t, buyer, "admitted")
+	if strings.Contains(g.Log(), next) {
+		t.Error("the log has the token")
+	}
+}
+
+func TestOwnServerFollowsARotationOfTheAdminToken(t *testing.T) {
+	t.Parallel()
+	const next = "the-next-admin-token"
+	files := pod{t: t, dir: t.TempDir()}
+	g := startGate(t, fmt.Sprintf("--forward-auth --rate 5/s --ticketingd %s --data-dir %s --admin-token-file %s",
+		productPath(t), files.path("data"), files.write("token", gateAdminToken)))
+	pauses := func(token string, target ...string) bool {
+		code, _, _ := console{"TICKETING_ADMIN_TOKEN": token}.run(append([]string{"semaphore", "pause", "door"}, target...)...)
+		return code == exitGood
+	}
+	files.write("token", next)
+	g.awaitLog("file reloaded")
+	eventually(t, "the old token fails", time.Minute, func() bool { return !pauses(gateAdminToken, "--admin", g.printed("dashboard")) })
+	eventually(t, "the new token works", time.Minute, func() bool { return pauses(next, "--admin", g.printed("dashboard")) })
+	eventually(t, "the directory has it", time.Minute, func() bool { return pauses("", "--data-dir", files.path("data")) })
+}
