@@ -43,15 +43,14 @@ const (
 // overloadScale is the timetable of the part overload.
 type overloadScale struct {
 	capacity   time.Duration
-	calm       time.Duration // in which the queue forms
 	onset      time.Duration // the first part of a rush, in which admissions are not counted
 	rush       time.Duration
 	sharedRush time.Duration // without a reserved gate, where no check needs many admissions
 }
 
 var (
-	wholeOverload = overloadScale{capacity: 10 * time.Second, calm: 3 * time.Second, onset: 5 * time.Second, rush: 55 * time.Second, sharedRush: 15 * time.Second}
-	quickOverload = overloadScale{capacity: 3 * time.Second, calm: 2 * time.Second, onset: time.Second, rush: 7 * time.Second, sharedRush: 3 * time.Second}
+	wholeOverload = overloadScale{capacity: 10 * time.Second, onset: 5 * time.Second, rush: 55 * time.Second, sharedRush: 15 * time.Second}
+	quickOverload = overloadScale{capacity: 3 * time.Second, onset: time.Second, rush: 7 * time.Second, sharedRush: 3 * time.Second}
 )
 
 // gateBound matches a proxy's bound on the requests in progress at a gate, or on its idle connections.
@@ -190,30 +189,47 @@ func (r *rush) run(ctx context.Context, s *site, size overloadScale, arrivals in
 	if err := s.control(http.MethodPatch, "door", fmt.Sprintf(`{"rate":"%d/m"}`, time.Minute/admitEvery)); err != nil {
 		return err
 	}
-	var queueErr error
-	var queue sync.WaitGroup
-	queue.Go(func() { queueErr = r.wait(ctx, s, size) }) // ends with the rush
-	err = sleep(ctx, size.calm)
-	if err == nil {
-		err = r.overload(ctx, s, inside, size.rush, arrivals)
-	}
-	queue.Wait()
-	return errors.Join(err, queueErr)
-}
-
-// wait plays the buyers who have a place before the rush, and counts those who get in during it.
-func (r *rush) wait(ctx context.Context, s *site, size overloadScale) error {
-	end := size.calm + size.rush
-	buyers := int((end + longPollTime) / admitEvery)
-	waiting := newBrowsers(s.proxy.Addr, buyers)
-	defer waiting.close()
-	result, err := crowd.Run(ctx, waiting, crowd.Options{Buyers: buyers, Pace: 1 / admitEvery.Seconds(), Over: size.calm / 2, Duration: end, Workers: buyers})
+	var began time.Duration
+	queue, err := s.withQueue(ctx, int((size.rush+longPollTime)/admitEvery), func(formed time.Duration) error {
+		began = formed
+		return r.overload(ctx, s, inside, size.rush, arrivals)
+	})
 	if err != nil {
 		return err
 	}
-	r.admitted = result.Admissions(size.calm+size.onset, end)
+	r.admitted = queue.Admissions(began+size.onset, began+size.rush)
 	r.ideal = int((size.rush - size.onset) / admitEvery)
 	return nil
+}
+
+// withQueue plays waiting buyers until act has returned. It calls act when all have a place, with the
+// time on their clock.
+func (s *site) withQueue(ctx context.Context, buyers int, act func(formed time.Duration) error) (*crowd.Result, error) {
+	waiting := newBrowsers(s.proxy.Addr, buyers)
+	defer waiting.close()
+	playing, stop := context.WithCancel(ctx)
+	defer stop()
+	var acting sync.WaitGroup
+	var actErr error
+	formed := false
+	watch := func(sample crowd.Sample) {
+		if formed || sample.Stages[crowd.Outside] > 0 {
+			return
+		}
+		formed = true
+		acting.Go(func() { // ends with act
+			defer stop()
+			actErr = act(sample.At)
+		})
+	}
+	result, err := crowd.Run(playing, waiting, crowd.Options{
+		Buyers: buyers, Pace: 1 / admitEvery.Seconds(), Over: admitEvery, Duration: time.Duration(buyers) * admitEvery, Progress: watch,
+	})
+	acting.Wait()
+	if !errors.Is(err, context.Canceled) {
+		return nil, errors.Join(errors.New("the queue did not outlast the rush"), err)
+	}
+	return result, errors.Join(actErr, ctx.Err())
 }
 
 func (r *rush) overload(ctx context.Context, s *site, inside []string, length time.Duration, arrivals int) error {
