@@ -1,5 +1,6 @@
 # Traefik 3.6 or later asks two gates (`ticketing gate --forward-auth`) about each request for a shop. Copy this file and
 # traefik-routes.yml to /etc/traefik/ and change the addresses. For TLS, add `http: {tls: {}}` to `web`, and a certificate.
+# Behind a CDN, add trustedIPs as in docs/CDN.md.
 
 entryPoints:
   web:

@@ -10,7 +10,7 @@ import (
 )
 
 func TestCodesThroughProxies(t *testing.T) {
-	const code, staffCode = "7K3M-9QXA-B2CD-W4TZ", "T3WB-X7ZC-4DMK-9NAH"
+	const code = "7K3M-9QXA-B2CD-W4TZ"
 	for name, f := range allFronts() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

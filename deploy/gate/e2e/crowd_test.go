@@ -22,7 +22,7 @@ func TestDebiansProxiesCarryTheLongPolls(t *testing.T) {
 }
 
 // checkPayingBuyers sends several requests, so that they meet each gate and worker.
-func (s *stalledSale) checkPayingBuyers(t *testing.T) {
+func (s *sale) checkPayingBuyers(t *testing.T) {
 	t.Helper()
 	for range 8 {
 		if got := s.inside.Navigate(http.MethodPost, "/cart"); !shows(got, "Checkout") {
@@ -37,12 +37,18 @@ func (s *stalledSale) checkPayingBuyers(t *testing.T) {
 // A gate responds to polls in batches. A proxy that keeps too few idle connections needs new ports for each batch.
 func TestProxiesReuseTheirConnections(t *testing.T) {
 	const polls = 600
-	fronts := allFronts()
-	fronts["nginx in front"] = nginxInFront
+	fronts := advisedFronts()
+	delete(fronts, "reserved haproxy") // see TestHAProxyFreesItsPorts
+	// On a busy machine, the next batch can come after the idle timeout.
+	patient := []string{
+		"keepalive_timeout 2s", "keepalive_timeout 2m",
+		"keepalive 2s", "keepalive 2m",
+		"idleConnTimeout: 2s", "idleConnTimeout: 2m",
+	}
 	for name, f := range fronts {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := startStalledSale(t, f)
+			s := startStalledSale(t, f.edited(patient...))
 			for _, poll := range []string{heldShortPoll, heldLongPoll} {
 				s.hold(t, polls, poll)
 				s.release(t)

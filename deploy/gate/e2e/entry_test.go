@@ -33,9 +33,7 @@ func TestEntry(t *testing.T) {
 		{"an abandoned order is not sent", (*sale).checkAbandonedOrder},
 		{"one gate is enough for an order", (*sale).checkOrdersWithOneGate},
 	}
-	fronts := allFronts()
-	fronts["nginx in front"] = nginxInFront
-	for name, f := range fronts {
+	for name, f := range advisedFronts() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := &sale{standIn: gatetest.NewShop()}

@@ -50,11 +50,7 @@ func TestForwardAuth(t *testing.T) {
 	for name, f := range fronts {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := &sale{standIn: gatetest.NewShop()}
-			shop := httptest.NewServer(s.standIn)
-			t.Cleanup(shop.Close)
-			s.site = startSite(t, f, 1, shop.Listener.Addr().String(), "--open", gatetest.Open, "--done", gatetest.Done)
-			s.inside, s.waiting = *s.stranger(t), *s.stranger(t)
+			s := startEmptySale(t, f, "--done", gatetest.Done)
 			for _, step := range steps { // each builds on those before it
 				t.Log(step.name)
 				step.run(s, t)
@@ -267,4 +263,22 @@ func (s *sale) order(t *testing.T) {
 	if got := fmt.Sprint(s.standIn.Orders()); got != "[first]" {
 		t.Errorf("orders: %s", got)
 	}
+}
+
+// startSale returns when one buyer is inside, and another waits.
+func startSale(t *testing.T, f front, gateFlags ...string) *sale {
+	t.Helper()
+	s := startEmptySale(t, f, gateFlags...)
+	s.fillRoom(t)
+	return s
+}
+
+func startEmptySale(t *testing.T, f front, gateFlags ...string) *sale {
+	t.Helper()
+	s := &sale{standIn: gatetest.NewShop()}
+	shop := httptest.NewServer(s.standIn)
+	t.Cleanup(shop.Close)
+	s.site = startSite(t, f, 1, shop.Listener.Addr().String(), append(gateFlags, "--open", gatetest.Open)...)
+	s.inside, s.waiting = *s.stranger(t), *s.stranger(t)
+	return s
 }

@@ -1,13 +1,13 @@
 package e2e
 
 import (
-	"fmt"
 	"maps"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,16 +16,45 @@ import (
 
 type addresses struct {
 	front, shop string
-	gates       [2]string
-	release     string // the commit whose configuration files are used; empty for the working tree
+	gates       []string // a third is the reserved one
+	release     string   // the commit whose configuration files are used; empty for the working tree
+	edits       []string // pairs of old and new text, as an operator would change the configuration
+	openFiles   int      // the limit of Caddy or Traefik; 0 for the system's
 }
 
 // front is a proxy between the browsers and the gates.
 type front struct {
 	program      string
 	start        func(t *testing.T, program string, a addresses) *daemon.Process
-	balancesOnly bool   // the gates forward to the shop
-	release      string // as in addresses
+	balancesOnly bool     // the gates forward to the shop
+	release      string   // as in addresses
+	edits        []string // as in addresses
+	reserves     bool     // a third gate serves admitted buyers
+}
+
+// edited returns f with pairs of old and new text replaced in its configuration.
+func (f front) edited(pairs ...string) front {
+	f.edits = slices.Concat(f.edits, pairs)
+	return f
+}
+
+// reservedFronts are the files of deploy/gate/reserved.
+var reservedFronts = map[string]front{
+	"reserved nginx":   {program: "nginx", balancesOnly: true, reserves: true, start: startNginx},
+	"reserved haproxy": {program: "haproxy", balancesOnly: true, reserves: true, start: startShippedHAProxy},
+	"reserved caddy":   {program: "caddy", balancesOnly: true, reserves: true, start: startCaddy},
+	"reserved traefik": {program: "traefik", balancesOnly: true, reserves: true, start: startTraefik},
+}
+
+// reservedGate is the index of that gate.
+const reservedGate = 2
+
+// advisedFronts returns every configuration that we ship or print.
+func advisedFronts() map[string]front {
+	fronts := allFronts()
+	fronts["nginx in front"] = nginxInFront
+	maps.Copy(fronts, reservedFronts)
+	return fronts
 }
 
 var forwardAuthFronts = map[string]front{
@@ -56,6 +85,9 @@ func lookPath(t *testing.T, name string) string {
 // shipped returns a file of deploy/gate with other addresses, and with the further pairs of old and new text replaced.
 func shipped(t *testing.T, name string, a addresses, further ...string) string {
 	t.Helper()
+	if len(a.gates) > reservedGate {
+		name = "reserved/" + name
+	}
 	if a.release != "" {
 		return readdress(t, string(output(t, nil, "git", "show", a.release+":deploy/gate/"+name)), a, further...)
 	}
@@ -69,6 +101,10 @@ func readdress(t *testing.T, text string, a addresses, further ...string) string
 	_, port, err := net.SplitHostPort(a.front)
 	check(t, err)
 	pairs := []string{":8000", ":" + port, "127.0.0.1:8080", a.gates[0], "127.0.0.1:8081", a.gates[1], "127.0.0.1:8345", a.shop}
+	if len(a.gates) > reservedGate {
+		pairs = append(pairs, "127.0.0.1:8082", a.gates[reservedGate])
+	}
+	text = strings.NewReplacer(a.edits...).Replace(text)
 	return strings.NewReplacer(append(pairs, further...)...).Replace(text)
 }
 
@@ -99,25 +135,26 @@ func startTraefik(t *testing.T, program string, a addresses) *daemon.Process {
 	further := []string{"127.0.0.1:8079", freeAddress(t), "/etc/traefik", dir}
 	write(t, dir, "traefik-routes.yml", shipped(t, "traefik-routes.yml", a, further...))
 	config := write(t, dir, "traefik.yml", shipped(t, "traefik.yml", a, further...))
-	return start(t, daemon.Options{Bin: program, Args: []string{"--configFile=" + config}})
+	return start(t, daemon.Options{Bin: program, Args: []string{"--configFile=" + config}, OpenFiles: a.openFiles})
 }
 
 func startCaddy(t *testing.T, program string, a addresses) *daemon.Process {
 	t.Helper()
-	return runCaddy(t, program, shipped(t, "Caddyfile", a))
+	return runCaddy(t, program, a, shipped(t, "Caddyfile", a))
 }
 
 // startBalancer takes the Caddyfile from the manual, and turns off TLS.
 func startBalancer(t *testing.T, program string, a addresses) *daemon.Process {
 	t.Helper()
 	_, site, _ := strings.Cut(printed(t, "GATE-DEPLOYMENT.md", "caddyfile", "reverse_proxy"), "\n")
-	return runCaddy(t, program, readdress(t, "http://:8000 {\nbind 127.0.0.1\n"+site, a))
+	return runCaddy(t, program, a, readdress(t, "http://:8000 {\nbind 127.0.0.1\n"+site, a))
 }
 
 // runCaddy turns off the admin endpoint, which has a fixed port.
-func runCaddy(t *testing.T, program, sites string) *daemon.Process {
+func runCaddy(t *testing.T, program string, a addresses, sites string) *daemon.Process {
 	t.Helper()
 	dir := t.TempDir()
-	config := write(t, dir, "Caddyfile", fmt.Sprintf("{\n\tadmin off\n}\n\n%s", sites))
-	return start(t, daemon.Options{Bin: program, Args: []string{"run", "--config", config}, Env: []string{"XDG_DATA_HOME=" + dir, "XDG_CONFIG_HOME=" + dir}})
+	config := write(t, dir, "Caddyfile", readdress(t, "{\nadmin off\n}\n", a)+sites)
+	env := []string{"XDG_DATA_HOME=" + dir, "XDG_CONFIG_HOME=" + dir}
+	return start(t, daemon.Options{Bin: program, Args: []string{"run", "--config", config}, Env: env, OpenFiles: a.openFiles})
 }

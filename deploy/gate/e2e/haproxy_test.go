@@ -36,6 +36,14 @@ listen room
 	return start(t, daemon.Options{Bin: program, Args: []string{"-db", "-f", config}})
 }
 
+// startShippedHAProxy scales the limits down, because HAProxy does not start without descriptors for them.
+func startShippedHAProxy(t *testing.T, program string, a addresses) *daemon.Process {
+	t.Helper()
+	text := shipped(t, "haproxy.cfg", a, "maxconn 50000", "maxconn 4000", "fe_conn gt 30000", "fe_conn gt 3000")
+	config := write(t, t.TempDir(), "haproxy.cfg", text)
+	return start(t, daemon.Options{Bin: program, Args: []string{"-db", "-f", config}})
+}
+
 // debianHAProxy is Debian's haproxy.cfg with a section for the gates.
 var debianHAProxy = front{program: "haproxy", balancesOnly: true, start: func(t *testing.T, program string, a addresses) *daemon.Process {
 	needsInstallation := regexp.MustCompile(`(?m)^\s*(log|chroot|stats|user|group|daemon|errorfile)\b.*`)
@@ -82,9 +90,10 @@ func TestASecondClickBehindHAProxyIsOneOrder(t *testing.T) {
 func TestHAProxyFreesItsPorts(t *testing.T) {
 	t.Parallel()
 	const rounds = 6
-	s := startStalledSale(t, debianHAProxy)
+	s := startStalledSale(t, reservedFronts["reserved haproxy"])
 	for range rounds {
 		s.hold(t, batch, heldShortPoll)
+		s.hold(t, batch, s.heldOrder())
 		s.release(t)
 	}
 	sockets, err := os.ReadFile("/proc/net/tcp")
@@ -92,7 +101,7 @@ func TestHAProxyFreesItsPorts(t *testing.T) {
 	used := 0
 	for _, relay := range s.relays {
 		// A row has the remote address in hexadecimal, followed by the state.
-		toRelay := regexp.MustCompile(fmt.Sprintf(`:%04X [0-9A-F]{2} `, netip.MustParseAddrPort(relay).Port()))
+		toRelay := regexp.MustCompile(fmt.Sprintf(`:%04X [0-9A-F]{2} `, netip.MustParseAddrPort(relay.address()).Port()))
 		used += len(toRelay.FindAll(sockets, -1))
 	}
 	if used > rounds*batch/2 {

@@ -34,8 +34,8 @@ var (
 func manualNginxSite(t *testing.T, a addresses, further string) string {
 	t.Helper()
 	upstream := printed(t, "GATE-DEPLOYMENT.md", "nginx", "upstream ticketing_gates")
-	locations := printed(t, "GATE-DEPLOYMENT.md", "nginx", "/.gate/")
-	return readdress(t, upstream+"server { listen 127.0.0.1:8000;\n"+locations+further+"}\n", a)
+	locations := printed(t, "GATE-DEPLOYMENT.md", "nginx", "location / ")
+	return readdress(t, upstream+"server { listen 127.0.0.1:8000; client_max_body_size 32m;\n"+locations+further+"}\n", a)
 }
 
 // manualNginxLimits returns the lines that replace the events block of nginx.conf.
@@ -52,8 +52,13 @@ func startNginx(t *testing.T, program string, a addresses) *daemon.Process {
 // runNginx runs a single process, which writes only to a temporary directory.
 func runNginx(t *testing.T, program, httpBlock string) *daemon.Process {
 	t.Helper()
+	return runNginxWith(t, program, manualNginxLimits(t), httpBlock)
+}
+
+func runNginxWith(t *testing.T, program, limits, httpBlock string) *daemon.Process {
+	t.Helper()
 	dir := t.TempDir()
-	config := write(t, dir, "nginx.conf", "daemon off; master_process off; pid pid;\n"+manualNginxLimits(t)+
+	config := write(t, dir, "nginx.conf", "daemon off; master_process off; pid pid;\n"+limits+
 		"http { access_log off; "+nginxTempPaths+"\n"+httpBlock+"}")
 	return start(t, daemon.Options{Bin: program, Args: []string{"-p", dir, "-e", "stderr", "-c", config}})
 }
@@ -111,7 +116,7 @@ func TestNginxRepeatsNoRequestThatASlowShopHas(t *testing.T) {
 			<-r.Context().Done()
 		}
 	})
-	a := addresses{front: freeAddress(t)}
+	a := addresses{front: freeAddress(t), gates: make([]string, 2)}
 	for i := range a.gates {
 		gate := httptest.NewServer(slow)
 		t.Cleanup(gate.Close)

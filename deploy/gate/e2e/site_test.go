@@ -149,21 +149,25 @@ func awaitGate(t *testing.T, p *daemon.Process, address string) {
 	awaitStatus(t, p, "http://"+address+"/.gate/poll", http.StatusMethodNotAllowed)
 }
 
-// site is a room for one buyer at a time: a front proxy, two gates and their servers.
+// site is a room for one buyer at a time: a front proxy, its gates and their servers.
 type site struct {
 	addresses
 	t         *testing.T
 	proxy     front
 	servers   *fleet.Fleet
 	gateFlags []string
-	processes [2]*daemon.Process // of the gates
+	processes [reservedGate + 1]*daemon.Process // of the gates
 }
 
 func startSite(t *testing.T, f front, nodes int, shop string, gateFlags ...string) *site {
 	t.Helper()
 	proxy := lookPath(t, f.program)
-	s := &site{t: t, addresses: addresses{front: freeAddress(t), shop: shop, gates: [2]string{freeAddress(t), freeAddress(t)}}}
+	s := &site{t: t, addresses: addresses{front: freeAddress(t), shop: shop, gates: []string{freeAddress(t), freeAddress(t)}}}
 	s.proxy, s.release = f, f.release
+	s.edits = f.edits
+	if f.reserves {
+		s.gates = append(s.gates, freeAddress(t))
+	}
 	var err error
 	s.servers, err = fleet.New(fleet.Options{
 		Bin: program(t, buildServer), Nodes: nodes, Dir: t.TempDir(), HTTP: true, Env: []string{"ADMIN_TOKEN=" + adminToken},
@@ -185,8 +189,9 @@ func startSite(t *testing.T, f front, nodes int, shop string, gateFlags ...strin
 		mode = "--shop=http://" + shop
 	}
 	s.gateFlags = append([]string{mode, "--ticketing", strings.Join(apis, ",")}, gateFlags...)
-	s.startGate(0)
-	s.startGate(1)
+	for i := range s.gates {
+		s.startGate(i)
+	}
 	awaitGate(t, f.start(t, proxy, s.addresses), s.front)
 	return s
 }
@@ -202,9 +207,14 @@ func (s *site) startGate(i int) {
 func (s *site) killGate(i int) {
 	s.t.Helper()
 	s.processes[i].Kill()
+	awaitDisconnected(s.t, s.gates[i])
+}
+
+func awaitDisconnected(t *testing.T, gate string) {
+	t.Helper()
 	// A row has the remote address and the state in hexadecimal. 01 is ESTABLISHED, and 08 is CLOSE_WAIT.
-	connected := regexp.MustCompile(fmt.Sprintf(`:%04X (01|08) `, netip.MustParseAddrPort(s.gates[i]).Port()))
-	await(s.t, "no connection to the killed gate", func() bool {
+	connected := regexp.MustCompile(fmt.Sprintf(`:%04X (01|08) `, netip.MustParseAddrPort(gate).Port()))
+	await(t, "no connection to the killed gate", func() bool {
 		sockets, _ := os.ReadFile("/proc/net/tcp") // Linux only
 		return !connected.Match(sockets)
 	})

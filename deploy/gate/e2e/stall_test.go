@@ -8,12 +8,13 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
 )
 
 // Requests that a stalledSale holds, without their last line.
@@ -28,37 +29,52 @@ const (
 // so a test can put an exact number in progress.
 type stalledSale struct {
 	*sale
-	relays   [2]string
+	relays   []*relay
 	held     atomic.Int64 // requests that the relays hold now
 	accepted atomic.Int64 // connections that the proxy has opened to them
 	proceed  chan struct{}
 	clients  []net.Conn // whose requests are held
 }
 
+// relay stands for a gate's host. It names itself in the response's header Test-Gate.
+type relay struct {
+	*httptest.Server
+	conns    sync.Map                            // its keys are the proxy's connections
+	onHealth atomic.Pointer[func(*http.Request)] // runs before each health check
+}
+
+func (r *relay) address() string { return r.Listener.Addr().String() }
+
+func (s *stalledSale) heldOrder() string {
+	return "POST /cart" + heldHeaders + "Content-Length: 0\r\nCookie: " + s.inside.Cookie + "\r\n"
+}
+
 func startStalledSale(t *testing.T, f front, gateFlags ...string) *stalledSale {
-	s := &stalledSale{sale: &sale{standIn: gatetest.NewShop()}, proceed: make(chan struct{})}
-	shop := httptest.NewServer(s.standIn)
-	t.Cleanup(shop.Close)
+	s := &stalledSale{proceed: make(chan struct{})}
 	relayed := f
 	relayed.start = func(t *testing.T, program string, a addresses) *daemon.Process {
+		a.gates = slices.Clone(a.gates)
 		for i, gate := range a.gates {
-			s.relays[i] = s.startRelay(t, gate)
+			s.relays = append(s.relays, s.startRelay(t, gate))
+			a.gates[i] = s.relays[i].address()
 		}
-		a.gates = s.relays
 		return f.start(t, program, a)
 	}
-	s.site = startSite(t, relayed, 1, shop.Listener.Addr().String(), append(gateFlags, "--open", gatetest.Open)...)
+	s.sale = startSale(t, relayed, gateFlags...)
 	t.Cleanup(func() { close(s.proceed) })
-	s.inside, s.waiting = *s.stranger(t), *s.stranger(t)
-	s.fillRoom(t)
 	return s
 }
 
 // startRelay passes on all checks. The header Test-Relay makes it hold any other request, or drop the connection after passing it on.
-func (s *stalledSale) startRelay(t *testing.T, gate string) (address string) {
+func (s *stalledSale) startRelay(t *testing.T, gate string) *relay {
 	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: gate})
 	forward.Transport = &http.Transport{MaxIdleConnsPerHost: batch}
-	relay := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	relay := &relay{}
+	relay.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Test-Gate", gate)
+		if onHealth := relay.onHealth.Load(); onHealth != nil && r.URL.Path == "/.gate/health" {
+			(*onHealth)(r)
+		}
 		switch action := r.Header.Get("Test-Relay"); {
 		case action == "", r.URL.Path == "/.gate/check":
 			forward.ServeHTTP(w, r)
@@ -72,14 +88,15 @@ func (s *stalledSale) startRelay(t *testing.T, gate string) (address string) {
 			w.WriteHeader(http.StatusNoContent)
 		}
 	}))
-	relay.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+	relay.Config.ConnState = func(conn net.Conn, state http.ConnState) {
 		if state == http.StateNew {
 			s.accepted.Add(1)
+			relay.conns.Store(conn, nil)
 		}
 	}
 	relay.Start()
 	t.Cleanup(relay.Close)
-	return relay.Listener.Addr().String()
+	return relay
 }
 
 // batch is how many clients connect at once. It is below nginx's backlog of 511.

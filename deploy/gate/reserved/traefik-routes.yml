@@ -34,7 +34,7 @@ http:
     # These two repeat only a request that was not sent. Never add `status`: it could repeat orders.
     next-gate:
       retry:
-        attempts: 4
+        attempts: 10
     await-failover:
       retry:
         attempts: 10
@@ -70,7 +70,7 @@ http:
       loadBalancer:
         servers:
           - url: http://127.0.0.1:8082
-        # A busy gate gets time to respond. The attempts of await-failover must outlast that.
+        # A busy gate gets time to respond. The retries, of 2 s each, must outlast that.
         healthCheck: &health
           path: /.gate/health
           interval: 1s

@@ -1,0 +1,109 @@
+// A Multipath TCP socket takes no filter.
+//go:debug multipathtcp=0
+
+package e2e
+
+import (
+	"errors"
+	"maps"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
+)
+
+// The subtests mostly wait for the proxies' timeouts, so all run at once, whatever -parallel allows.
+func TestProxiesTellABusyGateFromADeadOne(t *testing.T) {
+	slow.Test(t)
+	var running sync.WaitGroup
+	for name, f := range advisedFronts() {
+		running.Go(func() { // until its subtest ends
+			t.Run(name, func(t *testing.T) {
+				// A busy machine can use up the second that nginx has left after a connect timeout.
+				s := startStalledSale(t, f.edited("proxy_next_upstream_timeout 3s", "proxy_next_upstream_timeout 30s"))
+				if f.program != "nginx" { // it checks no health
+					s.checkBusyGates(t)
+				}
+				s.checkSilentHost(t)
+			})
+		})
+	}
+	running.Wait()
+}
+
+func (s *stalledSale) checkBusyGates(t *testing.T) {
+	const delay = 6 * time.Second // above each proxy's default timeout
+	var answered, abandoned atomic.Int64
+	recovered := make(chan struct{})
+	defer close(recovered)
+	respondLate := func(r *http.Request) {
+		select {
+		case <-time.After(delay):
+			answered.Add(1)
+		case <-r.Context().Done():
+			abandoned.Add(1)
+		case <-recovered:
+		}
+	}
+	for _, relay := range s.relays {
+		relay.onHealth.Store(&respondLate)
+	}
+	await(t, "the end of a slow health check", func() bool { return answered.Load()+abandoned.Load() > 0 })
+	s.checkPayingBuyers(t)
+	if n := abandoned.Load(); n > 0 {
+		t.Errorf("the proxy gave up on %d health checks within %v", n, delay)
+	}
+}
+
+// checkSilentHost loses the last gate, which is the reserved one if there is one.
+func (s *stalledSale) checkSilentHost(t *testing.T) {
+	const orders = 20
+	s.hold(t, orders, heldShortPoll)
+	if s.proxy.balancesOnly {
+		s.hold(t, orders, s.heldOrder())
+	}
+	s.release(t) // leaves idle connections
+	s.relays[len(s.relays)-1].fallSilent(t)
+	<-time.After(5 * time.Second) // the proxy's idle timeout must pass
+
+	got := countResults(orders, func() string {
+		return s.exchange(t, orderRequest("/order", s.inside.Cookie, "later"), 50*time.Second)
+	})
+	if !maps.Equal(got, map[string]int{"HTTP/1.1 303": orders}) || s.ordersOf("later") != orders {
+		t.Errorf("%d requests made %d orders, and got %v", orders, s.ordersOf("later"), got)
+	}
+	s.awaitPlace(t)
+}
+
+// fallSilent drops every packet for the relay's sockets, as if its host had lost power.
+func (r *relay) fallSilent(t *testing.T) {
+	dropPackets(t, r.Listener.(syscall.Conn))
+	for conn := range r.conns.Range {
+		dropPackets(t, conn.(syscall.Conn))
+	}
+	t.Cleanup(r.CloseClientConnections)
+}
+
+func dropPackets(t *testing.T, socket syscall.Conn) {
+	raw, err := socket.SyscallConn()
+	check(t, err)
+	keepNothing := unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
+	var refusal error
+	err = raw.Control(func(fd uintptr) {
+		refusal = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &keepNothing)
+	})
+	if errors.Is(refusal, unix.EPERM) {
+		t.Skip("this kernel lets only root filter a socket")
+	}
+	check(t, refusal)
+	if !errors.Is(err, net.ErrClosed) {
+		check(t, err)
+	}
+}

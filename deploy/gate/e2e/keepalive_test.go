@@ -1,0 +1,84 @@
+package e2e
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+)
+
+// tab is a waiting page with a connection of its own.
+type tab struct {
+	conn   net.Conn
+	cookie string
+}
+
+func (s *sale) connect(t *testing.T) tab {
+	t.Helper()
+	conn, err := net.Dial("tcp", s.front)
+	check(t, err)
+	t.Cleanup(func() { conn.Close() })
+	return tab{conn, s.waiting.Cookie}
+}
+
+// poll reports whether the proxy keeps the connection.
+func (b tab) poll(t *testing.T) (kept bool) {
+	t.Helper()
+	check(t, b.conn.SetDeadline(time.Now().Add(patience)))
+	fmt.Fprintf(b.conn, "POST /.gate/poll HTTP/1.1\r\nHost: shop.test\r\nContent-Length: 0\r\nCookie: %s\r\n\r\n", b.cookie)
+	response, err := http.ReadResponse(bufio.NewReader(b.conn), nil)
+	check(t, err)
+	defer response.Body.Close()
+	_, err = io.Copy(io.Discard, response.Body)
+	check(t, err)
+	gatetest.Equal(t, "a poll's status", response.StatusCode, http.StatusOK)
+	return !response.Close
+}
+
+// limitedTo gives a proxy room for n connections, with the advice of docs/LARGE-SALES.md for a crowd beyond that.
+func limitedTo(t *testing.T, f front, n int) front {
+	switch f.program {
+	case "nginx":
+		f.start = func(t *testing.T, program string, a addresses) *daemon.Process {
+			limits := fmt.Sprintf("events { worker_connections %d; }", n)
+			return runNginxWith(t, program, limits, shipped(t, "nginx.conf", a))
+		}
+		return f
+	case "haproxy":
+		return f.edited("maxconn 50000", fmt.Sprint("maxconn ", n), "fe_conn gt 30000", fmt.Sprint("fe_conn gt ", n/2))
+	case "caddy":
+		const site = "bind 127.0.0.1\n"
+		f = f.edited(site, site+printed(t, "LARGE-SALES.md", "caddyfile", "close"))
+	case "traefik":
+		middleware := strings.ReplaceAll("\n"+printed(t, "LARGE-SALES.md", "yaml", "close"), "\n", "\n    ")
+		f = f.edited("\n  middlewares:", "\n  middlewares:"+middleware, "middlewares: [", "middlewares: [close, ")
+	}
+	limited := f
+	limited.start = func(t *testing.T, program string, a addresses) *daemon.Process {
+		a.openFiles = n
+		return f.start(t, program, a)
+	}
+	return limited
+}
+
+func TestACrowdBeyondTheProxysLimitShutsNobodyOut(t *testing.T) {
+	const limit = 100 // connections
+	for name, f := range reservedFronts {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := startSale(t, limitedTo(t, f, limit))
+			for range 3 * limit {
+				s.connect(t).poll(t)
+			}
+			s.checkPayingBuyers(t)
+			s.checkStreams(t)
+		})
+	}
+}
