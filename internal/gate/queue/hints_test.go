@@ -39,8 +39,8 @@ func TestHintsBoundPollersThatRememberNothing(t *testing.T) {
 			hint func(time.Time) int
 			most float64
 		}{
-			"outage":         {func(now time.Time) int { return h.afterFailure(now, 1) }, 3 * usual},
-			"shared address": {h.whileCrowdedOut, 3 * usual},
+			"outage":         {func(now time.Time) int { return h.afterFailure(now, 1) }, 2 * usual},
+			"shared address": {h.whileCrowdedOut, 2 * usual},
 			"closing":        {func(now time.Time) int { return h.whileClosed(now, 1) }, max(usual, 3400)},
 		} {
 			peak := slices.Max(pollsPerSecond(crowd, 300, c.hint))
