@@ -45,7 +45,7 @@ func (t *Table) known(k *key, who identity) *waiter {
 	if w := k.reserved; w != nil && w.first.key == k && w.flags&Idempotent != 0 && w.identity() == who {
 		return w
 	}
-	if k.head == nil {
+	if k.waitlist.head == nil {
 		return nil
 	}
 	return t.owners.find(k, who)

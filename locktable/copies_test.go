@@ -23,7 +23,7 @@ func TestCopiesOfEndedSessionsAreForgotten(t *testing.T) {
 		join(connection(n), 2)
 		table.Leave(0, connection(n-1), false)
 	}
-	w := table.active([]byte("k")).head
+	w := table.active([]byte("k")).waitlist.head
 	if n := len(w.rare.claims); n > 1 {
 		t.Errorf("%d copies are kept of one waiter on two connections at most", n)
 	}

@@ -12,7 +12,7 @@ func rankOfSerial(serial uint64) rank { return rank{place: serial} }
 // commit, and neither a connected waiter nor a reservation is ahead or about to return. k is nil if the key is not active.
 func (t *Table) eligible(name []byte, k *key, at rank) bool {
 	taken := k != nil && !k.free()
-	waiterAhead := k != nil && k.head != nil && k.head.rank().less(at)
+	waiterAhead := k != nil && k.waitlist.head != nil && k.waitlist.head.rank().less(at)
 	aboutToReturn := t.returns.holdsBack(at)
 	if t.grace || taken || waiterAhead || aboutToReturn {
 		return false

@@ -58,7 +58,7 @@ func (w *QueueWalk) take() *key {
 	w.keyQueues--
 	name := append(t.nameBuf[:0], t.engine.sales.keyQueueList[w.keyQueues].name...)
 	k := t.index.find(name, t.index.hash(name))
-	if k == nil || k.head != nil {
+	if k == nil || k.waitlist.head != nil {
 		return nil
 	}
 	return k
@@ -70,8 +70,8 @@ func (w *QueueWalk) pass(k *key) {
 	case k == w.next && k == w.last:
 		w.next, w.last = nil, nil
 	case k == w.next:
-		w.next = k.above
+		w.next = k.waitlist.above
 	case k == w.last:
-		w.last = k.below
+		w.last = k.waitlist.below
 	}
 }

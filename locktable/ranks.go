@@ -36,48 +36,48 @@ func (k *key) insert(w *waiter) {
 	prev, _ := k.seek(w.rank())
 	l := w.at(k)
 	if l.prev = prev; prev == nil {
-		l.next, k.head = k.head, w
+		l.next, k.waitlist.head = k.waitlist.head, w
 	} else {
 		before := prev.at(k)
 		l.next, before.next = before.next, w
 	}
 	if l.next == nil {
-		k.tail = w
+		k.waitlist.tail = w
 	} else {
 		l.next.at(k).prev = w
 	}
-	k.waiting++
-	if k.ranks != nil {
-		k.indexInsert(w, w == k.tail)
-	} else if k.waiting > unindexedMost {
+	k.waitlist.waiting++
+	if k.waitlist.ranks != nil {
+		k.indexInsert(w, w == k.waitlist.tail)
+	} else if k.waitlist.waiting > unindexedMost {
 		k.makeIndex()
 	}
 }
 
 // remove takes w out of the queue.
 func (k *key) remove(w *waiter) {
-	if k.ranks != nil {
+	if k.waitlist.ranks != nil {
 		k.indexRemove(w)
 	}
 	l := w.at(k)
 	if l.prev == nil {
-		k.head = l.next
+		k.waitlist.head = l.next
 	} else {
 		l.prev.at(k).next = l.next
 	}
 	if l.next == nil {
-		k.tail = l.prev
+		k.waitlist.tail = l.prev
 	} else {
 		l.next.at(k).prev = l.prev
 	}
 	l.prev, l.next = nil, nil
-	k.waiting--
+	k.waitlist.waiting--
 }
 
 // ahead is how many stand before w.
 func (k *key) ahead(w *waiter) int {
-	if w == k.tail {
-		return int(k.waiting) - 1
+	if w == k.waitlist.tail {
+		return int(k.waitlist.waiting) - 1
 	}
 	_, n := k.seek(w.rank())
 	return n
@@ -91,17 +91,17 @@ func (k *key) before(place uint64) int {
 
 // seek returns the last of the waiters that rank below at, and their number.
 func (k *key) seek(at rank) (last *waiter, n int) {
-	if k.tail == nil || k.tail.rank().less(at) {
-		return k.tail, int(k.waiting)
+	if k.waitlist.tail == nil || k.waitlist.tail.rank().less(at) {
+		return k.waitlist.tail, int(k.waitlist.waiting)
 	}
-	if !k.head.rank().less(at) {
+	if !k.waitlist.head.rank().less(at) {
 		return nil, 0
 	}
-	if k.ranks == nil && k.waiting > walkMost {
+	if k.waitlist.ranks == nil && k.waitlist.waiting > walkMost {
 		k.makeIndex()
 	}
-	w := k.head
-	for x := k.ranks; x != nil; {
+	w := k.waitlist.head
+	for x := k.waitlist.ranks; x != nil; {
 		i := x.find(at)
 		for j := range i {
 			n += int(x.runs[j].size)
@@ -115,8 +115,8 @@ func (k *key) seek(at rank) (last *waiter, n int) {
 }
 
 func (k *key) makeIndex() {
-	k.ranks = &ranks{[]run{{from: k.head.rank(), first: k.head}}}
-	for w := k.head; w != nil; w = w.at(k).next {
+	k.waitlist.ranks = &ranks{[]run{{from: k.waitlist.head.rank(), first: k.waitlist.head}}}
+	for w := k.waitlist.head; w != nil; w = w.at(k).next {
 		k.indexInsert(w, true)
 	}
 }
@@ -146,9 +146,9 @@ func (x *ranks) whole() run {
 
 // indexInsert counts w, which is linked already. last says that it ranks behind everything in the index.
 func (k *key) indexInsert(w *waiter, last bool) {
-	root := run{parts: k.ranks}
+	root := run{parts: k.waitlist.ranks}
 	if rest := root.insert(k, w, last); rest.size > 0 {
-		k.ranks = &ranks{[]run{k.ranks.whole(), rest}}
+		k.waitlist.ranks = &ranks{[]run{k.waitlist.ranks.whole(), rest}}
 	}
 }
 
@@ -199,16 +199,16 @@ func (r *run) splitLeaf(k *key, w *waiter, last bool) (rest run) {
 
 // indexRemove discounts w, which is still linked. Runs are dropped when they are empty, and never merged.
 func (k *key) indexRemove(w *waiter) {
-	if k.waiting == 1 {
-		k.ranks = nil
+	if k.waitlist.waiting == 1 {
+		k.waitlist.ranks = nil
 		return
 	}
-	for len(k.ranks.runs) == 1 && k.ranks.runs[0].parts != nil {
-		k.ranks = k.ranks.runs[0].parts
+	for len(k.waitlist.ranks.runs) == 1 && k.waitlist.ranks.runs[0].parts != nil {
+		k.waitlist.ranks = k.waitlist.ranks.runs[0].parts
 	}
-	for x := k.ranks; x != nil; {
+	for x := k.waitlist.ranks; x != nil; {
 		i := 0
-		if w != k.head {
+		if w != k.waitlist.head {
 			i = x.find(w.rank())
 		}
 		r := &x.runs[i]

@@ -100,7 +100,7 @@ func (v *KeyView) State() KeyState {
 
 func (t *Table) tellChange(k *key) {
 	now := Free
-	if k.head != nil {
+	if k.waitlist.head != nil {
 		now = WaitedFor
 	} else if k.holder != nil {
 		now = Held
@@ -112,7 +112,7 @@ func (t *Table) tellChange(k *key) {
 // is handed over.
 func (t *Table) tellChanges(g *grant) {
 	if g.single() {
-		if g.key.head == nil {
+		if g.key.waitlist.head == nil {
 			t.tellChange(g.key)
 		}
 		return
@@ -120,7 +120,7 @@ func (t *Table) tellChanges(g *grant) {
 	for rest := g.keys(); len(rest) > 0; {
 		var name []byte
 		name, rest = rest.first()
-		if k := t.index.find(name, t.index.hash(name)); k != nil && k.head == nil {
+		if k := t.index.find(name, t.index.hash(name)); k != nil && k.waitlist.head == nil {
 			t.tellChange(k)
 		}
 	}
