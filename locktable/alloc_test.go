@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -137,10 +138,8 @@ func TestWaiterIsSmall(t *testing.T) {
 
 // TestKeysLeaveNothing acquires and releases a million keys, fewer with the race detector: the heap is back within a MiB.
 func TestKeysLeaveNothing(t *testing.T) {
+	slow.Test(t)
 	keys := manyKeys
-	if testing.Short() {
-		keys = 100_000
-	}
 	for _, sets := range []bool{false, true} {
 		a := newAlone(large)
 		s := session(0, 0, 1)

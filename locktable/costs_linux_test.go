@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -57,6 +58,7 @@ func TestManyLinesOfOneSession(t *testing.T) {
 // Leases that have ended meanwhile, and grants that nobody has read, hold the table no longer than a batch may at a time. If each looked at
 // all keys that the others have touched, 16,384 would take half a second.
 func TestManyEndsAtOnce(t *testing.T) {
+	slow.Test(t)
 	keys := names(16_384)
 	for name, undelivered := range map[string]bool{"leases": false, "undelivered grants": true} {
 		var longest []time.Duration
@@ -112,6 +114,7 @@ func (a *alone) meet(t *testing.T, until time.Duration) (longest time.Duration) 
 // Deadlines are sorted anew as they come nearer. 100,000 leases of ten minutes hold the table no longer than a batch may at a time, where
 // all at once took 30 ms.
 func TestManyDeadlinesComeNearer(t *testing.T) {
+	slow.Test(t)
 	const ends = 10 * time.Minute
 	var longest []time.Duration
 	for range 3 {
@@ -135,6 +138,7 @@ func TestManyDeadlinesComeNearer(t *testing.T) {
 
 // The same holds if all end in one millisecond. In one go, 65,536 waits took 8 ms, and as many leases 60 ms.
 func TestManyEndsInOneMillisecond(t *testing.T) {
+	slow.Test(t)
 	keys := names(65_536)
 	for name, wait := range map[string]time.Duration{"leases": 0, "waits": time.Second} {
 		var longest []time.Duration
@@ -209,6 +213,7 @@ func TestManyLeaveWhileInFlight(t *testing.T) {
 // Joins that have waited for the end of a grace are granted a part at a time, in records that are no larger than others. In one go,
 // 16,384 held the table for 30 ms.
 func TestManyWakeAfterAGrace(t *testing.T) {
+	slow.Test(t)
 	const grace = time.Minute
 	keys := names(16_384)
 	waiting := func() *alone {
@@ -261,6 +266,7 @@ func TestReturnsInTime(t *testing.T) {
 
 // No part of a snapshot of as many keys as a cluster may have holds the table for long.
 func TestSnapshotInParts(t *testing.T) {
+	slow.Test(t)
 	a := newAlone(large)
 	for i := range 65_536 {
 		acq := lease(session(0, 0, 1), keySet(fmt.Sprintf("%0128d", i)), 0)

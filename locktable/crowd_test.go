@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -141,6 +142,7 @@ func measureCrowds(byRate bool, shares []float64) (admissions, medianETA float64
 }
 
 func TestAbsentBuyersCostLittleAndKeepTheirPlace(t *testing.T) {
+	slow.Test(t)
 	for _, tc := range []struct {
 		name               string
 		shares             []float64 // by buyerKind
@@ -152,9 +154,6 @@ func TestAbsentBuyersCostLittleAndKeepTheirPlace(t *testing.T) {
 	} {
 		for _, byRate := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, by rate %v", tc.name, byRate), func(t *testing.T) {
-				if testing.Short() && (tc.name != "mixed" || !byRate) {
-					t.Skip("not in the short form")
-				}
 				want := tc.byCapacity
 				if byRate {
 					want = tc.byRate

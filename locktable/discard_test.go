@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 	"weak"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // saleToDiscard returns a leading table with locks, carts and a queue, and its snapshot.
@@ -38,7 +40,7 @@ func TestDiscardedTableIsUnusableUntilASnapshotIsInstalled(t *testing.T) {
 		broken = append(broken, snapshot[:size])
 	}
 	for i, b := range broken {
-		if testing.Short() && i > 1 && i%20 != 0 {
+		if !slow.Enabled() && i > 1 && i%20 != 0 {
 			continue
 		}
 		if err := s.Restore(s.now, b); !errors.Is(err, ErrRecord) {

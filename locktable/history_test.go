@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -375,9 +376,9 @@ func newMix(seed uint64, cluster bool) *mix {
 	return &mix{Rand: rand.New(rand.NewPCG(seed, 1)), d: newDuel(), cluster: cluster}
 }
 
-// runs returns how many of n random runs a test plays: all, or a tenth under -short.
+// runs returns how many of n random runs a test plays: all, or a tenth without the slow tests.
 func runs(n int) uint64 {
-	if testing.Short() {
+	if !slow.Enabled() {
 		n = (n + 9) / 10
 	}
 	return uint64(n)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -153,7 +154,7 @@ func halfASecondOf(rate int) int { return (rate + 1) / 2 }
 func TestARateIsKeptOnASlowLog(t *testing.T) {
 	const ms = time.Millisecond
 	secondsByRate := map[int]int{1: 24, 2: 24, 5: 12, 100: 8, 800: 4}
-	if testing.Short() {
+	if !slow.Enabled() {
 		secondsByRate = map[int]int{5: 12}
 	}
 	for _, c := range []struct {
@@ -307,6 +308,7 @@ func (s *slowLog) refuse() {
 }
 
 func TestTheEstimatedWaitHoldsOnASlowLog(t *testing.T) {
+	slow.Test(t)
 	for _, c := range []struct {
 		rate  int
 		round time.Duration

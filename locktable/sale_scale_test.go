@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -127,11 +128,9 @@ func (s *saleTable) failover() {
 }
 
 func TestShuffleIsUniformAndSurvivesFailover(t *testing.T) {
+	slow.Test(t)
 	const late, bins = 100, 10
 	early := manyKeys / 10
-	if testing.Short() {
-		early = min(early, 10_000)
-	}
 	served := func(interrupt func(*saleTable)) (arrivals []int) {
 		s := newSaleTable(roomy)
 		s.idle = "2h" // a waiting list, so nobody is passed over
@@ -199,6 +198,7 @@ func TestRateIsReachedAndNeverExceeded(t *testing.T) {
 }
 
 func TestWaitingReservationsAreSmallAndSweptInBatches(t *testing.T) {
+	slow.Test(t)
 	const buyers = manyKeys / 10
 	s := newSaleTable(roomy)
 	s.SetVersion(locktable.FormatReservations) // remembers no endings

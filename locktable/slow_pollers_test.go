@@ -3,11 +3,11 @@ package locktable_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -132,17 +132,15 @@ func pacedShare(t *testing.T, p pollers) float64 {
 }
 
 func TestSlowPollersAreAdmittedAtTheRate(t *testing.T) {
+	slow.Test(t)
 	var crowds []pollers
 	for _, gap := range []time.Duration{time.Second, 5 * time.Second, 20 * time.Second, time.Minute} {
 		for _, rate := range []int{1, 2, 5} {
-			for _, slow := range []float64{0, 0.2, 0.6, 1} {
-				crowds = append(crowds, pollers{rate: rate, slow: slow, gap: gap}, pollers{rate: rate, slow: slow, gap: gap, uneven: true})
+			for _, share := range []float64{0, 0.2, 0.6, 1} {
+				crowds = append(crowds, pollers{rate: rate, slow: share, gap: gap}, pollers{rate: rate, slow: share, gap: gap, uneven: true})
 			}
 		}
 		crowds = append(crowds, pollers{rate: 50, slow: 1, gap: gap, uneven: true})
-	}
-	if testing.Short() {
-		crowds = slices.DeleteFunc(crowds, func(p pollers) bool { return p.rate > 2 || p.slow < 0.6 })
 	}
 	lowest := 1.0
 	for _, p := range crowds {
@@ -157,6 +155,7 @@ func TestSlowPollersAreAdmittedAtTheRate(t *testing.T) {
 
 // The first claims of each batch use up the burst, and the others wait for a later batch. That delay must not add up.
 func TestBuyersWhoPollTogetherAreAdmittedAtTheRate(t *testing.T) {
+	slow.Test(t)
 	for _, gap := range []time.Duration{5 * time.Second, 20 * time.Second, time.Minute} {
 		s := newPollerSale(t, pollers{rate: 5, slow: 1, gap: gap, together: true}, true)
 		s.pass(3*time.Minute, false)
@@ -169,14 +168,12 @@ func TestBuyersWhoPollTogetherAreAdmittedAtTheRate(t *testing.T) {
 }
 
 func TestAnOutageEndsWithoutABurstOfSlowPollers(t *testing.T) {
+	slow.Test(t)
 	outages := []time.Duration{5 * time.Second, 20 * time.Second, 2 * time.Minute}
-	if testing.Short() {
-		outages = outages[1:2]
-	}
 	for _, gap := range []time.Duration{5 * time.Second, 20 * time.Second, time.Minute} {
-		for _, slow := range []float64{0.6, 1} {
+		for _, share := range []float64{0.6, 1} {
 			for _, outage := range outages {
-				s := newPollerSale(t, pollers{rate: 5, slow: slow, gap: gap}, true)
+				s := newPollerSale(t, pollers{rate: 5, slow: share, gap: gap}, true)
 				s.pass(2*time.Minute, false)
 				s.pass(outage, true)
 				s.pass(3*time.Minute, false)
