@@ -11,6 +11,7 @@ import (
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/bench/frames"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 func setSemaphore(t *testing.T, n *fleet.Node, name, controls string) {
@@ -206,6 +207,19 @@ func TestResetAfterARehearsal(t *testing.T) {
 	reserve(t, node, "cart", `{"keys":["seat#1"],"lease_seconds":600}`, http.StatusOK)
 	p.Text("#keys", "^seat#1")
 	p.Text("#all-counts", `free 0\s+held 1\s`)
+}
+
+func TestTheWaitOfAnOpeningIsExplained(t *testing.T) {
+	slow.Test(t)
+	node := start(t, 1).Nodes[0]
+	p := openPage(t, "http://"+node.Admin+"/")
+	setSemaphore(t, node, "door", `{"capacity":500,"open_at":"+1h"}`)
+	for i := range 4001 {
+		reserve(t, node, fmt.Sprint("buyer-", i), `{"semaphore":"door","claim_seconds":300}`, http.StatusAccepted)
+	}
+	setSemaphore(t, node, "door", `{"open_at":"now"}`)
+	p.Text("#state", "^OPENING$")
+	p.Text("#why", `^door: waiting up to \d+ s for the first buyers`)
 }
 
 func TestChoiceAmongSemaphores(t *testing.T) {
