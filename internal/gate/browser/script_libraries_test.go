@@ -13,8 +13,6 @@ import (
 	"github.com/ticketing-go/ticketing/internal/testkit/webdriver"
 )
 
-const storefrontPackages = "axios@1.23.0 ky@2.2.0 jquery@4.1.0 @apollo/client@4.3.8 graphql@16.15.0 rxjs@7.8.2 zone.js@0.16.3 esbuild@0.28.2"
-
 // libraries are modules that define send as clients do.
 var libraries = map[string]string{
 	"axios": `import axios from "axios";
@@ -80,8 +78,8 @@ func (r *room) openStorefrontWith(script string) {
 
 func TestScriptWithLibraries(t *testing.T) {
 	t.Parallel()
+	packages := findLibraries(t)
 	page := webdriver.Open(t, "about:blank")
-	packages := installLibraries(t, "storefront", storefrontPackages)
 	run := func(name, script string, scenario func(*room)) {
 		t.Run(name, func(t *testing.T) {
 			r := newRoom(t, page)

@@ -1,11 +1,12 @@
 package browser
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,19 +14,21 @@ import (
 	"github.com/ticketing-go/ticketing/internal/testkit/webdriver"
 )
 
-// installLibraries returns the directory of a named set of npm packages.
-func installLibraries(t *testing.T, name, packages string) string {
+// findLibraries returns the directory in which scripts/test has installed the npm packages of
+// testdata/libraries.txt. It skips the test if they are missing or outdated.
+func findLibraries(t *testing.T) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("installs npm packages")
-	}
-	cmd := exec.CommandContext(t.Context(), "bash", "-c", `. scripts/tools.sh && node_tools `+name+" "+packages+` >&2 && echo "$NODE_PATH"`)
-	cmd.Dir, cmd.Stderr = "../../..", os.Stderr
-	dir, err := cmd.Output()
+	wanted, err := os.ReadFile("testdata/libraries.txt")
 	if err != nil {
-		t.Fatalf("cannot install %s: %v", packages, err)
+		t.Fatal(err)
 	}
-	return strings.TrimSpace(string(dir))
+	tools := cmp.Or(os.Getenv("TICKETING_TOOLS"), filepath.Join(os.TempDir(), "ticketing-tools"))
+	dir := filepath.Join(tools, "browser-libraries")
+	installed, err := os.ReadFile(filepath.Join(dir, "installed"))
+	if err != nil || !slices.Equal(strings.Fields(string(installed)), strings.Fields(string(wanted))) {
+		t.Skip("needs the npm packages that `scripts/test tests` installs")
+	}
+	return filepath.Join(dir, "node_modules")
 }
 
 // inBothRooms runs a scenario in an empty room and behind a queue.
@@ -42,8 +45,8 @@ func inBothRooms(t *testing.T, page *webdriver.Page, name string, scenario func(
 // TestShops follows a buyer whose visit has ended, in shops that do not load their pages in the usual way.
 func TestShops(t *testing.T) {
 	t.Parallel()
+	dir := findLibraries(t)
 	page := webdriver.Open(t, "about:blank")
-	dir := installLibraries(t, "pages", "htmx2@npm:htmx.org@2.0.11 htmx4@npm:htmx.org@4.0.1 @hotwired/turbo@8.0.23")
 	for name, file := range map[string]string{
 		"htmx 2": "htmx2/dist/htmx.js", "htmx 4": "htmx4/dist/htmx.js", "Turbo": "@hotwired/turbo/dist/turbo.es2017-umd.js",
 	} {
