@@ -108,6 +108,16 @@ func (r *room) join(uri string) string {
 // pollNow saves the wait for the page's timer.
 func (r *room) pollNow() { r.Eval(`document.dispatchEvent(new Event("resume"))`, nil) }
 
+// startOutage makes the gate unreachable, and has the page and its frames poll until they say so.
+func (r *room) startOutage() {
+	r.t.Helper()
+	r.unreachable.Store(true)
+	r.Eval(`void (window.documents = [window, ...Array.from(frames)].map(frame => frame.document))`, nil)
+	r.Eval(`window.waker = setInterval(() => documents.forEach(target => target.dispatchEvent(new Event("resume"))), 1000)`, nil)
+	r.Await(`documents.every(target => target.querySelector("[data-state=outage]"))`)
+	r.Eval(`clearInterval(waker)`, nil)
+}
+
 func (r *room) wantRoom(inside, waiting int) {
 	r.t.Helper()
 	door, err := r.server.Reservations().Semaphore(r.t.Context(), "door")
@@ -300,8 +310,7 @@ func states(r *room) {
 	r.pollNow()
 	r.shows("paused", "paused")
 
-	r.unreachable.Store(true)
-	r.pollNow()
+	r.startOutage()
 	r.shows("outage", "temporarily unavailable")
 	r.Text("#reference", reference)
 	r.unreachable.Store(false)

@@ -39,6 +39,7 @@ func TestPollers(t *testing.T) {
 	for name, poller := range pollers {
 		t.Run(name+" at the end of a countdown", func(t *testing.T) { endOfCountdown(newRoom(t, page), poller.open, poller.shown) })
 		t.Run(name+" in an outage", func(t *testing.T) { backOff(newRoom(t, page), poller.open) })
+		t.Run(name+" after a failed poll", func(t *testing.T) { briefFailure(newRoom(t, page), poller.open, poller.shown) })
 	}
 }
 
@@ -65,6 +66,35 @@ func endOfCountdown(r *room, open func(*room), shown string) {
 	r.Await(`pauses.length === 2`)
 	r.pollNow()
 	r.Text(shown, `You are in the queue[^]*Your position`)
+}
+
+func briefFailure(r *room, open func(*room), shown string) {
+	admin, ctx := r.server.Admin(), r.t.Context()
+	pauses := 1
+	poll := func(fails bool) {
+		r.unreachable.Store(fails)
+		r.pollNow()
+		pauses++
+		r.Await(fmt.Sprint("pauses.length === ", pauses))
+	}
+	r.must(admin.SetSemaphore(ctx, "door", reservation.Controls{Rate: "1/m", OpenAt: r.server.Now().Add(time.Hour)}))
+	r.enqueue(30)
+	open(r)
+	r.Await("pauses.length === 1")
+
+	poll(true)
+	poll(true) // waking fires several events
+	r.Eval("clock += 20000", nil)
+	r.Text(shown, `has not started[^]*00:59:40`)
+
+	r.must(admin.SetSemaphore(ctx, "door", reservation.Controls{OpenNow: true}))
+	poll(false)
+	poll(true)
+	r.Text(shown, `You are in the queue[^]*Your position\s*3\d`)
+
+	r.Eval("clock += 3500", nil) // the earliest retry
+	poll(true)
+	r.Text(shown, "temporarily unavailable")
 }
 
 func backOff(r *room, open func(*room)) {

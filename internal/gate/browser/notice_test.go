@@ -20,8 +20,6 @@ func notices(r *room) {
 	r.Text("#message", "^<b>Standing</b> is sold out$")
 	r.shows("draw", "has not started")
 
-	r.unreachable.Store(true)
-	r.pollNow()
-	r.Await(`document.querySelector("#room").dataset.state === "outage"`)
+	r.startOutage()
 	r.Text("#message", "sold out$")
 }

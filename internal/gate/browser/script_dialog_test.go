@@ -69,7 +69,7 @@ func dialogLikePage(r *room) {
 
 	r.must(admin.PauseSemaphore(ctx, "door"))
 	r.wantDialogLikePage("paused")
-	r.unreachable.Store(true)
+	r.startOutage()
 	r.wantDialogLikePage("temporarily unavailable.*Floor.*Reference")
 	r.unreachable.Store(false)
 	r.must(admin.CloseSemaphore(ctx, "door", "Sold out."))

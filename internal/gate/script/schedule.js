@@ -4,10 +4,13 @@
 
 const shortestRetry = 5; // seconds
 const longestRetryWithoutPlace = 30; // seconds
+const wakingTime = 3000; // ms in which a waking page polls several times; below shortestRetry with its jitter
 
 /** @type {number | undefined} The seconds between polls while the queue last worked; 0 near the front. */
 let usualPause;
 let nextRetry = 0; // seconds
+/** @type {number | undefined} When the first of the latest polls failed, if they did. */
+let failingSince;
 
 /** @type {(seconds: number) => number} Returns milliseconds. A pause is never longer than the hint, which the server relies on. */
 export const withJitter = seconds => 1000 * seconds * (0.7 + 0.3 * Math.random());
@@ -33,4 +36,23 @@ export function pauseAfter(place) {
   const seconds = Math.max(nextRetry, shortestRetry);
   nextRetry = Math.min(2 * seconds, usualPause ?? longestRetryWithoutPlace);
   return seconds;
+}
+
+/**
+ * Reports whether a poll has failed in a way that should leave the countdown or the position on show.
+ * A phone often wakes before its network, so only a failed retry counts as an outage. Call it once for each poll.
+ * @param {Place} shown
+ * @param {Place} response
+ * @returns {boolean}
+ */
+export function isBriefFailure(shown, response) {
+  const wasRefused = response.state === "full" && shown.state !== "full" && response.id === shown.id;
+  const hasFailed = response.state === "outage" || wasRefused;
+  const showsFigure = shown.ahead !== undefined || shown.opens_in_seconds !== undefined;
+  if (!hasFailed || !showsFigure) {
+    failingSince = undefined;
+    return false;
+  }
+  if (failingSince === undefined) failingSince = Date.now();
+  return Date.now() - failingSince < wakingTime;
 }
