@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/types"
@@ -20,6 +21,8 @@ type segmentList struct {
 	dir   string
 	acked *ackedMark
 	fail  func(error) error // logFiles.fail
+
+	stored atomic.Pointer[types.PersistentState] // the list as it was last loaded or committed
 }
 
 // Load is part of types.MetaStore.
@@ -31,6 +34,7 @@ func (l *segmentList) Load(dir string) (types.PersistentState, error) {
 	if len(list.Segments) > 0 {
 		err = l.replaceFull(&list)
 	}
+	l.stored.Store(&list)
 	return list, err
 }
 

@@ -63,7 +63,9 @@ func listSnapshots(dir string) ([]snapshotDir, error) {
 			snapshots = append(snapshots, s)
 		}
 	}
-	slices.SortFunc(snapshots, func(a, b snapshotDir) int { return cmp.Compare(b.index, a.index) })
+	slices.SortFunc(snapshots, func(a, b snapshotDir) int {
+		return cmp.Or(cmp.Compare(b.index, a.index), cmp.Compare(b.millis, a.millis))
+	})
 	return snapshots, err
 }
 

@@ -15,6 +15,7 @@ func (l *segmentList) CommitState(list types.PersistentState) error {
 	if err := l.BoltMetaDB.CommitState(list); err != nil {
 		return l.fail(fmt.Errorf("updating %s: %w", walMetaName, err))
 	}
+	l.stored.Store(&list)
 	l.trimSealed(list)
 	return nil
 }
