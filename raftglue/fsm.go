@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -56,6 +57,7 @@ type fsm struct {
 	applied   atomic.Uint64            // index of the last entry that the Machine has been given
 
 	snapshotBytes atomic.Int64 // size of the last snapshot written or restored
+	restoring     sync.Mutex   // held by Restore, and by a capture outside Raft's FSM goroutine
 }
 
 // readable says whether this version reads a record or a snapshot.

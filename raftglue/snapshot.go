@@ -68,6 +68,8 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 // Restore implements raft.FSM.
 func (f *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
+	f.restoring.Lock()
+	defer f.restoring.Unlock()
 	if err := f.unread.Load(); err != nil {
 		return *err
 	}

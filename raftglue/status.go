@@ -44,8 +44,8 @@ func (n *Node) Status() Status {
 	s.CommitIndex, s.AppliedIndex, s.LastIndex = c.raft.CommitIndex(), c.raft.AppliedIndex(), c.raft.LastIndex()
 	s.Elections, s.RecordsInFlight = c.elections.Load(), int(c.unresolved.Load())
 	s.LogEntries, s.LogBytes = c.stores.Size()
-	if newest := c.newestSnapshot(); newest != nil && newest.index > 0 {
-		s.SnapshotIndex, s.SnapshotAge = newest.index, time.Since(newest.begun)
+	if index, begun := c.stores.NewestSnapshot(); index > 0 {
+		s.SnapshotIndex, s.SnapshotAge = index, time.Since(begun)
 	}
 	s.Commits = c.commits.histogram()
 	if leading {
@@ -61,20 +61,6 @@ func (n *Node) Status() Status {
 		s.Leader = s.Members[i].Client
 	}
 	return s
-}
-
-type snapshotInfo struct {
-	index uint64 // 0: there is none
-	begun time.Time
-}
-
-// newestSnapshot does not read a stalled disk, because the metrics must report the stall. It then returns its last result, or nil.
-func (c *consensus) newestSnapshot() *snapshotInfo {
-	if !c.stores.Stalled() {
-		index, begun := c.stores.NewestSnapshot()
-		c.lastSnapshot.Store(&snapshotInfo{index, begun})
-	}
-	return c.lastSnapshot.Load()
 }
 
 func (n *Node) roleName(c *consensus, leading bool) string {
