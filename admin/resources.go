@@ -19,6 +19,8 @@ func (p page) resources(s *Numbers) {
 		p.gauge("certificate_not_after_timestamp_seconds", float64(c.NotAfter.Unix()), c.Setting)
 	}
 	p.flag("disk_stalled", s.DiskStalled)
+	p.flag("disk_damaged", s.DiskDamaged)
+	p.counter("disk_damage_found_total", float64(s.DiskDamageFound))
 	for _, d := range s.Disks {
 		p.gauge("disk_free_bytes", float64(d.Free), d.Setting)
 		p.gauge("disk_size_bytes", float64(d.Size), d.Setting)
