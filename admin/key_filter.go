@@ -15,7 +15,7 @@ func readKeyFilter(q url.Values) keyFilter {
 	return keyFilter{prefix: q.Get("prefix"), withoutPermits: q.Get("permits") == "false"}
 }
 
-// isQuick reports whether the caller prefers a partial result to a scan of more than quickKeys.
+// isQuick reports whether the caller prefers a partial result to a scan of more than QuickKeys.
 func isQuick(q url.Values) bool { return q.Get("quick") == "true" }
 
 // matcher returns a test of keys for the semaphores that exist now. The test does not call the lock table, so a walk may use it.

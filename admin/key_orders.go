@@ -4,11 +4,14 @@ import (
 	"bytes"
 	"cmp"
 	"container/heap"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/ticketing-go/ticketing/locktable"
 )
+
+const defaultOrder = "waiters"
 
 // orders are the ways in which keys can be asked for: a negative number says that a comes first.
 var orders = map[string]func(a, b *locktable.KeyView) int{
@@ -24,9 +27,10 @@ var orders = map[string]func(a, b *locktable.KeyView) int{
 func needsAllKeys(order string) bool { return order == "held" }
 
 // waitedFor is for how long the holder of a key has had it, if anybody waits for it and the holder is not a reservation.
+// Otherwise it is less than any such time.
 func waitedFor(v *locktable.KeyView) time.Duration {
-	if v.Waiters == 0 || v.Reserved {
-		return 0
+	if v.Waiters == 0 || v.Reserved || v.Token == 0 {
+		return math.MinInt64
 	}
 	return v.Held
 }

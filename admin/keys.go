@@ -41,7 +41,7 @@ func (p *pages) keys(w http.ResponseWriter, r *http.Request) {
 		p.key(w, r)
 		return
 	}
-	sort := cmp.Or(q.Get("sort"), "waiters")
+	sort := cmp.Or(q.Get("sort"), defaultOrder)
 	if orders[sort] == nil {
 		http.Error(w, "sort must be waiters, oldest, held or stuck", http.StatusBadRequest)
 		return
@@ -50,6 +50,7 @@ func (p *pages) keys(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
+	w.Header().Set(finishedHeader, "true")
 	progress := &progressLines{w: w, source: p.source, wanted: wantsProgress(r)}
 	about := subject{filter: readKeyFilter(q), allKeys: needsAllKeys(sort), quick: isQuick(q)}
 	s, err := p.surveys.of(r.Context(), about, limit, progress.report)
@@ -64,15 +65,15 @@ func (p *pages) keys(w http.ResponseWriter, r *http.Request) {
 		holders[i] = found[i].Session
 	}
 	who, age := p.source.Connections(r.Context(), holders), time.Since(s.at)
-	list := answer.Keys{Keys: []answer.Key{}, Partial: s.partial}
+	list := []answer.Key{}
 	for i := range found {
 		key := answerOf(string(found[i].Key), &found[i], age, who[i])
 		if key.Token != 0 && key.LeaseLeft == 0 {
 			key.LeaseLeft = p.leaseNow(&found[i]).Seconds()
 		}
-		list.Keys = append(list.Keys, key)
+		list = append(list, key)
 	}
-	writeJSON(w, &list)
+	writeJSON(w, finishList(list, sort, limit, s.sampled))
 }
 
 // leaseNow returns what is left of a grant's lease, which its holder may have renewed since a survey saw it.

@@ -199,8 +199,8 @@ func TestOneKeyWithItsQueue(t *testing.T) {
 
 // Of the keys that are stuck the one that was held the longest comes first, however long others were waited for.
 func TestStuckKeysFirst(t *testing.T) {
-	busy := locktable.KeyView{Held: 16 * time.Second, Waiters: 900, OldestWait: time.Hour}
-	stuck := locktable.KeyView{Held: time.Minute, Waiters: 1, OldestWait: time.Second}
+	busy := locktable.KeyView{Token: 2, Held: 16 * time.Second, Waiters: 900, OldestWait: time.Hour}
+	stuck := locktable.KeyView{Token: 1, Held: time.Minute, Waiters: 1, OldestWait: time.Second}
 	alone := locktable.KeyView{Held: time.Hour}
 	list := []*locktable.KeyView{&alone, &busy, &stuck}
 	slices.SortFunc(list, orders["stuck"])

@@ -53,7 +53,10 @@ func newLeaderProxy(source Source, failures *log.Logger) *leaderProxy {
 				r.Out.Header.Del("Authorization") // was for this member
 				r.Out.Header.Set(askedBy, r.In.RemoteAddr)
 			},
-			ModifyResponse: rejectOldLeader,
+			ModifyResponse: func(r *http.Response) error {
+				finishOlderList(r, source)
+				return rejectOldLeader(r)
+			},
 			ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
 				if errors.As(err, new(*http.MaxBytesError)) {
 					http.Error(w, fmt.Sprintf("the body exceeds %d bytes", maxBodyBytes), http.StatusRequestEntityTooLarge)

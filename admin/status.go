@@ -102,6 +102,9 @@ func newStatusPage(s *Numbers, ready bool, reason string) *StatusPage {
 	if s.Cluster != nil {
 		p.Cluster = &StatusCluster{s.Cluster, s.Leader03, s.Leader01}
 	}
+	if s.Cluster != nil && s.Cluster.Role != "leader" {
+		p.Notice += "; only the leader counts waiters and requests: see /status?of=leader"
+	}
 	if s.Fingerprint != [32]byte{} {
 		p.Fingerprint = hex.EncodeToString(s.Fingerprint[:])
 	}

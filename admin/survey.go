@@ -11,6 +11,15 @@ import (
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
+// Limits that a Source needs to pace its walks. Their values may change between releases.
+const (
+	// QuickKeys is how many keys a quick search scans in vain before it gives up.
+	QuickKeys = 100_000
+	// QueueWalkRest is for how many times its duration the result of a walk over the queues is reused.
+	// Under load it alternates with requests, so it gets about a thirtieth of the table's time.
+	QueueWalkRest = 15
+)
+
 const (
 	// keysKept is how many keys of each order a survey keeps, unless somebody asks for more.
 	keysKept = 100
@@ -18,13 +27,9 @@ const (
 	surveysKept = 8
 	// sampleKeys is how many keys a survey scans before it may turn to those that are waited for.
 	sampleKeys = 1 << 14
-	// quickKeys is how many keys a quick search scans in vain before it gives up.
-	quickKeys = 100_000
 	// A survey is shown again for surveyPace times as long as its scan took, and a second at least.
-	// A long scan mostly pauses, so it gets about a thirtieth of the table's time. A walk over the
-	// queues does not pause, and counts queuesPace times.
+	// A long scan mostly pauses, so it gets about a thirtieth of the table's time.
 	surveyPace = 4
-	queuesPace = 15
 	// progressPeriod is how often a survey reports that it has advanced.
 	progressPeriod = 250 * time.Millisecond
 )
@@ -38,7 +43,7 @@ type walkFunc = func(show func(*locktable.KeyView), between func() bool) bool
 type subject struct {
 	filter  keyFilter
 	allKeys bool // see needsAllKeys; otherwise, a large table is only sampled for keys without waiters
-	quick   bool // the scan ends after quickKeys, even if the list is not full
+	quick   bool // the scan ends after QuickKeys, even if the list is not full
 }
 
 // survey is what one walk has found.
@@ -53,7 +58,7 @@ type survey struct {
 	at      time.Time                      // when it began: its times are of that moment
 	until   time.Time                      // how long it is shown
 	first   map[string][]locktable.KeyView // by order, sorted
-	partial bool                           // a quick search gave up, and may have missed keys without waiters
+	sampled bool                           // the scan ended early, and may have missed keys without waiters
 }
 
 // answers reports whether a finished survey can be shown for a subject.
@@ -187,20 +192,19 @@ func (ss *surveys) walk(s *survey, goOn func() bool) (complete bool) {
 		return goOn()
 	}
 
-	sampled := false
 	complete = ss.source.WalkKeys(show, func() bool {
 		if ss.walkQueues != nil {
 			filled := !s.allKeys && scanned > sampleKeys && matched >= s.kept
-			s.partial = s.quick && !filled && scanned > quickKeys
-			sampled = filled || s.partial
+			givesUp := s.quick && scanned > QuickKeys
+			s.sampled = filled || givesUp
 		}
-		return between() && !sampled
+		return between() && !s.sampled
 	})
 	rest := surveyPace * time.Since(s.at)
-	if sampled {
+	if s.sampled {
 		began := time.Now()
 		complete = ss.walkQueues(show, between)
-		rest += queuesPace * time.Since(began)
+		rest += QueueWalkRest * time.Since(began)
 	}
 	if complete {
 		s.first = found.sorted(s.kept)

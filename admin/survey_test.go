@@ -133,15 +133,15 @@ func TestQuickSearchGivesUpAndSaysSo(t *testing.T) {
 	}{
 		{"prefix=seat-13107&quick=true", []string{"seat-131071", "seat-13107"}, true},
 		{"prefix=seat-13107", []string{"seat-131071", "seat-13107", "seat-131070"}, false},
-		{"prefix=seat-1&quick=true&limit=2", []string{"seat-131071", "seat-1"}, false},
+		{"prefix=seat-1&quick=true&limit=2", []string{"seat-131071", "seat-1"}, true},
 	} {
 		s.scanned.Store(0)
 		body := record(t.Context(), h, "/keys?"+c.query).Body.String()
 		if got := namesIn(t, body); !slices.Equal(got, c.want) || strings.Contains(body, `"partial"`) != c.partial {
 			t.Errorf("%s: got %s, want %q with partial %v", c.query, body, c.want, c.partial)
 		}
-		if got := s.scanned.Load(); c.partial && got > quickKeys+stadiumStepKeys {
-			t.Errorf("%s: %d keys were scanned, want about %d", c.query, got, quickKeys)
+		if got := s.scanned.Load(); c.partial && got > QuickKeys+stadiumStepKeys {
+			t.Errorf("%s: %d keys were scanned, want about %d", c.query, got, QuickKeys)
 		}
 	}
 }
@@ -242,16 +242,16 @@ func TestWatchCanBeginWithASample(t *testing.T) {
 		t.Errorf("sample=0: got %d, want 400", w.Code)
 	}
 	keys := partialSnapshot(t, h, "/watch?sample=2000")
-	if want := 2 * stadiumStepKeys; keys != want || s.scanned.Load() != int64(want) {
-		t.Errorf("%d keys were sent and %d scanned, want %d", keys, s.scanned.Load(), want)
+	if want := 2 * stadiumStepKeys; keys != want+2 || s.scanned.Load() != int64(want) {
+		t.Errorf("%d keys were sent and %d scanned, want %d, and the two queues", keys, s.scanned.Load(), want)
 	}
 }
 
 func TestQuickWatchGivesUp(t *testing.T) {
 	s := &stadium{}
 	keys := partialSnapshot(t, s.routes(t), "/watch?prefix=seat-13107&quick=true")
-	if keys != 1 || s.scanned.Load() > quickKeys+stadiumStepKeys {
-		t.Errorf("%d keys were sent and %d scanned, want 1 of about %d", keys, s.scanned.Load(), quickKeys)
+	if keys != 2 || s.scanned.Load() > QuickKeys+stadiumStepKeys {
+		t.Errorf("%d keys were sent and %d scanned, want 1 of about %d, and a queue", keys, s.scanned.Load(), QuickKeys)
 	}
 }
 

@@ -201,7 +201,7 @@ func (p *pages) watchKeys(w http.ResponseWriter, r *http.Request) {
 		steps, more, ok := p.watch.after(next)
 		if next == 0 || !ok {
 			next = p.watch.now()
-			if !e.snapshot(r.Context(), p.source, next, sample) {
+			if !p.sendSnapshot(r.Context(), e, next, sample) {
 				return
 			}
 			continue
@@ -255,32 +255,6 @@ type events struct {
 	filter     keyFilter
 	quick      bool
 	semaphores Semaphores
-}
-
-// snapshot sends the keys that are not free, as many at a time as one look shows. It stops early once it has a sample of that size,
-// or if it is quick and has passed over quickKeys.
-func (e *events) snapshot(ctx context.Context, source Source, number uint64, sample int) bool {
-	name, gone := "snapshot", false
-	var part []answer.Change
-	matches := e.filter.matcher(e.semaphores)
-	passedOver := 0
-	enough := func() bool { return sample <= 0 || e.quick && passedOver > quickKeys }
-	complete := source.WalkKeys(func(v *locktable.KeyView) {
-		state := v.State()
-		if state == locktable.Free || !matches(v.Key) {
-			passedOver++
-			return
-		}
-		part = append(part, answer.Change{Key: string(v.Key), State: stateNames[state]})
-		sample--
-	}, func() bool {
-		if len(part) >= keysMost {
-			gone = !e.write(name, &answer.Changes{Number: number, Keys: part, More: true})
-			name, part = "change", part[:0]
-		}
-		return !gone && !enough() && ctx.Err() == nil
-	})
-	return (complete || enough()) && !gone && e.write(name, &answer.Changes{Number: number, Keys: part, Partial: !complete})
 }
 
 // send writes what the reader wants to know of a step.

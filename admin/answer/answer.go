@@ -6,7 +6,8 @@ package answer
 // Keys answers GET /keys.
 type Keys struct {
 	Keys []Key `json:"keys"`
-	// Partial says that a search with quick=true gave up. It has still searched all keys that are waited for.
+	// Partial says that the list may have gaps, because only a sample of the keys without waiters was
+	// searched. All keys that are waited for were.
 	Partial bool `json:"partial,omitempty"`
 }
 
@@ -32,6 +33,10 @@ type Key struct {
 
 	ReservationID string `json:"reservation_id,omitempty"` // of the holder, if it is a reservation; a leader before 1.3.0 omits it
 }
+
+// BlocksWaiters reports whether connected waiters wait for a holder that is not a reservation. Only
+// such keys are listed with sort=stuck.
+func (k *Key) BlocksWaiters() bool { return k.Waiters > 0 && k.Token != 0 && !k.Reserved }
 
 // KeyWithQueue answers GET /keys/KEY.
 type KeyWithQueue struct {
