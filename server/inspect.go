@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"sync"
 	"time"
 
 	"github.com/ticketing-go/ticketing/admin"
@@ -12,59 +11,8 @@ import (
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
-// A look at many keys has the turn for lookTime at a time, but for what the last part takes. Then nobody looks for lookRest times
-// as long, so that each kind of look takes a sixth of the table's time in the long run, however many look.
-const (
-	lookTime = 200 * time.Microsecond
-	lookRest = 5
-)
-
-// Time without looks counts as rest for later ones, up to these savings. So the dashboard gets its
-// sample of the keys without a pause, and a scrape even a million queues.
-const (
-	keySavings   = time.Second
-	queueSavings = 6 * time.Second
-)
-
-// longWalkKeys is after how many keys a walk shares its time with the other long walks only, so that
-// a listing cannot delay the dashboard. It must exceed the keys that a quick search of admin visits.
-const longWalkKeys = 1 << 17
-
-// queuesPerLook take about lookTime.
-const queuesPerLook = 512
-
-// looks paces all who look at many keys.
-type looks struct {
-	sync.Mutex
-	next time.Time // nobody looks before
-}
-
-// look runs f with the turn when it is its time; false: the server has ended.
-func (l *looks) look(d *decider, savings time.Duration, f func()) bool {
-	l.Lock()
-	defer l.Unlock()
-	if wait := time.Until(l.next); wait > 0 {
-		<-time.After(wait)
-	}
-	run := d.call
-	if d.waiting() {
-		run = d.do // requests get a round between two looks, even without a rest
-	}
-	took := time.Duration(0)
-	if !run(func() {
-		from := d.now()
-		f()
-		took = d.now() - from
-	}) {
-		return false
-	}
-	saved := min(time.Since(l.next)-took, savings)
-	l.next = time.Now().Add(lookRest*took - saved)
-	return true
-}
-
-// walkQueues is WalkKeys for the keys that are waited for; see locktable.Table.WalkQueues.
-func (l *looks) walkQueues(d *decider, withReservations bool, show func(*locktable.KeyView), between func() bool) bool {
+// walkQueues is WalkKeys for the keys that are waited for; see locktable.Table.WalkQueues. look runs each step.
+func walkQueues(d *decider, look func(step func()) bool, withReservations bool, show func(*locktable.KeyView), between func() bool) bool {
 	var walk *locktable.QueueWalk
 	if !d.call(func() { walk = d.table.WalkQueues(withReservations) }) {
 		return false
@@ -72,7 +20,7 @@ func (l *looks) walkQueues(d *decider, withReservations bool, show func(*locktab
 	defer d.call(walk.Close)
 	now := d.now()
 	for more := true; more; {
-		running := l.look(d, queueSavings, func() { more = walk.Step(now, queuesPerLook, show) })
+		running := look(func() { more = walk.Step(now, queuesPerLook, show) })
 		if !running || !between() {
 			return false
 		}
@@ -82,7 +30,8 @@ func (l *looks) walkQueues(d *decider, withReservations bool, show func(*locktab
 
 // walkQueues implements admin.Config.WalkQueues.
 func (s *Server) walkQueues(show func(*locktable.KeyView), between func() bool) bool {
-	return s.queueLooks.walkQueues(s.decider, true, show, between)
+	look := func(step func()) bool { return s.pacer.look(s.decider, quickCredit, step) }
+	return walkQueues(s.decider, look, true, show, between)
 }
 
 // WalkKeys is admin.Source's.
@@ -95,11 +44,11 @@ func (s *Server) WalkKeys(show func(*locktable.KeyView), between func() bool) bo
 		show(v)
 	}
 	for shard := 0; shard < locktable.Shards; {
-		pace := &s.looks
+		credit := quickCredit
 		if shown > longWalkKeys {
-			pace = &s.longLooks
+			credit = scanCredit
 		}
-		if !pace.look(d, keySavings, func() {
+		if !s.pacer.look(d, credit, func() {
 			for until := d.now() + lookTime; shard < locktable.Shards && d.now() < until; shard++ {
 				d.table.View(now, shard, count)
 			}

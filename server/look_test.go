@@ -95,20 +95,24 @@ func TestLongestLook(t *testing.T) {
 		looks, longest, took[len(took)/2], took[len(took)-1])
 }
 
-func TestALongWalkLeavesTheSavingsToShortOnes(t *testing.T) {
+func TestOnlyALongWalkWaitsForOtherScans(t *testing.T) {
 	d := crowdedDeskOf(t, longWalkKeys+20_000)
-	s := &Server{decider: d.decider}
-	seen := 0
-	var left time.Time
-	s.WalkKeys(func(*locktable.KeyView) { seen++ }, func() bool {
-		if seen > longWalkKeys && left.IsZero() {
-			left = s.looks.next
+	synctest.Test(t, func(t *testing.T) {
+		clock := time.Duration(0)
+		d.decider.now = func() time.Duration { return clock }
+		s := &Server{decider: d.decider}
+		began := time.Now()
+		s.pacer.paidAt = began.Add(scanCredit)
+		seen := 0
+		show := func(*locktable.KeyView) {
+			seen++
+			clock += time.Microsecond
 		}
-		return seen < longWalkKeys+10_000
+		complete := s.WalkKeys(show, func() bool { return time.Since(began) == 0 })
+		if complete || seen <= longWalkKeys {
+			t.Errorf("a walk saw %d keys without a rest, want just over %d", seen, longWalkKeys)
+		}
 	})
-	if left.IsZero() || !s.looks.next.Equal(left) {
-		t.Errorf("after %d keys, a walk has moved the next short look from %v to %v", seen, left, s.looks.next)
-	}
 }
 
 // All keys are seen as they were at one moment, however long the walk takes: else the one that is looked at last would seem to be held
@@ -129,21 +133,32 @@ func TestLooksAtOneMoment(t *testing.T) {
 	}
 }
 
-func TestLooksRestOnceTheirSavingsAreSpent(t *testing.T) {
+func TestListingsShareOneBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const steps, each = 1000, time.Millisecond
+		const each = time.Millisecond
 		d := newDecider(newHost(1), locktable.Limits{}, 1)
 		d.kick = func(int) {}
-		var l looks
-		began := time.Now()
-		for step := 1; step <= steps; step++ {
-			l.look(d, keySavings, func() { time.Sleep(each) })
-			if step == 100 && time.Since(began) != 100*each {
-				t.Errorf("the first 100 looks took %v, want no rest", time.Since(began))
+		var p pacer
+		for _, phase := range []struct {
+			name   string
+			credit time.Duration
+			steps  int
+			last   time.Duration // of the last step, with its rest
+		}{
+			{"a scan begins without rests", scanCredit, 100, each},
+			{"it then gets a sixth", scanCredit, 400, 6 * each},
+			{"it leaves credit to quick walks", quickCredit, 1000, each},
+			{"they then get a sixth", quickCredit, 500, 6 * each},
+			{"a scan still advances", scanCredit, 1, longestRest + each},
+		} {
+			var began time.Time
+			for range phase.steps {
+				began = time.Now()
+				p.look(d, phase.credit, func() { time.Sleep(each) })
 			}
-		}
-		if least := (steps-1)*(1+lookRest)*each - keySavings; time.Since(began) < least {
-			t.Errorf("%d looks took %v, want at least %v", steps, time.Since(began), least)
+			if took := time.Since(began); took != phase.last {
+				t.Errorf("%s: the last step took %v, want %v", phase.name, took, phase.last)
+			}
 		}
 	})
 }

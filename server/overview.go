@@ -11,7 +11,6 @@ import (
 // overview is what a walk over the queues found. It is shared by all who ask, since a walk costs the table time.
 type overview struct {
 	mu    sync.Mutex
-	looks looks     // its own, so that no listing delays a scrape
 	at    time.Time // when the walk began: its times are of that moment
 	until time.Time // before it nobody looks again
 
@@ -20,10 +19,6 @@ type overview struct {
 	behindReservations      int
 	anyReserved             bool // a reservation holds some key
 }
-
-// overviewRest: after a walk of several looks there is none for this many times as long as it took.
-// Under load it alternates with requests, so it gets about a thirtieth of the table's time.
-const overviewRest = 15
 
 // lookOver tells of the keys that are waited for.
 func (s *Server) lookOver(n *admin.Numbers) {
@@ -45,12 +40,12 @@ func (o *overview) walk(d *decider, anyReserved bool) {
 	o.oldestWait, o.longestHold = admin.KeyTime{}, admin.KeyTime{}
 	o.idle, o.behindReservations = 0, 0
 	steps := 0
-	o.looks.walkQueues(d, false, o.see, func() bool {
+	walkQueues(d, d.callAfterRequests, false, o.see, func() bool {
 		steps++
 		return true
 	})
 	if steps > 1 {
-		o.until = time.Now().Add(overviewRest * time.Since(o.at))
+		o.until = time.Now().Add(admin.QueueWalkRest * time.Since(o.at))
 	}
 }
 

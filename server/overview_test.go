@@ -45,7 +45,7 @@ func TestOverviewVisitsOnlyQueuesAndMissesNone(t *testing.T) {
 	if n.OldestWait.Key != fmt.Sprint("seat-", queues) || n.LongestHold.Key != "seat-1" {
 		t.Errorf("oldest wait %v, longest hold %v", n.OldestWait, n.LongestHold)
 	}
-	if !s.looks.next.IsZero() {
+	if !s.pacer.paidAt.IsZero() {
 		t.Error("the overview has walked all keys")
 	}
 }
