@@ -32,11 +32,18 @@ func (w *World) keysCommand() *Command {
 				return err
 			case p.json:
 				return p.printJSON(keys)
+			case len(keys.Keys) == 0 && sort == "stuck":
+				fmt.Fprintln(p.out, "no held lock has waiters")
+				return nil
 			case len(keys.Keys) == 0:
 				fmt.Fprintln(p.out, "no active keys")
 				return nil
 			}
-			return printKeys(p.out, keys.Keys)
+			err = printKeys(p.out, keys.Keys)
+			if keys.Partial {
+				fmt.Fprintf(w.Errs, "ticketing: %s; a narrower --prefix or --sort held searches all\n", sampleNote)
+			}
+			return err
 		}, "keys")
 	c.flags.StringVar(&prefix, "prefix", "", "list only keys with this `prefix`")
 	c.flags.StringVar(&sort, "sort", "waiters", "sort `order`: waiters, oldest (longest wait), held (longest hold) or stuck (longest hold with waiters, excluding reservations)")

@@ -26,6 +26,21 @@ func TestKeysPrintsNoProgressIntoAPipe(t *testing.T) {
 	}
 }
 
+func TestKeysSaysThatAListIsASample(t *testing.T) {
+	s, _ := scriptedNode(t, reply{http.StatusOK, `{"keys":[{"key":"seat-1","token":7}],"partial":true}`})
+	code, out, errs := s.env.ask("", "keys")
+	if code != exitGood || !strings.Contains(out, "seat-1") || !strings.Contains(errs, sampleNote) {
+		t.Errorf("exit code %d, output %q, errors %q", code, out, errs)
+	}
+}
+
+func TestAKeyWithoutWaitersIsNotStuck(t *testing.T) {
+	s, _ := scriptedNode(t, reply{http.StatusOK, oneKey})
+	if code, out, _ := s.env.ask("", "keys", "--sort", "stuck"); code != exitGood || out != "no held lock has waiters\n" {
+		t.Errorf("exit code %d, output %q", code, out)
+	}
+}
+
 func TestKeysFailsIfTheListIsMissing(t *testing.T) {
 	s, _ := scriptedNode(t, reply{http.StatusOK, `{"scanned":1,"total":9}`})
 	if code, _, errs := s.env.ask("", "keys"); code != exitBad || !strings.Contains(errs, "incomplete response") {

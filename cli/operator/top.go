@@ -30,8 +30,9 @@ type topStatus struct {
 
 // view is one look of top.
 type view struct {
-	Status topStatus    `json:"status"`
-	Keys   []answer.Key `json:"keys"`
+	Status  topStatus    `json:"status"`
+	Keys    []answer.Key `json:"keys"`
+	Partial bool         `json:"partial,omitempty"`
 }
 
 const topPeriod = time.Second
@@ -44,14 +45,14 @@ func (w *World) topCommand() *Command {
 			terminal, isFile := w.Out.(*os.File)
 			var last view
 			for begin := time.Now(); ; {
-				lines := 24
+				lines := 25
 				live := false
 				if isFile && !p.json {
 					if size, err := unix.IoctlGetWinsize(int(terminal.Fd()), unix.TIOCGWINSZ); err == nil {
 						live, lines = true, max(int(size.Row), 5)
 					}
 				}
-				now, err := p.look(ctx, lines-4)
+				now, err := p.look(ctx, lines-5)
 				switch {
 				case ctx.Err() != nil:
 					return nil
@@ -89,7 +90,7 @@ func (p *pages) look(ctx context.Context, most int) (v view, err error) {
 		return v, err
 	}
 	keys, err := p.keys(ctx, "", "waiters", min(max(most, 1), 1000), nil)
-	v.Keys = keys.Keys
+	v.Keys, v.Partial = keys.Keys, keys.Partial
 	return v, err
 }
 
@@ -107,4 +108,7 @@ func (v *view) print(page *bytes.Buffer, last *view, since time.Duration) {
 	}
 	page.WriteString("\n" + s.summary() + "\n")
 	_ = printKeys(page, v.Keys) // a buffer takes everything
+	if v.Partial {
+		fmt.Fprintln(page, sampleNote)
+	}
 }
