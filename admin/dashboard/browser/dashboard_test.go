@@ -216,6 +216,17 @@ func TestManyKeys(t *testing.T) {
 	}
 	p := openPage(t, "http://"+f.Nodes[0].Admin+"/")
 	p.Text("#all-counts", "held\\s50\\D000.*more not shown")
+
+	reserve(t, f.Nodes[0], "cart", `{"keys":["seat-0"],"queue":true}`, http.StatusAccepted)
+	p.Text("#all-counts", "queued\\s1\\s")
+	for n := range 50 { // more than the table of keys lists
+		if _, err := c.Write(frames.AppendAcquire(nil, leaseLong, leaseLong, uint64(held+n), fmt.Sprint("seat-", n))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p.Text("#all-counts", "queued at least\\s50\\s")
+	p.Load("http://" + f.Nodes[0].Admin + "/")
+	p.Text("#all-counts", "queued at least\\s50\\s")
 	p.Text("#held", "80\\D000")
 	p.Shoot("many")
 }
@@ -230,7 +241,7 @@ func TestSearchAmongManyKeys(t *testing.T) {
 	p := openPage(t, "http://"+node.Admin+"/")
 	p.Look(1280, 800, "light")
 	p.Text("#keys", "seat-")
-	p.Text("#keys-note", "^$")
+	p.Text("#keys-note", "only a sample")
 	p.Text("#all-counts", "more not shown")
 	p.press("/" + "seat-123456")
 	p.Text("#keys-note", "^Only some of the keys")

@@ -3,6 +3,7 @@
 import {keys} from './api.js'
 import {duration, element, number, write} from './format.js'
 import {isStuck, waiting} from './health.js'
+import {markQueues} from './map.js'
 import {openKey} from './panel.js'
 
 const shown = 20
@@ -19,6 +20,8 @@ let asking = false
 async function fetchEntries() {
   const asked = {prefix: prefix.value, limit: shown}
   const [most, held] = await Promise.all([keys({...asked, sort: 'waiters'}), keys({...asked, sort: 'stuck', limit: 5})])
+  const hottest = asked.prefix ? await keys({limit: shown}) : most
+  markQueues(hottest.keys, shown)
   const stuck = held.keys.filter(isStuck)
   const names = new Set(stuck.map(entry => entry.key))
   const entries = stuck.concat(most.keys.filter(entry => !names.has(entry.key))).slice(0, shown)
@@ -26,6 +29,7 @@ async function fetchEntries() {
 }
 
 function noteOn({entries, partial}) {
+  if (partial && entries.length === shown) return 'The keys without waiters are only a sample. A key that is not listed may be held.'
   if (partial) return 'Only some of the keys without waiters were searched. Enter opens a key by its full name, and “ticketing keys --prefix” searches all.'
   if (entries.length) return ''
   return prefix.value ? `No active keys with the prefix ${prefix.value}` : 'No active keys'

@@ -3,26 +3,31 @@
 import {element, number} from './format.js'
 import {openKey} from './panel.js'
 
-const most = 50000 // keys that are shown; free ones make room for others
+const most = 50000 // keys that are shown; free ones make room for others, and held ones for those with a queue
 const levels = {free: 0, held: 1, waited: 2}
 
 const canvas = document.getElementById('map')
 const counts = document.getElementById('all-counts')
 const keys = new Map() // key: level
 const free = new Set() // those of level 0
+const held = new Set() // those of level 1
 let order = null       // groups of keys in their order; null: a key has come or gone since
 let cells = []         // what was drawn: {x, y, size, keys}
 let changed = true
-let partial = false    // the last snapshot left keys out
+let partial = false    // keys were left out, by the last snapshot or since
+let listed = new Set() // keys with a queue of which /watch may not tell
+let unlisted = false   // there may be more of those
 
 const byName = new Intl.Collator('en', {numeric: true}).compare
 
 function set(key, level) {
   if (!keys.has(key)) {
     if (keys.size >= most) {
-      const [old] = free
+      if (!free.size && level !== levels.free) partial = true
+      const [old] = free.size || level !== levels.waited ? free : held
       if (old === undefined) return
       free.delete(old)
+      held.delete(old)
       keys.delete(old)
     }
     order = null
@@ -30,13 +35,37 @@ function set(key, level) {
   }
   if (level === 0) free.add(key)
   else free.delete(key)
+  if (level === levels.held) held.add(key)
+  else held.delete(key)
   keys.set(key, level)
   changed = true
 }
 
+/**
+ * Marks the queues that /watch omits: those of reservations, and those outside an older leader's sample.
+ * @param {{key: string, waiters: number, reservations_waiting?: number}[]} hottest the keys with the longest queues
+ * @param {number} limit how many were asked for
+ */
+export function markQueues(hottest, limit) {
+  const queued = hottest.filter(entry => entry.waiters || entry.reservations_waiting)
+  const names = queued.filter(entry => partial || entry.reservations_waiting).map(entry => entry.key)
+  const mayBeMore = names.length > 0 && queued.length === limit
+  const differing = [...names.filter(name => !listed.has(name)), ...[...listed].filter(name => !names.includes(name))]
+  if (differing.some(name => !keys.has(name))) order = null
+  if (differing.length || mayBeMore !== unlisted) changed = true
+  listed = new Set(names)
+  unlisted = mayBeMore
+}
+
+/** @type {(key: string) => number} */
+const levelOf = key => listed.has(key) ? levels.waited : keys.get(key)
+
+/** @type {() => string[]} */
+const shownKeys = () => [...keys.keys(), ...[...listed].filter(key => !keys.has(key))]
+
 // grouped sorts keys by name, and parts them by what stands in front of the first separator behind what all have in common.
 function grouped() {
-  const names = [...keys.keys()].sort(byName)
+  const names = shownKeys().sort(byName)
   if (!names.length) return []
   const last = names.at(-1)
   let common = 0
@@ -86,9 +115,9 @@ function paint() {
   context.font = `${em}px ${style.fontFamily}`
   cells = []
   const tally = [0, 0, 0]
-  for (const level of keys.values()) tally[level]++
+  for (const key of shownKeys()) tally[levelOf(key)]++
   const incomplete = partial || (keys.size >= most && !free.size)
-  counts.replaceChildren(...['free', 'held', 'queued'].flatMap((name, i) =>
+  counts.replaceChildren(...['free', 'held', unlisted ? 'queued at least' : 'queued'].flatMap((name, i) =>
     [element('span', `level-${i}`, `${name} `, element('b', '', number(tally[i]))), ' ']), incomplete ? 'more not shown' : '')
   if (!order.length) return
   const {columns, gap, title, groupWidth, size, each, rows} = plan(width, height, em)
@@ -104,7 +133,7 @@ function paint() {
       const inRow = Math.floor(groupWidth / size)
       for (let n = 0; n * each < names.length; n++) {
         const cell = {x: left + n % inRow * size, y: top + title + Math.floor(n / inRow) * size, size, keys: names.slice(n * each, (n + 1) * each)}
-        const level = Math.max(...cell.keys.map(key => keys.get(key)))
+        const level = Math.max(...cell.keys.map(levelOf))
         const side = level === 0 ? Math.max(1, size * 0.25) : size - 1
         const inset = (size - 1 - side) / 2
         context.fillStyle = colours[level]
@@ -172,6 +201,6 @@ export function followMap() {
   })
   canvas.addEventListener('click', event => {
     const cell = cellAt(event)
-    if (cell) openKey(cell.keys.reduce((best, key) => keys.get(key) > keys.get(best) ? key : best), canvas)
+    if (cell) openKey(cell.keys.reduce((best, key) => levelOf(key) > levelOf(best) ? key : best), canvas)
   })
 }
