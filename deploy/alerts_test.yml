@@ -340,6 +340,24 @@ tests:
         exp_samples:
           - {labels: '{alertname="TicketingDiskStalled", job="stalled"}', value: 1}
 
+  - name: files that are damaged, or were repaired lately, at a start, or long ago
+    interval: 1m
+    input_series:
+      - {series: 'ticketing_build_info{job="t", instance="a"}', values: '1x10'}
+      - {series: 'ticketing_disk_damaged{job="damaged", instance="a"}', values: '1x10'}
+      - {series: 'ticketing_disk_damage_found_total{job="lately", instance="a"}', values: '0x4 1x5'}
+      - {series: 'ticketing_disk_damage_found_total{job="start", instance="a"}', values: '1x10'}
+      - {series: 'process_start_time_seconds{job="start", instance="a"}', values: '0x10'}
+      - {series: 'ticketing_disk_damage_found_total{job="long ago", instance="a"}', values: '1x10'}
+      - {series: 'process_start_time_seconds{job="long ago", instance="a"}', values: '-7200x10'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="TicketingFileDamaged", job="damaged"}', value: 1}
+          - {labels: '{alertname="TicketingFileDamaged", job="lately"}', value: 1}
+          - {labels: '{alertname="TicketingFileDamaged", job="start"}', value: 1}
+
   - name: key limits that differ, in a rolling restart, or between standalone nodes
     interval: 1m
     input_series:
