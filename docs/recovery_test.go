@@ -11,7 +11,7 @@ import (
 	"github.com/ticketing-go/ticketing/bench/daemon"
 )
 
-// TestRecoveryProcedures runs every code block of RECOVERY.md, on the hosts of testdata/hosts.sh and the pods of testdata/kubectl.sh.
+// TestRecoveryProcedures runs every code block of RECOVERY.md, on the hosts of testdata/hosts.sh.
 func TestRecoveryProcedures(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the programs and runs clusters")
@@ -27,14 +27,12 @@ func TestRecoveryProcedures(t *testing.T) {
 		}
 	}
 	page := blocksOf(t, "RECOVERY.md", map[string]int{
-		"Back up": 1, "Recover": 7, "Standalone nodes and gates": 3, "Back up on Kubernetes": 2, "Recover on Kubernetes": 6,
+		"Back up": 1, "Back up over the network": 1, "Recover": 7, "Standalone nodes and gates": 3,
 	})
 	for name, follow := range map[string]func(*scenario, blocks){
-		"hosts":                    (*scenario).recoverHosts,
-		"standalone node":          (*scenario).recoverStandalone,
-		"gate":                     (*scenario).recoverGate,
-		"Kubernetes from a volume": (*scenario).recoverPodsFromVolume,
-		"Kubernetes from a backup": (*scenario).recoverPodsFromBackup,
+		"hosts":           (*scenario).recoverHosts,
+		"standalone node": (*scenario).recoverStandalone,
+		"gate":            (*scenario).recoverGate,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -75,13 +73,18 @@ func withFirstToken(code, token string) string {
 	return strings.ReplaceAll(code, firstTokens[0], token)
 }
 
-// recoverHosts twice loses the disks of hosts 1 and 3. The second time, it recovers from a backup.
+// recoverHosts repeatedly loses the disks of hosts 1 and 3. It recovers from the surviving directory, and from each kind of backup.
 func (s *scenario) recoverHosts(page blocks) {
 	steps := page["Recover"]
 	stop, tokens, inspect, write, start, bootstrap, resume := steps[0], steps[1], steps[2], steps[3], steps[4], steps[5], steps[6]
 	s.followGuide(snippets(s.t, "OPERATIONS.md"))
-	for round, token := range firstTokens {
-		s.add("fill_queue; has_logged 2")
+	const survivor = "/var/lib/ticketing.old"
+	sources := []string{survivor, `"$(ls -d /var/backups/ticketing-*/ | tail -n 1)"`, `"$(ticketingd recover /var/backups | tail -n 1)"`}
+	for round, token := range slices.Concat(firstTokens, []string{"10000000"}) {
+		s.add("fill_queue; has_logged 1; has_logged 2; has_logged 3")
+		if round == len(sources)-1 {
+			s.add("await holds_queue run 2 %s", s.file(page["Back up over the network"][0]))
+		}
 		s.add("holds_queue run 2 %s", s.file(page["Back up"][0]))
 
 		for host := 1; host <= 3; host++ {
@@ -91,11 +94,7 @@ func (s *scenario) recoverHosts(page blocks) {
 		s.runOn(1, tokens)
 		s.add("copy_tokens")
 		s.add("holds_queue run 2 %s", s.file(inspect))
-		if round == 0 {
-			s.runOn(2, write)
-		} else {
-			s.runOn(2, strings.Replace(write, "/var/lib/ticketing.old", `"$(ls -d /var/backups/ticketing-* | tail -n 1)"`, 1))
-		}
+		s.runOn(2, strings.Replace(write, survivor, sources[round], 1))
 		for host := 1; host <= 3; host++ {
 			s.runOn(host, start)
 		}
@@ -165,69 +164,4 @@ func (s *scenario) recoverGate(page blocks) {
 	s.add(`stop_gate; rm "$lab"/gate/server/raft/wal/*.wal; next_second; fails bash %s`, s.file(backUp))
 	s.add(`test "$(ls -A "$lab/backups" | wc -l)" = 4`)
 	s.add(`for backup in "$lab"/backups/*; do ticketingd recover --strict "$backup"; done`)
-}
-
-// installPods follows the instructions at the top of the manifest, and starts a sale.
-func (s *scenario) installPods() {
-	manifest, err := os.ReadFile("../deploy/kubernetes.yaml")
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	install := regexp.MustCompile(`(?ms)^#   kubectl create secret generic ticketing .*?/ticketing init$`).Find(manifest)
-	commands := regexp.MustCompile(`(?m)^#  ( .*)|^#.*`).ReplaceAllString(string(install), "$1")
-	s.add(`source docs/testdata/kubectl.sh; source %s`, s.file(commands))
-	s.add(`kubectl scale statefulset ticketing --replicas 0; kubectl set env statefulset ticketing HTTP_BIND=0.0.0.0:5290`)
-	s.add(`kubectl scale statefulset ticketing --replicas 3; await_cluster`)
-	s.add(`cd "$lab"; admin_token=$(cat kube/secret/admin-token) client_token=$(cat kube/secret/client-tokens)`)
-	s.add("fill_queue; has_logged 1; has_logged 2")
-}
-
-// losePods restarts all pods, those that it names with empty volumes.
-func (s *scenario) losePods(pods ...string) {
-	s.add("kubectl scale statefulset ticketing --replicas 0")
-	for _, pod := range pods {
-		s.add("lose_volume %s", pod)
-	}
-	s.add("kubectl scale statefulset ticketing --replicas 3; each_pod await pod_runs")
-}
-
-func (s *scenario) source(code string) { s.add("source %s", s.file(code)) }
-
-// finishPods takes the last steps, and expects the queue, and the new cluster's grant in the audit log.
-func (s *scenario) finishPods(steps []string, token string) {
-	s.source(withFirstToken(steps[4], token))
-	s.add("client_token=$(cat kube/secret/client-tokens); check_queue")
-	s.add("await source %s", s.file(steps[5]))
-	s.add("kubectl exec ticketing-0 -- /ticketing grace 0; check_tokens %s; await_cluster", token)
-	s.add("audited() { kubectl exec ticketing-1 -- /ticketing audit /data/audit | grep %s; }; await audited", token)
-}
-
-func (s *scenario) recoverPodsFromVolume(page blocks) {
-	steps := page["Recover on Kubernetes"]
-	s.installPods()
-	s.losePods("ticketing-0", "ticketing-2")
-	s.source(steps[0])
-	s.add("holds_queue source %s", s.file(steps[1]))
-	s.finishPods(steps, firstTokens[0])
-}
-
-// recoverPodsFromBackup recovers twice. The second time, the volumes keep the directories of the first.
-func (s *scenario) recoverPodsFromBackup(page blocks) {
-	steps := page["Recover on Kubernetes"]
-	backUp := strings.Join(page["Back up on Kubernetes"], "")
-	s.installPods()
-	s.source(backUp)
-	s.losePods("ticketing-0", "ticketing-1", "ticketing-2")
-	s.add("asks_for_init() { curl -sS http://10.0.0.1:5280/readyz | grep 'ticketing init'; }; await asks_for_init")
-	for round, token := range firstTokens {
-		if round > 0 {
-			s.add("fill_queue; has_logged 1; next_second")
-			s.source(strings.Replace(backUp, "dir=/data/raft", "dir=$new", 1))
-		}
-		s.source(steps[0])
-		s.add("backup=$(ls backup-*.tgz | tail -n 1)")
-		s.source(steps[2])
-		s.source(steps[3])
-		s.finishPods(steps, token)
-	}
 }
