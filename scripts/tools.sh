@@ -179,6 +179,21 @@ use_proxies() {
   install_missing nginx:nginx-light haproxy:haproxy varnishd:varnish && conda_tools proxies traefik=3.7.1 caddy=2.11.2
 }
 
+# use_helm puts Helm, kubectl and Compose on PATH.
+use_helm() { conda_tools helm kubernetes-helm=4.2.0 kubernetes-client=1.34.3 docker-compose=5.5.1; }
+
+# use_engines puts Docker and Kubernetes on PATH, for deploy/e2e/sandbox. Debian's packages are only unpacked, into ENGINES.
+use_engines() {
+  export ENGINES=$tools/debian/engines
+  install_missing ip:iproute2 nft:nftables jq:jq openssl:openssl "dpkg -s libdevmapper1.02.1:libdevmapper1.02.1" || return
+  conda_tools kubernetes kubernetes-server=1.34.3 etcd=3.4.16 coredns=1.8.4 || return
+  if [ ! -d "$ENGINES" ]; then
+    apt_update
+    extract_packages "$ENGINES" docker.io containerd runc tini containernetworking-plugins busybox-static || return
+  fi
+  PATH=$ENGINES/usr/bin:$ENGINES/usr/sbin:$PATH
+}
+
 # use_frameworks installs what the examples of docs/ORDERS.md need. PGlite is PostgreSQL inside Node.js.
 use_frameworks() {
   python_tools django 'Django==5.2.*' && node_tools express express@5.3.0 @electric-sql/pglite@0.6.4
