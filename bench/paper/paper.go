@@ -33,8 +33,8 @@ func Spread(values []float64, digits int) string {
 
 // Head returns a one-line paragraph with the command, machine, commit and date of a measurement.
 func Head(command string, started time.Time) string {
-	return fmt.Sprintf("`%s`: %s, %d cores, %s, %s, load %s; version %s, commit %s, %s, %s.\n\n", command,
-		firstOf("/proc/cpuinfo", "model name"), runtime.NumCPU(), runtime.GOARCH, kernel(), Load(), version(), commit(), runtime.Version(), started.UTC().Format(time.DateOnly))
+	return fmt.Sprintf("`%s`: %s, load %s; version %s, commit %s, %s, %s.\n\n", command,
+		machine(), Load(), version(), commit(), runtime.Version(), started.UTC().Format(time.DateOnly))
 }
 
 // Caption is Head with the number of runs.
@@ -109,6 +109,7 @@ func commit() string {
 var ErrNoMarks = errors.New("no marks for the figures")
 
 // Replace puts text into the place of that name in a document: between <!-- NAME --> and <!-- end of NAME -->.
+// A caption leaves out the machine if the document has stated it above, as "MACHINE, with GO-VERSION."
 func Replace(file, name, text string) error {
 	old, err := os.ReadFile(file)
 	if err != nil {
@@ -120,5 +121,6 @@ func Replace(file, name, text string) error {
 	if !ok || !ok2 {
 		return fmt.Errorf("%s: %s: %w", file, name, ErrNoMarks)
 	}
+	text = withoutUsualMachine(text, before)
 	return os.WriteFile(file, []byte(before+begin+"\n"+text+end+after), 0o644)
 }

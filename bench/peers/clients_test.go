@@ -23,7 +23,7 @@ func (r *shapeRecorder) pairs(conns, depth int, _ time.Duration) (load.Result, e
 
 // The load generator's rate depends on its shape, which the columns do not show.
 func TestTheManualExplainsTheLoadGenerator(t *testing.T) {
-	manual, err := os.ReadFile("../../BENCHMARKS.md")
+	manual, err := os.ReadFile("../README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
