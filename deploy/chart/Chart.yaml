@@ -1,0 +1,6 @@
+apiVersion: v2
+name: ticketing
+description: A distributed lock server for ticket sales, with a waiting room
+home: https://github.com/ticketing-go/ticketing
+version: 1.11.0
+appVersion: 1.11.0

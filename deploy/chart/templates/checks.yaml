@@ -1,0 +1,26 @@
+{{- /* What the schema cannot check, or cannot explain. */}}
+{{- $name := include "ticketing.name" . }}
+
+{{- if not (regexMatch "^[a-z][a-z0-9-]{0,44}$" $name) }}
+{{- fail (printf "%s cannot name Services and CronJobs: use at most 45 letters, digits and hyphens, starting with a letter" $name) }}
+{{- end }}
+
+{{- if and .Values.tls.peers (not .Values.tls.secretName) }}
+{{- fail "tls.peers needs tls.secretName" }}
+{{- end }}
+
+{{- range $setting, $_ := .Values.env }}
+{{- if hasPrefix "TICKETING_" $setting }}
+{{- fail (printf "env.%s: leave out the prefix, or the members would ignore the chart's settings" $setting) }}
+{{- end }}
+{{- if regexMatch "^(FORM|DATA_DIR|AUDIT_DIR|CLUSTER|ADVERTISE|NODE_NAME|TLS_CERT|TLS_KEY|(PEER|POD)_.*|.*BIND|.*_TOKENS?(_FILE)?)$" $setting }}
+{{- fail (printf "env.%s: the chart controls this setting; see docs/KUBERNETES.md" $setting) }}
+{{- end }}
+{{- end }}
+
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $members := first .spec.volumeClaimTemplates | dig "metadata" "annotations" "ticketing/members" "3" }}
+{{- if ne $members (toString $.Values.members) }}
+{{- fail (printf "members: this cluster has %s, and their number cannot change" $members) }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,139 @@
+{{- $name := include "ticketing.name" . -}}
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}
+  labels: {app: {{ $name }}}
+spec:
+  clusterIP: None
+  # Members must find each other before any of them is ready.
+  publishNotReadyAddresses: true
+  selector: {app: {{ $name }}}
+  ports:
+    - {name: clients, port: 5225}
+    - {name: peers, port: 6225}
+---
+# Every ready member serves the HTTP API, by forwarding to the leader.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-http
+  labels: {app: {{ $name }}}
+spec:
+  selector: {app: {{ $name }}}
+  ports:
+    - {name: http, port: 5290, targetPort: http}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $name }}
+spec:
+  maxUnavailable: 1
+  selector: {matchLabels: {app: {{ $name }}}}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-defaults
+  labels: {app: {{ $name }}}
+data:
+  DATA_DIR: /data/raft
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: {app: {{ $name }}}
+spec:
+  serviceName: {{ $name }}
+  replicas: {{ .Values.members }}
+  selector: {matchLabels: {app: {{ $name }}}}
+  # Start all pods together: none becomes ready without a quorum.
+  podManagementPolicy: Parallel
+  # Check that all pods are ready before an update: it starts even if one is down.
+  updateStrategy: {type: RollingUpdate}
+  # Longer than the 30 s for which cluster DNS may cache a replaced pod's old IP address.
+  minReadySeconds: 35
+  template:
+    metadata:
+      labels: {app: {{ $name }}}
+      {{- with .Values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
+    spec:
+      terminationGracePeriodSeconds: 15
+      {{- include "ticketing.pod" (list . .Values) | nindent 6 }}
+      {{- if .Values.antiAffinity }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: {{ $name }}}}}
+      {{- end }}
+      containers:
+        - name: ticketingd
+          {{- include "ticketing.container" . | nindent 10 }}
+          ports:
+            - {name: clients, containerPort: 5225}
+            - {name: peers, containerPort: 6225}
+            - {name: admin, containerPort: 5280}
+            - {name: http, containerPort: 5290}
+          envFrom:
+            - configMapRef: {name: {{ $name }}-defaults}
+            # A recovery names its DATA_DIR here, where no rollback or sync can change it back.
+            - configMapRef: {name: {{ $name }}-recovered, optional: true}
+          env:
+            - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            {{- include "ticketing.clusterEnv" . | nindent 12 }}
+            - {name: ADVERTISE, value: "$(NODE_NAME).$(POD_DOMAIN):5225"}
+            # An empty host means both IPv4 and IPv6.
+            - {name: BIND, value: ":5225"}
+            - {name: ADMIN_BIND, value: ":5280"}
+            {{- if or .Values.http .Values.gate.replicas .Values.gate.reserved }}
+            - {name: HTTP_BIND, value: ":5290"}
+            {{- else }}
+            # Set to :5290 for the HTTP API, which the gates need.
+            - {name: HTTP_BIND, value: "off"}
+            {{- end }}
+            - {name: FORM, value: explicit}
+            - {name: AUDIT_DIR, value: /data/audit}
+            # A recovery unpacks its backup here. An emptyDir would make `kubectl drain` refuse the pod.
+            - {name: TMPDIR, value: /data}
+            - {name: CLIENT_TOKENS_FILE, value: /secrets/client-tokens}
+            - {name: ADMIN_TOKEN_FILE, value: /secrets/admin-token}
+            {{- include "ticketing.peerEnv" . | nindent 12 }}
+            {{- if .Values.monitoring.enabled }}
+            - {name: METRICS_TOKEN_FILE, value: /secrets/metrics-token}
+            {{- end }}
+            {{- if .Values.tls.secretName }}
+            - {name: TLS_CERT, value: /tls/tls.crt}
+            - {name: TLS_KEY, value: /tls/tls.key}
+            {{- end }}
+            {{- include "ticketing.env" .Values.env | trim | nindent 12 }}
+          # The probes work over plain HTTP even when TLS_CERT is set.
+          # of=self holds a rollout until this pod counts toward the quorum, and keeps the others ready while it joins.
+          readinessProbe: {httpGet: {path: "/readyz?of=self", port: admin}, periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 2}
+          # The admin port opens after the log has been read, so allow a day for a stalled volume.
+          startupProbe: {httpGet: {path: /healthz, port: admin}, periodSeconds: 1, timeoutSeconds: 5, failureThreshold: 86400}
+          # Liveness ignores the quorum and the disk: a restart would restore neither.
+          livenessProbe: {httpGet: {path: /healthz, port: admin}, periodSeconds: 10, timeoutSeconds: 10, failureThreshold: 6}
+          resources:
+            {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            {{- include "ticketing.secretMounts" . | nindent 12 }}
+      volumes:
+        {{- include "ticketing.memberSecrets" . | nindent 8 }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+        {{- if ne (int .Values.members) 3 }}
+        # This template is immutable, so Kubernetes refuses a change in the number of members.
+        annotations: {ticketing/members: "{{ .Values.members }}"}
+        {{- end }}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: {{ .Values.storage.size }}}}
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}

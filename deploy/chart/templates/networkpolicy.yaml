@@ -1,0 +1,47 @@
+{{- if .Values.networkPolicy.enabled }}
+{{- $name := include "ticketing.name" . }}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ $name }}
+spec:
+  podSelector: {matchLabels: {app: {{ $name }}}}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 5225}, {port: 5280}, {port: 5290}, {port: 6225}]
+      from:
+        - podSelector: {matchLabels: {app: {{ $name }}}}
+        - podSelector: {matchLabels: {app: {{ $name }}-bootstrap}}
+    - ports: [{port: 5290}]
+      from:
+        - podSelector: {matchLabels: {app: {{ $name }}-gate}}
+        - podSelector: {matchLabels: {app: {{ $name }}-gate-reserved}}
+    - ports: [{port: 5280}]
+      from:
+        - podSelector: {matchLabels: {app: {{ $name }}-backup}}
+    {{- /* A rule with an empty list would admit everyone. */}}
+    {{- with .Values.networkPolicy.clients }}
+    - ports: [{port: 5225}, {port: 5290}]
+      from: {{ toJson . }}
+    {{- end }}
+    {{- with .Values.networkPolicy.admins }}
+    - ports: [{port: 5280}]
+      from: {{ toJson . }}
+    {{- end }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ $name }}-gate
+spec:
+  podSelector:
+    matchExpressions:
+      - {key: app, operator: In, values: [{{ $name }}-gate, {{ $name }}-gate-reserved]}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 8080}]
+    {{- with .Values.networkPolicy.admins }}
+    - ports: [{port: 5380}]
+      from: {{ toJson . }}
+    {{- end }}
+{{- end }}

@@ -1,0 +1,90 @@
+# docs/KUBERNETES.md has the procedures. NAME is the release's name, followed by "-ticketing" unless
+# it contains that word.
+
+image:
+  repository: ghcr.io/ticketing-go/ticketing
+  # Defaults to the chart's version.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # For example: [{name: registry}]
+  pullSecrets: []
+
+# Lets `helm install` generate the Secrets and bootstrap the cluster, if the namespace has no trace
+# of an earlier one. Leave it off if a database keeps the fencing tokens.
+bootstrap: false
+
+# These three cannot change after the installation.
+members: 3
+clusterDomain: cluster.local
+storage:
+  # Enough for a million waiters and a recovery. To grow later, resize each claim.
+  size: 4Gi
+  className: ""
+
+# Whether each member needs a node of its own.
+antiAffinity: true
+nodeSelector: {}
+tolerations: []
+podAnnotations: {}
+# The memory is sized for the default budgets of waiters and reservations.
+resources:
+  requests: {cpu: "2", memory: 2Gi}
+  limits: {memory: 2Gi}
+# Serves the HTTP API at NAME-http:5290. It is also on if there are gates. Its requests carry the
+# client token, so use TLS unless the pod network is encrypted.
+http: false
+# The members' settings, from docs/CONFIGURATION.md.
+env:
+  # Keep this about 10% below the memory limit.
+  GOMEMLIMIT: 1800MiB
+  # The audit log shares the volume with the Raft log, which must never run out of room.
+  AUDIT_MAX_MIB: 256
+
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt.
+  secretName: ""
+  # Also uses it for mutual TLS between the members.
+  peers: false
+
+gate:
+  # Gates behind the Service NAME-gate.
+  replicas: 0
+  # Gates behind the Service NAME-gate-reserved, for admitted buyers and webhooks.
+  reserved: 0
+  # The shop's URL. If it is empty, the gates run with --forward-auth.
+  shop: http://shop:8345
+  # Further flags, such as --preset=pretix.
+  args: []
+  # A ConfigMap that appears at /config, for flags such as --template.
+  configMap: ""
+  # Kubernetes still routes requests to a pod after SIGTERM. Raise this for a slow load balancer.
+  stopDelaySeconds: 10
+  nodeSelector: {}
+  tolerations: []
+  podAnnotations: {}
+  # Each of the 16,384 --max-connections and 8,192 streams takes up to 130 KiB.
+  resources:
+    requests: {cpu: "1", memory: 3584Mi}
+    limits: {memory: 3584Mi}
+  env:
+    GOMEMLIMIT: 3GiB
+
+# PodMonitors and alerts for the Prometheus Operator. The Secret NAME needs the key metrics-token.
+monitoring:
+  enabled: false
+  # The labels by which your Prometheus selects them.
+  labels: {}
+
+# Both lists have the form of a NetworkPolicy's `from`. The chart's own pods need no entry.
+networkPolicy:
+  enabled: false
+  # Who may take locks and use the HTTP API. The default is every pod of the namespace.
+  clients: [{podSelector: {}}]
+  # Who may reach the admin API and the metrics, such as Prometheus.
+  admins: []
+
+backup:
+  # An existing claim. Naming it turns on the backups.
+  claimName: ""
+  schedule: "17 * * * *"
+  keep: 48
