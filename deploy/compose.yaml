@@ -3,7 +3,7 @@
 #   mkdir -p secrets && openssl rand -base64 24 >secrets/client-tokens && openssl rand -base64 24 >secrets/peer-token
 #   docker compose -f deploy/compose.yaml up --build
 #
-# Both files must be readable by the container user, 65532. Podman needs podman-compose 1.5 for host networking.
+# The directory and its files must be readable by the container user, 65532. Podman needs podman-compose 1.5 for host networking.
 #
 # The cluster bootstraps automatically (FORM=auto), and so it does again after `down --volumes`: its fencing tokens then restart at 1,
 # and held locks are granted again. If a database keeps those tokens, set FORM=explicit after the first start; see docs/RECOVERY.md.
@@ -15,7 +15,14 @@
 #
 #   openssl rand -base64 24 >secrets/gate-secret && export ADMIN_TOKEN=$(openssl rand -base64 24)
 #   SHOP=http://127.0.0.1:8345 RATE=5/s docker compose -f deploy/compose.yaml --profile gate up --build
+#
+# The gate sees only its own two files, so restart it after you replace one. This stops everything, with or without a gate:
+#
+#   docker compose -f deploy/compose.yaml --profile gate down
 name: ticketing
+
+# The nodes mount the directory, because a mounted file keeps its old content when an editor replaces it.
+x-secrets: &secrets {type: bind, source: ../secrets, target: /run/secrets, read_only: true, bind: {create_host_path: false}}
 
 x-node: &node
   # Built once, by the first service: parallel builds of one tag conflict.
@@ -23,7 +30,6 @@ x-node: &node
   pull_policy: never
   restart: unless-stopped
   stop_grace_period: 10s
-  secrets: [client-tokens, peer-token]
   environment: &settings
     CLUSTER: "127.0.0.1:5225,127.0.0.1:5226,127.0.0.1:5227"
     FORM: "${FORM:-auto}"
@@ -41,15 +47,15 @@ services:
     <<: *node
     build: {context: .., dockerfile: deploy/Dockerfile}
     environment: {<<: *settings, NODE_NAME: one, BIND: "127.0.0.1:5225", ADMIN_BIND: "127.0.0.1:5280", HTTP_BIND: "127.0.0.1:5290"}
-    volumes: ["one:/data"]
+    volumes: ["one:/data", *secrets]
   two:
     <<: *node
     environment: {<<: *settings, NODE_NAME: two, BIND: "127.0.0.1:5226", ADMIN_BIND: "127.0.0.1:5281", HTTP_BIND: "127.0.0.1:5291"}
-    volumes: ["two:/data"]
+    volumes: ["two:/data", *secrets]
   three:
     <<: *node
     environment: {<<: *settings, NODE_NAME: three, BIND: "127.0.0.1:5227", ADMIN_BIND: "127.0.0.1:5282", HTTP_BIND: "127.0.0.1:5292"}
-    volumes: ["three:/data"]
+    volumes: ["three:/data", *secrets]
   gate:
     <<: *node
     profiles: [gate]
@@ -74,7 +80,6 @@ services:
 
 secrets:
   client-tokens: {file: ../secrets/client-tokens}
-  peer-token: {file: ../secrets/peer-token}
   gate-secret: {file: ../secrets/gate-secret}
 
 volumes: {one: , two: , three: , gate: }

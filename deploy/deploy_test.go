@@ -134,11 +134,11 @@ func TestContainerSettings(t *testing.T) {
 	text := secretFiles(t, string(read(t, "kubernetes.yaml")))
 	pairs := regexp.MustCompile(`(?m)^ +- \{name: ([A-Z_]+), value: "?([^"}]*)"?\}`).FindAllStringSubmatch(text, -1)
 	for _, pod := range []string{"ticketing-0", "ticketing-1", "ticketing-2"} {
-		environ := []string{"NODE_NAME=" + pod}
+		environ := []string{"NODE_NAME=" + pod, "DATA_DIR=" + onlyMatch(t, "kubernetes.yaml", `^  DATA_DIR: (.*)`)}
 		defined := []string{"$(NODE_NAME)", pod, "$(POD_NAMESPACE)", "shop"}
 		for _, p := range pairs {
 			value := strings.NewReplacer(defined...).Replace(p[2])
-			if defined = append(defined, "$("+p[1]+")", value); !strings.HasPrefix(p[1], "POD_") && p[1] != "GOMEMLIMIT" {
+			if defined = append(defined, "$("+p[1]+")", value); !strings.HasPrefix(p[1], "POD_") && p[1] != "GOMEMLIMIT" && p[1] != "TMPDIR" {
 				environ = append(environ, p[1]+"="+value)
 			}
 		}
@@ -175,7 +175,7 @@ func TestContainerSettings(t *testing.T) {
 
 	for _, name := range []string{"CLIENT_TOKENS", "TICKETING_CLIENT_TOKENS"} {
 		s, _, err := settings.Load([]string{"--config", "image.conf"}, []string{name + "=0123456789abcdef"})
-		if err != nil || s.Bind != "0.0.0.0:5225" || len(s.Clients) != 1 {
+		if err != nil || s.Bind != ":5225" || len(s.Clients) != 1 {
 			t.Errorf("the image with %s: %v, bind %s, %d client tokens", name, err, s.Bind, len(s.Clients))
 		}
 	}

@@ -82,7 +82,7 @@ func TestOnlyTheHeadlessServiceIgnoresReadiness(t *testing.T) {
 
 // A member that waits for its disk may not listen yet, and nothing may kill it for that.
 func TestNothingKillsAMemberThatWaitsForItsDisk(t *testing.T) {
-	startup := readManifest(t).members.Spec.Template.Spec.Containers[0].Startup
+	startup := find(t, string(read(t, "kubernetes.yaml")), "StatefulSet", "ticketing").Spec.Template.Spec.Containers[0].Startup
 	image, _ := time.ParseDuration(onlyMatch(t, "Dockerfile", `^HEALTHCHECK .*--start-period=(\S+)`))
 	if pod := time.Duration(startup.Period*startup.Failures) * time.Second; min(pod, image) < 24*time.Hour {
 		t.Errorf("a pod has %v to start, and a container %v; want a day", pod, image)

@@ -28,7 +28,8 @@ func TestEverythingSharesOneVersion(t *testing.T) {
 	want, _ := settings.Version()
 	for path, pattern := range map[string]string{
 		"CHANGELOG.md":                  changelogHeading,
-		"deploy/kubernetes.yaml":        `docker push \S+:(\S+)`,
+		"deploy/chart/Chart.yaml":       `^version: (.*)`,
+		"docs/KUBERNETES.md":            `^docker build .*:(\S+)`,
 		"java/README.md":                `^  <version>(.*)</version>`,
 		"java/pom.xml":                  `^  <version>(.*)</version>`,
 		"python/pyproject.toml":         `^version = "(.*)"`,
@@ -38,6 +39,13 @@ func TestEverythingSharesOneVersion(t *testing.T) {
 		if got := versionsIn(t, path, pattern)[0]; got != want {
 			t.Errorf("%s has version %s, and the programs have %s", path, got, want)
 		}
+	}
+}
+
+func TestChartInstallsItsOwnVersion(t *testing.T) {
+	want, _ := settings.Version()
+	if got := onlyMatch(t, "chart/Chart.yaml", `^appVersion: (.*)`); got != want {
+		t.Errorf("deploy/chart/Chart.yaml has appVersion %s, and the programs have %s", got, want)
 	}
 }
 

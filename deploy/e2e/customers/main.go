@@ -1,0 +1,73 @@
+// Command customers is the shop and its customers, for the tests of deploy/e2e. It runs in a
+// container, so that it reaches the members and gates as an application would.
+//
+//	customers shop                serves a shop on port 8345
+//	customers enter URL [COOKIE]  waits at a gate until it is admitted
+//	customers join URL            takes a place at a gate, and prints its cookie
+//	customers load FLAG...        takes locks and buys until standard input ends; see load
+//
+// It exits with 1 if a check fails.
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+)
+
+const (
+	shopPage = "the shop"
+
+	// patience bounds each wait for something that must happen.
+	patience = 3 * time.Minute
+)
+
+func main() {
+	if err := run(os.Args[1:]); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(args []string) error {
+	switch {
+	case len(args) == 1 && args[0] == "shop":
+		shop := http.Server{Addr: ":8345", Handler: http.HandlerFunc(serveShop), ReadHeaderTimeout: patience}
+		return shop.ListenAndServe()
+	case len(args) >= 2 && args[0] == "enter":
+		b := newBuyer(args[1])
+		b.Cookie = strings.Join(args[2:], "; ")
+		return b.enter()
+	case len(args) == 2 && args[0] == "join":
+		b := newBuyer(args[1])
+		if err := b.join(); err != nil {
+			return err
+		}
+		fmt.Println(b.Cookie)
+		return nil
+	case len(args) >= 1 && args[0] == "load":
+		return load(args[1:])
+	}
+	return errors.New("usage: customers shop | enter URL [COOKIE] | join URL | load FLAG")
+}
+
+func serveShop(w http.ResponseWriter, r *http.Request) {
+	_, _ = io.Copy(io.Discard, r.Body)
+	_, _ = io.WriteString(w, shopPage)
+}
+
+// await repeats an attempt until it succeeds, and returns its last error after patience.
+func await(attempt func() error) error {
+	deadline := time.Now().Add(patience)
+	for {
+		err := attempt()
+		if err == nil || time.Now().After(deadline) {
+			return err
+		}
+		time.Sleep(200 * time.Millisecond)
+	}
+}

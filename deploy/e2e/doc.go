@@ -1,0 +1,12 @@
+// Package e2e tests the image, compose.yaml, the chart and docs/KUBERNETES.md on real engines. It
+// has only tests, which the script ./run starts in a sandbox.
+//
+// The tests never use the default Docker socket or kubeconfig, and skip unless these are set:
+//
+//	TICKETING_TEST_DOCKER_HOST  an engine on this machine, such as unix:///var/run/docker.sock
+//	TICKETING_TEST_KUBECONFIG   the absolute path of a cluster's kubeconfig
+//	TICKETING_TEST_LOAD_IMAGE   a command that gives the cluster an archive: kind load image-archive
+//
+// Name only engines that you can throw away. The tests replace the images' tags, and the engine
+// pulls the Go image. Those named TestScenario need three nodes, which they cordon.
+package e2e
