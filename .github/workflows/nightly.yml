@@ -9,6 +9,11 @@ permissions:
   contents: read
 
 jobs:
+  kubernetes:
+    uses: ./.github/workflows/kind.yml
+    with:
+      flags: -run=Scenario
+
   soaks:
     runs-on: ubuntu-latest
     timeout-minutes: 300
