@@ -20,6 +20,7 @@ func TestScenarioUpgradeFromTheOldManifest(t *testing.T) {
 	c.run(`git -C "$repository" archive `+manifestRelease+` | DOCKER_BUILDKIT=1 docker build -f deploy/Dockerfile -t ticketing:old -`,
 		loadImage("ticketing:old"),
 		`git -C "$repository" show `+manifestRelease+`:deploy/kubernetes.yaml | `+editManifest("ticketing:old"),
+		"sed -i s,/data/raft,/data/raft-recovered, deploy/kubernetes.yaml",
 		c.printed("secrets"),
 		`kubectl patch secret ticketing --patch '{"data": {"metrics-token": null}}'`,
 		c.printed("apply"))
@@ -28,7 +29,7 @@ func TestScenarioUpgradeFromTheOldManifest(t *testing.T) {
 	c.awaitRollout()
 
 	c.underLoad("upgrade from 1.10.0", func() {
-		c.run(editManifest("$image")+` <"$repository/deploy/kubernetes.yaml"`, c.printed("apply"))
+		c.run(editManifest("$image")+` <"$repository/deploy/kubernetes.yaml"`, c.printed("keep-directory"), c.printed("apply"))
 	})
 	if images := c.run("kubectl get" + allPods + "-o 'jsonpath={..spec..image}'"); strings.Count(images, imageName()) != 5 {
 		t.Errorf("the pods run %s", images)

@@ -51,7 +51,9 @@ func (c cluster) recoverSale(backUp string, lost []int, restore ...string) {
 func TestScenarioRecoverFromAVolume(t *testing.T) {
 	c := newCluster(t)
 	c.install()
-	c.recoverSale("true", []int{0, 2}, "pod=ticketing-1", c.printed("inspect-volume"), c.printed("recover-volume"))
+	c.recoverSale("true", []int{0, 2},
+		c.printed("recover-stop"), // a second time, as after a failure
+		"pod=ticketing-1", c.printed("inspect-volume"), c.printed("recover-volume"))
 }
 
 func TestScenarioRecoverFromAFile(t *testing.T) {
@@ -69,6 +71,6 @@ func TestScenarioRecoverFromAScheduledBackup(t *testing.T) {
 	c.run(`kubectl patch cronjob ticketing-backup --patch '{"spec": {"suspend": true}}'`)
 	c.recoverSale(c.printed("backup-job"), []int{0, 1, 2},
 		"listing=$("+c.printed("list-backups")+")",
-		`backup=$(grep -o 'ticketing-[^ /]*\.tgz' <<<"$listing" | sort | tail -n 1)`,
+		`backup=$(grep -o '/backups/[^ /]*\.tgz' <<<"$listing" | sort | tail -n 1)`,
 		c.printed("recover-claim"))
 }
