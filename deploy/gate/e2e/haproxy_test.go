@@ -105,6 +105,6 @@ func TestHAProxyFreesItsPorts(t *testing.T) {
 		used += len(toRelay.FindAll(sockets, -1))
 	}
 	if used > rounds*batch/2 {
-		t.Errorf("%d ports are in use after %d polls", used, rounds*batch)
+		t.Errorf("%d ports are in use after %d requests", used, 2*rounds*batch)
 	}
 }

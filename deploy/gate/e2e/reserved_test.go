@@ -13,6 +13,7 @@ import (
 // smallBound lets each of the crowd's gates have two page loads in progress.
 var smallBound = []string{
 	"max_conns=512", "max_conns=1",
+	"amount: 2048", "amount: 4",
 	"maxconn 1024", "maxconn 2",
 	"unhealthy_request_count 3072", "unhealthy_request_count 2",
 	"lb_try_duration 6s", "lb_try_duration 1s",
@@ -73,10 +74,13 @@ func (s *stalledSale) checkRush(t *testing.T) {
 	for range 4 {
 		s.hold(t, 1, heldPageLoad)
 	}
-	if s.proxy.program != "traefik" { // it has no bound
-		if got := s.waiting.Visit("/"); got.Status != http.StatusServiceUnavailable || !reloadsItself(got) {
-			t.Errorf("a page beyond the bound: %+v", got)
-		}
+	got := s.waiting.Visit("/")
+	refused := got.Status == http.StatusServiceUnavailable && reloadsItself(got)
+	if s.proxy.program == "traefik" {
+		refused = got.Status == http.StatusTooManyRequests && !got.FromGate()
+	}
+	if !refused {
+		t.Errorf("a page beyond the bound: %+v", got)
 	}
 	s.hold(t, 8, heldLongPoll)
 	s.checkPayingBuyers(t)

@@ -9,14 +9,21 @@ http:
         Path(`/webhook`) ||
         HeaderRegexp(`Cookie`, `ticketing_gate\w*="?[\w-]{22}A{0,9}[B-Za-z0-9_-]`) ||
         HeaderRegexp(`Ticketing-Ticket`, `^[\w-]{22}A{0,9}[B-Za-z0-9_-]`)
-      priority: 3
+      priority: 4
       middlewares: [await-failover]
       service: reserved
+    # A newcomer who has passed the bound is redirected here.
+    crowd-entry:
+      entryPoints: [web]
+      rule: Method(`GET`) && Path(`/.gate/enter`)
+      priority: 3
+      middlewares: [busy, next-gate]
+      service: gates
     crowd-pages:
       entryPoints: [web]
       rule: Method(`GET`) && (Header(`Sec-Fetch-Mode`, `navigate`) || HeaderRegexp(`Accept`, `text/html`))
       priority: 2
-      middlewares: [busy, next-gate]
+      middlewares: [busy, bound, next-gate]
       service: gates
     crowd:
       entryPoints: [web]
@@ -39,6 +46,14 @@ http:
       retry:
         attempts: 10
         initialInterval: 500ms
+    # Page loads in progress, at 512 for each core of the crowd's gates. Admissions then go on in a
+    # rush. Do not add its status 429 to `busy`, because the waiting page has that status too.
+    bound:
+      inFlightReq:
+        amount: 2048
+        # No request has this header, so all hosts share one bound.
+        sourceCriterion:
+          requestHeaderName: Ticketing-None
     # Traefik cannot serve a page of ours, so this makes its "no available server" reload itself.
     busy:
       errors:
