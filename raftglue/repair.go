@@ -74,7 +74,7 @@ func (n *Node) repair(c *consensus) {
 	}
 	var err error
 	newest, _ := c.stores.NewestSnapshot()
-	if files.SnapshotDamaged() || c.fsm.applied.Load() > newest {
+	if files.SnapshotDamaged() || c.applied() > newest {
 		err = n.await(c.raft.Snapshot())
 	}
 	if errors.Is(err, raft.ErrNothingNewToSnapshot) {
@@ -101,8 +101,8 @@ func (c *consensus) rewriteRestored() error {
 		return err
 	}
 	defer state.Release()
-	// Raft raises the commit index before it applies an entry, so 0 proves that the capture has none.
-	if c.raft.CommitIndex() != 0 {
+	// Raft raises the commit index before it applies an entry, so the capture has no later one.
+	if c.raft.CommitIndex() > meta.Index {
 		return nil
 	}
 	sink, err := c.stores.Snapshots.Create(meta.Version, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex, c.trans)

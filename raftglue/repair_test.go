@@ -173,3 +173,24 @@ func TestALeaderSendsASnapshotInPlaceOfADamagedEntry(t *testing.T) {
 		w.awaitRepair(leader)
 	})
 }
+
+func TestARepairNeedsNoFurtherRecord(t *testing.T) {
+	withEachDamage(t, []fileDamage{{"after a restart", "snapshots", os.RemoveAll}}, func(w *world, d fileDamage) {
+		w.commitAndCompact()
+		slot := (w.led().slotNow() + 1) % 3
+		w.kill(slot)
+		p := w.start(slot)
+		w.within(time.Minute, "all ready", w.allReady)
+		w.damage(p, d)
+		w.awaitRepair(p)
+	})
+	withEachDamage(t, []fileDamage{{"after a barrier", "wal/*.wal", os.Remove}}, func(w *world, d fileDamage) {
+		w.commitAndCompact()
+		leader := w.led()
+		if err := leader.consensus.Load().raft.Barrier(time.Second).Error(); err != nil {
+			w.t.Fatal(err)
+		}
+		w.damage(leader, d)
+		w.awaitRepair(leader)
+	})
+}
