@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bufio"
 	"fmt"
 	"net/http"
 	"strings"
@@ -41,6 +42,9 @@ func TestCachesKeepAssetsAndNoPages(t *testing.T) {
 			s.passGuideChecks(t)
 			s.checkStreams(t)
 			s.checkRefusedAsset(t)
+			if strings.HasPrefix(name, "varnish") {
+				s.checkRefusedUpgrade(t)
+			}
 			s.order(t)
 		})
 	}
@@ -57,12 +61,23 @@ func (s *sale) checkAssetIsCached(t *testing.T) {
 	})
 }
 
-// checkRefusedAsset asks for a path that a cache takes for an asset, and the gate does not.
+// checkRefusedAsset asks for a path that a cache could take for an asset, and the gate does not.
 func (s *sale) checkRefusedAsset(t *testing.T) {
 	if got := s.waiting.Send(http.MethodGet, "/static/..;/checkout"); got.Status != http.StatusTooManyRequests {
 		t.Errorf("a protected path among the assets: %+v", got)
 	}
 	s.awaitPlace(t)
+	gatetest.Equal(t, "for an admitted buyer", s.inside.Visit("/static/a.css;v=1").Status, http.StatusOK)
+}
+
+// checkRefusedUpgrade wants the pipe closed, since its next request would come from a trusted address.
+func (s *sale) checkRefusedUpgrade(t *testing.T) {
+	conn := s.connect(t).conn
+	fmt.Fprint(conn, "GET /.gate/texts HTTP/1.1\r\nHost: shop.test\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n")
+	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	check(t, err)
+	defer response.Body.Close()
+	gatetest.Equal(t, "the connection ends", response.Close, true)
 }
 
 const staffCode = "T3WB-X7ZC-4DMK-9NAH"
