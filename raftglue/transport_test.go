@@ -37,6 +37,8 @@ func TestAVoterThatMissedTheLastChange(t *testing.T) {
 				break
 			}
 			w.net.HealAll()
+			// The demotion can also commit before misses has it, and then nobody undoes it.
+			commit(t, c.raft.AddVoter(id, seat.Address, 0, time.Second))
 			w.within(3*time.Second, "all ready", w.allReady)
 			if try == 20 {
 				t.Fatal("the leader was quicker 20 times")
