@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/docs/tables"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 const alertsFile = "../deploy/alerts.yml"
@@ -93,7 +94,7 @@ func promtool(t *testing.T, args ...string) {
 
 func TestAlertsFire(t *testing.T) {
 	cases := "../deploy/alerts_test.yml"
-	if testing.Short() {
+	if !slow.Enabled() {
 		cases = withoutHours(t, cases)
 	}
 	promtool(t, "test", "rules", cases)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/frames"
 	"github.com/ticketing-go/ticketing/internal/testkit/markdown"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/settings"
 )
 
@@ -34,9 +35,7 @@ func TestPackage(t *testing.T) {
 		tryPackage(t, dir)
 		return
 	}
-	if testing.Short() {
-		t.Skip("builds three releases")
-	}
+	slow.Test(t) // builds three releases
 	if os.Getuid() != 0 {
 		t.Skip("needs root")
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/fleet"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // prometheus is a server that scrapes a fleet and evaluates alerts.yml.
@@ -216,7 +217,7 @@ func (p prometheus) expectData(panels []panel) {
 }
 
 func TestPrometheusShowsASaleAnOutageAndFallenTokens(t *testing.T) {
-	if _, err := exec.LookPath("prometheus"); err != nil || testing.Short() {
+	if _, err := exec.LookPath("prometheus"); err != nil || !slow.Enabled() {
 		t.Skip("a long test that needs Debian's package prometheus")
 	}
 	panels, numbers := readPanels(t)

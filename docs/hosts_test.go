@@ -12,6 +12,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/internal/testkit/markdown"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // runbookCommand matches the inline code that the runbook means to be run.
@@ -20,9 +21,7 @@ var runbookCommand = regexp.MustCompile(`^(ticketing|curl|du|systemctl|journalct
 // TestGuideThenRunbook follows "Three hosts, step by step" on hosts in network namespaces, and then runs every command of the
 // runbook on one of them. Commands and configuration come from the pages. testdata/hosts.sh stands in for machines and systemd.
 func TestGuideThenRunbook(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds the programs and runs a cluster")
-	}
+	slow.Test(t) // builds the programs and runs a cluster
 	probe := slices.Concat(isolated[1:], []string{"ip", "link", "add", "probe", "type", "veth"})
 	if out, err := exec.CommandContext(t.Context(), isolated[0], probe...).CombinedOutput(); err != nil {
 		t.Skipf("needs Linux namespaces and ip: %v: %s", err, out)

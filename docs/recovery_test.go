@@ -9,13 +9,12 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // TestRecoveryProcedures runs every code block of RECOVERY.md, on the hosts of testdata/hosts.sh.
 func TestRecoveryProcedures(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds the programs and runs clusters")
-	}
+	slow.Test(t) // builds the programs and runs clusters
 	probe := slices.Concat(isolated[1:], []string{"ip", "link", "add", "probe", "type", "veth"})
 	if out, err := exec.CommandContext(t.Context(), isolated[0], probe...).CombinedOutput(); err != nil {
 		t.Skipf("needs Linux namespaces and ip: %v: %s", err, out)

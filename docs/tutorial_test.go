@@ -14,6 +14,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/internal/testkit/markdown"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 const (
@@ -41,9 +42,7 @@ var isolated = []string{"unshare", "--map-root-user", "--net", "--pid", "--fork"
 //	go file=NAME   save it
 //	text           the previous block must print these lines in order; … matches anything within a line
 func TestTutorials(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds the programs and the example shop")
-	}
+	slow.Test(t) // builds the programs and the example shop
 	if out, err := exec.CommandContext(t.Context(), isolated[0], slices.Concat(isolated[1:], []string{"true"})...).CombinedOutput(); err != nil {
 		t.Skipf("needs Linux namespaces: %v: %s", err, out)
 	}
@@ -69,9 +68,7 @@ func TestTutorials(t *testing.T) {
 // installedPrograms returns the start of an isolated script that has both programs on its PATH, and runs in an empty directory.
 func installedPrograms(t *testing.T) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("builds the programs")
-	}
+	slow.Test(t) // builds the programs
 	if out, err := exec.CommandContext(t.Context(), isolated[0], slices.Concat(isolated[1:], []string{"true"})...).CombinedOutput(); err != nil {
 		t.Skipf("needs Linux namespaces: %v: %s", err, out)
 	}

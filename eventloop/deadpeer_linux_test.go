@@ -13,15 +13,14 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // A peer that falls silent without a word is gone within 30 s, whether something was on its way to it or not. The child has
 // a network of its own, in which a packet filter then drops everything.
 func TestDeadPeer(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("takes 25 s")
-	}
+	slow.Test(t)                                                   // takes 25 s
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute) // or a child that hangs would be waited for
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "unshare", "-n", "sh", "-c", `ip link set lo up && exec "$0"`, os.Args[0])

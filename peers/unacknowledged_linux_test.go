@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // tappedTCP is TCP, and hands out the socket of each connection.
@@ -81,9 +83,7 @@ func TestBothEndsLimitUnacknowledgedData(t *testing.T) {
 }
 
 func TestBothEndsGiveUpOnAVanishedPeer(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for the kernel's timeout")
-	}
+	slow.Test(t) // waits for the kernel's timeout
 	t.Parallel()
 	ends := tappedVisit(t)
 	dropAll := unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET}}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/peers"
 )
 
@@ -501,7 +502,7 @@ func faults(t *testing.T, size int, rnd *rand.Rand) {
 	w.form()
 	w.within(3000*unit, "all ready", w.allReady)
 	length := time.Duration(*virtualHours * float64(time.Hour) / 2) // two sizes
-	if testing.Short() {
+	if !slow.Enabled() {
 		length /= 3
 	}
 	rounds := 0

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/peers"
 )
 
@@ -310,7 +311,7 @@ func walk(t *testing.T, start *interleaving, forgets bool) (formed int) {
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	walks := 20000
-	if testing.Short() {
+	if !slow.Enabled() {
 		walks = 1000
 	}
 	for range walks {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/peers"
 	"github.com/ticketing-go/ticketing/settings/authority"
 )
@@ -69,16 +70,14 @@ func inLinkWorld(t *testing.T, s linkSetup, f func(w linkWorld)) {
 
 // firstIfShort returns the setups, or only the first of them under -short.
 func firstIfShort(setups []linkSetup) []linkSetup {
-	if testing.Short() {
+	if !slow.Enabled() {
 		return setups[:1]
 	}
 	return setups
 }
 
 func skipIfShort(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes long in virtual time")
-	}
+	slow.Test(t) // takes long in virtual time
 }
 
 func (w *world) setMTUBetween(a, b, mtu int) {

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // padded is a streaming Machine whose snapshots start with padding bytes.
@@ -37,7 +39,7 @@ func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
 
 func TestReplacedMemberInstallsAStreamedSnapshot(t *testing.T) {
 	size := int64(100 << 20)
-	if testing.Short() {
+	if !slow.Enabled() {
 		size = 4 << 20
 	}
 	virtual(t, func(t *testing.T) {

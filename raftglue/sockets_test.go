@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/peers"
 	"github.com/ticketing-go/ticketing/settings/authority"
 )
@@ -211,7 +212,7 @@ func TestTheLogStaysSmall(t *testing.T) {
 // detector or -short one as large as the largest.
 func TestRestoringTenTimesTheLargestState(t *testing.T) {
 	size := restoredStates * largestState
-	if testing.Short() {
+	if !slow.Enabled() {
 		size = largestState
 	}
 	state := blobOf(size)

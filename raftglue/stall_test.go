@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/peers"
 )
 
@@ -165,7 +166,7 @@ var stallSeeds = flag.Uint64("stall-seeds", 2, "seeds of TestRandomStalls")
 // Whichever disks have stalled before, and for however long, a quorum of working disks soon commits.
 func TestRandomStalls(t *testing.T) {
 	seeds, stalls := *stallSeeds, 4
-	if testing.Short() {
+	if !slow.Enabled() {
 		seeds, stalls = 1, 2
 	}
 	for seed := range seeds {
@@ -224,9 +225,7 @@ func TestAStalledMemberDoesNotCountTowardTheQuorumOfARemoval(t *testing.T) {
 }
 
 func TestALongStallDoesNotFillThePeerPort(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes ten minutes of virtual time")
-	}
+	slow.Test(t) // takes ten minutes of virtual time
 	inSlowWorld(t, 3, func(w slowWorld) {
 		l := w.leadership()
 		stalled := w.procs[(l.slotNow()+1)%3]

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/peers"
 	"github.com/ticketing-go/ticketing/peers/memnet"
 )
@@ -159,9 +160,7 @@ func (c *pausingConn) Read(b []byte) (int, error) {
 
 // On real sockets, the snapshot exceeds the buffers, and takes longer than package peers lets data go unacknowledged.
 func TestASnapshotReachesASlowMember(t *testing.T) {
-	if testing.Short() {
-		t.Skip("outlasts the kernel's timeout")
-	}
+	slow.Test(t) // outlasts the kernel's timeout
 	t.Parallel()
 	const size, lasts = 2 * largestState, 20 * time.Second
 	var stall sync.Once

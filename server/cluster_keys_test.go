@@ -7,14 +7,13 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/settings"
 )
 
 // MAX_KEYS raises a cluster's limit. A later leader with a lower one refuses only new keys.
 func TestHoldersKeepTheirKeysUnderALowerLimit(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for two slow elections")
-	}
+	slow.Test(t) // waits for two slow elections
 	configs := trioSettings(t, "FORM=auto", "ELECTION_MS=3000", "MAX_KEYS=100000")
 	for i := range configs {
 		configs[i].DataDir = t.TempDir()

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -29,9 +30,7 @@ const mostLook = time.Millisecond
 func crowdedDesk(t *testing.T) *desk { return crowdedDeskOf(t, manyKeys) }
 
 func crowdedDeskOf(t *testing.T, keys int) *desk {
-	if testing.Short() {
-		t.Skip("fills a table with a million keys")
-	}
+	slow.Test(t) // fills a table with a million keys
 	d := newDesk(t, deskSizes{loops: 1, requests: 16, replies: 16, limits: locktable.Limits{MaxKeys: 1 << 21, MaxWaiters: 1 << 16, MaxTotalWaiters: 1 << 17}})
 	table, session := d.decider.table, d.decider.operators.session // whose answers nobody waits for
 	acquire := func(i int) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/history"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // memoryDir is a folder in memory where the machine has one. The fake writes all it knows before each answer, and a disk that
@@ -52,8 +53,8 @@ func TestDrillsPass(t *testing.T) {
 	for name, count := range map[string]int{"calm": 3, "single": 3, "kill-leader": 3, "kill-follower": 2, "pause": 2,
 		"replace": 3, "churn": 2} { // order does not matter: each is a test of its own
 		t.Run(name, func(t *testing.T) {
-			if testing.Short() && name != "replace" {
-				t.Skip("not in the short form")
+			if name != "replace" {
+				slow.Test(t)
 			}
 			ok, out := tryOut(t, name, count, "", nil)
 			if !ok {
@@ -72,8 +73,8 @@ func TestDrillsCatch(t *testing.T) {
 		"fifo": history.OutOfOrder, "silent": history.Silent,
 	} {
 		t.Run(fault, func(t *testing.T) {
-			if testing.Short() && fault != "double-grant" {
-				t.Skip("not in the short form")
+			if fault != "double-grant" {
+				slow.Test(t)
 			}
 			t.Parallel()
 			ok, out := tryOut(t, "calm", 100, fault, func(s *settings) { s.expected = rule })
@@ -88,9 +89,7 @@ func TestDrillsCatch(t *testing.T) {
 	}
 	// Answers that come before what they say is kept are lost with the leader.
 	t.Run("hasty", func(t *testing.T) {
-		if testing.Short() {
-			t.Skip("not in the short form")
-		}
+		slow.Test(t)
 		t.Parallel()
 		ok, out := tryOut(t, "kill-leader", 30, "hasty", func(s *settings) { s.expected = history.TokenReused })
 		if !ok {
@@ -100,9 +99,7 @@ func TestDrillsCatch(t *testing.T) {
 	})
 	// A node that ends by itself fails the drill, though the rest goes on, and its last words are told.
 	t.Run("crash", func(t *testing.T) {
-		if testing.Short() {
-			t.Skip("not in the short form")
-		}
+		slow.Test(t)
 		t.Parallel()
 		ok, out := tryOut(t, "replace", 3, "crash", nil)
 		if ok || !strings.Contains(out, "ended by itself: exit status 2: the fake has no more room\n") {

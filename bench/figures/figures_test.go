@@ -8,13 +8,12 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/paper"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // The whole command, short: every figure of the table is there, and no run was void.
 func TestQuick(t *testing.T) {
-	if testing.Short() {
-		t.Skip("measures with all that the machine has")
-	}
+	slow.Test(t) // measures with all that the machine has
 	for _, part := range []struct {
 		only, place string
 		rows        []*definition

@@ -4,12 +4,14 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // atMost is how many of n runs there is time for. The race detector makes the search ten times as slow; what it looks for are
 // races, and few runs show those.
 func atMost(n int) int {
-	if testing.Short() {
+	if !slow.Enabled() {
 		return (n + 19) / 20
 	}
 	if raced {

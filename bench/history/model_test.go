@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 const ms = time.Millisecond
@@ -174,7 +176,7 @@ func TestReductionsKeepTheVerdict(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	counts := map[porcupine.CheckResult]int{}
 	cut, histories := 0, 30000
-	if testing.Short() {
+	if !slow.Enabled() {
 		histories = 10000
 	}
 	for range histories {

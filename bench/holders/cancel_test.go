@@ -10,12 +10,13 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/client"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 func TestMassCancellationIsDefinite(t *testing.T) {
 	callers := 100_000
 	build, _ := debug.ReadBuildInfo()
-	if testing.Short() || slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+	if !slow.Enabled() || slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
 		callers = 5_000
 	}
 	bin, err := daemon.Build(t.Context(), daemon.Product, t.TempDir())

@@ -10,13 +10,12 @@ import (
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/client"
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // The drill in short: a leader dies under callers, with places and without.
 func TestHolders(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs two clusters through faults")
-	}
+	slow.Test(t)           // runs two clusters through faults
 	runtime.LockOSThread() // a node dies with the thread that started it
 	bin := t.TempDir()
 	for _, program := range []string{daemon.Product, daemon.CLI} {

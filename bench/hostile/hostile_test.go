@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // Every drill, with counts that suit a test. Malformed frames are as many, and cut at as many places, as in full.
@@ -22,8 +23,8 @@ func TestDrills(t *testing.T) {
 	}
 	for _, d := range drills() {
 		t.Run(d.name, func(t *testing.T) {
-			if testing.Short() && d.name != "cap" {
-				t.Skip("not in the short form")
+			if d.name != "cap" {
+				slow.Test(t)
 			}
 			told, err := d.run(ctx, bin, short)
 			t.Log(told)

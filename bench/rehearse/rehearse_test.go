@@ -17,6 +17,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/load"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // sale is a small on-sale that has everything a large one has. Its leases are longer than this process may stand still: a buyer does not
@@ -34,8 +35,8 @@ func TestDrill(t *testing.T) {
 	server := build(t, daemon.Product)
 	for _, arrive := range []Profile{Burst, Ramp, Poisson} {
 		t.Run(string(arrive), func(t *testing.T) {
-			if testing.Short() && arrive != Burst {
-				t.Skip("not in the short form")
+			if arrive != Burst {
+				slow.Test(t)
 			}
 			o := sale(t)
 			o.Arrive, o.Stage = arrive, Stage{Nodes: 1, Server: server}
@@ -108,9 +109,7 @@ func TestDrillFindsTwoHolders(t *testing.T) {
 
 // A cluster whose leader is killed meanwhile sells to the seat as well.
 func TestDrillKillsTheLeader(t *testing.T) {
-	if testing.Short() {
-		t.Skip("kills take their time")
-	}
+	slow.Test(t) // kills take their time
 	o := sale(t)
 	o.Stage = Stage{Nodes: 3, Server: build(t, daemon.Product), KillLeader: 5 * time.Second}
 	o.Over, o.Arrive = 8*time.Second, Poisson
@@ -199,9 +198,7 @@ func TestBusy(t *testing.T) {
 
 // Who interrupts a drill gets what there is.
 func TestDrillStopped(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes its time")
-	}
+	slow.Test(t) // takes its time
 	o := sale(t)
 	o.Over = time.Minute
 	o.Stage = Stage{Nodes: 1, Server: build(t, daemon.Product)}
@@ -293,7 +290,7 @@ func TestBench(t *testing.T) {
 	server := build(t, daemon.Product)
 	for _, workload := range []Workload{Pair, Hot, Mixed} {
 		for _, rate := range []float64{0, 500} {
-			if testing.Short() && rate > 0 {
+			if !slow.Enabled() && rate > 0 {
 				continue
 			}
 			o := BenchDefaults()

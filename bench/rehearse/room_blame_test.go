@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/internal/crowd"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 func TestSpansAreMerged(t *testing.T) {
@@ -88,9 +89,7 @@ func freezingGate(t *testing.T, admits int64) (address string, loads *atomic.Int
 }
 
 func TestAGateThatFreezesFailsTheDrill(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for a frozen gate in real time")
-	}
+	slow.Test(t) // waits for a frozen gate in real time
 	t.Parallel()
 	address, loads := freezingGate(t, 10)
 	o := RoomDefaults()
@@ -109,9 +108,7 @@ func TestAGateThatFreezesFailsTheDrill(t *testing.T) {
 }
 
 func TestARunMayEndBeforeAllBuyersAreDue(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs for a second")
-	}
+	slow.Test(t) // runs for a second
 	t.Parallel()
 	address, _ := freezingGate(t, 1000)
 	o := RoomDefaults()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 const userProgram = `package main
@@ -44,9 +45,7 @@ GOMODCACHE=$PWD/zip GOPROXY=file://$PWD/git/cache/download GONOPROXY=none go run
 `
 
 func testInstall(t *testing.T, node *daemon.Process, c *Client) {
-	if testing.Short() {
-		t.Skip("builds a user's module twice")
-	}
+	slow.Test(t) // builds a user's module twice
 	if _, err := exec.LookPath("git"); err != nil {
 		t.Skip("needs git")
 	}

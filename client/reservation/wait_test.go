@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // pollsAfterCut returns when a crowd polls, in order, until 30 s after an outage. The times count
@@ -64,9 +66,7 @@ func countWithin(polls []time.Duration, from, length time.Duration) int {
 
 // The count includes the long poll that follows each successful retry.
 func TestReturningServerMeetsAtMostThreeTimesItsLoad(t *testing.T) {
-	if testing.Short() {
-		t.Skip("simulates a crowd")
-	}
+	slow.Test(t) // simulates a crowd
 	const waiters = 400
 	for _, hint := range []time.Duration{5 * time.Second, maxWait} {
 		polls := pollsAfterCut(t, waiters, hint, time.Minute)

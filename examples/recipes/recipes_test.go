@@ -18,6 +18,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/client/reservation"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 func must(t *testing.T, err error) {
@@ -56,7 +57,7 @@ func TestRecipes(t *testing.T) {
 			}
 			node := start(reservation.NewID())
 			testQueues(t, node, command(unavailableOnce(t, node.HTTP), node.Token))
-			if testing.Short() {
+			if !slow.Enabled() {
 				return
 			}
 			if out, err := command("http://"+node.HTTP, "wrong").CombinedOutput(); err == nil || !strings.Contains(string(out), "unauthorized") {

@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/settings/authority"
 )
 
@@ -235,7 +236,7 @@ func compareWays(t *testing.T, s script, play func(*testing.T, script, bool) (st
 }
 
 func scriptCount() uint64 {
-	if testing.Short() {
+	if !slow.Enabled() {
 		return 20
 	}
 	return 500
@@ -342,7 +343,7 @@ func TestBothWaysAgreeOnSockets(t *testing.T) {
 func FuzzBothWays(f *testing.F) {
 	const most = maxHeaderBytes + 4<<10 // beyond it, http.Server's limit depends on how bytes arrive
 	for i, request := range slices.Concat(ordinaryRequests, otherRequests) {
-		if !testing.Short() && len(request) < 1000 {
+		if slow.Enabled() && len(request) < 1000 {
 			f.Add(uint64(i), ordinaryRequests[0]+request+lastRequest)
 		}
 	}

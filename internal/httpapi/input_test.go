@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 	"unicode/utf8"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 func unreachable(t *testing.T) func(context.Context, *Request) Result {
@@ -180,9 +182,7 @@ func TestOversizedAndTruncatedRequests(t *testing.T) {
 }
 
 func TestSlowRequestsTimeOutButLongPollsDoNot(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for the read timeout")
-	}
+	slow.Test(t) // waits for the read timeout
 	t.Parallel()
 	a := startAPI(t, unreachable(t))
 	poll := newClient(t, startAPI(t, keepWaiting).Addr()).start(`PUT a?wait=6 {"semaphore":"s"}`)

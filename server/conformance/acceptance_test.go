@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/late"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // suite is a list of scenes, and the wires that they apply to.
@@ -36,9 +37,7 @@ func TestRequestBehindABadFrameHasNoEffect(t *testing.T) {
 
 // A cluster's leader answers as a standalone node does. The test is not parallel, because the load of the others could cause an election.
 func TestDialoguesAtALeader(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a cluster")
-	}
+	slow.Test(t) // starts a cluster
 	for _, loops := range []string{"EVENT_LOOPS=1", "EVENT_LOOPS=8"} {
 		t.Run(loops, func(t *testing.T) {
 			t.Parallel()

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // peakBytes is the most memory that the daemon has had resident (Linux).
@@ -35,9 +37,7 @@ func (c *child) peakBytes(t testing.TB) int {
 // As many clients as there may be pour releases and read the answers: the daemon stays within the memory that
 // OPERATIONS.md says.
 func TestPouredReleasesAreBounded(t *testing.T) {
-	if testing.Short() {
-		t.Skip("loads every core with a thousand clients")
-	}
+	slow.Test(t) // loads every core with a thousand clients
 	const (
 		clients   = 1000
 		loops     = 2

@@ -16,6 +16,7 @@ import (
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/bench/frames"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 const adminToken = "the-token-of-the-operators"
@@ -35,9 +36,7 @@ func TestMain(m *testing.M) {
 
 func start(t *testing.T, nodes int, settings ...string) *fleet.Fleet {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts servers for a browser")
-	}
+	slow.Test(t) // starts servers for a browser
 	dir := t.TempDir()
 	bin, err := server()
 	if err != nil {

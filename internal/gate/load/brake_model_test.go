@@ -11,6 +11,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/client/reservation"
 	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -271,7 +272,7 @@ func (m *modelRun) step() {
 // run returns the sums of modelSeeds sales, or one sale under -short.
 func (s scenario) run(t *testing.T) (sum saleResult) {
 	seeds := uint64(modelSeeds)
-	if testing.Short() {
+	if !slow.Enabled() {
 		seeds = 1
 	}
 	for seed := range seeds {
@@ -335,7 +336,7 @@ func TestBrakeSavesASaleAtAPoolOfWorkers(t *testing.T) {
 		t.Error("the shop is not overloaded without the brake, so this test shows nothing")
 	}
 
-	if testing.Short() {
+	if !slow.Enabled() {
 		return
 	}
 	for name, change := range map[string]func(*scenario){

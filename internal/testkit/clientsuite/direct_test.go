@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // balancer is a load balancer that keeps its connections to the server open.
@@ -63,7 +64,7 @@ func testDirect(t *testing.T, program, build string, c client) {
 		s := newStage(t, program, build, c, scenario{})
 		buyDirectly(s, s.node.HTTP)
 	})
-	if c.name != "go" || testing.Short() {
+	if c.name != "go" || !slow.Enabled() {
 		return
 	}
 	for _, b := range balancers {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 const root = "../../.."
@@ -34,7 +35,7 @@ func TestClients(t *testing.T) {
 	must(t, err)
 	var running sync.WaitGroup
 	for _, c := range clients {
-		if testing.Short() && c.name != "go" {
+		if !slow.Enabled() && c.name != "go" {
 			continue
 		}
 		if c.name == "java" && !*withJava {
@@ -65,7 +66,7 @@ func testClient(t *testing.T, program string, c client) {
 		if c.recipe && !s.recipes {
 			continue
 		}
-		if s.slow && testing.Short() {
+		if s.slow && !slow.Enabled() {
 			continue
 		}
 		running.Go(func() { // ends with the scenario, whose every step has a timeout

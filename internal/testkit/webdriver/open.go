@@ -10,6 +10,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/internal/launch"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // Open starts Chromium, which ends with the test, and loads url. It skips the test under -short, or if
@@ -57,9 +58,7 @@ func OpenFirefox(t *testing.T, url string) *Page {
 // find returns the path of the first program that is installed, or skips the test.
 func find(t *testing.T, names ...string) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts a browser")
-	}
+	slow.Test(t) // starts a browser
 	for _, name := range names {
 		path, err := exec.LookPath(name)
 		if err == nil {
