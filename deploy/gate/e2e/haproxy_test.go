@@ -39,7 +39,7 @@ listen room
 // startShippedHAProxy scales the limits down, because HAProxy does not start without descriptors for them.
 func startShippedHAProxy(t *testing.T, program string, a addresses) *daemon.Process {
 	t.Helper()
-	text := shipped(t, "haproxy.cfg", a, "maxconn 50000", "maxconn 4000", "fe_conn gt 30000", "fe_conn gt 3000")
+	text := shipped(t, "haproxy.cfg", a, "127.0.0.1:8079", freeAddress(t), "maxconn 50000", "maxconn 4000", "fe_conn gt 30000", "fe_conn gt 3000")
 	config := write(t, t.TempDir(), "haproxy.cfg", text)
 	return start(t, daemon.Options{Bin: program, Args: []string{"-db", "-f", config}})
 }

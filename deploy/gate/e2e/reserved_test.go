@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"bufio"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -29,6 +31,7 @@ func TestReservedGate(t *testing.T) {
 			s.checkRush(t)
 			s.checkStreams(t)
 			s.order(t)
+			s.checkLostResponse(t)
 			s.checkFailover(t)
 		})
 	}
@@ -85,6 +88,18 @@ func (s *stalledSale) checkRush(t *testing.T) {
 	s.hold(t, 8, heldLongPoll)
 	s.checkPayingBuyers(t)
 	s.release(t)
+}
+
+// checkLostResponse wants a status, because a browser repeats a POST whose reused connection just closes.
+func (s *stalledSale) checkLostResponse(t *testing.T) {
+	tab := s.connect(t)
+	tab.poll(t)
+	fmt.Fprint(tab.conn, orderRequest("/order", tab.cookie+"\r\nTest-Relay: drop", "lost"))
+	response, err := http.ReadResponse(bufio.NewReader(tab.conn), nil)
+	check(t, err)
+	defer response.Body.Close()
+	gatetest.Equal(t, "the status", response.StatusCode, http.StatusBadGateway)
+	gatetest.Equal(t, "orders", s.ordersOf("lost"), 1)
 }
 
 // checkFailover wants the same Ticketing-Entry from another gate, since a shop allows one order for each.
