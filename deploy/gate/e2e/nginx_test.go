@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 const nginxTempPaths = "client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path fastcgi; uwsgi_temp_path uwsgi; scgi_temp_path scgi;"
@@ -105,9 +106,7 @@ func TestShippedNginxFileNamesTheManualsLimits(t *testing.T) {
 
 // nginx takes a PUT for safe to repeat. Its read timeout is 60 s unless it is shortened, as here.
 func TestNginxRepeatsNoRequestThatASlowShopHas(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for nginx's timeout")
-	}
+	slow.Test(t) // waits for nginx's timeout
 	t.Parallel()
 	var orders atomic.Int64
 	slow := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

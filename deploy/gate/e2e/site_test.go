@@ -20,6 +20,7 @@ import (
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/internal/launch"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 const (
@@ -47,9 +48,7 @@ var (
 
 func program(t *testing.T, build func() (string, error)) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts proxies, gates and servers")
-	}
+	slow.Test(t) // starts proxies, gates and servers
 	path, err := build()
 	check(t, err)
 	return path
