@@ -167,6 +167,9 @@ func TestReservedGateBrakesAndRemoves(t *testing.T) {
 	reference, _, _ := strings.Cut(visit, ".")
 	env := []string{"TICKETING_ADMIN_TOKEN=" + adminToken}
 	output(t, env, program(t, buildCLI), "reservation", "remove", reference, "--admin", s.leader().Admin)
-	await(t, "the removal", func() bool { return buyers[0].Visit("/").Status == http.StatusTooManyRequests })
+	await(t, "the removal", func() bool {
+		buyers[1].Visit("/") // or this visit could run out meanwhile
+		return buyers[0].Visit("/").Status == http.StatusTooManyRequests
+	})
 	gatetest.Equal(t, "the other buyer", buyers[1].Visit("/").Status, http.StatusOK)
 }
