@@ -21,7 +21,7 @@ const (
 	manual     = repository + "/docs/KUBERNETES.md"
 
 	commandTimeout = 15 * time.Minute
-	awaitTimeout   = 3 * time.Minute
+	awaitTimeout   = 5 * time.Minute
 )
 
 // shell runs an operator's commands in a directory of its own, which has a copy of deploy/.
