@@ -70,6 +70,7 @@ func (n *Node) scrub(c *consensus, files *store.Integrity) {
 func (n *Node) repair(c *consensus) {
 	files := c.stores.Integrity()
 	if !files.Repairable() {
+		n.saveForRecovery(c)
 		return
 	}
 	var err error
@@ -90,6 +91,16 @@ func (n *Node) repair(c *consensus) {
 	case !files.Damaged():
 		n.log.Info("the data directory is repaired")
 	}
+}
+
+// saveForRecovery writes one snapshot into a directory that cannot start again, in case the other
+// members have lost their logs too.
+func (n *Node) saveForRecovery(c *consensus) {
+	if c.savedForRecovery || !c.stores.Integrity().Recoverable() {
+		return
+	}
+	err := n.await(c.raft.Snapshot())
+	c.savedForRecovery = err == nil
 }
 
 // rewriteRestored writes the snapshot that this node has started from again, if that is still its

@@ -113,6 +113,32 @@ func TestIdleMembersRepairTheirFiles(t *testing.T) {
 	})
 }
 
+func TestMembersWithoutTheirVotesServeAndSaveTheirState(t *testing.T) {
+	for _, pattern := range []string{"wal", "wal/*", "wal/wal-meta.db"} {
+		dir := t.TempDir()
+		virtual(t, func(t *testing.T) {
+			w := durableWorld(t, dir)
+			defer w.stopAll()
+			w.serve()
+			w.mustCommit(time.Second)
+			committed := w.led().appliedIndex()
+			for _, p := range w.procs {
+				w.damage(p, fileDamage{pattern: pattern, harm: os.RemoveAll})
+			}
+			wait(3 * scrubPause)
+			w.mustCommit(time.Second)
+			w.mustCommit(time.Second)
+			for _, p := range w.procs {
+				found, pending := p.DiskDamage()
+				saved := p.Status().SnapshotIndex
+				if found != 1 || !pending || saved < committed {
+					t.Errorf("without %s: found %d, pending %v, saved %d of %d entries", pattern, found, pending, saved, committed)
+				}
+			}
+		})
+	}
+}
+
 func TestANewMemberJoinsDamagedOnes(t *testing.T) {
 	withEachDamage(t, fileDamages, func(w *world, d fileDamage) {
 		w.commitAndCompact()

@@ -21,6 +21,8 @@ type Integrity struct {
 	found atomic.Uint64
 	// firstSound is 0 while the log is intact. Otherwise, all segments with a lower ID must go.
 	firstSound atomic.Uint64
+	// beyondRepair is set while Verify misses the identity or the votes.
+	beyondRepair atomic.Bool
 }
 
 // Integrity returns nil for a state in memory.
@@ -36,7 +38,9 @@ func (s *State) Integrity() *Integrity {
 func (g *Integrity) Found() uint64 { return g.found.Load() }
 
 // Damaged reports whether damage has been found that is not yet repaired.
-func (g *Integrity) Damaged() bool { return g.SnapshotDamaged() || g.firstSound.Load() != 0 }
+func (g *Integrity) Damaged() bool {
+	return g.SnapshotDamaged() || g.firstSound.Load() != 0 || g.beyondRepair.Load()
+}
 
 // SnapshotDamaged reports whether the newest snapshot is damaged. Writing another one repairs that.
 func (g *Integrity) SnapshotDamaged() bool { return g.snapshots.damaged() }
@@ -63,8 +67,19 @@ func (g *Integrity) condemnLog(damage error) {
 	}
 }
 
+var errBeyondRepair = errors.New(identityName + " or " + walMetaName + " is missing, which cannot be repaired: " +
+	"replace this member, or recover a standalone node")
+
 // Verify reads the newest snapshot and the log, and reports new damage to Options.Damaged.
 func (g *Integrity) Verify() {
+	lost := !g.Repairable()
+	known := g.beyondRepair.Swap(lost)
+	if lost && !known {
+		g.report(errBeyondRepair)
+	}
+	if lost { // a condemned log needs a new segment, whose directory may be gone
+		return
+	}
 	_, _ = g.snapshots.verifyNewest() // it reports what it finds
 
 	unlock := g.log.lockWrites()
@@ -95,8 +110,11 @@ func (g *Integrity) DropCache() {
 	}
 }
 
-// Repairable reports whether the file with the votes still exists. No snapshot can replace that.
-func (g *Integrity) Repairable() bool { return exists(g.segments.dir, walMetaName) }
+// Repairable reports whether the identity and the votes still exist. No snapshot can replace those.
+func (g *Integrity) Repairable() bool { return g.Recoverable() && exists(g.segments.dir, walMetaName) }
+
+// Recoverable reports whether the identity still exists, without which no recovery reads a snapshot.
+func (g *Integrity) Recoverable() bool { return exists(filepath.Dir(g.segments.dir), identityName) }
 
 // RepairLog removes the segments of a damaged log, if the newest snapshot is intact and covers all
 // their entries. Otherwise the log stays damaged, and needs a later snapshot. Calls must not overlap.
