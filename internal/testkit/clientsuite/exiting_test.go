@@ -130,7 +130,7 @@ func (x *exiting) play() time.Duration {
 	}
 	x.awaitExit()
 	delay := time.Since(began)
-	if x.work == slow {
+	if x.work == lengthy {
 		delay -= slowTime
 	}
 	x.restoreServer()
@@ -159,7 +159,7 @@ func (x *exiting) prepare() {
 		x.leave("left")
 	case failing:
 		x.leave("failed")
-	case idle, slow, closed:
+	case idle, lengthy, closed:
 	}
 }
 
@@ -176,7 +176,7 @@ func (x *exiting) restoreServer() {
 
 func (x *exiting) awaitExit() {
 	x.await("the exit", func() bool {
-		if x.work == slow && x.server == healthy {
+		if x.work == lengthy && x.server == healthy {
 			x.checkKeysInUse()
 		}
 		select {
@@ -215,7 +215,7 @@ func (x *exiting) checkKeys() {
 	stops := x.work != busy || x.program.unwinds
 	for key, inUse := range x.keysInUse() {
 		switch {
-		case inUse && (x.work == slow || x.program.unwinds):
+		case inUse && (x.work == lengthy || x.program.unwinds):
 			x.t.Errorf("the code under %s was cut off", key)
 		case !inUse && answers && stops:
 			x.expectFree(key)

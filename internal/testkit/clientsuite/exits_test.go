@@ -29,7 +29,7 @@ type work string
 const (
 	idle    work = "idle"    // waits, until the runtime ends it
 	busy    work = "busy"    // takes and releases its keys in a loop, also after errors
-	slow    work = "slow"    // goes on for slowTime after the exit has begun, and the program waits for it
+	lengthy work = "slow"    // goes on for slowTime after the exit has begun, and the program waits for it
 	ending  work = "ending"  // has just returned, so its release is under way
 	failing work = "failing" // has failed, so its release is left to the background
 	closed  work = "closed"  // waits, while an exit handler of the program closes the client
@@ -63,14 +63,14 @@ var exits = []exit{
 	{name: "sigterm-idle", sigterm: true, work: idle},
 	{name: "end-idle-tls", work: idle, tls: true, several: true},
 	{name: "sigterm-busy", sigterm: true, work: busy},
-	{name: "sigterm-slow", sigterm: true, work: slow},
-	{name: "end-slow", work: slow, several: true},
+	{name: "sigterm-slow", sigterm: true, work: lengthy},
+	{name: "end-slow", work: lengthy, several: true},
 	{name: "explicit-close", sigterm: true, work: closed, only: "java|spring"}, // the others' close ends no HTTP hold
 
 	{name: "sigterm-main-frozen", sigterm: true, onMain: true, work: idle, server: frozen, several: true},
 	{name: "sigterm-idle-frozen-tls", sigterm: true, work: idle, server: frozen, tls: true, several: true},
 	{name: "sigterm-busy-frozen", sigterm: true, work: busy, server: frozen},
-	{name: "sigterm-slow-frozen", sigterm: true, work: slow, server: frozen, several: true},
+	{name: "sigterm-slow-frozen", sigterm: true, work: lengthy, server: frozen, several: true},
 	{name: "sigterm-ending-frozen", sigterm: true, work: ending, server: frozen},
 
 	{name: "end-main-503", onMain: true, work: idle, server: refusing, several: true},
