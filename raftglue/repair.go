@@ -19,6 +19,8 @@ const (
 	scrubBytesPerSecond = 4 << 20
 	// scrubDiskPeriod is how often a check bypasses the page cache, and so competes with commits.
 	scrubDiskPeriod = time.Hour
+	// savePeriod is the time between the snapshots of a node whose log cannot be repaired.
+	savePeriod = 30 * time.Second
 )
 
 // DiskDamage returns how often this node has found its log or snapshot damaged since its start, and
@@ -93,14 +95,17 @@ func (n *Node) repair(c *consensus) {
 	}
 }
 
-// saveForRecovery writes one snapshot into a directory that cannot start again, in case the other
-// members have lost their logs too.
+// saveForRecovery regularly writes a snapshot into a directory that cannot start again, in case
+// the other members have lost their logs too.
 func (n *Node) saveForRecovery(c *consensus) {
-	if c.savedForRecovery || !c.stores.Integrity().Recoverable() {
+	if time.Since(c.savedForRecovery) < savePeriod || !c.stores.Integrity().Recoverable() {
 		return
 	}
 	err := n.await(c.raft.Snapshot())
-	c.savedForRecovery = err == nil
+	c.savedForRecovery = time.Now()
+	if err != nil && !errors.Is(err, raft.ErrRaftShutdown) {
+		n.log.Warn("cannot write a snapshot for a recovery; retrying", "error", err)
+	}
 }
 
 // rewriteRestored writes the snapshot that this node has started from again, if that is still its

@@ -121,13 +121,14 @@ func TestMembersWithoutTheirVotesServeAndSaveTheirState(t *testing.T) {
 			defer w.stopAll()
 			w.serve()
 			w.mustCommit(time.Second)
-			committed := w.led().appliedIndex()
 			for _, p := range w.procs {
 				w.damage(p, fileDamage{pattern: pattern, harm: os.RemoveAll})
 			}
 			wait(3 * scrubPause)
 			w.mustCommit(time.Second)
+			committed := w.led().appliedIndex()
 			w.mustCommit(time.Second)
+			wait(savePeriod)
 			for _, p := range w.procs {
 				found, pending := p.DiskDamage()
 				saved := p.Status().SnapshotIndex

@@ -93,7 +93,7 @@ func (g *Integrity) Verify() {
 		path := filepath.Join(g.segments.dir, segment.FileName(info))
 		err := verifySegmentFile(path, info, last)
 		// raft-wal stores a new list before it deletes a segment.
-		if err != nil && !outOfDescriptors(err) && g.segments.stored.Load() == list {
+		if err != nil && !outOfDescriptors(err) && g.segments.stored.Load() == list && g.Repairable() {
 			g.condemnLog(fmt.Errorf("log segment %s: %w", path, err))
 		}
 	}
