@@ -34,7 +34,7 @@ func newCluster(t *testing.T) cluster {
 	c.run("kubectl label namespace $id pod-security.kubernetes.io/enforce=restricted")
 	c.await("kubectl apply -f deploy/e2e/testdata/shop.yaml") // needs the namespace's service account
 	c.run("kubectl wait pod shop --for condition=Ready --timeout 5m")
-	// A WebSocket ends for good if a busy machine delays one of its pings.
+	// kubectl closes a WebSocket if a busy machine delays one of its pings.
 	c.prelude += "export KUBECTL_REMOTE_COMMAND_WEBSOCKETS=false KUBECTL_PORT_FORWARD_WEBSOCKETS=false\n"
 	c.prelude += c.printed("functions")
 	return c
