@@ -28,9 +28,10 @@ func TestScenarioUpgradeFromTheOldManifest(t *testing.T) {
 	c.await(c.printed("door"))
 	c.awaitRollout()
 
+	// The manual turns off keep-alive for this upgrade, because the old gates cut kept connections.
 	c.underLoad("upgrade from 1.10.0", func() {
 		c.run(editManifest("$image")+` <"$repository/deploy/kubernetes.yaml"`, c.printed("keep-directory"), c.printed("apply"))
-	})
+	}, "-keep-alive=false")
 	if images := c.run("kubectl get" + allPods + "-o 'jsonpath={..spec..image}'"); strings.Count(images, imageName()) != 5 {
 		t.Errorf("the pods run %s", images)
 	}

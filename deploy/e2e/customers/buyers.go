@@ -25,14 +25,14 @@ const (
 	longestSale         = 30 * time.Minute
 )
 
-// buyer is a browser that keeps its connection to a gate.
+// buyer is a browser at a gate.
 type buyer struct {
 	visitor.Browser
 	gate string
 }
 
-func newBuyer(gate string) *buyer {
-	client := &http.Client{Transport: &http.Transport{}, Timeout: 30 * time.Second}
+func newBuyer(gate string, transport *http.Transport) *buyer {
+	client := &http.Client{Transport: transport, Timeout: 30 * time.Second}
 	return &buyer{Browser: visitor.Browser{Client: client}, gate: gate}
 }
 
@@ -84,7 +84,7 @@ type sale struct {
 	err    error
 }
 
-func startSale(gate string) (*sale, error) {
+func startSale(gate string, keepAlive bool) (*sale, error) {
 	page, err := url.Parse(gate)
 	if err != nil {
 		return nil, err
@@ -92,7 +92,7 @@ func startSale(gate string) (*sale, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &sale{cancel: cancel}
 	for range shoppers {
-		b := newBuyer(gate)
+		b := newBuyer(gate, &http.Transport{DisableKeepAlives: !keepAlive})
 		if err := b.enter(); err != nil {
 			cancel()
 			return nil, err
@@ -119,17 +119,18 @@ func startSale(gate string) (*sale, error) {
 func (s *sale) keepOrdering(ctx context.Context, b *buyer) {
 	for ctx.Err() == nil {
 		s.orders.Add(1)
+		sent := time.Now()
 		if err := b.order(); err != nil {
-			s.noteFailure(err)
+			s.noteFailure(sent, err)
 		}
 		time.Sleep(orderPause)
 	}
 }
 
-func (s *sale) noteFailure(err error) {
+func (s *sale) noteFailure(sent time.Time, err error) {
 	count := s.failed.Add(1)
 	if count == 1 {
-		fmt.Printf("the first failed request, at %s: %v\n", time.Now().Format(time.TimeOnly), err)
+		fmt.Printf("the first failed request was sent at %s, and took %v: %v\n", sent.Format(time.TimeOnly), time.Since(sent), err)
 	}
 }
 

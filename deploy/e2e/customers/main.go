@@ -39,11 +39,11 @@ func run(args []string) error {
 		shop := http.Server{Addr: ":8345", Handler: http.HandlerFunc(serveShop), ReadHeaderTimeout: patience}
 		return shop.ListenAndServe()
 	case len(args) >= 2 && args[0] == "enter":
-		b := newBuyer(args[1])
+		b := newBuyer(args[1], &http.Transport{})
 		b.Cookie = strings.Join(args[2:], "; ")
 		return b.enter()
 	case len(args) == 2 && args[0] == "join":
-		b := newBuyer(args[1])
+		b := newBuyer(args[1], &http.Transport{})
 		if err := b.join(); err != nil {
 			return err
 		}
