@@ -8,59 +8,16 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-)
 
-// lossyNames is a name server on loopback that loses the first questions, and then closes lost. To all later ones it answers
-// 127.0.0.1.
-func lossyNames(t *testing.T, lose int) (at string, lost <-chan struct{}) {
-	t.Helper()
-	server, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { server.Close() })
-	all := make(chan struct{})
-	go func() { // ends with its socket
-		for asked := 1; ; asked++ {
-			b := make([]byte, 512)
-			n, from, err := server.ReadFrom(b)
-			if err != nil {
-				return
-			}
-			if asked == lose {
-				close(all)
-			}
-			if asked <= lose {
-				continue
-			}
-			end := 12
-			for end < n && b[end] != 0 {
-				end += int(b[end]) + 1
-			}
-			end += 5 // the root, type and class
-			if end > n {
-				continue
-			}
-			reply := append([]byte{b[0], b[1], 0x81, 0x80, 0, 1, 0, 0, 0, 0, 0, 0}, b[12:end]...)
-			if b[end-3] == 1 { // A
-				reply[7] = 1
-				reply = append(reply, 0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4, 127, 0, 0, 1)
-			}
-			_, _ = server.WriteTo(reply, from)
-		}
-	}()
-	return server.LocalAddr().String(), all
-}
+	"github.com/ticketing-go/ticketing/internal/testkit/testdns"
+)
 
 // A member is asked for every few moments, so that somebody always waits for its name. An answer that was lost must not hold
 // up those who ask later.
 func TestALostAnswerOfANameServer(t *testing.T) {
-	names, lost := lossyNames(t, 4) // A and AAAA, of the shared question and of the first one's own
+	names, lost := testdns.Lossy(t, 4) // A and AAAA, of the shared question and of the first one's own
 	before := net.DefaultResolver
-	dialer := net.Dialer{Resolver: before} // a canceled lookup may dial after the test, and must not read DefaultResolver then
-	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return dialer.DialContext(ctx, "udp", names)
-	}}
+	net.DefaultResolver = names
 	defer func() { net.DefaultResolver = before }()
 	peer, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/internal/gate/paths"
+	"github.com/ticketing-go/ticketing/internal/testkit/testdns"
 )
 
 const socketHeaders = "Connection: Upgrade\nUpgrade: websocket\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\n\n"
@@ -89,6 +90,18 @@ func TestDyingShopInvitesNoRepeat(t *testing.T) {
 			equal(t, "orders at "+path, orders.Load(), 1)
 		}
 	}
+}
+
+func TestOrderSurvivesALostDNSLookup(t *testing.T) {
+	s := newSite(t, 0)
+	resolver, _ := testdns.Lossy(t, 2) // A and AAAA
+	s.prepare = func(g *Gate) { g.shop.dialer.Resolver = resolver }
+	g := s.gate(func(c *Config) {
+		c.Shop = strings.Replace(c.Shop, "127.0.0.1", "shop.test.", 1)
+		c.Open = []string{"/"}
+	})
+	want(t, g.browser().Send("POST", "/upload"), 200)
+	equal(t, "orders", len(s.shop.Requests()), 1)
 }
 
 func TestFatalRequestDoesNotReachEveryWorker(t *testing.T) {
