@@ -251,7 +251,7 @@ func (b *browser) unreachable(problem string) Reply {
 // foreign interprets a response that is not the gate's. An error status may be that of a proxy in front of it.
 func (b *browser) foreign(status int) (Reply, error) {
 	switch {
-	case status >= http.StatusInternalServerError, status == http.StatusTooManyRequests:
+	case status >= http.StatusInternalServerError, status == http.StatusTooManyRequests, status == http.StatusRequestTimeout:
 		return b.unreachable(fmt.Sprintf("status %d, not from the gate", status)), nil
 	case status >= http.StatusBadRequest:
 		return Reply{}, fmt.Errorf("%w: status %d, not from the gate", ErrRefused, status)

@@ -84,6 +84,7 @@ func TestResponsesOfAGate(t *testing.T) {
 		{verb: Join, status: 429, body: "a template without the script", err: ErrRefused},
 		{verb: Join, status: 302, location: "http://elsewhere.invalid/", err: ErrRefused},
 		{verb: Join, status: 200, foreign: true, err: ErrNoGate},
+		{verb: Join, status: 408, foreign: true, want: Unknown},
 		{verb: Join, status: 502, foreign: true, want: Unknown},
 		{verb: LongPoll, status: 200, body: `{"state":"admitted"}`, want: Held},
 		{verb: LongPoll, status: 200, body: `{"state":"lost","ended":"removed"}`, want: Gone},
