@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -81,4 +82,26 @@ func TestACrowdBeyondTheProxysLimitShutsNobodyOut(t *testing.T) {
 			s.checkStreams(t)
 		})
 	}
+}
+
+func TestCaddyKeepsBrowsersOffHTTP3(t *testing.T) {
+	t.Parallel()
+	s := startSale(t, reservedFronts["reserved caddy"])
+	gatetest.Equal(t, "Alt-Svc", s.waiting.Visit("/").Header.Get("Alt-Svc"), "clear")
+}
+
+func TestAReloadOfHAProxyCutsNoKeptConnection(t *testing.T) {
+	t.Parallel()
+	var proxy *daemon.Process
+	f := reservedFronts["reserved haproxy"]
+	f.start = func(t *testing.T, program string, a addresses) *daemon.Process {
+		proxy = startShippedHAProxy(t, program, a)
+		return proxy
+	}
+	s := startSale(t, f)
+	s.connect(t).poll(t) // keeps the old process alive until the test ends
+	buyer := s.connect(t)
+	buyer.poll(t)
+	check(t, syscall.Kill(proxy.PID, syscall.SIGUSR1)) // what a reload sends to the old process
+	await(t, "a response announces the close", func() bool { return !buyer.poll(t) })
 }
