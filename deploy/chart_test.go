@@ -127,16 +127,18 @@ func TestChartNeverBootstrapsInASync(t *testing.T) {
 
 func TestChartRefusesBadValues(t *testing.T) {
 	for value, want := range map[string]string{
-		"members=4":               "members",
-		"replicas=3":              "replicas",
-		"gate.shop=shop:8345":     "shop",
-		"backup.keep=0":           "keep",
-		"storage.size=4":          "size",
-		"tls.peers=true":          "needs tls.secretName",
-		"env.FORM=auto":           "the chart controls",
-		"env.form=auto":           "form",
-		"env.TICKETING_FORM=auto": "leave out the prefix",
-		"env.DATA_DIR=/data/old":  "the chart controls",
+		"members=4":                "members",
+		"replicas=3":               "replicas",
+		"gate.shop=shop:8345":      "shop",
+		"backup.keep=0":            "keep",
+		"storage.size=4":           "size",
+		"tls.peers=true":           "needs tls.secretName",
+		"env.FORM=auto":            "the chart controls",
+		"gate.args={--rate=1/s}":   "semaphore set",
+		"gate.args={-open-at,+1h}": "semaphore set",
+		"env.form=auto":            "form",
+		"env.TICKETING_FORM=auto":  "leave out the prefix",
+		"env.DATA_DIR=/data/old":   "the chart controls",
 	} {
 		if _, err := tryRender(t, "--set", value); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want an error with %q", value, err, want)
@@ -163,7 +165,7 @@ func TestChartHasOurAlerts(t *testing.T) {
 	got := find(t, render(t, allFeatures), "PrometheusRule", "ticketing").Spec.Groups
 	want := decodeAll[map[string]any](t, string(read(t, "alerts.yml")))[0]["groups"]
 	if got == nil || !reflect.DeepEqual(got, want) {
-		t.Error("the chart's rules differ from alerts.yml")
+		t.Error("the chart's rules differ from alerts.yml; copy that file into the chart")
 	}
 }
 

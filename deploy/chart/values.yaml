@@ -53,7 +53,8 @@ gate:
   reserved: 0
   # The shop's URL. If it is empty, the gates run with --forward-auth.
   shop: http://shop:8345
-  # Further flags, such as --preset=pretix.
+  # Further flags, such as --preset=pretix. Each key of the Secret NAME-gate is a file in /secrets,
+  # so keep lists of codes there. Set the rate and the opening with `ticketing semaphore set`.
   args: []
   # A ConfigMap that appears at /config, for flags such as --template.
   configMap: ""

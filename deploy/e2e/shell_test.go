@@ -55,7 +55,7 @@ func newShell(t *testing.T) *shell {
 		export DOCKER_HOST=%q DOCKER_CONFIG=$PWD/docker KUBECONFIG=$PWD/kubeconfig KUBECACHEDIR=$PWD/cache
 		repository=%q id=%s image=%s PATH=$PWD:$PATH
 		`, host, root, s.id, imageName())
-	s.run(`cp -RL "$repository/deploy" .`)
+	s.run(`cp -R "$repository/deploy" .`)
 	return s
 }
 

@@ -18,9 +18,19 @@
 {{- end }}
 {{- end }}
 
+{{- $flags := print " " (join " " .Values.gate.args) " " }}
+{{- if and (regexMatch " --?(rate|capacity|open-at|shuffle)[= ]" $flags) (not (regexMatch " --?admin[= ]" $flags)) }}
+{{- fail "gate.args: the gates have no admin token; give --rate, --capacity, --open-at and --shuffle to `ticketing semaphore set`" }}
+{{- end }}
+
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- $members := first .spec.volumeClaimTemplates | dig "metadata" "annotations" "ticketing/members" "3" }}
 {{- if ne $members (toString $.Values.members) }}
 {{- fail (printf "members: this cluster has %s, and their number cannot change" $members) }}
+{{- end }}
+{{- range (first .spec.template.spec.containers).env }}
+{{- if and (eq .name "POD_DOMAIN") (not (hasSuffix (print ".svc." $.Values.clusterDomain) (toString .value))) }}
+{{- fail (printf "clusterDomain: the members' names end in %s, and cannot change" .value) }}
+{{- end }}
 {{- end }}
 {{- end }}
