@@ -23,6 +23,9 @@ func TestTrial(t *testing.T) {
 	c.run(customers + "enter " + gateURL)
 	c.awaitRollout()
 	c.checkSecrets(secrets)
+
+	c.refuses("helm upgrade"+trialChart+"--set clusterDomain=other.local", "clusterDomain: ")
+	c.find(c.await(c.printed("draw")), `shuffle +(true|yes)`)
 }
 
 func (c cluster) checkSecrets(want string) {

@@ -13,10 +13,9 @@ func (c cluster) prepareLocalBackup() {
 	c.forwardAdminPort()
 }
 
-// recoverSale runs backUp under load, destroys the volumes of the lost slots, and follows the
-// manual's recovery with these scripts as its step 2. The queue must survive, and a rollback must
-// not return to the former cluster.
-func (c cluster) recoverSale(backUp string, lost []int, restore ...string) {
+// recoverSale runs backUp under load, calls destroy, and follows the manual's recovery with these
+// scripts as its step 2. The queue must survive, and a rollback must not return to the former cluster.
+func (c cluster) recoverSale(backUp string, destroy func(), restore ...string) {
 	c.t.Helper()
 	const semaphore = "kubectl exec ticketing-0 -- /ticketing semaphore "
 	var cookie string
@@ -29,7 +28,7 @@ func (c cluster) recoverSale(backUp string, lost []int, restore ...string) {
 	c.await(semaphore + "pause door")
 	c.run(customers + "join " + gateURL) // so that a surviving volume has a waiter too
 	c.run(c.printed("upgrade"))
-	c.loseVolumes(lost...)
+	destroy()
 
 	c.token += 1_000_000
 	c.run(slices.Concat(
@@ -51,7 +50,7 @@ func (c cluster) recoverSale(backUp string, lost []int, restore ...string) {
 func TestScenarioRecoverFromAVolume(t *testing.T) {
 	c := newCluster(t)
 	c.install()
-	c.recoverSale("true", []int{0, 2},
+	c.recoverSale("true", func() { c.loseVolumes(0, 2) },
 		c.printed("recover-stop"), // a second time, as after a failure
 		"pod=ticketing-1", c.printed("inspect-volume"), c.printed("recover-volume"))
 }
@@ -60,7 +59,12 @@ func TestScenarioRecoverFromAFile(t *testing.T) {
 	c := newCluster(t)
 	c.install()
 	c.prepareLocalBackup()
-	c.recoverSale(c.printed("backup-file"), []int{0, 1, 2}, c.printed("recover-file"))
+	c.run(c.printed("save-gate-secret"))
+	loseEverything := func() {
+		c.run("helm uninstall ticketing", "kubectl wait"+allPods+"--for delete --timeout 5m", "kubectl delete secret,pvc --all")
+		c.run(c.printed("secrets"), c.printed("restore-gate-secret"), c.printed("install"))
+	}
+	c.recoverSale(c.printed("backup-file"), loseEverything, c.printed("recover-file"))
 }
 
 func TestScenarioRecoverFromAScheduledBackup(t *testing.T) {
@@ -69,7 +73,7 @@ func TestScenarioRecoverFromAScheduledBackup(t *testing.T) {
 	c.install(c.printed("backups"))
 	// A run by the clock could add a backup without the waiter.
 	c.run(`kubectl patch cronjob ticketing-backup --patch '{"spec": {"suspend": true}}'`)
-	c.recoverSale(c.printed("backup-job"), []int{0, 1, 2},
+	c.recoverSale(c.printed("backup-job"), func() { c.loseVolumes(0, 1, 2) },
 		"listing=$("+c.printed("list-backups")+")",
 		`backup=$(grep -o '/backups/[^ /]*\.tgz' <<<"$listing" | sort | tail -n 1)`,
 		c.printed("recover-claim"))
