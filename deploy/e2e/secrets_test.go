@@ -40,7 +40,7 @@ func TestScenarioRotation(t *testing.T) {
 	c.refuses(askAdmin("/status", "$(get_secret ticketing metrics-token)"), "error: 40")
 	c.refuses(askAdmin("/status", "$(cat old-admin-token)"), "error: 401")
 	c.refuses(askAdmin("/metrics", "$(cat old-metrics-token)"), "error: 401")
-	c.refuses("kubectl exec -i ticketing-0 -- /ticketing lock a --client-token-file /dev/stdin -- /ticketing <old-client-tokens", "client token")
+	c.refuses("kubectl exec -i ticketing-0 -- /ticketing lock a --client-token-file /dev/stdin -- /ticketing <old-client-tokens", "authentication failed")
 }
 
 func TestScenarioTLS(t *testing.T) {
