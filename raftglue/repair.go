@@ -103,7 +103,7 @@ func (n *Node) saveForRecovery(c *consensus) {
 	}
 	err := n.await(c.raft.Snapshot())
 	c.savedForRecovery = time.Now()
-	if err != nil && !errors.Is(err, raft.ErrRaftShutdown) {
+	if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) && !errors.Is(err, raft.ErrRaftShutdown) {
 		n.log.Warn("cannot write a snapshot for a recovery; retrying", "error", err)
 	}
 }
