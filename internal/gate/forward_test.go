@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/internal/gate/paths"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/internal/testkit/testdns"
 )
 
@@ -93,6 +94,7 @@ func TestDyingShopInvitesNoRepeat(t *testing.T) {
 }
 
 func TestOrderSurvivesALostDNSLookup(t *testing.T) {
+	slow.Test(t) // waits for the resolver's timeout
 	s := newSite(t, 0)
 	resolver, _ := testdns.Lossy(t, 2) // A and AAAA
 	s.prepare = func(g *Gate) { g.shop.dialer.Resolver = resolver }

@@ -8,6 +8,8 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"os"
+	"regexp"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -36,6 +38,18 @@ func TestProxiesTellABusyGateFromADeadOne(t *testing.T) {
 		})
 	}
 	running.Wait()
+}
+
+func TestNginxHasTimeForASecondGate(t *testing.T) {
+	timeouts := regexp.MustCompile(`proxy_connect_timeout (\d)s;[^}]*proxy_next_upstream_timeout (\d)s;`)
+	for _, path := range []string{"../reserved/nginx.conf", "../../../docs/GATE-DEPLOYMENT.md"} {
+		text, err := os.ReadFile(path)
+		check(t, err)
+		found := timeouts.FindStringSubmatch(string(text))
+		if found == nil || found[1] >= found[2] {
+			t.Errorf("%s: a connect timeout leaves no time for a retry: %q", path, found)
+		}
+	}
 }
 
 func (s *stalledSale) checkBusyGates(t *testing.T) {

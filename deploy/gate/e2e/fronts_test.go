@@ -96,6 +96,18 @@ func shipped(t *testing.T, name string, a addresses, further ...string) string {
 	return readdress(t, string(text), a, further...)
 }
 
+// wantInFile checks the values that a test replaces, and so cannot exercise.
+func wantInFile(t *testing.T, path string, texts ...string) {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	check(t, err)
+	for _, text := range texts {
+		if !strings.Contains(string(content), text) {
+			t.Errorf("%s lacks %q", path, text)
+		}
+	}
+}
+
 func readdress(t *testing.T, text string, a addresses, further ...string) string {
 	t.Helper()
 	_, port, err := net.SplitHostPort(a.front)

@@ -53,6 +53,7 @@ func limitedTo(t *testing.T, f front, n int) front {
 		}
 		return f
 	case "haproxy":
+		wantInFile(t, "../reserved/haproxy.cfg", "maxconn 50000", "fe_conn gt 30000")
 		return f.edited("maxconn 50000", fmt.Sprint("maxconn ", n), "fe_conn gt 30000", fmt.Sprint("fe_conn gt ", n/2))
 	case "caddy":
 		const site = "bind 127.0.0.1\n"
