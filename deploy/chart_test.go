@@ -147,7 +147,7 @@ func TestChartRefusesBadValues(t *testing.T) {
 }
 
 func TestChartPassesValuesUnchanged(t *testing.T) {
-	const title = `--title=Björk: "live" # {{ 2 }}, \d`
+	const title = `--title=Björk: "live" --rate # {{ 2 }}, \d`
 	values := t.TempDir() + "/values.yaml"
 	write(t, values, "env: {MAX_KEYS: 2000000}\ngate: {shop: '', args: ['"+title+"']}")
 	manifest := render(t, "--values", values)

@@ -18,8 +18,8 @@
 {{- end }}
 {{- end }}
 
-{{- $flags := print " " (join " " .Values.gate.args) " " }}
-{{- if and (regexMatch " --?(rate|capacity|open-at|shuffle)[= ]" $flags) (not (regexMatch " --?admin[= ]" $flags)) }}
+{{- $flags := join "\n" .Values.gate.args }}
+{{- if and (regexMatch "(?m)^--?(rate|capacity|open-at|shuffle)(=|$)" $flags) (not (regexMatch "(?m)^--?admin(=|$)" $flags)) }}
 {{- fail "gate.args: the gates have no admin token; give --rate, --capacity, --open-at and --shuffle to `ticketing semaphore set`" }}
 {{- end }}
 
@@ -30,7 +30,7 @@
 {{- end }}
 {{- range (first .spec.template.spec.containers).env }}
 {{- if and (eq .name "POD_DOMAIN") (not (hasSuffix (print ".svc." $.Values.clusterDomain) (toString .value))) }}
-{{- fail (printf "clusterDomain: the members' names end in %s, and cannot change" .value) }}
+{{- fail (printf "clusterDomain: the members' names end in %s, and cannot change; if they have never run as a cluster, start again in a new namespace" .value) }}
 {{- end }}
 {{- end }}
 {{- end }}
