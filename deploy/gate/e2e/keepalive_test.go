@@ -2,10 +2,12 @@ package e2e
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -104,5 +106,11 @@ func TestAReloadOfHAProxyCutsNoKeptConnection(t *testing.T) {
 	buyer := s.connect(t)
 	buyer.poll(t)
 	check(t, syscall.Kill(proxy.PID, syscall.SIGUSR1)) // what a reload sends to the old process
+	// An immediate poll could arrive before HAProxy has turned to its idle connections.
+	check(t, buyer.conn.SetReadDeadline(time.Now().Add(2*time.Second)))
+	_, err := buyer.conn.Read(make([]byte, 1))
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Fatalf("the idle connection did not stay open: %v", err)
+	}
 	await(t, "a response announces the close", func() bool { return !buyer.poll(t) })
 }
