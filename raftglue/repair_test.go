@@ -15,13 +15,12 @@ type fileDamage struct {
 	harm          func(path string) error
 }
 
-// The short form takes the first two: one of a snapshot, and one of the log.
 var fileDamages = []fileDamage{
 	{"state flipped", "snapshots/*/state.bin", flipAfter("record ")},
-	{"entry flipped", "wal/*.wal", flipAfter("record ")},
 	{"index flipped", "snapshots/*/meta.json", flipAfter(`"Index":`)},
 	{"voter flipped", "snapshots/*/meta.json", flipAfter(`"Suffrage":`)},
 	{"snapshots missing", "snapshots", os.RemoveAll},
+	{"entry flipped", "wal/*.wal", flipAfter("record ")},
 	{"segment cut", "wal/*.wal", func(path string) error { return os.Truncate(path, 100) }},
 	{"segment missing", "wal/*.wal", os.Remove},
 }
@@ -87,9 +86,6 @@ func (w *world) restartAndCompare() {
 }
 
 func withEachDamage(t *testing.T, damages []fileDamage, test func(*world, fileDamage)) {
-	if testing.Short() {
-		damages = damages[:min(len(damages), 2)]
-	}
 	for _, d := range damages {
 		t.Run(d.name, func(t *testing.T) {
 			dir := t.TempDir()
