@@ -33,5 +33,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - name: Create loop devices, because a container sees only those that existed at its start
+        run: for i in $(seq 0 63); do [ -e "/dev/loop$i" ] || mknod "/dev/loop$i" b 7 "$i"; done
       - run: .ci/run --install
       - run: scripts/nightly --soaks
