@@ -50,7 +50,9 @@ func TestGnetWritesToTheNextClient(t *testing.T) {
 	r := &rough{engine: make(chan gnet.Engine, 1), opened: make(chan gnet.Conn, 4), closed: make(chan gnet.Conn, 4)}
 	addr := freePort(t, "127.0.0.1")
 	ended := make(chan error, 1)
-	go func() { ended <- gnet.Run(r, "tcp://"+addr, gnet.WithReusePort(true)) }() // ends with Stop
+	// A free port can still have connections in TIME_WAIT, which only SO_REUSEADDR ignores.
+	options := []gnet.Option{gnet.WithReusePort(true), gnet.WithReuseAddr(true)}
+	go func() { ended <- gnet.Run(r, "tcp://"+addr, options...) }() // ends with Stop
 	engine := soon(t, "the engine", r.engine)
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
