@@ -62,6 +62,7 @@ func memberDir(t *testing.T, path string, entries int) {
 }
 
 func TestDirectoriesThatMustNotBeUsed(t *testing.T) {
+	setSegmentSize(t, 1<<20) // each case copies and searches the log
 	root := t.TempDir()
 	own, keep, other := filepath.Join(root, "own"), filepath.Join(root, "keep"), filepath.Join(root, "other")
 	memberDir(t, own, 5)
