@@ -20,7 +20,6 @@ class HelloTest < Minitest::Test
   # The events that carry a token, up to a new acquire.
   def token_events(server, made)
     made.acquire("barrier", 20, 30, 0)
-    wait_until("barrier") { server.events.any? { _1["key"] == "barrier" } }
     server.events("release") + server.events("extend")
   end
 

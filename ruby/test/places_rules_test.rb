@@ -93,7 +93,6 @@ class PlacesRulesTest < RulesTest
     sessions_of(made, 0)
     clock.run
     call.value
-    server.event("join", 3) # it tells of it after it has answered
     seen = server.events.select { |event| %w[join release].include?(event["event"]) }
     assert_equal %w[key key next key next], seen.first(5).map { _1["key"] }
   end

@@ -96,10 +96,7 @@ class RulesTest < Minitest::Test
     waiting { held.close }
     leader.say("now notice #{leader.address}")
     assert_equal %w[first second], calls.map(&:value)
-    keys = wait_until("requests") do # the server tells of them after it has answered
-      found = leader.events.select { |event| [asked, "release"].include?(event["event"]) }.map { _1["key"] } - ["ticketing"]
-      found if found.size >= 3
-    end
+    keys = leader.events.select { |event| [asked, "release"].include?(event["event"]) }.map { _1["key"] } - ["ticketing"]
     assert_equal %w[held first second], keys
   end
 

@@ -164,6 +164,8 @@ module Programs
   class Faulty < Running
     def initialize(token: "", places: false)
       super("faulty", "-token", token)
+      @writing = Mutex.new
+      @written = 0
       say "places on" if places
     end
 
@@ -173,15 +175,13 @@ module Programs
 
     # Carries out lines of a script.
     def say(script)
-      return self if script.empty?
-
-      done = events("line").size + script.lines.size
-      write(script)
-      wait_for("end of #{script}") { events_in(_1, "line").size >= done }
+      carry_out(script) unless script.empty?
       self
     end
 
+    # Returns the events so far, including that of every request whose reply a client has read.
     def events(name = nil)
+      carry_out("\n") # the server's report of this line follows all its earlier output
       events_in(lines, name)
     end
 
@@ -191,6 +191,14 @@ module Programs
     end
 
     private
+
+    def carry_out(script)
+      done = @writing.synchronize do
+        write(script)
+        @written += script.lines.size
+      end
+      wait_for("end of #{script}") { events_in(_1, "line").size >= done }
+    end
 
     def read(line)
       JSON.parse(line)
