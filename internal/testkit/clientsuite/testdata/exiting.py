@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import os
+import select
 import signal
 import sys
 import threading
@@ -90,8 +91,15 @@ def keep_busy(name):
             time.sleep(0.02)
 
 
+def read_command():
+    """Poll, because a signal that arrives just before a blocking read does not interrupt it."""
+    while not select.select([0], [], [], 0.05)[0]:
+        pass
+    return os.read(0, 100)
+
+
 def obey():
-    while os.read(0, 100) == b"leave\n":
+    while read_command() == b"leave\n":
         leave.set()
 
 
