@@ -171,6 +171,10 @@ conda_tools() {
   PATH=$prefix/bin:$PATH
 }
 
+# without_ca_bundle COMMAND... spares Python the system's file of CAs, which PyMySQL parses for each
+# connection, in about 50 ms. The system's directory of CAs still applies.
+without_ca_bundle() { SSL_CERT_FILE=/dev/null "$@"; }
+
 # use_python NAME PACKAGE makes python_tools use a Python from conda-forge, also in the scripts that this one starts.
 use_python() { conda_tools "$@" && export PYTHON_ENVIRONMENTS=$tools/$1/environments; }
 

@@ -97,7 +97,8 @@ class Node:
 
     def semaphore(self, method, path, **body):
         url, headers = f"http://{self.admin}/semaphores/{path}", {"Authorization": f"Bearer {ADMIN_TOKEN}"}
-        httpx.request(method, url, json=body, headers=headers, timeout=PATIENCE, trust_env=False).raise_for_status()
+        with httpx.Client(timeout=PATIENCE, trust_env=False, verify=False) as admin:  # plain HTTP needs no CAs
+            admin.request(method, url, json=body, headers=headers).raise_for_status()
 
 
 @pytest.fixture(scope="session")
