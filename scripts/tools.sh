@@ -172,7 +172,7 @@ conda_tools() {
 }
 
 # without_ca_bundle COMMAND... spares Python the system's file of CAs, which PyMySQL parses for each
-# connection, in about 50 ms. The system's directory of CAs still applies.
+# connection, in about 50 ms. Install tools first, because downloads may fail under it.
 without_ca_bundle() { SSL_CERT_FILE=/dev/null "$@"; }
 
 # use_python NAME PACKAGE makes python_tools use a Python from conda-forge, also in the scripts that this one starts.

@@ -343,6 +343,7 @@ def environment_for(database, directory, source):
     return {
         "PATH": os.environ["PATH"],
         "PYTHONPATH": f"{source}:{TESTS}:{ROOT}/python/src",
+        "SSL_CERT_FILE": os.devnull,  # see without_ca_bundle in scripts/tools.sh
         "DJANGO_SETTINGS_MODULE": "traced_settings",
         "DATABASE_URL": database.url,
         "POOL_SIZE": str(POOL_SIZE),
