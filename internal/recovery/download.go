@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/client"
-	"github.com/ticketing-go/ticketing/internal/input"
+	"github.com/ticketing-go/ticketing/internal/adminclient"
 	"github.com/ticketing-go/ticketing/settings"
 )
 
@@ -43,9 +43,12 @@ func variable(name string) string { return settings.Variable(os.LookupEnv, name)
 
 // newDownloader reads the same variables as the commands of `ticketing`.
 func newDownloader(serverName string, silence time.Duration, errs io.Writer) (*downloader, error) {
-	token, err := adminToken(errs)
+	token, warning, err := adminclient.Token(os.LookupEnv)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("ADMIN_TOKEN_FILE: %w", err)
+	}
+	if warning != "" {
+		fmt.Fprintln(errs, "warning:", warning)
 	}
 	if token == "" {
 		return nil, errNoToken
@@ -63,28 +66,18 @@ func newDownloader(serverName string, silence time.Duration, errs io.Writer) (*d
 	}, nil
 }
 
-func adminToken(errs io.Writer) (string, error) {
-	file := variable("ADMIN_TOKEN_FILE")
-	if file == "" || variable("TICKETING_ADMIN_TOKEN") != "" {
-		return variable("ADMIN_TOKEN"), nil
-	}
-	token, warning, err := input.ReadToken(file)
-	if err != nil {
-		return "", fmt.Errorf("ADMIN_TOKEN_FILE: %w", err)
-	}
-	if warning != "" {
-		fmt.Fprintln(errs, "warning:", warning)
-	}
-	return token, nil
-}
-
 // download copies the tar archive of a node to w. node is host:port or a URL.
 func (d *downloader) download(ctx context.Context, node string, w io.Writer) error {
 	base, err := d.baseURL(ctx, node)
 	if err != nil {
 		return err
 	}
-	response, err := d.get(ctx, base+"/backup", http.Header{"Authorization": {"Bearer " + d.token}})
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, base+"/backup", http.NoBody)
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Authorization", "Bearer "+d.token)
+	response, err := d.transport.RoundTrip(request)
 	if err != nil {
 		return err
 	}
@@ -102,33 +95,17 @@ func (d *downloader) download(ctx context.Context, node string, w io.Writer) err
 	return nil
 }
 
-// baseURL finds out whether node uses TLS, before the token is sent. A listener that is bound to
-// loopback never does.
+// baseURL does not let a remote node choose plain HTTP if TLS is configured. A listener that is
+// bound to loopback never uses TLS.
 func (d *downloader) baseURL(ctx context.Context, node string) (string, error) {
-	if strings.Contains(node, "://") {
-		return strings.TrimRight(node, "/"), nil
-	}
-	if d.needsTLS && !settings.OnLoopback(node) {
+	if d.needsTLS && !adminclient.HasScheme(node) && !settings.OnLoopback(node) {
 		return "https://" + node, nil
 	}
-	response, err := d.get(ctx, "http://"+node+"/healthz", http.Header{})
+	base, err := adminclient.BaseURL(ctx, node, d.transport.RoundTrip)
 	if err != nil {
 		return "", fmt.Errorf("no admin listener responds: %w", err)
 	}
-	defer response.Body.Close()
-	if response.StatusCode == http.StatusBadRequest {
-		return "https://" + node, nil
-	}
-	return "http://" + node, nil
-}
-
-func (d *downloader) get(ctx context.Context, url string, header http.Header) (*http.Response, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
-	if err != nil {
-		return nil, err
-	}
-	request.Header = header
-	return d.transport.RoundTrip(request)
+	return base, nil
 }
 
 // impatientConn fails a read that takes longer than timeout.

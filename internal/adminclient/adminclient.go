@@ -1,0 +1,54 @@
+// Package adminclient finds the token and the URL with which a command calls a node's admin API.
+package adminclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/ticketing-go/ticketing/internal/input"
+	"github.com/ticketing-go/ticketing/settings"
+)
+
+// ErrAddress means that a node's address cannot be part of a URL.
+var ErrAddress = errors.New("invalid address")
+
+// Token returns TICKETING_ADMIN_TOKEN or, failing that, the token that a daemon in this environment
+// would use. The token is empty if none is set. The warning and the error are about
+// ADMIN_TOKEN_FILE.
+func Token(environ func(string) (string, bool)) (token, warning string, err error) {
+	if token := settings.Variable(environ, "TICKETING_ADMIN_TOKEN"); token != "" {
+		return token, "", nil
+	}
+	if file := settings.Variable(environ, "ADMIN_TOKEN_FILE"); file != "" {
+		return input.ReadToken(file)
+	}
+	return settings.Variable(environ, "ADMIN_TOKEN"), "", nil
+}
+
+// HasScheme reports whether node is a URL rather than host:port.
+func HasScheme(node string) bool { return strings.Contains(node, "://") }
+
+// BaseURL returns the URL of the admin listener at node, without a trailing slash. If node has no
+// scheme, it sends one plain request without the token, which a TLS listener answers with 400.
+// The error is that of send, or wraps ErrAddress.
+func BaseURL(ctx context.Context, node string, send func(*http.Request) (*http.Response, error)) (string, error) {
+	if HasScheme(node) {
+		return strings.TrimRight(node, "/"), nil
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+node+"/healthz", http.NoBody)
+	if err != nil {
+		return "", fmt.Errorf("%w: %w", ErrAddress, err)
+	}
+	response, err := send(request)
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	if response.StatusCode == http.StatusBadRequest {
+		return "https://" + node, nil
+	}
+	return "http://" + node, nil
+}
