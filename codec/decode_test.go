@@ -3,7 +3,6 @@ package codec_test
 import (
 	"bytes"
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -12,18 +11,12 @@ import (
 	"unsafe"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
 )
-
-var seedFlag = flag.Uint64("seed", 1, "seed of the random tests; 0: a new one, as scripts/nightly has it")
 
 // random is a source whose seed a failing test prints.
 func random(t testing.TB) *rand.Rand {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("-seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
+	return rand.New(rand.NewPCG(seeds.For(t), 0))
 }
 
 // session decodes what arrives on a connection as an event loop does, and notes it.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/late"
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
 )
 
 func b64(s string) ([]byte, error) { return base64.RawURLEncoding.DecodeString(s) }
@@ -64,8 +65,7 @@ func TestByteAtATime(t *testing.T) {
 // Replies of one connection come in the order of its requests, whatever the pieces they arrive in.
 func TestPipelined(t *testing.T) {
 	over(t, func(t *testing.T, start func(func(*Config, *fakeHost)) *rig) {
-		seed := uint64(time.Now().UnixNano())
-		t.Logf("seed %d", seed)
+		seed := seeds.For(t)
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		r := start(func(_ *Config, h *fakeHost) { h.quiet = true })
 		const n = 20000

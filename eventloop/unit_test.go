@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
 )
 
 // A million nonces of each size are all different, and neighbours differ in half their bits.
@@ -49,8 +51,7 @@ func TestNonces(t *testing.T) {
 // The wheel looks at each session when its time comes, in any order of adding, moving and removing, and never early by more
 // than the clock.
 func TestWheel(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := seeds.For(t)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	var w wheel
 	e := &Engine{cfg: Config{}}

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/locktable"
 )
@@ -16,16 +16,12 @@ import (
 var (
 	histories = flag.Int("histories", mostHistories, "random histories a test plays")
 	shrinking = flag.Bool("shrink", true, "make a failing history or trace small before it is printed")
-	firstSeed = flag.Uint64("seed", 1, "seed of the first history; 0: from the clock, as scripts/nightly has it")
 )
 
 // seedOf is the first seed of a test; it is printed, so that a failure can be played again with -seed.
 func seedOf(t *testing.T) uint64 {
-	seed := *firstSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano()) % 1_000_000_000
-	}
-	t.Logf("seed %d, %d histories (again with -seed %d)", seed, *histories, seed)
+	seed := seeds.For(t)
+	t.Logf("%d histories", *histories)
 	return seed
 }
 

@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
-	"time"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
 )
 
 type alarm struct {
@@ -17,8 +18,7 @@ func (a *alarm) timer() *timer[*alarm] { return &a.tm }
 // TestWheelAgainstList advances a wheel to each tick that it names and compares what fires with a plain list: everything
 // at its very tick, nothing early, nothing forgotten, however far ahead it was scheduled, and however little is done at a time.
 func TestWheelAgainstList(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := seeds.For(t)
 	r := rand.New(rand.NewPCG(seed, 1))
 	spans := []int64{1, 3, 64, 65, 4096, 300_000, 20_000_000, 1 << 31, 1 << 36}
 	for range 50 {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/peers"
 )
@@ -474,17 +475,12 @@ var (
 	virtualHours = flag.Float64("virtual-hours", 0.05, "virtual time of TestFaultsInVirtualTime")
 	virtualCalm  = flag.Duration("virtual-calm", 0, "longest time without a fault between two of TestFaultsInVirtualTime")
 	virtualElect = flag.Duration("virtual-election", testElection, "election timeout in TestFaultsInVirtualTime")
-	seedFlag     = flag.Uint64("seed", 0, "seed of TestFaultsInVirtualTime; 0: drawn")
 )
 
 // TestFaultsInVirtualTime lives through partitions, isolations and restarts, drawn from a seed, with a few proposers at
 // work all the time, and checks that what was acknowledged stays, and that after each fault the cluster works again.
 func TestFaultsInVirtualTime(t *testing.T) {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("seed %d", seed)
+	seed := seeds.For(t)
 	for _, size := range []int{3, 5} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			t.Parallel()

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/peers"
 )
@@ -307,8 +308,7 @@ var everyOrder = flag.Bool("every-order", false, "search also the largest cases 
 // walk goes from the start to an end, in 20,000 orders drawn from a seed.
 func walk(t *testing.T, start *interleaving, forgets bool) (formed int) {
 	t.Helper()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seeds.For(t)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	walks := 20000
 	if !slow.Enabled() {

@@ -11,14 +11,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
 	"github.com/ticketing-go/ticketing/peers"
 )
 
 // TestInitsAtOnce has operators, and FORM=auto, form clusters at the same moments on different nodes: in the end there
 // is one, or none and nothing in the way of the next try.
 func TestInitsAtOnce(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seeds.For(t)
 	formed := 0
 	for round := range 60 {
 		rnd := rand.New(rand.NewPCG(seed, uint64(round)))

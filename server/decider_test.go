@@ -10,6 +10,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/codec"
 	"github.com/ticketing-go/ticketing/eventloop"
+	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -386,8 +387,7 @@ func TestLeaveAnswersWhatIsInFlightFirst(t *testing.T) {
 // Loops take the turn while the decider falls asleep and wakes. Nothing may be lost in between: every command is
 // answered, and deadlines that were set in a loop's own round fire.
 func TestNoWakeUpIsLostBetweenLoopsAndDecider(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := seeds.For(t)
 	const loops = 6
 	rounds := 1500
 	if testing.Short() {

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
 )
 
 func entry(i uint64, n int) *raft.Log {
@@ -19,8 +21,7 @@ func entry(i uint64, n int) *raft.Log {
 
 // TestMemLogAgainstAMap drives the ring and a map through what Raft does to a log, and compares all they say.
 func TestMemLogAgainstAMap(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seeds.For(t)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	m, want := newMemLog(), map[uint64]*raft.Log{}
 	var first, last uint64

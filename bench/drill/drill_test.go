@@ -29,7 +29,7 @@ func tryOut(t *testing.T, name string, count int, fault string, change func(*set
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &settings{name: name, count: count, bin: self, nodes: 3, seed: uint64(time.Now().UnixNano()),
+	s := &settings{name: name, count: count, bin: self, nodes: 3, seed: 1,
 		election: 200 * time.Millisecond, limit: time.Minute, keep: t.TempDir()}
 	if name == "single" {
 		s.nodes = 1

@@ -8,6 +8,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
@@ -171,8 +172,7 @@ func randomHistory(rnd *rand.Rand) []Op {
 // The reductions do not change the verdict of the plain model, in which everything takes part and what is unknown may
 // take effect at any later time.
 func TestReductionsKeepTheVerdict(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := seeds.For(t)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	counts := map[porcupine.CheckResult]int{}
 	cut, histories := 0, 30000
