@@ -138,8 +138,10 @@ func TestWaiterIsSmall(t *testing.T) {
 
 // TestKeysLeaveNothing acquires and releases a million keys, fewer with the race detector: the heap is back within a MiB.
 func TestKeysLeaveNothing(t *testing.T) {
-	slow.Test(t)
 	keys := manyKeys
+	if !slow.Enabled() {
+		keys = 100_000
+	}
 	for _, sets := range []bool{false, true} {
 		a := newAlone(large)
 		s := session(0, 0, 1)

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -249,7 +248,6 @@ func failing(failures int64, each time.Duration) locktable.LoadReport {
 }
 
 func TestAMinorityOfFastFailuresLeavesAThirdOfTheRate(t *testing.T) {
-	slow.Test(t)
 	for _, failures := range []int64{15, 20, 49} {
 		s := newBrakedDoor(9000)
 		s.keepReporting(failing(failures, 0), 10*time.Minute)
@@ -274,7 +272,6 @@ func TestFailuresHideNoOverload(t *testing.T) {
 }
 
 func TestARehearsalLeavesNoLowLimit(t *testing.T) {
-	slow.Test(t)
 	for _, c := range []struct {
 		line  string
 		after time.Duration
@@ -293,7 +290,6 @@ func TestARehearsalLeavesNoLowLimit(t *testing.T) {
 }
 
 func TestAShortPauseKeepsALowLimit(t *testing.T) {
-	slow.Test(t)
 	s := newBrakedDoor(5000)
 	s.keepReporting(taking(3*time.Second), 10*time.Minute)
 	s.play("op pauses door")

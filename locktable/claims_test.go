@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -195,7 +194,6 @@ func TestClaimsAreNotPacedWithoutAShop(t *testing.T) {
 }
 
 func TestPacedClaimsCostFewAdmissions(t *testing.T) {
-	slow.Test(t)
 	admissions := func(paced, hiddenTabs bool) float64 {
 		s := newPollingSale(t, 2500, paced)
 		s.hidden = func(buyer int) bool { return hiddenTabs && buyer%5 == 0 }

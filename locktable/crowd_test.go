@@ -142,7 +142,6 @@ func measureCrowds(byRate bool, shares []float64) (admissions, medianETA float64
 }
 
 func TestAbsentBuyersCostLittleAndKeepTheirPlace(t *testing.T) {
-	slow.Test(t)
 	for _, tc := range []struct {
 		name               string
 		shares             []float64 // by buyerKind
@@ -154,6 +153,9 @@ func TestAbsentBuyersCostLittleAndKeepTheirPlace(t *testing.T) {
 	} {
 		for _, byRate := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, by rate %v", tc.name, byRate), func(t *testing.T) {
+				if tc.name != "mixed" || !byRate {
+					slow.Test(t)
+				}
 				want := tc.byCapacity
 				if byRate {
 					want = tc.byRate

@@ -157,7 +157,6 @@ func (s *plannedSale) secondsLost(calm *plannedSale) float64 {
 var saleSeeds = flag.Uint64("sales", 1, "crowds of each kind in TestLeaderChangeCostsSeconds")
 
 func TestLeaderChangeCostsSeconds(t *testing.T) {
-	slow.Test(t)
 	const mostLost, apart = 15, 20 * time.Second
 	doors := []saleDoor{{"1 per second", 5000, 1, time.Minute}, {"60 inside", 60, 0, time.Minute}, {"10 inside", 10, 0, 10 * time.Second}}
 	crowds := []struct {
@@ -167,6 +166,9 @@ func TestLeaderChangeCostsSeconds(t *testing.T) {
 		{"mixed", [5]float64{attentive: 0.3, leaves: 0.4, hidesTab: 0.2, sleeps: 0.1}},
 		{"70% leave", [5]float64{attentive: 0.3, leaves: 0.7}},
 		{"20% poll rarely", [5]float64{attentive: 0.8, pollsRarely: 0.2}},
+	}
+	if !slow.Enabled() {
+		doors, crowds = doors[:1], crowds[:1]
 	}
 	for _, door := range doors {
 		for _, crowd := range crowds {

@@ -145,7 +145,6 @@ func TestAReloadAtTheOpeningGainsNothing(t *testing.T) {
 }
 
 func TestEveryKindOfOpeningKeepsTheOrder(t *testing.T) {
-	slow.Test(t)
 	for name, kind := range map[string]struct {
 		controls string
 		changes  []string // 10 s apart; the sale starts with the last
@@ -175,7 +174,6 @@ func TestEveryKindOfOpeningKeepsTheOrder(t *testing.T) {
 }
 
 func TestAnOpeningKeepsTheOrderThroughAFailover(t *testing.T) {
-	slow.Test(t)
 	for name, run := range map[string]func(*openingCrowd){
 		"before": func(c *openingCrowd) {
 			c.addFollower()
@@ -225,7 +223,6 @@ func TestAnAbsentWinnerDelaysTheSaleOnlyUntilTheHintsHaveRunOut(t *testing.T) {
 }
 
 func TestANewLeaderEndsTheWaitWithinAMinuteOfTheOpening(t *testing.T) {
-	slow.Test(t)
 	for opensAt, want := range map[string]time.Duration{"10s": 0, "now": 38 * time.Second} {
 		c := newOpeningCrowd(largeCrowd, "")
 		c.addFollower()

@@ -308,7 +308,6 @@ func (s *slowLog) refuse() {
 }
 
 func TestTheEstimatedWaitHoldsOnASlowLog(t *testing.T) {
-	slow.Test(t)
 	for _, c := range []struct {
 		rate  int
 		round time.Duration

@@ -128,9 +128,11 @@ func (s *saleTable) failover() {
 }
 
 func TestShuffleIsUniformAndSurvivesFailover(t *testing.T) {
-	slow.Test(t)
 	const late, bins = 100, 10
 	early := manyKeys / 10
+	if !slow.Enabled() {
+		early = min(early, 10_000)
+	}
 	served := func(interrupt func(*saleTable)) (arrivals []int) {
 		s := newSaleTable(roomy)
 		s.idle = "2h" // a waiting list, so nobody is passed over
@@ -198,7 +200,6 @@ func TestRateIsReachedAndNeverExceeded(t *testing.T) {
 }
 
 func TestWaitingReservationsAreSmallAndSweptInBatches(t *testing.T) {
-	slow.Test(t)
 	const buyers = manyKeys / 10
 	s := newSaleTable(roomy)
 	s.SetVersion(locktable.FormatReservations) // remembers no endings

@@ -3,6 +3,7 @@ package locktable_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -132,7 +133,6 @@ func pacedShare(t *testing.T, p pollers) float64 {
 }
 
 func TestSlowPollersAreAdmittedAtTheRate(t *testing.T) {
-	slow.Test(t)
 	var crowds []pollers
 	for _, gap := range []time.Duration{time.Second, 5 * time.Second, 20 * time.Second, time.Minute} {
 		for _, rate := range []int{1, 2, 5} {
@@ -141,6 +141,9 @@ func TestSlowPollersAreAdmittedAtTheRate(t *testing.T) {
 			}
 		}
 		crowds = append(crowds, pollers{rate: 50, slow: 1, gap: gap, uneven: true})
+	}
+	if !slow.Enabled() {
+		crowds = slices.DeleteFunc(crowds, func(p pollers) bool { return p.rate > 2 || p.slow < 0.6 })
 	}
 	lowest := 1.0
 	for _, p := range crowds {
@@ -155,7 +158,6 @@ func TestSlowPollersAreAdmittedAtTheRate(t *testing.T) {
 
 // The first claims of each batch use up the burst, and the others wait for a later batch. That delay must not add up.
 func TestBuyersWhoPollTogetherAreAdmittedAtTheRate(t *testing.T) {
-	slow.Test(t)
 	for _, gap := range []time.Duration{5 * time.Second, 20 * time.Second, time.Minute} {
 		s := newPollerSale(t, pollers{rate: 5, slow: 1, gap: gap, together: true}, true)
 		s.pass(3*time.Minute, false)
@@ -168,8 +170,10 @@ func TestBuyersWhoPollTogetherAreAdmittedAtTheRate(t *testing.T) {
 }
 
 func TestAnOutageEndsWithoutABurstOfSlowPollers(t *testing.T) {
-	slow.Test(t)
 	outages := []time.Duration{5 * time.Second, 20 * time.Second, 2 * time.Minute}
+	if !slow.Enabled() {
+		outages = outages[1:2]
+	}
 	for _, gap := range []time.Duration{5 * time.Second, 20 * time.Second, time.Minute} {
 		for _, share := range []float64{0.6, 1} {
 			for _, outage := range outages {

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // failOver kills the leader, and returns how long it takes until the next grant. It then restarts that member.
@@ -45,7 +43,7 @@ func TestFailoverOnSlowDisksAndLinks(t *testing.T) {
 			inSlowWorld(t, c.size, func(w slowWorld) {
 				w.setRoundTrip(c.roundTrip)
 				w.setSync(c.sync)
-				if !slow.Enabled() {
+				if testing.Short() {
 					w.untilGrant(time.Minute)
 					w.failOver()
 					return
