@@ -206,22 +206,6 @@ func bannedNames(s *source) (bad []string) {
 	return bad
 }
 
-// sleepsInTests lets tests in virtual time sleep.
-func sleepsInTests(s *source) (bad []string) {
-	if !s.isTest() || slices.ContainsFunc(s.tree.Imports, func(i *ast.ImportSpec) bool { return i.Path.Value == `"testing/synctest"` }) {
-		return nil
-	}
-	ast.Inspect(s.tree, func(n ast.Node) bool {
-		if sel, ok := n.(*ast.SelectorExpr); ok && sel.Sel.Name == "Sleep" {
-			if x, ok := sel.X.(*ast.Ident); ok && x.Name == "time" {
-				bad = append(bad, s.at(n.Pos(), "time.Sleep in a test: wait for the condition, or use testing/synctest"))
-			}
-		}
-		return true
-	})
-	return bad
-}
-
 var endWord = regexp.MustCompile(`(?i)\b(end|ends|ended|until|stops?|stopped|returns?|closes?|closed|lives|waits?|waited|joined)\b`)
 
 // goWithoutEnd wants to read, on the line over each go statement or behind it, who ends the goroutine. Tests are held to

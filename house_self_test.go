@@ -36,6 +36,12 @@ func TestRulesHaveTeeth(t *testing.T) {
 		{"names", "x/x.go", "package util", "package useful"},
 		{"no sleep in tests", "p/x_test.go", "package p\nimport \"time\"\nfunc f() { time.Sleep" + "(1) }",
 			"package p\nimport (\"time\"; \"testing/synctest\")\nvar _ = synctest.Wait\nfunc f() { time.Sleep" + "(1) }"},
+		{"no sleep in tests", "p/x_test.go", "package p\nfunc f() { <-time.After(1) }",
+			"package p\nfunc f() { select { case <-done: case <-time.After(1): } }"},
+		{"no sleep in tests", "p/x_test.go", "package p\nfunc f() { for range 3 { <-time.After(1) } }",
+			"package p\nfunc f() { for !done() { <-time.After(1) } }"},
+		{"no sleep in tests", "bench/drill/x_test.go", "package p\nfunc other() { <-time.After(1) }",
+			"package p\nfunc request() { <-time.After(1) }"},
 		{"goroutines end", "p/x.go", "package p\nfunc f() {\n\tgo f()\n}", "package p\nfunc f() {\n\t// Ends with its caller.\n\tgo f()\n}"},
 		{"goroutines end", "p/x.go", "package p\nfunc f() {\n\t// Does f.\n\tgo f()\n}", "package p\nfunc f() {\n\tgo f() // until quit\n}"},
 	} {
