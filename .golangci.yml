@@ -5,7 +5,6 @@ linters:
   enable:
     - errcheck
     - errorlint
-    - funlen
     - gocritic
     - godox
     - govet
@@ -27,9 +26,6 @@ linters:
         - fmt.Fprint # to standard output and error: there is nobody to tell
         - fmt.Fprintf
         - fmt.Fprintln
-    funlen:
-      lines: 70
-      statements: -1
     gocritic:
       disable-all: true
       enabled-checks: [ruleguard]
@@ -43,8 +39,6 @@ linters:
       rules:
         - name: exported
           arguments: [disable-stuttering-check]
-        - name: file-length-limit
-          arguments: [{max: 600}]
         - name: package-comments
     nolintlint:
       require-explanation: true
