@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/internal/idle"
@@ -95,9 +96,12 @@ func startPeer(ctx context.Context, p peer) (stop func(), err error) {
 
 // run measures each cell of a group once. Run 0 warms the peers up, and finds out what they do not offer.
 func (t *table) run(ctx context.Context, group []peer, number int, length time.Duration) error {
+	order := slices.Clone(group)
+	if number%2 == 1 {
+		slices.Reverse(order)
+	}
 	for _, m := range t.measures {
-		for i := range group {
-			p := group[(i+number)%len(group)]
+		for _, p := range order {
 			if t.notOffered[[2]string{p.name(), m.name}] {
 				continue
 			}

@@ -91,3 +91,35 @@ func TestDurableReleasesArePairedOnTheSameKindOfDisk(t *testing.T) {
 		t.Errorf("groups: %v, want two protocols on two kinds of disk", names)
 	}
 }
+
+func TestSidesAlternateAndNeighborsStayTogether(t *testing.T) {
+	var order string
+	record := measure{run: func(p peer, _ time.Duration) (load.Result, error) {
+		order += p.name()
+		return load.Result{Grants: 1}, nil
+	}}
+	results := &table{measures: []measure{record}, results: map[string]map[string][]load.Result{}}
+	group := []peer{&watchedPeer{label: "a"}, &watchedPeer{label: "b"}, &watchedPeer{label: "c"}}
+	for number := range 3 {
+		if err := results.run(t.Context(), group, number, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if want := "abc" + "cba" + "abc"; order != want {
+		t.Errorf("measured %s, want %s", order, want)
+	}
+}
+
+func TestAFailedMeasurementIsReported(t *testing.T) {
+	failing := measure{queue: true, run: func(peer, time.Duration) (load.Result, error) {
+		return load.Result{}, context.DeadlineExceeded
+	}}
+	results := &table{peers: all("", "")[:1], measures: []measure{failing}, results: map[string]map[string][]load.Result{}}
+	results.take(t.Context(), results.peers[0], failing, 0)
+	if got := results.waits(); got != "" {
+		t.Errorf("fairness without a grant: %s", got)
+	}
+	if got := results.markdown(); !strings.Contains(got, "failed and are left out: 1.") {
+		t.Errorf("the table hides the failure:\n%s", got)
+	}
+}
