@@ -38,7 +38,7 @@ var likelyNames = map[string]*regexp.Regexp{
 var otherPrograms = regexp.MustCompile(`^(POD_NAME|NODE_HOME|` + namePrefix + `(` + strings.Join([]string{
 	`ADDR|ADDRESSES|URL|TLS|CLIENT_TOKEN|GATE_SECRET|FENCE_OUTDATED`,        // the CLI, the gate and the clients
 	`KEY|KEYS|LOCKS|FENCING_TOKEN`,                                          // a command under `ticketing lock`
-	`TOOLS|CACHE|PREBUILT|PLANTED|SLOW_TESTS|TEST_.+`,                       // this project's tests
+	`TOOLS|CACHE|PREBUILT|PLANTED|SLOW_TESTS|IDLE_WAIT|TEST_.+`,             // this project's tests
 	`PORT|(.+_)?(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT_\d+_(TCP|UDP)(_.+)?)`, // a Kubernetes Service
 }, "|") + `))$`)
 
