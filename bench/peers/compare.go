@@ -38,7 +38,7 @@ func (t *table) compare(ctx context.Context, runs int, length time.Duration) err
 	return nil
 }
 
-// compareGroup starts a group, measures it and stops it. Each run begins with another peer.
+// compareGroup starts a group, measures it and stops it.
 func (t *table) compareGroup(ctx context.Context, group []peer, runs int, length time.Duration) error {
 	for _, p := range group {
 		stop, err := startPeer(ctx, p)
@@ -94,7 +94,8 @@ func startPeer(ctx context.Context, p peer) (stop func(), err error) {
 	}
 }
 
-// run measures each cell of a group once. Run 0 warms the peers up, and finds out what they do not offer.
+// run measures each cell of a group once, with the peers in reverse order if number is odd.
+// Run 0 warms the peers up, and finds out what they do not offer.
 func (t *table) run(ctx context.Context, group []peer, number int, length time.Duration) error {
 	order := slices.Clone(group)
 	if number%2 == 1 {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -121,5 +122,34 @@ func TestAFailedMeasurementIsReported(t *testing.T) {
 	}
 	if got := results.markdown(); !strings.Contains(got, "failed and are left out: 1.") {
 		t.Errorf("the table hides the failure:\n%s", got)
+	}
+}
+
+func TestAMistypedSelectionWritesNoTable(t *testing.T) {
+	for _, c := range []struct {
+		only, figures string
+		want          error
+	}{
+		{"", "", nil},
+		{"Redis,etcd", "pairs", nil},
+		{"etcd,rediss", "", errNoMatch},
+		{"", "pears", errNoMatch},
+	} {
+		results := &table{peers: chosen(all("", ""), c.only), measures: measures(c.figures)}
+		if err := results.checkSelection(c.only); !errors.Is(err, c.want) {
+			t.Errorf("--only %q --figures %q: got %v, want %v", c.only, c.figures, err, c.want)
+		}
+	}
+}
+
+type violatingLoad struct{}
+
+func (violatingLoad) Run(load.Target) (load.Result, error) {
+	return load.Result{Grants: 1, Violations: []string{"two holders"}}, nil
+}
+
+func TestAViolationIsNoResult(t *testing.T) {
+	if _, err := run(violatingLoad{}, load.Target{}); !errors.Is(err, errViolation) {
+		t.Errorf("got %v, want %v", err, errViolation)
 	}
 }

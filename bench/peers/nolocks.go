@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/ticketing-go/ticketing/bench/load"
@@ -22,11 +23,17 @@ func isBaseline(p peer) bool {
 	return is
 }
 
+// errViolation means that the checker has rejected a history. Such a measurement is not repeated.
+var errViolation = errors.New("the lock broke its rules")
+
 // run puts a load on a server that speaks our wire.
 func run(l interface {
 	Run(load.Target) (load.Result, error)
 }, at load.Target) (load.Result, error) {
 	r, err := oneThread(func() (load.Result, error) { return l.Run(at) })
+	if len(r.Violations) > 0 {
+		return r, fmt.Errorf("%w: %s", errViolation, r.Violations[0])
+	}
 	if err == nil && r.Void != "" {
 		err = fmt.Errorf("void: %s", r.Void)
 	}
