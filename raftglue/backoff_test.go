@@ -67,6 +67,10 @@ func (p *process) electionTimeout() time.Duration {
 	return p.consensus.Load().raft.ReloadableConfig().ElectionTimeout
 }
 
+func (w *world) noneBacksOff() bool {
+	return !slices.ContainsFunc(w.procs, func(p *process) bool { return p.electionTimeout() != testElection })
+}
+
 func TestFailoverAfterTheDisksOfAnIdleClusterSlowDown(t *testing.T) {
 	inSlowWorld(t, 3, func(w slowWorld) {
 		wait(time.Second)
@@ -76,9 +80,7 @@ func TestFailoverAfterTheDisksOfAnIdleClusterSlowDown(t *testing.T) {
 		for range 3 {
 			w.untilGrant(time.Second)
 		}
-		w.within(2*time.Second, "the timeouts are restored", func() bool {
-			return !slices.ContainsFunc(w.procs, func(p *process) bool { return p.electionTimeout() != testElection })
-		})
+		w.within(2*time.Second, "the timeouts are restored", w.noneBacksOff)
 	})
 }
 

@@ -282,6 +282,8 @@ func TestTransfer(t *testing.T) {
 			w.within(100*time.Millisecond, "another leads", func() bool { n := w.leader(); return n != nil && n != l })
 			w.mustCommit(time.Second)
 		}
+		// Ten terms in a row have raised the election timeouts above the limit below.
+		w.within(time.Second, "the timeouts are restored", w.noneBacksOff)
 		// Cut off from all, it cannot hand over, and must not go on as a leader either.
 		l := w.led()
 		w.isolate(l.slotNow())
