@@ -13,7 +13,7 @@ start_replica() { launch_postgresql pg_basebackup --dbname="$1" --write-recovery
 start_pgpool() {
   local primary_port=${1##*:} standby_port=$port
   start_replica "$1"
-  port=$(free_port)
+  claim_port port
   cat >pgpool.conf <<END
 backend_clustering_mode = streaming_replication
 backend_hostname0 = '127.0.0.1'
@@ -44,8 +44,8 @@ END
 
 # The second node starts from a copy of the first, which spares it rsync or mariabackup.
 start_galera() {
-  local group_port first_url
-  group_port=$(free_port "$port")
+  local group_port second_group_port first_url
+  claim_port group_port
   write_state_transfer
   mkdir -p data/mysql
   start_galera_node data "$group_port" ''
@@ -54,17 +54,20 @@ start_galera() {
   cp -R data second
   start_galera_node data "$group_port" ''
   first_url=$url
-  port=$(free_port)
-  start_galera_node second "$(free_port "$port")" "127.0.0.1:$group_port"
+  claim_port port
+  claim_port second_group_port
+  start_galera_node second "$second_group_port" "127.0.0.1:$group_port"
   url="$first_url $url"
 }
 
 # start_galera_node DIRECTORY GROUP_PORT PEER
 start_galera_node() {
+  local transfer_port
+  claim_port transfer_port
   ready='Synchronized with group' PATH=$PATH:$dir start_mariadb --datadir="$dir/$1" --binlog-format=ROW --innodb-autoinc-lock-mode=2 \
     --wsrep-on=ON --wsrep-provider="$galera_library" --wsrep-sst-method=position \
     --wsrep-node-address="127.0.0.1:$2" --wsrep-cluster-address="gcomm://$3" \
-    --wsrep-provider-options="gmcast.listen_addr=tcp://127.0.0.1:$2;ist.recv_addr=127.0.0.1:$(free_port "$port" "$2");gcache.size=16M"
+    --wsrep-provider-options="gmcast.listen_addr=tcp://127.0.0.1:$2;ist.recv_addr=127.0.0.1:$transfer_port;gcache.size=16M"
   await_log ': ready for connections' # MariaDB can hang if it gets SIGTERM before this line
 }
 
