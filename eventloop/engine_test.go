@@ -174,7 +174,7 @@ func TestListenAddresses(t *testing.T) {
 			t.Fatal(err)
 		}
 		addr := net.JoinHostPort(host, port)
-		if l, err := net.Listen("tcp", addr); err != nil {
+		if l, err := net.Listen("tcp", net.JoinHostPort(host, "0")); err != nil {
 			t.Logf("%s cannot be bound here: %v", addr, err)
 			continue
 		} else {

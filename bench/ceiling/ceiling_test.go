@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/frames"
 )
 
@@ -18,12 +18,11 @@ const (
 
 func start(t *testing.T, o Options) (addr string) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	ports, err := daemon.FreePorts(1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	addr = l.Addr().String()
-	l.Close()
+	addr = daemon.Loopback(ports[0].Client)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1) // one result
 	go func() {                  // ends with the test's cleanup

@@ -25,19 +25,26 @@ import (
 	"github.com/ticketing-go/ticketing/bench/ceiling"
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/history"
+	"github.com/ticketing-go/ticketing/internal/child"
 )
 
 const testToken = "a client token of the test"
 
-// startCeiling runs the reference server in this process until the test ends.
-func startCeiling(t *testing.T, o ceiling.Options) Target {
+// claimAddress returns an address without a listener, which no other test gets until this one ends.
+func claimAddress(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	port, release, err := child.FreePort()
 	if err != nil {
 		t.Fatal(err)
 	}
-	addr := l.Addr().String()
-	l.Close()
+	t.Cleanup(release)
+	return child.Loopback(port)
+}
+
+// startCeiling runs the reference server in this process until the test ends.
+func startCeiling(t *testing.T, o ceiling.Options) Target {
+	t.Helper()
+	addr := claimAddress(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1) // one result
 	go func() {                  // ends with the test's cleanup
@@ -219,12 +226,7 @@ func TestHotKeys(t *testing.T) {
 // A member that is down keeps no load from a cluster.
 func TestMemberDown(t *testing.T) {
 	target := startCeiling(t, ceiling.Options{Loops: 2})
-	down, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	down.Close()
-	target.Others = []string{down.Addr().String()}
+	target.Others = []string{claimAddress(t)}
 	c, err := NewCrowd(target, 40, 1, []string{"key"}, nil)
 	if err != nil {
 		t.Fatal(err)

@@ -18,6 +18,6 @@ func TestLivenessNeedsNoTrustedCertificate(t *testing.T) {
 	env := console{"ADMIN_BIND": node.Listener.Addr().String(), "ADMIN_TOKEN": "an-admin-token-for-tests"}
 	env.must(t, "", "status --live", exitGood, "the node responds")
 	env.must(t, "", "status", exitBad, "certificate")
-	node.Close()
+	env["ADMIN_BIND"] = "127.0.0.1:1"
 	env.must(t, "", "status --live", exitBad, "cannot connect")
 }
