@@ -111,7 +111,11 @@ func (t *table) run(ctx context.Context, group []peer, number int, length time.D
 					return err
 				}
 			}
-			if r := t.take(ctx, p, m, length); r.Grants > 0 {
+			r, err := t.take(ctx, p, m, length)
+			if err != nil {
+				return err
+			}
+			if r.Grants > 0 {
 				fmt.Fprintf(os.Stderr, "%d  %-20s %-26s %8.0f  cores: server %.2f, client %.2f\n", number, p.name(), m.name, r.GrantsPerSecond, r.ServerCores, r.GeneratorCores)
 			}
 		}

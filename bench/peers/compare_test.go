@@ -116,7 +116,9 @@ func TestAFailedMeasurementIsReported(t *testing.T) {
 		return load.Result{}, context.DeadlineExceeded
 	}}
 	results := &table{peers: all("", "")[:1], measures: []measure{failing}, results: map[string]map[string][]load.Result{}}
-	results.take(t.Context(), results.peers[0], failing, 0)
+	if _, err := results.take(t.Context(), results.peers[0], failing, 0); err != nil {
+		t.Fatal(err)
+	}
 	if got := results.waits(); got != "" {
 		t.Errorf("fairness without a grant: %s", got)
 	}
@@ -135,8 +137,9 @@ func TestAMistypedSelectionWritesNoTable(t *testing.T) {
 		{"etcd,rediss", "", errNoMatch},
 		{"", "pears", errNoMatch},
 	} {
-		results := &table{peers: chosen(all("", ""), c.only), measures: measures(c.figures)}
-		if err := results.checkSelection(c.only); !errors.Is(err, c.want) {
+		columns := append(measures(c.figures), fewClients()) // as with --old
+		results := &table{peers: chosen(all("", ""), c.only), measures: columns}
+		if err := results.checkSelection(c.only, c.figures); !errors.Is(err, c.want) {
 			t.Errorf("--only %q --figures %q: got %v, want %v", c.only, c.figures, err, c.want)
 		}
 	}
@@ -148,8 +151,21 @@ func (violatingLoad) Run(load.Target) (load.Result, error) {
 	return load.Result{Grants: 1, Violations: []string{"two holders"}}, nil
 }
 
-func TestAViolationIsNoResult(t *testing.T) {
-	if _, err := run(violatingLoad{}, load.Target{}); !errors.Is(err, errViolation) {
-		t.Errorf("got %v, want %v", err, errViolation)
+func TestAViolationEndsTheComparison(t *testing.T) {
+	for violating := range 3 { // run 0 is the warm-up
+		next := 0
+		once := measure{run: func(peer, time.Duration) (load.Result, error) {
+			current := next
+			next++
+			if current == violating {
+				return run(violatingLoad{}, load.Target{})
+			}
+			return load.Result{Grants: 1}, nil
+		}}
+		results := &table{measures: []measure{once}, results: map[string]map[string][]load.Result{}}
+		group := []peer{&watchedPeer{label: "a", running: map[string]bool{}}}
+		if err := results.compareGroup(t.Context(), group, 2, 0); !errors.Is(err, errViolation) {
+			t.Errorf("violation in run %d: got %v, want %v", violating, err, errViolation)
+		}
 	}
 }

@@ -23,7 +23,7 @@ func isBaseline(p peer) bool {
 	return is
 }
 
-// errViolation means that the checker has rejected a history. Such a measurement is not repeated.
+// errViolation means that the checker has rejected a history. It ends the whole comparison.
 var errViolation = errors.New("the lock broke its rules")
 
 // run puts a load on a server that speaks our wire.
