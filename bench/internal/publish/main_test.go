@@ -47,4 +47,9 @@ func TestOnlyACompleteTableIsWritten(t *testing.T) {
 	if err != nil || !strings.Contains(text, "| a |\n\nVersions: Redis 8.\n<!-- end") {
 		t.Errorf("with versions: %v\n%s", err, text)
 	}
+
+	t.Setenv(idle.WaitVariable, "invalid")
+	if after, err := run("x", "echo '| b |'"); err == nil || after != text {
+		t.Errorf("after a failed check for an idle machine: %v\n%s", err, after)
+	}
 }
