@@ -25,9 +25,11 @@ func TestReleasedLinksKeepWorking(t *testing.T) {
 			t.Errorf("a release links to %s: %v", link, err)
 		}
 	}
-	for _, link := range matchesIn(t, "../deploy/alerts.yml", `docs/\S+\.md#[\w-]+`) {
-		if !slices.Contains(released, link) {
-			t.Errorf("an alert links to %s; add it to testdata/released-links.txt", link)
+	for _, file := range []string{"deploy/alerts.yml", "python/README.md", "ruby/README.md"} {
+		for _, link := range matchesIn(t, "../"+file, `(docs|client)/[\w-]+\.md#[\w-]+`) {
+			if !slices.Contains(released, link) {
+				t.Errorf("%s links to %s; add it to testdata/released-links.txt", file, link)
+			}
 		}
 	}
 }
