@@ -15,7 +15,7 @@ import (
 // inEachWayInMemory is inEachWay in virtual time.
 func inEachWayInMemory(t *testing.T, test func(way)) {
 	inEachWay(t, func(w way) {
-		synctest.Test(w.T, func(t *testing.T) { test(way{t, w.directly, w.secured}) })
+		synctest.Test(w.T, func(t *testing.T) { test(way{t, w.directly, w.secured, w.standard}) })
 	})
 }
 
@@ -31,7 +31,7 @@ func (w way) dialInMemory(a *API) net.Conn {
 func TestADepartureIsNoticedAfterTheTimeLimitOfItsRequest(t *testing.T) {
 	for _, before := range []string{"Accept: */*", "Connection: x"} { // http.Server takes the second
 		inEachWayInMemory(t, func(w way) {
-			a := newWay(w.T, w.secured, parkForever)
+			a := w.newAPI(parkForever)
 			conn := w.dialInMemory(a)
 			io.WriteString(conn, bare("GET /readyz", before))
 			wantResponse(w.T, conn, 200, false)
@@ -52,7 +52,7 @@ func TestADepartureIsNoticedAfterTheTimeLimitOfItsRequest(t *testing.T) {
 func TestASilentConnectionIsClosedAfterTheTimeLimit(t *testing.T) {
 	inEachWayInMemory(t, func(w way) {
 		began := time.Now()
-		io.Copy(io.Discard, dialInMemory(newWay(w.T, w.secured, unreachable(w.T)), w.directly))
+		io.Copy(io.Discard, dialInMemory(w.newAPI(unreachable(w.T)), w.directly))
 		if waited := time.Since(began); waited != readTimeout {
 			w.Errorf("closed after %v, want %v", waited, readTimeout)
 		}
@@ -115,7 +115,7 @@ func TestAConnectionIsEvictedBetweenRequests(t *testing.T) {
 func TestAContextThatOutlivesItsRequestTakesNoInput(t *testing.T) {
 	inEachWayInMemory(t, func(w way) {
 		contexts := make(chan context.Context, 1)
-		conn := w.dialInMemory(newWay(w.T, w.secured, func(ctx context.Context, _ *Request) Result {
+		conn := w.dialInMemory(w.newAPI(func(ctx context.Context, _ *Request) Result {
 			contexts <- ctx
 			return Result{Outcome: Done}
 		}))
@@ -134,7 +134,7 @@ func TestAContextThatOutlivesItsRequestTakesNoInput(t *testing.T) {
 func TestAPanicAbandonsItsCreation(t *testing.T) {
 	inEachWayInMemory(t, func(w way) {
 		abandoned := make(chan func() bool, 1)
-		conn := w.dialInMemory(newWay(w.T, w.secured, func(ctx context.Context, r *Request) Result {
+		conn := w.dialInMemory(w.newAPI(func(ctx context.Context, r *Request) Result {
 			abandoned <- r.ForTable(ctx).Abandoned
 			panic("injected")
 		}))
@@ -149,7 +149,7 @@ func TestAPanicAbandonsItsCreation(t *testing.T) {
 func TestAnEndlessHeaderIsRejectedAtOnce(t *testing.T) {
 	endless := rawPut + "Cookie: " + strings.Repeat("x", 2*maxHeaderBytes)
 	inEachWayInMemory(t, func(w way) {
-		conn := w.dialInMemory(newWay(w.T, w.secured, unreachable(w.T)))
+		conn := w.dialInMemory(w.newAPI(unreachable(w.T)))
 		began := time.Now()
 		go io.WriteString(conn, endless) // ends with the connection
 		wantResponse(w.T, conn, 431, true)

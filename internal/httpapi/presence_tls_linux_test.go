@@ -14,8 +14,24 @@ import (
 	"time"
 )
 
-// tlsWays are the first requests after which each way serves a connection.
-var tlsWays = map[string]string{"directly": bare("GET /readyz"), "taken over": bare("GET /readyz", "Connection: x")}
+// tlsWay is a way in which a node serves a TLS connection.
+type tlsWay struct {
+	standard bool   // as in Config
+	first    string // the request after which the connection is served in this way
+}
+
+var tlsWays = map[string]tlsWay{
+	"directly":        {first: bare("GET /readyz")},
+	"taken over":      {first: bare("GET /readyz", "Connection: x")},
+	"HTTP_DIRECT=off": {first: bare("GET /readyz"), standard: true},
+}
+
+func (w tlsWay) start(t *testing.T, execute func(context.Context, *Request) Result) *API {
+	a := newWay(t, true, execute)
+	a.cfg.Standard = w.standard
+	a.Serve()
+	return a
+}
 
 // acquisitions are the requests that must not take effect after their caller has left.
 var acquisitions = map[string]string{
@@ -65,14 +81,15 @@ func withOneThread(t *testing.T) {
 func TestATLSCallerThatLeftBeforeItsRequestWasReadGetsNothing(t *testing.T) {
 	withOneThread(t)
 	var executed atomic.Int32
-	a := way{t, true, true}.start(func(context.Context, *Request) Result {
+	execute := func(context.Context, *Request) Result {
 		executed.Add(1)
 		return Result{Outcome: Busy}
-	})
-	for way, first := range tlsWays {
+	}
+	for way, w := range tlsWays {
+		a := w.start(t, execute)
 		for name, request := range acquisitions {
 			for _, pipelined := range []string{"", bare("GET /readyz", "X: "+strings.Repeat("x", 6000))} {
-				conn, socket := dialCorked(t, a, first)
+				conn, socket := dialCorked(t, a, w.first)
 				io.WriteString(conn, request)
 				io.WriteString(conn, pipelined)
 				leaveWithAlert(t, conn)
@@ -91,7 +108,7 @@ func TestATLSCallerThatLeftWhileItWasOvertakenGetsNothing(t *testing.T) {
 	withOneThread(t)
 	var executed atomic.Int32
 	sockets := make(chan *corkedConn, 1) // of the current request
-	a := way{t, true, true}.start(func(ctx context.Context, _ *Request) Result {
+	execute := func(ctx context.Context, _ *Request) Result {
 		if executed.Add(1) > 1 {
 			return Result{Outcome: Busy}
 		}
@@ -100,10 +117,11 @@ func TestATLSCallerThatLeftWhileItWasOvertakenGetsNothing(t *testing.T) {
 		socket := <-sockets
 		socket.Conn.Write(socket.held)
 		return Result{Outcome: Overtaken}
-	})
-	for way, first := range tlsWays {
+	}
+	for way, w := range tlsWays {
+		a := w.start(t, execute)
 		for name, request := range acquisitions {
-			conn, socket := dialCorked(t, a, first)
+			conn, socket := dialCorked(t, a, w.first)
 			io.WriteString(conn, request)
 			sent := socket.held
 			socket.held = nil
@@ -120,9 +138,10 @@ func TestATLSCallerThatLeftWhileItWasOvertakenGetsNothing(t *testing.T) {
 
 func TestATLSCallerThatPipelinesGetsEveryResponse(t *testing.T) {
 	const requests = 40 // with their padding, more than is read ahead
-	a := way{t, true, true}.start((&transcript{stamp: func() string { return "" }}).execute)
-	for way, first := range tlsWays {
-		conn, socket := dialCorked(t, a, first)
+	execute := (&transcript{stamp: func() string { return "" }}).execute
+	for way, w := range tlsWays {
+		a := w.start(t, execute)
+		conn, socket := dialCorked(t, a, w.first)
 		for range requests {
 			io.WriteString(conn, withBody(putA, someKey+strings.Repeat(" ", 1000)))
 		}
@@ -135,6 +154,9 @@ func TestATLSCallerThatPipelinesGetsEveryResponse(t *testing.T) {
 			if r.StatusCode != http.StatusOK {
 				t.Fatalf("%s: request %d got %s", way, i, r.Status)
 			}
+		}
+		if direct := a.Stats().DirectRequests; w.standard && direct > 0 {
+			t.Errorf("%s: %d requests bypassed http.Server", way, direct)
 		}
 	}
 }

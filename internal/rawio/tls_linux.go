@@ -18,7 +18,7 @@ const lookAheadBytes = 32 << 10
 //
 // This relies on behavior that crypto/tls does not document: it keeps a partial record, and stays
 // usable, after a read error whose deprecated Temporary method returns true, as that of EAGAIN does.
-// If a Go release changes that, the tests of TLS fail, and HTTP_DIRECT=off avoids this type.
+// If a Go release changes that, the tests of TLS fail.
 type tlsConn struct {
 	*tls.Conn // its Read fails with EAGAIN instead of waiting
 	socket    syscall.RawConn
