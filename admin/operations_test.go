@@ -40,6 +40,6 @@ func TestOperationsTable(t *testing.T) {
 			others = append(others, m)
 		}
 	}
-	tables.Check(t, "../docs/MONITORING.md", "metrics", metricsTable(used))
-	tables.Check(t, "../docs/METRICS.md", "metrics", metricsTable(others))
+	tables.Check(t, "../docs/METRICS.md", "metrics", metricsTable(used))
+	tables.Check(t, "../docs/METRICS.md", "other metrics", metricsTable(others))
 }

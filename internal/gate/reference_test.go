@@ -13,7 +13,10 @@ import (
 	"github.com/ticketing-go/ticketing/internal/gate/pace"
 )
 
-const referencePage = "../../docs/GATE-REFERENCE.md"
+const (
+	referencePage = "../../docs/GATE-REFERENCE.md"
+	metricsPage   = "../../docs/METRICS.md"
+)
 
 // internalNames are for gate.js and the proxy files. Comments describe them in place of the reference.
 var internalNames = []string{
@@ -40,7 +43,7 @@ func TestMetricsTable(t *testing.T) {
 		}
 		table += fmt.Sprintf("| `%s` | %s |\n", name, family.GetHelp())
 	}
-	tables.Check(t, referencePage, "gate metrics", table)
+	tables.Check(t, metricsPage, "gate metrics", table)
 }
 
 func TestReferenceIsComplete(t *testing.T) {
@@ -48,6 +51,11 @@ func TestReferenceIsComplete(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	metrics, err := os.ReadFile(metricsPage)
+	if err != nil {
+		t.Fatal(err)
+	}
+	page = append(page, metrics...)
 	files, _ := filepath.Glob("*.go")
 	for _, part := range []string{"page", "queue", "ticket"} {
 		more, _ := filepath.Glob(part + "/*.go")
