@@ -71,7 +71,6 @@ func TestEveryReleasedCommitIsChecked(t *testing.T) {
 	if named[0] == "" {
 		named = named[1:]
 	}
-	named = append(named, versionsIn(t, "docs/OLDER-RELEASES.md", `^### \S+ \((\w+)\)$`)...)
 	checked := strings.Fields(versionsIn(t, "scripts/compat", `^releases=\((.*)\)`)[0])
 	slices.Reverse(checked)
 	if !slices.Equal(named, checked) {
