@@ -77,7 +77,7 @@ func awaitGate(t *testing.T) {
 // runbook runs a command in the shell that the runbook sets up for a gate's own server.
 func runbook(t *testing.T, command, want string) {
 	t.Helper()
-	exports := regexp.MustCompile(`(?m)^    export .*$`).FindAllString(string(read(t, manual+"RUNBOOK.md")), -1)
+	exports := regexp.MustCompile(`(?m)^    export .*$`).FindAllString(string(read(t, manual+"RUNBOOK.md")), 1)
 	if got := run(t, "sh", "-c", strings.Join(append(exports, command), "\n")); !strings.Contains(got, want) {
 		t.Errorf("%s: want %q in %s", command, want, got)
 	}
