@@ -76,6 +76,10 @@ func (e *entrance) serve(k keeper, q *request) {
 		serveOwn(k, q)
 	case e.shop == nil:
 		q.reject(http.StatusNotFound, "this gate only answers forward-auth requests, at "+checkRoute)
+	case q.returns() > maxReturns:
+		q.reportLoop(errLoop)
+	case q.needsHTTPS():
+		q.redirectToHTTPS()
 	default:
 		e.serveShop(k, q)
 	}

@@ -112,6 +112,10 @@ func (x *exchange) rewrite(p *httputil.ProxyRequest) {
 	delete(header, originHeader)
 	x.entrance.proxies.describeClient(p)
 	setEntry(p.Out, x.entry(x.verdict))
+	x.countReturn(header)
+	if shop.local {
+		p.Out = x.addressLocally(p.Out)
+	}
 
 	// The transport resends a POST without a body if it finds one of these keys. Header names ignore case, but its lookup does not.
 	for _, name := range []string{"Idempotency-Key", "X-Idempotency-Key"} {
@@ -124,6 +128,9 @@ func (x *exchange) rewrite(p *httputil.ProxyRequest) {
 
 // receive adapts the shop's response.
 func (x *exchange) receive(response *http.Response) error {
+	if x.redirectsToItself(response) {
+		return errRedirectLoop
+	}
 	header := response.Header
 	x.endAtThanks(response)
 	x.endVisits(header) // the shop has acted, even if its body then breaks
@@ -203,9 +210,13 @@ func (x *exchange) fail(_ http.ResponseWriter, r *http.Request, err error) {
 		x.overloaded()
 		return
 	}
+	if errors.Is(err, errRedirectLoop) {
+		x.reportLoop(err)
+		return
+	}
 	if !errors.Is(err, load.ErrUpload) && r.Context().Err() == nil {
 		x.entrance.metrics.shopErrors.Inc()
-		x.entrance.faults.Warn("the shop does not respond", "error", err)
+		x.entrance.faults.Warn("the shop does not respond", "error", x.entrance.shop.explain(err))
 	}
 	switch x.kind() {
 	case pageLoad:
