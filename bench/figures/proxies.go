@@ -18,6 +18,7 @@ import (
 // The proxies' configurations are read from these, relative to the root of the repository.
 const (
 	shippedDir     = "deploy/gate/reserved"
+	shopDir        = "deploy/gate/shop"
 	deploymentPage = "docs/GATE-DEPLOYMENT.md"
 )
 
@@ -89,8 +90,13 @@ func nginxFiles(m *manual, reserved bool) configFiles {
 	if reserved {
 		return nginxWith(limits, m.read(shippedDir, "nginx.conf"))
 	}
-	server := "server {\nlisten 127.0.0.1:8000;\n" + m.printed("nginx", "location / ") + "}\n"
-	return nginxWith(limits, m.printed("nginx", "upstream ")+server)
+	server := "server {\nlisten 127.0.0.1:8000;\n" + m.read(shopDir, "ticketing-server.conf") + "}\n"
+	return nginxWith(limits, m.withSecondGate(m.read(shopDir, "ticketing-http.conf"))+server)
+}
+
+// withSecondGate repeats the server lines of nginx's upstream.
+func (m *manual) withSecondGate(text string) string {
+	return m.change(text, `(server 127\.0\.0\.1):8080(.*\n)`, "${0}${1}:8081${2}")
 }
 
 func nginxWith(limits, site string) configFiles {
@@ -118,7 +124,8 @@ func caddyFiles(m *manual, reserved bool) configFiles {
 	if reserved {
 		return configFiles{"Caddyfile": global + m.read(shippedDir, "Caddyfile")}
 	}
-	site := m.change(m.printed("caddyfile", "reverse_proxy"), `tickets\.example\.com {`, "http://:8000 {\nbind 127.0.0.1")
+	site := m.change(m.read(shopDir, "Caddyfile"), `tickets\.example\.com {`, "http://:8000 {\nbind 127.0.0.1")
+	site = m.change(site, `127\.0\.0\.1:8080`, "${0} 127.0.0.1:8081")
 	return configFiles{"Caddyfile": global + site}
 }
 

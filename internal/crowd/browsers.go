@@ -37,7 +37,7 @@ var ErrNoGate = errors.New("a browser that was not admitted got a response from 
 var ErrCodes = errors.New("the gate and the drill must both have --codes, or neither")
 
 // ErrHiddenRoutes means that a proxy in front of a gate does not pass on the requests of the waiting page.
-var ErrHiddenRoutes = errors.New("the front proxy must pass /.gate/ to the gate; in nginx, add 'location ^~ /.gate/' as in docs/GATE-DEPLOYMENT.md")
+var ErrHiddenRoutes = errors.New("the front proxy must pass /.gate/ to the gate; in nginx, add 'location ^~ /.gate/' as in deploy/gate/shop/ticketing-server.conf")
 
 // Browsers is a Room that visits a gate as browsers do: with cookies, navigation headers, redirects and the waiting page's poll.
 type Browsers struct {

@@ -56,7 +56,8 @@ func TestBuyersKeepTheirAddressesBehindACDN(t *testing.T) {
 			s.checkHeadersBehindCDN(t, edge)
 
 			around := s.call(t, http.MethodGet, "/", "X-Forwarded-For: 192.0.2.1", "X-Forwarded-Proto: https")
-			if cookie := around.Header.Get("Set-Cookie"); cookie == "" || strings.Contains(cookie, "Secure") {
+			// The include passes that claim on, because the site may have relied on it before.
+			if cookie := around.Header.Get("Set-Cookie"); cookie == "" || strings.Contains(cookie, "Secure") != f.includes {
 				t.Errorf("a buyer who goes around the CDN, and claims HTTPS: %v", around.Header)
 			}
 		})

@@ -63,8 +63,8 @@ func TestHAProxyEndsTheRequestsOfASilentHost(t *testing.T) {
 }
 
 func TestNginxHasTimeForASecondGate(t *testing.T) {
-	timeouts := regexp.MustCompile(`proxy_connect_timeout (\d)s;[^}]*proxy_next_upstream_timeout (\d)s;`)
-	for _, path := range []string{"../reserved/nginx.conf", "../../../docs/GATE-DEPLOYMENT.md"} {
+	timeouts := regexp.MustCompile(`(?s)proxy_connect_timeout (\d)s;.*?proxy_next_upstream_timeout (\d)s;`)
+	for _, path := range []string{"../reserved/nginx.conf", "../shop/ticketing-server.conf", "../include/ticketing-site.conf"} {
 		text, err := os.ReadFile(path)
 		check(t, err)
 		found := timeouts.FindStringSubmatch(string(text))
@@ -83,7 +83,8 @@ func TestEveryPoolClosesIdleConnectionsSoon(t *testing.T) {
 		"maxIdleConnsPerHost:": "idleConnTimeout: 2s",
 	}
 	for _, path := range []string{
-		"../nginx.conf", "../Caddyfile", "../traefik-routes.yml", "../../../docs/GATE-DEPLOYMENT.md",
+		"../nginx.conf", "../Caddyfile", "../traefik-routes.yml",
+		"../shop/Caddyfile", "../shop/ticketing-http.conf", "../include/ticketing-http.conf",
 		"../reserved/nginx.conf", "../reserved/Caddyfile", "../reserved/traefik-routes.yml",
 	} {
 		text, err := os.ReadFile(path)

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -30,6 +31,7 @@ type front struct {
 	balancesOnly bool     // the gates forward to the shop
 	release      string   // as in addresses
 	edits        []string // as in addresses
+	includes     bool     // they do so through the proxy
 	reserves     bool     // a third gate serves admitted buyers
 }
 
@@ -51,10 +53,13 @@ var reservedFronts = map[string]front{
 // reservedGate is the index of that gate.
 const reservedGate = 2
 
-// advisedFronts returns every configuration that we ship or print.
+// advisedFronts returns every configuration that we ship.
 func advisedFronts() map[string]front {
 	fronts := allFronts()
 	fronts["nginx in front"] = nginxInFront
+	if runtime.GOOS == "linux" {
+		fronts["nginx include"] = nginxInclude
+	}
 	maps.Copy(fronts, reservedFronts)
 	return fronts
 }
@@ -65,7 +70,7 @@ var forwardAuthFronts = map[string]front{
 	"caddy":   {program: "caddy", start: startCaddy},
 }
 
-// balancer is the Caddy of docs/GATE-DEPLOYMENT.md.
+// balancer is the Caddy of deploy/gate/shop.
 var balancer = front{program: "caddy", balancesOnly: true, start: startBalancer}
 
 // everyFront returns advisedFronts, and the balancer on Debian's older Caddy.
@@ -104,9 +109,14 @@ func shipped(t *testing.T, name string, a addresses, further ...string) string {
 	if a.release != "" {
 		return readdress(t, string(output(t, nil, "git", "show", a.release+":deploy/gate/"+name)), a, further...)
 	}
-	text, err := os.ReadFile(filepath.Join("..", name))
+	return readdress(t, readFile(t, "../"+name), a, further...)
+}
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
 	check(t, err)
-	return readdress(t, string(text), a, further...)
+	return string(text)
 }
 
 // wantInFile checks the values that a test replaces, and so cannot exercise.
@@ -147,6 +157,9 @@ func (a addresses) wantEditsApplied(t *testing.T) {
 	}
 }
 
+// proxyReference is a page for printed.
+const proxyReference = "../deploy/gate/README.md"
+
 // printed returns the block of a page of the manual that has this language and contains the text.
 func printed(t *testing.T, page, language, text string) string {
 	t.Helper()
@@ -182,10 +195,11 @@ func startCaddy(t *testing.T, program string, a addresses) *daemon.Process {
 	return runCaddy(t, program, a, shipped(t, "Caddyfile", a))
 }
 
-// startBalancer takes the Caddyfile from the manual, and turns off TLS.
+// startBalancer adds a second gate, and turns off TLS.
 func startBalancer(t *testing.T, program string, a addresses) *daemon.Process {
 	t.Helper()
-	_, site, _ := strings.Cut(printed(t, "GATE-DEPLOYMENT.md", "caddyfile", "reverse_proxy"), "\n")
+	_, site, _ := strings.Cut(readFile(t, "../shop/Caddyfile"), "tickets.example.com {\n")
+	site = strings.Replace(site, "127.0.0.1:8080", "127.0.0.1:8080 127.0.0.1:8081", 1)
 	return runCaddy(t, program, a, readdress(t, "http://:8000 {\nbind 127.0.0.1\n"+site, a))
 }
 

@@ -50,7 +50,7 @@ func (b tab) poll(t *testing.T) (kept bool) {
 	return !response.Close
 }
 
-// limitedTo gives a proxy room for n connections, with the advice of docs/LARGE-SALES.md for a crowd beyond that.
+// limitedTo gives a proxy room for n connections, with the advice of deploy/gate/README.md for a crowd beyond that.
 func limitedTo(t *testing.T, f front, n int) front {
 	switch f.program {
 	case "nginx":
@@ -63,9 +63,9 @@ func limitedTo(t *testing.T, f front, n int) front {
 		return f.edited("maxconn 50000", fmt.Sprint("maxconn ", n), "fe_conn gt 30000", fmt.Sprint("fe_conn gt ", n/2))
 	case "caddy":
 		const site = "bind 127.0.0.1\n"
-		f = f.edited(site, site+printed(t, "LARGE-SALES.md", "caddyfile", "close"))
+		f = f.edited(site, site+printed(t, proxyReference, "caddyfile", "close"))
 	case "traefik":
-		middleware := strings.ReplaceAll("\n"+printed(t, "LARGE-SALES.md", "yaml", "close"), "\n", "\n    ")
+		middleware := strings.ReplaceAll("\n"+printed(t, proxyReference, "yaml", "close"), "\n", "\n    ")
 		f = f.edited("\n  middlewares:", "\n  middlewares:"+middleware, "middlewares: [", "middlewares: [close, ")
 	}
 	limited := f

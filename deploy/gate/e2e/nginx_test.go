@@ -17,10 +17,13 @@ import (
 const nginxTempPaths = "client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path fastcgi; uwsgi_temp_path uwsgi; scgi_temp_path scgi;"
 
 var (
-	// nginxInFront is the nginx of docs/GATE-DEPLOYMENT.md, for gates with --shop.
+	// nginxInFront is the nginx of deploy/gate/shop, for gates with --shop.
 	nginxInFront = front{program: "nginx", balancesOnly: true, start: func(t *testing.T, program string, a addresses) *daemon.Process {
 		return runNginx(t, program, manualNginxSite(t, a, ""))
 	}}
+
+	// nginxInclude is the include, in a site with proxy_pass and without TLS.
+	nginxInclude = front{program: "nginx", balancesOnly: true, includes: true, start: startIncludingNginx}
 
 	// These two are nginxInFront and the shipped file in Debian's own nginx.conf.
 	debianNginxInFront = front{program: "nginx", balancesOnly: true, start: func(t *testing.T, program string, a addresses) *daemon.Process {
@@ -31,12 +34,37 @@ var (
 	}}
 )
 
-// manualNginxSite returns the manual's site, with further directives in its server block.
+// manualNginxSite returns the site of deploy/gate/shop, with further directives in its server block.
 func manualNginxSite(t *testing.T, a addresses, further string) string {
 	t.Helper()
-	upstream := printed(t, "GATE-DEPLOYMENT.md", "nginx", "upstream ticketing_gates")
-	locations := printed(t, "GATE-DEPLOYMENT.md", "nginx", "location / ")
+	upstream := withSecondGate(readFile(t, "../shop/ticketing-http.conf"))
+	locations := readFile(t, "../shop/ticketing-server.conf")
 	return readdress(t, upstream+"server { listen 127.0.0.1:8000; client_max_body_size 32m;\n"+locations+further+"}\n", a)
+}
+
+func startIncludingNginx(t *testing.T, program string, a addresses) *daemon.Process {
+	t.Helper()
+	const site = `
+		listen 127.0.0.1:8000;
+		listen 127.0.0.2:8000;
+		client_max_body_size 32m;
+		proxy_http_version 1.1;
+		proxy_set_header Host $http_host;
+		proxy_set_header Upgrade $http_upgrade;
+		proxy_set_header Connection $http_connection;
+		location / { proxy_pass http://127.0.0.1:8345; }`
+	above := withSecondGate(readFile(t, "../include/ticketing-http.conf"))
+	// Only the site's own line may serve as the mark.
+	snippet := strings.Replace(readFile(t, "../include/ticketing-site.conf"), nginxSiteMark, `proxy_http_version "1.1";`, 1)
+	return runNginx(t, program, readdress(t, above+"server {\n"+snippet+site+"}\n", a))
+}
+
+// wayBack returns the address at which a gate reaches the site that includes it.
+func wayBack(front string) string { return strings.Replace(front, "127.0.0.1", "127.0.0.2", 1) }
+
+// withSecondGate repeats the server lines of an upstream, as its comment says.
+func withSecondGate(text string) string {
+	return regexp.MustCompile(`(server 127\.0\.0\.1):8080(.*\n)`).ReplaceAllString(text, "${0}${1}:8081${2}")
 }
 
 // manualNginxLimits returns the lines that replace the events block of nginx.conf.

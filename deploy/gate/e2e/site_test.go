@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -184,11 +185,14 @@ func startSite(t *testing.T, f front, nodes int, shop string, gateFlags ...strin
 	for _, node := range s.servers.Members {
 		apis = append(apis, node.HTTP)
 	}
-	mode := "--forward-auth"
-	if f.balancesOnly {
-		mode = "--shop=http://" + shop
+	mode := []string{"--forward-auth"}
+	switch {
+	case f.includes:
+		mode = []string{"--shop=http://" + wayBack(s.front), "--shop-local"}
+	case f.balancesOnly:
+		mode = []string{"--shop=http://" + shop}
 	}
-	s.gateFlags = append([]string{mode, "--ticketing", strings.Join(apis, ",")}, gateFlags...)
+	s.gateFlags = slices.Concat(mode, []string{"--ticketing", strings.Join(apis, ",")}, gateFlags)
 	for i := range s.gates {
 		s.startGate(i)
 	}

@@ -38,7 +38,7 @@ func TestThePatternMatchesExactlyTheAdmitted(t *testing.T) {
 func TestThePatternIsPublished(t *testing.T) {
 	both := []string{admittedCookie, admittedHeader}
 	for path, patterns := range map[string][]string{
-		"docs/LARGE-SALES.md":                     both,
+		"deploy/gate/README.md":                   both,
 		"deploy/gate/reserved/Caddyfile":          both,
 		"deploy/gate/reserved/haproxy.cfg":        both,
 		"deploy/gate/reserved/traefik-routes.yml": both,

@@ -3,7 +3,7 @@
 // A ticket alone admits its bearer, so a forged one would skip the queue. Its signature covers the
 // room's semaphore too, and [Signer.Verify] is the only way from a client's text to a [Visitor].
 // Gates of all releases read each other's tickets, and proxies match the time of admission in them
-// (docs/LARGE-SALES.md), so the format cannot change.
+// (deploy/gate/README.md), so the format cannot change.
 package ticket
 
 import (
