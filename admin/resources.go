@@ -18,6 +18,9 @@ func (p page) resources(s *Numbers) {
 	for _, c := range s.Certificates {
 		p.gauge("certificate_not_after_timestamp_seconds", float64(c.NotAfter.Unix()), c.Setting)
 	}
+	for setting, failed := range s.ReloadFailed {
+		p.flag("certificate_reload_failed", failed, setting)
+	}
 	p.flag("disk_stalled", s.DiskStalled)
 	p.flag("disk_damaged", s.DiskDamaged)
 	p.counter("disk_damage_found_total", float64(s.DiskDamageFound))

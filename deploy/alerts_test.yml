@@ -194,6 +194,8 @@ tests:
       - {series: 'ticketing_certificate_not_after_timestamp_seconds{job="t", instance="a", setting="TLS_CERT"}', values: '9000000x40'}
       - {series: 'ticketing_certificate_not_after_timestamp_seconds{job="t", instance="a", setting="PEER_TLS_CA"}', values: '86400x40'}
       - {series: 'ticketing_certificate_not_after_timestamp_seconds{job="t", instance="a", setting="PEER_TLS_CERT"}', values: '300x40'}
+      - {series: 'ticketing_certificate_reload_failed{job="t", instance="a", setting="TLS_CERT"}', values: '1x40'}
+      - {series: 'ticketing_certificate_reload_failed{job="t", instance="a", setting="PEER_TLS_CERT"}', values: '0x36 1x4'}
       - {series: 'ticketing_disk_free_bytes{job="t", instance="a", setting="DATA_DIR"}', values: '200000000x40'}
       - {series: 'ticketing_disk_size_bytes{job="t", instance="a", setting="DATA_DIR"}', values: '1000000000x40'}
       - {series: 'ticketing_disk_free_bytes{job="t", instance="a", setting="AUDIT_DIR"}', values: '6000000000x40'}
@@ -205,6 +207,7 @@ tests:
           - {labels: '{alertname="TicketingCertificateEnds", setting="PEER_TLS_CA"}', value: 1}
           - {labels: '{alertname="TicketingCertificateEnds", setting="PEER_TLS_CERT"}', value: 1}
           - {labels: '{alertname="TicketingCertificateExpired", setting="PEER_TLS_CERT"}', value: 1}
+          - {labels: '{alertname="TicketingCertificateRejected", setting="TLS_CERT"}', value: 1}
           - {labels: '{alertname="TicketingDiskLow", setting="DATA_DIR"}', value: 1}
 
   - name: a sale with long queues and abandoned carts fires nothing

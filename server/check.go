@@ -21,9 +21,7 @@ func Check(cfg *settings.Settings) (notes []string, err error) {
 	notes = append(notes, systemd.UnreadableFiles(cfg.DataDir,
 		cfg.ClientTokensFile, cfg.PeerTokenFile, cfg.AdminTokenFile, cfg.TLSCert, cfg.TLSKey, cfg.PeerTLSCert, cfg.PeerTLSKey, cfg.PeerTLSCA,
 	)...)
-	if err := cfg.CheckPeerCertificate(); err != nil {
-		notes = append(notes, err.Error())
-	}
+	notes = append(notes, cfg.CertificateWarnings()...)
 	if cfg.DataDir == "" {
 		return notes, nil
 	}

@@ -47,7 +47,8 @@ type identity struct {
 	pair *tls.Certificate
 	pool *x509.CertPool // nil without CA
 
-	expiries []Expiry
+	authorities []byte // the CA file
+	expiries    []Expiry
 }
 
 // load reads the files. Its errors name files and never what they hold.
@@ -70,7 +71,7 @@ func (f CertificateFiles) load() (*identity, error) {
 	if err != nil {
 		return nil, &Error{Setting: f.setting + "_CERT", Value: f.Cert, Allowed: fmt.Sprintf("does not form a key pair with %s: %v", f.Key, err)}
 	}
-	id := &identity{pair: &pair, expiries: f.expiries(&pair, pem[2])}
+	id := &identity{pair: &pair, authorities: pem[2], expiries: f.expiries(&pair, pem[2])}
 	if f.CA != "" {
 		id.pool = x509.NewCertPool()
 		if !id.pool.AppendCertsFromPEM(pem[2]) {
@@ -106,13 +107,15 @@ type Certificates struct {
 	log   *slog.Logger
 	now   atomic.Pointer[identity]
 
+	reloadFailed atomic.Bool
+
 	mu struct {
 		sync.Mutex
 		// Pointers keep Certificates comparable, which is part of its API.
 		seen  *stamp // at the last look
 		tried *stamp // when the files were last read, with or without success
 
-		retryAt time.Time // when a rejected certificate becomes valid; zero if there is none
+		rejected *identity // what the files hold while an older certificate is kept; otherwise nil
 
 		warned [2]time.Time // for the chain and the CA: the last log line about its expiry
 	}
@@ -155,9 +158,12 @@ func (c *Certificates) poll() {
 	p := c.files.look()
 	unchanged := p.equal(*c.mu.seen)
 	c.mu.seen = &p
-	becameValid := !c.mu.retryAt.IsZero() && time.Now().After(c.mu.retryAt)
-	if unchanged && (becameValid || !p.equal(*c.mu.tried)) {
+	if unchanged && !p.equal(*c.mu.tried) {
 		c.reloadLocked(p)
+	}
+	// The rejected certificate may have become valid, or the current one may have expired.
+	if id := c.mu.rejected; id != nil && c.files.regression(c.now.Load(), id, time.Now()) == nil {
+		c.replace(id)
 	}
 	c.warnOfExpiry(time.Now())
 }
@@ -171,21 +177,40 @@ func (c *Certificates) Reload() {
 
 func (c *Certificates) reloadLocked(p stamp) {
 	c.mu.tried = &p
-	c.mu.retryAt = time.Time{}
+	c.mu.rejected = nil
 	id, err := c.files.load()
 	if err != nil {
+		c.reloadFailed.Store(true)
 		c.log.Error("cannot reload certificate; keeping the current one", "error", err.Error())
 		return
 	}
-	now := time.Now()
-	fault := c.files.peerFault(id.pair.Leaf, now)
-	if fault != nil && c.files.peerFault(c.now.Load().pair.Leaf, now) == nil {
-		c.log.Warn("the new peer certificate cannot work; keeping the current one", "file", c.files.Cert, "error", fault.Error())
-		if now.Before(id.pair.Leaf.NotBefore) {
-			c.mu.retryAt = id.pair.Leaf.NotBefore
-		}
+	c.takeAuthorities(id)
+	if fault := c.files.regression(c.now.Load(), id, time.Now()); fault != nil {
+		c.mu.rejected = id
+		c.reloadFailed.Store(true)
+		c.log.Warn("the new "+c.files.noun()+" cannot work; keeping the current one", "file", c.files.Cert, "error", fault.Error())
 		return
 	}
+	c.replace(id)
+}
+
+// takeAuthorities trusts the CAs of id and keeps the current certificate. A CA that was removed
+// must not stay trusted because a renewal is faulty.
+func (c *Certificates) takeAuthorities(id *identity) {
+	current := c.now.Load()
+	if current.pool.Equal(id.pool) {
+		return
+	}
+	mixed := *id
+	mixed.pair = current.pair
+	mixed.expiries = c.files.expiries(current.pair, id.authorities)
+	c.now.Store(&mixed)
+	c.log.Info("trusted CAs reloaded", "file", c.files.CA)
+}
+
+func (c *Certificates) replace(id *identity) {
+	c.mu.rejected = nil
+	c.reloadFailed.Store(false)
 	c.take(id)
 	c.log.Info("certificate reloaded", "file", c.files.Cert, "not_after", id.pair.Leaf.NotAfter)
 }
@@ -194,10 +219,14 @@ func (c *Certificates) take(id *identity) {
 	c.now.Store(id)
 	clear(c.mu.warned[:])
 	c.warnOfExpiry(time.Now())
-	if fault := c.files.peerFault(id.pair.Leaf, time.Now()); fault != nil {
-		c.log.Warn("the peer certificate cannot work", "file", c.files.Cert, "error", fault.Error())
+	if fault := c.files.likelyFault(id, time.Now()); fault != nil {
+		c.log.Warn("the "+c.files.noun()+" cannot work", "file", c.files.Cert, "error", fault.Error())
 	}
 }
+
+// ReloadFailed reports whether the certificate in the files was rejected, so that an older one is
+// still in use. A restart would lose that one.
+func (c *Certificates) ReloadFailed() bool { return c.reloadFailed.Load() }
 
 // NotAfter is the end of the present certificate's validity.
 func (c *Certificates) NotAfter() time.Time { return c.now.Load().pair.Leaf.NotAfter }

@@ -223,6 +223,7 @@ func TestMutualTLSOfMembers(t *testing.T) {
 	}
 	early := b.ClientConfig("127.0.0.1")
 	cert, key := stranger.Files("member")
+	put(t, b.files.CA, append(ca.File(), stranger.File()...))
 	put(t, b.files.Cert, cert)
 	put(t, b.files.Key, key)
 	b.Reload()

@@ -287,6 +287,15 @@ groups:
           action: renew it, and restart no member before that; the next election would fail
           runbook: docs/RUNBOOK.md#the-certificate-expires
 
+      - alert: TicketingCertificateRejected
+        expr: ticketing_certificate_reload_failed == 1
+        for: 5m
+        labels: {severity: warn}
+        annotations:
+          summary: a node has rejected a new certificate, and keeps the old one
+          action: correct the files as the log says, and restart no node before that
+          runbook: docs/RUNBOOK.md#a-new-certificate-is-rejected
+
       # The range keeps the alert up through repeated short stalls.
       - alert: TicketingDiskStalled
         expr: max_over_time(ticketing_disk_stalled[1m]) == 1

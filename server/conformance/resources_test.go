@@ -49,6 +49,12 @@ func TestPeerCertificatesAreWatched(t *testing.T) {
 	awaitExpiry("PEER_TLS_CERT", now.Add(time.Hour))
 	awaitExpiry("PEER_TLS_CA", now.Add(2*time.Hour))
 
+	issue(second, now.Add(3*time.Hour))
+	eventually(t, formLimit, "the rejection of an unlisted CA's certificate", func() bool {
+		return follower.metric(t, `ticketing_certificate_reload_failed{setting="PEER_TLS_CERT"}`) == 1
+	})
+	awaitExpiry("PEER_TLS_CERT", now.Add(time.Hour))
+
 	// A node takes no certificate that has already expired, so a slow one is offered longer lives.
 	for life, taken := 2*time.Second, false; !taken; life *= 2 {
 		until := time.Now().Add(life).Truncate(time.Second)
