@@ -82,7 +82,8 @@ func (g *Integrity) checkSegmentRoom() error {
 func (g *Integrity) Hurry() { g.hurried.Store(true) }
 
 // TrySnapshot calls write, which takes a snapshot that the node can serve without. If space is
-// short, it returns an error instead of calling Options.Fail. Calls must not overlap.
+// short or permission is denied, it returns an error instead of calling Options.Fail. Calls must not
+// overlap.
 func (g *Integrity) TrySnapshot(write func() error) error {
 	if at := g.ranOutOfSpace.Load(); at != nil && time.Since(*at) < quotaPause && !g.hurried.Load() {
 		return fmt.Errorf("the last snapshot has failed: %w", syscall.ENOSPC)
@@ -103,11 +104,13 @@ func (g *Integrity) TrySnapshot(write func() error) error {
 // failSnapshot is told of each snapshot that could not be written.
 func (g *Integrity) failSnapshot(err error) {
 	optional := g.snapshotRoom.Load() != 0
-	if !optional || !outOfSpace(err) {
+	switch {
+	case optional && outOfSpace(err):
+		g.ranOutOfSpace.Store(new(time.Now()))
+	case optional && errors.Is(err, os.ErrPermission): // the files that are open still work
+	default:
 		g.options.Fail(err)
-		return
 	}
-	g.ranOutOfSpace.Store(new(time.Now()))
 }
 
 // sparseFallback leaves a new segment of a condemned log unallocated if there is no space for it.

@@ -189,14 +189,19 @@ func TestAChangingLogIsNotTakenForDamaged(t *testing.T) {
 			m.snapshot([]byte("state"))
 		}
 	}()
-	for running := true; running; m.Integrity().Verify() {
+	staysIntactUntil(t, m.Integrity(), changed)
+}
+
+func staysIntactUntil(t *testing.T, files *Integrity, changed <-chan struct{}) {
+	t.Helper()
+	for running := true; running; files.Verify() {
 		select {
 		case <-changed:
 			running = false
 		default:
 		}
 	}
-	if found := m.Integrity().Found(); found != 0 {
+	if found := files.Found(); found != 0 {
 		t.Errorf("damage was found %d times", found)
 	}
 }

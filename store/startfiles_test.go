@@ -126,16 +126,7 @@ func TestChangingFilesAreNotTakenForDamaged(t *testing.T) {
 			}
 		}
 	}()
-	for running := true; running; m.Integrity().Verify() {
-		select {
-		case <-changed:
-			running = false
-		default:
-		}
-	}
-	if found := m.Integrity().Found(); found != 0 {
-		t.Errorf("damage was found %d times", found)
-	}
+	staysIntactUntil(t, m.Integrity(), changed)
 }
 
 func TestTheLostSegmentOfAnEmptyLogIsFound(t *testing.T) {
@@ -176,26 +167,31 @@ func TestATokenFileIsRestoredOnlyInItsOwnDirectory(t *testing.T) {
 	}
 }
 
-func TestOnlyAnOptionalSnapshotMayRunOutOfSpace(t *testing.T) {
-	m := newRunningMember(t)
-	var failure error
-	m.Integrity().options.Fail = func(err error) { failure = err }
-	snapshots := m.Snapshots.(watchedSnapshots)
-	snapshots.SnapshotStore = noRoomForSnapshots{}
-	write := func() error {
-		_, err := snapshots.Create(raft.SnapshotVersionMax, 1, 1, raft.Configuration{}, 1, nil)
-		return err
-	}
-	if err := m.Integrity().TrySnapshot(write); !outOfSpace(err) || failure != nil {
-		t.Errorf("for a repair: returned %v, failed with %v", err, failure)
-	}
-	if err := write(); !outOfSpace(failure) {
-		t.Errorf("for a compaction: returned %v, failed with %v", err, failure)
+func TestOnlyAnOptionalSnapshotMayLackSpaceOrPermission(t *testing.T) {
+	for _, cause := range []error{syscall.ENOSPC, syscall.EACCES, syscall.EPERM} {
+		m := newRunningMember(t)
+		var failure error
+		m.Integrity().options.Fail = func(err error) { failure = err }
+		snapshots := m.Snapshots.(watchedSnapshots)
+		snapshots.SnapshotStore = refusedSnapshots{cause: cause}
+		write := func() error {
+			_, err := snapshots.Create(raft.SnapshotVersionMax, 1, 1, raft.Configuration{}, 1, nil)
+			return err
+		}
+		if err := m.Integrity().TrySnapshot(write); !errors.Is(err, cause) || failure != nil {
+			t.Errorf("for a repair: returned %v, failed with %v", err, failure)
+		}
+		if err := write(); !errors.Is(failure, cause) {
+			t.Errorf("for a compaction: returned %v, failed with %v", err, failure)
+		}
 	}
 }
 
-type noRoomForSnapshots struct{ raft.SnapshotStore }
+type refusedSnapshots struct {
+	raft.SnapshotStore
+	cause error
+}
 
-func (noRoomForSnapshots) Create(raft.SnapshotVersion, uint64, uint64, raft.Configuration, uint64, raft.Transport) (raft.SnapshotSink, error) {
-	return nil, syscall.ENOSPC
+func (s refusedSnapshots) Create(raft.SnapshotVersion, uint64, uint64, raft.Configuration, uint64, raft.Transport) (raft.SnapshotSink, error) {
+	return nil, s.cause
 }
