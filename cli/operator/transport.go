@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/ticketing-go/ticketing/internal/adminclient"
 	"github.com/ticketing-go/ticketing/settings"
 )
 
@@ -56,7 +57,9 @@ func (p *pages) do(r *http.Request) (*http.Response, error) {
 	if wrongName && p.localName != "" && settings.OnLoopback(r.URL.Host) {
 		return p.doAsLocal(r)
 	}
-	if err != nil && strings.Contains(err.Error(), "malformed HTTP") { // net/http has no error value for this
+	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
+	notHTTP := err != nil && strings.Contains(err.Error(), "malformed HTTP") // net/http has no error value for this
+	if notHTTP || (notTLS && !adminclient.IsPlainAnswer(err)) {
 		return nil, fmt.Errorf("%s is not an admin listener and may be a client port; pass --admin HOST:PORT (port 5280 by default)", r.URL.Host)
 	}
 	return resp, err

@@ -1,0 +1,66 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"github.com/ticketing-go/ticketing/internal/adminclient"
+	"github.com/ticketing-go/ticketing/settings"
+)
+
+// maxRedirects is the most requests that one read may take.
+const maxRedirects = 10
+
+// preferTLS returns the URL of the admin listener at node, which has no scheme. It chooses plain
+// HTTP only if the listener itself answers a handshake that way.
+func (p *pages) preferTLS(ctx context.Context, node string) (string, error) {
+	probe, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+node+"/healthz", http.NoBody)
+	if err != nil {
+		return "", usage("%v: %v", adminclient.ErrAddress, err)
+	}
+	err = p.probeTLS(probe)
+	if _, unreached := notSent(err); err == nil || unreached {
+		return "https://" + node, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, dialTime)
+	defer cancel()
+	if !adminclient.ServesPlainHTTP(ctx, probe.URL.Host) {
+		return "", err
+	}
+	if !settings.OnLoopback(node) {
+		fmt.Fprintf(p.errs, "ticketing: warning: %s has no TLS, so the admin token is sent in plain text despite TICKETING_TLS; "+
+			"use --admin https://%[1]s to require TLS\n", node)
+	}
+	p.bypassProxy()
+	return "http://" + node, nil
+}
+
+func (p *pages) probeTLS(probe *http.Request) error {
+	if err := p.secure(); err != nil {
+		return err
+	}
+	response, err := p.do(probe)
+	if err != nil {
+		return err
+	}
+	return response.Body.Close()
+}
+
+// bypassProxy keeps the token from the environment's proxy, which could read it without TLS.
+func (p *pages) bypassProxy() {
+	direct := p.client.Transport.(*http.Transport).Clone()
+	direct.Proxy = nil
+	p.client.Transport = direct
+}
+
+// checkRedirect follows only reads, because a redirected POST becomes a GET that succeeds and changes
+// nothing. It never leaves TLS, because net/http would send the token along.
+func checkRedirect(next *http.Request, before []*http.Request) error {
+	previous := before[len(before)-1]
+	leavesTLS := previous.URL.Scheme == "https" && next.URL.Scheme != "https"
+	if leavesTLS || previous.Method != http.MethodGet || len(before) >= maxRedirects {
+		return http.ErrUseLastResponse
+	}
+	return nil
+}
