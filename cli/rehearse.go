@@ -59,7 +59,7 @@ func (w *World) target(f *stageFlags) error {
 	case f.stage.Nodes != 0:
 		return usage("use --servers or --nodes, not both")
 	}
-	secret, err := w.secret(f.tokenFile, "TICKETING_CLIENT_TOKEN")
+	secret, err := w.secret("--client-token-file", f.tokenFile, "TICKETING_CLIENT_TOKEN")
 	if err != nil {
 		return exit{err, exitUsage}
 	}

@@ -27,7 +27,7 @@ func (c *checker) bad(name, format string, args ...any) error {
 	g := c.src.values[name]
 	secret := false
 	if r := rowByName(name); r != nil {
-		secret = r.secret
+		secret = r.hides(g.value)
 		if g.from == "" {
 			g.value = r.start
 		}

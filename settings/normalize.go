@@ -22,7 +22,7 @@ func (src *sources) normalize(values map[string]given) error {
 		case r != nil && r.secret:
 			g.value = src.normalizeSecret(r, g)
 		case r != nil && r.path:
-			g.value, err = src.resolvePath(g)
+			g.value, err = src.resolvePath(r, g)
 		default:
 			g.value = plainValue(g.value)
 		}
@@ -88,7 +88,7 @@ var pathMistakes = []struct {
 
 // resolvePath returns the path that a value names. Existing data under the literal name wins: starting in another directory
 // would reissue fencing tokens.
-func (src *sources) resolvePath(g given) (string, error) {
+func (src *sources) resolvePath(r *row, g given) (string, error) {
 	path := plainValue(g.value)
 	if strings.HasPrefix(g.from, "--") { // the shell has removed any comment
 		path, _ = input.Unquote(input.Trim(g.value))
@@ -107,10 +107,18 @@ func (src *sources) resolvePath(g given) (string, error) {
 	}
 	for _, mistake := range pathMistakes {
 		if mistake.pattern.MatchString(path) {
-			return "", &Error{Setting: g.from, Value: g.value, Allowed: mistake.cause + " (or create the path first if the name is intended)"}
+			cause := mistake.cause + " (or create the path first if the name is intended)"
+			return "", &Error{Setting: g.from, Value: g.value, Secret: r.hides(path), Allowed: cause}
 		}
 	}
 	return path, nil
+}
+
+// hides reports whether messages must omit a value of this setting. Every file that a setting names
+// may hold a token or a key.
+func (r *row) hides(value string) bool {
+	namesFile := r.path && !strings.HasSuffix(r.name, "_DIR")
+	return r.secret || (namesFile && input.MayBeSecret(value))
 }
 
 func literalWins(literal, interpreted string) bool {

@@ -32,7 +32,7 @@ func report(s *Settings, src *sources) []string {
 			value = plain(r.defaultText())
 		}
 		switch {
-		case r.secret && ok:
+		case ok && r.hides(value):
 			value = hidden
 		case value == "":
 			value = "none"

@@ -16,7 +16,7 @@ var prefixSeparator = regexp.MustCompile(`([/:*"']),`)
 
 // readClients reads CLIENT_TOKENS_FILE. A file without tokens is an error, so that it cannot turn authentication off.
 func readClients(path string) (clients []Client, warnings []string, err error) {
-	lines, err := input.ReadLines(path)
+	lines, err := input.ReadSecretLines(path)
 	if err != nil {
 		return nil, nil, err
 	}

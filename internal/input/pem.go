@@ -9,7 +9,7 @@ import (
 // ReadPEM returns a PEM file in the form that encoding/pem expects. It accepts indented blocks, blocks joined without a line
 // break, and line breaks written as \n. A file without a valid block is an *Error.
 func ReadPEM(path string) ([]byte, error) {
-	lines, err := ReadLines(path)
+	lines, err := ReadSecretLines(path)
 	if err != nil {
 		return nil, err
 	}

@@ -55,7 +55,7 @@ func ReadPassphrase(path string) (secret, warning string, err error) {
 }
 
 func readSecret(path string, forbidden func(rune) bool) (token, warning string, err error) {
-	lines, err := ReadLines(path)
+	lines, err := ReadSecretLines(path)
 	if err != nil {
 		return "", "", err
 	}

@@ -1,0 +1,36 @@
+package input
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"regexp"
+)
+
+// hiddenPath stands in an error for a name that may be a secret.
+const hiddenPath = "(name hidden, in case it is the secret itself instead of a file's name)"
+
+var (
+	fileExtension = regexp.MustCompile(`^[^\n]*\.(pem|crt|cer|key|txt|conf)$`)
+	topDirectory  = regexp.MustCompile(`^/*[^/]+/`)
+)
+
+// MayBeSecret reports whether path may be a token or key that was given in place of its file's name.
+// Any text may be, unless it exists, starts with a directory that does, or has a usual extension.
+func MayBeSecret(path string) bool {
+	return path != "" && !exists(path) && !exists(topDirectory.FindString(path)) && !fileExtension.MatchString(path)
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// ReadSecretLines is ReadLines for a file of tokens or keys. Its error omits a path that MayBeSecret.
+func ReadSecretLines(path string) ([]Line, error) {
+	lines, err := ReadLines(path)
+	if failure, ok := errors.AsType[*fs.PathError](err); ok && MayBeSecret(path) {
+		failure.Path = hiddenPath
+	}
+	return lines, err
+}
