@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ticketing-go/ticketing/cli/operator"
+	"github.com/ticketing-go/ticketing/internal/flaghelp"
 	"github.com/ticketing-go/ticketing/settings"
 )
 
@@ -127,6 +128,7 @@ func (w *World) root(forced bool) *cobra.Command {
 	root.SuggestionsMinimumDistance = 2                 // letters that may be wrong
 	root.SetVersionTemplate("{{.Name}} {{.Version}}\n") // as ticketingd has it
 	root.SetFlagErrorFunc(flagErrors(nil))
+	flaghelp.Install(root)
 	root.SetIn(w.In)
 	root.SetOut(w.Out)
 	root.SetErr(w.Errs)

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/ticketing-go/ticketing/internal/flaghelp"
 	"github.com/ticketing-go/ticketing/internal/input"
 )
 
@@ -90,6 +91,7 @@ func (c *Command) execute(ctx context.Context, w *World, args []string) error {
 	command.Annotations[cobra.CommandDisplayNameAnnotation] = "ticketing " + c.name
 	command.SilenceErrors = true
 	command.SilenceUsage = true
+	flaghelp.Install(command)
 	command.SetOut(w.Out)
 	command.SetErr(w.Errs)
 	command.SetArgs(respell(c.flags, args))
