@@ -214,6 +214,9 @@ func (s *Supervisor) makeClients(api, admin string, options reservation.Options)
 	s.trust.Store(options.TLS)
 	s.adminTransport = newTransport(s.cfg.AdminToken, &s.trust)
 	s.apiTransport = newTransport(s.cfg.ClientToken, &s.trust)
+	if options.TLS != nil {
+		admin = s.adminTransport.allowPlainOnLoopback(admin)
+	}
 
 	options.RetryFor = serverPatience
 	options.Token = s.cfg.AdminToken

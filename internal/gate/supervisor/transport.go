@@ -6,8 +6,14 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/adminclient"
+	"github.com/ticketing-go/ticketing/internal/input"
+	"github.com/ticketing-go/ticketing/settings"
 )
 
 const (
@@ -21,7 +27,8 @@ const (
 // server rejects it.
 type transport struct {
 	*http.Transport
-	token atomic.Pointer[string]
+	token      atomic.Pointer[string]
+	mayBePlain []string // see allowPlainOnLoopback
 
 	rejected   atomic.Bool
 	unanswered atomic.Pointer[url.URL] // of a request that has failed since the last verdict
@@ -35,9 +42,28 @@ func newTransport(token string, trust *atomic.Pointer[tls.Config]) *transport {
 	t.token.Store(&token)
 	t.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		dialer := tls.Dialer{Config: trust.Load()}
-		return dialer.DialContext(ctx, network, address)
+		conn, err := dialer.DialContext(ctx, network, address)
+		if adminclient.IsPlainAnswer(err) && slices.Contains(t.mayBePlain, address) {
+			return new(net.Dialer).DialContext(ctx, network, address)
+		}
+		return conn, err
 	}
 	return t
+}
+
+// allowPlainOnLoopback lets t reach the list's loopback addresses without TLS, unless they start with
+// https://, because an admin listener that is bound to loopback never has TLS. It returns the list
+// in the form that a client with TLS accepts.
+func (t *transport) allowPlainOnLoopback(list string) string {
+	addresses := input.List(list)
+	for i, address := range addresses {
+		bare := strings.TrimSuffix(strings.TrimPrefix(address, "http://"), "/")
+		if settings.OnLoopback(bare) {
+			addresses[i] = bare
+			t.mayBePlain = append(t.mayBePlain, bare)
+		}
+	}
+	return strings.Join(addresses, ",")
 }
 
 // RoundTrip implements http.RoundTripper.
