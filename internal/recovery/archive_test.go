@@ -45,7 +45,7 @@ func TestBackupSurvivesAJourney(t *testing.T) {
 		"touch backups/._new backups/.DS_Store backups/new/wal/._0.wal && tar cf arrived ./backups/",
 	} {
 		must(t, exec.CommandContext(t.Context(), "sh", "-c", journey).Run())
-		if got := mustRecover(t, "--strict arrived"); got != want || !isNodeBackup("arrived") {
+		if got := mustRecover(t, "--strict arrived"); got != want || !startsLikeBackup("arrived") {
 			t.Errorf("after %s:\n%swant:\n%s", journey, got, want)
 		}
 	}
@@ -68,6 +68,47 @@ func TestEveryCutIsRejected(t *testing.T) {
 			t.Errorf("%d bytes: got %v, want %v", len(cut), err, errCutArchive)
 		}
 	}
+}
+
+func TestPaddingIsAcceptedAndHidesNoCut(t *testing.T) {
+	newMember(t)
+	plain := tarOf(t, "data")
+	whole := gzipped(t, plain)
+	first, second := gzipped(t, plain[:1024]), gzipped(t, plain[1024:])
+	read := func(parts ...[]byte) error {
+		must(t, os.WriteFile("padded", bytes.Join(parts, nil), 0o600))
+		_, err := recoverWith("padded")
+		return err
+	}
+	for _, size := range []int{0, 1, 9, 10, 10239} { // a gzip header has 10 bytes
+		padding := make([]byte, size)
+		must(t, read(whole, padding), read(first, second, padding), read(plain, padding))
+		for _, cut := range [][]byte{first, whole[:5], whole[:len(whole)/2], whole[:len(whole)-8], whole[:len(whole)-4]} {
+			if read(cut, padding) == nil {
+				t.Errorf("%d of %d bytes pass with %d zeros", len(cut), len(whole), size)
+			}
+		}
+		if read(whole, padding, []byte("the output of another command")) == nil {
+			t.Errorf("text passes after %d zeros", size)
+		}
+	}
+}
+
+func FuzzPaddedGzip(f *testing.F) {
+	f.Add([]byte("content"), uint16(3), uint8(0))
+	f.Add([]byte{}, uint16(512), uint8(9))
+	f.Fuzz(func(t *testing.T, content []byte, zeros uint16, cut uint8) {
+		whole := gzipped(t, content)
+		file := append(bytes.Clone(whole[:max(0, len(whole)-int(cut))]), make([]byte, zeros)...)
+		var got []byte
+		reader, err := uncompressed(bytes.NewReader(file))
+		if err == nil {
+			got, err = io.ReadAll(reader)
+		}
+		if (err == nil && !bytes.Equal(got, content)) || (err != nil && cut == 0) {
+			t.Errorf("got %q and %v, want %q", got, err, content)
+		}
+	})
 }
 
 func TestEmptyMemberStreamsNothing(t *testing.T) {
@@ -107,8 +148,8 @@ func TestNewestBackupOfAnyFormIsChosen(t *testing.T) {
 	must(t, os.Truncate("backups/"+named(2029), 300))
 	must(t, os.Truncate("backups/before-the-sale.tgz", 20))
 	var warnings strings.Builder
-	if path, err := chooseBackup(t.Context(), "backups", &warnings); !errors.Is(err, errNoChoice) {
-		t.Errorf("with a cut newest backup: got %q and %v, want %v", path, err, errNoChoice)
+	if chosen, err := chooseBackup(t.Context(), "backups", &warnings); !errors.Is(err, errNoChoice) {
+		t.Errorf("with a cut newest backup: got %q and %v, want %v", chosen.path, err, errNoChoice)
 	}
 	if said := warnings.String(); !strings.Contains(said, "before-the-sale.tgz") || strings.Contains(said, "dpkg") {
 		t.Errorf("got the warnings %q", said)
@@ -118,10 +159,10 @@ func TestNewestBackupOfAnyFormIsChosen(t *testing.T) {
 func TestNewestBackupMustContinueTheTokens(t *testing.T) {
 	of := func(cluster byte, highest uint64) candidate {
 		about := store.Recovered{From: peers.ClusterID{cluster}, HighestToken: highest, LastEntry: time.Unix(int64(cluster), 0)}
-		return candidate{path: fmt.Sprint(cluster), about: about}
+		return candidate{listedBackup: listedBackup{path: fmt.Sprint(cluster)}, about: about}
 	}
-	if path, err := newestOf([]candidate{of(1, 500), of(2, 9000)}); path != "2" || err != nil {
-		t.Errorf("after a recovery: got %q and %v", path, err)
+	if chosen, err := newestOf([]candidate{of(1, 500), of(2, 9000)}); chosen.path != "2" || err != nil {
+		t.Errorf("after a recovery: got %q and %v", chosen.path, err)
 	}
 	sale := of(1, 500)
 	sale.hasSale = true

@@ -6,54 +6,67 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 
-	"github.com/ticketing-go/ticketing/internal/storelayout"
+	"github.com/ticketing-go/ticketing/internal/gate/gatedir"
 	"github.com/ticketing-go/ticketing/store"
 )
 
-var errNoChoice = errors.New("name the backup that you want")
+var (
+	errNoChoice       = errors.New("name the backup that you want")
+	errOnlyGates      = errors.New("it has only backups of gates: name one of them")
+	errQueueInCluster = errors.New("this gate keeps its queue in a cluster: name a backup of one of the members")
+	errOnlyTokens     = fmt.Errorf("%w: only PERSIST=all stores the queue. To continue the tokens, run `ticketingd recover BACKUP %s`",
+		store.ErrNoState, kindTokens.restoreFlags())
+)
 
-// backupLikeName matches what an operator may take for a backup.
-var backupLikeName = regexp.MustCompile(`^ticketing|\.(tgz|tar|tar\.gz|zip)$`)
+const gateQueueWarning = "warning: %s belongs to a gate, and only its queue is sent. Its buyers keep their places only at gates that have its secret.\n"
 
 // candidate is a backup that has been read.
 type candidate struct {
-	path    string
+	listedBackup
 	about   store.Recovered
 	history store.Salvaged
 	hasSale bool
 }
 
-// chooseBackup returns the newest backup in a directory of backups, and any other path as it is.
-func chooseBackup(ctx context.Context, path string, errs io.Writer) (string, error) {
-	if isArchive(path) || storelayout.HoldsState(path) {
-		return path, nil
+// chooseBackup returns the newest backup of a node in a directory of backups, and any other path as it is.
+func chooseBackup(ctx context.Context, path string, errs io.Writer) (listedBackup, error) {
+	named, err := classify(path)
+	if err != nil || named != kindBackups {
+		return listedBackup{path, named}, err
 	}
-	paths := listCandidates(path, errs)
-	switch len(paths) {
-	case 0:
-		return path, nil
-	case 1:
-		return paths[0], nil
+	backups := listCandidates(path, errs)
+	if len(backups) == 1 {
+		return backups[0], nil
 	}
 	var candidates []candidate
-	for _, backup := range paths {
-		found, err := load(ctx, command{oldDir: backup, oldName: displayName(backup)}, io.Discard, io.Discard)
+	for _, backup := range backups {
+		cmd := command{oldDir: backup.path, oldName: displayName(backup.path), kind: backup.kind}
+		err := withDirectory(ctx, cmd, func(cmd command) error {
+			if cmd.kind == kindGate {
+				return nil
+			}
+			found, err := loadQueue(ctx, cmd, io.Discard, io.Discard)
+			if err == nil {
+				candidates = append(candidates, candidate{backup, found.about, found.history, found.state.Semaphores > 0})
+			}
+			return err
+		})
 		if err != nil {
-			return "", fmt.Errorf("cannot tell which backup is the newest: %w; %w", err, errNoChoice)
+			return listedBackup{}, fmt.Errorf("cannot tell which backup is the newest: %w; %w", err, errNoChoice)
 		}
-		candidates = append(candidates, candidate{backup, found.about, found.history, found.state.Semaphores > 0})
+	}
+	if len(candidates) == 0 {
+		return listedBackup{}, fmt.Errorf("%s: %w", displayName(path), errOnlyGates)
 	}
 	return newestOf(candidates)
 }
 
 // newestOf refuses if another cluster had higher tokens, or the only sale. The newest backup then
 // comes from another installation, or from a cluster that was bootstrapped by mistake.
-func newestOf(candidates []candidate) (string, error) {
+func newestOf(candidates []candidate) (listedBackup, error) {
 	newest := slices.MaxFunc(candidates, func(a, b candidate) int {
 		if a.about.From != b.about.From {
 			return a.about.LastEntry.Compare(b.about.LastEntry)
@@ -63,56 +76,50 @@ func newestOf(candidates []candidate) (string, error) {
 	for _, other := range candidates {
 		hasMore := other.about.HighestToken >= newest.about.HighestToken || (other.hasSale && !newest.hasSale)
 		if other.about.From != newest.about.From && hasMore {
-			return "", fmt.Errorf("%q is the newest, but does not continue the tokens and the sale of another cluster in %q: %w",
+			return listedBackup{}, fmt.Errorf("%q is the newest, but does not continue the tokens and the sale of another cluster in %q: %w",
 				newest.path, other.path, errNoChoice)
 		}
 	}
-	return newest.path, nil
+	return newest.listedBackup, nil
 }
 
 // listCandidates returns the backups of nodes in dir. Of the files that archiveName has named, it
 // returns only each cluster's latest. Other names say nothing, and a copy changes a file's time.
-func listCandidates(dir string, errs io.Writer) (paths []string) {
-	entries, _ := os.ReadDir(dir) // reading dir as a data directory reports any error
+func listCandidates(dir string, errs io.Writer) (candidates []listedBackup) {
+	backups, unreadable := listBackups(dir)
+	for _, path := range unreadable {
+		fmt.Fprintf(errs, "warning: skipping %s, which is not a readable backup of a node\n", displayName(path))
+	}
 	seen := map[string]bool{}
-	for _, entry := range slices.Backward(entries) {
-		name := entry.Name()
-		path := filepath.Join(dir, name)
-		switch {
-		case isHidden(name):
-		case archivePattern.MatchString(name):
-			if !seen[clusterOf(name)] {
-				paths = append(paths, path)
+	for _, backup := range slices.Backward(backups) {
+		if backup.isDated() {
+			cluster := clusterOf(filepath.Base(backup.path))
+			if seen[cluster] {
+				continue
 			}
-			seen[clusterOf(name)] = true
-		case isNodeBackup(path):
-			paths = append(paths, path)
-		case backupLikeName.MatchString(name):
-			fmt.Fprintf(errs, "warning: skipping %s, which is not a readable backup of a node\n", displayName(path))
+			seen[cluster] = true
+		}
+		if backup.kind != kindGate {
+			candidates = append(candidates, backup)
 		}
 	}
-	return paths
+	return candidates
 }
 
-// isNodeBackup reports whether path looks like a backup of a node, without reading all of it.
-func isNodeBackup(path string) bool {
-	info, err := os.Stat(path)
-	if err == nil && info.Mode().IsRegular() {
-		return startsWithNodeFile(path)
+// loadQueue reads and prints the state that a data directory would give a cluster.
+func loadQueue(ctx context.Context, cmd command, out, errs io.Writer) (*result, error) {
+	switch {
+	case cmd.kind == kindTokens:
+		return nil, fmt.Errorf("%s: %w", cmd.oldName, errOnlyTokens)
+	case cmd.kind == kindGate && gatedir.At(cmd.oldDir).UsesCluster():
+		return nil, fmt.Errorf("%s: %w", cmd.oldName, errQueueInCluster)
+	case cmd.kind == kindGate:
+		fmt.Fprintf(errs, gateQueueWarning, cmd.oldName)
 	}
-	return storelayout.HoldsState(path)
-}
-
-// load reads and prints the state of a node's directory or archive.
-func load(ctx context.Context, cmd command, out, errs io.Writer) (found *result, err error) {
-	err = withDirectory(ctx, cmd, func(cmd command) error {
-		source, err := store.OpenSource(cmd.oldDir)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = source.Close() }()
-		found, err = inspect(ctx, source, cmd, out, errs)
-		return err
-	})
-	return found, err
+	source, err := store.OpenSource(cmd.kind.logDir(cmd.oldDir))
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = source.Close() }()
+	return inspect(ctx, source, cmd, out, errs)
 }

@@ -198,10 +198,14 @@ func (b *remoteBackup) verify(ctx context.Context, node, path string) (*verified
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 
-	local := backup{dir: node, errs: b.errs}
+	received, err := classify(dir)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errUnverified, renamedError{err, dir, "DATA_DIR"})
+	}
+	local := backup{dir: node, kind: received, errs: b.errs}
 	verify := local.verifyLog
-	if hasTokenFile(dir) {
-		verify = verifyWithoutLog
+	if received == kindTokens {
+		verify = local.verifyWithoutLog
 	}
 	report, err := verify(dir)
 	if err != nil {
@@ -211,7 +215,7 @@ func (b *remoteBackup) verify(ctx context.Context, node, path string) (*verified
 	if err != nil {
 		return nil, err
 	}
-	return &verifiedArchive{cluster: cluster, report: report, restoreFlags: restoreFlags(dir)}, context.Cause(ctx)
+	return &verifiedArchive{cluster: cluster, report: report, restoreFlags: received.restoreFlags()}, context.Cause(ctx)
 }
 
 // tokenSequence returns the ID of the cluster or the standalone node that wrote dir.

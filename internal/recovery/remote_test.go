@@ -171,7 +171,7 @@ func TestKeepDeletesOnlyOlderBackupsOfTheSameCluster(t *testing.T) {
 	}
 	listed := strings.Fields(mustRecover(t, "backups"))
 	mustRecover(t, "--strict "+listed[1])
-	if _, err := recoverWith("backups new"); !errors.Is(err, errManyArchives) {
+	if _, err := recoverWith("backups new"); !errors.Is(err, errManyBackups) {
 		t.Errorf("a recovery from all of them: %v", err)
 	}
 }
