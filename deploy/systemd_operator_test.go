@@ -167,9 +167,17 @@ func (w *waiter) expectPlace(t *testing.T) {
 // recoverGate follows the manual, and starts the gate.
 func recoverGate(t *testing.T, backup string) {
 	t.Helper()
-	steps := printed(t, "RECOVERY.md", "Standalone nodes and gates", false)
-	shell(t, fmt.Sprintf("systemctl stop %s; dir=%s backup=%s\n%s%s", gateUnit, gateDir, backup, steps[1], steps[2]))
-	run(t, "systemctl", "start", gateUnit)
+	page, err := markdown.Read(manual + "RECOVERY.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"gate-stop", "gate-restore", "gate-start"} {
+		code, err := page.Named(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		shell(t, fmt.Sprintf("backup=%s\n%s", backup, code))
+	}
 }
 
 func appendTo(t *testing.T, path, text string) {

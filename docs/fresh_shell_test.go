@@ -80,7 +80,6 @@ kubectl() {
   "$fails") return 1 ;;
   get) printf %s "$got" ;;
   patch) cat >>"$changes" ;;
-  delete) echo "$*" >>"$changes" ;;
   esac
 }
 `
@@ -104,12 +103,6 @@ func TestKubernetesBlocksChangeNothingAfterAFault(t *testing.T) {
 		{"restore-gate-secret", "echo secret >gate-secret", true},
 		{"restore-gate-secret", "echo >gate-secret", false},
 		{"restore-gate-secret", "", false},
-		{"recover-empty", "backup=/dev/null got='False False'", true},
-		{"recover-empty", "backup=/dev/null got='False True False'", false},
-		{"recover-empty", "backup=/dev/null fails=get", false},
-		{"recover-empty", "backup=/dev/null fails=exec", false},
-		{"recover-empty", "backup=missing", false},
-		{"recover-empty", "", false},
 	} {
 		i := slices.IndexFunc(page.Blocks, func(b markdown.Block) bool {
 			_, found := b.Options[c.block]

@@ -9,11 +9,12 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/testkit/markdown"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // TestRecoveryProcedures runs the code blocks of RECOVERY.md, each in a new shell, on the hosts of
-// testdata/hosts.sh. deploy/e2e runs those for Compose.
+// testdata/hosts.sh. deploy/e2e runs those for Compose, and checks that no block is left out.
 func TestRecoveryProcedures(t *testing.T) {
 	slow.Test(t) // builds the programs and runs clusters
 	probe := slices.Concat(isolated[1:], []string{"ip", "link", "add", "probe", "type", "veth"})
@@ -26,11 +27,9 @@ func TestRecoveryProcedures(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	page := blocksOf(t, "RECOVERY.md", map[string]int{
-		"Back up": 1, "Back up over the network": 1, "Recover": 5, "If no directory is left": 1, "Standalone nodes and gates": 3,
-	})
-	for name, follow := range map[string]func(*scenario, blocks){
+	for name, follow := range map[string]func(*scenario){
 		"hosts":           (*scenario).recoverHosts,
+		"second attempt":  (*scenario).startOver,
 		"standalone node": (*scenario).recoverStandalone,
 		"gate":            (*scenario).recoverGate,
 	} {
@@ -38,7 +37,7 @@ func TestRecoveryProcedures(t *testing.T) {
 			t.Parallel()
 			s := scenario{t: t, dir: t.TempDir()}
 			s.add("PATH=%s:$PATH; source docs/testdata/hosts.sh; source docs/testdata/recovery.sh", bin)
-			follow(&s, page)
+			follow(&s)
 			t.Log(bash(t, isolated, strings.Join(s.lines, "\n")))
 		})
 	}
@@ -47,8 +46,7 @@ func TestRecoveryProcedures(t *testing.T) {
 // blocks holds the code blocks of a page by heading.
 type blocks map[string][]string
 
-// blocksOf reads a page. If counts is not nil, it must match, so that no new block goes untested.
-func blocksOf(t *testing.T, path string, counts map[string]int) blocks {
+func blocksOf(t *testing.T, path string) blocks {
 	t.Helper()
 	found := blocks{}
 	for _, snippet := range snippets(t, path) {
@@ -56,12 +54,28 @@ func blocksOf(t *testing.T, path string, counts map[string]int) blocks {
 			found[snippet.Heading] = append(found[snippet.Heading], snippet.Code)
 		}
 	}
-	for heading, code := range found {
-		if counts != nil && len(code) != counts[heading] {
-			t.Fatalf("%s has %d code blocks under %q, and the test runs %d", path, len(code), heading, counts[heading])
-		}
-	}
 	return found
+}
+
+// namedBlock returns the fenced block of a page that has this name.
+func namedBlock(t *testing.T, path, name string) string {
+	t.Helper()
+	page, err := markdown.Read(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	code, err := page.Named(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return code
+}
+
+func (s *scenario) printed(name string) string { return namedBlock(s.t, "RECOVERY.md", name) }
+
+// backUpOnHost backs up a node's directory as the page does a gate's.
+func (s *scenario) backUpOnHost() string {
+	return strings.NewReplacer("ticketing-gate", "ticketing", "/gate-", "/ticketing-").Replace(s.printed("gate-backup"))
 }
 
 func (s *scenario) runOn(host int, code string) { s.add("run %d %s", host, s.file(code)) }
@@ -73,12 +87,13 @@ func withFirstToken(code, token string) string {
 	return strings.ReplaceAll(code, firstTokens[0], token)
 }
 
+const endGrace = "PEER_TOKEN_FILE=/etc/ticketing/peer-token ticketing grace 0 --peer 10.0.0.2:6225"
+
 // recoverHosts repeatedly loses the disks of hosts 1 and 3. It recovers from the surviving directory, from the newest
 // backup of each kind, and from nothing.
-func (s *scenario) recoverHosts(page blocks) {
-	steps := page["Recover"]
-	stop, start, send, resume, backUpAgain := steps[0], steps[1], steps[2], steps[3], steps[4]
-	const endGrace = "PEER_TOKEN_FILE=/etc/ticketing/peer-token ticketing grace 0 --peer 10.0.0.2:6225"
+func (s *scenario) recoverHosts() {
+	stop, start, send := s.printed("cluster-stop"), s.printed("cluster-start"), s.printed("cluster-restore")
+	resume, backUp := s.printed("cluster-resume"), s.printed("node-backup")
 	loseCluster := func() {
 		for host := 1; host <= 3; host++ {
 			s.runOn(host, stop)
@@ -88,10 +103,10 @@ func (s *scenario) recoverHosts(page blocks) {
 	}
 	s.followGuide(snippets(s.t, "OPERATIONS.md"))
 	for _, round := range []struct{ backUp, source string }{
-		{"Back up", "/var/lib/ticketing.old"}, {"Back up", "/var/backups"}, {"Back up over the network", "/var/backups"},
+		{s.backUpOnHost(), "/var/lib/ticketing.old"}, {s.backUpOnHost(), "/var/backups"}, {backUp, "/var/backups"},
 	} {
 		s.add("fill_queue; has_logged 2; next_second")
-		s.add("await holds_queue run 2 %s", s.file(page[round.backUp][0]))
+		s.add("await holds_queue run 2 %s", s.file(round.backUp))
 		s.add("refuses 'nothing was changed' run 2 %s", s.file("backup=/var/backups grace=300\n"+send))
 		loseCluster()
 
@@ -102,7 +117,7 @@ func (s *scenario) recoverHosts(page blocks) {
 		s.add("refuses 'already recovered' run 2 %s", s.file(values+"grace=301\n"+send))
 		s.add("check_queue")
 		s.add("await run 3 %s", s.file(resume))
-		s.add("await run 2 %s", s.file(backUpAgain))
+		s.add("await run 2 %s", s.file(backUp))
 		s.runOn(1, endGrace)
 		s.add("check_tokens; await_cluster")
 	}
@@ -110,31 +125,64 @@ func (s *scenario) recoverHosts(page blocks) {
 
 	loseCluster()
 	s.add("await curl -fsS http://10.0.0.{1,2,3}:5280/healthz --fail-early") // as systemd would have waited
-	s.runOn(3, "grace=0\n"+page["If no directory is left"][0])
+	s.runOn(3, "grace=0\n"+s.printed("cluster-init"))
 	s.add("check_tokens")
 }
 
-// recoverStandalone recovers a standalone node on host 3 from a copy taken under load.
-func (s *scenario) recoverStandalone(page blocks) {
-	guide := blocksOf(s.t, "OPERATIONS.md", nil)["Three hosts, step by step"]
+// startOver first tries without one member, then recovers an outdated backup, and finally the surviving directory.
+func (s *scenario) startOver() {
+	onHosts := func(hosts, code string) { s.add("for host in %s; do run $host %s; done", hosts, s.file(code)) }
+	stop, start, send := s.printed("cluster-stop"), s.printed("cluster-start"), s.printed("cluster-restore")
+	const wrong, right = "backup=/var/backups grace=0\n", "backup='/var/lib/ticketing.old.~1~' grace=300\n"
+	s.followGuide(snippets(s.t, "OPERATIONS.md"))
+	s.add("await operate semaphore set door --capacity 0")
+	s.add("await run 2 %s", s.file(s.printed("node-backup")))
+	s.add("fill_queue; has_logged 2; note_time")
+	onHosts("1 2 3", stop)
+	onHosts("1 2", start)
+	s.add("await refuses 'start all members' run 2 %s", s.file(wrong+strings.TrimSpace(send)+" --wait 1"))
+	onHosts("3", start)
+	s.runOn(2, wrong+send)
+	s.add(`await is waiting emil '{"semaphore": "door"}'; check_tokens`)
+	s.add("refuses 'nothing was changed' run 2 %s", s.file("backup=/var/lib/ticketing.old grace=0\n"+send))
+
+	onHosts("1 2 3", stop)
+	onHosts("1 2 3", start)
+	s.add("note_time; holds_queue run 2 %s", s.file(right+s.printed("inspect")))
+	s.runOn(2, right+send)
+	s.add("check_queue")
+	s.runOn(1, endGrace)
+	s.add("check_tokens")
+}
+
+// recoverStandalone recovers a standalone node on host 3 from an outdated file, and then starts over
+// with a copy taken under load.
+func (s *scenario) recoverStandalone() {
+	guide := blocksOf(s.t, "OPERATIONS.md")["Three hosts, step by step"]
 	config := regexp.MustCompile(`(?m)^(cluster|peer_token_file) .*\n`).ReplaceAllString(guide[1], "")
 	config = strings.ReplaceAll(config, "10.0.0.1", "10.0.0.3") + "persist = all\n"
-	stop, start := page["Recover"][0], page["Recover"][1]
+	stop, restore, start := s.printed("node-stop"), s.printed("node-restore"), s.printed("cluster-start")
 	s.runOn(1, guide[0])
 	s.add("copy_secrets")
 	s.add("on 3 cp %s /etc/ticketing/ticketing.conf", s.file(config))
 	s.runOn(3, start)
+	s.add("add_service_user 3; await operate semaphore set door --capacity 0")
+	s.add("await run 3 %s", s.file(s.printed("node-backup")))
+	s.runOn(3, "mv /var/backups/*.tgz outdated.tgz")
 	s.add("fill_queue")
-	backUp := s.file(page["Back up"][0])
+	backUp := s.file(s.backUpOnHost())
 	s.add("survives_full_disk 3 %s", backUp)
 	s.add("holds_queue run 3 %s", backUp)
 	s.add("rejects_cut_backup 3")
 	s.add("backs_up_under_load 3 %s", backUp)
-	s.runOn(3, stop+"rm -r /var/lib/ticketing.old; mv /var/backups/ticketing-* /var/lib/ticketing.old")
-	s.add("note_time")
-	s.runOn(3, "backup=/var/lib/ticketing.old grace=30\n"+page["Standalone nodes and gates"][0])
+	s.runOn(3, stop)
+	s.runOn(3, "backup=outdated.tgz grace=0\n"+restore)
+	s.add("await responds not_found GET anna; note_time")
+	s.runOn(3, stop)
+	s.runOn(3, "backup=$(echo /var/backups/ticketing-*) grace=300\n"+restore)
 	s.add("check_queue")
-	s.runOn(3, stop+"cp -a /var/lib/ticketing.old /var/lib/ticketing\n"+start) // a move
+	s.add("await run 3 %s", s.file(s.printed("node-resume")))
+	s.runOn(3, stop+"cp -aT /var/lib/ticketing.old /var/lib/ticketing\n"+start) // a move
 	s.add("check_queue")
 	s.runOn(3, "echo 'grace = 0' >>/etc/ticketing/ticketing.conf; systemctl restart ticketingd")
 	s.add("check_tokens")
@@ -142,16 +190,23 @@ func (s *scenario) recoverStandalone(page blocks) {
 
 // recoverGate repeatedly backs up a running gate, and recovers it: by the steps that release 1.6.0 printed, and by the page. Each runs with
 // and without the former directory, in a shell that does not stop at errors by itself.
-func (s *scenario) recoverGate(page blocks) {
-	places := strings.NewReplacer("/var/lib/ticketing", "$lab/gate", "/var/backups", "$lab/backups")
-	backUp := places.Replace(page["Back up"][0])
+func (s *scenario) recoverGate() {
+	places := strings.NewReplacer("/var/lib/ticketing-gate", "$lab/gate", "systemctl stop ticketing-gate", "stop_gate",
+		"systemctl start ticketing-gate", "start_gate", "/var/backups", "$lab/backups")
+	backUp := places.Replace(s.printed("gate-backup"))
 	const variables = `dir=$lab/gate backup=$(ls -d "$lab"/backups/* | tail -n 1)` + "\n"
 	steps, err := os.ReadFile("testdata/gate-steps-1.6.0.txt")
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	released, printed := variables+string(steps), variables+strings.Join(page["Standalone nodes and gates"][1:], "")
-	s.add(`mkdir "$lab/backups"; start_gate; check_visitors 0 1 2 3 4`)
+	released := variables + string(steps)
+	followPage := func(variables string) {
+		for _, step := range []string{s.printed("gate-stop"), s.printed("gate-restore"), s.printed("gate-start")} {
+			s.add("bash %s", s.file(variables+places.Replace(step)))
+		}
+	}
+	s.add(`mkdir "$lab/backups"; start_gate; check_visitors 0 1`)
+	s.add(`ticketingd backup "$lab/gate" "$lab/outdated"; check_visitors 2 3 4`)
 	for round, token := range slices.Concat(firstTokens, []string{"auto", "auto"}) {
 		s.add(`next_second; bash %s; stop_gate`, s.file(backUp))
 		if round == 0 {
@@ -161,13 +216,21 @@ func (s *scenario) recoverGate(page blocks) {
 		if round%2 == 1 {
 			s.add(`rm -r "$lab/gate"`)
 		}
-		restore := printed
+		s.add("note_time")
 		if round < len(firstTokens) {
-			restore = withFirstToken(released, token)
+			s.add("bash %s; start_gate", s.file(withFirstToken(released, token)))
+		} else {
+			followPage(variables)
 		}
-		s.add("note_time; bash %s", s.file(restore))
-		s.add("start_gate; check_visitors 4 3 2 1 0; visit anna | grep paused; check_gate_token %s", token)
+		s.add("check_visitors 4 3 2 1 0; visit anna | grep paused; check_gate_token %s", token)
 	}
+
+	// The operator chooses the wrong backup, and starts over.
+	followPage("backup=$lab/outdated\n")
+	followPage(variables)
+	s.add("check_visitors 4 3 2 1 0")
+	s.add("bash %s", s.file(places.Replace(s.printed("gate-resume"))))
+
 	s.add(`stop_gate; rm "$lab"/gate/server/raft/wal/*.wal; next_second; fails bash %s`, s.file(backUp))
 	s.add(`test "$(ls -A "$lab/backups" | wc -l)" = 4`)
 	s.add(`for backup in "$lab"/backups/*; do ticketingd recover --strict "$backup"; done`)

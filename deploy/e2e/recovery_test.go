@@ -6,6 +6,8 @@ import (
 	"testing"
 )
 
+const semaphore = "kubectl exec ticketing-0 -- /ticketing semaphore "
+
 // prepareLocalBackup gives the operator's machine ticketingd and a forwarded port.
 func (c cluster) prepareLocalBackup() {
 	c.t.Helper()
@@ -27,13 +29,22 @@ func (c cluster) fetch(variables, block string) string {
 	return c.find(c.run(c.inFreshShell(variables, block)), `^(backup=.*)`)
 }
 
+// keepsClaims checks that a block refuses for a reason, and deletes no claim.
+func (c cluster) keepsClaims(variables, block, reason string) {
+	c.t.Helper()
+	const claims = "kubectl get pvc -o 'jsonpath={..uid}{..deletionTimestamp}'"
+	before := c.run(claims)
+	c.refuses(c.inFreshShell(variables, block), reason)
+	if after := c.run(claims); after != before {
+		c.t.Fatalf("the claims were %s, and are %s", before, after)
+	}
+}
+
 // recoverSale runs backUp under load. loseAndFetch then destroys the cluster, takes the manual's
 // first step, and returns the variables for the others. The queue must survive, tokens must rise,
 // and a rollback must not return to the former cluster.
 func (c cluster) recoverSale(backUp string, loseAndFetch func() string) {
 	c.t.Helper()
-	const semaphore = "kubectl exec ticketing-0 -- /ticketing semaphore "
-	const claims = "kubectl get pvc -o 'jsonpath={..uid}{..deletionTimestamp}'"
 	var cookie string
 	c.underLoad("backup", func() {
 		c.await(semaphore + "pause door")
@@ -46,20 +57,13 @@ func (c cluster) recoverSale(backUp string, loseAndFetch func() string) {
 	c.run(c.printed("upgrade"))
 	variables := loseAndFetch()
 
-	keepsClaims := func(variables, reason string) {
-		before := c.run(claims)
-		c.refuses(c.inFreshShell(variables, c.printed("recover-empty")), reason)
-		if after := c.run(claims); after != before {
-			c.t.Fatalf("the claims were %s, and are %s", before, after)
-		}
-	}
 	c.run(variables, `head -c 500 "$backup" >cut.tgz`)
-	keepsClaims("backup=cut.tgz", "the file is incomplete")
+	c.keepsClaims("backup=cut.tgz", c.printed("recover-empty"), "the file is incomplete")
 	c.run(c.inFreshShell(variables, c.printed("recover-empty")))
 	for range 2 { // as after a lost connection
 		c.run(c.inFreshShell(variables+" grace=0", c.printed("recover-send")))
 	}
-	keepsClaims(variables+" pod=", "a member is ready")
+	c.keepsClaims(variables, c.printed("recover-empty"), "a member is ready")
 	c.await(semaphore + `show door --json | grep -E '"waiting": ?[1-9]'`)
 	c.run(c.inFreshShell("", c.printed("recover-resume")))
 	c.run(fmt.Sprintf("%s enter %s %q", customers, gateURL, cookie))
@@ -78,12 +82,68 @@ func TestScenarioRecoverFromAVolume(t *testing.T) {
 	c.recoverSale("true", func() string {
 		c.loseVolumes(0, 2)
 		c.refuses(c.inFreshShell("pod=ticketing-0", c.printed("recover-volume")), "no state to recover")
-		c.fetch("pod=ticketing-1", c.printed("recover-volume"))
-		c.run(c.inFreshShell("pod=ticketing-1", c.printed("recover-rescue")))
-		return "pod=ticketing-rescue " + c.fetch("pod=ticketing-rescue", c.printed("recover-volume"))
+		return c.fetch("pod=ticketing-1", c.printed("recover-volume"))
 	})
 	c.run(`test "$(ls deleted-*)" = "$(ls deleted-ticketing-1-*)"`,
 		"cat deleted-* | kubectl exec -i ticketing-0 -- /ticketingd recover --strict -")
+}
+
+// This scenario meets each refusal of step 2, and takes the printed way past it. Its first recovery
+// uses the wrong file.
+func TestScenarioRecoverAfterMistakes(t *testing.T) {
+	const template = `kubectl patch statefulset ticketing --patch '{"spec": {"template": {"spec": %s}}}'`
+	const setting = "kubectl set env statefulset ticketing "
+	c := newCluster(t)
+	c.install()
+	c.checkLock()
+	saveWith := func(waiters int) string {
+		c.await(fmt.Sprintf("kubectl exec ticketing-1 -- /ticketingd backup - | "+
+			"kubectl exec -i ticketing-1 -- /ticketingd recover - | grep -E '^waiters: +%d kept'", waiters))
+		return c.fetch("pod=ticketing-1", c.printed("recover-volume"))
+	}
+	send := func(backup string, waiters int) {
+		c.run(c.inFreshShell(backup+" grace=0", c.printed("recover-send")))
+		c.await(semaphore + fmt.Sprintf(`show door --json | grep -E '"waiting": ?%d'`, waiters))
+		c.checkLock()
+	}
+	c.await(semaphore + "pause door")
+	c.run(customers + "join " + gateURL)
+	c.run(saveWith(1), `mv "$backup" old.tgz`)
+	const wrong = "backup=old.tgz"
+	cookie := c.run(customers + "join " + gateURL)
+	saveWith(2)
+	empty, again := c.printed("recover-empty"), c.printed("recover-again")
+
+	// From here on, a change of the template reaches only the pods that the test deletes.
+	c.run(`kubectl patch statefulset ticketing --patch '{"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": null}}}'`)
+	c.run(fmt.Sprintf(template, `{"readinessGates": [{"conditionType": "never"}]}`))
+	c.loseVolumes()
+	c.keepsClaims(wrong, empty, "3 of 3 members have their state")
+
+	// Member 2 is pending, member 1 crashes, and member 0 loses its volume.
+	c.run(fmt.Sprintf(template, `{"readinessGates": null, "nodeSelector": {"no": "node"}}`), "kubectl delete pod ticketing-2")
+	c.await("kubectl wait pod ticketing-2 --for condition=PodScheduled=false")
+	c.run(fmt.Sprintf(template, `{"nodeSelector": null}`), setting+"ELECTION_MS=invalid", "kubectl delete pod ticketing-1")
+	c.await("kubectl get pod ticketing-1 | grep CrashLoopBackOff")
+	c.run(setting+"ELECTION_MS-", c.inFreshShell("pod=ticketing-0", c.printed("recover-discard")))
+	c.await("kubectl wait pod ticketing-0 --for 'jsonpath={.status.phase}=Running'")
+	c.keepsClaims(wrong, empty, "ticketing-1 ticketing-2 could not be copied")
+	c.keepsClaims(wrong, again, "ticketing-1 ticketing-2 could not be copied")
+
+	c.run(c.inFreshShell("pod=ticketing-1", c.printed("recover-rescue")))
+	right := c.fetch("pod=ticketing-rescue", c.printed("recover-volume"))
+	c.run(c.inFreshShell("pod=ticketing-1", c.printed("recover-discard")))
+	c.keepsClaims(wrong, empty, "ticketing-2 could not be copied")
+	c.run(c.inFreshShell("pod=ticketing-2", c.printed("recover-discard")))
+	c.awaitRunning()
+	c.run(c.inFreshShell(wrong, empty))
+	send(wrong, 1)
+
+	c.keepsClaims(right, empty, "add --start-over")
+	c.run(c.inFreshShell(right, again), `test "$(ls deleted-* | wc -l)" = 3`)
+	send(right, 2)
+	c.run(c.inFreshShell("", c.printed("recover-resume")))
+	c.run(fmt.Sprintf("%s enter %s %q", customers, gateURL, cookie))
 }
 
 func TestScenarioRecoverFromAFile(t *testing.T) {

@@ -178,12 +178,12 @@ func (s *shell) printed(name string) string {
 }
 
 func TestEveryBlockOfTheManualIsUsed(t *testing.T) {
-	sources, err := exec.Command("sh", "-c", "cat *_test.go").Output()
+	sources, err := exec.Command("sh", "-c", "cat *_test.go ../../docs/recovery_test.go").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, block := range manualBlocks(t) {
-		if len(block.Options) == 0 {
+		if len(block.Options) == 0 && block.Language != "text" {
 			t.Errorf("this block has no name:\n%s", block.Code)
 		}
 		for name := range block.Options {

@@ -122,13 +122,23 @@ is_at() { visit "$1" | grep "\"ahead\":$2[,}]"; }
 
 start_gate() {
   ticketing gate --shop http://127.0.0.1:8345 --listen 127.0.0.1:8080 --capacity 0 --data-dir "$lab/gate" >>"$lab/gate.log" 2>&1 &
-  gate=$!
+  echo $! >"$lab/gate.pid"
   await curl -fsS http://127.0.0.1:8080/.gate/health
 }
 
 stop_gate() {
-  kill "$gate"
-  wait "$gate"
+  local gate
+  gate=$(cat "$lab/gate.pid")
+  has_exited "$gate" || kill "$gate"
+  await has_exited "$gate"
+}
+
+export -f start_gate stop_gate
+
+# add_service_user HOST makes ticketing another name of root, the namespace's only user.
+add_service_user() {
+  on "$1" sed -i '1i ticketing:x:0:0::/:/bin/false' /etc/passwd
+  on "$1" sed -i '1i ticketing:x:0:' /etc/group
 }
 
 # check_gate_token FIRST expects the gate's server to issue that token next. It admits a guest ahead of the buyers, who go on waiting.

@@ -59,6 +59,16 @@ func Read(path string) (*Page, error) {
 	return p, err
 }
 
+// Named returns the code of the first block that has this name among its options.
+func (p *Page) Named(name string) (string, error) {
+	for _, block := range p.Blocks {
+		if _, ok := block.Options[name]; ok {
+			return block.Code, nil
+		}
+	}
+	return "", fmt.Errorf("the page has no block %s", name)
+}
+
 func (p *Page) add(node ast.Node, source []byte) {
 	switch n := node.(type) {
 	case *ast.Link:
