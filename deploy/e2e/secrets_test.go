@@ -1,6 +1,9 @@
 package e2e
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // forwardAdminPort makes the first member's admin port available at 127.0.0.1:5280.
 func (c cluster) forwardAdminPort() {
@@ -64,5 +67,5 @@ func TestScenarioTLS(t *testing.T) {
 	c.prepareLocalBackup()
 	c.run(`export TICKETING_TLS=ca.crt`,
 		`ticketingd() { command ticketingd "$1" --server-name ticketing-http "${@:2}"; }`,
-		c.printed("backup-file"))
+		strings.Replace(c.printed("backup-file"), "--from ", "--from https://", 1))
 }
