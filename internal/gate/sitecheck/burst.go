@@ -68,7 +68,7 @@ func judgeRateLimit(burst []*response) verdict {
 	const format = "%d of %d quick requests for /.gate/ reach no gate, and one gets %v"
 	switch {
 	case len(blocked) > 0:
-		return failIf(len(blocked) >= minBlocked, format, len(blocked), len(burst), blocked[0]).advise(cureRoute)
+		return failOrWarn(len(blocked) >= minBlocked, format, len(blocked), len(burst), blocked[0]).advise(cureRoute)
 	case len(lost) > 0:
 		return warn(format, len(lost), len(burst), lost[0]).advise(cureRepeat)
 	}
@@ -95,7 +95,7 @@ func (s *site) judgeGates(burst []*response) verdict {
 	return ok("%d gates have answered, and share their secret", gates)
 }
 
-func judgeReservation(crowd, admitted []*response) verdict {
+func judgeReservedGate(crowd, admitted []*response) verdict {
 	ofCrowd, ofAdmitted := gatesOf(crowd), gatesOf(admitted)
 	for gate := range ofAdmitted {
 		if ofCrowd[gate] {

@@ -16,6 +16,12 @@ const (
 		"Then purge it, because it may have stored a page for everyone."
 )
 
+// blameCache marks a verdict on a cache that may store what staff load.
+func (v verdict) blameCache() verdict {
+	v.stopsStaff = true
+	return v.advise(cureCache)
+}
+
 // checkCache lets a stranger follow staff. It begins with the URL whose storing would do the least harm.
 func (s *site) checkCache(ctx context.Context, page *url.URL, cookie string) verdict {
 	switch {
@@ -32,7 +38,7 @@ func (s *site) checkCache(ctx context.Context, page *url.URL, cookie string) ver
 	if v.status == OK { // some caches skip every URL with a query
 		v = s.checkAfterStaff(ctx, page.RequestURI(), staff)
 	}
-	s.cacheIsSuspect = v.cure == cureCache
+	s.cacheIsSuspect = v.stopsStaff
 	return v
 }
 
@@ -56,7 +62,7 @@ func (s *site) checkDecoy(ctx context.Context, page *url.URL, asStaff headers) v
 		leaks = s.load(ctx, marked(decoy), navigation).status == http.StatusNotFound
 	}
 	if leaks {
-		return fail("a stranger gets the shop's response for a path below this page after staff").advise(cureCache)
+		return fail("a stranger gets the shop's response for a path below this page after staff").blameCache()
 	}
 	return ok("a made-up path is not stored")
 }
@@ -69,9 +75,9 @@ func (s *site) checkAfterStaff(ctx context.Context, uri string, asStaff headers)
 		return fail("the gate stops staff, as it would stop admitted buyers").
 			advise(cureCookie + " Give all gates the same secret and --staff. Turn off and purge any cache of this page.")
 	case s.isLeak(ctx, uri, staff, stranger):
-		return fail("a stranger gets this page after staff").advise(cureCache)
+		return fail("a stranger gets this page after staff").blameCache()
 	case !stranger.isStoppedByGate():
-		return warn("a stranger who follows staff gets %v, from a cache, a challenge or a rate limit", stranger).advise(cureCache)
+		return warn("a stranger who follows staff gets %v, from a cache, a challenge or a rate limit", stranger).blameCache()
 	case staff.isOutage():
 		return warn("not checked: staff get %v", staff).advise("Check that the shop works, and that the gate or the proxy has its address.")
 	case !staff.isSuccess():

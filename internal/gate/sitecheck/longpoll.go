@@ -42,6 +42,7 @@ func (s *site) checkDelay(ctx context.Context, parameter string) verdict {
 		case r.isEcho() && took >= delay:
 			return ok("a response that takes %v arrives", delay)
 		case r.isEcho(), took < minProxyTimeout, foundNoGate:
+			// This attempt says nothing about a timeout, so try again.
 		case wasCut, !hasTime(ctx, took+2*retryPause):
 			return s.explainCut(ctx, r, took.Round(time.Second))
 		default:

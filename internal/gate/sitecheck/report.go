@@ -56,18 +56,19 @@ var notChecked = []string{
 type verdict struct {
 	status       Status
 	detail, cure string
+	stopsStaff   bool // it could do harm if staff loaded another page
 }
 
 func ok(format string, args ...any) verdict {
 	return verdict{status: OK, detail: fmt.Sprintf(format, args...)}
 }
 
-func warn(format string, args ...any) verdict { return failIf(false, format, args...) }
+func warn(format string, args ...any) verdict { return failOrWarn(false, format, args...) }
 
-func fail(format string, args ...any) verdict { return failIf(true, format, args...) }
+func fail(format string, args ...any) verdict { return failOrWarn(true, format, args...) }
 
-// failIf returns a failure if the fault is certain, and otherwise a warning.
-func failIf(certain bool, format string, args ...any) verdict {
+// failOrWarn returns a failure if the fault is certain, and otherwise a warning.
+func failOrWarn(certain bool, format string, args ...any) verdict {
 	v := verdict{status: Warn, detail: fmt.Sprintf(format, args...)}
 	if certain {
 		v.status = Fail

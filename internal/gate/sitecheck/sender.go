@@ -52,7 +52,7 @@ func judgeScheme(page *url.URL, login *response) verdict {
 	lacksSecure := login.ticket != nil && !login.ticket.Secure
 	switch {
 	case sentHTTPS && !seenHTTPS:
-		return failIf(lacksSecure, "the gate sees http, and so does not mark its cookie as Secure").advise(cure)
+		return failOrWarn(lacksSecure, "the gate sees http, and so does not mark its cookie as Secure").advise(cure)
 	case sentHTTPS && lacksSecure:
 		return fail("a proxy removes Secure from the gate's cookie").advise("Exempt that cookie from the rule.")
 	case !sentHTTPS && seenHTTPS:
@@ -90,11 +90,11 @@ func judgeAddress(given netip.Addr, login *response) verdict {
 	case seen.Client.Contains(own):
 		return ok("the gate sees this machine as %s", client)
 	case own.IsValid():
-		return failIf(seen.LimitsPlaces, "the gate sees %s instead of %v, %s", client, own, harm).advise(cureTrust)
+		return failOrWarn(seen.LimitsPlaces, "the gate sees %s instead of %v, %s", client, own, harm).advise(cureTrust)
 	case isPublic(login.remote) && !isPublic(seen.Client.Addr()):
 		// A private address may be this machine's own, inside the site's network.
 		certain := seen.LimitsPlaces && seen.Client.Addr().IsLoopback()
-		return failIf(certain, "the gate sees the internal address %s, %s", client, harm).advise(cureTrust)
+		return failOrWarn(certain, "the gate sees the internal address %s, %s", client, harm).advise(cureTrust)
 	case seen.ClientIsTrusted:
 		return warn("not checked: the gate sees %s, which it trusts as a proxy", client).advise(cureOutside)
 	}
@@ -126,7 +126,7 @@ func (s *site) checkForgery(ctx context.Context) verdict {
 		return fail("the gate believes a forged X-Forwarded-Host").advise(cure)
 	// With forward-auth, the proxy may clean the shop's requests by other rules than the gate's.
 	case strings.Contains(seen.Forwarded, forgedAddress):
-		return failIf(!seen.ForwardAuth, "a forged Forwarded header passes, and the shop may believe it").advise(cure)
+		return failOrWarn(!seen.ForwardAuth, "a forged Forwarded header passes, and the shop may believe it").advise(cure)
 	case strings.Contains(seen.RealIP, forgedAddress) && !seen.ForwardAuth:
 		return warn("a forged X-Real-IP passes, and the shop may believe it").advise(cure)
 	}

@@ -110,7 +110,7 @@ func (s *site) check(ctx context.Context) {
 	all := slices.Concat(crowd, admitted)
 	record("rate-limit", judgeRateLimit(all))
 	if record("gates", s.judgeGates(all)) {
-		record("reserved", judgeReservation(crowd, admitted))
+		record("reserved", judgeReservedGate(crowd, admitted))
 	}
 	polling.Wait()
 	s.results.add("long-poll", s.origin, longPoll)
