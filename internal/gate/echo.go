@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/netip"
 	"strings"
 	"time"
 
+	"github.com/ticketing-go/ticketing/client/reservation"
 	"github.com/ticketing-go/ticketing/internal/gate/echo"
 )
 
@@ -17,7 +19,7 @@ const stateEcho = "echo"
 // cdnClientHeaders are those in which CDNs name their client.
 var cdnClientHeaders = []string{"Cf-Connecting-Ip", "True-Client-Ip", "Fastly-Client-Ip", "X-Azure-Clientip"}
 
-// serveEcho answers "ticketing gate check". It asks neither the server nor the shop.
+// serveEcho answers "ticketing gate check". It never asks the shop, and asks the server only for staff.
 func serveEcho(k keeper, q *request) {
 	if q.method != http.MethodGet {
 		q.w.Header().Set("Allow", http.MethodGet)
@@ -38,7 +40,6 @@ func (r *room) answerEcho(q *request, reply echo.Reply) {
 		return
 	}
 	reply.Seen = r.describe(q)
-	body, _ := json.Marshal(reply) // cannot fail
 
 	r.delayEcho(q, echo.DelayHeader)
 	q.w.Header().Set("Cache-Control", neverStore)
@@ -48,7 +49,36 @@ func (r *room) answerEcho(q *request, reply echo.Reply) {
 	q.sendHeader(http.StatusOK, stateEcho, jsonType)
 	_ = http.NewResponseController(q.w).Flush() // the client has left
 	r.delayEcho(q, echo.DelayBody)
-	_, _ = q.w.Write(body) // likewise
+	// The probe follows the header, so that no proxy counts a silent server against this gate.
+	if q.url.Query().Has(echo.ProbeDoor) {
+		reply.Door = r.probeDoor()
+	}
+	body, _ := json.Marshal(reply) // cannot fail
+	_, _ = q.w.Write(body)         // the client has left
+}
+
+func (r *room) probeDoor() *echo.Door {
+	door := &echo.Door{Name: r.cfg.Semaphore}
+	semaphore, err := r.queue.Probe()
+	switch {
+	case err == nil:
+		door.State = string(semaphore.State)
+		door.Capacity = semaphore.Capacity
+	case errors.Is(err, reservation.ErrUnknownSemaphore):
+		door.Fault = echo.NoSemaphore
+	case errors.Is(err, reservation.ErrUnauthorized), errors.Is(err, reservation.ErrForbidden):
+		door.Fault = echo.TokenRefused
+	case errors.Is(err, reservation.ErrInvalid):
+		door.Fault = echo.RequestRefused
+	case errors.Is(err, reservation.ErrBusy):
+		door.Fault = echo.Overload
+	default:
+		door.Fault = echo.NoLeader
+	}
+	if err != nil {
+		r.faults.Warn("the site check finds that buyers cannot join", "error", err)
+	}
+	return door
 }
 
 // acceptSealedCode reports whether q has a staff code, and then issues that code's ticket.
@@ -76,6 +106,7 @@ func (r *room) describe(q *request) *echo.Seen {
 		ForwardAuth:     r.shop == nil,
 		LimitsPlaces:    r.cfg.PlacesPerAddress > 0,
 		PageIsOpen:      open,
+		Preset:          r.cfg.Preset,
 		Host:            q.hostname(),
 		HTTPS:           q.isHTTPS(),
 		ValidCookie:     q.jar.Valid,

@@ -49,8 +49,9 @@ func TestEchoAnswersEveryoneButStaffAlike(t *testing.T) {
 	expired := g.seal(echoStaffCode)
 	g.site.advance(time.Hour)
 	answer := func(sealed string) gatetest.Response {
-		r, reply := g.echo(echoURI+"&delay_header=30s", echo.CodeHeader+": "+sealed)
+		r, reply := g.echo(echoURI+"&door&delay_header=30s", echo.CodeHeader+": "+sealed)
 		equal(t, "what a stranger sees", reply.Seen, nil)
+		equal(t, "a stranger's door", reply.Door, nil)
 		equal(t, "a stranger's cookie", r.Header.Get("Set-Cookie"), "")
 		r.Header.Del("Date")
 		r.Body = strings.Replace(r.Body, reply.Serial, "", 1)

@@ -17,6 +17,8 @@ const (
 	// CodeHeader carries the sealed staff code.
 	CodeHeader = "Ticketing-Check"
 
+	// ProbeDoor is a parameter without a value. For staff, the gate asks its server about the room's door.
+	ProbeDoor = "door"
 	// DelayHeader is a parameter with a duration, such as 26s. For staff, the gate waits that long
 	// before it sends the response's header.
 	DelayHeader = "delay_header"
@@ -33,7 +35,30 @@ type Reply struct {
 	HasQuery bool   `json:"has_query"`
 	Key      []byte `json:"key,omitempty"`  // empty unless a room is on for the page
 	Seen     *Seen  `json:"seen,omitempty"` // only for staff, who also get their cookie
+	Door     *Door  `json:"door,omitempty"` // only with Seen and ProbeDoor; gates before 1.13.0 send none
 }
+
+// Door is a room's semaphore, as one gate finds it.
+type Door struct {
+	Name  string `json:"name"`
+	Fault Fault  `json:"fault,omitempty"`
+
+	// These are zero if there is a fault.
+	State    string `json:"state"`
+	Capacity int    `json:"capacity"`
+}
+
+// Fault says why nobody can join. It stands for an error whose text may have internal addresses.
+type Fault string
+
+// Kinds of Fault.
+const (
+	NoLeader       Fault = "no_leader" // also a standalone server that does not respond
+	NoSemaphore    Fault = "no_semaphore"
+	TokenRefused   Fault = "token_refused"
+	RequestRefused Fault = "request_refused"
+	Overload       Fault = "overload"
+)
 
 // Seen is a request as the gate understands it. It quotes only headers that describe the client,
 // because a proxy may put secrets into others.
@@ -42,6 +67,7 @@ type Seen struct {
 	ForwardAuth  bool   `json:"forward_auth"`
 	LimitsPlaces bool   `json:"limits_places"`
 	PageIsOpen   bool   `json:"page_is_open"`
+	Preset       string `json:"preset"` // empty from gates before 1.13.0
 
 	Host  string `json:"host"`
 	HTTPS bool   `json:"https"`
