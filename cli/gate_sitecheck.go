@@ -14,7 +14,8 @@ import (
 	"github.com/ticketing-go/ticketing/internal/input"
 )
 
-const siteCheckHelp = `Tests the proxies, caches and CDN in front of a running gate. Run it from outside your network.
+const siteCheckHelp = `Tests that a site can sell, and only through its gate: the proxies, caches and CDN, the door and the shop.
+Run it from outside your network.
 Each URL is a protected page that is harmless to load, such as the product, the cart and the checkout.
 
 It takes up to a minute, with the door open or paused. It sends only GET requests, and takes no place

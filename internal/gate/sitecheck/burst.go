@@ -40,13 +40,17 @@ func (s *site) sendBurst(ctx context.Context) (crowd, admitted []*response) {
 }
 
 // sendSeries takes each gate's cookie to the next one. It stops at the first request that reaches no
-// gate, so as not to provoke a ban.
+// gate, so as not to provoke a ban, and at the first failed probe of the door, which takes seconds.
 func (s *site) sendSeries(ctx context.Context, c *client, cookiePrefix string) (series []*response) {
 	cookie := s.login.cookieFor(s.home)
 	for range seriesRequests {
-		r := c.get(ctx, echoURI(s.home), headers{echo.CodeHeader: s.sealed, "Cookie": cookiePrefix + cookie})
+		uri := echoURI(s.home)
+		if !s.doorHasFailed {
+			uri = doorURI(s.home)
+		}
+		r := c.get(ctx, uri, headers{echo.CodeHeader: s.sealed, "Cookie": cookiePrefix + cookie})
 		series = append(series, r)
-		if !r.isEcho() {
+		if !r.isEcho() || r.hasDoorFault() {
 			break
 		}
 		cookie = cmp.Or(r.cookieFor(s.home), cookie)
@@ -84,6 +88,9 @@ func (s *site) judgeGates(burst []*response) verdict {
 		case seen.ForeignCookie:
 			return foreignCookie
 		}
+	}
+	if v := judgeDoorAtEachGate(burst); v.status != OK {
+		return v
 	}
 	gates := len(gatesOf(burst))
 	switch gates {

@@ -23,29 +23,36 @@ func (v verdict) blameCache() verdict {
 }
 
 // checkCache lets a stranger follow staff. It begins with the URL whose storing would do the least harm.
-func (s *site) checkCache(ctx context.Context, page *url.URL, cookie string) verdict {
+// It also returns the shop's last response to staff, or nil if that may not be the shop's.
+func (s *site) checkCache(ctx context.Context, page *url.URL, cookie string) (v verdict, shop *response) {
 	switch {
 	case cookie == "":
-		return warn("not checked: staff get no cookie for this page").advise(cureCookie)
-	case s.cacheIsSuspect:
-		return warn("not checked: a faulty cache could store this page too").advise("Correct the fault above first.")
+		return warn("not checked: staff get no cookie for this page").advise(cureCookie), nil
+	case s.staffMustStop:
+		return warn("not checked: the fault above could affect this page too").advise("Correct that fault first."), nil
 	}
-	staff := prefetch.with("Cookie", cookie)
-	v := s.checkDecoy(ctx, page, staff)
+	asStaff := prefetch.with("Cookie", cookie)
+	v = s.checkDecoy(ctx, page, asStaff)
 	if v.status == OK {
-		v = s.checkAfterStaff(ctx, marked(page.RequestURI()), staff)
+		v, shop = s.checkAfterStaff(ctx, marked(page.RequestURI()), asStaff)
+	}
+	if shop != nil && !shop.isOutage() {
+		s.served = append(s.served, shop)
 	}
 	if v.status == OK { // some caches skip every URL with a query
-		v = s.checkAfterStaff(ctx, page.RequestURI(), staff)
+		v, shop = s.checkAfterStaff(ctx, page.RequestURI(), asStaff)
 	}
-	s.cacheIsSuspect = v.stopsStaff
-	return v
+	s.staffMustStop = v.stopsStaff
+	return v, shop
 }
 
 // follow loads uri with the staff's headers, and then as a newcomer.
 func (s *site) follow(ctx context.Context, uri string, asStaff headers) (staff, stranger *response) {
 	for range cacheFills {
-		staff = s.load(ctx, uri, asStaff)
+		staff = s.loadAsStaff(ctx, uri, asStaff)
+		if staff.isOutage() {
+			break
+		}
 	}
 	return staff, s.load(ctx, uri, navigation)
 }
@@ -57,7 +64,7 @@ func (s *site) checkDecoy(ctx context.Context, page *url.URL, asStaff headers) v
 	}
 	decoy := decoyBelow(page)
 	_, stranger := s.follow(ctx, decoy, asStaff)
-	leaks := stranger.isSuccess() && !stranger.mayBeChallenge()
+	leaks := stranger.isPage()
 	if stranger.status == http.StatusNotFound { // some CDNs keep any 404 for a moment, which is harmless
 		leaks = s.load(ctx, marked(decoy), navigation).status == http.StatusNotFound
 	}
@@ -67,21 +74,27 @@ func (s *site) checkDecoy(ctx context.Context, page *url.URL, asStaff headers) v
 	return ok("a made-up path is not stored")
 }
 
-func (s *site) checkAfterStaff(ctx context.Context, uri string, asStaff headers) verdict {
+func (s *site) checkAfterStaff(ctx context.Context, uri string, asStaff headers) (v verdict, shop *response) {
 	staff, stranger := s.follow(ctx, uri, asStaff)
-	control := strings.ToLower(strings.Join(staff.header.Values("Cache-Control"), ","))
 	switch {
 	case staff.isStoppedByGate():
 		return fail("the gate stops staff, as it would stop admitted buyers").
-			advise(cureCookie + " Give all gates the same secret and --staff. Turn off and purge any cache of this page.")
+			advise(cureCookie + " Give all gates the same secret and --staff. Turn off and purge any cache of this page."), nil
 	case s.isLeak(ctx, uri, staff, stranger):
-		return fail("a stranger gets this page after staff").blameCache()
+		return fail("a stranger gets this page after staff").blameCache(), nil
 	case !stranger.isStoppedByGate():
-		return warn("a stranger who follows staff gets %v, from a cache, a challenge or a rate limit", stranger).blameCache()
-	case staff.isOutage():
-		return warn("not checked: staff get %v", staff).advise("Check that the shop works, and that the gate or the proxy has its address.")
-	case !staff.isSuccess():
-		return warn("not checked: staff get %v, which a cache may not store", staff).advise("Give a page that has status 200.")
+		return warn("a stranger who follows staff gets %v, from a cache, a challenge or a rate limit", stranger).blameCache(), nil
+	}
+	return judgeCacheControl(staff), staff
+}
+
+func judgeCacheControl(staff *response) verdict {
+	control := strings.ToLower(strings.Join(staff.header.Values("Cache-Control"), ","))
+	switch {
+	case staff.err != nil, !staff.isSuccess():
+		v := notReached
+		v.stopsStaff = staff.isServerError()
+		return v
 	case !strings.Contains(control, "private") && !strings.Contains(control, "no-store"):
 		return warn("the page has lost the gate's Cache-Control, so a cache may store it").
 			advise("Remove the rule that replaces that header, and purge the cache. In nginx, move add_header " + toServerBlock)

@@ -14,6 +14,7 @@ const (
 		"In nginx, `location ^~ /.gate/` outranks a rule against hidden files."
 	cureSecret = "Give all gates the same TICKETING_GATE_SECRET and --semaphore."
 	cureCookie = "Pass the cookies that start with ticketing_gate, in both directions (docs/CDN.md)."
+	cureLogin  = "Exempt this machine from the site's login (docs/SITE-CHECK.md#behind-a-login)."
 	cureRepeat = "Look for the cause in the proxy's log, and repeat the check."
 )
 
@@ -57,6 +58,8 @@ func explainMissingEcho(r *response) verdict {
 		return v.advise("Check the URL and the firewall. For a certificate of your own CA, give --ca.")
 	case r.isRedirect():
 		return v.advise("Give the URL at which buyers end up, or exempt /.gate/ from the redirect.")
+	case r.status == http.StatusUnauthorized:
+		return v.advise(cureLogin)
 	case r.status == http.StatusBadRequest:
 		return v.advise("Check the URL's scheme, and that the proxy sets Host only once. " + cureRoute)
 	case r.isOutage():
@@ -110,7 +113,8 @@ func (s *site) explainRejection(r *response) verdict {
 		return fail("the gates have different secrets, so buyers would lose their places").advise(cureSecret)
 	}
 	return fail("a gate does not accept the code as a staff code").
-		advise("Give every gate the same --staff list and the right time, and pass the header " + echo.CodeHeader + ".")
+		advise("Check that the first code in --code-file is on the gates' --staff list. " +
+			"If it is, give every gate the same list and the right time, and pass the header " + echo.CodeHeader + ".")
 }
 
 func (s *site) checkCookie(ctx context.Context) verdict {

@@ -47,8 +47,8 @@ type Report struct {
 
 var notChecked = []string{
 	"POSTs, including webhooks, and whether a proxy repeats them",
-	"whether the shop's own port is reachable, and which headers arrive there",
-	"other pages, other locations of a CDN, and gates that did not answer",
+	"whether the shop's own port is reachable, and whether a shop other than WooCommerce checks Ticketing-Entry",
+	"other pages and host names, other locations of a CDN, and gates that did not answer",
 	"slow payments, error pages for 5xx, and limits that only delay requests or that only a crowd reaches",
 }
 
@@ -79,6 +79,14 @@ func failOrWarn(certain bool, format string, args ...any) verdict {
 func (v verdict) advise(cure string) verdict {
 	v.cure = cure
 	return v
+}
+
+// worse returns b if its status is worse than a's, and otherwise a.
+func worse(a, b verdict) verdict {
+	if a.status == Fail || b.status == OK || a.status == b.status {
+		return a
+	}
+	return b
 }
 
 // unlessEnded replaces a verdict that may rest on requests that the end of the run has cut off.

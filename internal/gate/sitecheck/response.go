@@ -8,8 +8,6 @@ import (
 	"net/http/cookiejar"
 	"net/netip"
 	"net/url"
-	"regexp"
-	"strconv"
 	"strings"
 
 	"github.com/ticketing-go/ticketing/internal/gate/echo"
@@ -26,16 +24,19 @@ type response struct {
 	body   []byte
 	err    error
 
-	ticket *http.Cookie // the gate's cookie, if it is set
-	echo   echo.Reply   // zero for any other response
+	ticket          *http.Cookie // the gate's cookie, if it is set
+	setsOtherCookie bool
+	echo            echo.Reply // zero for any other response
 }
 
-// parse sets ticket and echo.
+// parse reads the cookies and the echo.
 func (r *response) parse() {
 	for _, line := range r.header.Values("Set-Cookie") {
 		cookie, err := http.ParseSetCookie(line)
 		if err == nil && strings.HasPrefix(cookie.Name, ticket.CookieName) {
 			r.ticket = cookie
+		} else {
+			r.setsOtherCookie = true
 		}
 	}
 	var reply echo.Reply
@@ -61,6 +62,21 @@ func (r *response) String() string {
 func (r *response) redirectTarget() string {
 	target, _, _ := strings.Cut(r.header.Get("Location"), "?")
 	return target
+}
+
+// location returns the absolute target of a redirect, which is empty if it is missing or malformed.
+func (r *response) location() *url.URL {
+	text := r.header.Get("Location")
+	target, err := r.url.Parse(text)
+	if text == "" || err != nil {
+		return &url.URL{}
+	}
+	return target
+}
+
+// isRedirectLoop excludes a redirect with a cookie, by which some shops begin a session.
+func (r *response) isRedirectLoop() bool {
+	return r.isRedirect() && r.location().String() == r.url.String() && !r.setsOtherCookie
 }
 
 func (r *response) contains(text string) bool { return bytes.Contains(r.body, []byte(text)) }
@@ -102,13 +118,14 @@ func (r *response) hasSecureTicket() bool {
 	return r.ticket != nil && r.ticket.Secure
 }
 
-func (r *response) isFromGateWithoutShop() bool {
-	return r.status == http.StatusNotFound && r.header.Get("Ticketing-Gate") == "invalid"
-}
+func (r *response) isRejectedByGate() bool { return r.header.Get("Ticketing-Gate") == "invalid" }
+
+// isNginxPage recognizes the body of nginx's own errors and redirects.
+func (r *response) isNginxPage() bool { return r.contains("<center>nginx") }
 
 // isBareNginxRefusal recognizes nginx's default 401 page if it offers no way to log in.
 func (r *response) isBareNginxRefusal() bool {
-	return r.status == http.StatusUnauthorized && r.header.Get("WWW-Authenticate") == "" && r.contains("<center>nginx")
+	return r.status == http.StatusUnauthorized && r.header.Get("WWW-Authenticate") == "" && r.isNginxPage()
 }
 
 // isBusyPage recognizes the retrying page of the proxy files in deploy/gate.
@@ -125,38 +142,17 @@ func (r *response) isOutage() bool {
 	return r.err != nil || r.status >= http.StatusInternalServerError
 }
 
-func (r *response) mayBeTemporary() bool {
+// isServerError is isOutage without the busy page, which a correct site shows to a crowd.
+func (r *response) isServerError() bool { return r.isOutage() && !r.isBusyPage() }
+
+func (r *response) mayBeRateLimit() bool {
 	if r.status == http.StatusTooManyRequests {
 		return !r.isStoppedByGate()
 	}
-	return r.status == 0 || r.status >= http.StatusBadGateway
+	return r.status == http.StatusServiceUnavailable
 }
 
-// maxChallengeLinks allows for a challenge's links to its vendor. A shop's page has more.
-const maxChallengeLinks = 5
-
-var (
-	challengeHeaders = []string{"Cf-Mitigated", "X-Amzn-Waf-Action", "X-Vercel-Mitigated"}
-	challengeText    = regexp.MustCompile(`(?i)<script|<iframe|http-equiv=.?refresh|captcha|challenge|` +
-		`your browser|javascript|human|\b(ro)?bot\b|verif|just a moment`)
-	link = regexp.MustCompile(`(?i)<a\s`)
-)
-
-// mayBeChallenge reports whether a successful response could be a bot challenge in place of the
-// shop's page. It errs toward yes, as for the empty shell of a single-page application.
-func (r *response) mayBeChallenge() bool {
-	for _, name := range challengeHeaders {
-		if r.header.Get(name) != "" {
-			return true
-		}
-	}
-	age, _ := strconv.Atoi(r.header.Get("Age")) // 0 unless it comes from a cache
-	links := link.FindAllIndex(r.body, maxChallengeLinks+1)
-	if age > 0 || len(links) > maxChallengeLinks {
-		return false
-	}
-	return r.status != http.StatusOK || r.header.Get("Refresh") != "" || challengeText.Match(r.body)
-}
+func (r *response) mayBeTemporary() bool { return r.isOutage() || r.mayBeRateLimit() }
 
 // cookieFor returns the gate's cookie as a browser would send it to target after r, or "".
 func (r *response) cookieFor(target *url.URL) string {

@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/client/clienttest"
+	"github.com/ticketing-go/ticketing/client/reservation"
 	"github.com/ticketing-go/ticketing/internal/gate"
 	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
@@ -44,10 +45,15 @@ type scenario struct {
 	secondGate  func(*testing.T, *gate.Config)
 	options     func(*Options)
 	paused      bool
-	page        string // the body of the shop's pages
-	fails       string // a part of a failure's line; empty if the site must pass
-	warns       string // a part of a warning's line; if both are empty, all checks must be OK
-	sparesPages bool   // the shop must get no request for a buyer's URL
+	prepare     func(*testing.T, *clienttest.Server)
+	servers     [2]http.Handler // each, if set, answers one gate in place of the server
+	shop        http.Handler    // replaces page
+	paths       []string        // of the checked pages; nil for /tickets and /cart
+	plain       rule            // answers on the site's port for HTTP
+	page        string          // the body of the shop's pages
+	fails       string          // a part of a failure's line; empty if the site must pass
+	warns       string          // a part of a warning's line; if both are empty, all checks must be OK
+	sparesPages bool            // the shop must get no request for a buyer's URL
 }
 
 // exchange is a request at the proxy.
@@ -68,6 +74,17 @@ func (x exchange) sendTo(next http.Handler) reply {
 }
 
 func (x exchange) pass() reply { return x.sendTo(x.gates) }
+
+// ServeHTTP lets a rule that passes nothing on stand in for a shop or a server.
+func (r rule) ServeHTTP(w http.ResponseWriter, sent *http.Request) {
+	relay(w, r(exchange{Request: sent}))
+}
+
+func relay(w http.ResponseWriter, got reply) {
+	maps.Copy(w.Header(), got.Header())
+	w.WriteHeader(got.Code)
+	_, _ = w.Write(got.Body.Bytes()) // the check has ended
+}
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -97,11 +114,18 @@ func (c scenario) run(t *testing.T) {
 	server := clienttest.NewServer(t)
 	server.Freeze()
 	server.SetSemaphore("door", 100)
+	server.SetSemaphore("other", 100)
+	if c.prepare != nil {
+		c.prepare(t, server)
+	}
 	if c.paused {
 		must(t, server.Admin().PauseSemaphore(t.Context(), "door"))
 	}
 	shop := c.startShop(t)
-	gates := []string{startGate(t, server, shop.URL, c.gates), startGate(t, server, shop.URL, c.gates, c.secondGate)}
+	gates := []string{
+		startGate(t, connect(t, server, c.servers[0]), shop.URL, c.gates),
+		startGate(t, connect(t, server, c.servers[1]), shop.URL, c.gates, c.secondGate),
+	}
 	proxy := c.startProxy(t, gates, shop.Config.Handler)
 
 	opts := Options{
@@ -109,7 +133,17 @@ func (c scenario) run(t *testing.T) {
 		Timeout: 5 * time.Minute, LongPoll: 2 * time.Second,
 	}
 	opts.RootCAs.AddCert(proxy.Certificate())
-	for _, path := range []string{"/tickets", "/cart"} {
+	if c.plain != nil {
+		plain := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			relay(w, c.plain(exchange{Request: r, shop: shop.Config.Handler}))
+		}))
+		t.Cleanup(plain.Close)
+		opts.plainOrigin = plain.URL
+	}
+	if c.paths == nil {
+		c.paths = []string{"/tickets", "/cart"}
+	}
+	for _, path := range c.paths {
 		page, err := ParsePage(proxy.URL + path)
 		must(t, err)
 		opts.Pages = append(opts.Pages, page)
@@ -147,6 +181,10 @@ func (c scenario) judge(t *testing.T, report Report) {
 
 func (c scenario) startShop(t *testing.T) *httptest.Server {
 	shop := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if c.shop != nil {
+			c.shop.ServeHTTP(w, r)
+			return
+		}
 		if r.URL.Path != "/tickets" && r.URL.Path != "/cart" {
 			http.NotFound(w, r)
 			return
@@ -160,7 +198,19 @@ func (c scenario) startShop(t *testing.T) *httptest.Server {
 	return shop
 }
 
-func startGate(t *testing.T, server *clienttest.Server, shop string, changes ...func(*testing.T, *gate.Config)) (address string) {
+// connect returns a client of standIn, or of the server if that is nil.
+func connect(t *testing.T, server *clienttest.Server, standIn http.Handler) *reservation.Client {
+	if standIn == nil {
+		return server.Reservations()
+	}
+	api := httptest.NewServer(standIn)
+	t.Cleanup(api.Close)
+	client, err := reservation.New(api.Listener.Addr().String(), reservation.Options{RetryFor: time.Second})
+	must(t, err)
+	return client
+}
+
+func startGate(t *testing.T, server *reservation.Client, shop string, changes ...func(*testing.T, *gate.Config)) (address string) {
 	cfg := gate.Config{
 		Shop: shop, Semaphore: "door", Secrets: []string{gateSecret}, Staff: writeFile(t, staffCode),
 		PlacesPerAddress: 20, Log: slog.New(slog.DiscardHandler),
@@ -170,7 +220,7 @@ func startGate(t *testing.T, server *clienttest.Server, shop string, changes ...
 			change(t, &cfg)
 		}
 	}
-	g, err := gate.New(cfg, server.Reservations())
+	g, err := gate.New(cfg, server)
 	must(t, err)
 	listeners, err := g.Listen("127.0.0.1:0", "127.0.0.1:0")
 	must(t, err)
@@ -204,10 +254,7 @@ func (c scenario) startProxy(t *testing.T, gates []string, shop http.Handler) *h
 		r.Header.Set("X-Forwarded-For", buyerAddress)
 		r.Header.Set("X-Forwarded-Proto", "https")
 
-		got := c.rule(exchange{r, balancer, shop})
-		maps.Copy(w.Header(), got.Header())
-		w.WriteHeader(got.Code)
-		_, _ = w.Write(got.Body.Bytes()) // the check has ended
+		relay(w, c.rule(exchange{r, balancer, shop}))
 	}))
 	proxy.EnableHTTP2, proxy.Config.ErrorLog = true, quiet
 	proxy.StartTLS()

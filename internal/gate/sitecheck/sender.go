@@ -6,8 +6,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-
-	"golang.org/x/net/idna"
 )
 
 // This file checks what the gate believes about the sender of a request.
@@ -17,7 +15,9 @@ const (
 	forgedAddress = "192.0.2.77"
 	forgedHost    = "forged.invalid"
 
-	cureTrust   = "Let your proxy and --trusted-proxies trust the CDN or balancer (docs/CDN.md)."
+	cureTrust = "If a CDN or balancer sets X-Forwarded-For, let your proxy and --trusted-proxies trust it. " +
+		"Behind a TCP balancer, buyers could forge that header, so use the PROXY protocol (docs/CDN.md)."
+	cureForgery = "Let your proxy remove or replace all of Forwarded, X-Forwarded-Host and X-Real-IP (deploy/gate/README.md)."
 	cureOutside = "Run the check from outside your network, with the site's public URL."
 )
 
@@ -34,12 +34,8 @@ func isPublic(addr netip.Addr) bool {
 }
 
 func judgeHost(page *url.URL, login *response) verdict {
-	sent, err := idna.Lookup.ToASCII(page.Hostname())
-	if err != nil { // as for an IPv6 address
-		sent = page.Hostname()
-	}
 	seen := login.echo.Seen.Host
-	if !strings.EqualFold(strings.TrimSuffix(seen, "."), strings.TrimSuffix(sent, ".")) {
+	if !sameHost(seen, page.Hostname()) {
 		return fail("the gate sees the host %.200q", seen).
 			advise("Keep Host in every proxy. If the shop needs another name, give the gate --shop-host.")
 	}
@@ -113,7 +109,6 @@ func (s *site) checkForgery(ctx context.Context) verdict {
 	if seen == nil {
 		return s.explainRejection(r)
 	}
-	const cure = "Remove or replace that header in your proxy (docs/GATE-DEPLOYMENT.md)."
 	isBelieved := seen.Client.Addr().String() == forgedAddress
 	mayBeInside := s.login.echo.Seen.ClientIsTrusted && !isPublic(ownAddress(s.opts.Address, s.login))
 	switch {
@@ -121,14 +116,15 @@ func (s *site) checkForgery(ctx context.Context) verdict {
 		return warn("the gate believes a forged address, which is right only inside your network").advise(cureOutside)
 	case isBelieved:
 		return fail("the gate believes a forged address, so a script can evade any limit per address").
-			advise("Let the outermost proxy replace X-Forwarded-For or append to it, and trust only your own proxies.")
+			advise("Let the outermost proxy replace X-Forwarded-For or append to it, and trust only your own proxies. " +
+				"Behind a TCP balancer, use the PROXY protocol (docs/CDN.md). " + cureForgery)
 	case seen.Host == forgedHost:
-		return fail("the gate believes a forged X-Forwarded-Host").advise(cure)
+		return fail("the gate believes a forged X-Forwarded-Host").advise(cureForgery)
 	// With forward-auth, the proxy may clean the shop's requests by other rules than the gate's.
 	case strings.Contains(seen.Forwarded, forgedAddress):
-		return failOrWarn(!seen.ForwardAuth, "a forged Forwarded header passes, and the shop may believe it").advise(cure)
+		return failOrWarn(!seen.ForwardAuth, "a forged Forwarded header passes, and the shop may believe it").advise(cureForgery)
 	case strings.Contains(seen.RealIP, forgedAddress) && !seen.ForwardAuth:
-		return warn("a forged X-Real-IP passes, and the shop may believe it").advise(cure)
+		return warn("a forged X-Real-IP passes, and the shop may believe it").advise(cureForgery)
 	}
 	return ok("forged addresses and hosts are ignored")
 }

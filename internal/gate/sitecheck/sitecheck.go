@@ -1,8 +1,8 @@
-// Package sitecheck tests the proxies, caches and CDN in front of a gate, from outside.
+// Package sitecheck tests from outside that a site sells, and only through its gate.
 //
 // These rules make it safe on a live site, even a misconfigured one:
 //
-//   - Every request is a GET, no redirect is followed, and the code is encrypted for the gates.
+//   - Every request is a GET, to the host of a given page, and the code is encrypted for the gates.
 //   - A request for a page has no ticket, or is marked as a prefetch. Neither joins the queue.
 //   - Staff load a buyer's URL only after URLs that no buyer uses have revealed no cache.
 //   - Forged headers go only to the echo, under a random path.
@@ -43,6 +43,7 @@ type Options struct {
 
 	// Tests may set these. Zero selects the default.
 	Timeout, LongPoll time.Duration
+	plainOrigin       string // stands in for port 80
 }
 
 // Run checks the sites of all pages, within a minute. Its only error is that of ctx.
@@ -59,7 +60,7 @@ func Run(ctx context.Context, opts Options) (Report, error) {
 	results := &recorder{progress: opts.Progress}
 	var running sync.WaitGroup
 	for origin, pages := range byOrigin {
-		s := &site{opts: opts, origin: origin, pages: pages, results: results}
+		s := &site{opts: opts, origin: origin, pages: pages, results: results, probedRooms: map[string]bool{}}
 		running.Go(func() { s.check(limited) }) // until limited ends, at the latest
 	}
 	running.Wait()
@@ -80,7 +81,11 @@ type site struct {
 	sealed   string    // the code
 	login    *response // the staff's echo for home
 
-	cacheIsSuspect bool // staff must load no further page
+	// checkPage sets these.
+	probedRooms   map[string]bool // by the name of their cookie
+	doorHasFailed bool
+	staffMustStop bool        // see verdict.stopsStaff
+	served        []*response // to staff, for the marked URLs of protected pages
 }
 
 func (s *site) check(ctx context.Context) {
@@ -105,12 +110,18 @@ func (s *site) check(ctx context.Context) {
 		s.checkPage(ctx, page)
 	}
 
-	// The burst comes last, because a rate limit may then block this machine.
+	// The rest comes last, because a rate limit, or a rule against scans for PHP files, may then block this machine.
 	crowd, admitted := s.sendBurst(ctx)
 	all := slices.Concat(crowd, admitted)
 	record("rate-limit", judgeRateLimit(all))
 	if record("gates", s.judgeGates(all)) {
 		record("reserved", judgeReservedGate(crowd, admitted))
+	}
+	if len(s.served) > 0 {
+		record("bypass", s.checkBypass(ctx))
+		if s.isWooCommerce() {
+			record("plugin", s.checkPlugin(ctx))
+		}
 	}
 	polling.Wait()
 	s.results.add("long-poll", s.origin, longPoll)

@@ -181,9 +181,15 @@ func TestCuresNameTheMistake(t *testing.T) {
 		return r
 	}
 	runAll(t, map[string]scenario{
-		"no scheme": {rule: at(pages, sets("X-Forwarded-Proto")), fails: "move proxy_set_header"},
-		"password":  {rule: at(pages, answers(http.StatusUnauthorized, nginx401, "WWW-Authenticate: Basic")), warns: "status 401"},
-		"dead shop": {rule: at(`^/cart$`, withDeadShop), warns: "that the shop works"},
-		"two Hosts": {rule: answers(http.StatusBadRequest, ""), fails: "Host only once"},
+		"no scheme":            {rule: at(pages, sets("X-Forwarded-Proto")), fails: "move proxy_set_header"},
+		"password":             {rule: at(pages, answers(http.StatusUnauthorized, nginx401, "WWW-Authenticate: Basic")), warns: "status 401"},
+		"dead shop":            {rule: at(`^/cart$`, withDeadShop), fails: "that the shop works"},
+		"password everywhere":  {rule: answers(http.StatusUnauthorized, nginx401, "WWW-Authenticate: Basic"), fails: "#behind-a-login"},
+		"password at the shop": {shop: answers(http.StatusUnauthorized, ""), warns: "#behind-a-login"},
+		"login wall":           {rule: at(pages, answers(http.StatusUnauthorized, nginx401)), fails: "an `if` block drops it"},
+		"forgery":              {rule: believes("X-Forwarded-Host"), fails: "Forwarded, X-Forwarded-Host and X-Real-IP"},
+		"TCP balancer":         {rule: sets(onlyCDN), fails: "PROXY protocol"},
+		"wrong code":           {options: func(opts *Options) { opts.Code = presaleCode }, fails: "--code-file"},
+		"two Hosts":            {rule: answers(http.StatusBadRequest, ""), fails: "Host only once"},
 	})
 }

@@ -7,19 +7,22 @@ import (
 	"net/url"
 	"strings"
 
+	"golang.org/x/net/idna"
+
 	"github.com/ticketing-go/ticketing/internal/gate/echo"
 )
 
 const (
 	gatePrefix = "/.gate/"
-	// marker identifies the check's made-up paths and parameters in a shop's log.
+	// marker identifies the check's made-up paths and parameters in a shop's log, and to the WooCommerce plugin.
 	marker = "ticketing-check"
 )
 
 // The errors do not quote the URL, which may contain a password or a code.
 var (
-	errNotAPage = errors.New("want an http or https URL without credentials, such as https://tickets.example.com/event")
-	errOwnRoute = errors.New("want a page of the shop, not a staff link or another route of the gate")
+	errNotAPage    = errors.New("want an http or https URL, such as https://tickets.example.com/event")
+	errCredentials = errors.New("want a URL without credentials; for basic auth, see docs/SITE-CHECK.md#behind-a-login")
+	errOwnRoute    = errors.New("want a page of the shop, not a staff link or another route of the gate")
 )
 
 // ParsePage parses the URL of a shop's page, and drops its fragment.
@@ -27,8 +30,10 @@ func ParsePage(text string) (*url.URL, error) {
 	text, _, _ = strings.Cut(text, "#")
 	page, err := url.Parse(text)
 	switch {
-	case err != nil, page.Hostname() == "", page.User != nil:
+	case err != nil, page.Hostname() == "":
 		return nil, errNotAPage
+	case page.User != nil:
+		return nil, errCredentials
 	case page.Scheme != "http" && page.Scheme != "https":
 		return nil, errNotAPage
 	case strings.HasPrefix(page.Path, gatePrefix):
@@ -55,5 +60,26 @@ func marked(uri string) string {
 
 // decoyBelow returns a new path below a page, for which no buyer asks.
 func decoyBelow(page *url.URL) string {
-	return strings.TrimSuffix(page.EscapedPath(), "/") + "/" + marker + "-" + rand.Text()
+	return strings.TrimSuffix(page.EscapedPath(), "/") + "/" + madeUpName()
+}
+
+func madeUpName() string { return marker + "-" + rand.Text() }
+
+// sameHost compares two host names in any spelling.
+func sameHost(a, b string) bool { return canonicalHost(a) == canonicalHost(b) }
+
+func canonicalHost(name string) string {
+	ascii, err := idna.Lookup.ToASCII(name)
+	if err != nil { // as for an IPv6 address
+		ascii = strings.ToLower(name)
+	}
+	return strings.TrimSuffix(ascii, ".")
+}
+
+// unusualPort returns the port of u, or "" for those of HTTP and HTTPS.
+func unusualPort(u *url.URL) string {
+	if u.Port() == "80" || u.Port() == "443" {
+		return ""
+	}
+	return u.Port()
 }

@@ -1,0 +1,88 @@
+package sitecheck
+
+import (
+	"context"
+	"encoding/json"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// WordPress takes orders on open paths too, where only the plugin in deploy/woocommerce refuses them.
+// The plugin takes a request without Ticketing-Entry for one of a shop that has no gate.
+
+const (
+	// pluginHeader is the plugin's response to a marked URL. Plugins before 1.13.0 send none.
+	pluginHeader = "Ticketing-Plugin"
+	pluginBlind  = "no-entry"
+
+	// The preset protects the first of the cart's URLs, and has to leave the second open.
+	cartPath     = "wp-json/wc/store/v1/cart"
+	openCartPath = "wp-json/?rest_route=/wc/store/v1/cart"
+
+	cureEntry  = "Send every path through the gate, and pass Ticketing-Entry to PHP (deploy/gate/README.md)."
+	curePlugin = "Install the plugin, and clear the page cache (docs/WOOCOMMERCE.md). " + cureEntry
+)
+
+// wordPressFiles load WooCommerce, are harmless to GET, and often have their own rule in a proxy.
+var wordPressFiles = []string{indexFile, "wp-admin/admin-ajax.php", "wp-login.php", "xmlrpc.php"}
+
+// apiLink finds the directory of WordPress in a Link header.
+var apiLink = regexp.MustCompile(`<https?://[^/>]+(/(?:[\w-]+/)*)wp-json/>`)
+
+// isWooCommerce goes by a class of the body, which survives plugins that combine assets.
+func (r *response) isWooCommerce() bool { return r.isSuccess() && r.contains("woocommerce-no-js") }
+
+func (r *response) isFromBlindPlugin() bool { return r.header.Get(pluginHeader) == pluginBlind }
+
+func (r *response) showsPlugin() bool {
+	return r.header.Get(pluginHeader) != "" || r.contains(gatePrefix+"gate.js")
+}
+
+// isCart recognizes a cart of the Store API.
+func (r *response) isCart() bool {
+	var cart struct{ Errors []json.RawMessage }
+	err := json.Unmarshal(r.body, &cart)
+	return r.isSuccess() && err == nil && cart.Errors != nil
+}
+
+func (s *site) isWooCommerce() bool {
+	return s.login.echo.Seen.Preset == "woocommerce" || slices.ContainsFunc(s.served, (*response).isWooCommerce)
+}
+
+func (s *site) wordPressDirectory() string {
+	for _, page := range s.served {
+		match := apiLink.FindStringSubmatch(strings.Join(page.header.Values("Link"), ","))
+		if match != nil {
+			return match[1]
+		}
+	}
+	return "/"
+}
+
+func (s *site) checkPlugin(ctx context.Context) verdict {
+	dir := s.wordPressDirectory()
+	cart := s.load(ctx, marked(dir+openCartPath), navigation)
+	responses := append(slices.Clone(s.served), cart)
+	if slices.ContainsFunc(responses, (*response).showsPlugin) {
+		for _, file := range wordPressFiles {
+			responses = append(responses, s.load(ctx, marked(dir+file), navigation))
+		}
+	}
+
+	blind := slices.IndexFunc(responses, (*response).isFromBlindPlugin)
+	switch {
+	case blind >= 0:
+		return fail("the plugin gets no Ticketing-Entry at %.200s, and so checks no order there", responses[blind].url.Path).
+			advise(cureEntry)
+	case cart.contains("ticketing_not_admitted"):
+		return ok("the plugin refuses a stranger's cart")
+	case cart.isCart():
+		// A room that leaves the cart open may be meant for another part of the site.
+		return failOrWarn(s.protects(ctx, dir+cartPath), "WooCommerce accepts a stranger's cart, so anyone can order").
+			advise(curePlugin)
+	case slices.ContainsFunc(s.served, (*response).showsPlugin):
+		return ok("the plugin gets Ticketing-Entry")
+	}
+	return warn("no page shows the plugin, so orders may go unchecked").advise(curePlugin)
+}
