@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"crypto/x509"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -48,5 +49,21 @@ func TestSiteCheckFailsAnUntrustedCDN(t *testing.T) {
 		for _, text := range []string{"sees " + edgeAddress, "sees http,"} {
 			gatetest.Equal(t, "a failure says "+text, hasFinding(report, sitecheck.Fail, text), true)
 		}
+	})
+}
+
+func TestSiteCheckPassesBehindBasicAuth(t *testing.T) {
+	fronts := maps.Clone(nginxFronts)
+	fronts["include"] = nginxInclude
+	exemption := strings.Replace(printed(t, "SITE-CHECK.md", "nginx", "geo "), "203.0.113.9", "127.0.0.1", 1)
+	login := "auth_basic $realm; auth_basic_user_file " + write(t, t.TempDir(), "users", "") + ";"
+	sideBySide(t, fronts, func(t *testing.T, f front) {
+		s := startCheckedSale(t, inNginxSite(f, exemption, login))
+		s.wantCleanReport(t, s.checkOwnFront(t, shortPoll))
+
+		// This CDN is not trusted, so it stands for any other machine.
+		report := s.checkThroughCDN(t)
+		isAdvised := hasFinding(report, sitecheck.Fail, "#behind-a-login") || hasFinding(report, sitecheck.Warn, "#behind-a-login")
+		gatetest.Equal(t, "others must still log in", isAdvised, true)
 	})
 }

@@ -38,8 +38,7 @@ func startCheckedSale(t *testing.T, f front, gateFlags ...string) *sale {
 	return startEmptySale(t, f, append(gateFlags, "--staff", writeStaff(t), "--places-per-address", "20")...)
 }
 
-// checkSite runs the site check, and wants it to do no harm.
-func (s *sale) checkSite(t *testing.T, origin string, opts sitecheck.Options) sitecheck.Report {
+func runSiteCheck(t *testing.T, origin string, opts sitecheck.Options) sitecheck.Report {
 	for _, path := range []string{"/", "/checkout"} {
 		page, err := sitecheck.ParsePage(origin + path)
 		check(t, err)
@@ -53,7 +52,12 @@ func (s *sale) checkSite(t *testing.T, origin string, opts sitecheck.Options) si
 	}
 	report, err := sitecheck.Run(t.Context(), opts)
 	check(t, err)
+	return report
+}
 
+// checkSite runs the site check, and wants it to do no harm.
+func (s *sale) checkSite(t *testing.T, origin string, opts sitecheck.Options) sitecheck.Report {
+	report := runSiteCheck(t, origin, opts)
 	for _, r := range s.standIn.Requests() {
 		if r.Method != http.MethodGet || strings.Contains(fmt.Sprint(r), staffCode) {
 			t.Errorf("the shop got %v", r)
@@ -124,10 +128,14 @@ func TestSiteCheckFailsFaultyProxies(t *testing.T) {
 		"1.10.0, overriding cache": {inNginxSite(oldNginx, "", overriding), "purge"},
 		"1.11.0, Traefik":          {ofRelease(v111, reservedFronts["reserved traefik"]), "forged Forwarded"},
 
-		"cached page":    {atCheckout(overriding), "after staff"},
-		"hidden cookie":  {atCheckout("proxy_hide_header Set-Cookie;"), "cookie is removed"},
-		"error page":     {atCheckout("proxy_intercept_errors on; error_page 429 /static/shop.css;"), "429 is replaced"},
-		"bypassed page":  {with("location /checkout { proxy_pass http://127.0.0.1:8345; }"), "bypasses"},
+		"cached page":   {atCheckout(overriding), "after staff"},
+		"hidden cookie": {atCheckout("proxy_hide_header Set-Cookie;"), "cookie is removed"},
+		"error page":    {atCheckout("proxy_intercept_errors on; error_page 429 /static/shop.css;"), "429 is replaced"},
+		"bypassed page": {with("location /checkout { proxy_pass http://127.0.0.1:8345; }"), "bypasses"},
+		"PHP location":  {with(`location ~ \.php$ { proxy_pass http://127.0.0.1:8345; }`), "at /index.php"},
+		"changed path": {
+			with("location /checkout { proxy_pass http://ticketing_gates/pay; } location /pay { return 404; }"), `on to "/pay"`,
+		},
 		"removed cookie": {with(`proxy_set_header Cookie "";`), "removed from requests"},
 		"rate limit":     {with("limit_req zone=few burst=40 nodelay;").edited("limit_req_dry_run on;", ""), "quick requests"},
 		"location's error page": {
@@ -140,6 +148,22 @@ func TestSiteCheckFailsFaultyProxies(t *testing.T) {
 	}, func(t *testing.T, c fault) {
 		report := startCheckedSale(t, c.front).checkOwnFront(t, shortPoll)
 		gatetest.Equal(t, "a failure says "+c.says, hasFinding(report, sitecheck.Fail, c.says), true)
+	})
+}
+
+// One member is left, which still knows the semaphore.
+func TestSiteCheckFailsWithoutALeaderAndAShop(t *testing.T) {
+	sideBySide(t, map[string]front{"in front": nginxInFront, "forward-auth": forwardAuthFronts["nginx"]}, func(t *testing.T, f front) {
+		s := startSite(t, f, 3, freeAddress(t), "--staff", writeStaff(t))
+		for _, node := range s.servers.Members[1:] {
+			node.Kill()
+		}
+		await(t, "no leader", func() bool { return s.servers.Leader() == nil })
+
+		report := runSiteCheck(t, "http://"+s.front, sitecheck.Options{LongPoll: shortPoll})
+		for _, text := range []string{"no leader", "staff get status 502"} {
+			gatetest.Equal(t, "a failure says "+text, hasFinding(report, sitecheck.Fail, text), true)
+		}
 	})
 }
 

@@ -101,6 +101,10 @@ func TestWooCommerceMustRefuseStrangers(t *testing.T) {
 		"no API":           {gates: preset, shop: wooCommerce{olderPlugin: true, noAPI: true}.rule()},
 		"denied login":     {gates: preset, shop: correct, rule: at(`^/wp-login`, answers(403, ""))},
 
+		"no error": {
+			gates: preset, shop: correct, warns: "reports no error",
+			rule: at(`^/wp-json/`, answers(200, `{"errors":[]}`, "Ticketing-Plugin: entry")),
+		},
 		"no sign":      {gates: preset, shop: wooCommerce{noPlugin: true, noAPI: true}.rule(), warns: "Install the plugin"},
 		"another sale": {gates: protect("/(tickets|cart)"), shop: wooCommerce{noPlugin: true}.rule(), warns: "anyone can order"},
 

@@ -77,6 +77,9 @@ func (s *site) checkPlugin(ctx context.Context) verdict {
 			advise(cureEntry)
 	case cart.contains("ticketing_not_admitted"):
 		return ok("the plugin refuses a stranger's cart")
+	case cart.isCart() && cart.showsPlugin():
+		return warn("the plugin gets Ticketing-Entry, but WooCommerce reports no error for a stranger's cart").
+			advise("Let the room cover the whole shop, and try to order without a turn (docs/WOOCOMMERCE.md).")
 	case cart.isCart():
 		// A room that leaves the cart open may be meant for another part of the site.
 		return failOrWarn(s.protects(ctx, dir+cartPath), "WooCommerce accepts a stranger's cart, so anyone can order").
