@@ -1,4 +1,5 @@
 // The form for codes: it shows the operator's messages, and leaves once the sale needs no code.
+import {writeText, writtenText} from "../script/writing.js";
 import {next, requestPlace} from "./common.js";
 
 const pollEvery = 30000; // ms
@@ -8,7 +9,7 @@ const staysWithPlace = location.pathname === "/.gate/code";
 /** @type {(id: string, value?: string) => void} */
 function show(id, value) {
   const element = /** @type {HTMLElement} */ (document.getElementById(id));
-  if (element.textContent !== (value || "")) element.textContent = value || "";
+  writeText(element, value || "");
   element.hidden = !value;
 }
 
@@ -40,6 +41,8 @@ async function poll() {
 }
 
 if (document.querySelector("#code[required]")) {
+  // This records the texts before a browser translates them.
+  for (const element of document.querySelectorAll("#message, #reason")) writeText(element, writtenText(element));
   document.addEventListener("visibilitychange", () => document.hidden || poll());
   document.addEventListener("resume", poll);
   setInterval(poll, pollEvery * (0.7 + 0.3 * Math.random()));

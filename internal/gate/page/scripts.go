@@ -22,8 +22,8 @@ type Script struct {
 }
 
 var (
-	waitingScript = newScript("common", "schedule", "waiting")
-	formScript    = newScript("link", "common", "form")
+	waitingScript = newScript("common", "schedule", "writing", "announcer", "waiting")
+	formScript    = newScript("link", "common", "writing", "form")
 	linkScript    = newScript("link")
 )
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"html/template"
+	"maps"
 	"strconv"
 	"strings"
 
@@ -22,8 +23,9 @@ type view struct {
 	TextJSON template.JS // Text, encoded once
 
 	Script          *Script
-	EarlyScript     *Script // runs before the scripts of a custom template; nil if that has none
-	FallbackRefresh int     // seconds until a reload if Script cannot run; 0 for none
+	ScriptText      template.JS // TextJSON without the words that only the form for codes has
+	EarlyScript     *Script     // runs before the scripts of a custom template; nil if that has none
+	FallbackRefresh int         // seconds until a reload if Script cannot run; 0 for none
 
 	// Content, and each of its fields:
 	Content      Content
@@ -50,8 +52,17 @@ type view struct {
 
 // newView returns what the pages of one language share.
 func newView(title, language string, text map[string]string) view {
+	forScript := maps.Clone(text)
+	maps.DeleteFunc(forScript, func(name, _ string) bool { return strings.HasPrefix(name, "code_") })
+	return view{
+		Title: cmp.Or(title, text["title"]), Language: language, Text: text, TextJSON: encodeText(text),
+		Script: waitingScript, ScriptText: encodeText(forScript),
+	}
+}
+
+func encodeText(text map[string]string) template.JS {
 	encoded, _ := json.Marshal(text) // cannot fail, and escapes <
-	return view{Title: cmp.Or(title, text["title"]), Language: language, Text: text, TextJSON: template.JS(encoded), Script: waitingScript}
+	return template.JS(encoded)
 }
 
 // with returns a copy of v for one request.

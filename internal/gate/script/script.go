@@ -11,13 +11,16 @@ import (
 var files embed.FS
 
 // modules are the files of gate.js, each after those that it imports.
-var modules = []string{"gate", "schedule", "layer", "dialog", "admission", "order", "response", "fetch", "xhr", "handover", "main"}
+var modules = []string{
+	"gate", "schedule", "layer", "writing", "announcer", "figure", "dialog",
+	"admission", "order", "response", "fetch", "xhr", "handover", "main",
+}
 
 // Source is the text of gate.js.
 var Source = []byte("// Makes a storefront's calls wait for their turn. See docs/STOREFRONTS.md of Ticketing.\n" + Join(files, modules))
 
 // Join makes one classic script of the modules, which then share a scope. A page runs that before its own scripts, whereas it
-// would defer a module. Each import must be one line, and comments and indentation are left out.
+// would defer a module. Comments and indentation are left out. Each import must be one line, and no string may contain "; // ".
 // A module that own lacks is taken from this package.
 func Join(own embed.FS, modules []string) string {
 	var script strings.Builder
@@ -29,6 +32,9 @@ func Join(own embed.FS, modules []string) string {
 		}
 		for line := range strings.Lines(string(source)) {
 			line = strings.TrimSpace(line)
+			if statement, _, hasComment := strings.Cut(line, "; // "); hasComment {
+				line = statement + ";"
+			}
 			if !isOmitted(line) {
 				script.WriteString(strings.TrimPrefix(line, "export ") + "\n")
 			}
