@@ -56,6 +56,6 @@ func TestForgottenWaiterJoinsOnceTheSemaphoreExists(t *testing.T) {
 	successor.SetSemaphore("door", 0)
 	joined := b.Poll()
 	equal(t, "state", joined.State, queue.StateWaiting)
-	equal(t, "has a new place", joined.ID != former, true)
+	equal(t, "reference", joined.ID, former)
 	equal(t, "reference at the next poll", b.Poll().ID, joined.ID)
 }

@@ -161,6 +161,7 @@ func (q *Queue) findOrJoinCode(ctx context.Context, v ticket.Visitor, how Inquir
 	case !how.replaces(cmp.Or(ended, CauseUnknown)):
 		return p, v
 	}
+	former := v
 	p, v = q.joinCode(v.ID)
 	if p.State == StateAdmitted && !q.visits.isRunning(v) {
 		// The server still has the permit of the previous visit, because its release or its expiry is on the way.
@@ -169,8 +170,7 @@ func (q *Queue) findOrJoinCode(ctx context.Context, v ticket.Visitor, how Inquir
 		}
 		p, v = q.joinCode(v.ID)
 	}
-	p.Ended = ended
-	return p, v
+	return afterRejoin(p, v, former, ended)
 }
 
 // joinCode finds the code's reservation, or creates one.

@@ -77,37 +77,33 @@ func (q *Queue) findOrJoin(ctx context.Context, v ticket.Visitor, how Inquiry, f
 		q.places.notice(v, p, from)
 		q.places.update(v, p)
 	}
-	ended, former := p.Ended, v
-	if p.State != StateLost || !how.replaces(cmp.Or(ended, CauseUnknown)) {
+	switch {
+	case p.State != StateLost || !how.replaces(cmp.Or(p.Ended, CauseUnknown)):
 		return p, v
+	case p.Ended == "":
+		return q.joinFrom(v, from)
 	}
-	if ended != "" {
-		// A client that never replaces its ticket may have had later visits.
-		v = q.visits.recall(v.Successor())
-		if v.WasAdmitted() {
-			return q.findOrJoin(ctx, v, how, from)
-		}
-	}
-	// A recovery may bring a forgotten place back, so its ticket is kept until the server has responded to the new join.
-	forgotten := ended == CauseUnknown
+	return q.rejoin(ctx, v, p.Ended, how, from)
+}
+
+// joinFrom joins within the limit of the network from. If that gives no place, the ticket has no serial.
+func (q *Queue) joinFrom(v ticket.Visitor, from netip.Prefix) (Place, ticket.Visitor) {
+	unjoined := ticket.Visitor{ID: v.ID}
 	if !q.places.enter(v, from) {
-		if forgotten {
-			v = former
-		}
-		return q.crowdedOut(from, ended), v
+		return q.crowdedOut(from), unjoined
 	}
 	res, err := q.join(v)
-	p, v = q.describe(v, res, true, err)
-	q.places.update(v, p)
-	if forgotten && p.State == StateOutage { // as while the semaphore is missing
-		p.ID = former.Reference()
-		return p, former
+	p, v := q.describe(v, res, true, err)
+	if err != nil {
+		v = unjoined
 	}
-	p.Ended = ended
+	q.places.update(v, p)
 	return p, v
 }
 
 // find returns the visitor's place without joining. The state is lost if there is none, and Ended is empty if there never was one.
+//
+// It asks for a waiter's ID without the serial, because a recovery may have brought back a place from before the ticket's.
 func (q *Queue) find(ctx context.Context, v ticket.Visitor, how Inquiry) (Place, ticket.Visitor) {
 	v = q.visits.recall(v)
 	lost := Place{State: StateLost, ID: v.Reference()}
@@ -119,7 +115,7 @@ func (q *Queue) find(ctx context.Context, v ticket.Visitor, how Inquiry) (Place,
 		}
 		lost.Ended = ended
 	case v.Serial != 0, how == Peek: // a ticket may have joined through another gate
-		res := q.server.client.Ref(lost.ID, v.SerialText())
+		res := q.server.client.Ref(lost.ID, "")
 		mayPollLong, err := q.refresh(ctx, res, how)
 		if !errors.Is(err, reservation.ErrNotFound) {
 			return q.describe(v, res, mayPollLong, err)
@@ -200,8 +196,8 @@ func isNear(s reservation.Status) bool {
 // describe turns the outcome of a join or poll into a place and a ticket.
 func (q *Queue) describe(v ticket.Visitor, res *reservation.Reservation, mayPollLong bool, err error) (Place, ticket.Visitor) {
 	p := Place{ID: v.Reference()}
-	serial := v.Serial
-	if err == nil && serial == 0 {
+	var serial uint64
+	if err == nil {
 		serial, err = strconv.ParseUint(res.Serial(), 10, 64)
 	}
 	if err != nil {

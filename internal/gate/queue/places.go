@@ -158,7 +158,7 @@ func (s *places) sweep() {
 }
 
 // crowdedOut returns the place of a visitor who may not join because of Options.PlacesPerAddress.
-func (q *Queue) crowdedOut(from netip.Prefix, ended reservation.Cause) Place {
+func (q *Queue) crowdedOut(from netip.Prefix) Place {
 	q.opts.Faults.Warn("an address has reached --places-per-address; if it is a proxy's, see --trusted-proxies", "error", from.String())
-	return Place{State: StateFull, SharedAddress: true, Ended: ended, PollAfter: q.hints.whileCrowdedOut(q.opts.Now())}
+	return Place{State: StateFull, SharedAddress: true, PollAfter: q.hints.whileCrowdedOut(q.opts.Now())}
 }

@@ -7,8 +7,8 @@
 //
 // A buyer joins and polls in locate.go, within the limit per address of places.go, and is told the
 // operator's news by notice.go. Where the server gives no poll hint, hints.go does. After the grant,
-// visits.go keeps the permit. A code (codes.go) is a reservation's ID, so the server itself allows it
-// one place. Joins and polls travel in batches.
+// visits.go keeps the permit. rejoin.go replaces a place that is gone. A code (codes.go) is a
+// reservation's ID, so the server itself allows it one place. Joins and polls travel in batches.
 package queue
 
 import (

@@ -14,14 +14,10 @@ import (
 	"github.com/ticketing-go/ticketing/internal/launch"
 )
 
-// Each buyer's requests alternate between a released gate and a new one, in a room that does not have the default name.
-func TestGatesOfBothReleasesShareARoom(t *testing.T) {
-	t.Parallel()
+// startGatesOfBothReleases returns the URLs of a released gate and a new one, for the semaphore gig.
+func startGatesOfBothReleases(t *testing.T, f *fleet.Fleet) (rooms []string) {
 	shop := httptest.NewServer(gatetest.NewShop())
-	defer shop.Close()
-	f := startFleet(t, fleet.Options{Nodes: 1, HTTP: true, Env: []string{adminToken, "PERSIST=all"}})
-	control(t, f, http.MethodPatch, "gig", `{"capacity": 1}`)
-	var rooms []string
+	t.Cleanup(shop.Close)
 	for _, programs := range []string{*released, *current} {
 		gate, err := launch.Gate(t.Context(), daemon.Options{
 			Bin:  filepath.Join(programs, "ticketing"),
@@ -32,6 +28,15 @@ func TestGatesOfBothReleasesShareARoom(t *testing.T) {
 		t.Cleanup(gate.Kill)
 		rooms = append(rooms, "http://"+gate.Addr)
 	}
+	return rooms
+}
+
+// Each buyer's requests alternate between a released gate and a new one, in a room that does not have the default name.
+func TestGatesOfBothReleasesShareARoom(t *testing.T) {
+	t.Parallel()
+	f := startFleet(t, fleet.Options{Nodes: 1, HTTP: true, Env: []string{adminToken, "PERSIST=all"}})
+	control(t, f, http.MethodPatch, "gig", `{"capacity": 1}`)
+	rooms := startGatesOfBothReleases(t, f)
 
 	var buyers []*gatetest.Browser
 	var ids []string

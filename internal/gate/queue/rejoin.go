@@ -1,0 +1,84 @@
+package queue
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"strconv"
+
+	"github.com/ticketing-go/ticketing/client/reservation"
+	"github.com/ticketing-go/ticketing/internal/gate/ticket"
+)
+
+// rejoin replaces the place or visit of former, which has ended for that cause.
+//
+// A waiter whom the server has forgotten keeps the ID, and so finds the old place if a recovery
+// brings it back. Anyone else becomes the ticket's successor, so a recovery gives no further turn to
+// a buyer who has had one. Either way, the new place has a new serial, and its visit a new name.
+//
+// Two copies of a ticket can fall under different rules, and a gate before 1.13 always takes the
+// successor. So each rule first looks for a place that the other has made.
+func (q *Queue) rejoin(ctx context.Context, former ticket.Visitor, ended reservation.Cause, how Inquiry, from netip.Prefix) (Place, ticket.Visitor) {
+	v, err := q.nextTicket(former, ended)
+	if err != nil {
+		return afterRejoin(q.describeFailure(v, err), ticket.Visitor{ID: v.ID}, former, ended)
+	}
+	if v.WasAdmitted() { // a client that never replaces its ticket may have had later visits
+		return q.findOrJoin(ctx, v, how, from)
+	}
+	p, v := q.joinFrom(v, from)
+	return afterRejoin(p, v, former, ended)
+}
+
+// nextTicket returns the ticket with which former joins again, or that of a later visit. With an
+// error, it assumes that no copy has joined.
+func (q *Queue) nextTicket(former ticket.Visitor, ended reservation.Cause) (ticket.Visitor, error) {
+	successor := q.visits.recall(former.Successor())
+	switch {
+	case successor.WasAdmitted():
+	case ended == CauseUnknown:
+		serial, err := q.currentSerial(successor)
+		if err != nil || serial == 0 {
+			return former, err
+		}
+	case former.WasAdmitted():
+		serial, err := q.currentSerial(former)
+		if err != nil {
+			return successor, err
+		}
+		if serial > former.Serial {
+			return q.visits.recall(ticket.Visitor{ID: former.ID, Serial: serial}), nil
+		}
+	}
+	return successor, nil
+}
+
+// currentSerial returns the serial of the reservation that has v's ID, or 0 if there is none. It claims no offer.
+func (q *Queue) currentSerial(v ticket.Visitor) (serial uint64, err error) {
+	err = q.server.call(func(ctx context.Context) error {
+		res, err := q.server.client.Get(ctx, v.Reference())
+		if err != nil {
+			return err
+		}
+		serial, err = strconv.ParseUint(res.Serial(), 10, 64)
+		return err
+	})
+	if errors.Is(err, reservation.ErrNotFound) {
+		return 0, nil
+	}
+	return serial, err
+}
+
+// afterRejoin returns what the client gets after an attempt to replace the place of former. A forgotten
+// waiter who has got no new place keeps the ticket, because one without a serial would join again even
+// if an operator has removed the recovered place.
+func afterRejoin(p Place, v, former ticket.Visitor, ended reservation.Cause) (Place, ticket.Visitor) {
+	p.Ended = ended
+	if ended != CauseUnknown || v.Serial != 0 {
+		return p, v
+	}
+	if p.State == StateOutage { // as while the semaphore is missing
+		p.ID, p.Ended = former.Reference(), ""
+	}
+	return p, former
+}
