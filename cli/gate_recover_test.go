@@ -80,7 +80,7 @@ func TestGateKeepsItsTicketsThroughARecovery(t *testing.T) {
 
 	g := startGate(t, l.args+dir, "TICKETING_GATE_SECRET="+otherGateSecret+","+gateSecret)
 	for i := len(l.waiters) - 1; i >= 0; i-- {
-		if place := awaitPlace(t, g.browser(l.waiters[i].Cookie), "paused"); place.ID != l.ids[i] {
+		if place := awaitPlace(t, g.browser(l.waiters[i].Cookie), "paused"); place.ID != l.ids[i] || place.Ended != "" {
 			t.Errorf("the place %s has become %+v", l.ids[i], place)
 		}
 	}

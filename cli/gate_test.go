@@ -244,6 +244,9 @@ func TestCheckoutSurvivesTheLeaderAndAGate(t *testing.T) {
 	for i, b := range queue {
 		eventually(t, fmt.Sprint("waiter ", i, " has its place"), time.Minute, func() bool {
 			p := b.Poll()
+			if p.Ended != "" {
+				t.Fatalf("waiter %d has lost its place: %+v", i, p)
+			}
 			return p.ID == ids[i] && p.Ahead != nil && *p.Ahead == i
 		})
 	}

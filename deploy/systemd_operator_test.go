@@ -118,7 +118,7 @@ func semaphore(t *testing.T, command string) {
 // waiter is a buyer who keeps the ticket in a header, as a storefront does.
 type waiter struct{ ticket, id string }
 
-type place struct{ State, ID string }
+type place struct{ State, ID, Ended string }
 
 func (w *waiter) post(t *testing.T, path string) (p place) {
 	t.Helper()
@@ -159,7 +159,7 @@ func (w *waiter) expectPlace(t *testing.T) {
 		p = w.post(t, "/.gate/poll")
 		return p.State != "outage"
 	})
-	if want := (place{"paused", w.id}); p != want {
+	if want := (place{State: "paused", ID: w.id}); p != want {
 		t.Errorf("the buyer has %v, want %v", p, want)
 	}
 }

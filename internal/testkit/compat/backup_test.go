@@ -53,7 +53,7 @@ func TestBackupOfAGate(t *testing.T) {
 		recovered := t.TempDir()
 		run(t, *current, "ticketingd", "recover", backups+"/released", recovered)
 		gate, b.URL = startGate(t, programs, flagsFor(recovered)...)
-		if place := awaitPlace(t, b, "paused"); place.ID != id {
+		if place := awaitPlace(t, b, "paused"); place.ID != id || place.Ended != "" {
 			t.Errorf("with the gate in %s, the place %s has become %+v", programs, id, place)
 		}
 		must(t, gate.Stop())

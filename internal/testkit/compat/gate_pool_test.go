@@ -55,7 +55,7 @@ func TestGatesOfBothReleasesShareARoom(t *testing.T) {
 				if passed := b.Visit("/").Status == http.StatusOK; passed != (b == inside) {
 					t.Fatalf("in turn %d, buyer %d passes at %s: %t", turn, turn+i, room, passed)
 				}
-				if place := b.Poll(); place.ID != ids[turn+i] {
+				if place := b.Poll(); place.ID != ids[turn+i] || place.Ended != "" {
 					t.Fatalf("at %s, the place %s has become %+v", room, ids[turn+i], place)
 				}
 			}

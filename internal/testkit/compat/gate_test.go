@@ -84,7 +84,7 @@ func TestGateKeepsItsQueueAndCookies(t *testing.T) {
 		if r := inside.Send(http.MethodPost, "/order"); !strings.Contains(r.Header.Get("Location"), "/thanks") {
 			t.Fatalf("with the gate in %s, the order of the admitted buyer got %d %v", programs, r.Status, r.Header)
 		}
-		if place := awaitPlace(t, next, "waiting"); place.ID != ids[next] {
+		if place := awaitPlace(t, next, "waiting"); place.ID != ids[next] || place.Ended != "" {
 			t.Fatalf("with the gate in %s, the place %s has become %+v", programs, ids[next], place)
 		}
 		join("waiting")
