@@ -10,6 +10,21 @@ import (
 	"github.com/ticketing-go/ticketing/bench/daemon"
 )
 
+func TestGateNamesTheSourceOfARejectedToken(t *testing.T) {
+	t.Parallel()
+	const wrong = "a-token-that-is-wrong"
+	p := startPod(t)
+	_, shop := standInShop(t)
+	check := fmt.Sprintf("gate --check-config --listen 127.0.0.1:0 --shop %s --ticketing %s", shop, daemon.Loopback(p.ports.HTTP()))
+	c := console{"TICKETING_TLS": p.path("ca"), "TICKETING_CLIENT_TOKEN": wrong}
+	c.exits(t, exitBad, "check TICKETING_CLIENT_TOKEN", check)
+
+	c["TICKETING_CLIENT_TOKEN"] = podClientToken
+	file := p.write("wrong-token", wrong)
+	c.exits(t, exitBad, "check --client-token-file", check+" --client-token-file "+file)
+	c.exits(t, exitBad, "--admin-token-file", check+" --rate 5/s --admin "+daemon.Loopback(p.ports.Admin)+" --admin-token-file "+file)
+}
+
 func TestGateFollowsARotationOfItsToken(t *testing.T) {
 	t.Parallel()
 	const next = "the-next-client-token"

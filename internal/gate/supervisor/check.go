@@ -155,7 +155,7 @@ func (s *Supervisor) checkSemaphore(ctx context.Context) error {
 func (s *Supervisor) checkAdmin(ctx context.Context) error {
 	err := s.admin.SetSemaphore(ctx, s.cfg.Semaphore, reservation.Controls{Rate: "invalid"})
 	if err != nil && !errors.Is(err, reservation.ErrInvalid) {
-		return controlsError(err)
+		return s.controlsError(err)
 	}
 	return nil
 }

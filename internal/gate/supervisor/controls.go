@@ -34,7 +34,7 @@ func (s *Supervisor) prepare(ctx context.Context) error {
 	changed := s.changesControls()
 	earlier, _ := s.earlierFlags()
 	if err := s.setControls(ctx); err != nil {
-		return controlsError(err)
+		return s.controlsError(err)
 	}
 	semaphore, err := s.Client.Semaphore(ctx, cfg.Semaphore)
 	switch {
@@ -64,11 +64,27 @@ func (s *Supervisor) checkClient(ctx context.Context) error {
 	case errors.Is(err, reservation.ErrInvalid):
 		return fmt.Errorf("--visit %v is above the server's longest lease, MAX_RESERVATION_LEASE: %w", s.cfg.Visit, err)
 	case errors.Is(err, reservation.ErrUnauthorized):
-		return fmt.Errorf("check TICKETING_CLIENT_TOKEN: %w", err)
+		return fmt.Errorf("check %s: %w", s.clientTokenSource(), err)
 	case errors.Is(err, reservation.ErrIndeterminate): // it names the address
 		return err
 	}
 	return fmt.Errorf("--ticketing: %w", err)
+}
+
+// clientTokenSource names the setting that is in force. Under systemd, the flag's own path is only a copy.
+func (s *Supervisor) clientTokenSource() string {
+	if s.cfg.ClientTokenFile == "" {
+		return "TICKETING_CLIENT_TOKEN"
+	}
+	return "--client-token-file (/etc/ticketing/gate-client-token with the Debian service)"
+}
+
+// adminTokenSource is like clientTokenSource.
+func (s *Supervisor) adminTokenSource() string {
+	if s.cfg.AdminTokenFile == "" {
+		return "TICKETING_ADMIN_TOKEN"
+	}
+	return "the server's token in --admin-token-file (/etc/ticketing/gate-admin-token with the Debian service)"
 }
 
 var errTLSRequired = errors.New("--ticketing: the server responds with HTTP 400, as it does if it requires TLS; " +
@@ -280,9 +296,9 @@ func (s *Supervisor) reportDroppedCodes(door *reservation.Semaphore) {
 }
 
 // controlsError explains why setControls failed.
-func controlsError(err error) error {
+func (s *Supervisor) controlsError(err error) error {
 	if e, ok := errors.AsType[*reservation.Error](err); ok && errors.Is(err, reservation.ErrInvalid) {
 		return UsageError{errors.New(e.Detail)}
 	}
-	return fmt.Errorf("--rate, --capacity and --open-at need --admin and TICKETING_ADMIN_TOKEN: %w", err)
+	return fmt.Errorf("--rate, --capacity and --open-at need --admin and %s: %w", s.adminTokenSource(), err)
 }
