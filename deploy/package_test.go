@@ -55,6 +55,7 @@ func TestPackage(t *testing.T) {
 	if err := markdown.CheckLinks(filepath.Join(dir, "extracted/usr/share/doc/ticketing"), ".."); err != nil {
 		t.Errorf("in the Debian package: %v", err)
 	}
+	checkProxyFiles(t, filepath.Join(dir, "extracted/usr/share/ticketing"))
 	checkNotices(t, filepath.Join(dir, "extracted/usr/share/doc/ticketing/copyright"),
 		filepath.Join(dir, "extracted/usr/bin/ticketingd"), filepath.Join(dir, "extracted/usr/bin/ticketing"))
 	if clean(t) {
@@ -84,6 +85,7 @@ func tryArchive(t *testing.T, folder string) {
 	if err := markdown.CheckLinks(folder, ".."); err != nil {
 		t.Errorf("in the archive: %v", err)
 	}
+	checkProxyFiles(t, filepath.Join(folder, "deploy"))
 	checkNotices(t, filepath.Join(folder, "THIRD_PARTY_NOTICES"), filepath.Join(folder, "ticketingd"), filepath.Join(folder, "ticketing"))
 	begin, _, found := strings.Cut(string(read(t, filepath.Join(folder, "README.md"))), "\n## ")
 	commands := regexp.MustCompile(`(?m)^    (\S+)`).FindAllStringSubmatch(begin, -1)
@@ -105,6 +107,13 @@ func tryArchive(t *testing.T, folder string) {
 			t.Errorf("the archive has deploy/%s, which needs the source", name)
 		}
 	}
+}
+
+// checkProxyFiles requires that dir has every file for a proxy, and the WooCommerce plugin.
+func checkProxyFiles(t *testing.T, dir string) {
+	t.Helper()
+	run(t, "diff", "--recursive", "--exclude=e2e", "--exclude=README.md", "gate", filepath.Join(dir, "gate"))
+	run(t, "diff", "woocommerce/ticketing-gate.php", filepath.Join(dir, "woocommerce"))
 }
 
 func deb(version string) string { return "ticketing_" + version + "_" + runtime.GOARCH + ".deb" }
