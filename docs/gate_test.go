@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ticketing-go/ticketing/internal/testkit/markdown"
 )
@@ -17,72 +18,91 @@ arrive() { for i in {1..200}; do must_wait "buyer-$i"; [ ! -e scheduled ] || ret
 await_entry() { for _ in {1..600}; do [ "$(browse "$1")" != 200 ] || return 0; sleep 0.1; done; exit 1; }
 await_room() { until curl -sf -o /dev/null "http://127.0.0.1:$1/.gate/health"; do sleep 0.05; done; }
 stop_gate() { kill "$gate"; wait "$gate"; }
-start_cluster() {
-  for i in 1 2 3; do ip address add "10.0.0.$i/32" dev lo; done
-  export TICKETING_CLIENT_TOKEN=a-client-token-for-the-guide TICKETING_ADMIN_TOKEN=an-admin-token-for-the-guide
-  CLIENT_TOKENS=$TICKETING_CLIENT_TOKEN ADMIN_TOKEN=$TICKETING_ADMIN_TOKEN ticketingd --http-bind 0.0.0.0:5290 --admin-bind 0.0.0.0:5280 &
-  await_port 5280
-  until ticketing status >/dev/null; do sleep 0.05; done
-}
 `
 
-// TestGateGuide follows GATE.md and GATE-DEPLOYMENT.md by the rules of TestTutorials. Before a block with the option restart, the reader
-// has pressed Ctrl-C. One with the option cluster needs servers at the guide's addresses.
+// gateOfTheDeployment stands in for the service, once GATE_FLAGS is set.
+const gateOfTheDeployment = `stop_gate
+eval "exec ticketing gate --data-dir sale ${GATE_FLAGS/--observe/}" &
+await_port 8080; await_room 8080; await_entry buyer-248
+`
+
+// gateGuideChecks has what runs before and after a named block of the guides.
+var gateGuideChecks = map[string]struct{ before, after string }{
+	"staff": {before: "mkdir sale\n", after: "cp staff.csv ..; cd ..\n" + gateOfTheDeployment},
+	"pause": {after: "must_wait buyer-249"},
+	"schedule": {
+		before: "arrive & crowd=$!\n",
+		after: "touch scheduled; wait $crowd; must_wait buyer-250; ticketing semaphore show door --data-dir sale --json >door.json\n" +
+			`grep -q '"shuffle": true' door.json; grep -q '"granted": 0' door.json`,
+	},
+	"controls": {after: "must_wait buyer-250; ticketing semaphore set door --data-dir sale --open-at now; await_entry buyer-250"},
+	"close":    {after: "must_enter buyer-250"},
+	"reopen":   {after: "await_entry buyer-251"},
+}
+
+// TestGateGuide follows GATE.md by the rules of TestTutorials, with the flags, the staff code and the site check of GATE-DEPLOYMENT.md.
+// TestUnitsUnderSystemd in deploy follows both pages with the package and nginx.
 func TestGateGuide(t *testing.T) {
-	start := installedPrograms(t)
-	page, err := markdown.Read("GATE.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	deployment, err := markdown.Read("GATE-DEPLOYMENT.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	blocks := slices.Concat(page.Blocks, deployment.Blocks)
-	blocks = slices.DeleteFunc(blocks, func(b markdown.Block) bool { return b.Language != "sh" && b.Language != "text" })
-	steps := []string{start + gateGuidePrelude}
-	for _, b := range blocks {
-		before, after := "", ""
-		if has(b, "background") { // kill must reach the program, not a subshell
-			b.Code = "exec " + b.Code
-		}
-		if b.Options["ports"] == "8080" {
-			after = "\ngate=$!; await_room 8080"
-		}
-		switch {
-		case has(b, "cluster"):
-			before, after = "stop_gate; start_cluster\n", "await_room 8080; await_room 8081; await_entry buyer-254"
-		case has(b, "restart"):
-			before = "stop_gate\n"
-			if strings.Contains(b.Code, "--off") {
-				after += "\nmust_enter buyer-251; must_enter buyer-252 '.gate/code?to=/'"
-			}
-		case strings.Contains(b.Code, "semaphore reset"):
-			before = "must_wait buyer-249; arrive & crowd=$!\n"
-			after = "touch scheduled; wait $crowd; must_wait buyer-250; ticketing semaphore show door --data-dir sale --json >door.json\n" +
-				`grep -q '"shuffle": true' door.json; grep -q '"granted": 0' door.json`
-		case strings.Contains(b.Code, "--open-at +2m"):
-			after = "ticketing semaphore set door --data-dir sale --open-at now; await_entry buyer-250"
-		}
-		steps = append(steps, before+commands(t, b)+after)
+	steps := []string{installedPrograms(t) + gateGuidePrelude}
+	trial := gateBlocks(t, "GATE.md", "background", "pause")
+	flags := gateBlocks(t, "GATE-DEPLOYMENT.md", "flags", "start")
+	flags[0].Language = "sh" // systemd reads it as a shell would
+	blocks := slices.Concat(trial, flags, gateBlocks(t, "GATE-DEPLOYMENT.md", "staff", "door"), gateBlocks(t, "GATE.md", "pause", ""))
+	here := strings.NewReplacer(
+		"https://127.0.0.2 --shop-local --cookie-domain tickets.example.com", "http://127.0.0.1:8345",
+		"https://tickets.example.com", "http://127.0.0.1:8080",
+		"/var/lib/ticketing-gate", "sale",
+		"2027-06-01", time.Now().AddDate(0, 0, 2).Format(time.DateOnly),
+	)
+	for i := range blocks {
+		blocks[i].Code = here.Replace(blocks[i].Code)
+		steps = append(steps, gateGuideStep(t, blocks[i]))
 	}
 	out := bash(t, isolated, strings.Join(steps, "\necho '"+separator+"'\n"))
 	t.Log(out)
 	compare(t, blocks, strings.Split(out, separator)[1:])
 }
 
-// The command takes most of a minute, so only TestGateGuide runs it.
-func TestSiteCheckPrintsTheGuidesCommand(t *testing.T) {
-	guide, err := markdown.Read("GATE.md")
+func gateGuideStep(t *testing.T, b markdown.Block) string {
+	if b.Options["ports"] == "8080" {
+		b.Code = "exec " + b.Code // kill must reach the program, not a subshell
+		return commands(t, b) + "\ngate=$!; await_room 8080; must_enter buyer-247"
+	}
+	for name, check := range gateGuideChecks {
+		if has(b, name) {
+			return check.before + commands(t, b) + check.after
+		}
+	}
+	return commands(t, b)
+}
+
+// gateBlocks returns the blocks of a page from the first with the option from, up to one with the option until or the end.
+func gateBlocks(t *testing.T, path, from, until string) []markdown.Block {
+	t.Helper()
+	page, err := markdown.Read(path)
 	if err != nil {
 		t.Fatal(err)
 	}
+	start := slices.IndexFunc(page.Blocks, func(b markdown.Block) bool { return has(b, from) })
+	if start < 0 {
+		t.Fatalf("%s has no block %s", path, from)
+	}
+	end := slices.IndexFunc(page.Blocks, func(b markdown.Block) bool { return has(b, until) })
+	if end < 0 {
+		end = len(page.Blocks)
+	}
+	return page.Blocks[start:end]
+}
+
+// The command takes most of a minute, so only TestGateGuide runs it.
+func TestSiteCheckPrintsTheGuidesCommand(t *testing.T) {
+	tested := gateBlocks(t, "GATE-DEPLOYMENT.md", "check", "")[0]
 	page, err := markdown.Read("SITE-CHECK.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, block := range page.Blocks {
-		if !slices.ContainsFunc(guide.Blocks, func(b markdown.Block) bool { return b.Code == block.Code }) {
+		if block.Language == "sh" && block.Code != tested.Code {
 			t.Errorf("no test runs %q", block.Code)
 		}
 	}

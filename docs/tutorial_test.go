@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -145,8 +144,7 @@ func compare(t *testing.T, blocks []markdown.Block, outputs []string) {
 			continue
 		}
 		compared++
-		pattern := strings.NewReplacer("…", ".*", "\n", "$(?s:.*)^").Replace(regexp.QuoteMeta(strings.TrimSpace(b.Code)))
-		if !regexp.MustCompile("(?m)^" + pattern + "$").MatchString(outputs[i-1]) {
+		if !b.Matches(outputs[i-1]) {
 			t.Errorf("%sprinted:%s\nbut the page shows:\n%s", blocks[i-1].Code, outputs[i-1], b.Code)
 		}
 	}

@@ -29,6 +29,12 @@ type Block struct {
 	Code     string
 }
 
+// Matches reports whether output has the block's lines in their order. … matches anything within a line.
+func (b Block) Matches(output string) bool {
+	pattern := strings.NewReplacer("…", ".*", "\n", "$(?s:.*)^").Replace(regexp.QuoteMeta(strings.TrimSpace(b.Code)))
+	return regexp.MustCompile("(?m)^" + pattern + "$").MatchString(output)
+}
+
 // Snippet is an indented code block or inline code.
 type Snippet struct {
 	Heading string // of its section
