@@ -225,8 +225,9 @@ func (s *scenario) recoverGate() {
 		s.add("check_visitors 4 3 2 1 0; visit anna | grep paused; check_gate_token %s", token)
 	}
 
-	// The operator chooses the wrong backup, and starts over.
+	// The buyers whom the wrong backup lacks poll in reverse order, and the operator starts over.
 	followPage("backup=$lab/outdated\n")
+	s.add("await is_at emil 2; await is_at dora 3; await is_at cleo 4")
 	followPage(variables)
 	s.add("check_visitors 4 3 2 1 0")
 	s.add("bash %s", s.file(places.Replace(s.printed("gate-resume"))))
