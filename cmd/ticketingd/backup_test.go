@@ -24,7 +24,8 @@ func TestBackupExitCodes(t *testing.T) {
 func TestSignalEndsABackupAndLeavesNothing(t *testing.T) {
 	dir, parent := t.TempDir(), t.TempDir()
 	endless := filepath.Join(dir, "sparse")
-	err := errors.Join(os.WriteFile(filepath.Join(dir, "acked"), nil, 0o600), os.WriteFile(endless, nil, 0o600), os.Truncate(endless, 1<<40))
+	err := errors.Join(os.WriteFile(filepath.Join(dir, "identity.json"), nil, 0o600), os.WriteFile(filepath.Join(dir, "acked"), nil, 0o600),
+		os.WriteFile(endless, nil, 0o600), os.Truncate(endless, 1<<40))
 	if err != nil {
 		t.Fatal(err)
 	}
