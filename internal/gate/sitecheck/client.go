@@ -88,7 +88,9 @@ func (c *client) getPatiently(ctx context.Context, uri string, h headers) *respo
 	r := c.get(ctx, uri, h)
 	for attempt := 1; attempt < maxAttempts && r.mayBeTemporary(); attempt++ {
 		pause(ctx, retryPause)
+		previous := r
 		r = c.get(ctx, uri, h)
+		r.followsError = previous.isServerError()
 	}
 	return r
 }

@@ -52,7 +52,7 @@ func (s *site) checkPage(ctx context.Context, page *url.URL) {
 	}
 	cache, staff := s.checkCache(ctx, page, login.cookieFor(page))
 	if staff != nil {
-		record("shop", judgeShop(staff))
+		record("shop", judgeShop(staff, s.briefErrors))
 	}
 	// This verdict stands even if the run has ended, because it may say to purge.
 	s.results.add("cache", page.String(), cache)

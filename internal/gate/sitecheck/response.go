@@ -24,6 +24,8 @@ type response struct {
 	body   []byte
 	err    error
 
+	followsError bool // the previous attempt has got a server error
+
 	ticket          *http.Cookie // the gate's cookie, if it is set
 	setsOtherCookie bool
 	echo            echo.Reply // zero for any other response

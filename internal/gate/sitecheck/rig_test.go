@@ -234,9 +234,13 @@ func startGate(t *testing.T, server *reservation.Client, shop string, changes ..
 type sentKey struct{}
 
 func (c scenario) startProxy(t *testing.T, gates []string, shop http.Handler) *httptest.Server {
-	var turn atomic.Int64
+	var turns, delayedTurns atomic.Int64
 	quiet := log.New(io.Discard, "", 0)
 	balancer := &httputil.ReverseProxy{Transport: &http.Transport{}, ErrorLog: quiet, Rewrite: func(p *httputil.ProxyRequest) {
+		turn := &turns
+		if strings.Contains(p.In.URL.RawQuery, "delay_") { // long polls run beside the rest, whose order must be fixed
+			turn = &delayedTurns
+		}
 		p.SetURL(&url.URL{Scheme: "http", Host: gates[int(turn.Add(1))%len(gates)]})
 		p.Out.Host, p.Out.Header = p.In.Host, p.In.Header.Clone()
 	}}

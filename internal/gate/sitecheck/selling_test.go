@@ -74,6 +74,7 @@ func TestTheShopMustWork(t *testing.T) {
 	runAll(t, map[string]scenario{
 		"one error":      {rule: at(`^/cart$`, after(2, once(answers(500, ""))))},
 		"unreachable":    {gates: noShop, fails: "FAIL  shop"},
+		"at one gate":    {secondGate: noShop, paths: []string{"/cart"}, warns: "each gate's --shop"},
 		"broken":         {shop: answers(500, ""), fails: "status 500"},
 		"loop":           {shop: redirectsToItself(), fails: "to itself"},
 		"new session":    {shop: redirectsToItself("Set-Cookie: session=1"), warns: "staff get a redirect"},
@@ -94,7 +95,7 @@ func TestARedirectToLoopbackFails(t *testing.T) {
 		"%":                          Warn,
 	} {
 		page := &url.URL{Scheme: "https", Host: "shop.test", Path: "/cart"}
-		got := judgeShop(&response{url: page, status: 302, header: http.Header{"Location": {target}}})
+		got := judgeShop(&response{url: page, status: 302, header: http.Header{"Location": {target}}}, 0)
 		if got.status != want {
 			t.Errorf("%s: got %v, want %s", target, got, want)
 		}

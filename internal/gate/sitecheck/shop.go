@@ -17,16 +17,23 @@ func (s *site) loadAsStaff(ctx context.Context, uri string, asStaff headers) *re
 	patient.timeout *= shopTimeouts
 	ctx, cancel := context.WithTimeout(ctx, patient.timeout)
 	defer cancel()
-	return patient.getPatiently(ctx, uri, asStaff)
+	r := patient.getPatiently(ctx, uri, asStaff)
+	if r.followsError && !r.isOutage() {
+		s.briefErrors++
+	}
+	return r
 }
 
 // judgeShop takes what staff have got for a page at which the gate stops newcomers.
-func judgeShop(staff *response) verdict {
+func judgeShop(staff *response, briefErrors int) verdict {
 	const cureAddress = "Give the shop its public URL, and let it trust Host and X-Forwarded-Proto."
 	switch {
 	case staff.isServerError():
 		return fail("staff get %v, as admitted buyers would", staff).
 			advise("Check that the shop works, and that the gate or the proxy has its address. Their logs have the error.")
+	case staff.isSuccess() && briefErrors > 1:
+		return warn("%d requests of staff succeed only after a server error", briefErrors).
+			advise("Check each gate's --shop, and each of the shop's servers.")
 	case staff.isSuccess():
 		return ok("the shop serves the page to staff")
 	case staff.isRedirectLoop():

@@ -84,6 +84,7 @@ type site struct {
 	// checkPage sets these.
 	probedRooms   map[string]bool // by the name of their cookie
 	doorHasFailed bool
+	briefErrors   int         // of the shop, which a further attempt has overcome
 	staffMustStop bool        // see verdict.stopsStaff
 	served        []*response // to staff, for the marked URLs of protected pages
 }
