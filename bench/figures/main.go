@@ -36,7 +36,7 @@ const place = "figures: written by scripts/bench"
 // ownTables are the parts that have a table of their own, and are measured when they are asked for.
 var ownTables = []string{
 	"growth", "commit", "places", "operator", "http", "reservations", "absent", "batches", "crowd", "gate", "codes", "routes",
-	"costs", "opening", "overload", "tls",
+	"costs", "opening", "overload", "tls", "include",
 	"waiters", "waiters-10x", "waiters-return", "leader-kill", "recovery", "backup", "locks",
 }
 
@@ -67,19 +67,19 @@ type scale struct {
 	costs          costScale
 	opening        openingScale
 	overload       overloadScale
-	tls            tlsScale
+	tls, include   tlsScale
 }
 
 var (
 	whole = scale{
 		warm: time.Second, measure: 3 * time.Second, rounds: 9, waiters: 1_000_000, lease: 2 * time.Minute,
 		ballastKeys: 1_000_000, ballastWaiters: 58_000, idle: 4000, pollers: 10_000, reservations: 1_000_000, crowd: 10_000_000, heapWait: time.Minute,
-		costs: wholeCosts, opening: wholeOpening, overload: wholeOverload, tls: wholeTLS,
+		costs: wholeCosts, opening: wholeOpening, overload: wholeOverload, tls: wholeTLS, include: wholeInclude,
 	}
 	quick = scale{
 		warm: 100 * time.Millisecond, measure: 300 * time.Millisecond, rounds: 1, waiters: 20_000, lease: time.Minute,
 		ballastKeys: 20_000, ballastWaiters: 2000, idle: 500, pollers: 500, reservations: 20_000, crowd: 20_000, heapWait: time.Minute,
-		costs: quickCosts, opening: quickOpening, overload: quickOverload, tls: quickTLS,
+		costs: quickCosts, opening: quickOpening, overload: quickOverload, tls: quickTLS, include: quickInclude,
 	}
 )
 
@@ -107,7 +107,7 @@ func main() {
 	flag.IntVar(&c.runs, "runs", 5, "runs of each measurement")
 	flag.IntVar(&c.readBuffer, "read-buffer", 64<<10, "read buffer of the no-op baseline in `bytes`; the default matches ticketingd")
 	flag.StringVar(&c.only, "only", "", "only these `PARTS`, with commas: the tables of BENCHMARKS.md, which are capacity, waiting-room and failover; or "+
-		"loads, 64x1, waiters, waiters-10x, waiters-return, ballast, memory, cluster, commit, growth, http, reservations, absent, batches, crowd, gate, costs, opening, overload, tls, codes, routes, leader-kill, locks, recovery, backup, places or operator")
+		"loads, 64x1, waiters, waiters-10x, waiters-return, ballast, memory, cluster, commit, growth, http, reservations, absent, batches, crowd, gate, costs, opening, overload, tls, include, codes, routes, leader-kill, locks, recovery, backup, places or operator")
 	flag.StringVar(&c.proxy, "proxy", "", "in the part overload, only this `PROXY`: nginx, haproxy, caddy or traefik")
 	flag.StringVar(&c.write, "write", "", "put the table between the marks in `FILE`, instead of printing it")
 	waiting := flag.Int("waiting", 0, "waiting buyers in the parts absent, batches, crowd, opening and tls; 0: 1,000,000, but 10,000,000 in crowd, 100,000 in opening and 30,000 in tls")
@@ -163,7 +163,7 @@ func (c *command) check(name string) error {
 	switch {
 	case placeOf(name) == "":
 		return fmt.Errorf("--only: unknown part %q; --help lists the parts", name)
-	case c.old != "" && (sections[name] != nil || name == "overload" || name == "tls"):
+	case c.old != "" && (sections[name] != nil || name == "overload" || name == "tls" || name == "include"):
 		return fmt.Errorf("--only %s does not take --old", name)
 	case c.write != "":
 		return marks.Check(c.write, placeOf(name))
@@ -193,6 +193,8 @@ func (c *command) show(ctx context.Context, dir, name string) error {
 		return c.showOpening(ctx, started)
 	case "overload":
 		return c.showOverload(ctx, started)
+	case "include":
+		return c.showInclude(ctx, started)
 	case "tls":
 		return c.showTLS(ctx, started)
 	}
@@ -243,13 +245,13 @@ func (c *command) build(ctx context.Context, dir string) (err error) {
 			return err
 		}
 	}
-	if c.cli == "" && slices.Contains([]string{"gate", "costs", "opening", "overload", "tls", "codes", "recovery", "backup"}, c.only) {
+	if c.cli == "" && slices.Contains([]string{"gate", "costs", "opening", "overload", "tls", "include", "codes", "recovery", "backup"}, c.only) {
 		c.cli, err = daemon.Build(ctx, daemon.CLI, dir)
 		if err != nil {
 			return err
 		}
 	}
-	if c.ceiling == "" && slices.Contains([]string{"http", "gate", "costs", "opening", "overload", "tls"}, c.only) {
+	if c.ceiling == "" && slices.Contains([]string{"http", "gate", "costs", "opening", "overload", "tls", "include"}, c.only) {
 		c.ceiling, err = daemon.Build(ctx, daemon.Ceiling, dir)
 		return err
 	}

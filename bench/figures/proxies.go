@@ -19,6 +19,7 @@ import (
 const (
 	shippedDir     = "deploy/gate/reserved"
 	shopDir        = "deploy/gate/shop"
+	includeDir     = "deploy/gate/include"
 	deploymentPage = "docs/GATE-DEPLOYMENT.md"
 )
 
@@ -154,6 +155,7 @@ type site struct {
 	*sale
 	gates [3]*daemon.Process
 	proxy *daemon.Process
+	shop  string // its address
 }
 
 // withSite runs a site whose gates have these further flags.
@@ -164,7 +166,7 @@ func (c *command) withSite(ctx context.Context, proxy frontProxy, files configFi
 	}
 	defer shop.Kill()
 	return withSaleOf(c.server, 1, func(sale *sale) (err error) {
-		s := &site{sale: sale}
+		s := &site{sale: sale, shop: shop.Addr}
 		for i := range s.gates {
 			s.gates[i], err = s.startGate(c.cli, shop.Addr, flags...)
 			if err != nil {
@@ -195,6 +197,7 @@ func (s *site) writeConfig(files configFiles, port int) error {
 		"127.0.0.1:8080", s.gates[0].Addr,
 		"127.0.0.1:8081", s.gates[1].Addr,
 		"127.0.0.1:8082", s.gates[2].Addr,
+		"127.0.0.1:8345", s.shop,
 		"/etc/traefik", s.Dir,
 	)
 	for name, text := range files {

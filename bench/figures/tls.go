@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/rsa"
@@ -38,6 +39,7 @@ const (
 	certificateFile = "cert.pem"
 	keyFile         = "key.pem"
 	keyBits         = 2048
+	nginxTLS        = "ssl_protocols TLSv1.3; ssl_certificate " + certificateFile + "; ssl_certificate_key " + keyFile + ";\n"
 )
 
 // The periods of an opening through TLS.
@@ -48,9 +50,10 @@ const (
 	periods
 )
 
-// tlsScale is the size and the timetable of the part tls.
+// tlsScale is the size and the timetable of the parts tls and include.
 type tlsScale struct {
 	buyers    int
+	rate      int // admissions per minute; 0 for the example's
 	countdown time.Duration
 	ends      [periods]time.Duration
 }
@@ -72,7 +75,7 @@ func (t tlsScale) formerConnections() int {
 	return formerLimit * t.buyers / exampleBuyers / t.processes()
 }
 
-func (t tlsScale) perMinute() int { return max(exampleRate*t.buyers/exampleBuyers, 1) }
+func (t tlsScale) perMinute() int { return cmp.Or(t.rate, exampleRate*t.buyers/exampleBuyers, 1) }
 
 // tlsOpening is one sale through nginx with TLS, whose browsers are those of `ticketing drill`.
 type tlsOpening struct {
@@ -100,7 +103,7 @@ func (c *command) showTLS(ctx context.Context, started time.Time) error {
 		}
 	}
 	rows := tlsRows(kept, closed)
-	table := size.head() + tableRows(rows) + "\nVersions: " + version + ".\n"
+	table := size.head("room for every buyer", "room for a quarter") + tableRows(rows) + "\nVersions: " + version + ".\n"
 	return errors.Join(c.say(placeOf("tls"), started, 1, table), failedChecks(rows))
 }
 
@@ -114,27 +117,30 @@ func (c *command) playTLS(ctx context.Context, o *tlsOpening) error {
 	if err != nil {
 		return err
 	}
-	return c.withSite(ctx, nginxProxy, files, nil, func(s *site) error {
-		if err := s.announceDraw(time.Now().Add(o.countdown), o.perMinute()); err != nil {
-			return err
-		}
-		ctx, abort := context.WithCancelCause(ctx)
-		defer abort(nil)
-		o.drills = make([]rehearse.RoomOutcome, len(ports))
-		var drills sync.WaitGroup
-		for i, port := range ports {
-			drills.Go(func() { // ends with its process, which ctx kills
-				if err := o.drill(ctx, c.cli, s, i, port.Client); err != nil {
-					abort(err)
-				}
-			})
-		}
-		if err := o.watch(ctx, s); err != nil {
-			abort(err)
-		}
-		drills.Wait()
-		return context.Cause(ctx)
-	})
+	return c.withSite(ctx, nginxProxy, files, nil, func(s *site) error { return o.play(ctx, c.cli, s, ports) })
+}
+
+// play runs the sale, with a drill for each port.
+func (o *tlsOpening) play(ctx context.Context, cli string, s *site, ports []daemon.Ports) error {
+	if err := s.announceDraw(time.Now().Add(o.countdown), o.perMinute()); err != nil {
+		return err
+	}
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	o.drills = make([]rehearse.RoomOutcome, len(ports))
+	var drills sync.WaitGroup
+	for i, port := range ports {
+		drills.Go(func() { // ends with its process, which ctx kills
+			if err := o.drill(ctx, cli, s, i, port.Client); err != nil {
+				abort(err)
+			}
+		})
+	}
+	if err := o.watch(ctx, s); err != nil {
+		abort(err)
+	}
+	drills.Wait()
+	return context.Cause(ctx)
 }
 
 // configure returns the shipped file for nginx, with TLS on these ports.
@@ -143,7 +149,7 @@ func (o *tlsOpening) configure(ports []daemon.Ports) (configFiles, error) {
 	for _, port := range ports {
 		fmt.Fprintf(&tls, "listen %s ssl reuseport;\n", daemon.Loopback(port.Client))
 	}
-	fmt.Fprintf(&tls, "ssl_protocols TLSv1.3; ssl_certificate %s; ssl_certificate_key %s;\n", certificateFile, keyFile)
+	tls.WriteString(nginxTLS)
 	var m manual
 	server := m.change(m.read(shippedDir, "nginx.conf"), `listen 127\.0\.0\.1:8000.*\n`, "${0}"+tls.String())
 	limits := m.change(m.printed("nginx", "worker_connections"), `worker_connections \d+`, fmt.Sprint("worker_connections ", o.connections))

@@ -81,8 +81,8 @@ func (o *tlsOpening) figures() (f tlsFigures) {
 	return f
 }
 
-func (t tlsScale) head() string {
-	return fmt.Sprintf("| %s browsers, %d admissions a minute | room for every buyer | room for a quarter |\n", grouped(t.buyers), t.perMinute())
+func (t tlsScale) head(left, right string) string {
+	return fmt.Sprintf("| %s browsers, %s admissions a minute | %s | %s |\n", grouped(t.buyers), grouped(t.perMinute()), left, right)
 }
 
 // tlsRows checks only the opening with kept connections.
