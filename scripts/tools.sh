@@ -12,7 +12,7 @@ export GOFLAGS
 export TICKETING_SLOW_TESTS=1
 
 # Debian starts these at every boot once they are installed, so they are only unpacked. Add every such package that a test needs.
-servers='haproxy mariadb-server-core nginx nginx-light pgbouncer pgpool2 postgresql prometheus redis-server varnish'
+servers='haproxy mariadb-server-core nginx nginx-light pgbouncer pgpool2 php-fpm postgresql prometheus redis-server uwsgi-plugin-python3 varnish'
 [[ $PATH == *"$tools/debian/bin"* ]] || PATH=$PATH:/usr/sbin:/sbin:$tools/debian/bin
 
 # provide TOOL... installs what is missing, as far as it can. A tool is PROBE:PACKAGE, or a function such as use_proxies. For what it
@@ -117,7 +117,7 @@ extract_packages() (
 # write_launcher PROGRAM DIR writes a script that runs an unpacked program with its unpacked libraries.
 write_launcher() {
   local root=$2 launcher=$tools/debian/bin/$1 program libraries
-  for program in "$root"/usr/lib/postgresql/*/bin/"$1" "$root/usr/sbin/$1" "$root/usr/bin/$1"; do
+  for program in "$root"/usr/lib/postgresql/*/bin/"$1" "$root/usr/sbin/$1" "$root/usr/bin/$1" "$root"/usr/sbin/"$1"[0-9].[0-9]; do
     [ -x "$program" ] || continue
     libraries=$(printf '%s:' "$root"/usr/lib/*-linux-* "$root"/lib/*-linux-*)$root/usr/lib
     mkdir -p "${launcher%/*}" || return
@@ -186,6 +186,12 @@ use_proxies() {
     extract_packages "$tools/debian/caddy" caddy || return
   fi
   ln -sf "$tools/debian/caddy/usr/bin/caddy" "$tools/proxies/bin/debian-caddy"
+}
+
+# use_sites installs what the tests of nginx's include need besides: PHP-FPM, uWSGI, and a recent nginx as newer-nginx.
+use_sites() {
+  use_proxies && install_missing php-fpm:php-fpm uwsgi-core:uwsgi-plugin-python3 || return
+  (conda_tools newer-nginx nginx=1.31.1) && ln -sf "$tools/newer-nginx/sbin/nginx" "$tools/proxies/bin/newer-nginx"
 }
 
 # use_helm puts Helm, kubectl and Compose on PATH.

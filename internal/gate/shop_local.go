@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"strings"
 )
 
 // A local shop is the web server that is also in front of the gate. It knows the gate's requests by
@@ -82,9 +81,13 @@ func (q *request) needsHTTPS() bool {
 	return shop.local && shop.scheme == "https" && q.r.Header.Get("X-Forwarded-Proto") == "http" && !q.isHealthCheck()
 }
 
+// redirectToHTTPS names the shop's port only if the site's URLs have ports. Otherwise it may be an internal one.
 func (q *request) redirectToHTTPS() {
-	_, port, _ := net.SplitHostPort(q.entrance.shop.authority)
-	host := strings.TrimSuffix(net.JoinHostPort(q.hostname(), port), ":")
+	host := q.r.Host
+	if name, _, err := net.SplitHostPort(host); err == nil {
+		_, port, _ := net.SplitHostPort(q.entrance.shop.authority)
+		host = net.JoinHostPort(name, cmp.Or(port, "443"))
+	}
 	q.w.Header().Set("Location", "https://"+host+q.url.RequestURI())
 	q.write(http.StatusTemporaryRedirect, stateRedirect, "", nil)
 }

@@ -149,7 +149,8 @@ func (s *troubledSale) checkShopErrors(t *testing.T, buyer *gatetest.Browser, di
 		t.Errorf("large cookies in %s: %+v", dir, got)
 	}
 	got := buyer.Visit(dir + "crash")
-	if got.Status != http.StatusBadGateway || reloadsItself(got) || got.FromGate() != s.proxy.balancesOnly {
+	gateSeesCrash := s.proxy.balancesOnly && !s.proxy.includes
+	if got.Status != http.StatusBadGateway || reloadsItself(got) || got.FromGate() != gateSeesCrash {
 		t.Errorf("a crash in %s: %+v", dir, got)
 	}
 }

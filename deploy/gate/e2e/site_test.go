@@ -1,5 +1,5 @@
 // Package e2e tests the proxy configurations of deploy/gate with real proxies, gates and servers. With the build tags that
-// scripts/pretix and scripts/shops set, it also puts them in front of real shops.
+// scripts/pretix, scripts/shops and scripts/wordpress set, it also puts them in front of real shops.
 package e2e
 
 import (
@@ -169,17 +169,7 @@ func startSite(t *testing.T, f front, nodes int, shop string, gateFlags ...strin
 	if f.reserves {
 		s.gates = append(s.gates, freeAddress(t))
 	}
-	var err error
-	s.servers, err = fleet.New(fleet.Options{
-		Bin: program(t, buildServer), Nodes: nodes, Dir: t.TempDir(), HTTP: true, Env: []string{"ADMIN_TOKEN=" + adminToken},
-	})
-	check(t, err)
-	t.Cleanup(s.servers.Kill)
-	check(t, s.servers.Start(t.Context()))
-	await(t, "the semaphore", func() bool {
-		_, err := s.leader().Semaphore(http.MethodPatch, "door", `{"capacity": 1}`)
-		return err == nil
-	})
+	s.servers = startDoor(t, nodes)
 
 	var apis []string
 	for _, node := range s.servers.Members {
@@ -201,10 +191,31 @@ func startSite(t *testing.T, f front, nodes int, shop string, gateFlags ...strin
 	return s
 }
 
+// startDoor starts servers whose semaphore "door" has one permit.
+func startDoor(t *testing.T, nodes int) *fleet.Fleet {
+	t.Helper()
+	s := &site{t: t}
+	var err error
+	s.servers, err = fleet.New(fleet.Options{
+		Bin: program(t, buildServer), Nodes: nodes, Dir: t.TempDir(), HTTP: true, Env: []string{"ADMIN_TOKEN=" + adminToken},
+	})
+	check(t, err)
+	t.Cleanup(s.servers.Kill)
+	check(t, s.servers.Start(t.Context()))
+	await(t, "the semaphore", func() bool {
+		_, err := s.leader().Semaphore(http.MethodPatch, "door", `{"capacity": 1}`)
+		return err == nil
+	})
+	return s.servers
+}
+
+func gateEnv(servers *fleet.Fleet) []string {
+	return []string{"TICKETING_GATE_SECRET=cookie-secret-of-the-test", "TICKETING_CLIENT_TOKEN=" + servers.Token}
+}
+
 func (s *site) startGate(i int) {
 	s.t.Helper()
-	env := []string{"TICKETING_GATE_SECRET=cookie-secret-of-the-test", "TICKETING_CLIENT_TOKEN=" + s.servers.Token}
-	s.processes[i] = runGate(s.t, env, append([]string{"--listen", s.gates[i]}, s.gateFlags...))
+	s.processes[i] = runGate(s.t, gateEnv(s.servers), append([]string{"--listen", s.gates[i]}, s.gateFlags...))
 }
 
 // killGate returns once the proxy has closed its connections to the gate. A request that it sent on one would count as in progress,

@@ -1,6 +1,7 @@
 package gatetest
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"strings"
@@ -20,6 +21,8 @@ type Browser struct {
 	T      testing.TB
 	URL    string // of the gate or its front proxy; change it to move the browser to another gate
 	Cookie string // as in a Cookie header
+
+	Transport *http.Transport // nil for one that keeps no connection
 }
 
 // Response is a response with its body.
@@ -40,6 +43,12 @@ func (b *Browser) Navigate(method, uri string, headers ...string) Response {
 	return b.do((*visitor.Browser).Navigate, method, uri, "", headers)
 }
 
+// Post is Send with a body.
+func (b *Browser) Post(uri, body string, headers ...string) Response {
+	b.T.Helper()
+	return b.do((*visitor.Browser).Send, http.MethodPost, uri, body, headers)
+}
+
 // SendCode posts a code to the gate, and follows no redirect.
 func (b *Browser) SendCode(code string, headers ...string) Response {
 	b.T.Helper()
@@ -58,7 +67,7 @@ func (b *Browser) do(send func(*visitor.Browser, *http.Request) (Response, error
 		r.Header.Add(name, value)
 	}
 	sent := b.Cookie
-	browser := visitor.Browser{Client: &http.Client{Transport: transport, Timeout: requestTimeout}, Cookie: sent}
+	browser := visitor.Browser{Client: &http.Client{Transport: cmp.Or(b.Transport, transport), Timeout: requestTimeout}, Cookie: sent}
 	response, err := send(&browser, r)
 	if err != nil {
 		b.T.Fatal(err)

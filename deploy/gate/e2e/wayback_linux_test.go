@@ -1,0 +1,183 @@
+package e2e
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
+)
+
+// claiming returns the headers of a client that poses as staff at an address.
+func claiming(address string) []string {
+	return []string{
+		"X-Real-IP: " + address, "X-Forwarded-For: " + address, "Cf-Connecting-Ip: " + address,
+		"Ticketing-Entry: staff", "Ticketing_Entry: staff",
+	}
+}
+
+// wantStranger checks that a client cannot order, and that an open path shows who it is.
+func (s *hostedSite) wantStranger(b *gatetest.Browser, address string, headers ...string) {
+	s.t.Helper()
+	s.shielded(func() {
+		gatetest.Equal(s.t, "an order from "+address, b.Post("/index.php", "seat=1", headers...).Status, http.StatusTooManyRequests)
+	})
+	seen := s.seen(b.Post("/open/", "seat=1", headers...))
+	gatetest.Equal(s.t, "the address", seen.Address, address)
+	gatetest.Equal(s.t, "the entry", seen.Entry, "open")
+}
+
+func (s *hostedSite) wantMisaddressed(r route, advice string) {
+	s.t.Helper()
+	s.shielded(func() {
+		got := s.stranger(r).Send(http.MethodGet, "/open/", claiming(forgedAddress)...)
+		if got.Status != http.StatusInternalServerError || !strings.Contains(got.Body, advice) {
+			s.t.Errorf("got %d %q, want a 500 with %q", got.Status, got.Body, advice)
+		}
+	})
+}
+
+func TestIncludeLetsOnlyTheGateBack(t *testing.T) {
+	onEveryHosting(t, func(t *testing.T, h hosting) {
+		s := startHostedSite(t, h, layout{inHTTP: "underscores_in_headers on;"})
+		s.admit()
+		for _, r := range []route{
+			direct,
+			{from: "::1", to: "::1"},
+			{from: "127.0.0.1", to: "127.0.0.1"}, // a tunnel on this host
+			{from: "127.0.0.1", to: "127.0.0.2"},
+			{from: "127.0.0.2", to: "127.0.0.2"},
+		} {
+			for _, host := range []string{"shop.test", "other.test", "127.0.0.2", "[::1]"} {
+				s.wantStranger(r.browser(t, "https://"+host+":"+s.port), r.from, claiming("127.0.0.3")...)
+			}
+		}
+
+		plain := direct.browser(t, "http://shop.test:"+s.plain)
+		s.shielded(func() {
+			gatetest.Equal(t, "without TLS", plain.Post("/open/?a=b", "seat=1").Header.Get("Location"), "https://shop.test:"+s.port+"/open/?a=b")
+		})
+		s.wantStranger(plain, buyerAddress, append(claiming(forgedAddress), "X-Forwarded-Proto: https")...)
+	})
+}
+
+func TestIncludeWithAPlainBlockAndAnInternalPort(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	s := startHostedSite(t, hosting{"nginx", "fastcgi"}, layout{
+		inHTTP:   "server { include snippets/ticketing-site.conf; listen 127.0.0.1:PLAIN; server_name plain.test; location / { SHOP } }",
+		inServer: "port_in_redirect off; rewrite ^/open/old /new permanent;",
+	})
+	gatetest.Equal(t, "nginx's redirect", s.stranger(direct).Send(http.MethodGet, "/open/old").Header.Get("Location"), "https://shop.test/new")
+
+	conn, err := direct.dial(t.Context(), "tcp", ":"+s.plain)
+	check(t, err)
+	defer conn.Close()
+	_, err = io.WriteString(conn, "POST /order HTTP/1.1\r\nHost: plain.test\r\n\r\n")
+	check(t, err)
+	gatetest.Equal(t, "the gate's redirect", readResponse(t, conn).Header.Get("Location"), "https://plain.test/order")
+}
+
+func TestIncludePrecedesTheSitesRules(t *testing.T) {
+	onEveryHosting(t, func(t *testing.T, h hosting) {
+		s := startHostedSite(t, h, layout{
+			inHTTP: "server { listen 127.0.0.2:443 ssl; server_name office.test; return 200 office; }",
+			inServer: `
+				error_page 403 404 413 418 429 = @shop;
+				error_page 400 405 494 497 501 = /index.php;
+				if ($arg_teapot) { return 418; }
+				rewrite ^/open/strip(/.*) $1 last;
+				rewrite ^/buy /index.php last;
+				location /.gate/own { SHOP }`,
+		})
+		s.admit()
+		s.shielded(func() {
+			for _, target := range []string{
+				"/buy", "/?teapot=1", "/.gate", "/.gate/", "/.gate.php", "/.gate/own", "/.gate/index.php", "/.gate/x/index.php",
+				"/.gate/../index.php", "/.gate/%2e%2e/index.php", "/.gate%2f../index.php", "//.gate/poll", "/%2egate/poll",
+				"/index.php/../.gate/poll", "/open/../index.php", "/open/%2e%2e/index.php", "/../index.php", "/%00",
+				"/.gate-shop", "/.gate-own", "/.gate-site", "/.gate-misaddressed", "/open/strip/.gate-shop", "/open/strip/.gate-own",
+				"https://shop.test/index.php", "https://shop.test?a",
+			} {
+				for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodTrace} {
+					got := readResponse(t, s.sendRaw(method+" "+target+" HTTP/1.1", "Host: shop.test"))
+					if got.Status < http.StatusBadRequest || got.Status == http.StatusLoopDetected {
+						t.Errorf("%s %s: %d", method, target, got.Status)
+					}
+				}
+			}
+			readResponse(t, s.sendRaw("POST /.gate/poll HTTP/1.1", "Host: shop.test", "Content-Length: 9999999"))
+			readResponse(t, s.sendRaw("POST /order HTTP/1.1", "Host: shop.test", "Content-Length: x"))
+			readResponse(t, s.sendRaw("POST /order HTTP/1.1", "Host: shop.test", "Transfer-Encoding: x"))
+			direct.browser(t, "http://shop.test:"+s.port).Post("/order", "seat=1")
+		})
+		s.seen(readResponse(t, s.sendRaw("GET https://shop.test/open/ HTTP/1.1", "Host: office.test")))
+	})
+}
+
+func TestIncludeBehindACDN(t *testing.T) {
+	const buyer, ownList = "2001:db8::7", "set_real_ip_from 127.0.0.1;"
+	edge := route{from: "127.0.0.1", to: "127.0.0.1"}
+	onEveryHosting(t, func(t *testing.T, h hosting) {
+		s := startHostedSite(t, h, layout{})
+		s.admit()
+		advised := strings.Replace(printed(t, "CDN.md", "nginx", "X-Forwarded-For"), "198.51.100.0/24", edge.from, 1)
+		for _, l := range []layout{{inServer: advised}, {inHTTP: ownList + "real_ip_header X-Forwarded-For;"}} {
+			s.restartNginx(l)
+			s.wantStranger(s.stranger(edge), buyer, append(claiming(forgedAddress), "X-Forwarded-For: "+buyer)...)
+			s.wantStranger(s.stranger(direct), buyerAddress, claiming(forgedAddress)...)
+			// Not even a trusted sender can pose as the gate.
+			s.wantStranger(s.stranger(route{from: edge.from, to: "127.0.0.2"}), "127.0.0.3", claiming("127.0.0.3")...)
+		}
+
+		s.restartNginx(layout{inHTTP: ownList + "real_ip_header CF-Connecting-IP;"})
+		s.wantStranger(s.stranger(edge), buyer, "Cf-Connecting-Ip: "+buyer, "X-Real-IP: "+forgedAddress)
+		s.wantMisaddressed(direct, "change it to X-Forwarded-For")
+
+		s.restartNginx(layout{inServer: ownList})
+		s.wantMisaddressed(direct, "set_real_ip_from 127.0.0.3;")
+	})
+}
+
+func TestIncludeBehindATCPBalancer(t *testing.T) {
+	onEveryHosting(t, func(t *testing.T, h hosting) {
+		s := startHostedSite(t, h, layout{})
+		advised := strings.Replace(printed(t, "CDN.md", "nginx", "proxy_protocol"), "192.0.2.0/24", "127.0.0.1", 1)
+		s.restartNginx(layout{inServer: advised})
+		s.wantMisaddressed(direct, "--shop-proxy-protocol")
+
+		s.restartNginx(layout{inServer: advised, listen: "proxy_protocol"})
+		s.restartGate("--shop-local", "--shop-proxy-protocol")
+		untrusted := route{from: buyerAddress, to: "127.0.0.1", preamble: "PROXY TCP4 127.0.0.3 127.0.0.2 1 443\r\n"}
+		first := s.stranger(untrusted)
+		await(t, "a full room", func() bool { return first.Visit("/").Status == http.StatusOK })
+		s.wantStranger(s.stranger(untrusted), buyerAddress)
+		for _, ends := range []string{"TCP4 203.0.113.7 203.0.113.1", "TCP6 2001:db8::7 2001:db8::1", "TCP4 127.0.0.3 127.0.0.2"} {
+			balancer := route{from: "127.0.0.1", to: "127.0.0.1", preamble: "PROXY " + ends + " 1 443\r\n"}
+			s.wantStranger(s.stranger(balancer), strings.Fields(ends)[1], claiming(forgedAddress)...)
+		}
+	})
+}
+
+func TestIncludeExplainsAWrongShop(t *testing.T) {
+	onEveryHosting(t, func(t *testing.T, h hosting) {
+		s := startHostedSite(t, h, layout{inHTTP: "server { listen 127.0.0.2:PLAIN; return 301 https://$http_host$request_uri; }"})
+		for _, c := range []struct {
+			flags  string
+			status int
+			logged string
+		}{
+			{"--shop https://127.0.0.2:" + s.port, http.StatusBadGateway, "add --shop-local"},
+			{"--shop http://127.0.0.1:" + s.plain, http.StatusLoopDetected, "leads back to the gate"},
+			{"--shop-local --shop http://127.0.0.2:" + s.plain, http.StatusLoopDetected, "must start with https://"},
+			{"--shop-local --shop https://127.0.0.2:" + s.plain, http.StatusBadGateway, "listen 127.0.0.2"},
+			{"--shop-local --shop-proxy-protocol", http.StatusBadGateway, "listen 127.0.0.2"},
+		} {
+			s.restartGate(strings.Fields(c.flags)...)
+			s.shielded(func() { gatetest.Equal(t, c.flags, s.stranger(direct).Visit("/open/").Status, c.status) })
+			await(t, c.logged, func() bool { return strings.Contains(s.gate.Log(), c.logged) })
+		}
+	})
+}
