@@ -5,6 +5,8 @@ package deploy
 import (
 	"cmp"
 	"context"
+	"flag"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,34 +17,35 @@ import (
 )
 
 const (
-	// booted is set in the container, where the test's directory is at testDir.
+	// booted names the Debian suite in the container, where the test's directory is at testDir.
 	booted  = "TICKETING_TEST_BOOTED"
 	testDir = "/test"
 
-	bootTimeout = 10 * time.Minute
+	bootTimeout = 15 * time.Minute
 
 	// The package of this source gets a version above every release.
 	newVersion            = "99.0.0"
 	oldVersion, oldCommit = "1.7.0", "e83a21e4"
 )
 
+// testUnit takes the suite, and the pattern of the subtests to run.
 const testUnit = `[Unit]
 SuccessAction=exit
 FailureAction=exit
 
 [Service]
 Type=oneshot
-Environment=` + booted + `=1
+Environment=` + booted + `=%s
 WorkingDirectory=` + testDir + `
-ExecStart=` + testDir + `/test -test.run=^TestUnitsUnderSystemd$$ -test.v
+ExecStart=` + testDir + `/test -test.run=^TestUnitsUnderSystemd$$/%s -test.v
 StandardOutput=file:` + testDir + `/report
 `
 
 // TestUnitsUnderSystemd boots Debian 12 and 13 in containers with networks of their own, installs
-// the package, and operates both units.
+// the package, and operates both units. A flag such as -run Systemd/bookworm/guides selects one part.
 func TestUnitsUnderSystemd(t *testing.T) {
-	if os.Getenv(booted) != "" {
-		operateUnits(t)
+	if suite := os.Getenv(booted); suite != "" {
+		t.Run(suite, operateUnits)
 		return
 	}
 	t.Setenv("DPKG_DEB_COMPRESSOR_LEVEL", "0")
@@ -52,21 +55,30 @@ func TestUnitsUnderSystemd(t *testing.T) {
 	run(t, "git", "-C", old, "checkout", "--quiet", oldCommit)
 	release(t, old, oldVersion, packages)
 	for _, suite := range []string{"bookworm", "trixie"} { // one at a time, because they share this process's cgroup
-		t.Run(suite, func(t *testing.T) { boot(t, debianRoot(t, suite), packages) })
+		t.Run(suite, func(t *testing.T) { boot(t, suite, packages) })
 	}
 }
 
-// debianRoot returns a minimal Debian system, which is kept with the tools of scripts/tools.sh.
+// webServerScript installs nginx and PHP-FPM without starting them, and leaves port 80 free after a boot.
+const webServerScript = `
+	printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
+	chmod +x /usr/sbin/policy-rc.d
+	apt-get update
+	DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends nginx php-fpm
+	systemctl disable nginx`
+
+// debianRoot returns a small Debian system, which is kept with the tools of scripts/tools.sh.
 func debianRoot(t *testing.T, suite string) string {
 	tools := cmp.Or(os.Getenv("TICKETING_TOOLS"), filepath.Join(os.TempDir(), "ticketing-tools"))
-	root := filepath.Join(tools, "roots", suite)
+	root := filepath.Join(tools, "roots", suite+"-php")
 	if _, err := os.Stat(root); err == nil {
 		return root
 	}
 	partial := root + ".partial"
 	run(t, "rm", "-rf", "--one-file-system", partial)
 	run(t, "mkdir", "-p", partial)
-	run(t, "unshare", "--mount", "debootstrap", "--variant=minbase", "--include=systemd,dbus,curl,openssl,sudo", suite, partial)
+	run(t, "unshare", "--mount", "debootstrap", "--variant=minbase", "--include=systemd,dbus,curl,openssl,sudo,ca-certificates,iproute2", suite, partial)
+	run(t, "chroot", partial, "sh", "-ec", webServerScript)
 	run(t, "mv", partial, root)
 	return root
 }
@@ -85,11 +97,14 @@ const bootScript = `
 	exec systemd-nspawn --quiet --boot --register=no --keep-unit --private-network --link-journal=no --console=read-only \
 		--directory=root --bind="$3:$4" --bind="$3/private:/var/lib/private" -- systemd.unit=test.service systemd.show_status=false`
 
-func boot(t *testing.T, root, packages string) {
+func boot(t *testing.T, suite, packages string) {
+	root := debianRoot(t, suite)
 	dir := t.TempDir()
 	run(t, "cp", filepath.Join(packages, deb(oldVersion)), filepath.Join(packages, deb(newVersion)), dir)
 	run(t, "cp", os.Args[0], filepath.Join(dir, "test"))
-	write(t, filepath.Join(dir, "test.service"), testUnit)
+	run(t, "cp", "-r", "gate.conf", "ticketing.conf", "testdata/site", dir)
+	_, subtests, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
+	write(t, filepath.Join(dir, "test.service"), fmt.Sprintf(testUnit, suite, subtests))
 
 	ctx, cancel := context.WithTimeout(t.Context(), bootTimeout)
 	defer cancel()

@@ -77,7 +77,7 @@ func override(t *testing.T, unit string, lines ...string) {
 
 // applyCommand returns the command that a configuration file prints for a change.
 func applyCommand(t *testing.T, file string) string {
-	return onlyMatch(t, filepath.Join(manual, "../deploy", file), `^# Apply: +(.*)$`)
+	return onlyMatch(t, filepath.Join(testDir, file), `^# Apply: +(.*)$`)
 }
 
 func applyFlags(t *testing.T, flags string) {

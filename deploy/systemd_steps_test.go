@@ -202,12 +202,16 @@ func useVolumes(t *testing.T, flags string) {
 	run(t, "umount", "/var/lib/ticketing", private)
 }
 
-// followThreeHosts is host 1 of the guide. The two other members run on other loopback addresses,
-// as the same user and with the same files.
 func followThreeHosts(t *testing.T) {
-	const heading, config = "Three hosts, step by step", "/etc/ticketing/ticketing.conf"
 	install(t, newVersion)
-	defer purge(t)
+	t.Cleanup(func() { purge(t) })
+	startThreeHosts(t)
+}
+
+// startThreeHosts is host 1 of the guide. The two other members run on other loopback addresses,
+// as the same user and with the same files, until the test ends.
+func startThreeHosts(t *testing.T) {
+	const heading, config = "Three hosts, step by step", "/etc/ticketing/ticketing.conf"
 	here := strings.NewReplacer("10.0.0.", "127.0.0.")
 	blocks, inline := printed(t, "OPERATIONS.md", heading, false), printed(t, "OPERATIONS.md", heading, true)
 	command := func(word string) string {
@@ -225,7 +229,7 @@ func followThreeHosts(t *testing.T) {
 	for _, host := range []string{"2", "3"} {
 		shell(t, strings.ReplaceAll("systemd-run --unit memberN --uid ticketing -p StateDirectory=memberN ticketingd --config "+config+
 			" --bind 127.0.0.N:5225 --http-bind 127.0.0.N:5290 --admin-bind off --data-dir /var/lib/memberN --audit-dir /var/lib/memberN/audit", "N", host))
-		defer run(t, "systemctl", "stop", "member"+host)
+		t.Cleanup(func() { shell(t, "systemctl stop member"+host+"; rm -r /var/lib/member"+host) })
 	}
 	shell(t, command("systemctl start"))
 	awaitReady := `timeout 60 sh -c 'until curl -fs http://127.0.0.1:5280/readyz; do sleep 0.1; done'` + "\n"

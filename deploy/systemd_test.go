@@ -95,6 +95,7 @@ func operateUnits(t *testing.T) {
 	t.Run("upgrade", func(t *testing.T) { upgrade(t, flags) })
 	t.Run("services", func(t *testing.T) { operateServices(t, shop, flags) })
 	t.Run("three hosts", followThreeHosts)
+	t.Run("guides", followGateGuides)
 	t.Run("volumes", func(t *testing.T) { useVolumes(t, flags) })
 }
 
