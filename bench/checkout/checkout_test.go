@@ -94,6 +94,20 @@ func TestPlanKeepsThePoolForTheRatio(t *testing.T) {
 	}
 }
 
+func TestPlanPairsASideWithTheEarlierRelease(t *testing.T) {
+	got := plan(options{old: "old", only: *regexp.MustCompile("UPDATE.*3 durable")})
+	if len(got) != 1 {
+		t.Fatalf("got %+v, want one workload", got)
+	}
+	var programs []string
+	for _, s := range got[0].sides {
+		programs = append(programs, s.deployment.options("new", "").Bin)
+	}
+	if want := []string{"old", "new"}; !slices.Equal(programs, want) {
+		t.Errorf("got %q, want %q", programs, want)
+	}
+}
+
 func TestOnlySidesThatUseTicketingHaveNodes(t *testing.T) {
 	for _, w := range plan(options{permits: 4, updatePermits: 8, only: *regexp.MustCompile("")}) {
 		if w.sides[0].method.Lock != job.None {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -23,6 +24,7 @@ type deployment struct {
 	name    string
 	nodes   int
 	durable bool
+	program string // in place of this tree's ticketingd
 }
 
 var (
@@ -72,7 +74,7 @@ func (d deployment) options(program, dir string) fleet.Options {
 	if d.nodes == 1 && d.durable {
 		env = append(env, "PERSIST=all")
 	}
-	return fleet.Options{Bin: program, Nodes: d.nodes, Dir: dir, Durable: d.durable, Open: true, HTTP: true, Env: env}
+	return fleet.Options{Bin: cmp.Or(d.program, program), Nodes: d.nodes, Dir: dir, Durable: d.durable, Open: true, HTTP: true, Env: env}
 }
 
 // leaderOf returns the node that grants, or nil.

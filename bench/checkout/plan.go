@@ -37,8 +37,8 @@ type side struct {
 	results    map[string]*result // by kind of database
 }
 
-// workload is a group of rows of the table. Its first side is the database alone, by whose rate
-// the others are divided.
+// workload is a group of rows of the table. The rates are divided by that of its first side, which
+// is the database alone or an earlier release.
 type workload struct {
 	name     string
 	language string
@@ -57,12 +57,33 @@ func plan(o options) []workload {
 			continue
 		}
 		w.sides = slices.Concat([]side{first}, others)
+		selected = append(selected, w)
+	}
+	if o.old != "" {
+		selected = againstRelease(selected, o.old)
+	}
+	for _, w := range selected {
 		for i := range w.sides {
 			w.sides[i].results = map[string]*result{job.PostgreSQL: {}, job.MariaDB: {}}
 		}
-		selected = append(selected, w)
 	}
 	return selected
+}
+
+// againstRelease makes a workload of each side that has nodes. Its first side runs the old program.
+func againstRelease(workloads []workload, old string) (pairs []workload) {
+	for _, w := range workloads {
+		for _, now := range w.sides {
+			if now.deployment.nodes == 0 {
+				continue
+			}
+			before := now
+			before.name += ", earlier release"
+			before.deployment.program = old
+			pairs = append(pairs, workload{w.name, w.language, w.job, []side{before, now}})
+		}
+	}
+	return pairs
 }
 
 func allWorkloads(o options) []workload {
