@@ -34,6 +34,14 @@ func slowDisksBeside(server string) slowDisks {
 
 func (s *slowDisks) inUse() bool { return s.simdisk != "" }
 
+// suffix ends the name of a peer on these disks.
+func (s *slowDisks) suffix() string {
+	if s.inUse() {
+		return ", slow disks"
+	}
+	return ""
+}
+
 // mount puts the directory dir, which must not exist, on a new disk.
 func (s *slowDisks) mount(dir string) error {
 	if !s.inUse() {
@@ -47,6 +55,15 @@ func (s *slowDisks) mount(dir string) error {
 	return d.SetSpeed(slowSpeed)
 }
 
+// nodeDir creates the empty data directory of a node in parent.
+func (s *slowDisks) nodeDir(parent string, node int) (string, error) {
+	dir := filepath.Join(parent, fmt.Sprint("n", node))
+	if s.inUse() {
+		return dir, s.mount(dir)
+	}
+	return dir, os.Mkdir(dir, 0o700)
+}
+
 func (s *slowDisks) close() {
 	for _, d := range s.mounted {
 		if err := d.Close(); err != nil {
@@ -56,11 +73,16 @@ func (s *slowDisks) close() {
 	s.mounted = nil
 }
 
-// onSlowDisks are three nodes of Ticketing and of etcd, and what the disk would allow at best.
+// onSlowDisks are three nodes of each service, and what the disk would allow at best. The last
+// group shares the machine's own disk, because a fast sync changes who is ahead.
 func onSlowDisks(server, programs string) []peer {
 	disks := slowDisksBeside(server)
 	cluster := ours{bin: server, nodes: 3, durable: true, disks: disks}
-	return []peer{&cluster, &syncLimit{disks: disks}, &etcd{programs: programs, nodes: 3, disks: disks}, &httpLocks{cluster}}
+	return []peer{
+		&cluster, &syncLimit{disks: disks}, &etcd{programs: programs, nodes: 3, disks: disks},
+		newReplicatedRedis(programs, disks), newReplicatedPostgres(programs, disks), &httpLocks{cluster},
+		&ours{bin: server, nodes: 3, durable: true}, newReplicatedRedis(programs, slowDisks{}), newReplicatedPostgres(programs, slowDisks{}),
+	}
 }
 
 // releasesOnDisks pairs three durable nodes of this tree with those of an earlier release, on slow disks and on the machine's own.

@@ -59,6 +59,10 @@ func TestReadyForQuery(t *testing.T) {
 	if n, err := readyForQuery(append(answer, 'Z')); n != len(answer) || err != nil {
 		t.Errorf("%q: %d bytes, want %d; %v", answer, n, len(answer), err)
 	}
+	unchanged, _ := (&pgproto3.CommandComplete{CommandTag: []byte("UPDATE 0")}).Encode(nil)
+	if _, err := readyForQuery(unchanged); !errors.Is(err, errTaken) {
+		t.Errorf("a lease that is taken: %v, want %v", err, errTaken)
+	}
 	refusal, _ := (&pgproto3.ErrorResponse{Message: "no"}).Encode(nil)
 	if _, err := readyForQuery(refusal); err == nil {
 		t.Error("an error is taken for an answer")

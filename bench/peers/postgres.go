@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"syscall"
@@ -23,8 +24,11 @@ import (
 
 // postgres is its advisory locks, which end with their session.
 type postgres struct {
-	programs string
-	process  process
+	programs   string
+	process    process
+	prefix     []string          // of each command
+	statements map[string]string // that each connection prepares, by name
+	helpers    []int             // further processes whose CPU time counts
 
 	mu       sync.Mutex
 	backends []int // processes of the connections that are open now
@@ -39,28 +43,50 @@ func (p *postgres) how() string {
 // nobody is whom the server runs as: it refuses to be root.
 const nobody = 65534
 
-func (p *postgres) start(ctx context.Context, dir string) (err error) {
-	bin, data := p.bin(), filepath.Join(dir, "data")
-	var as []string
+// dataPath is where PostgreSQL's programs find their data directory. They inherit it as a
+// descriptor, because only root can follow the link to a simulated disk.
+const dataPath = "/proc/self/fd/9"
+
+func (p *postgres) start(ctx context.Context, dir string) error {
+	p.statements = advisoryStatements
+	if err := p.create(ctx, dir, "initdb", "--auth=trust", "--no-sync"); err != nil {
+		return err
+	}
+	return p.serve(ctx, "--max_connections=1200", "--fsync=off")
+}
+
+// create fills the empty data directory with one of PostgreSQL's tools.
+func (p *postgres) create(ctx context.Context, dir, tool string, args ...string) error {
+	p.prefix = []string{"sh", "-c", `cd / && exec "$@" 9<"$0"`, dir}
 	if os.Getuid() == 0 {
 		id := strconv.Itoa(nobody)
-		as = []string{"setpriv", "--reuid=" + id, "--regid=" + id, "--clear-groups", "--pdeathsig=QUIT"} // another user: the kernel forgets whom to die with
+		// A change of user clears the signal for the parent's death.
+		p.prefix = append(p.prefix, "setpriv", "--reuid="+id, "--regid="+id, "--clear-groups", "--pdeathsig=QUIT")
 		if err := os.Chown(dir, nobody, nobody); err != nil {
 			return err
 		}
 	}
-	line := append(as, filepath.Join(bin, "initdb"), "--auth=trust", "--username="+pgUser, "--no-sync", "--pgdata="+data)
-	made := exec.CommandContext(ctx, line[0], line[1:]...)
-	made.Dir = dir
-	if out, err := made.CombinedOutput(); err != nil {
-		return fmt.Errorf("initdb: %w: %s", err, out)
+	line := slices.Concat(p.prefix, []string{filepath.Join(p.bin(), tool), "--username=" + pgUser, "--pgdata=" + dataPath}, args)
+	if out, err := exec.CommandContext(ctx, line[0], line[1:]...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", tool, err, out)
 	}
+	return nil
+}
+
+// serve starts the server after create, and returns when it answers queries.
+func (p *postgres) serve(ctx context.Context, settings ...string) (err error) {
 	p.process.Process, err = launch.Server(ctx, func(port int) (daemon.Options, error) {
-		return daemon.Options{Prefix: as, Bin: filepath.Join(bin, "postgres"), Args: []string{
-			"-D", data, "-p", strconv.Itoa(port), "-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories=" + dir,
-			"-c", "max_connections=1200", "-c", "deadlock_timeout=1min", "-c", "fsync=off", "-c", "shared_buffers=64MB"}}, nil
+		args := []string{"-D", dataPath, "-p", strconv.Itoa(port), "--listen_addresses=127.0.0.1", "--unix_socket_directories=",
+			"--deadlock_timeout=1min", "--shared_buffers=64MB"}
+		return daemon.Options{Prefix: p.prefix, Bin: filepath.Join(p.bin(), "postgres"), Args: append(args, settings...)}, nil
 	})
-	return err
+	if err != nil {
+		return err
+	}
+	return await(ctx, func() error {
+		_, err := p.query("select 1")
+		return err
+	})
 }
 
 // bin is the folder of its programs.
@@ -83,46 +109,73 @@ func (p *postgres) stop() {
 func (p *postgres) cpu() (time.Duration, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return load.CPUOf(append(p.backends, p.process.PID)...)()
+	return load.CPUOf(slices.Concat(p.backends, p.helpers, []int{p.process.PID})...)()
 }
 
 const pgUser = "peer"
 
-// Statements that each connection prepares.
-var statements = map[string]string{"lock": "select pg_advisory_lock($1)", "unlock": "select pg_advisory_unlock($1)"}
+var advisoryStatements = map[string]string{"lock": "select pg_advisory_lock($1)", "unlock": "select pg_advisory_unlock($1)"}
 
 // greet logs in, and prepares the statements.
 func (p *postgres) greet(stream net.Conn) error {
-	f := pgproto3.NewFrontend(stream, stream)
-	f.Send(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersionNumber, Parameters: map[string]string{"user": pgUser, "database": "postgres"}})
-	if err := p.untilReady(f); err != nil {
+	f, err := p.logIn(stream)
+	if err != nil {
 		return err
 	}
-	for name, query := range statements { // order does not matter
+	for name, query := range p.statements { // order does not matter
 		f.Send(&pgproto3.Parse{Name: name, Query: query})
 	}
 	f.Send(&pgproto3.Sync{})
+	_, err = p.untilReady(f)
+	return err
+}
+
+func (p *postgres) logIn(stream net.Conn) (*pgproto3.Frontend, error) {
+	f := pgproto3.NewFrontend(stream, stream)
+	f.Send(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersionNumber, Parameters: map[string]string{"user": pgUser, "database": "postgres"}})
+	_, err := p.untilReady(f)
+	return f, err
+}
+
+// query runs SQL on a new connection, without waiting for a standby. Each row must be an integer.
+func (p *postgres) query(sql string) ([]int, error) {
+	stream, err := net.Dial("tcp", p.process.Addr)
+	if err != nil {
+		return nil, err
+	}
+	defer stream.Close()
+	f, err := p.logIn(stream)
+	if err != nil {
+		return nil, err
+	}
+	f.Send(&pgproto3.Query{String: "set synchronous_commit = local; " + sql})
 	return p.untilReady(f)
 }
 
-func (p *postgres) untilReady(f *pgproto3.Frontend) error {
+func (p *postgres) untilReady(f *pgproto3.Frontend) (rows []int, err error) {
 	if err := f.Flush(); err != nil {
-		return err
+		return nil, err
 	}
 	for {
 		message, err := f.Receive()
 		if err != nil {
-			return err
+			return nil, err
 		}
 		switch m := message.(type) {
 		case *pgproto3.BackendKeyData:
 			p.mu.Lock()
 			p.backends = append(p.backends, int(m.ProcessID))
 			p.mu.Unlock()
+		case *pgproto3.DataRow:
+			row, err := strconv.Atoi(string(m.Values[0]))
+			if err != nil {
+				return nil, err
+			}
+			rows = append(rows, row)
 		case *pgproto3.ErrorResponse:
-			return errors.New(m.Message)
+			return nil, errors.New(m.Message)
 		case *pgproto3.ReadyForQuery:
-			return nil
+			return rows, nil
 		}
 	}
 }
@@ -167,7 +220,7 @@ func synced(dst []byte) []byte {
 	return dst
 }
 
-// readyForQuery finds the end of the answer to what was synced.
+// readyForQuery finds the end of the answer to what was synced. An UPDATE must have changed a row.
 func readyForQuery(buf []byte) (int, error) {
 	const head = 5 // kind, and the length without it
 	for n := 0; len(buf) >= n+head; {
@@ -177,6 +230,10 @@ func readyForQuery(buf []byte) (int, error) {
 		}
 		n += size
 		switch kind {
+		case 'C':
+			if string(buf[n-size+head:n]) == "UPDATE 0\x00" {
+				return n, errTaken
+			}
 		case 'E':
 			return n, fmt.Errorf("PostgreSQL: %q", buf[n-size+head:n])
 		case 'Z':

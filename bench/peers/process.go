@@ -29,6 +29,19 @@ func (p process) kill() {
 	}
 }
 
+// await repeats check until it succeeds. After upWithin, it returns the last error.
+func await(ctx context.Context, check func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, upWithin)
+	defer cancel()
+	for {
+		err := check()
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
 var versionNumber = regexp.MustCompile(`\d+(\.\d+)+`)
 
 // versionOf returns what scripts/peers has recorded of a program, or "".

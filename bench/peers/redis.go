@@ -41,6 +41,7 @@ type redis struct {
 	programs string
 	recipe   recipe
 	process  process
+	helpers  []int // further processes whose CPU time counts
 	client   *goredis.Client
 	scripts  map[string]string // their names at the server
 }
@@ -66,14 +67,20 @@ func (r *redis) how() string {
 	}[r.recipe]
 }
 
-func (r *redis) start(ctx context.Context, dir string) (err error) {
-	r.process.Process, err = launch.Redis(ctx, daemon.Options{Bin: r.bin(),
-		Args: []string{"--appendonly", "no", "--maxclients", "10000", "--dir", dir}})
+func (r *redis) start(ctx context.Context, dir string) error {
+	return r.serve(ctx, "--dir", dir, "--appendonly", "no")
+}
+
+func (r *redis) serve(ctx context.Context, settings ...string) (err error) {
+	r.process.Process, err = launch.Redis(ctx, daemon.Options{Bin: r.bin(), Args: append(settings, "--maxclients", "10000")})
 	if err != nil {
 		return err
 	}
 	r.client, r.scripts = goredis.NewClient(&goredis.Options{Addr: r.process.Addr}), map[string]string{}
-	for _, script := range []string{deleteOwn, setFenced, joinFair, joinLean, leave} {
+	if err := await(ctx, func() error { return r.client.Ping(ctx).Err() }); err != nil {
+		return err
+	}
+	for _, script := range []string{deleteOwn, setFenced, joinFair, joinLean, leave, joinDirect, leaveDirect} {
 		if r.scripts[script], err = r.client.ScriptLoad(ctx, script).Result(); err != nil {
 			return err
 		}
@@ -88,7 +95,7 @@ func (r *redis) stop() {
 	r.process.kill()
 }
 
-func (r *redis) cpu() load.CPU { return load.CPUOf(r.process.PID) }
+func (r *redis) cpu() load.CPU { return load.CPUOf(append(r.helpers, r.process.PID)...) }
 
 // talk begins with an empty server.
 func (r *redis) talk(conns int, s load.Speaker, d time.Duration) (load.Result, error) {
