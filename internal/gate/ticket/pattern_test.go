@@ -43,6 +43,8 @@ func TestThePatternIsPublished(t *testing.T) {
 		"deploy/gate/reserved/haproxy.cfg":        both,
 		"deploy/gate/reserved/traefik-routes.yml": both,
 		"deploy/gate/reserved/nginx.conf":         {admittedCookie}, // it treats the header as a cookie
+
+		"deploy/gate/include/ticketing-reserved.conf": {admittedCookie},
 	} {
 		text, err := os.ReadFile("../../../" + path)
 		gatetest.Must(t, err)

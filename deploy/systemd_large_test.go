@@ -1,0 +1,105 @@
+//go:build systemd
+
+package deploy
+
+import (
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+const reservedUnit = "ticketing-gate-reserved.service"
+
+// followLargeSales continues the deployment with LARGE-SALES.md, and then runs a sale.
+func followLargeSales(t *testing.T) {
+	deployGate(t)
+	run(t, "systemctl", "start", reservedUnit)
+	if state := property(t, reservedUnit, "ActiveState"); state != "inactive" {
+		t.Fatalf("without a shared server, the reserved gate is %s", state)
+	}
+
+	page := openPage(t, "LARGE-SALES.md", "server",
+		"staging.example.com", "tickets.example.com",
+		"--buyers 50000 --over 5m --duration 7m", "--buyers 30 --over 2s --duration 15s --leave 0 --max-p99 1m")
+	for _, step := range []func(*testing.T, *reader){moveQueue, reserveGate, raiseLimits, checkAndDrill} {
+		step(t, page)
+		expectOpenShop(t)
+	}
+	page.expectEnd(t)
+
+	loseEachGate(t)
+	runSale(t, "ADMIN_TOKEN_FILE=/etc/ticketing/admin-token ticketing semaphore", "")
+	turnBothGatesOff(t)
+}
+
+func moveQueue(t *testing.T, page *reader) {
+	appendTo(t, "/etc/ticketing/ticketing.conf", page.next(t, "server"))
+	page.run(t, "door")
+	expectOpenShop(t)
+	edit(t, gateConfig, "--rate 5/s", strings.TrimSpace(page.next(t, "flag")))
+	page.run(t, "apply")
+	// A command for the former server must not seem to have stopped the sale.
+	fails(t, "ticketing semaphore pause door --data-dir "+gateDir, "--ticketing")
+}
+
+func reserveGate(t *testing.T, page *reader) {
+	page.run(t, "reserve")
+}
+
+func raiseLimits(t *testing.T, page *reader) {
+	earlier := openPage(t, "GATE-DEPLOYMENT.md", "nginx").next(t, "nginx")
+	edit(t, "/etc/nginx/nginx.conf", earlier, page.next(t, "limits"))
+	listen := regexp.MustCompile(`listen 443 [^;]*;`).Find(read(t, siteConfig))
+	edit(t, siteConfig, string(listen), page.next(t, "site"))
+	awaitReload(t, func() { page.run(t, "reload") })
+}
+
+func checkAndDrill(t *testing.T, page *reader) {
+	want := onlyMatch(t, manual+"LARGE-SALES.md", "must say `([^`]*)`")
+	if said := page.run(t, "check"); !strings.Contains(said, want) {
+		t.Errorf("want %q in:\n%s", want, said)
+	}
+	edit(t, gateConfig, "--places-per-address 20", "")
+	applyToBothGates(t)
+	page.run(t, "drill")
+}
+
+// applyToBothGates applies gate.conf with the command for one gate, and waits for the other.
+func applyToBothGates(t *testing.T) {
+	before := property(t, reservedUnit, "InvocationID")
+	repeatStep(t, "apply")
+	await(t, "the reserved gate has restarted", func() bool {
+		return property(t, reservedUnit, "InvocationID") != before && property(t, reservedUnit, "ActiveState") == "active"
+	})
+}
+
+func loseEachGate(t *testing.T) {
+	buyer := newCustomer(t, buyerHost)
+	buyer.awaitShop(t)
+	stranger := newCustomer(t, strangerHost)
+	expectPayment := func() {
+		buyer.expectEntry(t, "/checkout", "admitted")
+		stranger.expectEntry(t, "/webhook", "open")
+	}
+
+	run(t, "systemctl", "stop", gateUnit)
+	expectPayment()
+	if status := stranger.load("/").Status; status != http.StatusServiceUnavailable {
+		t.Errorf("without the crowd's gate, a newcomer gets %d", status)
+	}
+	applyToBothGates(t)
+
+	run(t, "systemctl", "stop", reservedUnit)
+	expectPayment()
+	run(t, "systemctl", "start", reservedUnit)
+}
+
+func turnBothGatesOff(t *testing.T) {
+	edit(t, gateConfig, "--shop ", "--off --shop ")
+	applyToBothGates(t)
+	run(t, "systemctl", "stop", gateUnit)
+	await(t, "the reserved gate is off", func() bool {
+		return newCustomer(t, strangerHost).post("/webhook", nil).Header.Get("Shop-Saw-Entry") == "off"
+	})
+}
