@@ -11,7 +11,8 @@ import (
 )
 
 // ErrNotRunning means that no gate with a server of its own is using a directory.
-var ErrNotRunning = errors.New("no gate with a server of its own is running on this directory")
+var ErrNotRunning = errors.New("no gate with a server of its own is running on this directory; " +
+	"for a gate with --ticketing, give its server's address with --admin instead")
 
 // Access is what a command needs to control a gate's own server.
 type Access struct {
