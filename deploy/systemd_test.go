@@ -96,6 +96,7 @@ func operateUnits(t *testing.T) {
 	t.Run("services", func(t *testing.T) { operateServices(t, shop, flags) })
 	t.Run("three hosts", followThreeHosts)
 	t.Run("guides", followGateGuides)
+	t.Run("large", followLargeSales)
 	t.Run("volumes", func(t *testing.T) { useVolumes(t, flags) })
 }
 

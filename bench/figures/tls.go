@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	// The sale is the example of docs/SIZING.md, scaled down to the crowd.
+	// The sale has 200,000 buyers, and is scaled down to the crowd.
 	exampleBuyers = 200_000
 	exampleRate   = 600 // admissions per minute
 	// formerLimit is the connections of three workers with the limit that release 1.10.0 advised.
