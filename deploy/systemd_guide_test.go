@@ -116,14 +116,14 @@ func deployGate(t *testing.T) *reader {
 	run(t, "dpkg", "--path-exclude=/usr/share/doc/ticketing/*", "--path-include="+manual+"*", "--install", deb(newVersion))
 	t.Cleanup(func() { purge(t) })
 	page := openPage(t, "GATE-DEPLOYMENT.md", "flags", "10.0.0.", "127.0.0.")
-	for _, step := range []func(*testing.T, *reader){startService, includeInNginx, findOpenPaths, turnRoomOn, checkSite} {
+	for _, step := range []func(*testing.T, *reader){enableGate, includeInNginx, findOpenPaths, turnRoomOn, checkSite} {
 		step(t, page)
 		expectOpenShop(t)
 	}
 	return page
 }
 
-func startService(t *testing.T, page *reader) {
+func enableGate(t *testing.T, page *reader) {
 	write(t, gateConfig, page.next(t, "flags"))
 	page.run(t, "start")
 }
