@@ -331,3 +331,36 @@ func TestBuyerWhomAWrongStateAdmitsHasOneTurn(t *testing.T) {
 	equal(t, "state of the buyer who queues again", buyer.Poll().State, queue.StateWaiting)
 	equal(t, "state of the next", next.Poll().State, queue.StateAdmitted)
 }
+
+// The gate knows the second state's ticket as a copy of the visit in the first state. Each then leads to the other.
+func TestBuyerQueuesAgainAfterAReturnToTheSecondState(t *testing.T) {
+	m := newMishap(t)
+	buyer := m.gate().waiter()
+	m.forget(0)
+	buyer.Poll()
+
+	m.restore()
+	m.server.SetSemaphore("door", 1)
+	told(buyer, "/?paid="+visitOf(buyer))
+	m.advance(queue.GracePeriod)
+
+	m.forget(0)
+	want(t, buyer.Visit("/"), 429, `"state":"waiting"`)
+}
+
+func TestEndedTicketDoesNotPassUnderItsOldName(t *testing.T) {
+	m := newMishap(t)
+	g := m.gate()
+	buyer := g.waiter()
+	saved := g.as(buyer)
+	m.server.SetSemaphore("door", 1)
+	told(buyer, "/?paid="+visitOf(buyer))
+	m.advance(DefaultMaxVisit + queue.GracePeriod)
+
+	m.forget(10)
+	restarted := m.gate()
+	later := visitOf(restarted.as(saved))
+	equal(t, "visit of the ended ticket", visitOf(restarted.as(buyer)), later)
+	equal(t, "visit of the saved ticket", visitOf(restarted.as(saved)), later)
+	m.wantWrongRoom(1, 0)
+}

@@ -46,8 +46,10 @@ func (q *Queue) nextTicket(former ticket.Visitor, ended reservation.Cause) (tick
 		if err != nil {
 			return successor, err
 		}
-		if serial > former.Serial {
-			return q.visits.recall(ticket.Visitor{ID: former.ID, Serial: serial}), nil
+		// After several recoveries, a later place can be recalled as former itself, and rejoin would never end.
+		later := q.visits.recall(ticket.Visitor{ID: former.ID, Serial: serial})
+		if serial > former.Serial && later.Serial > former.Serial {
+			return later, nil
 		}
 	}
 	return successor, nil

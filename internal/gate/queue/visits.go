@@ -71,10 +71,16 @@ type visits struct {
 
 func (s *visits) renewInterval() time.Duration { return min(RenewInterval, s.opts.Visit/2) }
 
+// recorded returns the record of an admitted visitor, if there is one. It ignores the alias that
+// begin has made for a waiting ticket, or an ended visit would pass again as part of another. mu is held.
+func (s *visits) recorded(v ticket.Visitor) (_ *visit, ok bool) {
+	record, ok := s.known[permit{v.ID, v.Serial}]
+	return record, ok && record.holder.Serial == v.Serial
+}
+
 // lookup returns the record of an admitted visitor, which it creates if necessary. mu is held.
 func (s *visits) lookup(v ticket.Visitor) *visit {
-	key := permit{v.ID, v.Serial}
-	if known, ok := s.known[key]; ok {
+	if known, ok := s.recorded(v); ok {
 		return known
 	}
 	admitted := time.UnixMilli(v.Admitted)
@@ -82,7 +88,7 @@ func (s *visits) lookup(v ticket.Visitor) *visit {
 		holder: v, renewAt: admitted.Add(s.renewInterval()), heldAt: admitted, askedAt: admitted,
 		leaseEnd: admitted.Add(s.opts.Visit), inUse: admitted.Add(s.opts.Visit), end: admitted.Add(s.opts.MaxVisit),
 	}
-	s.remember(key, created)
+	s.remember(permit{v.ID, v.Serial}, created)
 	return created
 }
 
@@ -133,7 +139,7 @@ func (s *visits) use(v ticket.Visitor) (admitted bool, ended reservation.Cause) 
 	now := s.opts.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, known := s.known[permit{v.ID, v.Serial}]
+	_, known := s.recorded(v)
 	visit := s.lookup(v)
 	left := visit.end.Sub(now)
 	if left <= -GracePeriod {
@@ -251,7 +257,7 @@ func (s *visits) finish(v ticket.Visitor) {
 	now := s.opts.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, known := s.known[permit{v.ID, v.Serial}]
+	_, known := s.recorded(v)
 	visit := s.lookup(v)
 	if visit.isRunning(now) {
 		visit.end, visit.ended = now, reservation.CauseReleased
