@@ -11,11 +11,11 @@ import (
 const hiddenPath = "(name hidden, in case it is the secret itself instead of a file's name)"
 
 var (
-	fileExtension = regexp.MustCompile(`^[^\n]*\.(pem|crt|cer|key|txt|conf)$`)
+	fileExtension = regexp.MustCompile(`^[^\n]*\.(pem|crt|cer|key|txt|csv|tsv|conf)$`)
 	topDirectory  = regexp.MustCompile(`^/*[^/]+/`)
 )
 
-// MayBeSecret reports whether path may be a token or key that was given in place of its file's name.
+// MayBeSecret reports whether path may be a token, key or code that was given in place of its file's name.
 // Any text may be, unless it exists, starts with a directory that does, or has a usual extension.
 func MayBeSecret(path string) bool {
 	return path != "" && !exists(path) && !exists(topDirectory.FindString(path)) && !fileExtension.MatchString(path)
@@ -29,8 +29,13 @@ func exists(path string) bool {
 // ReadSecretLines is ReadLines for a file of tokens or keys. Its error omits a path that MayBeSecret.
 func ReadSecretLines(path string) ([]Line, error) {
 	lines, err := ReadLines(path)
-	if failure, ok := errors.AsType[*fs.PathError](err); ok && MayBeSecret(path) {
+	return lines, HideSecretPath(err)
+}
+
+// HideSecretPath removes a path that MayBeSecret from an error of package os, and returns that error.
+func HideSecretPath(err error) error {
+	if failure, ok := errors.AsType[*fs.PathError](err); ok && MayBeSecret(failure.Path) {
 		failure.Path = hiddenPath
 	}
-	return lines, err
+	return err
 }

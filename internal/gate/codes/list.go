@@ -51,7 +51,7 @@ func (l *List) Load() (replaced bool, warnings []string, err error) { return l.l
 func (l *List) load(read func() ([]uint64, []string, error)) (replaced bool, warnings []string, err error) {
 	before, err := os.Stat(l.Path)
 	if err != nil {
-		return false, nil, err
+		return false, nil, input.HideSecretPath(err)
 	}
 	if l.seen != nil && isSameVersion(l.seen, before) {
 		return false, nil, l.broken

@@ -101,3 +101,16 @@ func TestTooManyCodes(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestCodeInPlaceOfAFileIsNotShown(t *testing.T) {
+	for path, shown := range map[string]bool{"7K3M-9QXA-B2CD": false, "staff.csv": true} {
+		list := List{Path: path}
+		_, _, loadErr := list.Load()
+		_, readErr := ReadFile(path)
+		for _, err := range []error{loadErr, readErr} {
+			if !os.IsNotExist(err) || strings.Contains(err.Error(), path) != shown {
+				t.Errorf("%s: %v", path, err)
+			}
+		}
+	}
+}

@@ -58,7 +58,7 @@ func Open(path string) (*os.File, error) {
 	info, err := os.Stat(path)
 	switch {
 	case err != nil:
-		return nil, err
+		return nil, input.HideSecretPath(err)
 	case !info.Mode().IsRegular():
 		return nil, &input.Error{Path: path, Cause: "not a regular file"}
 	case info.Size() > MaxFileBytes:
