@@ -58,6 +58,8 @@ func mistypeFlags(t *testing.T, flags string) {
 		setFlags(t, flags+" "+mistake)
 		fails(t, applyCommand(t, "gate.conf"), want)
 	}
+	write(t, "/etc/ticketing/gate.conf", `GATE_FLAGS="`+flags+"\"\n--off\n")
+	fails(t, applyCommand(t, "gate.conf"), "inside the quotes")
 	if after := property(t, gateUnit, "MainPID"); after != before || fetch(http.MethodGet, "/open/") != "the shop" {
 		t.Errorf("the checks have disturbed the gate: process %s is now %s", before, after)
 	}
