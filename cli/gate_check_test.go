@@ -48,7 +48,7 @@ func TestGateCheckFindsWhatStopsAStart(t *testing.T) {
 		{"--visit 3h", exitUsage, "longest lease"},
 		{"--open (", exitUsage, "--open"},
 		{"--codes missing.csv", exitUsage, "--codes"},
-		{"--secret-file missing", exitUsage, "missing"},
+		{"--secret-file ./missing", exitUsage, "./missing"},
 		{"--rooms " + writeCalendar(t, "rock,/rock/,tomorrow,,,"), exitUsage, "line 2"},
 		{"--ticketingd missing", exitUsage, "cannot find the server"},
 		{"--data-dir " + backup.Path, exitUsage, "did not finish"},
