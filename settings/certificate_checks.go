@@ -77,12 +77,39 @@ func (f CertificateFiles) regression(current, next *identity, now time.Time) err
 	if fault := f.leafFault(next.pair.Leaf, now); fault != nil {
 		return fault
 	}
+	if dropsAllHosts(current.pair.Leaf, next.pair.Leaf) {
+		return fmt.Errorf("it names none of the current certificate's hosts, %q", hostsOf(current.pair.Leaf))
+	}
 	fault := next.verifyChain(now)
 	if fault == nil || current.verifyChain(now) == nil {
 		return fault
 	}
 	return intermediateRegression(current, next, now)
 }
+
+// dropsAllHosts reports whether no host matches both certificates. It allows a self-signed
+// placeholder to give way to a certificate from a CA.
+func dropsAllHosts(current, next *x509.Certificate) bool {
+	isPlaceholder := isSelfIssued(current) && !isSelfIssued(next)
+	if isPlaceholder || len(hostsOf(current)) == 0 {
+		return false
+	}
+	return !coversAny(next, hostsOf(current)) && !coversAny(current, hostsOf(next)) // either may have a wildcard
+}
+
+func hostsOf(leaf *x509.Certificate) []string {
+	hosts := slices.Clone(leaf.DNSNames)
+	for _, ip := range leaf.IPAddresses {
+		hosts = append(hosts, ip.String())
+	}
+	return hosts
+}
+
+func coversAny(leaf *x509.Certificate, hosts []string) bool {
+	return slices.ContainsFunc(hosts, func(host string) bool { return leaf.VerifyHostname(host) == nil })
+}
+
+func isSelfIssued(cert *x509.Certificate) bool { return bytes.Equal(cert.RawSubject, cert.RawIssuer) }
 
 // intermediateRegression compares two chains whose root this node does not know.
 func intermediateRegression(current, next *identity, now time.Time) error {
@@ -110,8 +137,7 @@ func (id *identity) intermediates() (certs []*x509.Certificate) {
 // intermediateFor returns the intermediate certificate of id that has signed leaf, or nil.
 func (id *identity) intermediateFor(leaf *x509.Certificate) *x509.Certificate {
 	for _, cert := range id.intermediates() {
-		isRoot := bytes.Equal(cert.RawSubject, cert.RawIssuer)
-		if !isRoot && leaf.CheckSignatureFrom(cert) == nil {
+		if !isSelfIssued(cert) && leaf.CheckSignatureFrom(cert) == nil {
 			return cert
 		}
 	}

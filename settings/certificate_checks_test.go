@@ -8,6 +8,7 @@ import (
 	"encoding/pem"
 	"log/slog"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -189,6 +190,7 @@ func TestRenewals(t *testing.T) {
 		"an intermediate for servers": {[]*signed{sign(t, forServers, asLeaf), forServers}, false, true, 1},
 		"no intermediate":             {[]*signed{sign(t, m.intermediate, asLeaf)}, false, false, 1},
 		"a wrong intermediate":        {[]*signed{sign(t, m.intermediate, asLeaf), sibling}, false, false, 1},
+		"another host":                {[]*signed{sign(t, m.root, forHosts("other.test"))}, false, false, 1},
 		"expired":                     {[]*signed{sign(t, m.intermediate, asExpired), m.intermediate}, false, false, 2},
 	} {
 		for files, want := range map[CertificateFiles]bool{m.PeerCertificates(): c.forPeers, m.ClientCertificates(): c.forClients} {
@@ -264,4 +266,60 @@ func TestKeptCertificateIsReplacedWhenItExpires(t *testing.T) {
 			t.Error(log.String())
 		}
 	})
+}
+
+func forHosts(names ...string) func(*x509.Certificate) {
+	return func(c *x509.Certificate) { c.DNSNames, c.IPAddresses = names, nil }
+}
+
+func TestRenewalMayChangeSomeHosts(t *testing.T) {
+	root := sign(t, nil, asCA)
+	issue := func(names ...string) *signed { return sign(t, root, forHosts(names...)) }
+	for name, pair := range map[string][2]*signed{
+		"one host stays":    {issue("a.test", "b.test"), issue("B.test", "c.test")},
+		"the same wildcard": {issue("*.shop.test"), issue("*.shop.test")},
+		"to a wildcard":     {issue("a.shop.test"), issue("*.shop.test")},
+		"from a wildcard":   {issue("*.shop.test"), issue("a.shop.test")},
+		"no hosts":          {issue(), issue()},
+		"a placeholder":     {sign(t, nil, asLeaf), issue("a.test")},
+	} {
+		if dropsAllHosts(pair[0].Certificate, pair[1].Certificate) {
+			t.Errorf("%s: rejected", name)
+		}
+	}
+}
+
+func TestWrongCAIsAFailedReloadUntilItIsCorrected(t *testing.T) {
+	m := newCertifiedMember(t)
+	certs, log := m.start()
+	wrong := sign(t, nil, asCA)
+	for _, root := range []*signed{wrong, wrong, m.root} {
+		put(t, m.PeerTLSCA, root.pem())
+		certs.Reload()
+		certs.poll()
+		works := root == m.root
+		if certs.ReloadFailed() == works || strings.Contains(log.String(), "certificate reloaded") != works {
+			t.Fatalf("the CA is right: %v; ReloadFailed %v, logged %q", works, certs.ReloadFailed(), log.String())
+		}
+	}
+}
+
+func TestChangeOfAccessCausesAReload(t *testing.T) {
+	changes := map[string]func(string) error{"mode": func(path string) error { return os.Chmod(path, 0o440) }}
+	if os.Geteuid() == 0 {
+		changes["user"] = func(path string) error { return os.Chown(path, 1, -1) }
+		changes["group"] = func(path string) error { return os.Chown(path, -1, 1) }
+	}
+	for name, change := range changes {
+		m := newCertifiedMember(t)
+		certs, log := m.start()
+		if err := change(m.PeerTLSKey); err != nil {
+			t.Fatal(err)
+		}
+		certs.poll()
+		certs.poll()
+		if !strings.Contains(log.String(), "certificate reloaded") {
+			t.Errorf("%s: logged %q", name, log.String())
+		}
+	}
 }

@@ -96,7 +96,8 @@ func (f CertificateFiles) look() stamp {
 
 func (p stamp) equal(q stamp) bool {
 	return slices.EqualFunc(p, q, func(a, b os.FileInfo) bool {
-		return a.Name() == b.Name() && os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
+		sameContent := a.Name() == b.Name() && os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
+		return sameContent && a.Mode() == b.Mode() && sameOwner(a, b) // chmod or chown can make a file readable
 	})
 }
 
@@ -116,6 +117,8 @@ type Certificates struct {
 		tried *stamp // when the files were last read, with or without success
 
 		rejected *identity // what the files hold while an older certificate is kept; otherwise nil
+		worked   bool      // some identity has had no likely fault
+		broken   bool      // the files are in use, and have such a fault although worked is set
 
 		warned [2]time.Time // for the chain and the CA: the last log line about its expiry
 	}
@@ -165,6 +168,9 @@ func (c *Certificates) poll() {
 	if id := c.mu.rejected; id != nil && c.files.regression(c.now.Load(), id, time.Now()) == nil {
 		c.replace(id)
 	}
+	if id := c.now.Load(); c.mu.broken && c.files.likelyFault(id, time.Now()) == nil {
+		c.replace(id)
+	}
 	c.warnOfExpiry(time.Now())
 }
 
@@ -178,6 +184,7 @@ func (c *Certificates) Reload() {
 func (c *Certificates) reloadLocked(p stamp) {
 	c.mu.tried = &p
 	c.mu.rejected = nil
+	c.mu.broken = false
 	id, err := c.files.load()
 	if err != nil {
 		c.reloadFailed.Store(true)
@@ -210,22 +217,27 @@ func (c *Certificates) takeAuthorities(id *identity) {
 
 func (c *Certificates) replace(id *identity) {
 	c.mu.rejected = nil
-	c.reloadFailed.Store(false)
 	c.take(id)
-	c.log.Info("certificate reloaded", "file", c.files.Cert, "not_after", id.pair.Leaf.NotAfter)
+	c.reloadFailed.Store(c.mu.broken)
+	if !c.mu.broken {
+		c.log.Info("certificate reloaded", "file", c.files.Cert, "not_after", id.pair.Leaf.NotAfter)
+	}
 }
 
 func (c *Certificates) take(id *identity) {
 	c.now.Store(id)
 	clear(c.mu.warned[:])
 	c.warnOfExpiry(time.Now())
-	if fault := c.files.likelyFault(id, time.Now()); fault != nil {
+	fault := c.files.likelyFault(id, time.Now())
+	c.mu.worked = c.mu.worked || fault == nil
+	c.mu.broken = c.mu.worked && fault != nil
+	if fault != nil {
 		c.log.Warn("the "+c.files.noun()+" cannot work", "file", c.files.Cert, "error", fault.Error())
 	}
 }
 
-// ReloadFailed reports whether the certificate in the files was rejected, so that an older one is
-// still in use. A restart would lose that one.
+// ReloadFailed reports whether the files have changed to something that cannot work. Either an older
+// certificate is still in use, which a restart would lose, or none works, as after a wrong change of the CAs.
 func (c *Certificates) ReloadFailed() bool { return c.reloadFailed.Load() }
 
 // NotAfter is the end of the present certificate's validity.

@@ -292,7 +292,7 @@ groups:
         for: 5m
         labels: {severity: warn}
         annotations:
-          summary: a node has rejected a new certificate, and keeps the old one
+          summary: a new certificate or CA file cannot work
           action: correct the files as the log says, and restart no node before that
           runbook: docs/RUNBOOK.md#a-new-certificate-is-rejected
 
