@@ -12,9 +12,11 @@ import (
 // newcomer would.
 
 const (
-	indexFile = "index.php"
-	curePHP   = "Send PHP files to the gate too. In nginx, a location for .php outranks `location /`, " +
-		"but not our include (docs/GATE-DEPLOYMENT.md)."
+	indexFile       = "index.php"
+	nestedIndexFile = marker + "/" + indexFile
+
+	curePHP = "Send PHP files to the gate too. In nginx, a location for .php outranks `location /`, " +
+		"but not our include, if that is at the top of the server block (docs/GATE-DEPLOYMENT.md)."
 )
 
 // phpForm finds the PHP file to which a form is sent.
@@ -83,7 +85,18 @@ func (s *site) checkPHPFiles(ctx context.Context, dir string) verdict {
 		certain := other.isSuccess() && s.isShopPage(other)
 		worst = worse(worst, failOrWarn(certain, "the PHP files in %.200s bypass the gate", dir).advise(curePHP))
 	}
-	return worst
+	return worse(worst, s.checkNestedIndex(ctx, dir))
+}
+
+// checkNestedIndex looks for a rewrite that precedes the gate. That of a WordPress network serves
+// index.php in any directory.
+func (s *site) checkNestedIndex(ctx context.Context, dir string) verdict {
+	uri := dir + nestedIndexFile
+	nested := s.load(ctx, marked(uri), navigation)
+	if nested.isStoppedByGate() || !s.protects(ctx, uri) {
+		return verdict{status: OK}
+	}
+	return s.judgeIndex(uri, nested, nested) // the path is itself made up
 }
 
 // judgeIndex takes the responses for an index.php that the gate has not seen, and for a made-up file.
@@ -92,7 +105,7 @@ func (s *site) judgeIndex(uri string, index, madeUp *response) verdict {
 	case index.mayBeRateLimit():
 		return warn("not checked: a newcomer gets %v at %.200s", index, uri).advise(cureChallenge)
 	case index.isSuccess(), index.isRedirect() && !index.isNginxPage():
-		exists := index.isPage() && !index.resembles(madeUp)
+		exists := index.isPage() && madeUp.differsFrom(index)
 		certain := exists || index.isFromPHP() || s.isShopPage(index)
 		return failOrWarn(certain, "a newcomer bypasses the gate at %.200s, and gets %v", uri, index).advise(curePHP)
 	case index.isFromPHP():
@@ -134,7 +147,7 @@ func (s *site) checkPathInfo(ctx context.Context, dir string) verdict {
 	if other.resembles(page) && !s.protects(ctx, alias.url.RequestURI()) {
 		return ok("the site has one page for all paths")
 	}
-	return failOrWarn(!other.resembles(page), "a newcomer gets a protected page at %.200s", alias.url.Path).
+	return failOrWarn(other.differsFrom(page), "a newcomer gets a protected page at %.200s", alias.url.Path).
 		advise("Protect that path too, or let the proxy refuse it. " + curePHP)
 }
 

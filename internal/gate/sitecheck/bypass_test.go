@@ -26,6 +26,15 @@ func protect(pattern string) change {
 	return func(_ *testing.T, cfg *gate.Config) { cfg.Protect = []string{pattern} }
 }
 
+func limitsMadeUpPaths(rest rule) rule {
+	return func(x exchange) reply {
+		if strings.Contains(x.URL.Path, marker) {
+			return answers(429, "")(x)
+		}
+		return rest(x)
+	}
+}
+
 func TestWaysAroundTheGate(t *testing.T) {
 	subpath := []string{"/shop/cart"}
 	blog := answers(200, "<title>Blog</title>", poweredPHP)
@@ -48,6 +57,13 @@ func TestWaysAroundTheGate(t *testing.T) {
 		"no index":      {rule: at(phpFiles, answers(404, "File not found.\n")), warns: "reaches PHP"},
 		"a form's file": {rule: at(phpFiles, answers(404, "")), page: `<form action="/order.php">`, warns: "PHP files in /"},
 
+		"soft 404, then a limit": {rule: at(phpFiles, limitsMadeUpPaths(answers(200, "Not here"))), warns: "/index.php"},
+		"one page, then a limit": {
+			shop: blog, gates: protect("/(tickets|cart)"), warns: "at /index.php/tickets",
+			rule: at(`^/index\.php/`, limitsMadeUpPaths(exchange.pass)),
+		},
+
+		"earlier rewrite":  {shop: blog, rule: at(`^/[^/?]+/index\.php`, toShop), fails: "top of the server block"},
 		"index":            {shop: framework, rule: at(phpFiles, toShop), fails: "at /index.php"},
 		"index redirects":  {rule: at(phpFiles, answers(302, "", "Location: /", poweredPHP)), fails: "at /index.php"},
 		"index in subpath": {shop: framework, paths: subpath, rule: below(at(phpFiles, toShop), blog), fails: "at /shop/index.php"},
@@ -113,6 +129,7 @@ func TestWooCommerceMustRefuseStrangers(t *testing.T) {
 		"no entry":            {gates: preset, shop: wooCommerce{noEntry: true, noAPI: true}.rule(), fails: "no Ticketing-Entry"},
 		"no entry, older":     {gates: preset, shop: wooCommerce{noEntry: true, olderPlugin: true}.rule(), fails: "anyone can order"},
 		"ungated API":         {gates: preset, shop: correct, rule: at(`^/wp-json/`, toShop), fails: "at /wp-json/"},
+		"earlier rewrite":     {gates: preset, shop: correct, rule: at(`^/[^/?]+/index\.php`, toShop), fails: "before any rewrite"},
 		"ungated login":       {gates: preset, shop: correct, rule: at(`^/wp-login`, toShop), fails: "at /wp-login.php"},
 	})
 }

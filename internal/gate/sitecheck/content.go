@@ -53,6 +53,9 @@ func (r *response) resembles(other *response) bool {
 	return bytes.Equal(r.body, other.body)
 }
 
+// differsFrom reports whether r is certainly not the same page. A rate limit or an outage leaves that open.
+func (r *response) differsFrom(page *response) bool { return !r.mayBeTemporary() && !r.resembles(page) }
+
 // missingScript matches the responses of PHP-FPM for a file that does not exist.
 var missingScript = regexp.MustCompile(`^(File not found|No input file specified)\.\n$`)
 

@@ -20,12 +20,12 @@ const (
 	cartPath     = "wp-json/wc/store/v1/cart"
 	openCartPath = "wp-json/?rest_route=/wc/store/v1/cart"
 
-	cureEntry  = "Send every path through the gate, and pass Ticketing-Entry to PHP (deploy/gate/README.md)."
+	cureEntry  = "Send every path through the gate before any rewrite, and pass Ticketing-Entry to PHP (deploy/gate/README.md)."
 	curePlugin = "Install the plugin, and clear the page cache (docs/WOOCOMMERCE.md). " + cureEntry
 )
 
 // wordPressFiles load WooCommerce, are harmless to GET, and often have their own rule in a proxy.
-var wordPressFiles = []string{indexFile, "wp-admin/admin-ajax.php", "wp-login.php", "xmlrpc.php"}
+var wordPressFiles = []string{indexFile, nestedIndexFile, "wp-admin/admin-ajax.php", "wp-login.php", "xmlrpc.php"}
 
 // apiLink finds the directory of WordPress in a Link header.
 var apiLink = regexp.MustCompile(`<https?://[^/>]+(/(?:[\w-]+/)*)wp-json/>`)
