@@ -41,7 +41,7 @@ func TestNginxKeepsHTTP2BetweenPolls(t *testing.T) {
 	t.Parallel()
 	const listen = "listen 127.0.0.1:8000;"
 	address := freeAddress(t)
-	advice := printed(t, proxyReference, "nginx", "keepalive_timeout")
+	advice := printed(t, proxyReference, "nginx", "keepalive_time 24h")
 	startSale(t, reservedFronts["reserved nginx"].edited(listen, listen+"listen "+address+" http2;"+advice))
 
 	var dials atomic.Int32

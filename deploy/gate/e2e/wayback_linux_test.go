@@ -117,6 +117,53 @@ func TestIncludePrecedesTheSitesRules(t *testing.T) {
 	})
 }
 
+func TestIncludeReturnsToTheSameBlock(t *testing.T) {
+	// This block is the first at 127.0.0.2, and so gets the unknown names there.
+	const private = `server {
+		listen 127.0.0.2:443 ssl;
+		include snippets/ticketing-site.conf;
+		listen 127.0.0.9:443 ssl;
+		server_name second.example.com;
+		location / { SHOP }
+	}`
+	onEveryHosting(t, func(t *testing.T, h hosting) {
+		address := freeAddress(t)
+		choice := strings.Replace(printed(t, proxyReference, "nginx", "ticketing_second"), "127.0.0.1:8081", address, 1)
+		s := startHostedSite(t, h, layout{inHTTP: choice + private})
+		runGate(t, nil, []string{"--off", "--listen", address, "--shop", "https://127.0.0.2:" + s.port, "--shop-local"})
+		order := func(r route, host string) gatetest.Response {
+			return r.browser(t, "https://"+host+":"+s.port).Post("/open/", "seat=1",
+				"Ticketing-Server: name=second.example.com", "Connection: Ticketing-Server")
+		}
+
+		inside := route{from: buyerAddress, to: "127.0.0.9"}
+		gatetest.Equal(t, "the first gate's entry", s.seen(order(direct, "www.shop.test")).Entry, "open")
+		gatetest.Equal(t, "the second gate's entry", s.seen(order(inside, "second.example.com")).Entry, "off")
+		s.shielded(func() {
+			for host, r := range map[string]route{"second.example.com": direct, "unknown.test": direct, "shop.test": inside} {
+				gatetest.Equal(t, host+" at "+r.to, order(r, host).Status, http.StatusMisdirectedRequest)
+			}
+		})
+	})
+}
+
+func TestIncludeKeepsTransfersFromBlockingTheQueue(t *testing.T) {
+	onEveryHosting(t, func(t *testing.T, h hosting) {
+		reserved := strings.ReplaceAll(readFile(t, "../include/ticketing-reserved.conf"), "max_conns=1280", "max_conns=1")
+		s := startHostedSite(t, h, layout{inHTTP: reserved})
+		for _, uri := range []string{"/open/first?hold", "/open/backup?hold"} {
+			s.sendRaw("GET "+uri+" HTTP/1.1", "Host: shop.test")
+			await(t, uri, func() bool { return strings.Contains(s.journal(), uri) })
+		}
+		for uri, status := range map[string]int{
+			"/open/third": http.StatusServiceUnavailable, "/.gate/health": http.StatusOK, "/.gate/gate.js": http.StatusOK,
+		} {
+			gatetest.Equal(t, uri, readResponse(t, s.sendRaw("GET "+uri+" HTTP/1.1", "Host: shop.test")).Status, status)
+		}
+		write(t, s.dir, "proceed", "")
+	})
+}
+
 func TestIncludeBehindACDN(t *testing.T) {
 	const buyer, ownList = "2001:db8::7", "set_real_ip_from 127.0.0.1;"
 	edge := route{from: "127.0.0.1", to: "127.0.0.1"}
