@@ -94,7 +94,7 @@ func (w wooCommerce) content(path string, hasEntry bool) rule {
 	isAPI := path == "/wp-json/"
 	switch {
 	case isAPI && w.noAPI:
-		return answers(401, `{"code":"rest_disabled"}`)
+		return answers(401, `{"code":"rest_disabled","data":{"status":401}}`)
 	case isAPI && hasEntry:
 		return answers(200, `{"errors":[{"code":"ticketing_not_admitted"}]}`)
 	case isAPI:
@@ -115,16 +115,22 @@ func TestWooCommerceMustRefuseStrangers(t *testing.T) {
 		"no preset":        {shop: correct},
 		"combined scripts": {gates: preset, shop: wooCommerce{olderPlugin: true, noScript: true}.rule()},
 		"no API":           {gates: preset, shop: wooCommerce{olderPlugin: true, noAPI: true}.rule()},
+		"only the header":  {gates: preset, shop: wooCommerce{noScript: true, noAPI: true}.rule()},
 		"denied login":     {gates: preset, shop: correct, rule: at(`^/wp-login`, answers(403, ""))},
 
 		"no error": {
 			gates: preset, shop: correct, warns: "reports no error",
 			rule: at(`^/wp-json/`, answers(200, `{"errors":[]}`, "Ticketing-Plugin: entry")),
 		},
-		"no sign":      {gates: preset, shop: wooCommerce{noPlugin: true, noAPI: true}.rule(), warns: "Install the plugin"},
+		"firewall": {
+			gates: preset, shop: wooCommerce{noScript: true, olderPlugin: true}.rule(), warns: "Install the plugin",
+			rule: at(`^/wp-json/`, answers(403, `{"code":"blocked"}`)),
+		},
+		"no sign":      {gates: preset, shop: wooCommerce{noPlugin: true, noAPI: true, noClass: true}.rule(), warns: "Install the plugin"},
 		"another sale": {gates: protect("/(tickets|cart)"), shop: wooCommerce{noPlugin: true}.rule(), warns: "anyone can order"},
 
 		"no plugin":           {gates: preset, shop: wooCommerce{noPlugin: true}.rule(), fails: "anyone can order"},
+		"no plugin, no API":   {gates: preset, shop: wooCommerce{noPlugin: true, noAPI: true}.rule(), fails: "nor its API"},
 		"no plugin, no class": {gates: preset, shop: wooCommerce{noPlugin: true, noClass: true}.rule(), fails: "anyone can order"},
 		"no entry":            {gates: preset, shop: wooCommerce{noEntry: true, noAPI: true}.rule(), fails: "no Ticketing-Entry"},
 		"no entry, older":     {gates: preset, shop: wooCommerce{noEntry: true, olderPlugin: true}.rule(), fails: "anyone can order"},

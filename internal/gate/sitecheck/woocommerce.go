@@ -21,7 +21,7 @@ const (
 	openCartPath = "wp-json/?rest_route=/wc/store/v1/cart"
 
 	cureEntry  = "Send every path through the gate before any rewrite, and pass Ticketing-Entry to PHP (deploy/gate/README.md)."
-	curePlugin = "Install the plugin, and clear the page cache (docs/WOOCOMMERCE.md). " + cureEntry
+	curePlugin = "Install the plugin of this release, and clear the page cache (docs/WOOCOMMERCE.md). " + cureEntry
 )
 
 // wordPressFiles load WooCommerce, are harmless to GET, and often have their own rule in a proxy.
@@ -44,6 +44,16 @@ func (r *response) isCart() bool {
 	var cart struct{ Errors []json.RawMessage }
 	err := json.Unmarshal(r.body, &cart)
 	return r.isSuccess() && err == nil && cart.Errors != nil
+}
+
+// isAPIError recognizes a refusal by WordPress's REST API, which a firewall's would not resemble.
+func (r *response) isAPIError() bool {
+	var refusal struct {
+		Code string
+		Data struct{ Status int }
+	}
+	err := json.Unmarshal(r.body, &refusal)
+	return err == nil && refusal.Code != "" && refusal.Data.Status == r.status
 }
 
 func (s *site) isWooCommerce() bool {
@@ -86,6 +96,9 @@ func (s *site) checkPlugin(ctx context.Context) verdict {
 			advise(curePlugin)
 	case slices.ContainsFunc(s.served, (*response).showsPlugin):
 		return ok("the plugin gets Ticketing-Entry")
+	case cart.isAPIError() && !cart.showsPlugin() && slices.ContainsFunc(s.served, (*response).isWooCommerce):
+		return failOrWarn(s.protects(ctx, dir+cartPath), "neither WooCommerce's pages nor its API show the plugin that checks orders").
+			advise(curePlugin)
 	}
 	return warn("no page shows the plugin, so orders may go unchecked").advise(curePlugin)
 }
