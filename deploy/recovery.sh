@@ -80,7 +80,7 @@ empty_members() (
     refuse "${unread[*]} could not be copied" \
       "Their volumes may be intact. Get each pod running, and repeat this step; \`kubectl describe pod\` says what it lacks." \
       "If a pod keeps crashing, save its volume first: see docs/KUBERNETES.md#special-cases." \
-      "Only if a volume is gone for good, or you have saved it, set pod to its member and replace it:" \
+      "Only if a volume is permanently lost, or you have saved it, set pod to its member and replace it:" \
       "    kubectl delete pvc \"data-\${pod:?}\" --ignore-not-found --wait=false && kubectl delete pod \"\$pod\" ticketing-rescue --ignore-not-found"
   fi
 
