@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -84,7 +85,25 @@ func TestUnfinishedSnapshotIsRemovedBeforeTheFirstWrite(t *testing.T) {
 	}
 }
 
+// inOwnProcess reports whether this process runs only the test t. If not, it runs t in one that does.
+func inOwnProcess(t *testing.T) bool {
+	const variable = "TICKETING_TEST_CHILD"
+	if os.Getenv(variable) == t.Name() {
+		return true
+	}
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
+	cmd.Env = append(os.Environ(), variable+"="+t.Name())
+	out, err := cmd.CombinedOutput()
+	if err != nil || !bytes.Contains(out, []byte("--- PASS: "+t.Name())) {
+		t.Errorf("the test's process: %v\n%s", err, out)
+	}
+	return false
+}
+
 func TestSnapshotThatDoesNotFitIsRemovedBeforeTheNodeFails(t *testing.T) {
+	if !inOwnProcess(t) { // the limit would also apply to the log that go test keeps for its cache
+		return
+	}
 	dir := t.TempDir()
 	memberDir(t, dir, 1)
 	failed := false
