@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/bench/internal/idle"
 	"github.com/ticketing-go/ticketing/bench/load"
 )
 
@@ -18,10 +19,11 @@ const (
 	maxCPUShare   = 0.25 // of one that does not keep them, while the crowd waits
 )
 
-// siteReading is what nginx's workers and the gates have used until one time.
+// siteReading is what nginx's workers, the gates and the whole machine have used until one time.
 type siteReading struct {
 	at                time.Time
 	proxyCPU, gateCPU time.Duration
+	machineCPU        time.Duration
 	proxyRSS          int64 // bytes
 }
 
@@ -46,12 +48,15 @@ func (s *site) read(workers int) (siteReading, error) {
 		r.gateCPU += cpu
 		err = errors.Join(err, cpuErr)
 	}
-	return r, err
+	busy, busyErr := idle.BusyTime()
+	r.machineCPU = busy
+	return r, errors.Join(err, busyErr)
 }
 
 // tlsFigures are the results of a tlsOpening. Its p99s, in ms, are those of the slowest drill.
 type tlsFigures struct {
 	proxyCores, gateCores [periods]float64
+	machineCores          [periods]float64
 	kibPerBuyer           float64
 	handshakes            float64 // per buyer
 	placeless, failed     int     // buyers without a place, and requests that failed
@@ -65,6 +70,7 @@ func (o *tlsOpening) figures() (f tlsFigures) {
 		length := float64(to.at.Sub(from.at))
 		f.proxyCores[period] = float64(to.proxyCPU-from.proxyCPU) / length
 		f.gateCores[period] = float64(to.gateCPU-from.gateCPU) / length
+		f.machineCores[period] = float64(to.machineCPU-from.machineCPU) / length
 	}
 	f.kibPerBuyer = float64(o.readings[periods].proxyRSS>>10) / float64(o.buyers)
 	for i := range o.drills {
@@ -107,6 +113,8 @@ func tlsRows(keptOpening, closedOpening *tlsOpening) []openingRow {
 		row("nginx's cores around the opening", 3, kept.proxyCores[openingPeriod], closed.proxyCores[openingPeriod]),
 		whileWaiting,
 		row("the gates' cores while the crowd waits", 3, kept.gateCores[waitPeriod], closed.gateCores[waitPeriod]),
+		row("all busy cores around the opening", 2, kept.machineCores[openingPeriod], closed.machineCores[openingPeriod]),
+		row("all busy cores while the crowd waits", 2, kept.machineCores[waitPeriod], closed.machineCores[waitPeriod]),
 		row("nginx's RSS per buyer at the end, KiB", 1, kept.kibPerBuyer, closed.kibPerBuyer),
 		row("p99 of arrivals, ms", 0, kept.arrivalP99, closed.arrivalP99),
 		row("p99 of polls, ms", 0, kept.pollP99, closed.pollP99),

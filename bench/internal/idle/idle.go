@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	cellSample = 100 * time.Millisecond // ten ticks of each core in /proc/stat
-	idleCores  = 0.2                    // in use at most; the heartbeats of two idle clusters take less
+	tick       = 10 * time.Millisecond // the unit of /proc/stat
+	cellSample = 10 * tick
+	idleCores  = 0.2 // in use at most; the heartbeats of two idle clusters take less
 )
 
 // cpuTicks is the time that all cores have spent since boot.
@@ -36,6 +37,12 @@ func parseTicks(stat string) (cpuTicks, error) {
 	}
 	busy := user + nice + system + irq + softirq + steal
 	return cpuTicks{busy: busy, total: busy + idle + iowait}, nil
+}
+
+// BusyTime returns for how long the cores have been busy since boot, all together.
+func BusyTime() (time.Duration, error) {
+	ticks, err := readTicks()
+	return time.Duration(ticks.busy) * tick, err
 }
 
 // Await reports whether the machine has become idle within patience. It is for the pause between two
