@@ -110,7 +110,7 @@ func main() {
 		"loads, 64x1, waiters, waiters-10x, waiters-return, ballast, memory, cluster, commit, growth, http, reservations, absent, batches, crowd, gate, costs, opening, overload, tls, include, codes, routes, leader-kill, locks, recovery, backup, places or operator")
 	flag.StringVar(&c.proxy, "proxy", "", "in the part overload, only this `PROXY`: nginx, haproxy, caddy or traefik")
 	flag.StringVar(&c.write, "write", "", "put the table between the marks in `FILE`, instead of printing it")
-	waiting := flag.Int("waiting", 0, "waiting buyers in the parts absent, batches, crowd, opening and tls; 0: 1,000,000, but 10,000,000 in crowd, 100,000 in opening and 30,000 in tls")
+	waiting := flag.Int("waiting", 0, "waiting buyers in the parts absent, batches, crowd, opening and tls; 0: 1,000,000, but 10,000,000 in crowd, 100,000 in opening and 1,000 in tls")
 	flag.Usage = func() {
 		fmt.Fprintln(os.Stderr, "scripts/bench [FLAG...] benchmarks this tree. It prints Markdown tables, and its progress to stderr.")
 		flag.PrintDefaults()

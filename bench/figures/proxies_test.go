@@ -19,7 +19,8 @@ func TestTheManualsConfigurationsCanBeAdapted(t *testing.T) {
 			t.Errorf("%s: the same with and without a reserved gate: %v; %v", proxy.name, same, m.err)
 		}
 	}
-	o := tlsOpening{tlsScale: wholeTLS, connections: wholeTLS.formerConnections()}
+	size := tlsScale{buyers: 30_000}
+	o := tlsOpening{tlsScale: size, connections: size.formerConnections()}
 	files, err := o.configure([]daemon.Ports{{Client: 443}})
 	for _, want := range []string{"worker_processes 3;", "worker_connections 2457;", ":443 ssl"} {
 		if err != nil || !strings.Contains(files["nginx.conf"], want) {

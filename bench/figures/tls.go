@@ -59,7 +59,8 @@ type tlsScale struct {
 }
 
 var (
-	wholeTLS = tlsScale{buyers: 30_000, countdown: 4 * time.Minute, ends: [periods]time.Duration{3 * time.Minute, 5 * time.Minute, 7 * time.Minute}}
+	// A larger crowd saturates two cores with handshakes, on the side that closes connections.
+	wholeTLS = tlsScale{buyers: 1000, countdown: 4 * time.Minute, ends: [periods]time.Duration{3 * time.Minute, 5 * time.Minute, 7 * time.Minute}}
 	quickTLS = tlsScale{buyers: 1000, countdown: 20 * time.Second, ends: [periods]time.Duration{15 * time.Second, 25 * time.Second, 45 * time.Second}}
 )
 
