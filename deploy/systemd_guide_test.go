@@ -112,8 +112,7 @@ func followGateGuides(t *testing.T) {
 // GATE-DEPLOYMENT.md. It returns the rest of that page.
 func deployGate(t *testing.T) *reader {
 	startSite(t)
-	// A minimal system drops /usr/share/doc. The test reads its pages there, and may use nothing else.
-	run(t, "dpkg", "--path-exclude=/usr/share/doc/ticketing/*", "--path-include="+manual+"*", "--install", deb(newVersion))
+	installWithManual(t)
 	t.Cleanup(func() { purge(t) })
 	page := openPage(t, "GATE-DEPLOYMENT.md", "flags", "10.0.0.", "127.0.0.")
 	for _, step := range []func(*testing.T, *reader){enableGate, includeInNginx, findOpenPaths, turnRoomOn, checkSite} {
@@ -121,6 +120,11 @@ func deployGate(t *testing.T) *reader {
 		expectOpenShop(t)
 	}
 	return page
+}
+
+func installWithManual(t *testing.T) {
+	// A minimal system drops /usr/share/doc. The test reads its pages there, and may use nothing else.
+	run(t, "dpkg", "--path-exclude=/usr/share/doc/ticketing/*", "--path-include="+manual+"*", "--install", deb(newVersion))
 }
 
 func enableGate(t *testing.T, page *reader) {

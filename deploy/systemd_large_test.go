@@ -28,6 +28,7 @@ func followLargeSales(t *testing.T) {
 	}
 	page.expectEnd(t)
 
+	loseHost(t)
 	loseEachGate(t)
 	runSale(t, "ADMIN_TOKEN_FILE=/etc/ticketing/admin-token ticketing semaphore", "")
 	turnBothGatesOff(t)
@@ -72,6 +73,39 @@ func applyToBothGates(t *testing.T) {
 	await(t, "the reserved gate has restarted", func() bool {
 		return property(t, reservedUnit, "InvocationID") != before && property(t, reservedUnit, "ActiveState") == "active"
 	})
+}
+
+// loseHost keeps only what RECOVERY.md names, and recovers the server and both gates from that.
+func loseHost(t *testing.T) {
+	const asAdmin = "export ADMIN_TOKEN_FILE=/etc/ticketing/admin-token\n"
+	kept := t.TempDir()
+	from := onlyMatch(t, manual+"LARGE-SALES.md", "`--from ([^`]*)`")
+	edits := []string{"/var/backups", kept, "10.0.0.1:5280,10.0.0.2:5280,10.0.0.3:5280", from, "--data-dir " + gateDir, ""}
+	follow := func(variables string, blocks ...string) {
+		for _, name := range blocks {
+			shell(t, asAdmin+variables+"\n"+openPage(t, "RECOVERY.md", name, edits...).next(t, name))
+		}
+	}
+	shell(t, asAdmin+"ticketing semaphore pause door")
+	buyer := newCustomer(t, buyerHost)
+	before := buyer.awaitState(t, "paused")
+	follow("", "gate-backup", "node-backup")
+	run(t, "cp", "-a", "/etc/ticketing", kept+"/etc")
+
+	purge(t)
+	installWithManual(t)
+	// Here /var/lib/private is a mount, into which systemd could not move the recovered directory.
+	run(t, "ln", "-s", "private/ticketing-gate", gateDir)
+
+	run(t, "cp", "-aT", kept+"/etc", "/etc/ticketing")
+	follow("grace=0 backup=$(echo "+kept+"/*.tgz)", "node-stop", "node-restore")
+	follow("backup=$(echo "+kept+"/gate-*)", "gate-stop", "gate-restore", "gate-start")
+	shell(t, onlyMatch(t, manual+"RECOVERY.md", "`(systemctl enable [^`]*)`")+" "+reservedUnit)
+	if after := buyer.awaitState(t, "paused"); after.ID != before.ID || after.ID == "" || after.Ended != "" {
+		t.Errorf("the buyer's place %+v has become %+v", before, after)
+	}
+	follow("", "gate-resume")
+	buyer.awaitShop(t)
 }
 
 func loseEachGate(t *testing.T) {
