@@ -240,7 +240,8 @@ func (w *World) runHolding(ticket *client.Ticket, guard *guard, signals chan os.
 			group.clear()
 			byGuard := code == exitSignal+int(syscall.SIGKILL) && ticket.Remaining() <= kill // where this process was not run in time
 			if asked || byGuard {
-				return 0, fmt.Errorf("%q: %w, so the command was terminated; check the server, or allow more time with --work or --lease",
+				return 0, fmt.Errorf("%q: %w, so the command was terminated; check the server and whether someone released the key, "+
+					"or allow more time with --work or --lease",
 					strings.Join(ticket.Keys(), " "), client.ErrLost)
 			}
 			return code, err

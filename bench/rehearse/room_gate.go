@@ -52,7 +52,7 @@ func (d *roomDrill) atURLs(ctx context.Context) (*RoomOutcome, error) {
 	d.say("%s\nTarget: %s", productionWarning, strings.Join(d.URLs, "  "))
 	err = browsers.Probe(ctx)
 	if errors.Is(err, crowd.ErrNoGate) {
-		return nil, badOption("--url must be a page that a gate protects: %v", err)
+		return nil, badOption("--url must be a page that a gate protects, and that gate must be running: %v", err)
 	}
 	if errors.Is(err, crowd.ErrCodes) {
 		return nil, badOption("%v", err)
