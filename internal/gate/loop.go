@@ -1,7 +1,9 @@
 package gate
 
 import (
+	"cmp"
 	"errors"
+	"net"
 	"net/http"
 	"strconv"
 
@@ -49,4 +51,21 @@ func (x *exchange) redirectsToItself(response *http.Response) bool {
 func (q *request) reportLoop(err error) {
 	q.entrance.faults.Warn("a request goes in a loop", "error", err)
 	q.writeProblem(http.StatusLoopDetected, queue.StateShopDown, err.Error())
+}
+
+// needsHTTPS reports a plain request that a local shop would take for HTTPS, and so would not redirect itself.
+func (q *request) needsHTTPS() bool {
+	shop := q.entrance.shop
+	return shop.local && shop.scheme == "https" && q.r.Header.Get("X-Forwarded-Proto") == "http" && !q.isHealthCheck()
+}
+
+// redirectToHTTPS names the shop's port only if the site's URLs have ports. Otherwise it may be an internal one.
+func (q *request) redirectToHTTPS() {
+	host := q.r.Host
+	if name, _, err := net.SplitHostPort(host); err == nil {
+		_, port, _ := net.SplitHostPort(q.entrance.shop.authority)
+		host = net.JoinHostPort(name, cmp.Or(port, "443"))
+	}
+	q.w.Header().Set("Location", "https://"+host+q.url.RequestURI())
+	q.write(http.StatusTemporaryRedirect, stateRedirect, "", nil)
 }
