@@ -102,6 +102,7 @@ func (f *keyFlags) options(more ...client.AcquireOption) []client.AcquireOption 
 	switch {
 	case !f.given("lease"):
 		f.lease = min(seconds(longestLease), onTheWay+f.work+f.reserve)
+		f.lease.roundUp()
 	case !f.given("work"):
 		f.work = min(f.work, max(0, f.lease-onTheWay))
 	}
@@ -110,7 +111,7 @@ func (f *keyFlags) options(more ...client.AcquireOption) []client.AcquireOption 
 
 // connect makes a broker from flags and environment.
 func (w *World) connect(f *keyFlags) (*client.Broker, error) {
-	for _, d := range []*seconds{&f.wait, &f.work, &f.lease} {
+	for _, d := range []*seconds{&f.wait, &f.lease} {
 		d.roundUp() // before they are compared
 	}
 	if f.given != nil && f.given("work") { // it takes an acquire a moment to come back

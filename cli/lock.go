@@ -85,6 +85,7 @@ func (w *World) lock(ctx context.Context, f *keyFlags, keys, command []string) e
 		return w.report(f, o, err)
 	}
 	defer b.Close()
+	w.warnOfTightLease(f)
 	guard, err := startGuard()
 	if err != nil {
 		return w.report(f, o, exit{fmt.Errorf("cannot start the watchdog process: %w", err), exitCannotRun})
@@ -205,6 +206,19 @@ const leastNotice = 10 * lookEvery
 
 // reserve is how much of a lease is kept for the end of a group.
 func reserve(work time.Duration) time.Duration { return min(5*time.Second, max(work/4, time.Second)) }
+
+// warnOfTightLease says when the work fits the lease, but not together with the time that ending the command takes.
+func (w *World) warnOfTightLease(f *keyFlags) {
+	if f.json || !f.given("lease") || !f.given("work") {
+		return
+	}
+	lease := time.Duration(f.lease)
+	ask, _ := deadlines(time.Duration(f.work), lease)
+	if lease-ask < time.Duration(f.work) {
+		w.warnf("the command is terminated %v before its lease ends, and so may get less than --work %v; give a longer --lease",
+			ask.Round(time.Millisecond), &f.work)
+	}
+}
 
 // deadlines says when a group is ended: with how much of the lease left it is asked, and with how much killed.
 func deadlines(work, left time.Duration) (ask, kill time.Duration) {

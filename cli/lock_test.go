@@ -111,8 +111,9 @@ func TestExitCodes(t *testing.T) {
 		{"on acquire: busy", "acquire k", exitBusy, "busy"},
 		{"", "acquire k --lease 10 --work 60", exitUsage, "--work 1m0s does not fit into --lease 10s"},
 		{"", "acquire k --lease 10 --work 10", exitUsage, "does not fit into --lease 10s"},
-		{"", "lock k --lease 10 --work 9.5 -- true", exitUsage, "--work 10s does not fit into --lease 10s"},
-		{"", "lock k --work 249.5 -- true", exitUsage, "it must be below"},
+		{"", "lock k --lease 10 --work 10.5 -- true", exitUsage, "--work 10.5s does not fit into --lease 10s"},
+		{"", "lock k --lease 10 --work 9.6 -- true", exitGood, "terminated 500ms before its lease ends"},
+		{"", "lock k --work 250 -- true", exitUsage, "it must be below"},
 		{"", "lock k --work 10m -- true", exitUsage, "without --work"},
 		{"", "lock k --lease 0 -- true", exitUsage, "1..250 s"},
 		{"", "acquire k --lease 0", exitUsage, "1..250 s"},
@@ -368,6 +369,9 @@ func TestLeaseHasRoomForTheWork(t *testing.T) {
 		{"lock k --wait 0 --work 2 -- true", 1 + 2 + 1},
 		{"lock k --wait 10 --work 240 -- true", 250},
 		{"acquire k --wait 10 --work 20", 10 + 20},
+		{"acquire k --wait 10 --work 1.1", 10 + 2},
+		{"acquire k --lease 2 --work 1.1", 2},
+		{"lock k --lease 1.2 --work 1.1 -- true", 2},
 	} {
 		asked := make(chan int, 1) // one acquire
 		code, _, errs := serverThatTells(t, "", func(e faulty.Event) {

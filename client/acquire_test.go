@@ -47,6 +47,7 @@ func TestRanges(t *testing.T) {
 		{[]AcquireOption{Work(0), Wait(0), Lease(1)}, nil, "", 0, 1},
 		{[]AcquireOption{Work(250 * s), Wait(255 * s), Lease(250 * s)}, nil, "", 255, 250},
 		{[]AcquireOption{Work(1100 * ms), Wait(1), Lease(1001 * ms)}, nil, "", 1, 2},
+		{[]AcquireOption{Work(1100 * ms)}, nil, "", 28, 30},
 		{[]AcquireOption{Wait(s)}, ErrInvalidInput, "Work", 0, 0},
 		{[]AcquireOption{Work(0), Wait(-1)}, ErrUnsupportedDuration, "wait is -1ns; the range is 0..3600 s", 0, 0},
 		{[]AcquireOption{Work(0), Wait(3600*s + 1)}, ErrUnsupportedDuration, "0..3600 s", 0, 0},
@@ -54,7 +55,7 @@ func TestRanges(t *testing.T) {
 		{[]AcquireOption{Work(0), Lease(250*s + 1)}, ErrUnsupportedDuration, "1..250 s", 0, 0},
 		{[]AcquireOption{Work(-s)}, ErrUnsupportedDuration, "work is -1s; the range is 0..250 s", 0, 0},
 		{[]AcquireOption{Work(251 * s), Lease(250 * s)}, ErrUnsupportedDuration, "work is 4m11s", 0, 0},
-		{[]AcquireOption{Work(2001 * ms), Lease(2 * s)}, ErrInsufficientLease, "work is 3s; it must not exceed the lease of 2s", 0, 0},
+		{[]AcquireOption{Work(2001 * ms), Lease(2 * s)}, ErrInsufficientLease, "work is 2.001s; it must not exceed the lease of 2s", 0, 0},
 	} {
 		play(t, "a:1", "", func(st *stage) {
 			st.ready()
@@ -70,6 +71,32 @@ func TestRanges(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestWorkIsNotRounded(t *testing.T) {
+	play(t, "a:1", "on acquire: delay 800ms; granted\non acquire: delay 950ms; granted\non extend always: hold", func(s *stage) {
+		s.ready()
+		terms := []AcquireOption{Wait(2 * time.Second), Lease(2 * time.Second), Work(1100 * time.Millisecond)}
+		_, err := s.Acquire(background, "fits", terms...)
+		s.is(err)
+		_, err = s.Acquire(background, "late", terms...)
+		s.is(err, ErrInsufficientLease)
+	})
+}
+
+func TestWorkNearTheLeaseRenewsAtTheUsualPace(t *testing.T) {
+	play(t, "a:1", "", func(s *stage) {
+		s.ready()
+		ticket, err := s.Acquire(background, "k", Lease(time.Second), Work(990*time.Millisecond), KeepAlive())
+		s.is(err)
+		if !s.knows {
+			return
+		}
+		s.pass(3100 * time.Millisecond)
+		if renewals := len(s.saw("a:1", "extend")); renewals != 9 || ticket.Context().Err() != nil {
+			t.Errorf("%d renewals, and the context has ended with %v; want 9, and a held key", renewals, context.Cause(ticket.Context()))
+		}
+	})
 }
 
 // Where servers know places a wait may be longer than a frame can say.

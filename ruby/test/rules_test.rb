@@ -197,6 +197,12 @@ class RulesTest < Minitest::Test
     assert_equal [5, 30], acquires(server, 1).first.values_at("wait", "lease")
   end
 
+  def test_06_work_is_not_rounded
+    made = connected(server)
+    [1.1, 11/10r].each { |work| assert_equal :released, made.acquire("key", 1, 2, work).release }
+    assert_match(/is 2.001 s/, assert_raises(Ticketing::InsufficientLease) { made.acquire("key", 1, 2, 2.001) }.message)
+  end
+
   def test_06_a_wait_above_255_seconds_is_refused_before_anything_is_sent
     server = server()
     error = assert_raises(Ticketing::UnsupportedDuration) { broker(server.address).acquire("key", 256, 30, 0) }

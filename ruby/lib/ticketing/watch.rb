@@ -21,7 +21,8 @@ module Ticketing
 
     def keep_alive(terms)
       # With a third of the spare time gone two more tries fit in.
-      renew_below(terms.lease - (terms.lease - terms.work) / 3.0)
+      spare = [terms.lease - terms.work, 1].max # work that nearly fills the lease must not cause a flood of renewals
+      renew_below(terms.lease - spare / 3.0)
     end
 
     # Renews whenever less than so many seconds of the lease remain.
