@@ -36,6 +36,8 @@ func (w *World) checkGate(ctx context.Context, f *gateFlags) error {
 		if err != nil {
 			return supervisorError(err)
 		}
+	} else {
+		f.config.Secrets = w.secretsWithoutRoom(f)
 	}
 	g, err := gate.New(f.config, nil)
 	if err != nil {

@@ -111,7 +111,9 @@ func (x *exchange) rewrite(p *httputil.ProxyRequest) {
 	delete(header, ticketHeader)
 	delete(header, originHeader)
 	x.entrance.proxies.describeClient(p)
-	setEntry(p.Out, x.entry(x.verdict))
+	entry := x.entry(x.verdict)
+	setEntry(p.Out, entry)
+	x.setSignature(header, entry)
 	x.countReturn(header)
 	if shop.local {
 		p.Out = x.addressLocally(p.Out)

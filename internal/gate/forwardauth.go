@@ -29,7 +29,7 @@ func serveCheck(k keeper, q *request) {
 		verdict = k.decide(q)
 	}
 	if verdict != refuse || preflight { // a proxy that ignores preflightHeader sends the preflight to the shop
-		q.w.Header().Set(entryHeader, q.entry(verdict))
+		q.reportEntry(verdict)
 	}
 	switch {
 	case verdict == passOpen:
@@ -45,6 +45,16 @@ func serveCheck(k keeper, q *request) {
 		q.write(http.StatusOK, statePrivate, "", nil)
 	default:
 		k.refuse(q)
+	}
+}
+
+// reportEntry gives the front proxy the headers for the shop. A signature must reach no client. So a gate with a shop gives none,
+// because its proxy passes checkRoute on like any other route.
+func (q *request) reportEntry(v verdict) {
+	entry := q.entry(v)
+	q.w.Header().Set(entryHeader, entry)
+	if q.entrance.shop == nil {
+		q.setSignature(q.w.Header(), entry)
 	}
 }
 

@@ -28,6 +28,16 @@ const (
 	MaxDelay = 30 * time.Second
 )
 
+// ProbeSignature is a parameter of the shop's pages, with one of these values. For a GET of staff, the gate then spoils its signature.
+const (
+	ProbeSignature = "ticketing-signature"
+
+	MissingSignature = "missing"
+	WrongSignature   = "wrong" // it is that of another entry
+	StaleSignature   = "stale"
+	FirstSignature   = "first" // it lacks the MAC of the second secret
+)
+
 // Reply is the route's response. It does not distinguish a wrong code from a presale code or none.
 type Reply struct {
 	Serial   string `json:"serial"` // random, so a second copy comes from a cache
@@ -68,6 +78,8 @@ type Seen struct {
 	LimitsPlaces bool   `json:"limits_places"`
 	PageIsOpen   bool   `json:"page_is_open"`
 	Preset       string `json:"preset"` // empty from gates before 1.13.0
+	Signs        bool   `json:"signs"`  // false from gates before 1.14.0
+	ShopIsPublic bool   `json:"shop_is_public"`
 
 	Host  string `json:"host"`
 	HTTPS bool   `json:"https"`
