@@ -119,6 +119,7 @@ func (s *site) check(ctx context.Context) {
 		record("reserved", judgeReservedGate(crowd, admitted))
 	}
 	if len(s.served) > 0 {
+		record("signature", s.checkSignature(ctx, all))
 		record("bypass", s.checkBypass(ctx))
 		if s.isWooCommerce() {
 			record("plugin", s.checkPlugin(ctx))

@@ -14,7 +14,7 @@ import (
 
 const (
 	gatePrefix = "/.gate/"
-	// marker identifies the check's made-up paths and parameters in a shop's log, and to the WooCommerce plugin.
+	// marker identifies the check's made-up paths and parameters in a shop's log, and to the plugin and the verifiers.
 	marker = "ticketing-check"
 )
 

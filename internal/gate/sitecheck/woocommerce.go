@@ -9,7 +9,7 @@ import (
 )
 
 // WordPress takes orders on open paths too, where only the plugin in deploy/woocommerce refuses them.
-// The plugin takes a request without Ticketing-Entry for one of a shop that has no gate.
+// Without a key, the plugin takes a request without Ticketing-Entry for one of a shop that has no gate.
 
 const (
 	// pluginHeader is the plugin's response to a marked URL. Plugins before 1.13.0 send none.
@@ -81,7 +81,10 @@ func (s *site) checkPlugin(ctx context.Context) verdict {
 	}
 
 	blind := slices.IndexFunc(responses, (*response).isFromBlindPlugin)
+	unsigned := slices.IndexFunc(responses, (*response).faultsSignature)
 	switch {
+	case unsigned >= 0:
+		return s.explainSignature(responses[unsigned])
 	case blind >= 0:
 		return fail("the plugin gets no Ticketing-Entry at %.200s, and so checks no order there", responses[blind].url.Path).
 			advise(cureEntry)

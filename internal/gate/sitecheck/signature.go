@@ -1,0 +1,140 @@
+package sitecheck
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ticketing-go/ticketing/internal/gate/echo"
+)
+
+// This file tests a shop that has a key. The gate spoils the signature of staff on request, so the
+// check needs no way around it.
+
+const (
+	signatureHeader = "Ticketing-Signature"
+	// verdictHeader is such a shop's response to a marked URL: its verdict on the signature, and its action.
+	verdictHeader = "Ticketing-Verdict"
+
+	verdictValid   = "valid"
+	verdictMissing = "missing"
+	verdictWrong   = "wrong"
+	verdictStale   = "stale"
+	actionRefused  = "refused"
+
+	// maxClockOffset is by how much a gate's clock may differ from this machine's without blame. It includes the time of a run.
+	maxClockOffset = 2 * time.Minute
+
+	cureKey     = "Give the shop the key that `ticketing gate shop-key` prints, after try: (docs/GATE-DEPLOYMENT.md)."
+	curePassing = "Let each proxy between the gate and the shop pass " + signatureHeader + " (deploy/gate/README.md)."
+	cureOnTrial = "Keep try: before the key until then."
+	cureRefusal = "To sell until then, put try: before the key."
+)
+
+// signatureVerdict returns "" unless r comes from a shop that has a key.
+func (r *response) signatureVerdict() string {
+	found, _, _ := strings.Cut(r.header.Get(verdictHeader), " ")
+	return found
+}
+
+func (r *response) showsKey() bool { return r.signatureVerdict() != "" }
+
+func (r *response) faultsSignature() bool {
+	return r.showsKey() && r.signatureVerdict() != verdictValid
+}
+
+func (r *response) refusesSignature() bool {
+	return slices.Contains(strings.Fields(r.header.Get(verdictHeader)), actionRefused)
+}
+
+// checkSignature takes the echoes of all gates that have answered.
+func (s *site) checkSignature(ctx context.Context, echoes []*response) verdict {
+	keyed := slices.IndexFunc(s.served, (*response).showsKey)
+	if keyed < 0 {
+		return s.judgeShopWithoutKey()
+	}
+	if slices.ContainsFunc(echoes, isFromGateThatDoesNotSign) {
+		return fail("a gate is older than 1.14.0 and does not sign, so the shop's key shuts its buyers out").
+			advise("Upgrade all gates. " + cureRefusal)
+	}
+	if faulty := slices.IndexFunc(s.served, (*response).faultsSignature); faulty >= 0 {
+		return s.explainSignature(s.served[faulty])
+	}
+	return worse(s.checkSignatureIsHidden(ctx), s.checkBadSignatures(ctx, s.served[keyed]))
+}
+
+func isFromGateThatDoesNotSign(r *response) bool { return r.echo.Seen != nil && !r.echo.Seen.Signs }
+
+func (s *site) judgeShopWithoutKey() verdict {
+	if s.login.echo.Seen.ShopIsPublic {
+		return warn("the shop has a public address and shows no key, so a stranger may be able to order there").advise(cureKey)
+	}
+	return ok("the shop shows no key, so only the proxy keeps strangers from ordering")
+}
+
+// explainSignature takes a response in which the shop faults a correct signature.
+func (s *site) explainSignature(r *response) verdict {
+	var cause, cure string
+	switch r.signatureVerdict() {
+	case verdictMissing:
+		cause, cure = "the shop gets no signature", curePassing
+	case verdictStale:
+		cause, cure = s.blameClock(), "Synchronize that clock."
+	default:
+		cause, cure = "the shop's key is not that of the gate", cureKey
+	}
+	if r.refusesSignature() {
+		return fail("%s, so every order is refused at %.200s", cause, r.url.Path).advise(cure + " " + cureRefusal)
+	}
+	return fail("%s, so without try: every order would be refused at %.200s", cause, r.url.Path).advise(cure + " " + cureOnTrial)
+}
+
+// blameClock lets this machine's clock decide between those of the gate and the shop, which differ.
+func (s *site) blameClock() string {
+	offset := time.Since(time.Unix(s.login.echo.Time, 0)).Abs()
+	if offset > maxClockOffset {
+		return fmt.Sprintf("the gate's clock differs from the shop's, and by %v from this machine's", offset.Round(time.Minute))
+	}
+	return "the shop's clock differs from those of the gate and this machine"
+}
+
+// checkSignatureIsHidden asks for a forward-auth check, as only the proxy should. The gate always passes this path.
+func (s *site) checkSignatureIsHidden(ctx context.Context) verdict {
+	r := s.load(ctx, marked(gatePrefix+"check"), headers{"X-Forwarded-Method": "GET", "X-Forwarded-Uri": "/robots.txt"})
+	if r.header.Get(signatureHeader) != "" {
+		return fail("a stranger gets a signature from %scheck, and can order around the gate with it", gatePrefix).
+			advise("Let the proxy remove that header from the responses of /.gate/, as our files do (deploy/gate/README.md).")
+	}
+	return ok("the shop accepts the gate's signature, and refuses a missing, wrong or stale one")
+}
+
+func (s *site) checkBadSignatures(ctx context.Context, page *response) verdict {
+	asStaff := prefetch.with("Cookie", s.ask(ctx, page.url, nil).cookieFor(page.url))
+	probe := func(kind string) *response {
+		return s.load(ctx, marked(page.url.RequestURI()+"&"+echo.ProbeSignature+"="+kind), asStaff)
+	}
+
+	onTrial := false
+	for _, kind := range []string{echo.MissingSignature, echo.WrongSignature, echo.StaleSignature} {
+		r := probe(kind)
+		if !r.showsKey() {
+			return warn("not checked: a request with a %s signature gets %v, without a verdict", kind, r).
+				advise("Give the key to each of the shop's servers. " + cureChallenge)
+		}
+		if !r.faultsSignature() {
+			return fail("the shop accepts a %s signature", kind).
+				advise("Compare its verifier with ours, and let its cache respect the query (docs/ORDERS.md).")
+		}
+		onTrial = onTrial || !r.refusesSignature()
+	}
+	switch {
+	case probe(echo.FirstSignature).faultsSignature():
+		return warn("the shop's key belongs to the gate's second secret, so every order is refused once you drop that").advise(cureKey)
+	case onTrial:
+		return warn("the key is right, but only reports, so an order around the gate still passes").
+			advise("Remove try: from the shop's key, and repeat the check.")
+	}
+	return verdict{status: OK}
+}
