@@ -39,6 +39,7 @@ func (w *World) checkGate(ctx context.Context, f *gateFlags) error {
 	} else {
 		f.config.Secrets = w.secretsWithoutRoom(f)
 	}
+	w.warnOfReplacedSecret(f)
 	g, err := gate.New(f.config, nil)
 	if err != nil {
 		return exit{err, exitUsage}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -84,4 +85,21 @@ func (w *World) secretsWithoutRoom(f *gateFlags) []string {
 		w.warnf("this gate cannot sign, so a shop that has a key refuses every order: %v", err)
 	}
 	return secrets
+}
+
+// warnOfReplacedSecret notices a gate that lacks the secret with which its room last ran. Each stage of a rotation keeps that one.
+func (w *World) warnOfReplacedSecret(f *gateFlags) {
+	if f.dataDir == "" || len(f.config.Secrets) == 0 {
+		return
+	}
+	dir, err := gatedir.Find(f.dataDir)
+	if err != nil {
+		return
+	}
+	state, _ := dir.ReadState() // a damaged state has no fingerprint
+	isLast := func(secret string) bool { return gatedir.Fingerprint(secret) == state.SecretFingerprint }
+	if state.SecretFingerprint != "" && !slices.ContainsFunc(f.config.Secrets, isLast) {
+		w.warnf("the room last ran with another secret, so a shop that has the former key refuses every order; " +
+			"restore that secret, or give the shop the key from \"ticketing gate shop-key\"")
+	}
 }

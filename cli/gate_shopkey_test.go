@@ -83,3 +83,23 @@ func TestGateWithoutARoomSignsOrSaysThatItCannot(t *testing.T) {
 		gatetest.Equal(t, flags+": --check-config warns", strings.Contains(errs, cannotSign), !signs)
 	}
 }
+
+func TestGateWarnsOfAReplacedSecret(t *testing.T) {
+	const replaced, next = "former key", "the-secret-after-a-rotation"
+	_, shop := standInShop(t)
+	dir := gatedir.At(t.TempDir())
+	if err := dir.WriteState(gatedir.State{SecretFingerprint: gatedir.Fingerprint(exampleSecret)}); err != nil {
+		t.Fatal(err)
+	}
+	flags := " --shop " + shop + " --ticketingd " + productPath(t) + " --data-dir " + dir.Path
+	for _, mode := range []string{"--off", "--rate 5/s"} {
+		for secrets, warns := range map[string]bool{exampleSecret: false, next + "," + exampleSecret: false, next: true} {
+			code, _, errs := console{"TICKETING_GATE_SECRET": secrets}.run(strings.Fields("gate --check-config --listen 127.0.0.1:0 " + mode + flags)...)
+			gatetest.Equal(t, errs, code, exitGood)
+			gatetest.Equal(t, mode+" with "+secrets+" warns", strings.Contains(errs, replaced), warns)
+		}
+		g := startGate(t, mode+flags, "TICKETING_GATE_SECRET="+next)
+		g.awaitLog(replaced)
+		g.Kill()
+	}
+}
