@@ -17,6 +17,7 @@ type ours struct {
 	bin     string
 	nodes   int
 	library bool     // locks are taken with the client for Go instead of the load generator
+	closes  bool     // with library: a caller does not wait for its release
 	http    bool     // reservations are created through the HTTP API
 	durable bool     // with DATA_DIR
 	env     []string // further settings
@@ -26,6 +27,9 @@ type ours struct {
 }
 
 func (o *ours) name() string {
+	if o.closes {
+		return "Ticketing, 3 nodes, Go client" + o.disks.suffix()
+	}
 	if o.library {
 		return "Ticketing, Go client"
 	}
@@ -131,6 +135,9 @@ func (o *ours) share(callers int, key func(caller int) string, d time.Duration) 
 		ticket, err := o.broker.Acquire(context.Background(), key(caller), client.Lease(10*time.Second), client.Work(time.Second))
 		if err != nil {
 			return 0, err
+		}
+		if o.closes {
+			return 1, ticket.Close()
 		}
 		return 1, ticket.Release(context.Background())
 	})

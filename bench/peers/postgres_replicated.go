@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/load"
@@ -115,6 +116,26 @@ func (p *replicatedPostgres) pairs(conns, depth int, d time.Duration) (load.Resu
 		all[conn] = []round{{transaction(key, "take"), 1, 1}, {transaction(key, "give"), 1, 0}}
 	}
 	return p.talk(all, 0, d)
+}
+
+func (p *replicatedPostgres) pipelinedPairs(conns, depth int, d time.Duration) (load.Result, error) {
+	keys, err := p.newKeys(conns * depth)
+	if err != nil {
+		return load.Result{}, err
+	}
+	var all [][]round
+	for own := range slices.Chunk(keys, depth) {
+		var take, give []byte
+		for _, key := range own {
+			take = execute(take, "take", key)
+			give = execute(give, "give", key)
+		}
+		// They are two transactions, because a release turns the wait for a standby off.
+		take = synced(take)
+		give = synced(give)
+		all = append(all, []round{{take, 1, depth}, {append(give, take...), 2, depth}})
+	}
+	return p.talk(all, 1, d)
 }
 
 func (p *replicatedPostgres) handOvers(waiters int, d time.Duration) (load.Result, error) {

@@ -106,11 +106,29 @@ func (r *replicatedRedis) pairs(conns, depth int, d time.Duration) (load.Result,
 	}
 	all := make([][]round, conns)
 	for conn := range all {
-		lock := command(nil, "EVALSHA", r.scripts[setFenced], "2", ownKey(conn), "fence", "owner", leaseMilliseconds)
-		unlock := command(nil, "EVALSHA", r.scripts[deleteOwn], "1", ownKey(conn), "owner")
-		all[conn] = []round{{confirmed(lock), 2, 1}, {unlock, 1, 0}}
+		lock, unlock := r.requests(conn, 1)
+		all[conn] = []round{{lock, 2, 1}, {unlock, 1, 0}}
 	}
 	return r.talk(conns, &rounds{of: all, ends: granted}, d)
+}
+
+func (r *replicatedRedis) pipelinedPairs(conns, depth int, d time.Duration) (load.Result, error) {
+	all := make([][]round, conns)
+	for conn := range all {
+		lock, unlock := r.requests(conn, depth)
+		all[conn] = []round{{lock, depth + 1, depth}, {append(unlock, lock...), 2*depth + 1, depth}}
+	}
+	return r.talk(conns, &rounds{of: all, again: 1, ends: granted}, d)
+}
+
+// requests returns those that take and release the depth keys of a connection.
+func (r *replicatedRedis) requests(conn, depth int) (lock, unlock []byte) {
+	for i := range depth {
+		key := ownKey(conn*depth + i)
+		lock = command(lock, "EVALSHA", r.scripts[setFenced], "2", key, "fence", "owner", leaseMilliseconds)
+		unlock = command(unlock, "EVALSHA", r.scripts[deleteOwn], "1", key, "owner")
+	}
+	return confirmed(lock), unlock
 }
 
 func (r *replicatedRedis) handOvers(waiters int, d time.Duration) (load.Result, error) {

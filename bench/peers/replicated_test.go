@@ -49,7 +49,7 @@ func programsWith(t *testing.T, server string) string {
 	return dir
 }
 
-func grantsOnlyWithAReplica(t *testing.T, service peer, stopNode func(int)) {
+func grantsOnlyWithAReplica(t *testing.T, service pipeliner, stopNode func(int)) {
 	stop, err := startPeer(t.Context(), service)
 	if err != nil {
 		t.Fatal(err)
@@ -58,8 +58,9 @@ func grantsOnlyWithAReplica(t *testing.T, service peer, stopNode func(int)) {
 	const clients = 3
 	window := 200 * time.Millisecond
 	loads := map[string]func() (load.Result, error){
-		"own keys": func() (load.Result, error) { return service.pairs(clients, 1, window) },
-		"hot key":  func() (load.Result, error) { return service.handOvers(clients, window) },
+		"own keys":  func() (load.Result, error) { return service.pairs(clients, 1, window) },
+		"pipelined": func() (load.Result, error) { return service.pipelinedPairs(1, clients, window) },
+		"hot key":   func() (load.Result, error) { return service.handOvers(clients, window) },
 	}
 	grants := func(name string) (count uint64) {
 		// The last requests of one measurement can make the next fail.
