@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"time"
 
@@ -32,7 +33,7 @@ type siteOpening struct {
 	accepted, mostOpen int // connections to nginx
 }
 
-// showInclude plays an opening with the include, and one without. It publishes the table also if a
+// showInclude plays an opening with the include and one without in each run, in alternating order. It publishes the table also if a
 // check has failed, and then returns that failure.
 func (c *command) showInclude(ctx context.Context, started time.Time) error {
 	version, err := nginxProxy.version(ctx)
@@ -40,17 +41,24 @@ func (c *command) showInclude(ctx context.Context, started time.Time) error {
 		return err
 	}
 	size := c.scale.include
-	with := &siteOpening{tlsOpening: tlsOpening{tlsScale: size}, includes: true}
-	without := &siteOpening{tlsOpening: tlsOpening{tlsScale: size}}
-	for i, o := range []*siteOpening{with, without} {
-		step := fmt.Sprintf("include, opening %d of 2", i+1)
-		if err := withProgress(os.Stderr, step, func() error { return c.playSite(ctx, o) }); err != nil {
-			return fmt.Errorf("%s: %w", step, err)
+	var with, without []*siteOpening
+	for run := range c.runs {
+		with = append(with, &siteOpening{tlsOpening: tlsOpening{tlsScale: size}, includes: true})
+		without = append(without, &siteOpening{tlsOpening: tlsOpening{tlsScale: size}})
+		order := []*siteOpening{with[run], without[run]}
+		if run%2 == 1 {
+			slices.Reverse(order)
+		}
+		for i, o := range order {
+			step := fmt.Sprintf("include, opening %d of %d", 2*run+i+1, 2*c.runs)
+			if err := withProgress(os.Stderr, step, func() error { return c.playSite(ctx, o) }); err != nil {
+				return fmt.Errorf("%s: %w", step, err)
+			}
 		}
 	}
 	rows := includeRows(with, without)
 	table := size.head("the include", "a shop with its own port") + tableRows(rows) + "\nVersions: " + version + ".\n"
-	return errors.Join(c.say(placeOf("include"), started, 1, table), failedChecks(rows))
+	return errors.Join(c.say(placeOf("include"), started, c.runs, table), failedChecks(rows))
 }
 
 func (c *command) playSite(ctx context.Context, o *siteOpening) error {
@@ -112,16 +120,23 @@ func (o *siteOpening) countConnections(ctx context.Context, s *site) error {
 	return nil
 }
 
-func includeRows(with, without *siteOpening) []openingRow {
+func includeRows(with, without []*siteOpening) []openingRow {
+	cell := func(runs []*siteOpening, digits int, of func(*siteOpening) float64) string {
+		var values []float64
+		for _, o := range runs {
+			values = append(values, of(o))
+		}
+		return spread(values, digits)
+	}
 	row := func(figure string, digits int, of func(*siteOpening) float64) openingRow {
-		return openingRow{figure: figure, left: number(of(with), digits), right: number(of(without), digits)}
+		return openingRow{figure: figure, left: cell(with, digits, of), right: cell(without, digits, of)}
 	}
 	count := func(figure string, of func(*siteOpening) int) openingRow {
 		return row(figure, 0, func(o *siteOpening) float64 { return float64(of(o)) })
 	}
 	none := func(figure string, of func(*siteOpening) int) openingRow {
 		r := count(figure, of)
-		r.failed = of(with)+of(without) > 0
+		r.failed = slices.ContainsFunc(slices.Concat(with, without), func(o *siteOpening) bool { return of(o) > 0 })
 		return r
 	}
 	return []openingRow{
