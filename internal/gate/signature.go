@@ -24,6 +24,8 @@ const (
 	signingBytes = 160
 	// staleProbeAge is the age of the signature that the site check expects a shop to refuse.
 	staleProbeAge = time.Hour
+	// driftProbeShift is a minute less than a shop tolerates, so it finds clocks that differ by more than that.
+	driftProbeShift = 4 * time.Minute
 )
 
 // ShopKey returns the key with which a shop verifies the signatures of gates that have this secret. The key does not reveal the
@@ -68,7 +70,8 @@ func (keys shopKeys) sign(entry string, now time.Time) string {
 	return string(value)
 }
 
-// setSignature replaces signatureHeader. It leaves other spellings of that name, with which a client can spoil only its own request.
+// setSignature replaces signatureHeader, once the entry is set. It leaves other spellings of that name, with which a client can spoil
+// only its own request.
 func (q *request) setSignature(out http.Header, entry string) {
 	delete(out, signatureHeader)
 	keys := q.entrance.shopKeys
@@ -78,11 +81,16 @@ func (q *request) setSignature(out http.Header, entry string) {
 	now := q.entrance.cfg.Now()
 	switch q.signatureProbe() {
 	case echo.MissingSignature:
+		delete(out, entryHeader) // a stranger sends neither
 		return
 	case echo.WrongSignature:
 		entry = entryOpen
 	case echo.StaleSignature:
 		now = now.Add(-staleProbeAge)
+	case echo.EarlySignature:
+		now = now.Add(-driftProbeShift)
+	case echo.LateSignature:
+		now = now.Add(driftProbeShift)
 	case echo.FirstSignature:
 		keys = keys[:1]
 	}

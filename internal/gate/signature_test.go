@@ -114,6 +114,8 @@ func TestOnlyAGetOfStaffSpoilsTheSignature(t *testing.T) {
 		"missing": "",
 		"wrong":   signed("open", now, newSecret, secret),
 		"stale":   signed("staff", now.Add(-time.Hour), newSecret, secret),
+		"early":   signed("staff", now.Add(-4*time.Minute), newSecret, secret),
+		"late":    signed("staff", now.Add(4*time.Minute), newSecret, secret),
 		"first":   signed("staff", now, newSecret),
 	} {
 		uri := "/?ticketing-signature=" + probe
@@ -121,6 +123,7 @@ func TestOnlyAGetOfStaffSpoilsTheSignature(t *testing.T) {
 		wantSignature(sam, "POST", uri, signed("staff", now, newSecret, secret))
 		wantSignature(buyer, "GET", uri, signed(entryAdmitted+visitOf(buyer), now, newSecret, secret))
 	}
+	equal(t, "the entry beside a missing signature", sam.Send("GET", "/?ticketing-signature=missing").Header.Get("Told"), "")
 }
 
 func BenchmarkSignature(b *testing.B) {

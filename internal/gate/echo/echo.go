@@ -32,9 +32,11 @@ const (
 const (
 	ProbeSignature = "ticketing-signature"
 
-	MissingSignature = "missing"
-	WrongSignature   = "wrong" // it is that of another entry
+	MissingSignature = "missing" // and so is the entry
+	WrongSignature   = "wrong"   // it is that of another entry
 	StaleSignature   = "stale"
+	EarlySignature   = "early" // it is almost stale
+	LateSignature    = "late"  // it is almost too far in the future
 	FirstSignature   = "first" // it lacks the MAC of the second secret
 )
 

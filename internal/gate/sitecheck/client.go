@@ -77,6 +77,7 @@ func (c *client) get(ctx context.Context, uri string, h headers) *response {
 		return &response{err: err}
 	}
 	defer got.Body.Close()
+	r.arrived = time.Now()
 	r.url, r.status, r.header = request.URL, got.StatusCode, got.Header
 	r.body, r.err = io.ReadAll(io.LimitReader(got.Body, maxBodyBytes))
 	r.parse()

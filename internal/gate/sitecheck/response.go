@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/ticketing-go/ticketing/internal/gate/echo"
 	"github.com/ticketing-go/ticketing/internal/gate/ticket"
@@ -18,6 +19,7 @@ import (
 type response struct {
 	url           *url.URL
 	local, remote netip.Addr // the ends of the connection
+	arrived       time.Time  // the header
 
 	status int
 	header http.Header

@@ -3,6 +3,7 @@ package sitecheck
 import (
 	"context"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -24,11 +25,12 @@ const (
 	verdictStale   = "stale"
 	actionRefused  = "refused"
 
-	// maxClockOffset is by how much a gate's clock may differ from this machine's without blame. It includes the time of a run.
-	maxClockOffset = 2 * time.Minute
+	// maxClockOffset is by how much a gate's clock may differ from this machine's without blame.
+	maxClockOffset = 30 * time.Second
 
 	cureKey     = "Give the shop the key that `ticketing gate shop-key` prints, after try: (docs/GATE-DEPLOYMENT.md)."
 	curePassing = "Let each proxy between the gate and the shop pass " + signatureHeader + " (deploy/gate/README.md)."
+	cureClock   = "Synchronize the clocks."
 	cureOnTrial = "Keep try: before the key until then."
 	cureRefusal = "To sell until then, put try: before the key."
 )
@@ -62,7 +64,11 @@ func (s *site) checkSignature(ctx context.Context, echoes []*response) verdict {
 	if faulty := slices.IndexFunc(s.served, (*response).faultsSignature); faulty >= 0 {
 		return s.explainSignature(s.served[faulty])
 	}
-	return worse(s.checkSignatureIsHidden(ctx), s.checkBadSignatures(ctx, s.served[keyed]))
+	probe := s.newSignatureProbe(ctx, s.served[keyed].url)
+	worst := ok("the shop accepts the gate's signature, and refuses a missing, wrong or stale one")
+	worst = worse(worst, s.checkSignatureIsHidden(ctx))
+	worst = worse(worst, s.checkMargins(probe, echoes))
+	return worse(worst, checkBadSignatures(probe))
 }
 
 func isFromGateThatDoesNotSign(r *response) bool { return r.echo.Seen != nil && !r.echo.Seen.Signs }
@@ -81,7 +87,7 @@ func (s *site) explainSignature(r *response) verdict {
 	case verdictMissing:
 		cause, cure = "the shop gets no signature", curePassing
 	case verdictStale:
-		cause, cure = s.blameClock(), "Synchronize that clock."
+		cause, cure = s.blameClock(), cureClock
 	default:
 		cause, cure = "the shop's key is not that of the gate", cureKey
 	}
@@ -91,11 +97,14 @@ func (s *site) explainSignature(r *response) verdict {
 	return fail("%s, so without try: every order would be refused at %.200s", cause, r.url.Path).advise(cure + " " + cureOnTrial)
 }
 
+// clockOffset returns how far the clock of the gate that has sent an echo is behind this machine's.
+func (r *response) clockOffset() time.Duration { return r.arrived.Sub(time.Unix(r.echo.Time, 0)) }
+
 // blameClock lets this machine's clock decide between those of the gate and the shop, which differ.
 func (s *site) blameClock() string {
-	offset := time.Since(time.Unix(s.login.echo.Time, 0)).Abs()
+	offset := s.login.clockOffset().Abs()
 	if offset > maxClockOffset {
-		return fmt.Sprintf("the gate's clock differs from the shop's, and by %v from this machine's", offset.Round(time.Minute))
+		return fmt.Sprintf("the gate's clock differs from the shop's, and by %v from this machine's", offset.Round(time.Second))
 	}
 	return "the shop's clock differs from those of the gate and this machine"
 }
@@ -107,21 +116,26 @@ func (s *site) checkSignatureIsHidden(ctx context.Context) verdict {
 		return fail("a stranger gets a signature from %scheck, and can order around the gate with it", gatePrefix).
 			advise("Let the proxy remove that header from the responses of /.gate/, as our files do (deploy/gate/README.md).")
 	}
-	return ok("the shop accepts the gate's signature, and refuses a missing, wrong or stale one")
+	return verdict{status: OK}
 }
 
-func (s *site) checkBadSignatures(ctx context.Context, page *response) verdict {
-	asStaff := prefetch.with("Cookie", s.ask(ctx, page.url, nil).cookieFor(page.url))
-	probe := func(kind string) *response {
-		return s.load(ctx, marked(page.url.RequestURI()+"&"+echo.ProbeSignature+"="+kind), asStaff)
-	}
+// signatureProbe loads a page as staff, with the kind of signature that it names.
+type signatureProbe func(kind string) *response
 
+func (s *site) newSignatureProbe(ctx context.Context, page *url.URL) signatureProbe {
+	asStaff := prefetch.with("Cookie", s.ask(ctx, page, nil).cookieFor(page))
+	return func(kind string) *response {
+		return s.load(ctx, marked(page.RequestURI()+"&"+echo.ProbeSignature+"="+kind), asStaff)
+	}
+}
+
+func checkBadSignatures(probe signatureProbe) verdict {
 	onTrial := false
 	for _, kind := range []string{echo.MissingSignature, echo.WrongSignature, echo.StaleSignature} {
 		r := probe(kind)
 		if !r.showsKey() {
 			return warn("not checked: a request with a %s signature gets %v, without a verdict", kind, r).
-				advise("Give the key to each of the shop's servers. " + cureChallenge)
+				advise("Let each of the shop's servers verify every request, also one without Ticketing-Entry. " + cureChallenge)
 		}
 		if !r.faultsSignature() {
 			return fail("the shop accepts a %s signature", kind).
@@ -129,12 +143,27 @@ func (s *site) checkBadSignatures(ctx context.Context, page *response) verdict {
 		}
 		onTrial = onTrial || !r.refusesSignature()
 	}
-	switch {
-	case probe(echo.FirstSignature).faultsSignature():
-		return warn("the shop's key belongs to the gate's second secret, so every order is refused once you drop that").advise(cureKey)
-	case onTrial:
+	if onTrial {
 		return warn("the key is right, but only reports, so an order around the gate still passes").
 			advise("Remove try: from the shop's key, and repeat the check.")
 	}
 	return verdict{status: OK}
+}
+
+// checkMargins looks for what does not close the shop yet, but soon may.
+func (s *site) checkMargins(probe signatureProbe, echoes []*response) verdict {
+	const risk = "orders are refused once that is five minutes"
+	switch {
+	case probe(echo.FirstSignature).faultsSignature():
+		return warn("the shop's key belongs to the gate's second secret, so every order is refused once you drop that").advise(cureKey)
+	case probe(echo.EarlySignature).faultsSignature(), probe(echo.LateSignature).faultsSignature():
+		return warn("%s; the difference is over a minute, and %s", s.blameClock(), risk).advise(cureClock)
+	case slices.ContainsFunc(echoes, s.isFromGateWithOtherClock):
+		return warn("one gate's clock differs from another's, and %s", risk).advise(cureClock)
+	}
+	return verdict{status: OK}
+}
+
+func (s *site) isFromGateWithOtherClock(r *response) bool {
+	return r.isEcho() && (r.clockOffset()-s.login.clockOffset()).Abs() > 2*maxClockOffset
 }

@@ -24,6 +24,8 @@ type keyedShop struct {
 	forgets string        // a verdict that it takes for valid
 	loses   string        // a path at which it gets no signature
 	page    string
+
+	needsEntry bool // it verifies nothing without one
 }
 
 func (k keyedShop) judge(r *http.Request) string {
@@ -51,7 +53,7 @@ func (k keyedShop) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if found == verdictValid || k.onTrial {
 		action = "accepted"
 	}
-	if r.URL.Query().Has(marker) {
+	if r.URL.Query().Has(marker) && (!k.needsEntry || r.Header.Get("Ticketing-Entry") != "") {
 		w.Header().Set(verdictHeader, found+" "+action)
 		w.Header().Set(pluginHeader, "entry")
 	}
@@ -60,8 +62,8 @@ func (k keyedShop) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func TestTheShopsKeyIsProved(t *testing.T) {
 	right := keyedShop{secret: gateSecret}
-	lateGate := func(_ *testing.T, cfg *gate.Config) {
-		cfg.Now = func() time.Time { return time.Now().Add(-10 * time.Minute) }
+	behind := func(d time.Duration) change {
+		return func(_ *testing.T, cfg *gate.Config) { cfg.Now = func() time.Time { return time.Now().Add(-d) } }
 	}
 	fromOlderGate := func(x exchange) reply {
 		r := x.pass()
@@ -74,12 +76,16 @@ func TestTheShopsKeyIsProved(t *testing.T) {
 		"right":           {shop: right},
 		"early rotation":  {shop: right, gates: secrets(gateSecret, otherSecret)},
 		"late rotation":   {shop: right, gates: secrets(otherSecret, gateSecret), warns: "second secret"},
-		"clocks close":    {shop: keyedShop{secret: gateSecret, ahead: 4 * time.Minute}},
+		"clocks close":    {shop: keyedShop{secret: gateSecret, ahead: 20 * time.Second}},
+		"shop ahead":      {shop: keyedShop{secret: gateSecret, ahead: 4 * time.Minute}, warns: "the shop's clock differs"},
+		"shop behind":     {shop: keyedShop{secret: gateSecret, ahead: -2 * time.Minute}, warns: "the difference is over a minute"},
+		"one gate behind": {shop: right, secondGate: behind(2 * time.Minute), warns: "clock differs"},
+		"needs an entry":  {shop: keyedShop{secret: gateSecret, needsEntry: true}, warns: "also one without Ticketing-Entry"},
 		"on trial":        {shop: keyedShop{secret: gateSecret, onTrial: true}, warns: "the key is right, but only reports"},
 		"wrong on trial":  {shop: keyedShop{secret: otherSecret, onTrial: true}, fails: "not that of the gate, so without try:"},
 		"wrong":           {shop: keyedShop{secret: otherSecret}, fails: "To sell until then, put try: before the key"},
 		"shop's clock":    {shop: keyedShop{secret: gateSecret, ahead: 6 * time.Minute}, fails: "the shop's clock differs"},
-		"gate's clock":    {shop: right, gates: lateGate, fails: "the gate's clock differs from the shop's, and by 1"},
+		"gate's clock":    {shop: right, gates: behind(10 * time.Minute), fails: "the gate's clock differs from the shop's, and by 10m"},
 		"older gate":      {shop: right, rule: at(echo.Dir, fromOlderGate), fails: "does not sign"},
 		"lost at a page":  {shop: keyedShop{secret: gateSecret, loses: "/cart"}, fails: "no signature, so every order is refused at /cart"},
 		"takes missing":   {shop: keyedShop{secret: gateSecret, forgets: verdictMissing}, fails: "accepts a missing signature"},
