@@ -1,0 +1,22 @@
+// Serves the shipped middleware for verify_test.go, with the key and the clock that each request names.
+const http = require('node:http')
+const verify = require('../../../verify/ticketing-signature.cjs')
+
+const ENTRY = 'ticketing-entry'
+
+const server = http.createServer((request, response) => {
+  let log = ''
+  console.warn = line => {
+    log += `${line}\n`
+  }
+  process.env.TICKETING_SHOP_KEY = Buffer.from(String(request.headers['test-key'] ?? ''), 'hex').toString()
+  Date.now = () => Number(request.headers['test-now']) * 1000 + 900
+
+  verify(request, response, () => {
+    const raw = request.rawHeaders.filter((_, i, all) => i % 2 === 1 && all[i - 1].toLowerCase() === ENTRY)
+    const views = [request.headers[ENTRY], request.headersDistinct[ENTRY]?.[0], raw[0], raw.at(-1)]
+    response.end(JSON.stringify({Entries: views.map(entry => entry ?? ''), Log: log}))
+  })
+})
+const [host, port] = process.argv[2].split(':')
+server.listen(Number(port), host)

@@ -1,0 +1,49 @@
+<?php
+
+/**
+ * Serves the shipped file for verify_test.go, with the key and the clock that each request names. With PLUGIN in the
+ * environment, it serves the WooCommerce plugin.
+ */
+
+declare(strict_types=1);
+
+namespace Ticketing\Signature {
+    function time(): int
+    {
+        return (int) $_SERVER['HTTP_TEST_NOW'];
+    }
+
+    function error_log(string $line): void
+    {
+        $GLOBALS['log'] .= "$line\n";
+    }
+}
+
+namespace Ticketing\Gate {
+    function time(): int
+    {
+        return \Ticketing\Signature\time();
+    }
+
+    function error_log(string $line): void
+    {
+        \Ticketing\Signature\error_log($line);
+    }
+}
+
+namespace {
+    set_error_handler(fn (int $level, string $message) => throw new Error($message));
+    define('TICKETING_SHOP_KEY', hex2bin($_SERVER['HTTP_TEST_KEY'] ?? ''));
+    $GLOBALS['log'] = '';
+    if (getenv('PLUGIN')) {
+        require __DIR__ . '/wordpress.php';
+        $hasTurn = checks_out();
+        if ($hasTurn === (($_SERVER['HTTP_TICKETING_ENTRY'] ?? '') === 'open')) {
+            throw new Error('the checkout does not follow the entry');
+        }
+    } else {
+        require __DIR__ . '/../../../verify/ticketing-signature.php';
+    }
+    $entries = [$_SERVER['HTTP_TICKETING_ENTRY'] ?? ''];
+    echo json_encode(['Entries' => $entries, 'Log' => $GLOBALS['log']], JSON_INVALID_UTF8_SUBSTITUTE);
+}
