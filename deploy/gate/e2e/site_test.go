@@ -27,6 +27,7 @@ import (
 const (
 	patience   = 2 * time.Minute
 	adminToken = "admin-token-of-the-test"
+	gateSecret = "cookie-secret-of-the-test"
 )
 
 var buildDir string
@@ -210,12 +211,12 @@ func startDoor(t *testing.T, nodes int) *fleet.Fleet {
 }
 
 func gateEnv(servers *fleet.Fleet) []string {
-	return []string{"TICKETING_GATE_SECRET=cookie-secret-of-the-test", "TICKETING_CLIENT_TOKEN=" + servers.Token}
+	return []string{"TICKETING_GATE_SECRET=" + gateSecret, "TICKETING_CLIENT_TOKEN=" + servers.Token}
 }
 
-func (s *site) startGate(i int) {
+func (s *site) startGate(i int, env ...string) {
 	s.t.Helper()
-	s.processes[i] = runGate(s.t, gateEnv(s.servers), append([]string{"--listen", s.gates[i]}, s.gateFlags...))
+	s.processes[i] = runGate(s.t, append(gateEnv(s.servers), env...), append([]string{"--listen", s.gates[i]}, s.gateFlags...))
 }
 
 // killGate returns once the proxy has closed its connections to the gate. A request that it sent on one would count as in progress,

@@ -22,5 +22,6 @@ echo json_encode([
     'Scheme' => $_SERVER['REQUEST_SCHEME'],
     'Address' => $_SERVER['REMOTE_ADDR'],
     'Entry' => $entry,
+    'Signature' => $_SERVER['HTTP_TICKETING_SIGNATURE'] ?? '',
     'Bytes' => $bytes,
 ]);

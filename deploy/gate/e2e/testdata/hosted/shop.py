@@ -26,6 +26,7 @@ def application(environ: dict[str, Any], start_response: Callable[..., object]) 
         "Scheme": environ.get("HTTP_SITE_SCHEME") or environ["REQUEST_SCHEME"],
         "Address": environ.get("HTTP_SITE_ADDRESS") or environ["REMOTE_ADDR"],
         "Entry": entry,
+        "Signature": environ.get("HTTP_TICKETING_SIGNATURE", ""),
         "Bytes": len(body),
     }
     return [json.dumps(seen).encode()]
