@@ -11,23 +11,24 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
 	"github.com/ticketing-go/ticketing/internal/testkit/markdown"
 )
 
 // framework completes an example of docs/ORDERS.md to a server, which takes its address as an argument. GET /form starts a
-// session.
+// session. Each loads its file of deploy/gate/verify, which does nothing without a key.
 type framework struct {
 	program string
 	probe   []string // arguments that fail if the framework is not installed
 	files   map[string]string
 	main    string
+	loader  string // the manual's way to load that file
 }
 
 var frameworks = map[string]framework{
 	"django": {
 		program: "python3", probe: []string{"-c", "import django"}, main: "main.py",
+		loader: `"ticketing_signature.middleware"`,
 		files: map[string]string{
 			"urls.py": `
 from django.http import HttpResponse
@@ -43,7 +44,7 @@ from django.conf import settings
 from django.core.management import call_command
 database = {"ENGINE": "django.db.backends.sqlite3", "NAME": os.path.dirname(__file__) + "/db", "OPTIONS": {"timeout": 100}}
 settings.configure(ALLOWED_HOSTS=["*"], ROOT_URLCONF="urls", DATABASES={"default": database}, SECRET_KEY="test",
-    INSTALLED_APPS=["shop", "django.contrib.sessions"], MIDDLEWARE=["django.contrib.sessions.middleware.SessionMiddleware"])
+    INSTALLED_APPS=["shop", "django.contrib.sessions"], MIDDLEWARE=[LOADER, "django.contrib.sessions.middleware.SessionMiddleware"])
 django.setup()
 call_command("migrate", run_syncdb=True)
 call_command("runserver", sys.argv[1], use_reloader=False)`,
@@ -51,12 +52,14 @@ call_command("runserver", sys.argv[1], use_reloader=False)`,
 	},
 	"express": {
 		program: "node", probe: []string{"-e", "require.resolve('express'), require.resolve('@electric-sql/pglite')"}, main: "main.cjs",
+		loader: `app.use(require('./ticketing-signature.cjs'))`,
 		files: map[string]string{
 			"db.cjs": `module.exports = new (require('@electric-sql/pglite').PGlite)()`,
 			"main.cjs": `
 const [host, port] = process.argv[2].split(':')
 const db = require('./db.cjs')
 const app = require('express')()
+LOADER
 app.use((request, response, next) => { // like express-session, which gives a request without a cookie a new ID
   request.sessionID = request.get('Cookie')?.match(/sessionid=([^;]+)/)?.[1] ?? require('crypto').randomUUID()
   next()
@@ -68,9 +71,28 @@ const schema = ['schema', 'sales'].map(name => require('fs').readFileSync(__dirn
 db.exec(schema.join('')).then(() => app.use(require('./orders.cjs')).listen(port, host))`,
 		},
 	},
+	"php": {
+		program: "php", probe: []string{"--ri", "pdo_sqlite"}, main: "main.php",
+		loader: `require __DIR__ . '/ticketing-signature.php';`,
+		files: map[string]string{
+			"db.php": `<?php
+$db = new PDO('sqlite:' . __DIR__ . '/db');
+$db->exec('CREATE TABLE IF NOT EXISTS orders (id integer PRIMARY KEY, claim text UNIQUE, visit text, session text)');
+return $db;`,
+			"main.php": `<?php
+define('TICKETING_SHOP_KEY', getenv('TICKETING_SHOP_KEY'));
+LOADER
+session_save_path(__DIR__);
+match (strtok($_SERVER['REQUEST_URI'], '?')) {
+    '/form' => session_start(),
+    '/order' => require __DIR__ . '/order.php',
+    default => http_response_code(404),
+};`,
+		},
+	},
 }
 
-func (f framework) start(t *testing.T, perCode bool) (address string) {
+func (f framework) start(t *testing.T, perCode bool, env ...string) (address string) {
 	t.Helper()
 	program := lookPath(t, f.program)
 	if exec.CommandContext(t.Context(), program, f.probe...).Run() != nil {
@@ -87,12 +109,18 @@ func (f framework) start(t *testing.T, perCode bool) (address string) {
 		}
 		write(t, dir, block.Options["file"], block.Code)
 	}
+	wantInFile(t, "../../../docs/ORDERS.md", f.loader)
+	check(t, os.CopyFS(dir, os.DirFS("../verify")))
 	for name, text := range f.files {
-		write(t, dir, name, text)
+		write(t, dir, name, strings.Replace(text, "LOADER", f.loader, 1))
 	}
 	address = freeAddress(t)
-	env := []string{"NODE_PATH=" + os.Getenv("NODE_PATH")}
-	server := start(t, daemon.Options{Bin: program, Args: []string{filepath.Join(dir, f.main), address}, Env: env})
+	args := []string{filepath.Join(dir, f.main), address}
+	if f.program == "php" {
+		args = []string{"-S", address, filepath.Join(dir, f.main)}
+	}
+	env = append(env, "NODE_PATH="+os.Getenv("NODE_PATH"), "PHP_CLI_SERVER_WORKERS=4")
+	server := startWorkers(t, env, program, args...)
 	awaitStatus(t, server, "http://"+address+"/", http.StatusNotFound)
 	return address
 }
@@ -204,6 +232,20 @@ func TestOrderChecksOfTheManualPerCode(t *testing.T) {
 				if got := order(t, shop, c.cookie, "Ticketing-Entry: admitted; visit="+c.visit); !strings.HasPrefix(got, c.want) {
 					t.Errorf("visit %s: got %s, want %s", c.visit, got, c.want)
 				}
+			}
+		})
+	}
+}
+
+func TestOrderChecksOfTheManualWithAKey(t *testing.T) {
+	for name, f := range frameworks {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			shop := f.start(t, false, "TICKETING_SHOP_KEY="+shopKey(t, gateSecret))
+			s := startSite(t, balancer, 1, shop)
+			gatetest.Equal(t, "a buyer", order(t, s.front, admit(t, s)), "/pay/1")
+			for kind, headers := range strangers(t) {
+				gatetest.Equal(t, kind, order(t, shop, "", headers...), "403")
 			}
 		})
 	}
