@@ -21,6 +21,7 @@ func (p page) resources(s *Numbers) {
 	for setting, failed := range s.ReloadFailed {
 		p.flag("certificate_reload_failed", failed, setting)
 	}
+	p.flag("peer_certificate_broken", s.PeerCertificateBroken)
 	p.flag("disk_stalled", s.DiskStalled)
 	p.flag("disk_damaged", s.DiskDamaged)
 	p.counter("disk_damage_found_total", float64(s.DiskDamageFound))

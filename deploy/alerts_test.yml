@@ -210,6 +210,26 @@ tests:
           - {labels: '{alertname="TicketingCertificateRejected", setting="TLS_CERT"}', value: 1}
           - {labels: '{alertname="TicketingDiskLow", setting="DATA_DIR"}', value: 1}
 
+  - name: a kept peer certificate pages only if it has stayed untrusted for a minute
+    interval: 15s
+    input_series:
+      - {series: 'ticketing_peer_certificate_broken{job="t", instance="untrusted"}', values: '0x3 1x8'}
+      - {series: 'ticketing_peer_certificate_broken{job="t", instance="corrected"}', values: '0x3 1x2 0x5'}
+      - {series: 'ticketing_peer_certificate_broken{job="t", instance="trusted"}', values: '0x12'}
+      - {series: 'ticketing_certificate_reload_failed{job="t", instance="trusted", setting="PEER_TLS_CERT"}', values: '1x12'}
+    alert_rule_test:
+      - alertname: TicketingPeerCertificateBroken
+        eval_time: 90s
+        exp_alerts: []
+      - alertname: TicketingPeerCertificateBroken
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: t, instance: untrusted}
+            exp_annotations:
+              summary: the peer certificate in use cannot work, so the next election will fail
+              action: correct the certificate or PEER_TLS_CA at once, and restart no member before that
+              runbook: docs/RUNBOOK.md#the-peer-certificate-in-use-cannot-work
+
   - name: a sale with long queues and abandoned carts fires nothing
     interval: 15s
     input_series:

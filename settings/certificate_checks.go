@@ -11,6 +11,8 @@ import (
 
 // CheckPeerCertificate returns why other members are certain to reject this member's certificate now, or nil. It does not check the
 // issuer, because their PEER_TLS_CA may differ from this member's.
+//
+// Deprecated: Use [Settings.CertificateWarnings], which also checks the chain and the clients' certificate.
 func (s *Settings) CheckPeerCertificate() error {
 	files := s.PeerCertificates()
 	if !s.Clustered() || !files.Given() {
@@ -78,13 +80,20 @@ func (f CertificateFiles) regression(current, next *identity, now time.Time) err
 		return fault
 	}
 	if dropsAllHosts(current.pair.Leaf, next.pair.Leaf) {
-		return fmt.Errorf("it names none of the current certificate's hosts, %q", hostsOf(current.pair.Leaf))
+		return fmt.Errorf("it names none of the current certificate's hosts, %q; if that is intended, restart the node to load it",
+			hostsOf(current.pair.Leaf))
 	}
 	fault := next.verifyChain(now)
-	if fault == nil || current.verifyChain(now) == nil {
+	if fault == nil {
+		return nil
+	}
+	if current.verifyChain(now) != nil {
+		return intermediateRegression(current, next, now)
+	}
+	if f.forPeers() { // after a restart, the other members would reject it
 		return fault
 	}
-	return intermediateRegression(current, next, now)
+	return fmt.Errorf("%w; if you have moved to another CA, install its root on this host, or restart the node to load it", fault)
 }
 
 // dropsAllHosts reports whether no host matches both certificates. It allows a self-signed
@@ -146,7 +155,7 @@ func (id *identity) intermediateFor(leaf *x509.Certificate) *x509.Certificate {
 
 // verifyChain fails unless the chain leads to one of the CAs or, without any, to a root of the system.
 func (id *identity) verifyChain(now time.Time) error {
-	options := x509.VerifyOptions{Roots: id.pool, Intermediates: x509.NewCertPool(), CurrentTime: now}
+	options := x509.VerifyOptions{Roots: id.roots, Intermediates: x509.NewCertPool(), CurrentTime: now}
 	for _, cert := range id.intermediates() {
 		options.Intermediates.AddCert(cert)
 	}

@@ -301,6 +301,9 @@ func TestWrongCAIsAFailedReloadUntilItIsCorrected(t *testing.T) {
 		if certs.ReloadFailed() == works || strings.Contains(log.String(), "certificate reloaded") != works {
 			t.Fatalf("the CA is right: %v; ReloadFailed %v, logged %q", works, certs.ReloadFailed(), log.String())
 		}
+		if certs.Broken() == works || !strings.Contains(log.String(), electionWarning) {
+			t.Fatalf("the CA is right: %v; Broken %v, logged %q", works, certs.Broken(), log.String())
+		}
 	}
 }
 

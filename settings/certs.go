@@ -46,6 +46,8 @@ func (f CertificateFiles) Given() bool { return f.Cert != "" }
 type identity struct {
 	pair *tls.Certificate
 	pool *x509.CertPool // nil without CA
+	// roots verify chains: pool, or else the host's at the last reload. Nil means those that package x509 has read.
+	roots *x509.CertPool
 
 	authorities []byte // the CA file
 	expiries    []Expiry
@@ -74,6 +76,7 @@ func (f CertificateFiles) load() (*identity, error) {
 	id := &identity{pair: &pair, authorities: pem[2], expiries: f.expiries(&pair, pem[2])}
 	if f.CA != "" {
 		id.pool = x509.NewCertPool()
+		id.roots = id.pool
 		if !id.pool.AppendCertsFromPEM(pem[2]) {
 			return nil, &Error{Setting: f.setting + "_CA", Value: f.CA, Allowed: "contains no certificate in PEM format"}
 		}
@@ -85,8 +88,12 @@ func (f CertificateFiles) load() (*identity, error) {
 type stamp []os.FileInfo
 
 func (f CertificateFiles) look() stamp {
+	paths := []string{f.Cert, f.Key, f.CA}
+	if f.CA == "" {
+		paths = append(paths, hostRootPaths()...)
+	}
 	var p stamp
-	for _, path := range []string{f.Cert, f.Key, f.CA} {
+	for _, path := range paths {
 		if info, err := os.Stat(path); err == nil { // a file that is gone for the moment is a state like any other
 			p = append(p, info)
 		}
@@ -107,8 +114,7 @@ type Certificates struct {
 	files CertificateFiles
 	log   *slog.Logger
 	now   atomic.Pointer[identity]
-
-	reloadFailed atomic.Bool
+	state atomic.Int32 // a certificateState, written under mu
 
 	mu struct {
 		sync.Mutex
@@ -116,9 +122,7 @@ type Certificates struct {
 		seen  *stamp // at the last look
 		tried *stamp // when the files were last read, with or without success
 
-		rejected *identity // what the files hold while an older certificate is kept; otherwise nil
-		worked   bool      // some identity has had no likely fault
-		broken   bool      // the files are in use, and have such a fault although worked is set
+		latest *identity // what the files held then; nil if they were invalid
 
 		warned [2]time.Time // for the chain and the CA: the last log line about its expiry
 	}
@@ -133,6 +137,7 @@ func NewCertificates(f CertificateFiles, log *slog.Logger) (*Certificates, error
 	if err != nil {
 		return nil, err
 	}
+	c.mu.latest = id
 	c.take(id)
 	return c, nil
 }
@@ -164,12 +169,8 @@ func (c *Certificates) poll() {
 	if unchanged && !p.equal(*c.mu.tried) {
 		c.reloadLocked(p)
 	}
-	// The rejected certificate may have become valid, or the current one may have expired.
-	if id := c.mu.rejected; id != nil && c.files.regression(c.now.Load(), id, time.Now()) == nil {
-		c.replace(id)
-	}
-	if id := c.now.Load(); c.mu.broken && c.files.likelyFault(id, time.Now()) == nil {
-		c.replace(id)
+	if c.currentState() != stateWorking {
+		c.reconsider()
 	}
 	c.warnOfExpiry(time.Now())
 }
@@ -183,44 +184,64 @@ func (c *Certificates) Reload() {
 
 func (c *Certificates) reloadLocked(p stamp) {
 	c.mu.tried = &p
-	c.mu.rejected = nil
-	c.mu.broken = false
 	id, err := c.files.load()
+	c.mu.latest = id
 	if err != nil {
-		c.reloadFailed.Store(true)
 		c.log.Error("cannot reload certificate; keeping the current one", "error", err.Error())
+		c.logFault(c.updateState())
 		return
+	}
+	if id.pool == nil {
+		id.roots = readHostRoots()
 	}
 	c.takeAuthorities(id)
 	if fault := c.files.regression(c.now.Load(), id, time.Now()); fault != nil {
-		c.mu.rejected = id
-		c.reloadFailed.Store(true)
 		c.log.Warn("the new "+c.files.noun()+" cannot work; keeping the current one", "file", c.files.Cert, "error", fault.Error())
+		c.logFault(c.updateState())
 		return
 	}
 	c.replace(id)
+}
+
+// reconsider follows the passing of time, in which a certificate becomes valid or expires.
+func (c *Certificates) reconsider() {
+	current, latest := c.now.Load(), c.mu.latest
+	isRejected := latest != nil && latest != current
+	if isRejected && c.files.regression(current, latest, time.Now()) == nil {
+		c.replace(latest)
+		return
+	}
+	before := c.currentState()
+	fault := c.updateState()
+	switch c.currentState() {
+	case before:
+	case stateWorking:
+		c.logReload()
+	default:
+		c.logFault(fault)
+	}
 }
 
 // takeAuthorities trusts the CAs of id and keeps the current certificate. A CA that was removed
 // must not stay trusted because a renewal is faulty.
 func (c *Certificates) takeAuthorities(id *identity) {
 	current := c.now.Load()
-	if current.pool.Equal(id.pool) {
+	if current.roots.Equal(id.roots) {
 		return
 	}
 	mixed := *id
 	mixed.pair = current.pair
 	mixed.expiries = c.files.expiries(current.pair, id.authorities)
 	c.now.Store(&mixed)
-	c.log.Info("trusted CAs reloaded", "file", c.files.CA)
+	if id.pool != nil {
+		c.log.Info("trusted CAs reloaded", "file", c.files.CA)
+	}
 }
 
 func (c *Certificates) replace(id *identity) {
-	c.mu.rejected = nil
 	c.take(id)
-	c.reloadFailed.Store(c.mu.broken)
-	if !c.mu.broken {
-		c.log.Info("certificate reloaded", "file", c.files.Cert, "not_after", id.pair.Leaf.NotAfter)
+	if c.currentState() != stateBroken {
+		c.logReload()
 	}
 }
 
@@ -228,17 +249,46 @@ func (c *Certificates) take(id *identity) {
 	c.now.Store(id)
 	clear(c.mu.warned[:])
 	c.warnOfExpiry(time.Now())
-	fault := c.files.likelyFault(id, time.Now())
-	c.mu.worked = c.mu.worked || fault == nil
-	c.mu.broken = c.mu.worked && fault != nil
-	if fault != nil {
+	c.logFault(c.updateState())
+}
+
+func (c *Certificates) currentState() certificateState { return certificateState(c.state.Load()) }
+
+// updateState judges the certificate in use, and returns its likely fault or nil.
+func (c *Certificates) updateState() error {
+	current := c.now.Load()
+	fault := c.files.likelyFault(current, time.Now())
+	next := c.currentState().next(fault != nil, current != c.mu.latest)
+	c.state.Store(int32(next))
+	return fault
+}
+
+func (c *Certificates) logReload() {
+	c.log.Info("certificate reloaded", "file", c.files.Cert, "not_after", c.NotAfter())
+}
+
+// logFault logs the likely fault of the certificate in use, if it has one.
+func (c *Certificates) logFault(fault error) {
+	switch {
+	case fault == nil:
+	case c.Broken() && c.files.forPeers():
+		c.log.Error("the peer certificate cannot work, so the next election will fail; correct the files, and restart no member before that",
+			"file", c.files.Cert, "error", "the certificate in use: "+fault.Error())
+	default:
 		c.log.Warn("the "+c.files.noun()+" cannot work", "file", c.files.Cert, "error", fault.Error())
 	}
 }
 
 // ReloadFailed reports whether the files have changed to something that cannot work. Either an older
 // certificate is still in use, which a restart would lose, or none works, as after a wrong change of the CAs.
-func (c *Certificates) ReloadFailed() bool { return c.reloadFailed.Load() }
+func (c *Certificates) ReloadFailed() bool {
+	state := c.currentState()
+	return state != stateWorking && state != stateUnproven
+}
+
+// Broken reports whether the files have changed so that not even the certificate in use can work,
+// although one has worked before. It implies ReloadFailed.
+func (c *Certificates) Broken() bool { return c.currentState() == stateBroken }
 
 // NotAfter is the end of the present certificate's validity.
 func (c *Certificates) NotAfter() time.Time { return c.now.Load().pair.Leaf.NotAfter }
@@ -276,7 +326,7 @@ func (c *Certificates) ClientConfig(host string) *tls.Config {
 	return &tls.Config{
 		MinVersion: c.files.MinVersion,
 		ServerName: host,
-		RootCAs:    c.now.Load().pool,
+		RootCAs:    c.now.Load().roots,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return c.now.Load().pair, nil
 		},

@@ -293,8 +293,17 @@ groups:
         labels: {severity: warn}
         annotations:
           summary: a new certificate or CA file cannot work
-          action: correct the files as the log says, and restart no node before that
+          action: correct the files as the log says; restart a node only if the log names that remedy and the change was intended
           runbook: docs/RUNBOOK.md#a-new-certificate-is-rejected
+
+      - alert: TicketingPeerCertificateBroken
+        expr: ticketing_peer_certificate_broken == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: the peer certificate in use cannot work, so the next election will fail
+          action: correct the certificate or PEER_TLS_CA at once, and restart no member before that
+          runbook: docs/RUNBOOK.md#the-peer-certificate-in-use-cannot-work
 
       # The range keeps the alert up through repeated short stalls.
       - alert: TicketingDiskStalled

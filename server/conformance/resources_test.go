@@ -49,6 +49,18 @@ func TestPeerCertificatesAreWatched(t *testing.T) {
 	awaitExpiry("PEER_TLS_CERT", now.Add(time.Hour))
 	awaitExpiry("PEER_TLS_CA", now.Add(2*time.Hour))
 
+	// The certificate in use cannot work while the file lists only another CA.
+	for _, step := range []struct {
+		ca     *authority.Authority
+		broken float64
+	}{{second, 1}, {first, 0}} {
+		write("ca", step.ca.File())
+		follower.signal(t, syscall.SIGHUP)
+		eventually(t, formLimit, "the verdict on the certificate in use", func() bool {
+			return follower.metric(t, "ticketing_peer_certificate_broken") == step.broken
+		})
+	}
+
 	issue(second, now.Add(3*time.Hour))
 	eventually(t, formLimit, "the rejection of an unlisted CA's certificate", func() bool {
 		return follower.metric(t, `ticketing_certificate_reload_failed{setting="PEER_TLS_CERT"}`) == 1
