@@ -19,7 +19,7 @@ import (
 var runbookCommand = regexp.MustCompile(`^(ticketing|curl|du|systemctl|journalctl) `)
 
 // TestGuideThenRunbook follows "Three hosts, step by step" on hosts in network namespaces, and then runs every command of the
-// runbook on one of them. Commands and configuration come from the pages. testdata/hosts.sh stands in for machines and systemd.
+// runbook on one of them, and last turns TLS on. Commands and configuration come from the pages. testdata/hosts.sh stands in for machines and systemd.
 func TestGuideThenRunbook(t *testing.T) {
 	slow.Test(t) // builds the programs and runs a cluster
 	probe := slices.Concat(isolated[1:], []string{"ip", "link", "add", "probe", "type", "veth"})
@@ -39,9 +39,10 @@ func TestGuideThenRunbook(t *testing.T) {
 	// The audit log is written in the background, so the runbook's own reads may precede these events.
 	s.add("await audited forced")
 	s.add("await audited 'user:42.*removed'")
+	s.makeCertificates(snippets(t, "OPERATIONS.md"))
 	out := bash(t, isolated, strings.Join(s.lines, "\n"))
 	for _, want := range []string{
-		"\nmine\n", "released: seat-4711", "id cart", "waiting, promoted", "ticketing_busy_total{", "msg=listening",
+		"\nmine\n", "\nencrypted\n", "released: seat-4711", "id cart", "waiting, promoted", "ticketing_busy_total{", "msg=listening",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no command printed %q", want)
@@ -110,6 +111,38 @@ func (s *scenario) followGuide(all []markdown.Snippet) {
 	s.add("fail_over")
 }
 
+// makeCertificates follows that section with the laptop as the CA, and then renews the certificates.
+func (s *scenario) makeCertificates(all []markdown.Snippet) {
+	var blocks []string
+	var restart string
+	for _, snippet := range all {
+		switch {
+		case snippet.Heading != "Make certificates":
+		case !snippet.Inline:
+			blocks = append(blocks, snippet.Code)
+		case strings.HasPrefix(snippet.Code, "systemctl restart"):
+			restart = snippet.Code
+		}
+	}
+	if len(blocks) != 4 || restart == "" {
+		s.t.Fatalf("want the CA, certificates, configuration and a check, and a restart; got %q, %q", blocks, restart)
+	}
+	authority, issue, config, check := blocks[0], blocks[1], blocks[2], blocks[3]
+	s.add("on_laptop . %s", s.file(authority+succeeded+issue))
+	s.add("copy_certificates")
+	for host := 1; host <= 3; host++ {
+		s.add("on %d tee -a /etc/ticketing/ticketing.conf <%s", host, s.file(config))
+		s.add("run %d %s", host, s.file(restart))
+	}
+	s.add("await_tls")
+	s.add("run 3 %s", s.file(check))
+
+	s.add("on_laptop ticketing-ca %s", s.file(issue))
+	s.add("copy_certificates")
+	s.add("await_renewal")
+	s.add("run 1 %s", s.file(check))
+}
+
 // followRunbook runs each procedure in a new shell that has run the introduction's commands, on a host that the guide did not use.
 func (s *scenario) followRunbook(all []markdown.Snippet) {
 	var headings []string
@@ -119,7 +152,7 @@ func (s *scenario) followRunbook(all []markdown.Snippet) {
 		switch {
 		case code == "ticketing init": // the page warns against it
 			continue
-		case strings.Contains(code, "ticketing-gate"): // these hosts have no gate; the test of the units in deploy has one
+		case strings.Contains(code, "ticketing-gate"), strings.HasPrefix(code, "ticketing gate "): // these hosts have no gate; the test of the units in deploy has one
 			continue
 		case snippet.Inline && (snippet.Heading == "Runbook" || !runbookCommand.MatchString(code)):
 			continue

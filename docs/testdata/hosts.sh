@@ -99,6 +99,33 @@ copy_secrets() {
   client_token=$(on 1 cat /etc/ticketing/client-tokens)
 }
 
+# on_laptop DIR FILE runs commands from a page in a directory below the laptop's home.
+on_laptop() { (cd "$lab/$1" && bash -eu -o pipefail "$2"); }
+
+copy_certificates() {
+  local host
+  for host in 1 2 3; do
+    on "$host" cp "$lab/ticketing-ca/host$host"/{ca.crt,tls.crt,tls.key} /etc/ticketing
+  done
+}
+
+await_tls() {
+  local host
+  for host in 1 2 3; do
+    await curl -fsS --cacert "$lab/ticketing-ca/ca.crt" "https://10.0.0.$host:5280/readyz"
+  done
+}
+
+# has_renewed HOST checks that the certificates for clients and for peers were both reloaded.
+has_renewed() { (($(on "$1" grep -c 'certificate reloaded' /var/log/journal) >= 2)); }
+
+await_renewal() {
+  local host
+  for host in 1 2 3; do
+    await has_renewed "$host"
+  done
+}
+
 # browse URL opens the dashboard from the laptop, which is asked for the token, and on a host, as through a tunnel.
 browse() {
   curl -sS -o /dev/null -D "$lab/headers" -H 'Accept: text/html' "$1"
