@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"crypto/subtle"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
@@ -13,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/input"
 	"github.com/ticketing-go/ticketing/penalty"
 )
 
@@ -24,11 +26,14 @@ type access struct {
 	book  *penalty.Book
 	began time.Time
 
+	failures *penalty.Log
+
 	metricsToken atomic.Pointer[[sha256.Size]byte] // digest of METRICS_TOKEN; nil: none
 }
 
 func newAccess(token []byte, names []string) *access {
 	a := &access{given: len(token) > 0, book: penalty.NewBook(), began: time.Now()}
+	a.logTo(slog.New(slog.DiscardHandler))
 	a.setToken(token)
 	for _, n := range names {
 		if n != "" {
@@ -37,6 +42,9 @@ func newAccess(token []byte, names []string) *access {
 	}
 	return a
 }
+
+// logTo says where failures are logged. It must precede the first request.
+func (a *access) logTo(log *slog.Logger) { a.failures = penalty.NewFailureLog(log, "admin") }
 
 func (a *access) setToken(token []byte) { a.token.Store(new(sha256.Sum256(token))) }
 
@@ -119,7 +127,8 @@ func (a *access) permit(w http.ResponseWriter, r *http.Request) bool {
 	return false
 }
 
-// prove checks the token. An address that has been wrong too often has to wait before its next try is looked at.
+// prove checks the token. An address that has been wrong too often has to wait before its next try counts, unless it
+// presents a valid token that is too long to be guessed.
 func (a *access) prove(w http.ResponseWriter, r *http.Request) bool {
 	token, ok := presentedToken(r)
 	if !ok {
@@ -127,16 +136,19 @@ func (a *access) prove(w http.ResponseWriter, r *http.Request) bool {
 		return false
 	}
 	from, _ := netip.ParseAddrPort(r.RemoteAddr)
+	isAdmin := a.given && hasDigest(token, a.token.Load())
+	isMetrics := hasDigest(token, a.metricsToken.Load())
+	exempt := len(token) >= input.StrongTokenBytes && (isAdmin || isMetrics)
 	now := time.Since(a.began)
-	if wait := a.book.Wait(from.Addr(), now); wait > 0 {
+	if wait := a.book.Wait(from.Addr(), now); wait > 0 && !exempt {
 		w.Header().Set("Retry-After", strconv.Itoa(int((wait+time.Second-1)/time.Second)))
 		http.Error(w, "too many invalid admin tokens from this address; retry later", http.StatusTooManyRequests)
 		return false
 	}
-	if a.given && hasDigest(token, a.token.Load()) {
+	if isAdmin {
 		return true
 	}
-	if hasDigest(token, a.metricsToken.Load()) {
+	if isMetrics {
 		if a.takesMetricsToken(r) {
 			return true
 		}
@@ -144,6 +156,7 @@ func (a *access) prove(w http.ResponseWriter, r *http.Request) bool {
 		return false
 	}
 	a.book.Failed(from.Addr(), now)
+	a.failures.Warn(from.Addr())
 	challenge(w, r, `Bearer realm="ticketing", error="invalid_token"`, "invalid admin token")
 	return false
 }

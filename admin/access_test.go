@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -69,8 +70,9 @@ func (a *answered) Header() http.Header         { return a.header }
 func (a *answered) Write(b []byte) (int, error) { return len(b), nil }
 func (a *answered) WriteHeader(status int)      { a.status = status }
 
-// After ten wrong tokens a minute an address has to wait, even with the right one; others do not.
+// After ten wrong tokens a minute an address has to wait, even with the right one if that is short; others do not.
 func TestWrongAdminTokensAreHeldBack(t *testing.T) {
+	const adminToken = "fifteen letters"
 	a, at := newAccess([]byte(adminToken), nil), &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}
 	try := func(from, token string) int {
 		r, w := requestTo("POST", "/", at), &answered{header: http.Header{}}
@@ -94,6 +96,37 @@ func TestWrongAdminTokensAreHeldBack(t *testing.T) {
 	if got := try("10.0.0.1:2", adminToken); got != 0 {
 		t.Errorf("the right token a second later: %d, want that it may go on", got)
 	}
+}
+
+func TestOnlyValidLongTokensPassAnAddressThatMustWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const long, short = "sixteen letters.", "fifteen letters"
+		a := newAccess([]byte(long), nil)
+		a.setMetricsToken([]byte(adminToken))
+		try := func(token string) int {
+			r, w := requestTo("GET", metricsPath, &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1)}), &answered{header: http.Header{}}
+			r.Header.Set("Authorization", "Bearer "+token)
+			a.permit(w, r)
+			return w.status
+		}
+		want := func(status int, tokens ...string) {
+			t.Helper()
+			for _, token := range tokens {
+				if got := try(token); got != status {
+					t.Errorf("%q: %d, want %d", token, got, status)
+				}
+			}
+		}
+		for range 11 {
+			want(http.StatusUnauthorized, "the former admin token")
+		}
+		want(0, long, adminToken)
+		want(http.StatusTooManyRequests, "the former admin token", "wrong")
+
+		a.setMetricsToken([]byte(short))
+		want(0, long)
+		want(http.StatusTooManyRequests, short, short+"    ", "wrong")
+	})
 }
 
 func contextWithLocal(ctx context.Context, at *net.TCPAddr) context.Context {

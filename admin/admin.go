@@ -118,6 +118,7 @@ func (p *Pages) Serve(source Source, cfg Config) {
 		return
 	}
 	p.access = newAccess(cfg.Token, cfg.Names)
+	p.access.logTo(cfg.Log)
 	p.access.setMetricsToken(cfg.MetricsToken)
 	p.http = server(own.forOperators(p.access))
 	p.http.ConnState = p.ln.Track

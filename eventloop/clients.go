@@ -3,10 +3,13 @@ package eventloop
 import (
 	"bytes"
 	"crypto/subtle"
+	"log/slog"
 	"strings"
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/input"
+	"github.com/ticketing-go/ticketing/penalty"
 )
 
 // Client is who may use the server: whoever has the token.
@@ -14,7 +17,11 @@ type Client struct {
 	Token    []byte
 	Name     string   // goes with every request; "-": none
 	Prefixes []string // beginnings of the keys that it may use; none: all keys
+	Retired  bool     // the token works, but the log names who still uses it
 }
+
+// listenerName stands for all client listeners in the log.
+const listenerName = "lock"
 
 // nameless is the name of clients that have none, as all of an open server.
 const nameless = "-"
@@ -46,15 +53,27 @@ func (c *Client) mayUseKey(key []byte) bool {
 }
 
 // clients is one value of SetClients; it is never changed.
-type clients struct{ list []Client }
+type clients struct {
+	list      []Client
+	guessable bool         // some token is short
+	retired   *penalty.Log // new with each value, so that a reload names every address again
+}
 
-func newClients(list []Client) *clients {
-	c := &clients{}
+func newClients(list []Client, log *slog.Logger) *clients {
+	c := &clients{retired: penalty.NewRetiredLog(log, listenerName)}
 	for _, one := range list {
 		one.Token = bytes.Clone(one.Token)
 		c.list = append(c.list, one)
+		c.guessable = c.guessable || len(one.Token) < input.StrongTokenBytes
 	}
 	return c
+}
+
+// warnIfRetired logs an authenticated session whose token is retired.
+func (c *clients) warnIfRetired(s *session) {
+	if s.who.Retired {
+		c.retired.Warn(addrOf(s.c.RemoteAddr()), "name", s.who.Name)
+	}
 }
 
 // open says whether nobody needs a token.
@@ -89,7 +108,7 @@ func (c *clients) now(who *Client) *Client {
 // SetClients replaces the clients; none: an open server. Connections of clients that are gone, or have another name, are
 // closed, and so are those that had no token when there are some now. Tokens are copied.
 func (e *Engine) SetClients(list []Client) {
-	known := newClients(list)
+	known := newClients(list, e.log)
 	e.clients.Store(known) // before the loops look: a session that authenticates meanwhile is seen by one or the other
 	e.onLoops(func(l *loop) {
 		for _, s := range l.sessions() {
@@ -100,7 +119,9 @@ func (e *Engine) SetClients(list []Client) {
 				l.n.revoked.Add(1)
 				s.forsake = true
 				s.end(nil)
+				continue
 			}
+			known.warnIfRetired(s)
 		}
 	})
 }

@@ -87,6 +87,7 @@ type Engine struct {
 	clients   atomic.Pointer[clients]
 	notice    atomic.Pointer[notice]
 	penalties *penalty.Book
+	failures  *penalty.Log
 	lobby     lobby
 	handshake chan struct{} // a place for each TLS handshake that computes at a time
 
@@ -118,11 +119,12 @@ func Start(cfg Config) (*Engine, error) {
 	e := &Engine{
 		cfg: cfg, log: cfg.Log, base: time.Now(),
 		penalties: penalty.NewBook(),
+		failures:  penalty.NewFailureLog(cfg.Log, listenerName),
 		// Handshakes are computation: as many at a time as there are loops leave the loops half of the machine.
 		handshake: make(chan struct{}, cfg.Loops),
 		ended:     make(chan struct{}), done: make(chan struct{}),
 	}
-	e.clients.Store(newClients(cfg.Clients))
+	e.clients.Store(newClients(cfg.Clients, cfg.Log))
 	if err := e.listen(); err != nil {
 		return nil, err
 	}

@@ -11,21 +11,25 @@ import (
 type prelude struct {
 	greeting  codec.Greeting
 	hello     bool // the greeting tells the identity
+	spared    bool // the challenge would have been held back if a token had been short
 	addr      netip.Addr
 	heldUntil time.Duration // when the challenge is due; 0: it is not held back
 }
 
-// challenge sends the greeting, or has it sent later to an address that has answered wrongly too often.
+// challenge sends the greeting. While some token is short, an address that has answered wrongly too often gets it later.
+// Delaying only the refusal would slow nobody down, because a guesser need not wait for it.
 func (s *session) challenge() {
 	s.pre.addr = addrOf(s.c.RemoteAddr())
 	e := s.l.e
-	if !e.clients.Load().open() {
-		if hold := e.penalties.Hold(s.pre.addr, s.l.now); hold > 0 {
+	if known := e.clients.Load(); !known.open() {
+		hold := e.penalties.Hold(s.pre.addr, s.l.now)
+		if hold > 0 && known.guessable {
 			s.pre.heldUntil = s.l.now + hold
 			s.l.n.held.Add(1)
 			s.l.wheel.add(s, s.pre.heldUntil)
 			return
 		}
+		s.pre.spared = hold > 0
 	}
 	s.greet()
 }
@@ -76,6 +80,10 @@ func (s *session) answered(buf []byte) {
 		return
 	}
 	known := s.l.e.clients.Load()
+	if s.pre.spared && known.guessable { // a reload has added a short token, at which this would be a free guess
+		s.drop()
+		return
+	}
 	if !known.open() {
 		scratch := s.l.take()
 		s.who, scratch = known.match(s.wire, &s.pre.greeting, answer, scratch)
@@ -84,6 +92,7 @@ func (s *session) answered(buf []byte) {
 			s.refuse(failedAnswer)
 			return
 		}
+		known.warnIfRetired(s)
 	}
 	if joined {
 		s.at += n
@@ -110,10 +119,12 @@ func (s *session) failed(why failure) {
 }
 
 // refuse says that authentication failed. Such answers count against the address, unless nobody can be wrong.
+// They also count while no token is short, because a reload may add one.
 func (s *session) refuse(why failure) {
 	s.failed(why)
 	if !s.l.e.clients.Load().open() {
 		s.l.e.penalties.Failed(s.pre.addr, s.l.now)
+		s.l.e.failures.Warn(s.pre.addr, "reason", failureNames[why])
 	}
 	s.discard()
 	s.end(s.wire.AppendRefused(nil))

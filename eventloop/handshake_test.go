@@ -139,10 +139,10 @@ func TestSetClients(t *testing.T) {
 	})
 }
 
-// From the eleventh wrong answer within a minute on, an address waits for its challenges; others do not.
+// From the eleventh wrong answer within a minute on, an address waits for its challenges if a token is short; others do not.
 func TestHeldBack(t *testing.T) {
 	t.Parallel()
-	r := start(t, func(c *Config, _ *fakeHost) { c.Clients = clientsOf(twoTokens...) })
+	r := start(t, func(c *Config, _ *fakeHost) { c.Clients = clientsOf(twoTokens[0], shortToken) })
 	challenge := func() (*client, time.Time) {
 		begin := time.Now()
 		c := r.raw()
@@ -177,6 +177,48 @@ func TestHeldBack(t *testing.T) {
 	oc := wrap(t, conn)
 	oc.line()
 	between(t, "challenge of another address", begin, 0, 500*time.Millisecond)
+}
+
+var shortToken = []byte("fifteen letters")
+
+// failOften sends enough wrong answers for the longest delay, and fails the test if one of them is held back.
+func (r *rig) failOften(t *testing.T) {
+	for range 20 {
+		c := r.dialWith("a mistyped token")
+		c.wantFrame("Eauth_failed")
+		c.Close()
+		if held := r.e.Stats().Held; held > 0 {
+			t.Fatalf("%d challenges were held back", held)
+		}
+	}
+}
+
+func TestNobodyIsHeldBackWithoutAShortToken(t *testing.T) {
+	r := start(t, func(c *Config, _ *fakeHost) { c.Clients = clientsOf(twoTokens...) })
+	r.failOften(t)
+	c := r.dialWith(string(twoTokens[0]))
+	c.send(acquire(1, "k"))
+	c.granted(1, "k")
+	if held := r.e.Stats().Held; held > 0 {
+		t.Error("the valid token was held back")
+	}
+}
+
+// Neither challenges from before the reload nor parallel connections give a free guess.
+func TestAShortTokenIsProtectedFromItsReloadOn(t *testing.T) {
+	r := start(t, func(c *Config, _ *fakeHost) { c.Clients = clientsOf(twoTokens...) })
+	r.failOften(t)
+	early := r.raw()
+	guess := early.digest(string(shortToken))
+	r.e.SetClients(clientsOf(twoTokens[0], shortToken))
+	early.send(append(guess, acquire(1, "k")...))
+	early.wantEnd()
+
+	const parallel = 50
+	for range parallel {
+		r.raw()
+	}
+	until(t, "all challenges are held back", 5*time.Second, func() bool { return r.e.Stats().Held == parallel })
 }
 
 // Each listener speaks its own wire.

@@ -54,7 +54,7 @@ func (s *Server) shareDescriptors(loops int) int {
 
 func httpClients(given []settings.Client) (clients []httpapi.Client) {
 	for _, c := range clientsOf(given) {
-		clients = append(clients, httpapi.Client{Token: c.Token, Name: c.Name, Prefixes: c.Prefixes})
+		clients = append(clients, httpapi.Client{Token: c.Token, Name: c.Name, Prefixes: c.Prefixes, Retired: c.Retired})
 	}
 	return clients
 }

@@ -14,6 +14,9 @@ import (
 // prefixSeparator is a comma that clearly ends a key prefix. Other commas may be part of a key.
 var prefixSeparator = regexp.MustCompile(`([/:*"']),`)
 
+// retiredComment, at the end of a client's line, marks its token as retired. It is a comment so that every release accepts the line.
+var retiredComment = regexp.MustCompile(`(?i)\s#\s*retired$`)
+
 // readClients reads CLIENT_TOKENS_FILE. A file without tokens is an error, so that it cannot turn authentication off.
 func readClients(path string) (clients []Client, warnings []string, err error) {
 	lines, err := input.ReadSecretLines(path)
@@ -51,16 +54,21 @@ func readClients(path string) (clients []Client, warnings []string, err error) {
 // parseClient parses TOKEN [NAME [PREFIX...]] [# comment]. Errors quote nothing, because any field may be a misplaced token.
 func parseClient(line string) (Client, error) {
 	fields := strings.FieldsFunc(line, func(r rune) bool { return r == ' ' || r == '\t' })
+	retired := false
 	for i := 1; i < len(fields); i++ {
 		f := fields[i]
 		loneMarker := strings.Trim(f, "#") == "" || f == ";" || f == "//"
 		// After the name, #word is a prefix: dropping it as a comment could grant access to all keys.
 		inPlaceOfName := i == 1 && f[0] == '#'
 		if loneMarker || inPlaceOfName {
+			retired = retiredComment.MatchString(line)
 			fields = fields[:i]
 		}
 	}
-	c := Client{Token: NewSecret(fields[0]), Name: nameless}
+	if slices.Contains(fields[1:], "#retired") {
+		return Client{}, errors.New(`write "# retired" with a space, or quote it if it is a key prefix`)
+	}
+	c := Client{Token: NewSecret(fields[0]), Name: nameless, Retired: retired}
 	if err := checkToken(c.Token.Bytes()); err != nil || len(fields) == 1 {
 		return c, err
 	}

@@ -43,6 +43,7 @@ type Client struct {
 	Token    Secret
 	Name     string   // of whoever has the token; "-": none
 	Prefixes []string // beginnings of the keys that it may use; none: all keys
+	Retired  bool     // its line ends with the comment "# retired": the token works, but the log names who still uses it
 }
 
 // nameless is the name of clients that have none.
@@ -120,7 +121,7 @@ func (s *Settings) RereadTokens() (clients []Client, warnings []string, err erro
 		}
 	}
 	if short > 0 {
-		warnings = append(warnings, fmt.Sprintf("%d of %d client tokens are shorter than %d bytes and can be guessed from a recorded handshake; use longer tokens", short, len(clients), goodTokenBytes))
+		warnings = append(warnings, fmt.Sprintf("%d of %d client tokens are shorter than %d bytes and can be guessed from a recorded handshake; use longer tokens, or one client's wrong token delays all others at its address", short, len(clients), goodTokenBytes))
 	}
 	return clients, warnings, nil
 }
@@ -135,7 +136,13 @@ func (s *Settings) ReloadTokens(log *slog.Logger) (clients []Client, ok bool) {
 	for _, w := range warnings {
 		log.Warn(w)
 	}
-	log.Info("client tokens reloaded", "tokens", len(clients))
+	retired := 0
+	for _, c := range clients {
+		if c.Retired {
+			retired++
+		}
+	}
+	log.Info("client tokens reloaded", "tokens", len(clients), "retired", retired)
 	return clients, true
 }
 

@@ -9,13 +9,19 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ticketing-go/ticketing/penalty"
 )
+
+// listenerName stands for the API in the log.
+const listenerName = "http"
 
 // Client is a caller that may use the API.
 type Client struct {
 	Token    []byte
 	Name     string   // scopes reservation IDs
 	Prefixes []string // of the keys that it may use; none: all keys
+	Retired  bool     // the token works, but the log names who still uses it
 }
 
 // caller is the identity behind a request.
@@ -39,15 +45,28 @@ type credentials struct {
 	byDigest  map[[sha256.Size]byte]*caller
 	anonymous *caller // nil unless the set is empty
 	retire    context.CancelFunc
+
+	// Retired tokens are not in byDigest, so that the others need no check.
+	retiredByDigest map[[sha256.Size]byte]*caller
+	retiredLog      *penalty.Log
 }
 
 // SetClients replaces the accepted clients; none makes the API open. Long polls return early, so that none claims an offer
 // with a token that has been withdrawn.
 func (a *API) SetClients(clients []Client) {
 	current, retire := context.WithCancel(a.serving)
-	next := &credentials{byDigest: make(map[[sha256.Size]byte]*caller, len(clients)), retire: retire}
+	next := &credentials{
+		byDigest:        make(map[[sha256.Size]byte]*caller, len(clients)),
+		retire:          retire,
+		retiredByDigest: make(map[[sha256.Size]byte]*caller),
+		retiredLog:      penalty.NewRetiredLog(a.cfg.Log, listenerName),
+	}
 	for _, c := range clients {
-		next.byDigest[sha256.Sum256(c.Token)] = &caller{c.Name, c.Prefixes, current}
+		callers := next.byDigest
+		if c.Retired {
+			callers = next.retiredByDigest
+		}
+		callers[sha256.Sum256(c.Token)] = &caller{c.Name, c.Prefixes, current}
 	}
 	if len(clients) == 0 {
 		next.anonymous = &caller{name: "-", current: current}
@@ -70,19 +89,25 @@ func (a *API) authenticate(r *http.Request) (*caller, *problem) {
 	if !strings.EqualFold(scheme, "Bearer") {
 		return nil, errNoToken
 	}
-	if c := known.byDigest[sha256.Sum256([]byte(strings.TrimLeft(token, " ")))]; c != nil {
+	digest := sha256.Sum256([]byte(strings.TrimLeft(token, " ")))
+	if c := known.byDigest[digest]; c != nil {
 		return c, nil
 	}
-	return nil, a.penalize(r)
+	from, _ := netip.ParseAddrPort(r.RemoteAddr)
+	if c := known.retiredByDigest[digest]; c != nil {
+		known.retiredLog.Warn(from.Addr(), "name", c.name)
+		return c, nil
+	}
+	return nil, a.penalize(from.Addr())
 }
 
 // penalize delays the rejection of a wrong token. It does not block the address, which may be a proxy for valid clients.
-func (a *API) penalize(r *http.Request) *problem {
-	from, _ := netip.ParseAddrPort(r.RemoteAddr)
+func (a *API) penalize(from netip.Addr) *problem {
 	now := time.Since(a.started)
 	a.wrongTokens.Add(1)
-	a.penalties.Failed(from.Addr(), now)
-	delay := a.penalties.Hold(from.Addr(), now)
+	a.failures.Warn(from)
+	a.penalties.Failed(from, now)
+	delay := a.penalties.Hold(from, now)
 	if delay == 0 {
 		return errWrongToken
 	}

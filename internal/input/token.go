@@ -9,7 +9,8 @@ import (
 )
 
 // StrongTokenBytes is the length from which a token is considered unguessable, and from which a word that starts with # is a
-// token rather than a comment.
+// token rather than a comment. Even 16 random hexadecimal digits hold 64 bits, which outlast a million guesses a second for
+// 500,000 years, so listeners need not slow down the guessing of such a token.
 const StrongTokenBytes = 16
 
 var (

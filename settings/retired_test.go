@@ -1,0 +1,27 @@
+package settings
+
+import (
+	"slices"
+	"testing"
+)
+
+func TestRetiredComment(t *testing.T) {
+	for line, want := range map[string]Client{
+		"token # retired":             {Name: nameless, Retired: true},
+		"token #retired":              {Name: nameless, Retired: true},
+		"token shop sale/\t# Retired": {Name: "shop", Prefixes: []string{"sale/"}, Retired: true},
+		"token shop # 2026 # retired": {Name: "shop", Retired: true},
+		"token shop # not retired":    {Name: "shop"},
+		"token retired":               {Name: "retired"},
+		`token shop "#retired"`:       {Name: "shop", Prefixes: []string{"#retired"}},
+	} {
+		got, err := parseClient(line)
+		if err != nil || got.Name != want.Name || got.Retired != want.Retired || !slices.Equal(got.Prefixes, want.Prefixes) {
+			t.Errorf("%s: %+v, %v", line, got, err)
+		}
+	}
+	// As a prefix, the word would take all its keys from a running client.
+	if _, err := parseClient("token shop #retired"); err == nil {
+		t.Error("a missing space is accepted")
+	}
+}
