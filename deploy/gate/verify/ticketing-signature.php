@@ -6,7 +6,8 @@
  * Define the constant TICKETING_SHOP_KEY, and then require this file, before any output. Without a key, it does
  * nothing. It needs PHP 7.4. The manual is docs/ORDERS.md in Ticketing.
  *
- * Read the entry only from $_SERVER. PHP lets no script change what getallheaders, getenv and filter_input return.
+ * Read the entry only from $_SERVER, or PSR-7's getServerParams. No script can change what getallheaders, getenv and
+ * filter_input return, and PSR-7 libraries take their headers from getallheaders.
  */
 
 declare(strict_types=1);
