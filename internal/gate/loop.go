@@ -3,6 +3,7 @@ package gate
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"strconv"
@@ -15,11 +16,15 @@ const (
 	returnsHeader = "Ticketing-Returns"
 	// maxReturns leaves room for gates in a row, and for a shop that calls itself with a buyer's headers.
 	maxReturns = 4
+
+	cureHosting = "for a shop on another host, use --shop https://ADDRESS --shop-host NAME"
 )
 
 var (
-	errLoop         = errors.New("--shop leads back to the gate; with nginx's include, use --shop https://" + localShopAddress + " --shop-local")
+	errLoop = errors.New("--shop leads back to the gate; with nginx's include, use --shop https://" + localShopAddress + " --shop-local; " +
+		cureHosting)
 	errRedirectLoop = errors.New("the shop redirects an HTTPS page to itself; --shop must start with https://")
+	errPlainHosting = fmt.Errorf("%w, unless the shop can trust X-Forwarded-Proto; %s", errRedirectLoop, cureHosting)
 )
 
 // returns is zero for a request that comes to a gate for the first time.

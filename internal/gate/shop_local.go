@@ -29,6 +29,7 @@ func (s *shop) makeLocal(proxyProtocol bool) error {
 		return fmt.Errorf("--shop-local needs the address %[1]s, as in --shop https://%[1]s", localShopAddress)
 	}
 	s.local = true
+	s.transport.local = &cdnHeaders{}
 	s.dialer.LocalAddr = &net.TCPAddr{IP: net.ParseIP(localGateAddress)}
 	s.dialer.Control = deferPortChoice
 	// The connection never leaves the host. It has TLS only so that the site sees HTTPS.
@@ -53,6 +54,9 @@ func (x *exchange) addressLocally(out *http.Request) *http.Request {
 	buyer = buyer.Unmap().WithZone("")
 	out.Header.Set(realIPHeader, buyer.String())
 	out.Header.Set("X-Forwarded-For", buyer.String())
+	if out.Header.Get(panelHeader) == "" { // cdnHeaders deals with one that is present
+		out.Header.Set(panelHeader, buyer.String())
+	}
 	return out.WithContext(context.WithValue(out.Context(), buyerKey{}, buyer))
 }
 

@@ -119,10 +119,13 @@ type hostedSite struct {
 	gate, nginx *daemon.Process
 }
 
+func freePort(t *testing.T) string {
+	_, port, _ := net.SplitHostPort(freeAddress(t))
+	return port
+}
+
 func startHostedSite(t *testing.T, h hosting, l layout) *hostedSite {
-	s := &hostedSite{t: t, hosting: h, dir: t.TempDir(), gateAddress: freeAddress(t)}
-	_, s.port, _ = net.SplitHostPort(freeAddress(t))
-	_, s.plain, _ = net.SplitHostPort(freeAddress(t))
+	s := &hostedSite{t: t, hosting: h, dir: t.TempDir(), port: freePort(t), plain: freePort(t), gateAddress: freeAddress(t)}
 	s.toShop = h.startShop(t, s.dir)
 	writeCertificate(t, s.dir, "origin.test")
 	write(t, s.dir, "ticketing-site.conf", readFile(t, "../include/ticketing-site.conf"))

@@ -13,7 +13,7 @@ import (
 // claiming returns the headers of a client that poses as staff at an address.
 func claiming(address string) []string {
 	return []string{
-		"X-Real-IP: " + address, "X-Forwarded-For: " + address, "Cf-Connecting-Ip: " + address,
+		"X-Real-IP: " + address, "X-Forwarded-For: " + address, "Cf-Connecting-Ip: " + address, "Unknown-Client: " + address,
 		"Ticketing-Entry: staff", "Ticketing_Entry: staff",
 	}
 }
@@ -179,8 +179,8 @@ func TestIncludeBehindACDN(t *testing.T) {
 			s.wantStranger(s.stranger(route{from: edge.from, to: "127.0.0.2"}), "127.0.0.3", claiming("127.0.0.3")...)
 		}
 
-		s.restartNginx(layout{inHTTP: ownList + "real_ip_header CF-Connecting-IP;"})
-		s.wantStranger(s.stranger(edge), buyer, "Cf-Connecting-Ip: "+buyer, "X-Real-IP: "+forgedAddress)
+		s.restartNginx(layout{inHTTP: ownList + "real_ip_header Unknown-Client;"})
+		s.wantStranger(s.stranger(edge), buyer, "Unknown-Client: "+buyer, "X-Real-IP: "+forgedAddress)
 		s.wantMisaddressed(direct, "change it to X-Forwarded-For")
 
 		s.restartNginx(layout{inServer: ownList})
