@@ -1,12 +1,29 @@
 # shellcheck shell=bash
-# Step 2 of the recovery in docs/KUBERNETES.md. Load it with:
+# Step 2 of the recoveries on Kubernetes (docs/KUBERNETES.md) and with Compose (docs/RECOVERY.md). Load it with:
 #
 #   . deploy/recovery.sh
 #
-# It works in kubectl's current namespace. If the StatefulSet is not named ticketing, first set the variable statefulset.
+# Both functions delete nothing until each volume is either empty, or copied to a file deleted-*.tgz.
 
-# empty_members [--strict] [--start-over] BACKUP verifies BACKUP, and gives every member a new volume.
-# It deletes nothing until each volume is either empty, or copied to a file deleted-*.tgz.
+# save_member MEMBER COMMAND... succeeds if it has copied the member's state, or seen that there is none.
+# COMMAND runs the member's ticketingd. The copy goes into the caller's directory staging, and its array copies.
+save_member() {
+  local copy error
+  copy=$staging/deleted-$1-$(date +%s).tgz
+  if error=$("${@:2}" backup - 2>&1 >"$copy" </dev/null); then
+    gzip -t "$copy" || return # a broken connection can end the output without an error
+    copies+=("$copy")
+    return
+  fi
+  case $error in
+  *"no state to recover: it is empty"* | *"no state to recover: its node never joined"*) return 0 ;;
+  esac
+  echo "$1: $error" >&2
+  return 1
+}
+
+# empty_members [--strict] [--start-over] BACKUP verifies BACKUP, and gives every member on Kubernetes a new volume.
+# It works in kubectl's current namespace. If the StatefulSet is not named ticketing, first set the variable statefulset.
 #
 #   --strict      refuse a BACKUP that lacks acknowledged entries
 #   --start-over  go on even if a member is ready, or a majority has its state
@@ -17,22 +34,6 @@ empty_members() (
   refuse() {
     printf '%s\n' "empty_members: $1, so nothing was deleted." "${@:2}" >&2
     exit 1
-  }
-
-  # save MEMBER succeeds if it has copied the member's state, or seen that there is none.
-  save() {
-    local copy error
-    copy=$staging/deleted-$1-$(date +%s).tgz
-    if error=$(kubectl exec "$1" -- /ticketingd backup - 2>&1 >"$copy"); then
-      gzip -t "$copy" || return # a broken connection can end the output without an error
-      copies+=("$copy")
-      return
-    fi
-    case $error in
-    *"no state to recover: it is empty"* | *"no state to recover: its node never joined"*) return 0 ;;
-    esac
-    echo "$1: $error" >&2
-    return 1
   }
 
   # inspect FILE [FLAG] prints what a backup holds.
@@ -70,7 +71,7 @@ empty_members() (
   trap 'rm -rf "$staging"' EXIT
   copies=() unread=()
   for member in "${members[@]}"; do
-    save "$member" || unread+=("$member")
+    save_member "$member" kubectl exec "$member" -- /ticketingd || unread+=("$member")
   done
   if ((2 * ${#copies[@]} > count)) && ! $start_over; then
     refuse "${#copies[@]} of $count members have their state" \
@@ -94,4 +95,54 @@ empty_members() (
 
   kubectl delete pvc "${members[@]/#/data-}" --ignore-not-found --wait=false &&
     kubectl delete pod "${members[@]}" ticketing-rescue --ignore-not-found --timeout 5m
+)
+
+# empty_volumes [--strict] BACKUP verifies BACKUP, and starts the nodes of COMPOSE_FILE with new volumes.
+empty_volumes() (
+  nodes=(one two three)
+  export FORM=explicit # or the empty nodes would bootstrap a cluster
+
+  refuse() {
+    printf '%s\n' "empty_volumes: $1, so nothing was deleted." "${@:2}" >&2
+    exit 1
+  }
+
+  # ticketingd_of NODE ARGUMENT... runs ticketingd on the node's volume.
+  ticketingd_of() {
+    docker compose run --rm -T --entrypoint /ticketingd "$@"
+  }
+
+  strict=''
+  if [ "${1-}" = --strict ]; then
+    strict=$1
+    shift
+  fi
+  (($# == 1)) || refuse "it takes exactly one backup"
+  backup=$1
+
+  [ -n "${ADMIN_TOKEN-}" ] || refuse "ADMIN_TOKEN is not set"
+  running=$(docker compose ps --quiet "${nodes[@]}") || refuse "the containers cannot be listed"
+  [ -z "$running" ] || refuse "a node is running" "Stop the nodes first: docker compose stop ${nodes[*]}"
+
+  echo "$backup:"
+  ticketingd_of one recover ${strict:+"$strict"} - <"$backup" || refuse "$backup failed verification"
+
+  umask 077
+  staging=$(mktemp -d .ticketing-partial-XXXXXX) || refuse "the copies need a writable working directory"
+  trap 'rm -rf "$staging"' EXIT
+  copies=()
+  for node in "${nodes[@]}"; do
+    save_member "$node" ticketingd_of "$node" ||
+      refuse "$node could not be copied" \
+        "Only if its volume is permanently lost, or you have saved it, delete it and repeat this step:" \
+        "    docker compose down --volumes $node"
+  done
+  for copy in "${copies[@]}"; do
+    printf '\n%s:\n' "${copy##*/}"
+    ticketingd_of one recover - <"$copy" || true # the copy of a damaged volume is kept too
+    mv "$copy" . || refuse "a copy cannot be kept"
+  done
+
+  docker compose down --volumes "${nodes[@]}" &&
+    docker compose up --detach "${nodes[@]}"
 )

@@ -155,13 +155,13 @@ func testCompose(t *testing.T) {
 	s.startLocalShop()
 	// The secrets must not be written into the repository, so the build needs a copy of it.
 	s.run(`tar -C "$repository" -c --exclude ./.git --exclude ./secrets --exclude ./dist . | (mkdir clone && tar -xp -C clone)`)
+	// The sandbox has Compose as a program of its own.
+	s.run(`mkdir -p "$DOCKER_CONFIG/cli-plugins"`, `ln -s "$(command -v docker-compose)" "$DOCKER_CONFIG/cli-plugins"`)
 	s.prelude += `cd clone; umask 022
 		export COMPOSE_PROJECT_NAME=$id DOCKER_BUILDKIT=0
-		compose() { docker-compose -f deploy/compose.yaml --profile gate "$@"; }
+		compose() { docker compose -f deploy/compose.yaml --profile gate "$@"; }
 		`
-	printed := func(start string) string {
-		return strings.Replace(s.header("compose.yaml", start), "docker compose", "docker-compose", 1)
-	}
+	printed := func(start string) string { return s.header("compose.yaml", start) }
 	const lock = `compose exec -T -e TICKETING_CLIENT_TOKEN="$(cat secrets/client-tokens)" two ticketing lock`
 	down := printed("docker compose -f deploy/compose.yaml --profile gate down")
 	s.atEnd("compose logs --tail 30", "compose down --volumes")
@@ -180,4 +180,5 @@ func testCompose(t *testing.T) {
 	if left := s.run("compose ps --all --quiet"); left != "" {
 		t.Errorf("containers are left: %s", left)
 	}
+	s.emptyComposeWithoutContainers()
 }

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 )
 
@@ -175,19 +174,4 @@ func TestScenarioRecoverFromAScheduledBackup(t *testing.T) {
 	const former = "kubectl exec deployment/ticketing-recovery -- /ticketingd recover "
 	c.run("kubectl scale deployment ticketing-recovery --replicas 1", "kubectl rollout status deployment ticketing-recovery",
 		former+`"$(`+former+`/backups | tail -n 1)" /data/raft-new`)
-}
-
-// recoverCompose follows RECOVERY.md. The sandbox has Compose as a program of its own.
-func (s *shell) recoverCompose() {
-	s.t.Helper()
-	step := func(block string) string {
-		const variables = "service=two backup=two.tgz grace=0 ADMIN_TOKEN=admin-" + exampleToken
-		return s.inFreshShell(variables, strings.ReplaceAll(block, "docker compose", "docker-compose"))
-	}
-	s.run("compose stop one two three", step(s.printed("compose-save")))
-	s.run(step(s.printed("compose-empty")))
-	s.run(step(s.printed("compose-send")))
-	s.refuses(step(s.printed("compose-empty")), "nothing was deleted")
-	s.await("compose exec -T one /ticketing semaphore resume door")
-	s.await(enterLocalGate)
 }
