@@ -18,6 +18,9 @@ var ErrNoPort = errors.New("no free loopback port between 10000 and 19999")
 // Loopback returns the address of a port on this machine.
 func Loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
+// InFreeRange reports whether FreePort may choose port.
+func InFreeRange(port int) bool { return port >= firstPort && port < firstPort+portCount }
+
 // FreePort claims a loopback port, until release.
 func FreePort() (port int, release func(), err error) {
 	start := rand.IntN(portCount)

@@ -36,6 +36,7 @@ const (
 // ownServer is the ticketingd that a gate runs without a cluster. On Linux it dies with the gate, however that ends.
 type ownServer struct {
 	api, admin string
+	chosenPort int      // --dashboard-port, or 0
 	portClaims []func() // release them
 	program    string
 	args, env  []string
@@ -50,7 +51,7 @@ func newOwnServer(cfg *Config) (*ownServer, error) {
 	if err := checkVisit(cfg.Visit); err != nil {
 		return nil, err
 	}
-	o := &ownServer{admin: input.Address(cfg.Admin, -1)}
+	o := &ownServer{admin: input.Address(cfg.Admin, -1), chosenPort: cfg.DashboardPort}
 	port, err := o.claimPort()
 	if err != nil {
 		return nil, err
@@ -108,7 +109,7 @@ func (o *ownServer) preferAdminPort(ctx context.Context, wanted int) (port int, 
 	isAPI := child.Loopback(wanted) == o.api // it is claimed, but looks free until the server starts
 	if wanted != 0 && !isAPI {
 		AwaitPredecessor(ctx, func() bool {
-			free = child.CanListen(wanted)
+			free = o.takePort(wanted)
 			return free
 		})
 	}
@@ -118,6 +119,20 @@ func (o *ownServer) preferAdminPort(ctx context.Context, wanted int) (port int, 
 	}
 	o.admin = child.Loopback(port)
 	return port, err
+}
+
+// takePort reports whether the admin listener can have port, and claims it if FreePort could give it to another program.
+// On any other port, and on the one that the operator has chosen, a UDP socket is no rival's claim.
+func (o *ownServer) takePort(port int) bool {
+	if !child.InFreeRange(port) {
+		return child.CanListen(port)
+	}
+	release, claimed := child.Claim(port)
+	if claimed {
+		o.portClaims = append(o.portClaims, release)
+		return true
+	}
+	return port == o.chosenPort && child.CanListen(port)
 }
 
 func (o *ownServer) find(ctx context.Context, given string) (err error) {
@@ -182,14 +197,15 @@ func (o *ownServer) failure() error {
 }
 
 func (o *ownServer) stop() {
+	// A successor waits only briefly for the dashboard's port, and the server may exit long after it has closed that.
+	for _, release := range o.portClaims {
+		release()
+	}
 	if o.process != nil {
 		_ = o.process.Stop() // which kills it if necessary
 	}
 	if o.scratch != nil {
 		o.scratch.remove()
-	}
-	for _, release := range o.portClaims {
-		release()
 	}
 	_ = os.RemoveAll(o.buildDir)
 }
