@@ -21,6 +21,7 @@ import (
 func (q *Queue) rejoin(ctx context.Context, former ticket.Visitor, ended reservation.Cause, how Inquiry, from netip.Prefix) (Place, ticket.Visitor) {
 	v, err := q.nextTicket(former, ended)
 	if err != nil {
+		v = q.presumedTicket(former, ended)
 		return afterRejoin(q.describeFailure(v, err), ticket.Visitor{ID: v.ID}, former, ended)
 	}
 	if v.WasAdmitted() { // a client that never replaces its ticket may have had later visits
@@ -30,29 +31,55 @@ func (q *Queue) rejoin(ctx context.Context, former ticket.Visitor, ended reserva
 	return afterRejoin(p, v, former, ended)
 }
 
-// nextTicket returns the ticket with which former joins again, or that of a later visit. With an
-// error, it assumes that no copy has joined.
+// nextTicket returns the ticket with which former joins again, or that of a later visit.
 func (q *Queue) nextTicket(former ticket.Visitor, ended reservation.Cause) (ticket.Visitor, error) {
 	successor := q.visits.recall(former.Successor())
-	switch {
-	case successor.WasAdmitted():
-	case ended == CauseUnknown:
-		serial, err := q.currentSerial(successor)
-		if err != nil || serial == 0 {
-			return former, err
-		}
-	case former.WasAdmitted():
-		serial, err := q.currentSerial(former)
-		if err != nil {
-			return successor, err
-		}
-		// After several recoveries, a later place can be recalled as former itself, and rejoin would never end.
-		later := q.visits.recall(ticket.Visitor{ID: former.ID, Serial: serial})
-		if serial > former.Serial && later.Serial > former.Serial {
-			return later, nil
-		}
+	if successor.WasAdmitted() {
+		return successor, nil
+	}
+	if ended == CauseUnknown {
+		return q.keepIDUnlessSucceeded(former, successor)
+	}
+	if former.WasAdmitted() {
+		return q.succeedUnlessRejoined(former, successor)
 	}
 	return successor, nil
+}
+
+// keepIDUnlessSucceeded is the rule for a forgotten waiter. It returns former, unless a copy of the
+// ticket has joined as the successor.
+func (q *Queue) keepIDUnlessSucceeded(former, successor ticket.Visitor) (ticket.Visitor, error) {
+	serial, err := q.currentSerial(successor)
+	if err != nil {
+		return ticket.Visitor{}, err
+	}
+	if serial == 0 {
+		return former, nil
+	}
+	return successor, nil
+}
+
+// succeedUnlessRejoined is the rule for a buyer who has had a turn. It returns successor, unless a
+// copy of the ticket has joined again under the former ID.
+func (q *Queue) succeedUnlessRejoined(former, successor ticket.Visitor) (ticket.Visitor, error) {
+	serial, err := q.currentSerial(former)
+	if err != nil {
+		return ticket.Visitor{}, err
+	}
+	// After several recoveries, a later place can be recalled as former itself, and rejoin would never end.
+	later := q.visits.recall(ticket.Visitor{ID: former.ID, Serial: serial})
+	if serial > former.Serial && later.Serial > former.Serial {
+		return later, nil
+	}
+	return successor, nil
+}
+
+// presumedTicket is what nextTicket would return if no copy of former had joined.
+func (q *Queue) presumedTicket(former ticket.Visitor, ended reservation.Cause) ticket.Visitor {
+	if ended == CauseUnknown {
+		return former
+	}
+	return q.visits.recall(former.Successor())
 }
 
 // currentSerial returns the serial of the reservation that has v's ID, or 0 if there is none. It claims no offer.
