@@ -1,4 +1,16 @@
 // Package adminclient finds the token and the URL with which a command calls a node's admin API.
+//
+// An address with a scheme is used as it is, but for the gate's exception below. For host:port
+// without TICKETING_TLS, commands and backups ask the listener with [BaseURL]. With TICKETING_TLS,
+// there are three rules, because a listener that is bound to loopback never has TLS:
+//
+//   - A command of `ticketing` tries TLS first. It falls back to plain HTTP only if the listener
+//     itself answers the handshake that way ([ServesPlainHTTP]), and warns unless that is on loopback.
+//     With --data-dir it reaches a gate's own server, and uses [BaseURL].
+//   - A gate tries TLS for each connection, and falls back on such an answer ([IsPlainAnswer]) only on
+//     loopback. There it treats http:// like no scheme.
+//   - `ticketingd backup` runs unattended, so it never lets a remote node choose plain HTTP. On
+//     loopback it asks the listener ([StrictBaseURL]).
 package adminclient
 
 import (
@@ -30,6 +42,14 @@ func Token(environ func(string) (string, bool)) (token, warning string, err erro
 
 // HasScheme reports whether node is a URL rather than host:port.
 func HasScheme(node string) bool { return strings.Contains(node, "://") }
+
+// StrictBaseURL is BaseURL for a caller with TLS: only on loopback may the listener choose plain HTTP.
+func StrictBaseURL(ctx context.Context, node string, send func(*http.Request) (*http.Response, error)) (string, error) {
+	if !HasScheme(node) && !settings.OnLoopback(node) {
+		return "https://" + node, nil
+	}
+	return BaseURL(ctx, node, send)
+}
 
 // BaseURL returns the URL of the admin listener at node, without a trailing slash. If node has no
 // scheme, it sends one plain request without the token, which a TLS listener answers with 400.

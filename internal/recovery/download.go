@@ -95,13 +95,12 @@ func (d *downloader) download(ctx context.Context, node string, w io.Writer) err
 	return nil
 }
 
-// baseURL does not let a remote node choose plain HTTP if TLS is configured. A listener that is
-// bound to loopback never uses TLS.
 func (d *downloader) baseURL(ctx context.Context, node string) (string, error) {
-	if d.needsTLS && !adminclient.HasScheme(node) && !settings.OnLoopback(node) {
-		return "https://" + node, nil
+	find := adminclient.BaseURL
+	if d.needsTLS {
+		find = adminclient.StrictBaseURL
 	}
-	base, err := adminclient.BaseURL(ctx, node, d.transport.RoundTrip)
+	base, err := find(ctx, node, d.transport.RoundTrip)
 	if err != nil {
 		return "", fmt.Errorf("no admin listener responds: %w", err)
 	}
