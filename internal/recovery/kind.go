@@ -67,10 +67,12 @@ func classify(path string) (kind, error) {
 // classifyDataDir recognizes a directory that has the identifying files of a node or a gate.
 func classifyDataDir(dir string) (found kind, ok bool) {
 	gate := gatedir.At(dir)
+	hasNode := storelayout.HoldsState(dir)
 	switch {
-	case !storelayout.HoldsState(dir):
-		_, err := os.Stat(filepath.Join(dir, gatedir.StateFile))
-		return kindGate, err == nil || (gate.Exists() && gate.HasServer())
+	case !hasNode && isIdentifiedGate(gate):
+		return kindGate, true
+	case !hasNode:
+		return 0, false
 	case hasTokenFile(dir):
 		return kindTokens, true
 	case gate.HasServer() && errors.Is(checkLog(dir), store.ErrNoState):
@@ -79,6 +81,12 @@ func classifyDataDir(dir string) (found kind, ok bool) {
 		return kindStandalone, true
 	}
 	return kindMember, true
+}
+
+// isIdentifiedGate reports whether a gate has left more than its secret, which can also lie among backups.
+func isIdentifiedGate(gate gatedir.Dir) bool {
+	_, err := os.Stat(filepath.Join(gate.Path, gatedir.StateFile))
+	return err == nil || (gate.Exists() && gate.HasServer())
 }
 
 // holdsBackups ignores the subdirectories in which a gate and a standalone node keep their logs.
