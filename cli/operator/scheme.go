@@ -2,6 +2,8 @@ package operator
 
 import (
 	"context"
+	"crypto/tls"
+	"errors"
 	"fmt"
 	"net/http"
 
@@ -26,7 +28,7 @@ func (p *pages) preferTLS(ctx context.Context, node string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()
 	if !adminclient.ServesPlainHTTP(ctx, probe.URL.Host) {
-		return "", err
+		return "", suggestPlain(node, err)
 	}
 	if !settings.OnLoopback(node) {
 		fmt.Fprintf(p.errs, "ticketing: warning: %s has no TLS, so the admin token is sent in plain text despite TICKETING_TLS; "+
@@ -34,6 +36,15 @@ func (p *pages) preferTLS(ctx context.Context, node string) (string, error) {
 	}
 	p.bypassProxy()
 	return "http://" + node, nil
+}
+
+// suggestPlain adds advice to a failed handshake, unless the listener has shown that it has TLS.
+func suggestPlain(node string, err error) error {
+	_, hasTLS := errors.AsType[*tls.CertificateVerificationError](err)
+	if hasTLS || errors.Is(err, ErrUsage) {
+		return err
+	}
+	return fmt.Errorf("%w; if this listener has no TLS, use --admin http://%s", err, node)
 }
 
 func (p *pages) probeTLS(probe *http.Request) error {

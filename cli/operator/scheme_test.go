@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -106,5 +107,20 @@ func TestRedirectsNeverLeaveTLS(t *testing.T) {
 				t.Errorf("from %s to %s: error %v, the target has the token: %v", node, target.URL, err, target.sawToken.Load())
 			}
 		}
+	}
+}
+
+func TestFailedHandshakeSuggestsPlainHTTP(t *testing.T) {
+	front := httptest.NewUnstartedServer(nil)
+	front.Config.ConnState = func(conn net.Conn, _ http.ConnState) { _ = conn.Close() }
+	front.Start()
+	defer front.Close()
+	node := front.Listener.Addr().String()
+	if _, err := readWithTLS(t, node, nil, ""); err == nil || !strings.Contains(err.Error(), "use --admin http://"+node) {
+		t.Errorf("got %v", err)
+	}
+	untrusted := new(tls.CertificateVerificationError)
+	if err := suggestPlain(node, untrusted); strings.Contains(err.Error(), "http://") {
+		t.Errorf("for a listener with TLS: %v", err)
 	}
 }
