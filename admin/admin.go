@@ -360,8 +360,8 @@ func (p *pages) status(w http.ResponseWriter, r *http.Request) {
 		p.leader.pass.ServeHTTP(w, r)
 		return
 	}
+	ok, reason := p.source.Ready() // first, so that a ready node shows no numbers from its replay
 	s := p.source.Numbers()
-	ok, reason := p.source.Ready()
 	writeJSON(w, newStatusPage(&s, ok, reason))
 }
 

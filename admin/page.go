@@ -41,12 +41,13 @@ func (c *collector) Describe(ch chan<- *prometheus.Desc) {
 // Collect asks the source once.
 func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	// A node that starts or stops in between has incomplete numbers, and alerts trust those of a ready node.
-	readyBefore, _ := c.source.Ready()
+	readyBefore, reason := c.source.Ready()
 	s := c.source.Numbers()
 	readyAfter, _ := c.source.Ready()
 	p := page{c.descs, ch}
 	p.node(&s, readyBefore && readyAfter)
 	p.resources(&s)
+	p.highestToken(&s, reason)
 	p.table(&s)
 	p.reservations(&s)
 	p.semaphores(s.Semaphores)
@@ -118,9 +119,20 @@ func (p page) node(s *Numbers, ready bool) {
 	}
 }
 
+// highestToken is left out during a replay, when it would look like a fall. reason is why the node was not ready before s was taken.
+func (p page) highestToken(s *Numbers, reason string) {
+	highest, replaying := s.HighestToken, reason == peers.ReasonReplaying
+	if c := s.Cluster; c != nil {
+		highest = max(highest, c.HighestToken) // the replay may have ended since the table was read
+		replaying = c.Replaying
+	}
+	if !replaying {
+		p.gauge("highest_token", float64(highest))
+	}
+}
+
 func (p page) table(s *Numbers) {
 	t := &s.Table
-	p.gauge("highest_token", float64(s.HighestToken))
 	p.counter("grants_total", float64(t.Grants))
 	p.counter("releases_total", float64(t.Releases))
 	p.counter("not_held_total", float64(t.NotHelds))

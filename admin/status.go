@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ticketing-go/ticketing/peers"
 	"github.com/ticketing-go/ticketing/raftglue"
 )
 
@@ -104,6 +105,9 @@ func newStatusPage(s *Numbers, ready bool, reason string) *StatusPage {
 	}
 	if s.Cluster != nil && s.Cluster.Role != "leader" {
 		p.Notice += "; only the leader counts waiters and requests: see /status?of=leader"
+	}
+	if reason == peers.ReasonReplaying || (s.Cluster != nil && s.Cluster.Replaying) {
+		p.Notice += "; its figures are not final until it has replayed its log"
 	}
 	if s.Fingerprint != [32]byte{} {
 		p.Fingerprint = hex.EncodeToString(s.Fingerprint[:])

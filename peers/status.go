@@ -2,6 +2,7 @@ package peers
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,6 +13,12 @@ const MaxLag = 3 * time.Second
 
 // MaxClockSkew is the difference from the leader's wall clock at which a member is reported.
 const MaxClockSkew = time.Second
+
+// Two of the reasons for which a node is not ready.
+const (
+	ReasonReplaying     = "replaying the log"
+	ReasonChangePending = "a membership change is pending"
+)
 
 // NodeStatus is what a node knows of itself and its cluster; it may be stale, as everything that a node says without the
 // log. Liveness and lag of members are the leader's, and absent on others.
@@ -32,8 +39,8 @@ type Status struct {
 	CommitIndex  uint64         `json:"commit_index"`
 	AppliedIndex uint64         `json:"applied_index"`
 	LastIndex    uint64         `json:"last_index"`
-	// ChangePending: the latest change of members is not known to have been applied by all live voters, or a learner is
-	// on its way.
+	// ChangePending: a learner is on its way, or a change of members since this node's start is not known to have been
+	// applied by all live voters.
 	ChangePending bool `json:"change_pending"`
 	// SinceContact is how long ago this node heard from the leader, as leader: how long ago what a majority has
 	// acknowledged was sent. Negative: never.
@@ -42,13 +49,16 @@ type Status struct {
 	RecordsInFlight int           `json:"records_in_flight"` // proposed here, and not resolved
 	LogEntries      int           `json:"log_entries"`
 	LogBytes        int           `json:"log_bytes"`
-	HighestToken    uint64        `json:"highest_token"`   // applied; over the peer port, a node without a leader covers its whole log
+	HighestToken    uint64        `json:"highest_token"`   // applied; over the peer port, a node that replays or has no leader covers its whole log
 	SnapshotIndex   uint64        `json:"snapshot_index"`  // 0: none
 	SnapshotAge     time.Duration `json:"snapshot_age_ns"` // of the newest kept here; negative: none
 	Ready           bool          `json:"ready"`
 	Reason          string        `json:"reason"` // why not ready
 	// EntriesLost is set if the cluster lacks entries that this node saw committed. The node then takes no further part.
 	EntriesLost bool `json:"entries_lost"`
+	// Replaying is set until the node has applied the log that it had at its start, or at its election. Meanwhile HighestToken
+	// and the figures of its lock table are not final.
+	Replaying bool `json:"replaying"`
 }
 
 // MemberStatus is one seat of the table of members, as the leader sees it.
@@ -101,13 +111,40 @@ func (s *Status) String() string {
 	if old := s.readLess(); len(old) > 0 {
 		out += "upgrade incomplete: older versions run in slot " + strings.Join(old, ", ") + "\n"
 	}
-	if s.HighestToken > 0 {
-		out += fmt.Sprintf("highest token issued: %d\n", s.HighestToken)
-	}
+	out += s.tokenLines()
 	if !s.Ready {
 		out += "not ready: " + s.Reason + "\n"
 	}
 	return out
+}
+
+// tokenLines states the highest token as final only for a leader that has replayed its log.
+func (s *Status) tokenLines() string {
+	if s.Replaying && s.LeaderSlot >= 0 {
+		return "the highest token is not known until the log has been replayed\n"
+	}
+	if s.HighestToken == 0 {
+		return ""
+	}
+	lines := fmt.Sprintf("highest token issued: %d\n", s.HighestToken)
+	if s.Role != "leader" {
+		lines += "that token is not final, because no leader has responded\n"
+	}
+	return lines
+}
+
+// inferReplay corrects the status of a leader of release 1.13 or earlier, which reports its replay as a change of members.
+// A leader looks at its members only once it has applied its log.
+func (s *Status) inferReplay() {
+	hasLooked := slices.ContainsFunc(s.Members, func(m MemberStatus) bool { return m.Seen })
+	if s.Role != "leader" || s.Ready || !s.ChangePending || hasLooked {
+		return
+	}
+	s.Replaying = true
+	if s.Reason == ReasonChangePending {
+		s.Reason = ReasonReplaying
+	}
+	s.ChangePending = slices.ContainsFunc(s.Members, func(m MemberStatus) bool { return m.State == "learner" })
 }
 
 // skewWarning is a line about the member's clock, or "" if it agrees with the leader's.

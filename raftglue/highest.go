@@ -6,8 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TokenBounder is an optional interface of a Machine. It lets a node without a leader report a highest token that covers the
-// entries that it has stored but not applied.
+// TokenBounder is an optional interface of a Machine. It lets a node that replays its log, or has no leader, report a highest token
+// that covers the entries that it has stored but not applied.
 type TokenBounder interface {
 	// BoundToken returns an upper bound of the highest token after record, if it was at most highest before. It changes no state,
 	// and may run concurrently with any other method.
@@ -27,15 +27,21 @@ type logRange struct{ applied, last, term uint64 }
 // highestToken is the highest token that this node has applied. Without a leader it also covers the rest of the log, since those
 // entries may be committed: after a restart, that is every entry since the snapshot.
 func (n *Node) highestToken(c *consensus) uint64 {
+	if c == nil || (n.leaderPeer() != "" && !c.removed.Load()) {
+		return n.cfg.Machine.HighestToken()
+	}
+	return n.boundToken(c)
+}
+
+// boundToken returns an upper bound of the highest token in this node's log.
+func (n *Node) boundToken(c *consensus) uint64 {
 	bounder, canBound := n.cfg.Machine.(TokenBounder)
-	if c == nil || !canBound || (n.leaderPeer() != "" && !c.removed.Load()) {
+	if !canBound {
 		return n.cfg.Machine.HighestToken()
 	}
 	c.bound.mu.Lock()
 	defer c.bound.mu.Unlock()
-	snapshot, _ := c.stores.NewestSnapshot()
-	restored := min(snapshot, c.raft.AppliedIndex()) // a snapshot is stored before it is restored
-	rest := logRange{applied: max(c.fsm.applied.Load(), restored), last: c.raft.LastIndex(), term: c.raft.CurrentTerm()}
+	rest := logRange{applied: c.machineIndex(), last: c.raft.LastIndex(), term: c.raft.CurrentTerm()}
 	if rest == c.bound.scanned {
 		return c.bound.highest
 	}

@@ -68,7 +68,7 @@ func (c *consensus) standaloneReady() (bool, string) {
 	case c.stores.Stalled():
 		return false, "grants are waiting for the data directory, which is not responding"
 	case !c.leading.Load():
-		return false, "replaying the log"
+		return false, peers.ReasonReplaying
 	}
 	return true, ""
 }

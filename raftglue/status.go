@@ -36,12 +36,16 @@ func (n *Node) Status() Status {
 	leading := c.leading.Load()
 	role := n.roleNow(c, leading)
 	s.Term, s.EntriesLost = role.Term, c.history.lost.Load()
-	s.ChangePending = !n.agreed(c, cfg)
+	s.ChangePending = n.changePending(c, cfg)
 	if role.Leader.Known {
 		s.LeaderSlot, s.LeaderAddresses = role.Leader.Slot, role.Leader.Addresses
 	}
+	s.Replaying = c.replaying() // first, so that a figure from the replay is never taken for final
 	s.HighestToken = n.cfg.Machine.HighestToken()
 	s.CommitIndex, s.AppliedIndex, s.LastIndex = c.raft.CommitIndex(), c.raft.AppliedIndex(), c.raft.LastIndex()
+	if s.Replaying {
+		s.AppliedIndex = c.machineIndex()
+	}
 	s.Elections, s.RecordsInFlight = c.elections.Load(), int(c.unresolved.Load())
 	s.LogEntries, s.LogBytes = c.stores.Size()
 	if index, begun := c.stores.NewestSnapshot(); index > 0 {
