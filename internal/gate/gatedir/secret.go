@@ -16,6 +16,9 @@ import (
 // SecretSources tells an operator where a gate gets a secret that it did not generate.
 const SecretSources = "--secret-file or TICKETING_GATE_SECRET; the Debian package has it in /etc/ticketing/gate-secret"
 
+// shopKeyAdvice follows any advice to give up a secret.
+const shopKeyAdvice = "A shop that has a key then needs the new one (`ticketing gate shop-key`)"
+
 // The errors of [Dir.CheckSecret].
 var (
 	ErrOtherSecret   = errors.New("the gate lacks the secret that signed the tickets of the recovered queue")
@@ -62,7 +65,7 @@ func (d Dir) CheckSecret(given string) error {
 		return err
 	case given == "" && !isAsked:
 		return fmt.Errorf("%s: %w, because only a server was recovered. %s. Or give the gate its former secret (%s). "+
-			"If that is lost, give it a new one, and every buyer loses their place", d.Path, ErrOtherSecret, recoverAdvice, SecretSources)
+			"If that is lost, give it a new one, and every buyer loses their place. %s", d.Path, ErrOtherSecret, recoverAdvice, SecretSources, shopKeyAdvice)
 	case given == "":
 		return d.checkStoredSecret(state.SecretFingerprint)
 	case state.SecretFingerprint == "":
@@ -106,8 +109,8 @@ func (d Dir) otherSecret() error {
 		advice = fmt.Sprintf("That secret is in %s, so give it that one (%s)", d.file(SecretFile), SecretSources)
 	}
 	return fmt.Errorf("%w, so every buyer would lose their place. %s. To change it, list both, as NEW,OLD. If it is lost, delete %s and "+
-		"start again. Buyers then join at the back, so purge each semaphore before you resume it",
-		ErrOtherSecret, advice, d.file(CheckSecretFile))
+		"start again. Buyers then join at the back, so purge each semaphore before you resume it. %s",
+		ErrOtherSecret, advice, d.file(CheckSecretFile), shopKeyAdvice)
 }
 
 func hasSecret(list, fingerprint string) bool {

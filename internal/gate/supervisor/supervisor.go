@@ -283,7 +283,8 @@ func (s *Supervisor) Start(ctx context.Context) error {
 	case s.own != nil:
 		s.cfg.Warnf("without --data-dir, a restart loses the queue and the controls, and can end all visits")
 	case s.cfg.CookieSecrets == "":
-		s.cfg.Warnf("without TICKETING_GATE_SECRET or --data-dir, a restart loses all places and visits, and no other gate accepts them")
+		s.cfg.Warnf("without TICKETING_GATE_SECRET or --data-dir, a restart loses all places and visits, and no other gate accepts them; " +
+			"a shop that has a key refuses every order")
 	}
 	if s.own != nil {
 		s.background.Go(func() { s.tendOwn(life) }) // until Stop
