@@ -21,7 +21,7 @@ const (
 	booted  = "TICKETING_TEST_BOOTED"
 	testDir = "/test"
 
-	bootTimeout = 20 * time.Minute
+	bootTimeout = 25 * time.Minute
 
 	// The package of this source gets a version above every release.
 	newVersion            = "99.0.0"

@@ -87,22 +87,30 @@ func edit(t *testing.T, path, old, replacement string) {
 	write(t, path, strings.Replace(text, old, replacement, 1))
 }
 
-// expectOpenShop requires that a webhook and a new visitor reach the shop, and that nginx could restart.
+// expectOpenShop requires that a webhook reaches the shop, that a new visitor can order, and that nginx could restart.
 func expectOpenShop(t *testing.T) {
 	t.Helper()
 	run(t, "nginx", "-t")
 	if response := newCustomer(t, buyerHost).post("/webhook", nil); response.Body != "the shop" {
 		t.Fatalf("the webhook gets %d: %s", response.Status, response.Body)
 	}
-	newCustomer(t, buyerHost).awaitShop(t)
+	if response := newAdmittedBuyer(t).post(orderPath, nil); response.Body != "the shop" {
+		t.Fatalf("the order gets %d: %s", response.Status, response.Body)
+	}
 }
 
-// followGateGuides deploys a gate in front of a live shop, and runs a sale. It then runs another with
-// two gates on a cluster, and removes the gate.
+// followGateGuides deploys a gate in front of a live shop that enforces its key, and runs a sale. It
+// then runs another with two gates on a cluster, and removes the gate.
 func followGateGuides(t *testing.T) {
 	deployment := deployGate(t)
 	runSale(t, "ticketing semaphore", "--data-dir "+gateDir)
+	sellWithoutRoom(t, applyToGate)
+	changeSecret(t, openPage(t, "GATE-DEPLOYMENT.md", "add-secret"), applyToGate, checkSignature)
+	recoverOnSameHost(t)
+	recoverWithoutSecret(t)
+
 	joinCluster(t, deployment)
+	changeSecret(t, deployment, applyToBothHosts, skipCheck)
 	runSale(t, "ADMIN_TOKEN_FILE=/etc/ticketing/admin-token ticketing semaphore", "--admin 127.0.0.1:5280")
 	removeGate(t, deployment)
 	deployment.expectEnd(t)
@@ -161,15 +169,29 @@ func turnRoomOn(t *testing.T, page *reader) {
 	run(t, "sudo", "-u", "www-data", "php", "-l", "/var/www/shop/wp-content/mu-plugins/ticketing-gate.php")
 	page.run(t, "staff")
 	edit(t, gateConfig, "--observe", "")
+	applyToGate(t)
+	run(t, "cp", phpVerifier, "/var/www/shop")
+	setShopKey(t, "try:"+page.run(t, "key"))
+}
+
+func applyToGate(t *testing.T) {
+	t.Helper()
 	repeatStep(t, "apply")
 }
 
 func checkSite(t *testing.T, page *reader) {
 	run(t, "cp", gateDir+"/staff.csv", ".")
 	said := page.run(t, "check")
+	if !strings.Contains(said, "key is right") {
+		t.Errorf("the check does not confirm the key:\n%s", said)
+	}
+	expectSignatureLine(t, said, "warn")
+	enforceShopKey(t)
+	said = repeatStep(t, "check")
 	if !strings.Contains(said, "warnings: 0") {
 		t.Errorf("the check warns of the guide's own site:\n%s", said)
 	}
+	expectSignatureLine(t, said, "ok")
 }
 
 // runSale follows GATE.md from the rehearsal to its end. The reader types command for
@@ -232,13 +254,14 @@ const (
 	upstreamConfig = "/etc/nginx/conf.d/ticketing-http.conf"
 )
 
-// startSecondGate does step 1 with a copy of the packaged unit, which has secrets of its own. nginx
-// then stands for the balancer too.
-func startSecondGate(t *testing.T) {
+// startSecondGate does steps 1 and 2 with a copy of the packaged unit, which has tokens of its own.
+// nginx then stands for the balancer too.
+func startSecondGate(t *testing.T, deployment *reader) {
 	write(t, "/etc/systemd/system/"+secondUnit, secondHost.Replace(string(read(t, "/lib/systemd/system/"+gateUnit))))
 	for _, name := range []string{"secret", "client-token", "admin-token"} {
 		shell(t, secondHost.Replace("openssl rand -hex 16 >/etc/ticketing/gate-"+name))
 	}
+	copyToSecondHost(t, deployment.next(t, "secret"))
 	page := openPage(t, "GATE-DEPLOYMENT.md", "flags", gateDir, secondHost.Replace(gateDir), "ticketing-gate", secondUnit)
 	write(t, secondHost.Replace(gateConfig), page.next(t, "flags"))
 	page.run(t, "start")
@@ -246,11 +269,30 @@ func startSecondGate(t *testing.T) {
 	for _, line := range regexp.MustCompile(`(?m)^ *server 127.0.0.1:8080.*\n`).FindAllString(string(read(t, upstreamConfig)), -1) {
 		edit(t, upstreamConfig, line, line+secondHost.Replace(line))
 	}
+	awaitReload(t, func() { repeatStep(t, "reload") })
+
+	run(t, "systemctl", "stop", gateUnit)
+	newCustomer(t, buyerHost).expectSigned(t, orderPath, "off")
+	run(t, "systemctl", "start", gateUnit)
+	awaitReload(t, func() { repeatStep(t, "reload") }) // nginx would avoid the first gate for a while
+}
+
+func copyToSecondHost(t *testing.T, paths string) {
+	for path := range strings.FieldsSeq(paths) {
+		run(t, "cp", path, secondHost.Replace(path))
+	}
+}
+
+// applyToBothHosts gives the second gate the first one's secret, and restarts one after the other.
+func applyToBothHosts(t *testing.T) {
+	copyToSecondHost(t, gateSecret)
+	applyToGate(t)
+	openPage(t, "GATE-DEPLOYMENT.md", "apply", "ticketing-gate", secondUnit).run(t, "apply")
 }
 
 func joinCluster(t *testing.T, page *reader) {
 	startThreeHosts(t)
-	startSecondGate(t)
+	startSecondGate(t, page)
 	page.run(t, "door")
 
 	edit(t, gateConfig, "--rate 5/s", strings.TrimSpace(page.next(t, "cluster")))
@@ -259,23 +301,19 @@ func joinCluster(t *testing.T, page *reader) {
 	expectOpenShop(t)
 	shell(t, "head -n 1 /etc/ticketing/client-tokens >/etc/ticketing/gate-client-token")
 
-	for path := range strings.FieldsSeq(page.next(t, "shared")) {
-		run(t, "cp", path, secondHost.Replace(path))
-	}
+	copyToSecondHost(t, page.next(t, "shared"))
 	edit(t, secondHost.Replace(gateConfig), gateDir, secondHost.Replace(gateDir))
-	shell(t, apply)
-	shell(t, strings.ReplaceAll(apply, "ticketing-gate", secondUnit))
+	applyToBothHosts(t)
 	awaitReload(t, func() { repeatStep(t, "reload") })
 	expectOpenShop(t)
 	if said := repeatStep(t, "check"); !regexp.MustCompile(`(?m)^ok +gates .*\b2\b`).MatchString(said) {
 		t.Errorf("the check does not count two gates:\n%s", said)
 	}
 
-	buyer := newCustomer(t, buyerHost)
-	buyer.awaitShop(t)
+	buyer := newAdmittedBuyer(t)
 	for _, unit := range []string{gateUnit, secondUnit} {
 		run(t, "systemctl", "stop", unit)
-		buyer.expectEntry(t, "/checkout", "admitted")
+		buyer.expectSigned(t, orderPath, "admitted")
 		run(t, "systemctl", "start", unit)
 	}
 }
@@ -284,8 +322,10 @@ func removeGate(t *testing.T, page *reader) {
 	run(t, "systemctl", "stop", secondUnit)
 	edit(t, gateConfig, "--shop ", "--off --shop ")
 	repeatStep(t, "apply")
-	newCustomer(t, strangerHost).expectEntry(t, "/checkout", "off")
+	newCustomer(t, strangerHost).expectSigned(t, orderPath, "off")
 
+	key := shopKey(t)
+	setShopKey(t, "")
 	remove := page.next(t, "remove")
 	fails(t, remove, "include snippets/ticketing-site.conf")
 	expectOpenShop(t)
@@ -293,5 +333,8 @@ func removeGate(t *testing.T, page *reader) {
 	awaitReload(t, func() { repeatStep(t, "reload") })
 	shell(t, remove)
 	expectOpenShop(t)
-	newCustomer(t, strangerHost).expectEntry(t, "/checkout", "")
+	newCustomer(t, strangerHost).expectEntry(t, orderPath, "")
+
+	setShopKey(t, key) // as if the reader had forgotten it
+	sellAgain(t, newCustomer(t, buyerHost), "missing")
 }

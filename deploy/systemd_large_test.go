@@ -28,9 +28,11 @@ func followLargeSales(t *testing.T) {
 	}
 	page.expectEnd(t)
 
+	changeSecret(t, openPage(t, "GATE-DEPLOYMENT.md", "add-secret"), applyToBothGates, skipCheck)
 	loseHost(t)
 	loseEachGate(t)
 	runSale(t, "ADMIN_TOKEN_FILE=/etc/ticketing/admin-token ticketing semaphore", "")
+	sellWithoutRoom(t, applyToBothGates)
 	turnBothGatesOff(t)
 }
 
@@ -58,9 +60,11 @@ func raiseLimits(t *testing.T, page *reader) {
 
 func checkAndDrill(t *testing.T, page *reader) {
 	want := onlyMatch(t, manual+"LARGE-SALES.md", "must say `([^`]*)`")
-	if said := page.run(t, "check"); !strings.Contains(said, want) {
+	said := page.run(t, "check")
+	if !strings.Contains(said, want) {
 		t.Errorf("want %q in:\n%s", want, said)
 	}
+	expectSignatureLine(t, said, "ok")
 	edit(t, gateConfig, "--places-per-address 20", "")
 	applyToBothGates(t)
 	page.run(t, "drill")
@@ -92,11 +96,7 @@ func loseHost(t *testing.T) {
 	follow("", "gate-backup", "node-backup")
 	run(t, "cp", "-a", "/etc/ticketing", kept+"/etc")
 
-	purge(t)
-	installWithManual(t)
-	// Here /var/lib/private is a mount, into which systemd could not move the recovered directory.
-	run(t, "ln", "-s", "private/ticketing-gate", gateDir)
-
+	replaceHost(t)
 	run(t, "cp", "-aT", kept+"/etc", "/etc/ticketing")
 	follow("grace=0 backup=$(echo "+kept+"/*.tgz)", "node-stop", "node-restore")
 	follow("backup=$(echo "+kept+"/gate-*)", "gate-stop", "gate-restore", "gate-start")
@@ -106,15 +106,15 @@ func loseHost(t *testing.T) {
 	}
 	follow("", "gate-resume")
 	buyer.awaitShop(t)
+	expectOrders(t, buyer)
 }
 
 func loseEachGate(t *testing.T) {
-	buyer := newCustomer(t, buyerHost)
-	buyer.awaitShop(t)
+	buyer := newAdmittedBuyer(t)
 	stranger := newCustomer(t, strangerHost)
 	expectPayment := func() {
-		buyer.expectEntry(t, "/checkout", "admitted")
-		stranger.expectEntry(t, "/webhook", "open")
+		buyer.expectSigned(t, orderPath, "admitted")
+		stranger.expectSigned(t, "/webhook", "open")
 	}
 
 	run(t, "systemctl", "stop", gateUnit)
@@ -130,10 +130,12 @@ func loseEachGate(t *testing.T) {
 }
 
 func turnBothGatesOff(t *testing.T) {
+	buyer := newAdmittedBuyer(t)
 	edit(t, gateConfig, "--shop ", "--off --shop ")
 	applyToBothGates(t)
 	run(t, "systemctl", "stop", gateUnit)
 	await(t, "the reserved gate is off", func() bool {
 		return newCustomer(t, strangerHost).post("/webhook", nil).Header.Get("Shop-Saw-Entry") == "off"
 	})
+	buyer.expectSigned(t, orderPath, "off")
 }

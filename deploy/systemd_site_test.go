@@ -24,6 +24,9 @@ const (
 	siteURL    = "https://tickets.example.com"
 	siteConfig = "/etc/nginx/sites-enabled/shop"
 	siteCert   = "/usr/local/share/ca-certificates/shop.crt"
+
+	// orderPath is the only path at which the shop checks the entry.
+	orderPath = "/order"
 )
 
 // siteScript gives the site a public address, which exists only in the container.
@@ -33,6 +36,7 @@ const siteScript = `
 	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=shop \
 		-addext subjectAltName=DNS:tickets.example.com -keyout /etc/ssl/private/shop.key -out ` + siteCert + `
 	update-ca-certificates
+	rm -rf /var/www/shop
 	install -D -m 644 site/index.php /var/www/shop/index.php
 	cp site/nginx.conf ` + siteConfig + `
 	systemctl start nginx "$(basename /lib/systemd/system/php*-fpm.service)"`
@@ -116,13 +120,14 @@ func (c *customer) awaitState(t *testing.T, state string) (p visitor.Place) {
 }
 
 // expectEntry posts to a path, which must reach PHP with this kind of Ticketing-Entry.
-func (c *customer) expectEntry(t *testing.T, path, want string) {
+func (c *customer) expectEntry(t *testing.T, path, want string) visitor.Response {
 	t.Helper()
 	response := c.post(path, nil)
 	got, _, _ := strings.Cut(response.Header.Get("Shop-Saw-Entry"), ";")
 	if response.Body != "the shop" || got != want {
 		t.Fatalf("POST %s: got %d with the entry %q, want %q: %s", path, response.Status, got, want, response.Body)
 	}
+	return response
 }
 
 // newStaff returns a customer who has entered the code of the first staff link.

@@ -47,11 +47,12 @@ func TestGateGuide(t *testing.T) {
 	trial := gateBlocks(t, "GATE.md", "background", "pause")
 	flags := gateBlocks(t, "GATE-DEPLOYMENT.md", "flags", "start")
 	flags[0].Language = "sh" // systemd reads it as a shell would
-	blocks := slices.Concat(trial, flags, gateBlocks(t, "GATE-DEPLOYMENT.md", "staff", "door"), gateBlocks(t, "GATE.md", "pause", ""))
+	blocks := slices.Concat(trial, flags, gateBlocks(t, "GATE-DEPLOYMENT.md", "staff", "secret"), gateBlocks(t, "GATE.md", "pause", ""))
 	here := strings.NewReplacer(
 		"https://127.0.0.2 --shop-local --cookie-domain tickets.example.com", "http://127.0.0.1:8345",
 		"https://tickets.example.com", "http://127.0.0.1:8080",
 		"/var/lib/ticketing-gate", "sale",
+		"--secret-file /etc/ticketing/gate-secret", "--data-dir sale",
 		"2027-06-01", time.Now().AddDate(0, 0, 2).Format(time.DateOnly),
 	)
 	for i := range blocks {
