@@ -20,8 +20,11 @@ func TestRetiredComment(t *testing.T) {
 			t.Errorf("%s: %+v, %v", line, got, err)
 		}
 	}
-	// As a prefix, the word would take all its keys from a running client.
-	if _, err := parseClient("token shop #retired"); err == nil {
-		t.Error("a missing space is accepted")
+}
+
+func TestRetiredWithoutASpaceStaysAPrefixAndWarns(t *testing.T) {
+	got, err := parseClient("token shop #retired")
+	if err != nil || got.Retired || !slices.Equal(got.Prefixes, []string{"#retired"}) || clientWarning(got) == "" {
+		t.Errorf("%+v, %v, and the warning %q", got, err, clientWarning(got))
 	}
 }

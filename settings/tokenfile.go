@@ -65,9 +65,6 @@ func parseClient(line string) (Client, error) {
 			fields = fields[:i]
 		}
 	}
-	if slices.Contains(fields[1:], "#retired") {
-		return Client{}, errors.New(`write "# retired" with a space, or quote it if it is a key prefix`)
-	}
 	c := Client{Token: NewSecret(fields[0]), Name: nameless, Retired: retired}
 	if err := checkToken(c.Token.Bytes()); err != nil || len(fields) == 1 {
 		return c, err
