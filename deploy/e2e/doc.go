@@ -17,6 +17,8 @@
 //	TICKETING_TEST_HELM3        the path of Helm 3
 //	TICKETING_TEST_TRAEFIK      the path of Traefik for Linux
 //
+// One copies /usr/bin/php and its libraries into an image, so it needs Linux.
+//
 // Name only engines that you can throw away. The tests replace the images' tags, and the engine
 // pulls the Go image. Those named TestScenario need three nodes, which they cordon.
 package e2e

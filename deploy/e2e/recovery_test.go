@@ -145,15 +145,21 @@ func TestScenarioRecoverAfterMistakes(t *testing.T) {
 	c.run(fmt.Sprintf("%s enter %s %q", customers, gateURL, cookie))
 }
 
+// loseNamespace deletes the release with its Secrets and claims, and installs it again with the saved secret of the gates.
+func (c cluster) loseNamespace() {
+	c.t.Helper()
+	c.run("helm uninstall ticketing", "kubectl wait"+allPods+"--for delete --timeout 5m", "kubectl delete secret,pvc --all")
+	c.run(c.printed("secrets"), c.inFreshShell("", c.printed("restore-gate-secret")), c.printed("install"))
+	c.awaitRunning()
+}
+
 func TestScenarioRecoverFromAFile(t *testing.T) {
 	c := newCluster(t)
 	c.install()
 	c.prepareLocalBackup()
 	c.run(c.inFreshShell("", c.printed("save-gate-secret")))
 	c.recoverSale(c.printed("backup-file"), func() string {
-		c.run("helm uninstall ticketing", "kubectl wait"+allPods+"--for delete --timeout 5m", "kubectl delete secret,pvc --all")
-		c.run(c.printed("secrets"), c.inFreshShell("", c.printed("restore-gate-secret")), c.printed("install"))
-		c.awaitRunning()
+		c.loseNamespace()
 		return "backup=backup.tgz"
 	})
 }

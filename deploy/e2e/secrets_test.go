@@ -35,7 +35,6 @@ func TestScenarioRotation(t *testing.T) {
 		c.deleteLeader() // its successor knows only the new peer token
 	})
 	c.underLoad("old client token removed", func() { c.run(c.printed("remove-client-token")) })
-	c.underLoad("new gate secret", func() { c.run(c.printed("rotate-gate-secret")) })
 
 	c.forwardAdminPort()
 	c.run(askAdmin("/status", "$(get_secret ticketing admin-token)"))

@@ -59,13 +59,18 @@ func (b *buyer) enter() error {
 	return b.reloadUntil(func(page visitor.Response) bool { return page.Body == shopPage })
 }
 
-// order sends a POST, which the client does not repeat.
-func (b *buyer) order() error {
-	request, err := http.NewRequest(http.MethodPost, b.gate, strings.NewReader("seat=12"))
+// post sends a form to a path below the gate's page. The client does not repeat it.
+func (b *buyer) post(path string, form url.Values) (visitor.Response, error) {
+	request, err := http.NewRequest(http.MethodPost, b.gate+path, strings.NewReader(form.Encode()))
 	if err != nil {
-		return err
+		return visitor.Response{}, err
 	}
-	response, err := b.Send(request)
+	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	return b.Send(request)
+}
+
+func (b *buyer) order() error {
+	response, err := b.post("", url.Values{"seat": {"12"}})
 	if err == nil && response.Body != shopPage {
 		return fmt.Errorf("status %d", response.Status)
 	}

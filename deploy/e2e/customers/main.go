@@ -5,6 +5,7 @@
 //	customers enter URL [COOKIE]  waits at a gate until it is admitted
 //	customers join URL            takes a place at a gate, and prints its cookie
 //	customers get URL HEADER      sends one request with a header, and accepts any status
+//	customers orders URL CODE     orders as a buyer and as staff, and sends a webhook; see sendOrders
 //	customers load FLAG...        takes locks and buys until standard input ends; see load
 //
 // It exits with 1 if a check fails.
@@ -52,10 +53,12 @@ func run(args []string) error {
 		return nil
 	case len(args) == 3 && args[0] == "get":
 		return get(args[1], args[2])
+	case len(args) == 3 && args[0] == "orders":
+		return sendOrders(args[1], args[2])
 	case len(args) >= 1 && args[0] == "load":
 		return load(args[1:])
 	}
-	return errors.New("usage: customers shop | enter URL [COOKIE] | join URL | get URL HEADER | load FLAG")
+	return errors.New("usage: customers shop | enter URL [COOKIE] | join URL | get URL HEADER | orders URL CODE | load FLAG")
 }
 
 func get(url, header string) error {
