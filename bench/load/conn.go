@@ -1,6 +1,7 @@
 package load
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -34,7 +35,8 @@ type conn struct {
 	dirty   bool  // in Crowd.dirty
 	leaving bool  // to another leader, when its line is empty
 
-	unacknowledged int // resumable acquires without a first reply
+	unacknowledged int           // resumable acquires without a first reply
+	resent         time.Duration // when an acquire was last re-sent on it
 }
 
 // connect connects to the i-th address, or to the next that is not down, and notes which are.
@@ -44,7 +46,9 @@ func (t *Target) connect(i int, down map[string]error) (c *conn, err error) {
 		if err = down[addr]; err != nil {
 			continue
 		}
-		if c, err = connect(*t, addr); err == nil || errors.Is(err, ErrRefused) {
+		c, err = connect(context.Background(), *t, addr)
+		silent := errors.Is(err, os.ErrDeadlineExceeded)
+		if err == nil || (errors.Is(err, ErrRefused) && !silent) {
 			return c, err
 		}
 		down[addr] = err
@@ -52,13 +56,16 @@ func (t *Target) connect(i int, down map[string]error) (c *conn, err error) {
 	return nil, err
 }
 
-// connect opens a connection and authenticates on it, within handshakeTimeout.
-func connect(t Target, addr string) (*conn, error) {
-	stream, err := net.DialTimeout("tcp", addr, handshakeTimeout)
+// connect opens a connection and authenticates on it, within handshakeTimeout. ctx can end the attempt, but not the connection.
+func connect(ctx context.Context, t Target, addr string) (*conn, error) {
+	dialer := net.Dialer{Timeout: handshakeTimeout}
+	stream, err := dialer.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}
 	defer stream.Close() // the connection goes on by a descriptor of its own
+	stop := context.AfterFunc(ctx, func() { _ = stream.Close() })
+	defer stop()
 	_ = stream.SetDeadline(time.Now().Add(handshakeTimeout))
 	c := &conn{addr: addr, line: line{first: none, last: none, fresh: none}}
 	speak := stream

@@ -2,7 +2,9 @@ package load
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/frames"
@@ -60,8 +62,13 @@ type Crowd struct {
 	heard   int // replies since then
 	alive   int // seconds in a row with replies
 	redial  redial
-	unsent  [][]int32 // resumable acquires by connection, oldest first; nil without UseResumable
+	lookout lookout
+	backlog backlog
+	lag     lag
 	resumed int
+
+	leastWait uint8           // of all acquires so far, in seconds
+	onQueued  func(actor int) // nil: nobody is told
 }
 
 // actor is one place for a request.
@@ -74,6 +81,7 @@ type actor struct {
 	key          int32
 	conn         int32 // in whose line it is; none: in no one's
 	before, next int32 // in that line
+	due          int32 // of an unsent acquire: milliseconds on the clock of lag
 	wait, lease  uint8 // seconds
 	releasing    bool
 
@@ -100,6 +108,8 @@ func NewCrowd(t Target, conns, actors int, keys []string, log Log) (*Crowd, erro
 		c.actors[i].conn = none
 	}
 	c.redial = newRedial(t, conns)
+	c.leastWait = math.MaxUint8
+	c.lag.expected = never
 	return c, nil
 }
 
@@ -112,7 +122,33 @@ func (c *Crowd) Close() error {
 // Play names who decides. It must be called before the first Step.
 func (c *Crowd) Play(p Player) { c.player = p }
 
-// Now is the time since the crowd was made; within a call of the Player, when the answer was read.
+// OnQueued has f called whenever the server confirms that an actor's resumable acquire is in a queue.
+func (c *Crowd) OnQueued(f func(actor int)) { c.onQueued = f }
+
+// Start waits until the connections have moved to the leader, for at most handshakeTimeout, and then restarts the crowd's clock.
+// It must be called before the first Step and the first Acquire.
+func (c *Crowd) Start(ctx context.Context) error {
+	const quiet = 20 * time.Millisecond // in which no follower has named the leader
+	deadline := c.now() + handshakeTimeout
+	settled := c.now() + quiet
+	for c.now() < min(settled, deadline) && ctx.Err() == nil {
+		if err := c.poll(redialPoll, c); err != nil {
+			return err
+		}
+		c.at = c.now()
+		if c.Up() < len(c.conns) {
+			settled = c.at + quiet
+		}
+		c.connectAgain()
+		c.watchLeader()
+	}
+	c.start, c.at = time.Now(), 0
+	c.lookout.heard, c.lookout.until = 0, 0
+	c.redial.hurry()
+	return nil
+}
+
+// Now is the time since the crowd was made or started; within a call of the Player, when the answer was read.
 func (c *Crowd) Now() time.Duration { return c.at }
 
 // Begun is the instant that all durations of the crowd count from.
@@ -120,6 +156,12 @@ func (c *Crowd) Begun() time.Time { return c.start }
 
 // UnderWay is the number of requests that have no answer yet.
 func (c *Crowd) UnderWay() int { return c.under }
+
+// Queued is the number of acquires that wait in the server. Only resumable ones are confirmed; others count once they are sent.
+func (c *Crowd) Queued() int { return c.under - len(c.holding) - c.backlog.unacknowledged }
+
+// Unconfirmed is the number of resumable acquires that were sent, and have no reply yet.
+func (c *Crowd) Unconfirmed() int { return c.backlog.unacknowledged }
 
 // Token is what the actor was granted last.
 func (c *Crowd) Token(actor int) uint64 { return c.actors[actor].token }
@@ -150,12 +192,16 @@ func (c *Crowd) Later(at time.Duration, actor int) { c.late.add(at, int32(actor)
 // until all have been sent.
 const atOnce = 64
 
+// resumableAtOnce replaces atOnce for resumable acquires, which only join the backlog when they are let in.
+const resumableAtOnce = 16384
+
 // Acquire sends an acquire; wait and lease are in seconds. It returns false, and sends nothing, while no connection is up;
 // a resumable acquire waits for its connection instead.
 func (c *Crowd) Acquire(actor, key int, wait, lease uint8) bool {
 	a := &c.actors[actor]
 	a.key, a.wait, a.lease, a.releasing = int32(key), wait, lease, false
 	a.tries++
+	c.leastWait = min(c.leastWait, wait)
 	if c.resumable() {
 		c.enqueue(actor)
 		return true
@@ -258,6 +304,7 @@ func (c *Crowd) take(k *conn, buf []byte) (int, error) { return c.each(k, buf, c
 // match finds the request that a reply answers.
 func (c *Crowd) match(k *conn, r *frames.Reply) error {
 	c.heard++
+	c.lookout.heard = c.at
 	var actor int32
 	answer := Lost
 	switch r.Op {
@@ -276,6 +323,9 @@ func (c *Crowd) match(k *conn, r *frames.Reply) error {
 			answer, c.actors[actor].token = Granted, r.Token
 		case frames.Queued:
 			c.actors[actor].queued, c.actors[actor].place = c.at, r.Place
+			if c.onQueued != nil {
+				c.onQueued(int(actor))
+			}
 			return nil
 		}
 	default:
@@ -347,19 +397,19 @@ func (c *Crowd) record(k *conn, actor int32, o history.Outcome, answer Answer) {
 // Step does what is due and takes the replies that are there, for timeout at most.
 func (c *Crowd) Step(timeout time.Duration) error {
 	c.at = c.now()
+	c.lag.note(c.at - c.lag.expected)
 	for c.timers.due(c.at) {
 		c.player.Due(int(c.timers.next()))
 	}
-	for range atOnce {
-		if !c.late.due(c.at) {
-			break
-		}
-		c.player.Due(int(c.late.next()))
+	c.letIn()
+	c.connectAgain()
+	c.watchLeader()
+	if c.sendBacklog() {
+		timeout = 0
 	}
 	if err := c.flushAll(); err != nil {
 		return err
 	}
-	c.connectAgain()
 	if c.at-c.swept > time.Second {
 		c.sweep()
 		c.swept = c.at
@@ -369,13 +419,32 @@ func (c *Crowd) Step(timeout time.Duration) error {
 			timeout = max(0, min(timeout, t[0].at-c.now()))
 		}
 	}
-	if c.redial.dialing() {
+	if c.redial.dialing() || c.at < c.lookout.until {
 		timeout = min(timeout, redialPoll)
 	}
+	c.lag.expected = c.at + timeout
 	if err := c.poll(timeout, c); err != nil {
 		return err
 	}
+	c.lag.slept += c.slept
 	return c.flushAll()
+}
+
+// letIn calls the player for some of the actors whose Later is due.
+func (c *Crowd) letIn() {
+	most := atOnce
+	if c.resumable() {
+		most = resumableAtOnce
+	}
+	for range most {
+		if !c.late.due(c.at) {
+			break
+		}
+		c.lag.late = c.at - c.late[0].at
+		c.lag.note(c.lag.late)
+		c.player.Due(int(c.late.next()))
+	}
+	c.lag.late = 0
 }
 
 func (c *Crowd) flushAll() error {

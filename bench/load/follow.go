@@ -1,6 +1,7 @@
 package load
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -26,8 +27,15 @@ type redial struct {
 	place   chan struct{}    // dialers of them
 	done    chan again       // room for every connection
 	stopped *atomic.Bool     // nobody takes from done any more
+	routes  map[string]route // by address
 	made    int
 	next    int // seed
+}
+
+// route lets all dials of one address be given up together.
+type route struct {
+	ctx    context.Context
+	cancel context.CancelFunc
 }
 
 // again is one connection that is to be made anew.
@@ -38,13 +46,47 @@ type again struct {
 	addr  string
 	conn  *conn
 	err   error
+
+	abandoned bool // the dial was given up, and says nothing about addr
 }
 
 func newRedial(t Target, conns int) redial {
-	return redial{target: t, nodes: map[string]int32{}, place: make(chan struct{}, dialers), done: make(chan again, conns), stopped: new(atomic.Bool)}
+	return redial{target: t, nodes: map[string]int32{}, place: make(chan struct{}, dialers), done: make(chan again, conns), stopped: new(atomic.Bool),
+		routes: map[string]route{}}
 }
 
-func (r *redial) stop() { r.stopped.Store(true) }
+func (r *redial) stop() {
+	r.stopped.Store(true)
+	r.follow("")
+}
+
+// follow directs dials to the leader, and gives up those to other members: a frozen one would keep every dialer waiting.
+func (r *redial) follow(leader string) {
+	r.leader = leader
+	for addr, to := range r.routes { // order does not matter
+		if addr != leader {
+			to.cancel()
+			delete(r.routes, addr)
+		}
+	}
+}
+
+// route returns the context for a dial of addr.
+func (r *redial) route(addr string) context.Context {
+	to, known := r.routes[addr]
+	if !known {
+		to.ctx, to.cancel = context.WithCancel(context.Background())
+		r.routes[addr] = to
+	}
+	return to.ctx
+}
+
+// hurry ends the pauses before all dials.
+func (r *redial) hurry() {
+	for i := range r.due {
+		r.due[i].at = 0
+	}
+}
 
 func (r *redial) dialing() bool { return len(r.place)+len(r.done) > 0 }
 
@@ -60,6 +102,9 @@ func (r *redial) address() string {
 // led takes what a server says about who leads, and its errors.
 func (c *Crowd) led(k *conn, r *frames.Reply) error {
 	text := string(r.Text)
+	if r.Op != frames.Error {
+		c.lookout.note(text)
+	}
 	switch {
 	case r.Op == frames.Error && text != "no_leader" && text != "not_active":
 		return fmt.Errorf("%w: %s", ErrRefused, text)
@@ -70,7 +115,7 @@ func (c *Crowd) led(k *conn, r *frames.Reply) error {
 	case text == k.addr:
 		return nil
 	default:
-		c.redial.leader = text
+		c.redial.follow(text)
 	}
 	if r.Op == frames.Leader && k.line.first != none {
 		k.leaving = true // what is under way is answered first
@@ -122,6 +167,10 @@ func (c *Crowd) connectAgain() {
 		if a.err == nil {
 			a.err = c.add(a.conn.fd, int32(a.index))
 		}
+		if a.abandoned {
+			r.due = append(r.due, a)
+			continue
+		}
 		if a.err != nil {
 			if r.leader == a.addr {
 				r.leader = ""
@@ -132,13 +181,11 @@ func (c *Crowd) connectAgain() {
 			continue
 		}
 		if r.made++; a.addr == r.leader { // the election is over
-			for i := range r.due {
-				r.due[i].at = 0
-			}
+			r.hurry()
 		}
 		a.conn.index, a.conn.node = a.index, r.node(a.addr)
 		c.conns[a.index] = a.conn
-		c.fillWindow(a.conn)
+		c.resume(a.conn)
 	}
 	kept := r.due[:0]
 	for _, a := range r.due {
@@ -148,13 +195,14 @@ func (c *Crowd) connectAgain() {
 		}
 		a.addr = r.address()
 		r.place <- struct{}{}
-		go r.dial(a) // ends with its dial, which has a time limit
+		go r.dial(r.route(a.addr), a) // ends with its dial, which has a time limit
 	}
 	r.due = kept
 }
 
-func (r *redial) dial(a again) {
-	a.conn, a.err = connect(r.target, a.addr)
+func (r *redial) dial(ctx context.Context, a again) {
+	a.conn, a.err = connect(ctx, r.target, a.addr)
+	a.abandoned = a.err != nil && ctx.Err() != nil
 	<-r.place
 	if r.stopped.Load() && a.err == nil {
 		a.conn.close()
@@ -188,24 +236,42 @@ func (c *Crowd) sweep() {
 	if c.heard = 0; c.alive < lively {
 		return
 	}
-	for _, k := range c.conns {
-		if k == nil {
-			continue
-		}
-		for actor := k.line.first; actor != none; actor = c.actors[actor].next {
-			a := &c.actors[actor]
-			wait := time.Duration(a.wait) * time.Second
-			if a.releasing {
-				wait = 0
-			}
-			if c.at-a.sent > wait+overdue {
-				if a.releasing {
-					delete(c.holding, a.token)
-				}
-				c.answered(k, actor, history.Unanswered, Lost)
-				c.drop(k)
-				break
-			}
+	for token, actor := range c.holding { // order does not matter
+		if a := &c.actors[actor]; c.at-a.sent > overdue {
+			delete(c.holding, token)
+			c.giveUp(c.conns[a.conn], actor)
 		}
 	}
+	for _, k := range c.conns {
+		if k == nil || c.at-k.resent <= overdue { // an acquire may be re-sent after its wait has ended
+			continue
+		}
+		if actor := c.overdueAcquire(k); actor != none {
+			c.giveUp(k, actor)
+		}
+	}
+}
+
+// overdueAcquire returns an acquire of the connection whose answer is overdue, or none. The oldest come first, so it need not visit
+// a million waiters.
+func (c *Crowd) overdueAcquire(k *conn) int32 {
+	for actor := k.line.first; actor != none; actor = c.actors[actor].next {
+		a := &c.actors[actor]
+		waited := c.at - a.sent - overdue
+		switch {
+		case a.releasing:
+		case waited > time.Duration(a.wait)*time.Second:
+			return actor
+		case waited <= time.Duration(c.leastWait)*time.Second:
+			return none
+		}
+	}
+	return none
+}
+
+// giveUp logs the actor's request as unanswered, and closes its connection.
+func (c *Crowd) giveUp(k *conn, actor int32) {
+	c.acknowledge(k, &c.actors[actor])
+	c.answered(k, actor, history.Unanswered, Lost)
+	c.drop(k)
 }

@@ -53,6 +53,9 @@ func (t *Target) address(i int) string {
 	return t.Addr
 }
 
+// addresses returns all of the target's addresses.
+func (t *Target) addresses() []string { return append([]string{t.Addr}, t.Others...) }
+
 // Result is what one run has shown. Times are in microseconds.
 type Result struct {
 	Workload         string   `json:"workload"`

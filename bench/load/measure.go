@@ -11,7 +11,7 @@ import (
 
 const watchEvery = 250 * time.Millisecond
 
-const longestTime = 10 * time.Minute // that a histogram holds; what is longer counts as that
+const longestTime = 24 * time.Hour // that a histogram holds; what is longer counts as that
 
 // NewHistogram makes a histogram of nanoseconds, to a thousandth.
 func NewHistogram() *hdrhistogram.Histogram {

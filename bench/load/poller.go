@@ -28,6 +28,7 @@ type poller struct {
 	in    []byte
 	start time.Time
 	at    time.Duration // since start, when the replies that are being taken were read
+	slept time.Duration // in the last poll, at most its timeout
 }
 
 // newPoller opens n authenticated connections to the target. Those of a member that is down go to others. Close ends them.
@@ -86,7 +87,9 @@ type taker interface {
 
 // poll waits up to timeout for replies and gives each to its taker, with the connection it came on.
 func (p *poller) poll(timeout time.Duration, t taker) error {
+	before := p.now()
 	ready, err := p.wait(timeout)
+	p.slept = min(p.now()-before, timeout)
 	if err != nil {
 		return err
 	}

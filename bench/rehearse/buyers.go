@@ -33,6 +33,7 @@ type buyers struct {
 	here    int // who have arrived
 	done    int // who are gone
 	work    int // who hold a key
+	served  int // who got a seat, or found none
 	died    int
 	counts  counts
 	waits   *hdrhistogram.Histogram // from arrival to grant
@@ -43,6 +44,10 @@ type buyers struct {
 	granted time.Duration // the last grant
 	silence time.Duration // the longest time without one while somebody waited
 	stuck   int           // samples in a row in which somebody waited and nobody got on
+
+	resumable bool          // the server confirms that it has queued a buyer
+	entered   int           // who have been in the server
+	lastEntry time.Duration // when the last of them got there
 }
 
 type buyer struct {
@@ -51,6 +56,7 @@ type buyer struct {
 	state   state
 	again   bool // his write was refused: he has no answer yet
 	outside bool // had to wait in its event server, because the service was full
+	entered bool // has been in the server
 }
 
 // counts are what has happened so far.
@@ -72,6 +78,7 @@ func newBuyers(o *DrillOptions, c *load.Crowd, rnd *rand.Rand) *buyers {
 	for k := range b.servers {
 		b.servers[k].room = MaxBuyers
 	}
+	c.OnQueued(func(i int) { b.enter(i, b.Now()) })
 	b.Later(0, o.Buyers) // the clock of arrivals is an actor of its own
 	return b
 }
@@ -99,6 +106,8 @@ func (b *buyers) Due(i int) {
 	if y := &b.each[i]; y.state == holding {
 		if y.again = !b.stock[y.section].sell(b.Token(i), int(y.seen)); y.again {
 			b.counts.Late++
+		} else {
+			b.served++
 		}
 		y.state = leaving
 		b.work--
@@ -127,6 +136,13 @@ func (b *buyers) Answered(i int, a load.Answer) {
 		return
 	}
 	s.under--
+	if a == load.Granted || a == load.TimedOut {
+		at := b.Now()
+		if !b.resumable {
+			at = b.Sent(i)
+		}
+		b.enter(i, at)
+	}
 	if a == load.Granted {
 		s.tries, s.room = 0, s.room+1
 		b.hold(i)
@@ -149,6 +165,15 @@ func (b *buyers) Answered(i int, a load.Answer) {
 	default:
 		b.counts.Lost++
 		b.pause(k)
+	}
+}
+
+// enter notes that the server took a buyer at an instant. Only the first time counts.
+func (b *buyers) enter(i int, at time.Duration) {
+	if !b.each[i].entered {
+		b.each[i].entered = true
+		b.entered++
+		b.lastEntry = max(b.lastEntry, at)
 	}
 }
 
@@ -182,7 +207,11 @@ func (b *buyers) send(k int) {
 			b.pause(k)
 			return
 		}
-		*from = (*from)[1:]
+		if len(*from) == 1 {
+			*from = (*from)[:0] // the next buyer needs no allocation
+		} else {
+			*from = (*from)[1:]
+		}
 		b.each[i].state = queueing
 		s.under++
 	}

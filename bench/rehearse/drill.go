@@ -12,6 +12,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/history"
@@ -118,13 +119,16 @@ func (o *DrillOptions) arrivals(rnd *rand.Rand) []time.Duration {
 // errAway ends a drill in which nobody is served though somebody waits.
 var errAway = errors.New("the server stopped granting locks; check its log")
 
+// errStalled takes the place of errAway if a member still grants.
+var errStalled = errors.New("the waiting buyers get no locks")
+
 // Drill runs an on-sale and shows how it goes. The error is ErrFailed if the service broke a promise, that of ctx if it was ended
 // before the last buyer was served, ErrOptions, or one that ended the drill.
 func Drill(ctx context.Context, o DrillOptions) (*Outcome, error) {
 	if err := o.check(); err != nil {
 		return nil, err
 	}
-	service, err := o.Stage.start(ctx, o.Conns)
+	service, err := o.Stage.start(ctx, o.Conns, sizedFor(o.Buyers, memoryLimit())...)
 	if err != nil {
 		return nil, err
 	}
@@ -142,25 +146,51 @@ func Drill(ctx context.Context, o DrillOptions) (*Outcome, error) {
 	}
 	defer crowd.Close()
 	resumable := crowd.UseResumable()
-	peak, err := service.watchWaiters(o.Admin)
+	servers, err := service.watchWaiters(o.Admin)
 	if err != nil {
 		return nil, err
 	}
+	defer servers.stop()
+	if advice := sizeAdvice(o.Buyers, servers.limit, resumable, service.fleet != nil); advice != "" && o.Output.Text != nil {
+		fmt.Fprintln(o.Output.Text, advice)
+	}
 	b := newBuyers(&o, crowd, rnd)
+	b.resumable = resumable
 	crowd.Play(b)
+	if err := crowd.Start(ctx); err != nil {
+		return nil, err
+	}
 	service.watch(crowd.Begun())
-	shown := o.Output.progress(o.Buyers, func(done int) string { return fmt.Sprintf("%s of %s served", grouped(done), grouped(o.Buyers)) })
-	err = b.sell(ctx, service, shown)
-	shown.end()
+	err = b.sell(ctx, service, servers)
 	out := b.outcome(service, monitor)
-	out.Resumable, out.PeakWaiters = resumable, peak()
+	out.PeakWaiters = servers.peak()
+	if errors.Is(err, errAway) {
+		err = blame(crowd, keys[0]+"/probe")
+	}
 	out.err(err)
 	return out, errors.Join(o.Output.write(out), out.Err)
 }
 
+// blame says why a sale has stalled. It is errAway only if no member grants key, which is free.
+func blame(crowd *load.Crowd, key string) error {
+	if addr := crowd.Granting(key); addr != "" {
+		return fmt.Errorf("%w, although %s grants another key; check that the drill can reach the address that the leader advertises", errStalled, addr)
+	}
+	return errAway
+}
+
 // sell goes on until the last buyer was served.
-func (b *buyers) sell(ctx context.Context, s *running, shown progress) error {
+func (b *buyers) sell(ctx context.Context, s *running, servers *waiterWatch) error {
 	const step = 250 * time.Millisecond // between two samples
+	var served atomic.Int64             // a bar draws on its own goroutine
+	shown := b.o.Output.progress(b.o.Buyers, func(int) string {
+		return fmt.Sprintf("%s of %s served", grouped(int(served.Load())), grouped(b.o.Buyers))
+	})
+	defer shown.end()
+	show := func() {
+		served.Store(int64(b.served))
+		b.show(shown)
+	}
 	next := step
 	for b.done < b.o.Buyers {
 		if err := ctx.Err(); err != nil {
@@ -172,23 +202,30 @@ func (b *buyers) sell(ctx context.Context, s *running, shown progress) error {
 		if err := b.Step(10 * time.Millisecond); err != nil {
 			return err
 		}
+		if b.entered == b.o.Buyers {
+			servers.allQueued()
+		}
 		if now := b.Now(); now >= next {
-			b.show(shown)
+			show()
 			next = now + step
 		}
 		if time.Duration(b.stuck)*step > b.o.Lease+b.o.patience {
 			return errAway
 		}
 	}
-	b.show(shown)
+	show()
 	return nil
 }
 
 // show takes a sample and shows it.
 func (b *buyers) show(to progress) {
 	s := b.sample(b.Now())
-	to.show(s.Done, fmt.Sprintf("waiting %s  grants/s %s  busy/s %s  wait p50 %s p99 %s", grouped(s.Waiting), grouped(int(s.Grants)), grouped(int(s.Busy)),
-		seconds(s.P50), seconds(s.P99)), s.At)
+	words := fmt.Sprintf("in the server %s  unsent %s  grants/s %s", grouped(s.InServer), grouped(s.Unsent), grouped(int(s.Grants)))
+	if s.Busy > 0 {
+		words += "  busy/s " + grouped(int(s.Busy))
+	}
+	words += fmt.Sprintf("  wait p50 %s p99 %s", seconds(s.P50), seconds(s.P99))
+	to.show(s.Done, words, s.At)
 }
 
 func grouped(n int) string {

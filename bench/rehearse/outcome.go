@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
+	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/history"
 	"github.com/ticketing-go/ticketing/bench/load"
 )
@@ -26,11 +28,18 @@ type Sample struct {
 	P50     float64 `json:"wait_p50_ms"` // of those who were granted since
 	P99     float64 `json:"wait_p99_ms"`
 	total   counts  // until now
+
+	InServer int `json:"in_server"` // wait in a queue of the server
+	Unsent   int `json:"unsent"`    // are due, and have yet to be sent, or sent again
 }
 
 func (b *buyers) sample(now time.Duration) Sample {
-	s := Sample{At: now.Seconds(), Waiting: b.here - b.done, Queued: b.UnderWay(), Done: b.done, total: b.counts,
+	due, _ := slices.BinarySearch(b.arrives, now)
+	late := max(0, due-b.here) // the generator has not got to them
+	s := Sample{At: now.Seconds(), Waiting: b.here + late - b.done, Queued: b.UnderWay(), Done: b.done, total: b.counts,
 		P50: load.Microseconds(b.recent, 50) / 1e3, P99: load.Microseconds(b.recent, 99) / 1e3}
+	s.InServer = b.Queued()
+	s.Unsent = b.waiting + late - s.InServer - b.Unconfirmed()
 	var before Sample
 	if n := len(b.samples); n > 0 {
 		before = b.samples[n-1]
@@ -84,21 +93,44 @@ type Outcome struct {
 	PeakWaiters *int `json:"server_peak_waiters,omitempty"` // from the server's metrics; nil if they were not read
 	Resumed     int  `json:"resumed"`                       // acquires re-sent on a new connection
 	Overtook    int  `json:"overtook_reconnecting"`         // grants made ahead of an earlier buyer that was still reconnecting
+
+	AllQueued    *float64 `json:"all_queued_ms,omitempty"`            // until the server had taken every buyer; nil if it never had
+	LastDue      float64  `json:"last_buyer_due_ms"`                  // when the last buyer was to arrive
+	Behind       float64  `json:"generator_behind_ms"`                // the generator's longest lag, without its waits for the server
+	GeneratorRSS int64    `json:"generator_peak_rss_bytes,omitempty"` // where the system tells it
+	Warning      string   `json:"warning,omitempty"`                  // about the figures; it fails no run
+	OpenSections int      `json:"sections_with_seats_left"`
 }
+
+// noticeableLag is the lag of the generator that earns a warning.
+const noticeableLag = 250 * time.Millisecond
 
 func (b *buyers) outcome(s *running, m *history.Monitor) *Outcome {
 	now := b.Now().Seconds()
 	b.LogPendingReleases()
 	report := m.End()
 	o := &Outcome{Seconds: now, Buyers: b.o.Buyers, Sections: b.o.Sections, Conns: b.o.Conns, Arrive: b.o.Arrive, Seed: b.o.Seed,
-		Served: b.done - b.died, Died: b.died, counts: b.counts, waits: b.waits, Samples: b.samples, overtake: report.Pairs,
+		Served: b.served, Died: b.died, counts: b.counts, waits: b.waits, Samples: b.samples, overtake: report.Pairs,
 		WaitP50: load.Microseconds(b.waits, 50) / 1e3, WaitP90: load.Microseconds(b.waits, 90) / 1e3,
 		WaitP99: load.Microseconds(b.waits, 99) / 1e3, WaitMax: load.Microseconds(b.waits, 100) / 1e3,
 		Rate: float64(b.counts.Grants) / now, Silence: b.silent().Seconds() * 1e3, Nodes: s.Nodes, Machine: machine(), Taken: time.Now().UTC().Truncate(time.Second)}
 	o.Resumed, o.Overtook = b.Resumed(), report.Overtook
+	o.Resumable = b.resumable
+	o.LastDue = milliseconds(b.arrives[len(b.arrives)-1])
+	if b.entered == b.o.Buyers {
+		o.AllQueued = new(milliseconds(b.lastEntry))
+	}
+	o.Behind = milliseconds(b.Lag())
+	if b.Lag() >= noticeableLag {
+		o.Warning = fmt.Sprintf("The load generator fell up to %s behind. The wait times include that delay, which is not the server's.", seconds(o.Behind))
+	}
+	o.GeneratorRSS, _ = (&daemon.Process{PID: os.Getpid()}).PeakRSS()
 	for i := range b.stock {
 		k := &b.stock[i]
 		o.Stock, o.Sold, o.TurnedAway = o.Stock+k.seats, o.Sold+k.sold, o.TurnedAway+k.turnedAway
+		if k.left > 0 {
+			o.OpenSections++
+		}
 		if !k.exact() {
 			o.Broken = append(o.Broken, fmt.Sprintf("section %d had %d seats, sold %d, and has %d left", i+1, k.seats, k.sold, k.left))
 		}
@@ -122,9 +154,9 @@ func (o *Outcome) err(ended error) {
 		o.Err = fmt.Errorf("%w: %s", ErrFailed, o.Broken[0])
 		o.Verdict = fmt.Sprintf("FAILED: guarantee violations: %d. The first: %s", len(o.Broken), o.Broken[0])
 	case errors.Is(ended, context.Canceled):
-		o.Err, o.Verdict = ended, fmt.Sprintf("Interrupted after %s of %s buyers, with no guarantee violated.", grouped(o.Served+o.Died), grouped(o.Buyers))
+		o.Err, o.Verdict = ended, fmt.Sprintf("Interrupted after %s of %s buyers were served, with no guarantee violated.", grouped(o.Served), grouped(o.Buyers))
 	case ended != nil:
-		o.Err, o.Verdict = ended, fmt.Sprintf("ABORTED after %s of %s buyers: %v", grouped(o.Served+o.Died), grouped(o.Buyers), ended)
+		o.Err, o.Verdict = ended, fmt.Sprintf("ABORTED after %s of %s buyers were served: %v", grouped(o.Served), grouped(o.Buyers), ended)
 	default:
 		o.Passed = true
 		o.Verdict = fmt.Sprintf("Passed: %s buyers were served in %s, %s seats of %s were sold, and no key ever had two holders.",
@@ -138,10 +170,17 @@ func (o *Outcome) Text() string {
 	line := func(name, format string, args ...any) {
 		fmt.Fprintf(&b, "  %-18s %s\n", name, fmt.Sprintf(format, args...))
 	}
-	fmt.Fprintf(&b, "\n%s\n\n", o.Verdict)
+	fmt.Fprintf(&b, "\n%s\n", o.Verdict)
+	if o.Warning != "" {
+		fmt.Fprintln(&b, o.Warning)
+	}
+	fmt.Fprintln(&b)
+	line("all queued", "%s", o.allQueued())
+	line("generator lag", "%s at most", seconds(o.Behind))
 	line("wait time", "p50 %s, p99 %s, max %s", seconds(o.WaitP50), seconds(o.WaitP99), seconds(o.WaitMax))
 	line("grants", "%s per second; longest pause %s", grouped(int(o.Rate)), seconds(o.Silence))
-	line("seats", "%s sold of %s; %s buyers found none left", grouped(o.Sold), grouped(o.Stock), grouped(o.TurnedAway))
+	line("buyers", "%s", o.buyers())
+	line("seats", "%s", o.seats())
 	line("peak waiters", "%s", o.peak())
 	line("waited outside", "%s", o.sentAway())
 	if o.TimedOut+o.Lost+o.Late > 0 {
@@ -155,6 +194,9 @@ func (o *Outcome) Text() string {
 	if o.PeakRSS > 0 {
 		line("server memory", "%d MiB peak RSS", o.PeakRSS>>20)
 	}
+	if o.GeneratorRSS > 0 {
+		line("generator memory", "%d MiB peak RSS", o.GeneratorRSS>>20)
+	}
 	for _, e := range o.Events {
 		line(fmt.Sprintf("at %.1f s", e.At), "%s", e.Text)
 	}
@@ -167,6 +209,38 @@ func (o *Outcome) Text() string {
 		fmt.Fprintf(&b, "  VIOLATION: %s\n", broken)
 	}
 	return b.String()
+}
+
+func (o *Outcome) allQueued() string {
+	if o.AllQueued == nil {
+		return "not before the drill ended"
+	}
+	text := fmt.Sprintf("after %s; the last buyer was due after %s", seconds(*o.AllQueued), seconds(o.LastDue))
+	if !o.Resumable {
+		text += "; timed when sent, because this server confirms no places"
+	}
+	return text
+}
+
+// buyers accounts for every buyer.
+func (o *Outcome) buyers() string {
+	text := fmt.Sprintf("%s of %s served: %s got a seat, and %s found none left", grouped(o.Served), grouped(o.Buyers), grouped(o.Sold), grouped(o.TurnedAway))
+	if o.Died > 0 {
+		text += fmt.Sprintf("; %s crashed", grouped(o.Died))
+	}
+	if rest := o.Buyers - o.Served - o.Died; rest > 0 {
+		text += fmt.Sprintf("; %s had not finished", grouped(rest))
+	}
+	return text
+}
+
+func (o *Outcome) seats() string {
+	text := fmt.Sprintf("%s sold of %s", grouped(o.Sold), grouped(o.Stock))
+	if o.Sold < o.Stock && o.TurnedAway > 0 {
+		text += fmt.Sprintf("; %s unsold in %s of %s sections, because each buyer tries only one section, and those had too few buyers",
+			grouped(o.Stock-o.Sold), grouped(o.OpenSections), grouped(o.Sections))
+	}
+	return text
 }
 
 func (o *Outcome) sentAway() string {
@@ -194,6 +268,8 @@ func (o *Outcome) order() string {
 	return checked
 }
 
+func milliseconds(d time.Duration) float64 { return d.Seconds() * 1e3 }
+
 // seconds writes milliseconds with the unit and the digits that a reader wants.
 func seconds(ms float64) string {
 	switch {
@@ -201,7 +277,7 @@ func seconds(ms float64) string {
 		return "0 s"
 	case ms < 1:
 		return fmt.Sprintf("%.0f µs", ms*1e3)
-	case ms < 1000:
+	case ms < 999.5: // three digits would round more up to 1e+03
 		return fmt.Sprintf("%.3g ms", ms)
 	case ms < 120e3:
 		return fmt.Sprintf("%.1f s", ms/1e3)

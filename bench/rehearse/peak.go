@@ -1,8 +1,10 @@
 package rehearse
 
 import (
+	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
@@ -10,49 +12,79 @@ import (
 
 const scrapeEvery = 200 * time.Millisecond
 
-// watchWaiters samples the waiters in the servers' own metrics, until peak is called. peak returns the highest sample, or nil if the
-// admin addresses are unknown.
-func (r *running) watchWaiters(addresses string) (peak func() *int, err error) {
+// waiterWatch samples the waiters in the servers' own metrics.
+type waiterWatch struct {
+	limit     *int   // the lowest MAX_RESUMABLE_WAITERS of the servers; nil: unknown
+	allQueued func() // takes a sample at once, the first time that it is called
+	stop      func()
+
+	mu   sync.Mutex
+	most *int
+}
+
+// watchWaiters watches the servers at the given admin addresses, and the temporary ones, until the watch is stopped.
+func (r *running) watchWaiters(addresses string) (*waiterWatch, error) {
 	admins := strings.Fields(strings.ReplaceAll(addresses, ",", " "))
-	for _, addr := range admins {
-		if _, err := waitersAt(addr); err != nil {
-			return nil, fmt.Errorf("%w: cannot read the metrics at %s: %w", ErrOptions, addr, err)
-		}
-	}
 	if r.fleet != nil {
 		for _, n := range r.fleet.Nodes {
 			admins = append(admins, n.Admin)
 		}
 	}
-	result := make(chan *int)
-	go func() { // ends when peak is called
-		var most *int
-		tick := time.Tick(scrapeEvery)
-		for {
-			for _, addr := range admins {
-				n, err := waitersAt(addr)
-				if err != nil {
-					continue
-				}
-				if most == nil || n > *most {
-					most = &n
-				}
-			}
-			select {
-			case result <- most:
-				return
-			case <-tick:
-			}
+	w := &waiterWatch{}
+	for _, addr := range admins {
+		metrics, err := w.sample(addr)
+		if err != nil {
+			return nil, fmt.Errorf("%w: cannot read the metrics at %s: %w", ErrOptions, addr, err)
 		}
-	}()
-	return func() *int { return <-result }, nil
+		limit := int(metrics["ticketing_resumable_waiters_limit"])
+		if w.limit == nil || limit < *w.limit {
+			w.limit = &limit
+		}
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	queued := make(chan struct{})
+	w.stop = cancel
+	w.allQueued = sync.OnceFunc(func() { close(queued) })
+	for _, addr := range admins {
+		go w.watch(ctx, addr, queued) // ends with stop; one for each server, because a frozen one blocks its scrape
+	}
+	return w, nil
 }
 
-func waitersAt(admin string) (int, error) {
-	metrics, err := (&daemon.Process{Admin: admin}).Metrics()
-	if err != nil {
-		return 0, err
+func (w *waiterWatch) watch(ctx context.Context, admin string, queued <-chan struct{}) {
+	tick := time.Tick(scrapeEvery)
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-queued:
+			queued = nil
+		case <-tick:
+		}
+		_, _ = w.sample(admin) // a member may be down
 	}
-	n, err := metrics.Get("ticketing_waiters")
-	return int(n), err
+}
+
+func (w *waiterWatch) sample(admin string) (daemon.Metrics, error) {
+	metrics, err := daemon.Scrape(admin, "")
+	if err != nil {
+		return nil, err
+	}
+	waiters, err := metrics.Get(daemon.MetricWaiters)
+	if err != nil {
+		return nil, err
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.most == nil || int(waiters) > *w.most {
+		w.most = new(int(waiters))
+	}
+	return metrics, nil
+}
+
+// peak returns the highest sample, or nil if the admin addresses are unknown.
+func (w *waiterWatch) peak() *int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.most
 }

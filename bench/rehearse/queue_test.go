@@ -27,6 +27,9 @@ func TestWhereBuyersWait(t *testing.T) {
 			if err != nil || out.Served != o.Buyers || out.PeakWaiters == nil {
 				t.Fatalf("%+v, %v", out, err)
 			}
+			if out.AllQueued == nil {
+				t.Errorf("no time until all were queued: %s", out.Text())
+			}
 			inside := extensions == "on"
 			if inside != (out.Outside == 0) || inside != (*out.PeakWaiters > plainLimit) || inside == strings.Contains(out.Text(), "not in FIFO order") {
 				t.Error(out.Text())

@@ -55,6 +55,7 @@ func TestDrill(t *testing.T) {
 				t.Errorf("said:\n%s", said)
 			}
 			checkFiles(t, o.Output, out)
+			checkCounts(t, string(said), out)
 		})
 	}
 }
@@ -66,7 +67,7 @@ func checkFiles(t *testing.T, files Output, out *Outcome) {
 	if err == nil {
 		err = json.Unmarshal(text, &again)
 	}
-	if err != nil || again.Sold != out.Sold || again.Grants != out.Grants || len(again.Samples) == 0 {
+	if err != nil || again.Sold != out.Sold || again.Grants != out.Grants || len(again.Samples) == 0 || again.AllQueued == nil || again.Behind != out.Behind {
 		t.Errorf("JSON: %v: %.300s", err, text)
 	}
 	log, err := os.Open(files.Histograms)
@@ -79,7 +80,7 @@ func checkFiles(t *testing.T, files Output, out *Outcome) {
 		t.Errorf("histogram log: %v, %v", h, err)
 	}
 	page, err := os.ReadFile(files.Report)
-	for _, want := range []string{"<dt>Peak waiters</dt>", "<dt>Waited outside</dt>", ">order</th><td>FIFO checked for all "} {
+	for _, want := range []string{"<dt>All queued</dt>", "<dt>Generator lag</dt>", "<dt>Peak waiters</dt>", "<dt>Waited outside</dt>", ">order</th><td>FIFO checked for all "} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("the report lacks %q", want)
 		}

@@ -23,6 +23,7 @@ type page struct {
 	Title   string
 	Passed  bool
 	Verdict string
+	Warning string
 	Figures []figure
 	Plots   []plot
 	Broken  []string
@@ -39,6 +40,8 @@ type plot struct {
 	Values [][]*float64 `json:"values"`
 	Marks  []mark       `json:"marks"`
 	Shares string       `json:"shares"` // of what; then times are nines: 1 is 90 %, 2 is 99 %
+
+	OneScale bool `json:"oneScale"`
 }
 
 type plotLine struct {
@@ -79,7 +82,7 @@ func percentiles(of string, h *hdrhistogram.Histogram) plot {
 
 // page is the report of a drill.
 func (o *Outcome) page() page {
-	p := page{Title: "Ticket sale drill", Passed: o.Passed, Verdict: o.Verdict, Broken: o.Broken,
+	p := page{Title: "Ticket sale drill", Passed: o.Passed, Verdict: o.Verdict, Warning: o.Warning, Broken: o.Broken,
 		Figures: []figure{
 			{"Buyers served", grouped(o.Served), "in " + seconds(o.Seconds*1e3)},
 			{"Seats sold", grouped(o.Sold), "of " + grouped(o.Stock) + " in stock"},
@@ -92,24 +95,32 @@ func (o *Outcome) page() page {
 	if o.PeakWaiters != nil {
 		p.Figures = append(p.Figures, figure{"Peak waiters", grouped(*o.PeakWaiters), "in the server"})
 	}
+	if o.AllQueued != nil {
+		p.Figures = append(p.Figures, figure{"All queued", seconds(*o.AllQueued), "last due at " + seconds(o.LastDue)})
+	}
+	p.Figures = append(p.Figures, figure{"Generator lag", seconds(o.Behind), "at most"})
 	marks := []mark{}
 	for _, e := range o.Events {
 		marks = append(marks, mark(e))
 	}
 	waiting := plot{Lines: []plotLine{{"Waiting buyers", ""}, {"Grants", "/s"}}, Values: make([][]*float64, 2), Marks: marks}
 	busy := plot{Lines: []plotLine{{"Wait p99", "ms"}, {"Busy replies", "/s"}}, Values: make([][]*float64, 2), Marks: marks}
+	where := plot{Lines: []plotLine{{"In the server", ""}, {"Unsent", ""}}, Values: make([][]*float64, 2), Marks: marks, OneScale: true}
 	for i := range o.Samples {
 		s := &o.Samples[i]
 		number := float64(s.Waiting)
 		waiting.Times, busy.Times = append(waiting.Times, s.At), append(busy.Times, s.At)
 		waiting.Values[0], waiting.Values[1] = append(waiting.Values[0], &number), append(waiting.Values[1], &s.Grants)
+		where.Times = append(where.Times, s.At)
+		where.Values[0] = append(where.Values[0], new(float64(s.InServer)))
+		where.Values[1] = append(where.Values[1], new(float64(s.Unsent)))
 		p99 := &s.P99
 		if s.Grants == 0 {
 			p99 = nil
 		}
 		busy.Values[0], busy.Values[1] = append(busy.Values[0], p99), append(busy.Values[1], &s.Busy)
 	}
-	p.Plots = []plot{waiting, busy, percentiles("percentile of buyers", o.waits)}
+	p.Plots = []plot{waiting, where, busy, percentiles("percentile of buyers", o.waits)}
 	for _, l := range strings.Split(o.Text(), "\n") {
 		if len(l) > 21 && strings.HasPrefix(l, "  ") && !strings.HasPrefix(l, "  VIOLATION") {
 			p.Rows = append(p.Rows, [2]string{strings.TrimSpace(l[2:20]), strings.TrimSpace(l[20:])})

@@ -151,7 +151,7 @@ func (r *running) watch(begun time.Time) {
 // look reads what the nodes use.
 func (r *running) look() {
 	for _, n := range r.fleet.Nodes {
-		if rss, err := (&daemon.Process{PID: n.PID()}).RSS(); err == nil && n.Running() {
+		if rss, err := (&daemon.Process{PID: n.PID()}).PeakRSS(); err == nil && n.Running() {
 			r.mu.Lock()
 			r.rss = max(r.rss, rss)
 			r.mu.Unlock()

@@ -1,0 +1,130 @@
+package load
+
+import (
+	"io"
+	"net"
+	"testing"
+	"time"
+)
+
+// arrivals is a Player whose actors each acquire once.
+type arrivals struct{ *Crowd }
+
+func (a arrivals) Due(actor int)      { a.Acquire(actor, 0, 1, 1) }
+func (arrivals) Answered(int, Answer) {}
+
+// unanswered returns a started crowd whose actors are all due, on a server that reads their resumable acquires and never replies.
+func unanswered(t *testing.T, conns, actors int) *Crowd {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = l.Close() })
+	go func() { // ends with the listener
+		for {
+			stream, err := l.Accept()
+			if err != nil {
+				return
+			}
+			go func() { // ends with the crowd's connection
+				_, _ = io.Copy(io.Discard, stream)
+				_ = stream.Close()
+			}()
+		}
+	}()
+	target := Target{Addr: l.Addr().String(), Greet: func(net.Conn) error { return nil }}
+	c, err := NewCrowd(target, conns, actors, []string{"key"}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	c.backlog.unsent = make([][]int32, conns)
+	c.Play(arrivals{c})
+	for actor := range actors {
+		c.Later(0, actor)
+	}
+	if err := c.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func step(t *testing.T, c *Crowd, timeout time.Duration) {
+	t.Helper()
+	if err := c.Step(timeout); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// One Step writes to each of these connections once.
+func TestDueAcquiresShareAWrite(t *testing.T) {
+	const conns = 10
+	for due, want := range map[int]uint32{1: 1, 7: 7, 2 * connWindow: connWindow} {
+		c := unanswered(t, conns, conns*due)
+		step(t, c, 0)
+		for _, k := range c.conns {
+			if k.line.sent != want {
+				t.Errorf("of %d due acquires, connection %d sent %d, want %d", due, k.index, k.line.sent, want)
+			}
+		}
+		if c.Queued() != 0 || c.Unconfirmed() != conns*int(want) {
+			t.Errorf("%d are queued and %d unconfirmed, though the server has confirmed none", c.Queued(), c.Unconfirmed())
+		}
+	}
+}
+
+func TestLostConnectionKeepsItsAcquiresInOrder(t *testing.T) {
+	c := unanswered(t, 1, connWindow+5)
+	step(t, c, 0)
+	c.drop(c.conns[0])
+	if c.Unconfirmed() != 0 {
+		t.Errorf("%d acquires still take room in the window", c.Unconfirmed())
+	}
+	first := c.backlog.unsent[0][0]
+	for c.Up() == 0 && c.Now() < time.Minute {
+		step(t, c, time.Millisecond)
+	}
+	if c.Resumed() != connWindow || c.conns[0].line.first != first || len(c.backlog.unsent[0]) != 5 {
+		t.Errorf("%d were re-sent and %d are left, want %d and 5", c.Resumed(), len(c.backlog.unsent[0]), connWindow)
+	}
+}
+
+func TestLagIsTheGeneratorsOwn(t *testing.T) {
+	const long = time.Hour
+	c := unanswered(t, 1, connWindow+1)
+	step(t, c, time.Millisecond)
+	if c.lag.slept == 0 {
+		t.Error("the wait for the server was not noted")
+	}
+
+	c.start = c.start.Add(-long) // the generator sleeps until the server makes room for the last acquire
+	c.lag.slept += long
+	c.lag.expected += long
+	c.acknowledge(c.conns[0], &c.actors[c.conns[0].line.first])
+	step(t, c, 0)
+	if c.UnderWay() != connWindow+1 || c.Lag() >= long {
+		t.Errorf("%d were sent, with a lag of %v that is the server's", c.UnderWay(), c.Lag())
+	}
+
+	c.start = c.start.Add(-long) // the generator stands still
+	step(t, c, 0)
+	if c.Lag() < long {
+		t.Errorf("lag %v, want %v", c.Lag(), long)
+	}
+}
+
+func TestOverdueAcquireIsFoundBehindALongerWait(t *testing.T) {
+	c := unanswered(t, 1, 2)
+	c.Acquire(0, 0, 255, 1)
+	c.Acquire(1, 0, 1, 1)
+	c.sendBacklog()
+	c.at = c.now()
+	if actor := c.overdueAcquire(c.conns[0]); actor != none {
+		t.Errorf("actor %d is overdue at once", actor)
+	}
+	c.at += time.Second + overdue
+	if actor := c.overdueAcquire(c.conns[0]); actor != 1 {
+		t.Errorf("actor %d is overdue, want 1", actor)
+	}
+}
