@@ -126,6 +126,19 @@ func TestMembersAcceptARenewalUnderANewRootOfTheirHosts(t *testing.T) {
 	}
 }
 
+// Members without a CA file dial with these roots, so an update of the store must not cut them off.
+func TestRootsOfTheStartOutlastAnEmptyStore(t *testing.T) {
+	_, bundle, _ := withHostRoots(t)
+	put(t, bundle, nil)
+	atStart, err := x509.SystemCertPool()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !readHostRoots().Equal(atStart) {
+		t.Error("the roots changed while the host's store was empty")
+	}
+}
+
 func TestRejectionNamesARestartOnlyIfThatHelps(t *testing.T) {
 	m, _, _ := withHostRoots(t)
 	for name, c := range map[string]struct {
