@@ -178,7 +178,7 @@ func (s *shell) printed(name string) string {
 }
 
 func TestEveryBlockOfTheManualIsUsed(t *testing.T) {
-	sources, err := exec.Command("sh", "-c", "cat *_test.go ../../docs/recovery_test.go").Output()
+	sources, err := exec.Command("sh", "-c", "cat *_test.go ../../internal/testkit/manual/recovery_test.go").Output()
 	if err != nil {
 		t.Fatal(err)
 	}

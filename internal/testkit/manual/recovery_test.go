@@ -1,4 +1,4 @@
-package docs_test
+package manual_test
 
 import (
 	"os"
@@ -36,7 +36,7 @@ func TestRecoveryProcedures(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := scenario{t: t, dir: t.TempDir()}
-			s.add("PATH=%s:$PATH; source docs/testdata/hosts.sh; source docs/testdata/recovery.sh", bin)
+			s.add("PATH=%s:$PATH; source %shosts.sh; source %srecovery.sh", bin, testdata, testdata)
 			follow(&s)
 			t.Log(bash(t, isolated, strings.Join(s.lines, "\n")))
 		})
@@ -195,7 +195,7 @@ func (s *scenario) recoverGate() {
 		"systemctl start ticketing-gate", "start_gate", "/var/backups", "$lab/backups")
 	backUp := places.Replace(s.printed("gate-backup"))
 	const variables = `dir=$lab/gate backup=$(ls -d "$lab"/backups/* | tail -n 1)` + "\n"
-	steps, err := os.ReadFile("testdata/gate-steps-1.6.0.txt")
+	steps, err := os.ReadFile("../" + testdata + "gate-steps-1.6.0.txt")
 	if err != nil {
 		s.t.Fatal(err)
 	}

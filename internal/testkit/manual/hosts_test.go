@@ -1,4 +1,4 @@
-package docs_test
+package manual_test
 
 import (
 	"fmt"
@@ -33,7 +33,7 @@ func TestGuideThenRunbook(t *testing.T) {
 		}
 	}
 	s := scenario{t: t, dir: dir}
-	s.add("PATH=%s:$PATH; source docs/testdata/hosts.sh", dir)
+	s.add("PATH=%s:$PATH; source %shosts.sh", dir, testdata)
 	s.followGuide(snippets(t, "OPERATIONS.md"))
 	s.followRunbook(snippets(t, "RUNBOOK.md"))
 	// The audit log is written in the background, so the runbook's own reads may precede these events.

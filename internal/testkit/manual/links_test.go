@@ -1,5 +1,5 @@
 // Package docs_test checks the links of the documentation, and runs its tutorials.
-package docs_test
+package manual_test
 
 import (
 	"os"
@@ -19,7 +19,7 @@ func TestLinks(t *testing.T) {
 }
 
 func TestReleasedLinksKeepWorking(t *testing.T) {
-	released := matchesIn(t, "testdata/released-links.txt", `(?m)^[^#\n].*`)
+	released := matchesIn(t, "../"+testdata+"released-links.txt", `(?m)^[^#\n].*`)
 	for _, link := range released {
 		if err := markdown.CheckLink("..", link); err != nil {
 			t.Errorf("a release links to %s: %v", link, err)
@@ -28,7 +28,7 @@ func TestReleasedLinksKeepWorking(t *testing.T) {
 	for _, file := range []string{"deploy/alerts.yml", "python/README.md", "ruby/README.md"} {
 		for _, link := range matchesIn(t, "../"+file, `(docs|client)/[\w-]+\.md#[\w-]+`) {
 			if !slices.Contains(released, link) {
-				t.Errorf("%s links to %s; add it to testdata/released-links.txt", file, link)
+				t.Errorf("%s links to %s; add it to %sreleased-links.txt", file, link, testdata)
 			}
 		}
 	}
