@@ -26,6 +26,8 @@ type Hello struct {
 	Leading  bool          // the server is a standalone node or the serving leader
 	Grace    time.Duration // the rest of the grace period, rounded up to milliseconds
 	Addr     string        // the address by which other members name this one; empty on a standalone node
+	// Members is the addresses of a leader's cluster, separated by spaces. It has a frame of its own: see AppendMembers.
+	Members string
 }
 
 const (

@@ -1,6 +1,7 @@
 package eventloop
 
 import (
+	"strings"
 	"time"
 
 	"github.com/panjf2000/gnet/v2"
@@ -54,7 +55,12 @@ func (s *session) helloIsStale() bool {
 func (s *session) appendHello(dst []byte) []byte {
 	s.wantsHello = true
 	s.helloSeen = s.l.e.helloChanges.Load() // before the hello is read, so that no change is missed
-	return codec.AppendHello(dst, s.l.e.cfg.Hello())
+	hello := s.l.e.cfg.Hello()
+	dst = codec.AppendHello(dst, hello)
+	if s.wantsMembers && hello.Members != "" {
+		dst = codec.AppendMembers(dst, strings.Fields(hello.Members))
+	}
+	return dst
 }
 
 // writeHello may close the session, as any write may.

@@ -43,8 +43,9 @@ type session struct {
 	deferred bool // what is kept waits for its turn: see fairness.go
 	inLine   bool // in l.turns.deferred
 
-	wantsHello bool
-	helloSeen  uint32 // Engine.helloChanges at the last hello
+	wantsHello   bool
+	wantsMembers bool
+	helloSeen    uint32 // Engine.helloChanges at the last hello
 
 	reason codec.Reason // faulted
 	who    *Client      // whose token it authenticated with; nil on an open server
@@ -186,6 +187,7 @@ func (s *session) consume(buf []byte) (taken int) {
 			break
 		}
 		if s.takesHello(r) {
+			s.wantsMembers = r.WantsMembers()
 			if s.writeHello(); s.state != authenticated {
 				break
 			}

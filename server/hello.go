@@ -24,7 +24,8 @@ type leaderState struct {
 // helloSource publishes the leaderState to the event loops, which must not wait for the table.
 type helloSource struct {
 	state   atomic.Pointer[leaderState]
-	changed func() // nil until the loops run
+	members atomic.Pointer[string] // raftglue.Role.Members, as of the last leadership
+	changed func()                 // nil until the loops run
 	// noKeySets is set, with the turn, unless every member is known to read keySetsFormat.
 	noKeySets bool
 }
@@ -34,6 +35,15 @@ func (h *helloSource) load() leaderState {
 		return *state
 	}
 	return leaderState{}
+}
+
+// setMembers tells the clients of a serving leader that the members have changed. It runs with the turn.
+func (h *helloSource) setMembers(members string) {
+	before := h.members.Swap(&members)
+	changed := before == nil || *before != members
+	if changed && h.load().leading && h.changed != nil {
+		h.changed()
+	}
 }
 
 // publishHello must run, with the turn, before replies are published: a client attributes each grant to the token
@@ -86,6 +96,9 @@ func (s *Server) hello() codec.Hello {
 	h.Sequence, h.Volatile = s.sequence()
 	if s.member != nil {
 		h.Addr = s.member.self.Addr
+	}
+	if members := s.decider.hello.members.Load(); members != nil && state.leading {
+		h.Members = *members
 	}
 	return h
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -58,6 +59,40 @@ func TestKeySetsWaitForEveryMember(t *testing.T) {
 		c.send(c.wire.AppendRequest(nil, &request))
 		if reply, err := c.reply(); err != nil || reply.Kind != step.want {
 			t.Errorf("step %d: reply of kind %d (%v), want %d", id, reply.Kind, err, step.want)
+		}
+	}
+}
+
+// Clients of earlier releases end a connection on a frame that they do not know.
+func TestMembersGoOnlyToClientsThatAsk(t *testing.T) {
+	s := startForHello(t)
+	m := &member{decider: s.decider, role: raftglue.Role{Leading: true}}
+	setMembers := func(members string) {
+		s.decider.call(func() { m.become(raftglue.Role{Leading: true, Reads: locktable.LatestFormat(), Members: members}) })
+	}
+	setMembers("a:1 b:1")
+	asking := talkTo(t, s, codec.ClientV1Places, s.settings.Bind)
+	asking.send([]byte(codec.HelloMembersRequest))
+	earlier := talkTo(t, s, codec.ClientV1Places, s.settings.Bind)
+	earlier.send([]byte(codec.HelloRequest))
+	for _, members := range []string{"a:1 b:1", "a:1 " + strings.Repeat("c", 250) + ":1", "d:1"} {
+		setMembers(members)
+		for _, c := range []*talker{asking, earlier} {
+			err := c.read(func(b []byte) (int, bool, error) {
+				_, n, err := codec.DecodeHello(b)
+				return n, n > 0, err
+			})
+			if err != nil {
+				t.Fatalf("no hello for %q: %v", members, err)
+			}
+		}
+		var got []string
+		err := asking.read(func(b []byte) (n int, done bool, err error) {
+			got, n, err = codec.DecodeMembers(b)
+			return n, n > 0, err
+		})
+		if err != nil || strings.Join(got, " ") != members {
+			t.Fatalf("members %q (%v), want %q", got, err, members)
 		}
 	}
 }
