@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,7 +33,9 @@ const (
 )
 
 // Broker keeps connections to the servers and takes keys over them. One a process is enough: any number of goroutines may
-// use it at once, and their requests share connections and system calls. It heals by itself and is never replaced.
+// use it at once, and their requests share connections and system calls. It reconnects by itself, and need not be replaced
+// after an outage. It also outlives the members that it was given, if FollowLeader is on, the servers name their members (from
+// release 1.14 on), and their advertised addresses are reachable. Otherwise it depends on its list, which cannot be changed.
 type Broker struct {
 	config
 	*clock
@@ -62,6 +65,7 @@ type Broker struct {
 	cluster    sequence  // of the server that named the leader
 	leader     string    // its advertised address, as last heard; empty: not known
 	leaderGone instant   // since when it cannot be reached, or may lead no longer; 0: neither
+	roster     roster
 	again      *time.Timer
 	early      early
 	returns    returns
@@ -81,6 +85,10 @@ type node struct {
 	refused instant // until when it is passed over
 	died    bool    // it has ended the last connection, or could not be reached since
 	name    string  // the address that the server advertised in its last hello
+	failing instant // since when it has had no usable connection; 0: it has one, or has not failed yet
+
+	advertised bool     // a leader has named this very address as a member's
+	pinned     sequence // the only one that a discovered node may have; zero: any that does not conflict with the cluster's
 
 	discovered bool    // the address comes from a server, not from the list
 	added      instant // when it was discovered
@@ -117,6 +125,8 @@ func Open(addrs string, opts ...Option) (*Broker, error) {
 		b.reroute()
 	})
 	b.again.Stop()
+	b.roster.timer = time.AfterFunc(time.Hour, b.seek)
+	b.roster.timer.Stop()
 	b.early.timer = time.AfterFunc(time.Hour, b.age)
 	b.early.timer.Stop()
 	for _, addr := range list {
@@ -174,7 +184,8 @@ func (b *Broker) unreachable() error {
 // misconfigured reports whether every listed server fails in a way that retrying does not fix. mu is held.
 func (b *Broker) misconfigured() bool {
 	return len(b.usable) == 0 && !slices.ContainsFunc(b.nodes[:b.listed], func(n *node) bool {
-		return !errors.Is(n.failure, ErrAuthFailed) && !errors.Is(n.failure, ErrWrongProtocol)
+		refuses := errors.Is(n.failure, ErrAuthFailed) || errors.Is(n.failure, ErrWrongProtocol)
+		return !refuses || b.vacated(n)
 	})
 }
 
@@ -234,6 +245,7 @@ func (b *Broker) Close() error {
 	defer b.mu.Unlock()
 	b.again.Stop() // offerPending may have set it
 	b.early.timer.Stop()
+	b.roster.timer.Stop()
 	if b.unreleased > 0 {
 		return &Error{Kind: ErrReleaseUnconfirmed, Op: "close", Cause: fmt.Errorf("%d keys may stay held until their leases expire", b.unreleased)}
 	}
@@ -290,6 +302,10 @@ func (b *Broker) join(s *session) bool {
 	}
 	s.admitted, s.opened = true, b.now()
 	s.node.failure, s.node.name, s.node.reached = nil, s.name, true
+	s.node.failing = 0
+	if s.node.discovered {
+		s.node.pinned = s.sequence
+	}
 	b.usable = append(b.usable, s)
 	if s.leads() && !s.node.died { // else it may come back as one that does not lead
 		b.leaderGone = 0
@@ -299,6 +315,7 @@ func (b *Broker) join(s *session) bool {
 		s.heardOfLeader(s.follows)
 	}
 	s.adopt()
+	s.adoptMembers()
 	b.announce()
 	b.offerPending()
 	return true
@@ -311,8 +328,11 @@ func (b *Broker) failed(n *node, err error) (news, retired bool) {
 	defer b.mu.Unlock()
 	news = n.failure == nil && !errors.Is(err, errAbandoned) && !errors.Is(err, errFollower) && (n.reached || !n.discovered)
 	n.failure = err
+	n.failing = cmp.Or(n.failing, b.now())
 	n.died = n.died || !causedByClient(err) && !errors.Is(err, errUnanswered)
 	retired = b.retire(n)
+	b.watchLeader()
+	b.warnOfList()
 	if b.misconfigured() || n.discovered {
 		b.offerPending() // which ends acquires, or stops waiting for n
 	}

@@ -39,7 +39,8 @@
 //
 // # Inside
 //
-// A Broker keeps a connection to each server, two if there is only one. Requests of all goroutines share them: what is
+// A Broker keeps a connection to each server, two if there is only one, and connects to members that are not listed as
+// [FollowLeader] says. Requests of all goroutines share them: what is
 // queued while a write runs goes into the next one. A connection has three goroutines, which end with it; all state is
 // guarded by one mutex. The package decides which server is asked, what may be sent again, and what an answer is worth; it
 // refuses to know what keys stand for. Sections named in comments are those of docs/PROTOCOL.md.

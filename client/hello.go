@@ -38,7 +38,7 @@ type handshake struct {
 func (b *Broker) connect(n *node, baseUntil *instant) (*session, error) {
 	if b.exact() >= *baseUntil {
 		if !b.strict {
-			h, err := b.shakeHands(n, codec.HelloRequest)
+			h, err := b.shakeHands(n, codec.HelloMembersRequest)
 			if err != nil {
 				return nil, err
 			}

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -80,6 +81,15 @@ func TestAdvertisedAddressOfAnotherServerIsNotUsed(t *testing.T) {
 
 // The certificates name 127.0.0.1, as listed, and not the advertised host.
 func TestFollowingVerifiesTheCertificate(t *testing.T) {
+	verifyAdvertised(t, "on login always: notice leader.invalid:1")
+}
+
+func TestLearnedMemberVerifiesTheCertificate(t *testing.T) {
+	verifyAdvertised(t, `hello; raw "Pleader.invalid:1\n"; hello flags=0`)
+}
+
+// verifyAdvertised checks the certificate of leader.invalid:1, of which the listed server tells by its script.
+func verifyAdvertised(t *testing.T, script string) {
 	trusted := authority.New()
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(trusted.File())
@@ -96,7 +106,7 @@ func TestFollowingVerifiesTheCertificate(t *testing.T) {
 		return s
 	}
 	follower := serve(trusted.Pair("server"))
-	if err := follower.Do("on login always: notice leader.invalid:1"); err != nil {
+	if err := follower.Do(script); err != nil {
 		t.Fatal(err)
 	}
 	for leader, want := range map[*faulty.Server]error{serve(trusted.Pair("server")): nil, serve(authority.New().Pair("server")): ErrCanceled} {
@@ -105,11 +115,20 @@ func TestFollowingVerifiesTheCertificate(t *testing.T) {
 			Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
 				return new(net.Dialer).DialContext(ctx, network, strings.Replace(addr, "leader.invalid:1", leader.Addr(), 1))
 			}))
+		for ctx.Err() == nil && !hasReached(b, "leader.invalid:1") {
+			<-time.After(10 * time.Millisecond)
+		}
 		if _, err := b.Acquire(ctx, "k", Work(0)); !errors.Is(err, want) {
 			t.Errorf("got %v, want %v", err, want)
 		}
 		cancel()
 	}
+}
+
+func hasReached(b *Broker, addr string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.ContainsFunc(b.nodes, func(n *node) bool { return n.addr == addr && n.reached })
 }
 
 type onUnknownAuthority func()

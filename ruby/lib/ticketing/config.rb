@@ -15,10 +15,13 @@ module Ticketing
     attr_reader :tls
     # What wraps each call.
     attr_reader :middlewares
+    # The members, as far as they are known.
+    attr_reader :roster
     attr_reader :strict, :follow_leader
 
     def initialize(addresses, token: nil, tls: "off", logger: nil, middlewares: [], strict: false, follow_leader: true)
       @addresses = Address.list(addresses)
+      @roster = Roster.new(@addresses)
       @strict = switch(:strict, strict)
       @follow_leader = switch(:follow_leader, follow_leader) && !@strict
       @token = check_token(token)

@@ -1,0 +1,126 @@
+# frozen_string_literal: true
+
+module Ticketing
+  # Keeps the links to addresses that are not listed: to an advertised leader, and to the other members while no leader is connected.
+  # Guarded by the lock of the exchange.
+  class Discovery # :nodoc:
+    # The most links to advertised addresses.
+    LINKS = 8
+    # How long the known addresses get to reconnect before the other members are dialed. While a member is connected, they get
+    # Members::ELECTION_SECONDS, because it will name the next leader.
+    SEEK_SECONDS = 0.5
+    # How long a cluster must be out of reach before another one is accepted at a listed address that it has left. The other one
+    # may be its successor.
+    VACATED_SECONDS = 30
+
+    attr_reader :links
+    # When the client last began to follow a leader.
+    attr_reader :followed_at
+
+    # +sessions+ is the broker's live list.
+    def initialize(exchange, config, sessions)
+      @exchange = exchange
+      @config = config
+      @roster = config.roster
+      @sessions = sessions
+      @links = []
+      @followed_at = 0
+      @lost_at = nil # since when no leader is connected
+      @hint = nil # the last leader named
+      @hinted_by = Hello::BASE
+    end
+
+    # Records that +speaker+ named the leader, and connects to that if nothing else leads there.
+    def leader_named(speaker, address)
+      @hint = address
+      @hinted_by = speaker.hello
+      follow(address) unless listed?(address) || speaker.named?(address)
+    end
+
+    # Raises if the server is outside the cluster: behind NAT or a port forward, or at an address that was reused.
+    def verify(server, hello)
+      raise ConnectionEnded, "it is not a member of this cluster" if stranger?(server, hello)
+    end
+
+    # Checks the +listed+ servers while a leader is connected, and otherwise prepares links to the other members. See #may_dial?.
+    def review(listed)
+      return if @roster.addresses.empty?
+
+      if leaderless?
+        @lost_at ||= Clock.now
+        @roster.addresses.each { |address| seek(address) }
+      else
+        @lost_at = nil
+        @roster.check(listed) { |warning| @exchange.warn(warning) }
+      end
+    end
+
+    # A member that is neither listed nor named as the leader is dialed only when the known addresses have had their time.
+    def may_dial?(link)
+      return true if listed?(link.address) || hinted?(link)
+
+      prune(link)
+      reaches_member = @sessions.any? { |session| @roster.include?(session.hello.advertised) }
+      sought?(link.address) && lost_for?(reaches_member ? Members::ELECTION_SECONDS : SEEK_SECONDS)
+    end
+
+    # Stops a disconnected link that is not needed, because its address may be reassigned.
+    def prune(link)
+      return if hinted?(link) || sought?(link.address)
+
+      removed = @links.delete(link)
+      link.stop if removed
+    end
+
+    # Whether a member has left this listed address, and its cluster may still be serving elsewhere.
+    def vacated?(address) = @roster.vacated?(address) && !lost_for?(VACATED_SECONDS)
+
+    private
+
+    def listed?(address) = @config.addresses.include?(address)
+    def link_to(address) = @links.find { |link| link.address == address }
+    def hinted?(link) = link.address == @hint && !link.server.standby
+    def leaderless? = @sessions.none? { |session| session.hello.leading? || !session.hello.reported? }
+    def lost_for?(seconds) = !@lost_at.nil? && Clock.now >= @lost_at + seconds
+    def sought?(address) = @roster.include?(address) && leaderless?
+
+    def stranger?(server, hello)
+      return vacated?(server.address) && !hello.confirms?(@roster.hello) if listed?(server.address)
+
+      changed = !server.pinned.nil? && !hello.confirms?(server.pinned)
+      changed || hello.conflicts?(@hinted_by)
+    end
+
+    def follow(address)
+      link = link_to(address) || add(address)
+      return unless link
+
+      link.server.pinned = nil # a member vouches for it, so it may have been restarted without the hello
+      return unless link.server.standby
+
+      link.server.standby = false
+      @followed_at = Clock.now
+      link.hurry
+    end
+
+    def seek(address)
+      return if listed?(address) || link_to(address)
+      return unless Thread.main.alive? # Ruby starts no thread after the exit handlers
+
+      link = add(address)
+      link.server.pinned = @roster.hello if link
+    end
+
+    # Returns a new link on standby, or nil if none is allowed or needed.
+    def add(address)
+      connected = @sessions.any? { |session| session.named?(address) }
+      return if !@config.follow_leader || connected || @links.size >= LINKS
+
+      link = Link.new(@exchange, Server.new(address), @config)
+      link.server.standby = true
+      @links << link
+      link.start
+      link
+    end
+  end
+end

@@ -1,0 +1,169 @@
+# frozen_string_literal: true
+
+require_relative "scripted"
+
+# How the client learns the members from the leader, and when it dials them.
+class MembersTest < Minitest::Test
+  include Scripted
+  parallelize_me!
+
+  DIE = "on connect always: cut\nnow cut"
+  LONG_NAMES = %w[a b c].map { "#{_1 * 200}.invalid:1" }.freeze
+
+  def naming(*addresses) = %(raw "P#{addresses.join(" ")}\\n")
+
+  def leader_of(*others)
+    server.tap { |leader| leader.say("hello key=#{leader.address}; #{naming(leader.address, *others)}") }
+  end
+
+  def member = server.tap { |made| made.say("hello key=#{made.address}") }
+  def roster_of(made) = made.instance_variable_get(:@config).roster
+  def learned_by(made) = exchange_of(made).then { |exchange| exchange.exclusively { exchange.members.links.map(&:address) } }
+
+  # Tells the open connections of a change, and waits until the broker knows it.
+  def name_members(leader, made, *addresses)
+    leader.say("now #{naming(*addresses)}")
+    wait_until("members") { roster_of(made).addresses == addresses }
+  end
+
+  def kill(server, made)
+    server.say(DIE)
+    sessions_of(made, 0)
+  end
+
+  def test_an_open_connection_learns_of_new_members
+    former = member
+    heir = member
+    leader = leader_of(former.address)
+    made = connected(leader)
+    ticket = made.acquire("key", 0, 250, 0)
+    name_members(leader, made, leader.address, *LONG_NAMES)
+    name_members(leader, made, leader.address, heir.address)
+    assert_equal [leader.address], learned_by(made).uniq
+    kill(leader, made)
+    clock.run
+    assert_equal :released, ticket.release
+    assert_equal [1, 0], [heir.events("release").size, former.events("connect").size]
+  end
+
+  def test_an_isolated_member_is_left_after_an_election
+    heir = member
+    leader = leader_of(heir.address)
+    made = connected(leader)
+    name_members(leader, made, leader.address, heir.address)
+    leader.say("now hello flags=0 key=#{leader.address}")
+    wait_until("a standby link") { learned_by(made).include?(heir.address) }
+    clock.advance(2.9)
+    assert_empty heir.events("connect")
+    clock.run
+    made.acquire("key", 20, 30, 0)
+    assert_equal 1, acquires(heir, 1).size
+  end
+
+  def test_a_restricted_broker_dials_no_member
+    heir = member
+    leader = leader_of(heir.address)
+    made = connected(leader, follow_leader: false)
+    name_members(leader, made, leader.address, heir.address)
+    kill(leader, made)
+    clock.run(5)
+    assert_raises(Ticketing::Timeout) { made.acquire("key", 5, 30, 0) }
+    assert_empty heir.events("connect")
+  end
+
+  {
+    "another_cluster" => "hello sequence=2", "a_new_node" => "hello sequence=0 flags=0", "a_server_without_hello" => ""
+  }.each do |name, script|
+    define_method("test_#{name}_at_a_learned_address_is_not_used") do
+      stranger = server(script)
+      leader = leader_of(stranger.address)
+      made = connected(leader)
+      name_members(leader, made, leader.address, stranger.address)
+      kill(leader, made)
+      clock.run
+      call = in_thread { made.acquire("key", 60, 30, 0) }
+      stranger.event("question", 2)
+      assert_empty acquires(stranger)
+      assert_predicate call, :alive?
+    end
+  end
+
+  def test_another_cluster_at_a_vacated_address_is_accepted_only_in_the_end
+    leader = leader_of
+    made = connected(leader)
+    name_members(leader, made, leader.address)
+    name_members(leader, made, server(DIE).address)
+    leader.say("hello sequence=2\nnow cut")
+    clock.run
+    leader.event("question", 6)
+    assert_empty exchange_of(made).members.sessions
+    clock.advance(Ticketing::Discovery::VACATED_SECONDS)
+    assert_equal "key", made.acquire("key", 20, 30, 0).key
+  end
+
+  def test_a_load_balancer_is_reconnected_without_the_members
+    hidden = Array.new(3) { server("on connect always: stall") }
+    names = hidden.map(&:address)
+    balancer = server("hello key=#{names[0]}; #{naming(*names)}")
+    made = connected(balancer, logger: said = Said.new)
+    name_members(balancer, made, *names.drop(1))
+    balancer.say("now cut")
+    sessions_of(made, 0)
+    wait_until("resting links") { exchange_of(made).members.links.all? { _1.instance_variable_get(:@resting) } }
+    clock.advance(0.2)
+    assert_equal "key", made.acquire("key", 20, 30, 0).key
+    assert_empty hidden.flat_map { _1.events("connect") }
+    assert_empty said
+  end
+
+  def test_an_outdated_list_warns_once
+    leader = leader_of
+    made = connected(leader, logger: said = Said.new)
+    name_members(leader, made, leader.address, "b:1")
+    assert_empty said
+    name_members(leader, made, "a:1", "b:1")
+    name_members(leader, made, "a:1", "c:1")
+    wait_until("a warning") { said.any? }
+    assert_equal 1, said.size
+    assert_match(/outdated: #{leader.address} is no member; list a:1,b:1/, said[0])
+  end
+
+  def test_an_alias_is_outdated_only_if_its_member_has_left_and_it_keeps_failing
+    clock.stop
+    warnings = {["x:1 y:1", 60] => 0, ["y:1 z:1", 9] => 0, ["y:1 z:1", 10] => 1}
+    warnings.each do |(members, seconds), expected|
+      listed = Ticketing::Server.new("alias:1")
+      listed.name = "x:1"
+      listed.failing_since = clock.now - seconds
+      roster = Ticketing::Roster.new([listed.address])
+      roster.update(members, Ticketing::Hello::BASE)
+      assert_equal expected, roster.to_enum(:check, [listed]).count, [members, seconds]
+    end
+  end
+
+  def test_a_forked_child_inherits_the_members
+    heir = member
+    leader = leader_of(heir.address)
+    leader.say("on connect: challenge\non connect always: cut") # only the parent gets through
+    output = ruby(<<~RUBY, leader.address)
+      broker = Ticketing::TicketBroker.new([ARGV[0], "127.0.0.1:1"])
+      broker.acquire("parent", 20, 30, 0).release
+      Process.wait(fork { broker.acquire("child", 20, 30, 0) { puts "granted" } })
+    RUBY
+    assert_includes output, "granted"
+    assert_equal ["child"], acquires(heir).map { _1["key"] }
+  end
+
+  def test_any_members_frame_is_read_or_refused
+    random = Random.new(1)
+    pieces = ["a:1", " ", "[::1]:2", "\n", "\0", "\xff".b, ":", "x" * 700, "tcp://", "\xff\xfe".b, "\xef\xbb\xbf".b].map(&:b)
+    2000.times do
+      roster = Ticketing::Roster.new([])
+      frame = ["P", *Array.new(random.rand(12)) { pieces.sample(random: random) }, "\n"].join.b
+      Ticketing::Frames::Reader.new.feed(frame) { |reply| roster.update(reply.text, Ticketing::Hello::BASE) }
+      assert roster.addresses.all?(/\A[!-~]+:\d+\z/), frame.inspect
+    rescue Ticketing::ConnectionEnded => error
+      assert_match(/protocol error/, error.message)
+    end
+  end
+end
