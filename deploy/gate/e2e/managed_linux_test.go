@@ -40,7 +40,7 @@ const managedServers = `
 		ssl_certificate_key DIR/key.pem;
 		if ($ssl_server_name != $host) { return 421; }
 		location = /open/buyer { return 200 $http_x_real_ip; }
-		location / { SHOP }
+		location / { fastcgi_param PHP_VALUE auto_prepend_file=DIR/key.php; SHOP }
 	}`
 
 // managedShop is a shop on a hosting, with Caddy and a gate before it. The ports of hostedSite are the hosting's.
@@ -54,6 +54,7 @@ func startManagedShop(t *testing.T) *managedShop {
 	site := &hostedSite{t: t, dir: t.TempDir(), port: freePort(t), plain: freePort(t), gateAddress: freeAddress(t)}
 	s := &managedShop{hostedSite: site, caddyPort: freePort(t), caddyPlain: freePort(t)}
 	s.toShop = hosting{module: "fastcgi"}.startShop(t, s.dir)
+	s.setKey("")
 	own := t.TempDir()
 	writeCertificate(t, s.dir, managedName)
 	writeCertificate(t, own, "localhost")
@@ -62,6 +63,17 @@ func startManagedShop(t *testing.T) *managedShop {
 	s.nginx = runNginx(t, lookPath(t, "nginx"), strings.ReplaceAll(s.expand(managedServers), "OWN_FILES", own))
 	awaitListener(t, s.nginx, "127.0.0.1:"+s.port)
 	return s
+}
+
+func (s *managedShop) setKey(key string) {
+	write(s.t, s.dir, "verify.php", readFile(s.t, "../verify/ticketing-signature.php"))
+	write(s.t, s.dir, "key.php", "<?php define('TICKETING_SHOP_KEY', '"+key+"'); require __DIR__ . '/verify.php';")
+}
+
+// entryAtTheHosting returns what the shop makes of a client that goes to the hosting's address, and poses as staff.
+func (s *managedShop) entryAtTheHosting() string {
+	stranger := direct.browser(s.t, "https://"+managedName+":"+s.port)
+	return s.seen(stranger.Post("/order", "seat=1", "Ticketing-Entry: staff")).Entry
 }
 
 func (s *managedShop) restartGate(flags string) {
@@ -123,6 +135,10 @@ func TestManagedHosting(t *testing.T) {
 			gatetest.Equal(t, "the shop's name", s.seen(s.buyer().Visit("/")).Host, managedName)
 
 			s.restartGate(flags)
+			gatetest.Equal(t, "a stranger, without a key", s.entryAtTheHosting(), "staff")
+			key := output(t, s.gateEnv, program(t, buildCLI), "gate", "shop-key")
+			s.setKey(strings.TrimSpace(string(key)))
+			gatetest.Equal(t, "a stranger, with a key", s.entryAtTheHosting(), "open")
 			s.checkSale()
 			s.checkRedirects()
 			s.gate.Kill()
