@@ -54,9 +54,6 @@ func (x *exchange) addressLocally(out *http.Request) *http.Request {
 	buyer = buyer.Unmap().WithZone("")
 	out.Header.Set(realIPHeader, buyer.String())
 	out.Header.Set("X-Forwarded-For", buyer.String())
-	if out.Header.Get(panelHeader) == "" { // cdnHeaders deals with one that is present
-		out.Header.Set(panelHeader, buyer.String())
-	}
 	return out.WithContext(context.WithValue(out.Context(), buyerKey{}, buyer))
 }
 

@@ -80,9 +80,22 @@ func TestIncludeWithTheHeadersOfOtherCDNs(t *testing.T) {
 
 func TestIncludeKeepsACDNsHeaderThatOnlyTheShopReads(t *testing.T) {
 	onEveryNginx(t, func(t *testing.T, h hosting) {
-		s := startHostedSite(t, h, layout{inServer: tellAddresses + "location = /open/broken { return 500; }"})
+		s := startHostedSite(t, h, layout{})
+		s.restartNginx(layout{inServer: "set_real_ip_from 192.0.2.1;"})
+		s.wantMisaddressed(direct, "set_real_ip_from 127.0.0.3;")
+
+		s.restartNginx(layout{inHTTP: "underscores_in_headers on;", inServer: tellAddresses + "location = /open/broken { return 500; }"})
 		s.stranger(direct).Send(http.MethodGet, "/open/broken", "Ticketing-Misaddressed: true")
+		s.stranger(direct).Post("/open/", "paid=1", "X_Real_IP: "+forgedAddress)
 		s.wantAddresses(panelEdge, panelEdge.from+" 203.0.113.7", "Cf-Connecting-Ip: 203.0.113.7")
+	})
+}
+
+func TestIncludeAddsNoCDNsHeaderThatNginxIgnores(t *testing.T) {
+	onEveryNginx(t, func(t *testing.T, h hosting) {
+		s := startHostedSite(t, h, layout{inServer: tellAddresses})
+		s.wantAddresses(direct, buyerAddress+" ")
+		gatetest.Equal(t, "a POST", s.stranger(direct).Post("/open/addresses", "paid=1").Body, buyerAddress+" ")
 	})
 }
 
