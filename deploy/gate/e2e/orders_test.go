@@ -73,7 +73,7 @@ db.exec(schema.join('')).then(() => app.use(require('./orders.cjs')).listen(port
 	},
 	"php": {
 		program: "php", probe: []string{"--ri", "pdo_sqlite"}, main: "main.php",
-		loader: `require __DIR__ . '/ticketing-signature.php';`,
+		loader: `require_once __DIR__ . '/ticketing-signature.php';`,
 		files: map[string]string{
 			"db.php": `<?php
 $db = new PDO('sqlite:' . __DIR__ . '/db');

@@ -124,6 +124,22 @@ test('an empty key is no key', [null, false, '', " \n"], function (string|false|
     same([$call->serve('classic', 'charged'), $call->log, admin_notice($call)], ['processing', [], '']);
 });
 
+test('wp-admin names a key that is defined after the plugin has loaded', [KEY], function (string $key): void {
+    $call = through_gate('open');
+    Shop::$key = $key;
+    same(str_contains(admin_notice($call), 'TOO LATE'), true);
+    same(admin_notice($call, false), '');
+});
+
+test('the log names the client and the path, but no query', ['no header'], function (string $kind): void {
+    Shop::$key = KEY;
+    $call = around_gate($kind);
+    $_SERVER['REMOTE_ADDR'] = '192.0.2.7';
+    $_SERVER['REQUEST_URI'] = "/pay/\n\xff?key=secret";
+    $call->serve('classic', 'charged');
+    same(strstr($call->log[0], '{'), '{"client":"192.0.2.7","path":"/pay/\n\ufffd"}');
+});
+
 $cures = [
     'no header' => [KEY, 'missing', 'REMOVE TICKETING_SHOP_KEY'],
     'another gate' => [KEY, 'wrong', 'TICKETING GATE SHOP-KEY'],
