@@ -30,10 +30,11 @@ func (c *consensus) machineIndex() uint64 {
 	return max(c.fsm.applied.Load(), restored)
 }
 
-// bypassesMachine reports whether an entry is known to be one that only Raft sees. It does not read from a stalled disk.
+// bypassesMachine reports whether an entry is known to be one that only Raft sees. That includes the entries of a discarded
+// log, whose end Raft remembers; see followerLog.GetLog. It does not read from a stalled disk.
 func (c *consensus) bypassesMachine(index uint64) bool {
 	var entry raft.Log
-	if c.stores.Stalled() || c.own.GetLog(index, &entry) != nil {
+	if c.stores.Stalled() || c.log.GetLog(index, &entry) != nil {
 		return false
 	}
 	return entry.Type == raft.LogNoop || entry.Type == raft.LogBarrier

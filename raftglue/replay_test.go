@@ -162,3 +162,18 @@ func TestReplayEndsWithATruncatedLog(t *testing.T) {
 		}
 	})
 }
+
+// Raft remembers the end of a log that a snapshot has replaced, until the next entry comes.
+func TestReplayEndsWithASnapshotInAnIdleCluster(t *testing.T) {
+	dir := t.TempDir()
+	virtual(t, func(t *testing.T) {
+		w := servedWorld(t, dir)
+		defer w.stopAll()
+		slot := w.depose()
+		w.kill(slot)
+		w.net.HealAll()
+		w.start(slot)
+		w.awaitCatchUp(slot)
+		w.within(time.Minute, "all ready", w.allReady)
+	})
+}
