@@ -135,7 +135,7 @@ empty_volumes() (
     save_member "$node" ticketingd_of "$node" ||
       refuse "$node could not be copied" \
         "Only if its volume is permanently lost, or you have saved it, delete it and repeat this step:" \
-        "    docker compose down --volumes $node"
+        "    docker compose rm --force $node && docker volume rm ${COMPOSE_PROJECT_NAME:-ticketing}_$node"
   done
   for copy in "${copies[@]}"; do
     printf '\n%s:\n' "${copy##*/}"
@@ -143,6 +143,7 @@ empty_volumes() (
     mv "$copy" . || refuse "a copy cannot be kept"
   done
 
-  docker compose down --volumes "${nodes[@]}" &&
+  # Older releases of Compose, such as 2.26, delete the volumes of all enabled services, whichever ones are named.
+  COMPOSE_PROFILES='' docker compose down --volumes "${nodes[@]}" &&
     docker compose up --detach "${nodes[@]}"
 )

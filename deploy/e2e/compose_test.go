@@ -29,9 +29,10 @@ func (s *shell) recoverCompose() {
 	// Without its container, nothing but the steps protects a volume.
 	s.run("compose rm --stop --force one two", "compose stop three")
 	s.run("echo damaged >identity.json", `docker cp identity.json "$(compose ps --all --quiet three):/data/"`)
-	s.refuses(s.composeStep("old.tgz", empty), "three could not be copied, so nothing was deleted")
+	refusal := s.run("! " + s.composeStep("old.tgz", empty) + " 2>&1")
+	advice := s.find(refusal, `three could not be copied, so nothing was deleted.*\n.*\n +(docker .*)`)
 	s.run("docker volume inspect ${id}_one ${id}_two ${id}_three")
-	s.run("docker compose -f deploy/compose.yaml down --volumes three")
+	s.run("export COMPOSE_FILE=deploy/compose.yaml", advice)
 	s.run(s.composeStep("old.tgz", empty))
 	s.wantSemaphores("deleted-one-*.tgz", "2")
 	s.wantSemaphores("deleted-two-*.tgz", "2")
