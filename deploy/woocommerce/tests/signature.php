@@ -63,6 +63,7 @@ test('with a key, the order of a stranger without a session is held', STRANGERS,
         same(around_gate($kind, null)->serve('express', $outcome, draft()), 'on-hold');
     }
     $unpaid = around_gate($kind, null)->express('at the bank');
+    same(stripos(Ticketing\Gate\void_reason($unpaid), 'signature') !== false, true);
     same(through_gate('open')->serve('payRoute', 'charged', $unpaid), VOID_ORDER);
     same(through_gate('open', null)->pay($unpaid, 'charged')->status, 'on-hold');
     same(Shop::$delivered, []);
