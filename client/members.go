@@ -80,6 +80,17 @@ func (b *Broker) watchLeader() {
 	}
 }
 
+// endSearch records that s issues tokens. If it belongs to a successor, which may never name its members, the roster is dropped.
+func (s *session) endSearch() {
+	if s.roster.lost != 0 && s.sequence != s.roster.sequence {
+		s.roster.addrs = nil
+		for _, n := range s.nodes[:s.listed] {
+			n.advertised = false
+		}
+	}
+	s.roster.lost = 0
+}
+
 // seek dials the members that no known address leads to, until a leader is connected. No request waits for these dials. It takes mu.
 func (b *Broker) seek() {
 	b.mu.Lock()

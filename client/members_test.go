@@ -125,6 +125,28 @@ func TestSuccessorAtAVacatedAddressIsAcceptedInTheEnd(t *testing.T) {
 		if o := <-s.start(background, "k", Wait(time.Minute)); o.err != nil || o.took < vacatedTime {
 			t.Errorf("%v after %v, want a grant after %v", o.err, o.took, vacatedTime)
 		}
+		s.do("now cut") // the successor has named no members, like a standalone node
+		s.saw("a:1")
+		_, err := s.acquire("again", Wait(5*time.Second))
+		s.is(err)
+	})
+}
+
+func TestFormerClusterIsLeftWhenTheListLeadsToAnother(t *testing.T) {
+	script := leading("lb:1", "a:1", "a:1 b:1") + leading("a:1", "a:1", "a:1 b:1") + "b:1> hello flags=0 key=b:1"
+	placed(t, "lb:1+a:1,b:1", script, func(s *stage) {
+		s.ready()
+		s.kill("lb:1")
+		s.hold("blue")
+		s.do("lb:1> forget")
+		s.do("lb:1> hello sequence=2 key=green:1")
+		s.pass(2 * backoffLast)
+		s.do("b:1> now notice a:1")
+		s.saw("b:1")
+		s.hold("green")
+		if got := s.saw("lb:1", "acquire"); len(got) != 1 {
+			t.Errorf("the listed address got %+v, want the second acquire", got)
+		}
 	})
 }
 

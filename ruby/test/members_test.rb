@@ -2,13 +2,11 @@
 
 require_relative "scripted"
 
-# How the client learns the members from the leader, and when it dials them.
-class MembersTest < Minitest::Test
+# Scripted servers that name their members.
+module NamedMembers
   include Scripted
-  parallelize_me!
 
   DIE = "on connect always: cut\nnow cut"
-  LONG_NAMES = %w[a b c].map { "#{_1 * 200}.invalid:1" }.freeze
 
   def naming(*addresses) = %(raw "P#{addresses.join(" ")}\\n")
 
@@ -30,6 +28,14 @@ class MembersTest < Minitest::Test
     server.say(DIE)
     sessions_of(made, 0)
   end
+end
+
+# How the client learns the members from the leader, and when it dials them.
+class MembersTest < Minitest::Test
+  include NamedMembers
+  parallelize_me!
+
+  LONG_NAMES = %w[a b c].map { "#{_1 * 200}.invalid:1" }.freeze
 
   def test_an_open_connection_learns_of_new_members
     former = member
@@ -99,6 +105,22 @@ class MembersTest < Minitest::Test
     assert_empty exchange_of(made).members.sessions
     clock.advance(Ticketing::Discovery::VACATED_SECONDS)
     assert_equal "key", made.acquire("key", 20, 30, 0).key
+    sessions_of(made, 2)
+    assert_empty roster_of(made).addresses # the successor has named no members, like a standalone node
+  end
+
+  def test_the_former_cluster_is_left_when_the_list_leads_to_another
+    blue = member
+    balancer = server("hello key=#{blue.address}; #{naming(blue.address)}")
+    made = connected(balancer)
+    name_members(balancer, made, blue.address)
+    kill(balancer, made)
+    clock.run
+    made.acquire("blue", 20, 30, 0)
+    balancer.say("forget\nhello sequence=2 key=green:1")
+    wait_until("the end of the former cluster's connection") { open_connections(blue).empty? }
+    made.acquire("green", 20, 30, 0)
+    assert_equal ["green"], acquires(balancer, 1).map { _1["key"] }
   end
 
   def test_a_load_balancer_is_reconnected_without_the_members
@@ -141,6 +163,25 @@ class MembersTest < Minitest::Test
     end
   end
 
+  def test_any_members_frame_is_read_or_refused
+    random = Random.new(1)
+    pieces = ["a:1", " ", "[::1]:2", "\n", "\0", "\xff".b, ":", "x" * 700, "tcp://", "\xff\xfe".b, "\xef\xbb\xbf".b].map(&:b)
+    2000.times do
+      roster = Ticketing::Roster.new([])
+      frame = ["P", *Array.new(random.rand(12)) { pieces.sample(random: random) }, "\n"].join.b
+      Ticketing::Frames::Reader.new.feed(frame) { |reply| roster.update(reply.text, Ticketing::Hello::BASE) }
+      assert roster.addresses.all?(/\A[!-~]+:\d+\z/), frame.inspect
+    rescue Ticketing::ConnectionEnded => error
+      assert_match(/protocol error/, error.message)
+    end
+  end
+end
+
+# The same in programs of their own.
+class MembersProcessTest < Minitest::Test
+  include NamedMembers
+  parallelize_me!
+
   def test_a_forked_child_inherits_the_members
     heir = member
     leader = leader_of(heir.address)
@@ -154,16 +195,25 @@ class MembersTest < Minitest::Test
     assert_equal ["child"], acquires(heir).map { _1["key"] }
   end
 
-  def test_any_members_frame_is_read_or_refused
-    random = Random.new(1)
-    pieces = ["a:1", " ", "[::1]:2", "\n", "\0", "\xff".b, ":", "x" * 700, "tcp://", "\xff\xfe".b, "\xef\xbb\xbf".b].map(&:b)
-    2000.times do
-      roster = Ticketing::Roster.new([])
-      frame = ["P", *Array.new(random.rand(12)) { pieces.sample(random: random) }, "\n"].join.b
-      Ticketing::Frames::Reader.new.feed(frame) { |reply| roster.update(reply.text, Ticketing::Hello::BASE) }
-      assert roster.addresses.all?(/\A[!-~]+:\d+\z/), frame.inspect
-    rescue Ticketing::ConnectionEnded => error
-      assert_match(/protocol error/, error.message)
-    end
+  def test_a_broker_survives_a_lack_of_descriptors_while_it_seeks
+    leader = leader_of("127.0.0.1:1")
+    leader.say("on join: granted\non join: cut")
+    output = ruby(<<~RUBY, leader.address)
+      broker = Ticketing::TicketBroker.new([ARGV[0], "127.0.0.1:2"])
+      broker.acquire("first", 20, 30, 0).release
+      def (Ticketing::Bell).new = raise(Errno::EMFILE)
+      broker.acquire("second", 5, 30, 0) { puts "granted" }
+    RUBY
+    assert_includes output, "granted"
+  end
+
+  def test_a_signal_handler_can_make_a_broker
+    output = ruby(<<~RUBY, member.address)
+      made = Queue.new
+      trap("USR1") { made << Ticketing::TicketBroker.new(ARGV[0]) }
+      Process.kill("USR1", Process.pid)
+      made.pop.acquire("key", 20, 30, 0) { puts "granted" }
+    RUBY
+    assert_includes output, "granted"
   end
 end

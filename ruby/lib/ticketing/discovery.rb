@@ -6,6 +6,7 @@ module Ticketing
   class Discovery # :nodoc:
     # The most links to advertised addresses.
     LINKS = 8
+    STRANGER = "it is not a member of this cluster"
     # How long the known addresses get to reconnect before the other members are dialed. While a member is connected, they get
     # Members::ELECTION_SECONDS, because it will name the next leader.
     SEEK_SECONDS = 0.5
@@ -34,12 +35,13 @@ module Ticketing
     def leader_named(speaker, address)
       @hint = address
       @hinted_by = speaker.hello
+      end_strangers
       follow(address) unless listed?(address) || speaker.named?(address)
     end
 
     # Raises if the server is outside the cluster: behind NAT or a port forward, or at an address that was reused.
     def verify(server, hello)
-      raise ConnectionEnded, "it is not a member of this cluster" if stranger?(server, hello)
+      raise ConnectionEnded, STRANGER if stranger?(server, hello)
     end
 
     # Checks the +listed+ servers while a leader is connected, and otherwise prepares links to the other members. See #may_dial?.
@@ -50,6 +52,7 @@ module Ticketing
         @lost_at ||= Clock.now
         @roster.addresses.each { |address| seek(address) }
       else
+        @roster.forget if @lost_at && succeeded? # the successor may never name its members
         @lost_at = nil
         @roster.check(listed) { |warning| @exchange.warn(warning) }
       end
@@ -80,7 +83,9 @@ module Ticketing
     def listed?(address) = @config.addresses.include?(address)
     def link_to(address) = @links.find { |link| link.address == address }
     def hinted?(link) = link.address == @hint && !link.server.standby
-    def leaderless? = @sessions.none? { |session| session.hello.leading? || !session.hello.reported? }
+    def issuers = @sessions.map(&:hello).select { |hello| hello.leading? || !hello.reported? }
+    def leaderless? = issuers.empty?
+    def succeeded? = issuers.none? { |hello| hello.confirms?(@roster.hello) }
     def lost_for?(seconds) = !@lost_at.nil? && Clock.now >= @lost_at + seconds
     def sought?(address) = @roster.include?(address) && leaderless?
 
@@ -89,6 +94,12 @@ module Ticketing
 
       changed = !server.pinned.nil? && !hello.confirms?(server.pinned)
       changed || hello.conflicts?(@hinted_by)
+    end
+
+    # The members of a former cluster could otherwise lead the client back there.
+    def end_strangers
+      strangers = @sessions.select { |session| stranger?(session.server, session.hello) }
+      strangers.each { |session| session.abort(ConnectionEnded.new(STRANGER)) }
     end
 
     def follow(address)
@@ -109,6 +120,8 @@ module Ticketing
 
       link = add(address)
       link.server.pinned = @roster.hello if link
+    rescue SystemCallError, ThreadError
+      nil # out of descriptors or threads, which must not end the calling link; the next review tries again
     end
 
     # Returns a new link on standby, or nil if none is allowed or needed.
@@ -118,8 +131,8 @@ module Ticketing
 
       link = Link.new(@exchange, Server.new(address), @config)
       link.server.standby = true
-      @links << link
       link.start
+      @links << link
       link
     end
   end

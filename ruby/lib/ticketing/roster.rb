@@ -30,6 +30,12 @@ module Ticketing
       @advertised |= addresses & @listed
     end
 
+    # Drops the members, because their cluster has a successor.
+    def forget
+      @addresses = []
+      @advertised = []
+    end
+
     def include?(address) = @addresses.include?(address)
 
     # Whether this listed address was a member's, and is no longer.
