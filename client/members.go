@@ -87,6 +87,10 @@ func (s *session) endSearch() {
 		for _, n := range s.nodes[:s.listed] {
 			n.advertised = false
 		}
+		addr := s.node.addr
+		s.running.Go(func() { // ends with the write, which must not hold mu
+			s.logger.Warn("ticketing: a listed address now leads to another cluster, whose tokens may be lower", "addr", addr)
+		})
 	}
 	s.roster.lost = 0
 }

@@ -129,6 +129,9 @@ func TestSuccessorAtAVacatedAddressIsAcceptedInTheEnd(t *testing.T) {
 		s.saw("a:1")
 		_, err := s.acquire("again", Wait(5*time.Second))
 		s.is(err)
+		if log := s.logged(); strings.Count(log, "now leads to another cluster") != 1 {
+			t.Errorf("want one warning of the successor in %s", log)
+		}
 	})
 }
 

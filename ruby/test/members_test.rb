@@ -96,7 +96,7 @@ class MembersTest < Minitest::Test
 
   def test_another_cluster_at_a_vacated_address_is_accepted_only_in_the_end
     leader = leader_of
-    made = connected(leader)
+    made = connected(leader, logger: said = Said.new)
     name_members(leader, made, leader.address)
     name_members(leader, made, server(DIE).address)
     leader.say("hello sequence=2\nnow cut")
@@ -107,6 +107,7 @@ class MembersTest < Minitest::Test
     assert_equal "key", made.acquire("key", 20, 30, 0).key
     sessions_of(made, 2)
     assert_empty roster_of(made).addresses # the successor has named no members, like a standalone node
+    wait_until("a warning of the successor") { said.any?(/now leads to another cluster/) }
   end
 
   def test_the_former_cluster_is_left_when_the_list_leads_to_another

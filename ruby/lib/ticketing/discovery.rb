@@ -52,7 +52,7 @@ module Ticketing
         @lost_at ||= Clock.now
         @roster.addresses.each { |address| seek(address) }
       else
-        @roster.forget if @lost_at && succeeded? # the successor may never name its members
+        follow_successor if @lost_at && succeeded?
         @lost_at = nil
         @roster.check(listed) { |warning| @exchange.warn(warning) }
       end
@@ -79,6 +79,11 @@ module Ticketing
     def vacated?(address) = @roster.vacated?(address) && !lost_for?(VACATED_SECONDS)
 
     private
+
+    def follow_successor
+      @roster.forget # the successor may never name its members
+      @exchange.warn("a listed address now leads to another cluster, whose tokens may be lower")
+    end
 
     def listed?(address) = @config.addresses.include?(address)
     def link_to(address) = @links.find { |link| link.address == address }
