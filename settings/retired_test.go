@@ -11,6 +11,7 @@ func TestRetiredComment(t *testing.T) {
 		"token #retired":              {Name: nameless, Retired: true},
 		"token shop sale/\t# Retired": {Name: "shop", Prefixes: []string{"sale/"}, Retired: true},
 		"token shop # 2026 # retired": {Name: "shop", Retired: true},
+		"token shop # retired 2027":   {Name: "shop", Retired: true},
 		"token shop # not retired":    {Name: "shop"},
 		"token retired":               {Name: "retired"},
 		`token shop "#retired"`:       {Name: "shop", Prefixes: []string{"#retired"}},

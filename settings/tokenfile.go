@@ -14,8 +14,8 @@ import (
 // prefixSeparator is a comma that clearly ends a key prefix. Other commas may be part of a key.
 var prefixSeparator = regexp.MustCompile(`([/:*"']),`)
 
-// retiredComment, at the end of a client's line, marks its token as retired. It is a comment so that every release accepts the line.
-var retiredComment = regexp.MustCompile(`(?i)\s#\s*retired$`)
+// retiredComment, in the comment of a client's line, marks its token as retired. It is a comment so that every release accepts the line.
+var retiredComment = regexp.MustCompile(`(?i)\s#\s*retired\b`)
 
 // readClients reads CLIENT_TOKENS_FILE. A file without tokens is an error, so that it cannot turn authentication off.
 func readClients(path string) (clients []Client, warnings []string, err error) {

@@ -43,7 +43,7 @@ type Client struct {
 	Token    Secret
 	Name     string   // of whoever has the token; "-": none
 	Prefixes []string // beginnings of the keys that it may use; none: all keys
-	Retired  bool     // its line ends with the comment "# retired": the token works, but the log names who still uses it
+	Retired  bool     // its line has the comment "# retired": the token works, but the log names who still uses it
 }
 
 // nameless is the name of clients that have none.
