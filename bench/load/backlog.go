@@ -110,6 +110,18 @@ func (c *Crowd) sendResumable(k *conn, actor int32) {
 	c.backlog.unacknowledged++
 }
 
+// freeBuffers gives up the write buffers once the backlog is sent. Each would otherwise keep the size of a full window.
+func (c *Crowd) freeBuffers() {
+	if !c.resumable() || len(c.backlog.turns) > 0 {
+		return
+	}
+	for _, k := range c.conns {
+		if k != nil && len(k.out)+len(k.wire) == 0 {
+			k.out, k.wire = nil, nil
+		}
+	}
+}
+
 // acknowledge takes the actor's acquire out of the windows.
 func (c *Crowd) acknowledge(k *conn, a *actor) {
 	if a.unacknowledged {

@@ -74,6 +74,27 @@ func TestDueAcquiresShareAWrite(t *testing.T) {
 	}
 }
 
+func TestBurstLeavesNoWriteBuffer(t *testing.T) {
+	c := unanswered(t, 1, connWindow)
+	c.start = c.start.Add(-2 * time.Second) // a sweep is due
+	step(t, c, 0)
+	if k := c.conns[0]; k.line.sent != connWindow || cap(k.out) != 0 {
+		t.Errorf("%d were sent, and a buffer of %d bytes is left", k.line.sent, cap(k.out))
+	}
+}
+
+func TestStartEndsAPauseOfTheEarlierClock(t *testing.T) {
+	c := unanswered(t, 1, 1)
+	c.backlog.pausedUntil = time.Hour
+	if err := c.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	step(t, c, 0)
+	if c.UnderWay() != 1 {
+		t.Error("the acquire was not sent")
+	}
+}
+
 func TestLostConnectionKeepsItsAcquiresInOrder(t *testing.T) {
 	c := unanswered(t, 1, connWindow+5)
 	step(t, c, 0)

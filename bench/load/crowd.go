@@ -144,6 +144,7 @@ func (c *Crowd) Start(ctx context.Context) error {
 	}
 	c.start, c.at = time.Now(), 0
 	c.lookout.heard, c.lookout.until = 0, 0
+	c.backlog.pausedUntil = 0
 	c.redial.hurry()
 	return nil
 }
@@ -412,6 +413,7 @@ func (c *Crowd) Step(timeout time.Duration) error {
 	}
 	if c.at-c.swept > time.Second {
 		c.sweep()
+		c.freeBuffers()
 		c.swept = c.at
 	}
 	for _, t := range []timers{c.timers, c.late} {
