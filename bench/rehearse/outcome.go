@@ -236,7 +236,7 @@ func (o *Outcome) buyers() string {
 
 func (o *Outcome) seats() string {
 	text := fmt.Sprintf("%s sold of %s", grouped(o.Sold), grouped(o.Stock))
-	if o.Sold < o.Stock && o.TurnedAway > 0 {
+	if o.Passed && o.Sold < o.Stock && o.TurnedAway > 0 {
 		text += fmt.Sprintf("; %s unsold in %s of %s sections, because each buyer tries only one section, and those had too few buyers",
 			grouped(o.Stock-o.Sold), grouped(o.OpenSections), grouped(o.Sections))
 	}

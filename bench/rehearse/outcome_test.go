@@ -77,11 +77,15 @@ func TestLateGeneratorWarnsAndPasses(t *testing.T) {
 }
 
 func TestUnsoldSeatsAreExplained(t *testing.T) {
-	out := Outcome{Stock: 4000, Sold: 3993, TurnedAway: 1007, Sections: 64, OpenSections: 2}
+	out := Outcome{Passed: true, Stock: 4000, Sold: 3993, TurnedAway: 1007, Sections: 64, OpenSections: 2}
 	if got := out.seats(); !strings.Contains(got, "7 unsold in 2 of 64 sections, because each buyer tries only one section") {
 		t.Error(got)
 	}
-	out.Sold = out.Stock
+	out.Passed = false // buyers may still have been waiting for those seats
+	if got := out.seats(); got != "3,993 sold of 4,000" {
+		t.Error(got)
+	}
+	out.Passed, out.Sold = true, out.Stock
 	if got := out.seats(); got != "4,000 sold of 4,000" {
 		t.Error(got)
 	}
