@@ -393,14 +393,14 @@ func TestTheOldestUnauthenticatedMakesRoom(t *testing.T) {
 	member.grant(2, 1, 9, "l")
 }
 
-// 1.8: from the 11th wrong digest of an address within a minute its next challenges come 0.5 s late, doubling; other
+// 1.8: if a token is short, from the 11th wrong digest of an address within a minute its next challenges come 0.5 s late, doubling; other
 // addresses and open servers are not touched.
 func TestWrongDigestsHoldChallengesBack(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("loopback has one address here, and the test needs three")
 	}
 	t.Parallel()
-	in := start(t, "CLIENT_TOKENS="+goodToken)
+	in := start(t, "CLIENT_TOKENS="+goodToken+",short-token")
 	from := func(local string) net.Conn {
 		d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(local)}}
 		conn, err := d.Dial("tcp", in.addr["v1"])
