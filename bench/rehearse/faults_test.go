@@ -119,6 +119,8 @@ func TestBurstCatchesInjectedBugs(t *testing.T) {
 			defer p.Kill()
 			o := sale(t)
 			o.Stage.Target, o.Arrive, o.Die, o.patience = load.Target{Addr: p.Addr}, Burst, 0, 0
+			// The double grant strikes only now and then, and only while nobody waits. In a burst, each key has one such moment.
+			o.Sections, o.Hold = 500, 20*time.Millisecond
 			out, err := Drill(t.Context(), o)
 			caught := func(broken string) bool { return strings.HasPrefix(broken, string(rule)) }
 			if !errors.Is(err, ErrFailed) || !slices.ContainsFunc(out.Broken, caught) {
