@@ -7,6 +7,10 @@ import (
 	"github.com/ticketing-go/ticketing/codec"
 )
 
+// refusalDelay postpones the refusal of an address that keeps failing, while its challenges are not held back. Upstream's 0.3
+// reconnects at once after a refusal, and would use up the ports of its host.
+const refusalDelay = 500 * time.Millisecond
+
 // prelude is what a session needs until it is authenticated.
 type prelude struct {
 	greeting  codec.Greeting
@@ -14,6 +18,7 @@ type prelude struct {
 	spared    bool // the challenge would have been held back if a token had been short
 	addr      netip.Addr
 	heldUntil time.Duration // when the challenge is due; 0: it is not held back
+	refuseAt  time.Duration // when the refusal of a wrong answer is due; 0: none is
 }
 
 // challenge sends the greeting. While some token is short, an address that has answered wrongly too often gets it later.
@@ -60,6 +65,9 @@ func (s *session) greet() {
 
 // answered takes bytes of the answer, and of requests right behind it.
 func (s *session) answered(buf []byte) {
+	if s.pre.refuseAt > 0 {
+		return
+	}
 	joined := s.pending() > 0
 	if joined {
 		s.keep(buf)
@@ -127,6 +135,11 @@ func (s *session) refuse(why failure) {
 		s.l.e.failures.Warn(s.pre.addr, "reason", failureNames[why])
 	}
 	s.discard()
+	if s.pre.spared {
+		s.pre.refuseAt = s.l.now + refusalDelay
+		s.l.wheel.add(s, s.pre.refuseAt)
+		return
+	}
 	s.end(s.wire.AppendRefused(nil))
 }
 

@@ -181,9 +181,9 @@ func TestHeldBack(t *testing.T) {
 
 var shortToken = []byte("fifteen letters")
 
-// failOften sends enough wrong answers for the longest delay, and fails the test if one of them is held back.
+// failOften sends enough wrong answers for the longest delay, and fails the test if a challenge is held back.
 func (r *rig) failOften(t *testing.T) {
-	for range 20 {
+	for range 15 {
 		c := r.dialWith("a mistyped token")
 		c.wantFrame("Eauth_failed")
 		c.Close()
@@ -201,6 +201,24 @@ func TestNobodyIsHeldBackWithoutAShortToken(t *testing.T) {
 	c.granted(1, "k")
 	if held := r.e.Stats().Held; held > 0 {
 		t.Error("the valid token was held back")
+	}
+}
+
+// A client that reconnects at once must not spin, and a second answer must not undo the first.
+func TestAnAddressThatKeepsFailingIsRefusedLate(t *testing.T) {
+	r := start(t, func(c *Config, _ *fakeHost) { c.Clients = clientsOf(twoTokens...) })
+	r.failOften(t)
+	c := r.raw()
+	right := c.digest(string(twoTokens[0]))
+	judged := func() uint64 { return r.e.Stats().HandshakeFailures[failureNames[failedAnswer]] }
+	before := judged()
+	began := time.Now()
+	c.send([]byte(strings.Repeat("A", len(right)-1) + "\n"))
+	until(t, "the answer is judged", 5*time.Second, func() bool { return judged() > before })
+	c.send(append(right, acquire(1, "k")...))
+	c.wantFrame("Eauth_failed")
+	if took := time.Since(began); took < refusalDelay {
+		t.Errorf("refused after %v", took)
 	}
 }
 

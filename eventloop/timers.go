@@ -84,6 +84,9 @@ func (s *session) check(now time.Duration) (due time.Duration, more bool) {
 			s.drop()
 			return 0, false
 		}
+		if s.pre.refuseAt > 0 {
+			return s.checkRefusal(now)
+		}
 		if s.pre.heldUntil > 0 && now >= s.pre.heldUntil {
 			s.greet()
 		}
@@ -105,6 +108,14 @@ func (s *session) check(now time.Duration) (due time.Duration, more bool) {
 		return s.deadline, s.state != gone
 	}
 	return 0, false
+}
+
+func (s *session) checkRefusal(now time.Duration) (due time.Duration, more bool) {
+	if now < s.pre.refuseAt {
+		return s.pre.refuseAt, true
+	}
+	s.end(s.wire.AppendRefused(nil))
+	return s.deadline, s.state != gone
 }
 
 func (s *session) checkServing(now time.Duration) (due time.Duration, more bool) {

@@ -113,7 +113,7 @@ func TestRotationAsInTheManual(t *testing.T) {
 			d = spawn(t, given...)
 		}
 		status := "http://" + d.admin + "/status"
-		for range 20 {
+		for range 15 { // enough for the longest delay
 			if _, err := d.login(t, "3", former); err == nil {
 				t.Fatal("the removed token is accepted")
 			}
