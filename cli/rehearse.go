@@ -173,7 +173,7 @@ func (w *World) drillCommand() *cobra.Command {
 	set.Lookup("seed").DefValue = "0"
 	times(c, map[string]*time.Duration{"over": &o.Over, "hold": &o.Hold, "lease": &o.Lease, "wait": &o.Wait, "kill-leader": &f.stage.KillLeader},
 		map[string]string{"over": "period over which buyers arrive (ramp, poisson)", "hold": "mean time that a buyer holds the lock", "lease": "lease of each lock",
-			"wait": "maximum wait per acquire; a buyer that times out retries", "kill-leader": "kill the leader at this interval; requires --nodes 3 or 5"})
+			"wait": "maximum wait per acquire, cut to 255s without the protocol's extensions; a buyer that times out retries", "kill-leader": "kill the leader at this interval; requires --nodes 3 or 5"})
 	addRoomDefault(set.Lookup("buyers"), "enough to keep the queue full")
 	addRoomDefault(set.Lookup("connections"), fmt.Sprintf("%d, or %d for browsers", room.Conns, rehearse.MaxConns))
 	addRoomDefault(set.Lookup("over"), room.Over.String())

@@ -103,7 +103,7 @@ func (c *Crowd) sendResumable(k *conn, actor int32) {
 		c.resumed++
 	}
 	age := c.at - a.sent
-	wait := max(time.Millisecond, time.Duration(a.wait)*time.Second-age)
+	wait := max(time.Millisecond, c.waitOf(a.wait)-age)
 	k.out = frames.AppendTimed(k.out, wait, a.lease, age, uint64(a.tries)<<32|uint64(actor), a.place, c.keys[a.key])
 	a.unacknowledged = true
 	k.unacknowledged++

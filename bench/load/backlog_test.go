@@ -1,10 +1,13 @@
 package load
 
 import (
+	"bytes"
 	"io"
 	"net"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/bench/frames"
 )
 
 // arrivals is a Player whose actors each acquire once.
@@ -147,5 +150,25 @@ func TestOverdueAcquireIsFoundBehindALongerWait(t *testing.T) {
 	c.at += time.Second + overdue
 	if actor := c.overdueAcquire(c.conns[0]); actor != 1 {
 		t.Errorf("actor %d is overdue, want 1", actor)
+	}
+}
+
+func TestExtendedWaitIsSentAndAwaited(t *testing.T) {
+	c := unanswered(t, 1, 1)
+	c.ExtendWaits(time.Hour - 255*time.Second)
+	c.at = c.now()
+	c.Acquire(0, 0, 255, 1)
+	c.sendBacklog()
+	k := c.conns[0]
+	if want := frames.AppendTimed(nil, time.Hour, 1, 0, 1<<32, 0, "key"); !bytes.Equal(k.out, want) {
+		t.Errorf("sent %x, want %x", k.out, want)
+	}
+	c.at += time.Hour
+	if c.overdueAcquire(k) != none {
+		t.Error("the acquire is overdue before its wait has ended")
+	}
+	c.at += overdue + time.Millisecond
+	if c.overdueAcquire(k) != 0 {
+		t.Error("the acquire is not overdue after its wait")
 	}
 }

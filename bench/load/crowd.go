@@ -68,6 +68,7 @@ type Crowd struct {
 	resumed int
 
 	leastWait uint8           // of all acquires so far, in seconds
+	extraWait time.Duration   // see ExtendWaits
 	onQueued  func(actor int) // nil: nobody is told
 }
 
@@ -381,7 +382,7 @@ func (c *Crowd) record(k *conn, actor int32, o history.Outcome, answer Answer) {
 	if c.log != nil {
 		a := &c.actors[actor]
 		op := history.Op{Kind: history.Acquire, Key: c.keys[a.key], Owner: uint64(a.tries)<<32 | uint64(actor), Token: a.token,
-			Wait: time.Duration(a.wait) * time.Second, Lease: time.Duration(a.lease) * time.Second, Call: a.sent, Return: c.at,
+			Wait: c.waitOf(a.wait), Lease: time.Duration(a.lease) * time.Second, Call: a.sent, Return: c.at,
 			Queued: a.queued, Session: int32(k.index), Node: k.node, Outcome: o}
 		if a.releasing {
 			op.Kind, op.Wait, op.Lease = history.Release, 0, 0

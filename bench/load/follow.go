@@ -260,9 +260,9 @@ func (c *Crowd) overdueAcquire(k *conn) int32 {
 		waited := c.at - a.sent - overdue
 		switch {
 		case a.releasing:
-		case waited > time.Duration(a.wait)*time.Second:
+		case waited > c.waitOf(a.wait):
 			return actor
-		case waited <= time.Duration(c.leastWait)*time.Second:
+		case waited <= c.waitOf(c.leastWait):
 			return none
 		}
 	}

@@ -70,6 +70,19 @@ func readReply(stream net.Conn) (frames.Reply, error) {
 	}
 }
 
+// ExtendWaits makes each resumable acquire wait longer than the 255 s that Acquire can express. Other acquires are not affected.
+// It must be called before the first Acquire.
+func (c *Crowd) ExtendWaits(by time.Duration) { c.extraWait = by }
+
+// waitOf returns the whole wait of an acquire for which Acquire was given seconds.
+func (c *Crowd) waitOf(seconds uint8) time.Duration {
+	wait := time.Duration(seconds) * time.Second
+	if c.resumable() {
+		wait += c.extraWait
+	}
+	return wait
+}
+
 // Resumed returns how many acquires were re-sent on a new connection.
 func (c *Crowd) Resumed() int { return c.resumed }
 

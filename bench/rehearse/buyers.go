@@ -203,7 +203,7 @@ func (b *buyers) send(k int) {
 			from = &s.line
 		}
 		i := int((*from)[0])
-		if !b.Acquire(i, int(b.each[i].section), uint8(b.o.Wait/time.Second), uint8(b.o.Lease/time.Second)) {
+		if !b.Acquire(i, int(b.each[i].section), uint8(min(b.o.Wait, longestPlainWait)/time.Second), uint8(b.o.Lease/time.Second)) {
 			b.pause(k)
 			return
 		}

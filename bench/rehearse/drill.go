@@ -44,6 +44,12 @@ var ErrFailed = errors.New("the service broke a promise")
 // ErrOptions is an option out of its range.
 var ErrOptions = errors.New("bad option")
 
+// The longest waits of a buyer, and of an acquire that is not resumable.
+const (
+	longestWait      = 24 * time.Hour
+	longestPlainWait = 255 * time.Second
+)
+
 // DrillOptions say what an on-sale looks like. The zero value of a field stands for the default that Drill's flags name.
 type DrillOptions struct {
 	Stage    Stage
@@ -55,7 +61,7 @@ type DrillOptions struct {
 	Over     time.Duration // in which they arrive (ramp, Poisson)
 	Hold     time.Duration // of a key, on average
 	Lease    time.Duration // whole seconds
-	Wait     time.Duration // whole seconds; who is told T comes again
+	Wait     time.Duration // whole seconds; a buyer retries after it, or after 255 s if the server has no resumable acquires
 	Die      float64       // share of the buyers that die while they hold a key
 	Seed     uint64
 	Output   Output
@@ -67,7 +73,7 @@ type DrillOptions struct {
 // DrillDefaults is the sale that the documents speak of.
 func DrillDefaults() DrillOptions {
 	return DrillOptions{Buyers: 1_000_000, Sections: 64, Conns: 1000, Arrive: Ramp, Over: 20 * time.Second, Hold: time.Millisecond,
-		Lease: 5 * time.Second, Wait: 255 * time.Second, Die: 0.00002, Seed: rand.Uint64(), patience: 30 * time.Second}
+		Lease: 5 * time.Second, Wait: time.Hour, Die: 0.00002, Seed: rand.Uint64(), patience: 30 * time.Second}
 }
 
 func (o *DrillOptions) check() error {
@@ -87,8 +93,8 @@ func (o *DrillOptions) check() error {
 		return badOption("--over and --hold must not be negative")
 	case o.Lease < time.Second || o.Lease > 250*time.Second || o.Lease%time.Second != 0:
 		return badOption("--lease must be whole seconds from 1 to 250, not %v", o.Lease)
-	case o.Wait < time.Second || o.Wait > 255*time.Second || o.Wait%time.Second != 0:
-		return badOption("--wait must be whole seconds from 1 to 255, not %v", o.Wait)
+	case o.Wait < time.Second || o.Wait > longestWait || o.Wait%time.Second != 0:
+		return badOption("--wait must be whole seconds from 1s to %v, not %v", longestWait, o.Wait)
 	case o.Hold*4 > o.Lease:
 		return badOption("--hold %v is too long for --lease %v; shorten the hold or lengthen the lease", o.Hold, o.Lease)
 	case o.Die < 0 || o.Die > 0.5:
@@ -146,6 +152,7 @@ func Drill(ctx context.Context, o DrillOptions) (*Outcome, error) {
 	}
 	defer crowd.Close()
 	resumable := crowd.UseResumable()
+	crowd.ExtendWaits(max(0, o.Wait-longestPlainWait))
 	servers, err := service.watchWaiters(o.Admin)
 	if err != nil {
 		return nil, err

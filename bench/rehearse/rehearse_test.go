@@ -256,6 +256,7 @@ func TestBadOptions(t *testing.T) {
 		"--arrive":    func(o *DrillOptions) { o.Arrive = "all at once" },
 		"lease":       func(o *DrillOptions) { o.Lease = 1500 * time.Millisecond },
 		"wait":        func(o *DrillOptions) { o.Wait = 0 },
+		"--wait":      func(o *DrillOptions) { o.Wait = longestWait + time.Second },
 		"hold":        func(o *DrillOptions) { o.Hold = time.Hour },
 		"--die":       func(o *DrillOptions) { o.Die = 2 },
 		"leader":      func(o *DrillOptions) { o.Stage.KillLeader = 30 * time.Second },
