@@ -18,6 +18,7 @@ type Monitor struct {
 	greatest []uint64
 	report   Report
 	now      time.Duration
+	woke     time.Duration // the end of the last long gap between operations
 }
 
 // watched is what a Monitor knows of a key.
@@ -62,9 +63,13 @@ func (m *Monitor) Stray(what string) { m.report.add(Stray, "%s", what) }
 
 // Add takes an operation that has ended.
 func (m *Monitor) Add(op Op) {
+	before := m.now
 	m.now = max(m.now, op.Call)
 	if op.Return != Never {
 		m.now = max(m.now, op.Return)
+	}
+	if m.now-before > m.limits.NoticeDead {
+		m.woke = m.now
 	}
 	m.report.Ops++
 	m.report.Outcomes[op.Outcome]++
@@ -160,7 +165,8 @@ func (m *Monitor) released(k *watched, op Op) {
 func (m *Monitor) settle(k *watched, all bool) {
 	for len(k.open) > 0 {
 		h := &k.open[0]
-		over := h.Return + h.Lease + m.limits.NoticeDead + m.limits.Change
+		// After a pause of the clients, the reply to a release in time may still be unread.
+		over := max(h.Return+h.Lease, m.woke) + m.limits.NoticeDead + m.limits.Change
 		if !all && h.release.Kind == 0 && m.now < over {
 			return
 		}

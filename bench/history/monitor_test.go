@@ -74,3 +74,18 @@ func TestMonitorOfTimeouts(t *testing.T) {
 		}
 	}
 }
+
+// The clients pause after the first holder has sent its release. The second holder's lease ends meanwhile.
+func TestMonitorAfterAPauseOfTheClients(t *testing.T) {
+	const lease, pause = 5 * time.Second, 8 * time.Second
+	for released, want := range map[time.Duration]bool{time.Millisecond: true, 4 * time.Second: false} { // order does not matter
+		m := NewMonitor(0, DefaultLimits())
+		m.Add(Op{Kind: Acquire, Key: "k", Token: 1, Lease: lease, Outcome: Granted})
+		m.Add(Op{Kind: Acquire, Key: "k", Token: 2, Lease: lease, Return: pause, Outcome: Granted})
+		m.Add(Op{Kind: Release, Key: "k", Token: 1, Call: released, Return: pause, Outcome: Released})
+		m.Add(Op{Kind: Release, Key: "k", Token: 2, Call: pause, Return: pause, Outcome: NotHeld})
+		if r := m.End(); r.OK() != want {
+			t.Errorf("first release after %v: violations %v", released, r.Violations)
+		}
+	}
+}
