@@ -172,3 +172,16 @@ func TestExtendedWaitIsSentAndAwaited(t *testing.T) {
 		t.Error("the acquire is not overdue after its wait")
 	}
 }
+
+func TestFailoverIsNoLag(t *testing.T) {
+	c := unanswered(t, 1, 1)
+	step(t, c, 0)
+	if c.lag.slept != 0 {
+		t.Errorf("the clock stopped for %v in a step without a wait", c.lag.slept)
+	}
+	c.drop(c.conns[0])
+	step(t, c, 0)
+	if c.lag.slept == 0 {
+		t.Error("the clock ran while the connection was down")
+	}
+}

@@ -425,11 +425,16 @@ func (c *Crowd) Step(timeout time.Duration) error {
 	if c.redial.dialing() || c.at < c.lookout.until {
 		timeout = min(timeout, redialPoll)
 	}
-	c.lag.expected = c.at + timeout
+	began := c.at
+	c.lag.expected = began + timeout
 	if err := c.poll(timeout, c); err != nil {
 		return err
 	}
-	c.lag.slept += c.slept
+	if c.failingOver() {
+		c.lag.slept += c.now() - began
+	} else {
+		c.lag.slept += c.slept
+	}
 	return c.flushAll()
 }
 

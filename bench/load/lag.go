@@ -8,7 +8,7 @@ import (
 const never = time.Duration(math.MaxInt64)
 
 // lag measures how late the generator is through its own fault. An acquire in the backlog may also be waiting for the server. The
-// generator then sleeps, so the backlog is timed by a clock that stops during its sleep.
+// generator then sleeps, so the backlog is timed by a clock that stops during its sleep, and during a failover.
 type lag struct {
 	longest  time.Duration
 	slept    time.Duration // in all
@@ -19,6 +19,11 @@ type lag struct {
 // Lag returns the longest delay that the generator has caused, in sending a request or in looking at the replies. Time in which it
 // only waited for the server does not count.
 func (c *Crowd) Lag() time.Duration { return c.lag.longest }
+
+// failingOver reports whether the crowd is reconnecting, or is asking the members for a new leader.
+func (c *Crowd) failingOver() bool {
+	return len(c.redial.due) > 0 || c.redial.dialing() || c.at < c.lookout.until
+}
 
 func (l *lag) note(delay time.Duration) { l.longest = max(l.longest, delay) }
 
