@@ -149,7 +149,7 @@ func Bench(ctx context.Context, o BenchOptions) (*load.Result, error) {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case err != nil:
-		return nil, fmt.Errorf("%w%s", err, service.hint(o.Conns))
+		return nil, fmt.Errorf("%w%s", err, service.hint(o.Conns, err))
 	case len(r.Violations) > 0:
 		err = fmt.Errorf("%w: %s", ErrFailed, r.Violations[0])
 	case r.Void != "":

@@ -50,6 +50,9 @@ const (
 	longestPlainWait = 255 * time.Second
 )
 
+// seeds keeps a default seed exact in programs that read JSON numbers as floats.
+const seeds = 1 << 53
+
 // DrillOptions say what an on-sale looks like. The zero value of a field stands for the default that Drill's flags name.
 type DrillOptions struct {
 	Stage    Stage
@@ -73,7 +76,7 @@ type DrillOptions struct {
 // DrillDefaults is the sale that the documents speak of.
 func DrillDefaults() DrillOptions {
 	return DrillOptions{Buyers: 1_000_000, Sections: 64, Conns: 1000, Arrive: Ramp, Over: 20 * time.Second, Hold: time.Millisecond,
-		Lease: 5 * time.Second, Wait: time.Hour, Die: 0.00002, Seed: rand.Uint64(), patience: 30 * time.Second}
+		Lease: 5 * time.Second, Wait: time.Hour, Die: 0.00002, Seed: rand.Uint64N(seeds), patience: 30 * time.Second}
 }
 
 func (o *DrillOptions) check() error {
@@ -148,7 +151,7 @@ func Drill(ctx context.Context, o DrillOptions) (*Outcome, error) {
 	monitor := history.NewMonitor(0, history.DefaultLimits())
 	crowd, err := load.NewCrowd(service.target, o.Conns, o.Buyers, keys, monitor)
 	if err != nil {
-		return nil, fmt.Errorf("%w%s", err, service.hint(o.Conns))
+		return nil, fmt.Errorf("%w%s", err, service.hint(o.Conns, err))
 	}
 	defer crowd.Close()
 	resumable := crowd.UseResumable()
@@ -158,9 +161,10 @@ func Drill(ctx context.Context, o DrillOptions) (*Outcome, error) {
 		return nil, err
 	}
 	defer servers.stop()
-	if advice := sizeAdvice(o.Buyers, servers.limit, resumable, service.fleet != nil); advice != "" && o.Output.Text != nil {
-		fmt.Fprintln(o.Output.Text, advice)
+	for _, err := range servers.unread {
+		o.Output.say("Warning: " + err.Error())
 	}
+	o.Output.say(sizeAdvice(o.Buyers, servers.limit, resumable, service.fleet != nil))
 	b := newBuyers(&o, crowd, rnd)
 	b.resumable = resumable
 	crowd.Play(b)
@@ -172,16 +176,19 @@ func Drill(ctx context.Context, o DrillOptions) (*Outcome, error) {
 	out := b.outcome(service, monitor)
 	out.PeakWaiters = servers.peak()
 	if errors.Is(err, errAway) {
-		err = blame(crowd, keys[0]+"/probe")
+		err = blame(crowd, keys[0]+"/probe", service)
 	}
 	out.err(err)
 	return out, errors.Join(o.Output.write(out), out.Err)
 }
 
 // blame says why a sale has stalled. It is errAway only if no member grants key, which is free.
-func blame(crowd *load.Crowd, key string) error {
+func blame(crowd *load.Crowd, key string, s *running) error {
 	if addr := crowd.Granting(key); addr != "" {
 		return fmt.Errorf("%w, although %s grants another key; check that the drill can reach the address that the leader advertises", errStalled, addr)
+	}
+	if s.fleet == nil && len(s.target.Others) == 0 {
+		return fmt.Errorf("%w; if it is one of a cluster, list every member in --servers, so that the drill can follow a new leader", errAway)
 	}
 	return errAway
 }

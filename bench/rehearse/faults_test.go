@@ -77,6 +77,35 @@ func TestDrillStartsBesideAFrozenMember(t *testing.T) {
 	}
 }
 
+func TestDrillStartsBesideADeadMember(t *testing.T) {
+	target, leader, follower := threeNodes(t)
+	follower.Kill()
+	o := sale(t)
+	o.Stage.Target, o.Buyers, o.Die = target, 100, 0
+	o.Admin = follower.Admin
+	if _, err := Drill(t.Context(), o); !errors.Is(err, ErrOptions) {
+		t.Errorf("without any metrics: %v", err)
+	}
+	o.Admin += "," + leader.Admin
+	said, out := drillAloud(t, o)
+	if out.PeakWaiters == nil || !strings.Contains(said, "Warning: cannot read the metrics at "+follower.Admin) {
+		t.Error(said)
+	}
+}
+
+func TestFullServerNamesItsLimit(t *testing.T) {
+	p, err := daemon.StartProduct(daemon.Options{Bin: build(t, daemon.Product), Env: []string{"MAX_CONNECTIONS=10"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Kill()
+	o := sale(t)
+	o.Stage.Target = load.Target{Addr: p.Addr}
+	if _, err := Drill(t.Context(), o); err == nil || !strings.Contains(err.Error(), "MAX_CONNECTIONS and each side's ulimit -n") {
+		t.Error(err)
+	}
+}
+
 func TestStalledSaleDoesNotBlameAServerThatGrants(t *testing.T) {
 	t.Parallel()
 	p, err := daemon.StartProduct(daemon.Options{Bin: build(t, daemon.Product)})

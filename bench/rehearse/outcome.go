@@ -177,7 +177,7 @@ func (o *Outcome) Text() string {
 	fmt.Fprintln(&b)
 	line("all queued", "%s", o.allQueued())
 	line("generator lag", "%s at most", seconds(o.Behind))
-	line("wait time", "p50 %s, p99 %s, max %s", seconds(o.WaitP50), seconds(o.WaitP99), seconds(o.WaitMax))
+	line("wait time", "%s", o.waitTime())
 	line("grants", "%s per second; longest pause %s", grouped(int(o.Rate)), seconds(o.Silence))
 	line("buyers", "%s", o.buyers())
 	line("seats", "%s", o.seats())
@@ -222,6 +222,14 @@ func (o *Outcome) allQueued() string {
 	return text
 }
 
+func (o *Outcome) waitTime() string {
+	text := fmt.Sprintf("p50 %s, p99 %s, max %s", seconds(o.WaitP50), seconds(o.WaitP99), seconds(o.WaitMax))
+	if o.Served+o.Died < o.Buyers {
+		text += "; without the buyers who were still waiting"
+	}
+	return text
+}
+
 // buyers accounts for every buyer.
 func (o *Outcome) buyers() string {
 	text := fmt.Sprintf("%s of %s served: %s got a seat, and %s found none left", grouped(o.Served), grouped(o.Buyers), grouped(o.Sold), grouped(o.TurnedAway))
@@ -262,6 +270,9 @@ func (o *Outcome) order() string {
 		return fmt.Sprintf("FIFO checked for %s buyers; this server does not support resumable acquires with the W frame", grouped(o.overtake))
 	}
 	checked := fmt.Sprintf("FIFO checked for all %s grants", grouped(o.Grants))
+	if o.Outside > 0 {
+		checked += ", from when each buyer was in the server"
+	}
 	if o.Resumed > 0 {
 		checked += fmt.Sprintf("; %s overtook a buyer that was reconnecting", grouped(o.Overtook))
 	}

@@ -96,3 +96,18 @@ func TestSecondsHaveNoExponent(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestOrderLeavesOutTheWaitOutside(t *testing.T) {
+	out := Outcome{Resumable: true, counts: counts{Grants: 30, Outside: 20}}
+	if got := out.order(); got != "FIFO checked for all 30 grants, from when each buyer was in the server" {
+		t.Error(got)
+	}
+}
+
+func TestDefaultSeedIsExactAsAFloat(t *testing.T) {
+	for range 100 {
+		if seed := DrillDefaults().Seed; uint64(float64(seed)) != seed {
+			t.Fatal(seed)
+		}
+	}
+}

@@ -187,3 +187,10 @@ func writeHistograms(file string, taken time.Time, all map[string]*hdrhistogram.
 	}
 	return os.WriteFile(file, []byte(text.String()), 0o644)
 }
+
+// say prints a line for people, unless it is empty.
+func (o *Output) say(line string) {
+	if line != "" && o.Text != nil {
+		fmt.Fprintln(o.Text, line)
+	}
+}

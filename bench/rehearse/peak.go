@@ -17,12 +17,14 @@ type waiterWatch struct {
 	limit     *int   // the lowest MAX_RESUMABLE_WAITERS of the servers; nil: unknown
 	allQueued func() // takes a sample at once, the first time that it is called
 	stop      func()
+	unread    []error // of the servers whose metrics could not be read at the start
 
 	mu   sync.Mutex
 	most *int
 }
 
-// watchWaiters watches the servers at the given admin addresses, and the temporary ones, until the watch is stopped.
+// watchWaiters watches the servers at the given admin addresses, and the temporary ones, until the watch is stopped. Some may
+// be down, but not all.
 func (r *running) watchWaiters(addresses string) (*waiterWatch, error) {
 	admins := strings.Fields(strings.ReplaceAll(addresses, ",", " "))
 	if r.fleet != nil {
@@ -34,12 +36,16 @@ func (r *running) watchWaiters(addresses string) (*waiterWatch, error) {
 	for _, addr := range admins {
 		metrics, err := w.sample(addr)
 		if err != nil {
-			return nil, fmt.Errorf("%w: cannot read the metrics at %s: %w", ErrOptions, addr, err)
+			w.unread = append(w.unread, fmt.Errorf("cannot read the metrics at %s: %w", addr, err))
+			continue
 		}
 		limit := int(metrics["ticketing_resumable_waiters_limit"])
 		if w.limit == nil || limit < *w.limit {
 			w.limit = &limit
 		}
+	}
+	if len(admins) > 0 && len(w.unread) == len(admins) {
+		return nil, fmt.Errorf("%w: %w", ErrOptions, w.unread[0])
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	queued := make(chan struct{})

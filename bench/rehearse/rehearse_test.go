@@ -146,6 +146,8 @@ func TestDrillUnanswered(t *testing.T) {
 	o.Stage.Target, o.Lease, o.patience = load.Target{Addr: l.Addr().String()}, time.Second, 0
 	if out, err := Drill(context.Background(), o); !errors.Is(err, errAway) || out.Passed || out.Silence < 1000 {
 		t.Errorf("%+v, %v", out, err)
+	} else if text := out.Text(); !strings.Contains(text, "list every member") || !strings.Contains(text, "without the buyers who were still waiting") {
+		t.Error(text)
 	}
 }
 

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
@@ -110,9 +112,10 @@ func (s Stage) Program(ctx context.Context, dir string) (string, error) {
 }
 
 // hint says what may help where connections were refused.
-func (r *running) hint(conns int) string {
-	if r.fleet == nil && conns > defaultConns {
-		return fmt.Sprintf("; check that the server's MAX_CONNECTIONS is above the %s connections requested", grouped(conns))
+func (r *running) hint(conns int, err error) string {
+	closedAtOnce := errors.Is(err, load.ErrRefused) && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET))
+	if closedAtOnce || errors.Is(err, syscall.EMFILE) || (r.fleet == nil && conns > defaultConns) {
+		return fmt.Sprintf("; check that the server's MAX_CONNECTIONS and each side's ulimit -n are well above %s, or lower --connections", grouped(conns))
 	}
 	return ""
 }
