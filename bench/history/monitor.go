@@ -18,7 +18,7 @@ type Monitor struct {
 	greatest []uint64
 	report   Report
 	now      time.Duration
-	woke     time.Duration // the end of the last long gap between operations
+	gap      Window // the last long time without an operation
 }
 
 // watched is what a Monitor knows of a key.
@@ -69,7 +69,7 @@ func (m *Monitor) Add(op Op) {
 		m.now = max(m.now, op.Return)
 	}
 	if m.now-before > m.limits.NoticeDead {
-		m.woke = m.now
+		m.gap = Window{From: before, To: m.now}
 	}
 	m.report.Ops++
 	m.report.Outcomes[op.Outcome]++
@@ -165,9 +165,7 @@ func (m *Monitor) released(k *watched, op Op) {
 func (m *Monitor) settle(k *watched, all bool) {
 	for len(k.open) > 0 {
 		h := &k.open[0]
-		// After a pause of the clients, the reply to a release in time may still be unread.
-		over := max(h.Return+h.Lease, m.woke) + m.limits.NoticeDead + m.limits.Change
-		if !all && h.release.Kind == 0 && m.now < over {
+		if !all && h.release.Kind == 0 && m.now < m.over(h) {
 			return
 		}
 		from := max(h.Call, k.free)
@@ -186,6 +184,17 @@ func (m *Monitor) settle(k *watched, all bool) {
 		k.last = h.Op
 		k.open = k.open[1:]
 	}
+}
+
+// over returns when a hold without a release is taken to have expired. After a pause of the clients, the reply to its release may
+// still be unread. A pause that begins later does not count, so that a series of them defers nothing for ever.
+func (m *Monitor) over(h *hold) time.Duration {
+	slack := m.limits.NoticeDead + m.limits.Change
+	over := h.Return + h.Lease + slack
+	if m.gap.From < over {
+		return max(over, m.gap.To+slack)
+	}
+	return over
 }
 
 // order finds waiters that were overtaken: one that was known to be queued before another was called must have the lower token.

@@ -89,3 +89,15 @@ func TestMonitorAfterAPauseOfTheClients(t *testing.T) {
 		}
 	}
 }
+
+// Each holder dies, so every grant follows a gap.
+func TestMonitorKeepsUpThroughGaps(t *testing.T) {
+	const lease = 2 * time.Second
+	m := NewMonitor(0, DefaultLimits())
+	for i := range 100 {
+		m.Add(Op{Kind: Acquire, Key: "k", Token: uint64(i + 1), Lease: lease, Return: time.Duration(i) * lease, Outcome: Granted})
+	}
+	if open := len(m.keys["k"].open); open > 3 {
+		t.Errorf("%d holds are not judged yet", open)
+	}
+}
