@@ -185,3 +185,16 @@ func TestFailoverIsNoLag(t *testing.T) {
 		t.Error("the clock ran while the connection was down")
 	}
 }
+
+func TestAReplyEndsASuspectedFailover(t *testing.T) {
+	c := unanswered(t, 1, 1)
+	c.at = lookoutAfter
+	c.lookout.until = c.at + lookoutFor
+	if !c.failingOver() {
+		t.Error("the silence is not taken for a failover")
+	}
+	c.lookout.heard = c.at
+	if c.failingOver() {
+		t.Error("the clock of the lag stands still after a reply")
+	}
+}

@@ -20,9 +20,10 @@ type lag struct {
 // only waited for the server does not count.
 func (c *Crowd) Lag() time.Duration { return c.lag.longest }
 
-// failingOver reports whether the crowd is reconnecting, or is asking the members for a new leader.
+// failingOver reports whether the crowd is reconnecting, or hears nothing while it asks the members for a new leader.
 func (c *Crowd) failingOver() bool {
-	return len(c.redial.due) > 0 || c.redial.dialing() || c.at < c.lookout.until
+	silent := c.at < c.lookout.until && c.at-c.lookout.heard >= lookoutAfter
+	return silent || len(c.redial.due) > 0 || c.redial.dialing()
 }
 
 func (l *lag) note(delay time.Duration) { l.longest = max(l.longest, delay) }

@@ -185,7 +185,11 @@ func Drill(ctx context.Context, o DrillOptions) (*Outcome, error) {
 // blame says why a sale has stalled. It is errAway only if no member grants key, which is free.
 func blame(crowd *load.Crowd, key string, s *running) error {
 	if addr := crowd.Granting(key); addr != "" {
-		return fmt.Errorf("%w, although %s grants another key; check that the drill can reach the address that the leader advertises", errStalled, addr)
+		advice := "check that the drill can reach the address that the leader advertises"
+		if queued := crowd.Queued(); queued > 0 {
+			advice = fmt.Sprintf("the server may have lost the %s buyers that it had queued", grouped(queued))
+		}
+		return fmt.Errorf("%w, although %s grants another key; %s", errStalled, addr, advice)
 	}
 	if s.fleet == nil && len(s.target.Others) == 0 {
 		return fmt.Errorf("%w; if it is one of a cluster, list every member in --servers, so that the drill can follow a new leader", errAway)

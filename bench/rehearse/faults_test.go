@@ -81,7 +81,7 @@ func TestDrillStartsBesideADeadMember(t *testing.T) {
 	target, leader, follower := threeNodes(t)
 	follower.Kill()
 	o := sale(t)
-	o.Stage.Target, o.Buyers, o.Die = target, 100, 0
+	o.Stage.Target, o.Buyers, o.Over, o.Die, o.Hold = target, 800, 0, 0, 5*time.Millisecond
 	o.Admin = follower.Admin
 	if _, err := Drill(t.Context(), o); !errors.Is(err, ErrOptions) {
 		t.Errorf("without any metrics: %v", err)
@@ -124,7 +124,7 @@ func TestStalledSaleDoesNotBlameAServerThatGrants(t *testing.T) {
 	o := sale(t)
 	o.Stage.Target, o.Seed, o.Sections, o.Buyers, o.Lease, o.patience = load.Target{Addr: p.Addr}, 1, 1, 10, time.Second, 0
 	out, err := Drill(t.Context(), o)
-	if !errors.Is(err, errStalled) || out.Passed || !strings.Contains(out.Verdict, p.Addr+" grants another key") {
+	if !errors.Is(err, errStalled) || out.Passed || !strings.Contains(out.Verdict, p.Addr+" grants another key; the server may have lost the 10 buyers") {
 		t.Errorf("%+v, %v", out, err)
 	}
 }

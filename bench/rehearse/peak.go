@@ -88,9 +88,12 @@ func (w *waiterWatch) sample(admin string) (daemon.Metrics, error) {
 	return metrics, nil
 }
 
-// peak returns the highest sample, or nil if the admin addresses are unknown.
+// peak returns the highest sample, or nil if the admin addresses are unknown, or if only followers may have been read.
 func (w *waiterWatch) peak() *int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if len(w.unread) > 0 && *w.most == 0 {
+		return nil
+	}
 	return w.most
 }

@@ -91,3 +91,10 @@ func drillAloud(t *testing.T, o DrillOptions) (string, *Outcome) {
 	}
 	return string(said), out
 }
+
+func TestPeakOfFollowersIsUnknown(t *testing.T) {
+	w := waiterWatch{most: new(0), unread: []error{os.ErrDeadlineExceeded}}
+	if peak := w.peak(); peak != nil {
+		t.Errorf("a peak of %d, although the leader may be the member that was not read", *peak)
+	}
+}
