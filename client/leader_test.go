@@ -85,10 +85,11 @@ func TestFollowingVerifiesTheCertificate(t *testing.T) {
 }
 
 func TestLearnedMemberVerifiesTheCertificate(t *testing.T) {
-	verifyAdvertised(t, `hello; raw "Pleader.invalid:1\n"; hello flags=0`)
+	verifyAdvertised(t, `hello; raw "PLISTED leader.invalid:1\n"; hello flags=0`)
 }
 
 // verifyAdvertised checks the certificate of leader.invalid:1, of which the listed server tells by its script.
+// LISTED stands for that server's address.
 func verifyAdvertised(t *testing.T, script string) {
 	trusted := authority.New()
 	roots := x509.NewCertPool()
@@ -106,7 +107,7 @@ func verifyAdvertised(t *testing.T, script string) {
 		return s
 	}
 	follower := serve(trusted.Pair("server"))
-	if err := follower.Do(script); err != nil {
+	if err := follower.Do(strings.Replace(script, "LISTED", follower.Addr(), 1)); err != nil {
 		t.Fatal(err)
 	}
 	for leader, want := range map[*faulty.Server]error{serve(trusted.Pair("server")): nil, serve(authority.New().Pair("server")): ErrCanceled} {

@@ -136,7 +136,7 @@ func TestSuccessorAtAVacatedAddressIsAcceptedInTheEnd(t *testing.T) {
 }
 
 func TestFormerClusterIsLeftWhenTheListLeadsToAnother(t *testing.T) {
-	script := leading("lb:1", "a:1", "a:1 b:1") + leading("a:1", "a:1", "a:1 b:1") + "b:1> hello flags=0 key=b:1"
+	script := leading("lb:1", "lb:1", "lb:1 a:1 b:1") + leading("a:1", "a:1", "lb:1 a:1 b:1") + "b:1> hello flags=0 key=b:1"
 	placed(t, "lb:1+a:1,b:1", script, func(s *stage) {
 		s.ready()
 		s.kill("lb:1")
@@ -149,6 +149,18 @@ func TestFormerClusterIsLeftWhenTheListLeadsToAnother(t *testing.T) {
 		s.hold("green")
 		if got := s.saw("lb:1", "acquire"); len(got) != 1 {
 			t.Errorf("the listed address got %+v, want the second acquire", got)
+		}
+	})
+}
+
+func TestClosedBalancerIsNotBypassed(t *testing.T) {
+	placed(t, "lb:1+a:1", leading("lb:1", "a:1", "a:1")+leading("a:1", "a:1", "a:1"), func(s *stage) {
+		s.ready()
+		s.kill("lb:1")
+		_, err := s.acquire("k", Wait(time.Minute))
+		s.is(err, ErrNotConnected)
+		if dials := s.saw("a:1", "connect"); len(dials) > 0 {
+			t.Errorf("dialed %+v", dials)
 		}
 	})
 }

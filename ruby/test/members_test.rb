@@ -112,9 +112,9 @@ class MembersTest < Minitest::Test
 
   def test_the_former_cluster_is_left_when_the_list_leads_to_another
     blue = member
-    balancer = server("hello key=#{blue.address}; #{naming(blue.address)}")
+    balancer = leader_of(blue.address)
     made = connected(balancer)
-    name_members(balancer, made, blue.address)
+    name_members(balancer, made, balancer.address, blue.address)
     kill(balancer, made)
     clock.run
     made.acquire("blue", 20, 30, 0)
@@ -122,6 +122,17 @@ class MembersTest < Minitest::Test
     wait_until("the end of the former cluster's connection") { open_connections(blue).empty? }
     made.acquire("green", 20, 30, 0)
     assert_equal ["green"], acquires(balancer, 1).map { _1["key"] }
+  end
+
+  def test_a_closed_balancer_is_not_bypassed
+    blue = member
+    balancer = server("hello key=#{blue.address}; #{naming(blue.address)}")
+    made = connected(balancer)
+    name_members(balancer, made, blue.address)
+    kill(balancer, made)
+    clock.run(5)
+    assert_raises(Ticketing::Timeout) { made.acquire("key", 5, 30, 0) }
+    assert_empty blue.events("connect")
   end
 
   def test_a_load_balancer_is_reconnected_without_the_members
