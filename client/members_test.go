@@ -153,6 +153,20 @@ func TestFormerClusterIsLeftWhenTheListLeadsToAnother(t *testing.T) {
 	})
 }
 
+func TestFormerClusterIsLeftForAStandaloneNode(t *testing.T) {
+	script := "lb:1> hello flags=0 key=b:1\nlb:1> on login: notice a:1\n" + leading("a:1", "a:1", "a:1 b:1")
+	placed(t, "lb:1+a:1", script, func(s *stage) {
+		s.hold("blue")
+		s.do("lb:1> hello sequence=2 flags=3")
+		s.do("lb:1> now cut")
+		s.pass(backoffLast)
+		s.hold("green")
+		if got := s.saw("lb:1", "acquire"); len(got) != 1 {
+			t.Errorf("the listed address got %+v, want the second acquire", got)
+		}
+	})
+}
+
 func TestClosedBalancerIsNotBypassed(t *testing.T) {
 	placed(t, "lb:1+a:1", leading("lb:1", "a:1", "a:1")+leading("a:1", "a:1", "a:1"), func(s *stage) {
 		s.ready()

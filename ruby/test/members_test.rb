@@ -124,6 +124,17 @@ class MembersTest < Minitest::Test
     assert_equal ["green"], acquires(balancer, 1).map { _1["key"] }
   end
 
+  def test_the_former_cluster_is_left_for_a_standalone_node
+    blue = leader_of
+    balancer = server("on question always: notice #{blue.address}; hello flags=0")
+    made = broker(balancer.address)
+    made.acquire("blue", 20, 30, 0)
+    balancer.say("forget\nhello sequence=2 flags=3\nnow cut")
+    wait_until("the end of the former cluster's connection") { open_connections(blue).empty? }
+    made.acquire("green", 20, 30, 0)
+    assert_equal ["green"], acquires(balancer, 1).map { _1["key"] }
+  end
+
   def test_a_closed_balancer_is_not_bypassed
     blue = member
     balancer = server("hello key=#{blue.address}; #{naming(blue.address)}")
