@@ -167,6 +167,18 @@ func TestFormerClusterIsLeftForAStandaloneNode(t *testing.T) {
 	})
 }
 
+func TestRenamedMemberIsUsedAtOnce(t *testing.T) {
+	placed(t, "a:1", leading("a:1", "a:1", "a:1"), func(s *stage) {
+		s.ready()
+		s.do(leading("a:1", "name:1", "name:1"))
+		s.do("now cut")
+		s.pass(backoffLast)
+		s.do("hello sequence=2 key=name:1")
+		s.do("now cut")
+		s.hold("k")
+	})
+}
+
 func TestClosedBalancerIsNotBypassed(t *testing.T) {
 	placed(t, "lb:1+a:1", leading("lb:1", "a:1", "a:1")+leading("a:1", "a:1", "a:1"), func(s *stage) {
 		s.ready()

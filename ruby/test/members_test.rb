@@ -135,6 +135,16 @@ class MembersTest < Minitest::Test
     assert_equal ["green"], acquires(balancer, 1).map { _1["key"] }
   end
 
+  def test_a_renamed_member_is_used_at_once
+    leader = leader_of
+    made = connected(leader)
+    leader.say("hello key=name.invalid:1; #{naming("name.invalid:1")}\nnow cut")
+    clock.run
+    wait_until("the new name") { roster_of(made).addresses == ["name.invalid:1"] }
+    leader.say("hello sequence=2 key=name.invalid:1\nnow cut")
+    assert_equal "key", made.acquire("key", 20, 30, 0).key
+  end
+
   def test_a_closed_balancer_is_not_bypassed
     blue = member
     balancer = server("hello key=#{blue.address}; #{naming(blue.address)}")
