@@ -89,7 +89,11 @@ func (s *semaphore) eta(ahead int) time.Duration {
 	if !moving || !predictable {
 		return 0
 	}
-	wait := s.timeToGrant(ahead+1, p.hold)
+	return p.lessLeavers(s.timeToGrant(ahead+1, p.hold))
+}
+
+// lessLeavers shortens a wait by the turns of those ahead who will probably leave.
+func (p *pace) lessLeavers(wait time.Duration) time.Duration {
 	if p.leavers < leavingEvidence || p.waiterSeconds == 0 {
 		return wait
 	}

@@ -72,7 +72,14 @@ func (e *engine) rejectBusy(q *ReservationRequest, err error) {
 	})
 }
 
-// admitReservation proposes r as held or waiting, or rejects it as unavailable.
+func (e *engine) refuseWait(q *ReservationRequest, retryAfter time.Duration) {
+	e.afterBarrier(q, func() {
+		e.counts.WaitTooLong++
+		q.Done(Reservation{RetryAfter: retryAfter}, ErrWaitTooLong)
+	})
+}
+
+// admitReservation proposes r as held or waiting, or rejects it.
 func (e *engine) admitReservation(now time.Duration, q *ReservationRequest, r *reservation, sem *semaphore) {
 	var taken []string
 	mayWait := r.queue
@@ -93,15 +100,22 @@ func (e *engine) admitReservation(now time.Duration, q *ReservationRequest, r *r
 			r.lot = max(q.Lot%lotLimit, 1)
 		}
 	}
+	excess := e.excessWait(now, sem, q.MaxWait)
 	switch {
 	case available:
 		r.state = ReservationHeld
 	case !mayWait:
 		e.respond(q, Reservation{Taken: taken}, ErrUnavailable)
 		return
+	case excess > 0:
+		e.refuseWait(q, excess)
+		return
 	case !e.fitsBudget(1, r.cost(), false):
 		e.rejectBusy(q, errBudget)
 		return
+	}
+	if sem != nil {
+		sem.observeArrival(now, available)
 	}
 	r.serial = e.table.nextPlace(now)
 	e.proposeFor(q, createEntry, &saleEntry{created: r, client: q.Client})

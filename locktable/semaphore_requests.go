@@ -118,6 +118,7 @@ func (e *engine) settleSemaphore(now time.Duration, name string) {
 	if sem == nil {
 		return
 	}
+	sem.backlog = nil
 	e.epoch.review(sem)
 	if sem.mode != SemaphoreClosed {
 		return

@@ -47,8 +47,9 @@ func (b backend) Execute(ctx context.Context, r *httpapi.Request) (result httpap
 	case result = <-done:
 		return result
 	case <-time.After(r.Wait):
+		s.update(func(now time.Duration) { s.table.Unpark(now, q) })
 	case <-ctx.Done():
+		s.update(func(now time.Duration) { s.table.Interrupt(now, q) })
 	}
-	s.update(func(now time.Duration) { s.table.Unpark(now, q) })
 	return <-done
 }

@@ -34,7 +34,7 @@ const (
 
 	batchProcessorsPercent = 50 // of the processors may decode and encode batches at one time
 
-	retryAfterSeconds = 1 // of every 429 and 503
+	retryAfterSeconds = 1 // of every 429 and 503, unless the leader advises more
 
 	parkedPercent    = 75 // of the connections may hold a long poll; the rest stay free for renewals and releases
 	penalizedPercent = 2  // of the connections may be delayed for a wrong token
@@ -43,6 +43,10 @@ const (
 	defaultClaim = 30 * time.Second
 	defaultIdle  = 5 * time.Minute
 	maxWait      = 30 * time.Second
+
+	// Bounds of Ticketing-Max-Wait.
+	leastMaxWait = time.Millisecond
+	mostMaxWait  = 7 * 24 * time.Hour
 
 	leaderWait   = 5 * time.Second // for a leader and its response, beyond the request's own wait
 	readTimeout  = 5 * time.Second // for a whole request

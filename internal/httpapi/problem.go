@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"net/http"
 	"slices"
 	"strconv"
@@ -29,6 +30,8 @@ type problem struct {
 	Keys   []string     `json:"keys,omitempty" doc:"With unavailable: the keys that are taken."`
 	Ended  ending       `json:"ended,omitempty" doc:"With not_found: why the reservation is gone; absent if unknown."`
 	Errors []fieldError `json:"errors,omitempty" doc:"With invalid: the offending fields."`
+
+	advisedSeconds int // by the leader, for Retry-After
 }
 
 type fieldError struct {
@@ -72,6 +75,7 @@ var (
 		NotCart:          define(http.StatusConflict, "conflict", "the reservation is for a semaphore, and has no keys to change"),
 		Closed:           define(http.StatusGone, "closed", "the semaphore is closed"),
 		Busy:             define(http.StatusTooManyRequests, "busy", ""),
+		WaitTooLong:      define(http.StatusTooManyRequests, "wait_too_long", "the wait for a permit would be longer than requested: try again later"),
 		Upgrading:        define(http.StatusServiceUnavailable, "upgrading", "a member's release does not support this request: finish the upgrade"),
 		Unknown:          define(http.StatusServiceUnavailable, "no_leader", "no response from a leader; outcome unknown: retry the request"),
 	}
@@ -92,6 +96,8 @@ func problemOf(r *Result) *problem {
 		p.Ended = ending(r.Ended)
 	case Busy:
 		p.Detail = r.Reason
+	case WaitTooLong:
+		p.advisedSeconds = int(math.Ceil(r.RetryAfter.Seconds()))
 	case Invalid:
 		return invalid("body", r.Reason)
 	}
@@ -162,7 +168,7 @@ func (p *problem) ContentType(string) string { return problemType }
 // retryAfter returns the seconds after which to repeat the request, or 0 if that would not help.
 func (p *problem) retryAfter() int {
 	if p.Status == http.StatusTooManyRequests || p.Status == http.StatusServiceUnavailable {
-		return retryAfterSeconds
+		return max(retryAfterSeconds, p.advisedSeconds)
 	}
 	return 0
 }

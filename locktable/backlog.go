@@ -1,0 +1,102 @@
+package locktable
+
+import (
+	"slices"
+	"time"
+)
+
+// A put with MaxWait is refused if its wait would be longer. A wrong refusal loses a buyer, whereas a wrong admission only times out.
+// So the estimate takes the fastest pace that this queue has recently shown, and ignores what came before the queue formed.
+
+const (
+	// A stretch has at least this many holds, one for each permit, and lasts this long.
+	stretchHolds = 32
+	stretchTime  = 100 * time.Millisecond
+	// enoughStretches is how many it takes to have one that a stall has missed: the stalled holds may end in two.
+	enoughStretches = 3
+	// keptStretches is how many are remembered.
+	keptStretches = 16
+	// youngDoubt is by what factor the estimate must exceed the limit, until the backlog is as old as the limit.
+	youngDoubt = 2
+)
+
+// backlog is the leader's measure of a semaphore since a creation last found a free permit, or the controls last changed.
+type backlog struct {
+	since    time.Duration
+	shortest time.Duration   // of its holds; 0 before the first
+	means    []time.Duration // the mean hold of each complete stretch, oldest first
+	current  stretch
+}
+
+// stretch is a run of consecutive holds.
+type stretch struct {
+	since time.Duration
+	holds int
+	held  time.Duration // their sum
+}
+
+// observeArrival ends the backlog if a creation is granted at once, and otherwise begins one if there is none.
+func (s *semaphore) observeArrival(now time.Duration, granted bool) {
+	switch {
+	case granted:
+		s.backlog = nil
+	case s.backlog == nil:
+		s.backlog = &backlog{since: now, current: stretch{since: now}}
+	}
+}
+
+func (b *backlog) observeHold(now, held time.Duration, capacity int) {
+	if b.shortest == 0 || held < b.shortest {
+		b.shortest = held
+	}
+	s := &b.current
+	s.holds++
+	s.held += held
+	if s.holds < max(stretchHolds, capacity) || now-s.since < stretchTime {
+		return
+	}
+	if len(b.means) == keptStretches {
+		b.means = slices.Delete(b.means, 0, 1)
+	}
+	b.means = append(b.means, s.held/time.Duration(s.holds))
+	b.current = stretch{since: now}
+}
+
+// hold returns an optimistic mean of the time for which a permit is held.
+func (b *backlog) hold(now time.Duration, young bool) time.Duration {
+	switch {
+	case len(b.means) >= enoughStretches:
+		return slices.Min(b.means)
+	case young:
+		return 0
+	case b.shortest > 0:
+		return b.shortest
+	}
+	return now - b.since // no permit has come back
+}
+
+// excessWait returns how long a newcomer should stay away from sem, or 0 if it may be granted within limit.
+func (e *engine) excessWait(now time.Duration, sem *semaphore, limit time.Duration) time.Duration {
+	if sem == nil || limit == 0 {
+		return 0
+	}
+	if !sem.opened {
+		return max(e.untilOpening(now, sem, longestEstimate)-limit, 0)
+	}
+	b := sem.backlog
+	if b == nil {
+		return 0
+	}
+	young := now-b.since < limit
+	stopped := sem.mode == SemaphorePaused || sem.capacity == 0
+	if stopped && !young {
+		return limit
+	}
+	ahead := sem.queue.size + sem.arriving - sem.granting
+	wait := sem.timeToGrant(ahead+1, b.hold(now, young))
+	wait = sem.pace.lessLeavers(wait)
+	if young {
+		wait /= youngDoubt
+	}
+	return min(max(wait-limit, 0), limit)
+}
