@@ -54,6 +54,12 @@ func lostLease(s *stage) {
 func deadlineInQueue(s *stage) {
 	s.block()
 	s.run(holdSeat + " deadline=5").done("timeout")
+	s.await("the waiter to leave", s.gone)
+}
+
+func canceledInQueue(s *stage) {
+	s.block()
+	s.run(holdSeat + " cancel=5").done("timeout")
 	s.awaitRequests(release, 1)
 	s.await("the waiter to leave", s.gone)
 }

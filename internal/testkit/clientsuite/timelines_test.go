@@ -94,6 +94,32 @@ func lost(name string, renewal reply) timeline {
 	}}
 }
 
+// leftAfter is the response to a last poll that has run out.
+func leftAfter(after float64) reply {
+	return reply{After: after, Status: http.StatusNotFound, Body: `{"code":"not_found","ended":"released"}`}
+}
+
+// departure returns a timeline in which the server ends the wait at the last of these polls, of which the first is the creation.
+func departure(name string, deadline float64, waits ...float64) timeline {
+	var polls []reply
+	for _, wait := range waits {
+		polls = append(polls, queued(wait, 1))
+	}
+	polls[len(polls)-1] = leftAfter(waits[len(waits)-1])
+	r := replies{create: polls[:1], poll: append(polls[1:], notFound)}
+	return timeline{name, script{Queue: true, Deadline: deadline, Linger: 5, Replies: r}, func(h history) {
+		h.expectWaits(create, waits[0])
+		h.expectWaits(poll, waits[1:]...)
+		h.expectWaits(release)
+		h.expect("the return", h.first(holdReturned), exactly(deadline))
+	}}
+}
+
+// olderServer keeps a waiter after its last poll, and grants just before its deadline.
+var olderServer = script{Queue: true, Deadline: 3, Replies: replies{
+	create: {queued(1, 1)}, poll: {queued(1, 1), queued(0.75, 1), granted(0.2, 900)},
+}}
+
 // shortPermit is a long block under a lease of 3 s, which arrives after 0.9 s of a poll.
 var shortPermit = script{Queue: true, Block: 4, Replies: replies{
 	create: {queued(1, 1)}, poll: {permitted(0.9, 3)}, renew: {permitted(0, 3)},
@@ -186,6 +212,12 @@ var timelines = []timeline{
 	overdue("overdue-creation", replies{create: {silent}}),
 	overdue("overdue-poll", replies{create: {queued(1, 1)}, poll: {silent}}),
 	overdue("overdue-release", replies{}),
+	departure("leave-times", 3, 1, 1, 0.75),
+	departure("short-leave", 0.5, 0.45),
+	departure("stretched-leave", 1.25, 1.125),
+	{"grant-after-leave", olderServer, func(h history) {
+		h.expect("the block", h.first(blockBegan), exactly(2.95))
+	}},
 	{"close-time", script{Replies: replies{release: {outage}}}, func(h history) {
 		h.expect("the return", h.first(holdReturned), exactly(15))
 		h.expect("closing", h.first(clientClosed), polled(15+5))

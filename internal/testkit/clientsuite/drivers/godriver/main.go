@@ -25,6 +25,7 @@ var outcomes = []struct {
 }{
 	{"raised", errRaised},
 	{"lost", reservation.ErrLost},
+	{"wait_too_long", reservation.ErrWaitTooLong},
 	{"timeout", errDeadline},
 	{"unavailable", reservation.ErrUnavailable},
 	{"busy", reservation.ErrBusy},
@@ -52,6 +53,7 @@ func (c command) keys() []string {
 func (c command) request() reservation.Request {
 	req := reservation.Request{
 		Keys: c.keys(), Semaphore: c.options["semaphore"], Lease: c.seconds("lease"), Idle: c.seconds("idle"), Claim: c.seconds("claim"),
+		MaxWait: c.seconds("max_wait"),
 	}
 	if queue, ok := c.options["queue"]; ok {
 		req.Queue = new(queue == "true")
@@ -99,6 +101,7 @@ func report(fields string, err error) {
 	}
 	if e, ok := errors.AsType[*reservation.Error](err); ok {
 		fields += fmt.Sprintf(" error_keys=%s error_reason=%s error_ended=%s", strings.Join(e.Keys, ","), e.Reason, e.Ended)
+		fields += fmt.Sprintf(" error_retry_after=%.0f", e.RetryAfter.Seconds())
 	}
 	if name == "timeout" {
 		fields += fmt.Sprint(" outage=", errors.Is(err, reservation.ErrIndeterminate))
@@ -113,6 +116,12 @@ func (d *driver) execute(c command) (fields string, err error) {
 		ctx, cancel = context.WithTimeout(ctx, deadline)
 		defer cancel()
 	}
+	if limit := c.seconds("cancel"); limit > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		defer cancel()
+		defer time.AfterFunc(limit, cancel).Stop()
+	}
 	switch c.words[0] {
 	case "open":
 		d.client, err = reservation.New(c.words[1], reservation.Options{Token: os.Getenv("TICKETING_CLIENT_TOKEN"), RetryFor: c.seconds("retry")})
@@ -120,10 +129,6 @@ func (d *driver) execute(c command) (fields string, err error) {
 		d.admin, err = reservation.NewAdmin(c.words[1], reservation.Options{Token: os.Getenv("TICKETING_ADMIN_TOKEN")})
 	case "hold":
 		err = d.client.Hold(ctx, c.request(), d.block)
-		_, hasDeadline := ctx.Deadline()
-		if hasDeadline && errors.Is(err, context.DeadlineExceeded) { // an attempt that times out has this error too
-			err = errors.Join(errDeadline, err)
-		}
 	case "create", "get", "renew", "change", "end":
 		err = d.reserve(ctx, c)
 		if d.current != nil {
@@ -139,6 +144,11 @@ func (d *driver) execute(c command) (fields string, err error) {
 		fields = describeSemaphore(s)
 	default:
 		err = d.control(ctx, c)
+	}
+	_, hasDeadline := ctx.Deadline()
+	timedOut := hasDeadline && errors.Is(err, context.DeadlineExceeded) // an attempt that times out has this error too
+	if timedOut || errors.Is(err, context.Canceled) {
+		err = errors.Join(errDeadline, err)
 	}
 	return fields, err
 }

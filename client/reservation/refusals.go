@@ -1,0 +1,54 @@
+package reservation
+
+import (
+	"errors"
+	"maps"
+	"sync"
+	"time"
+)
+
+// refusalShare divides Request.MaxWait into the time for which a refusal is repeated. The queue cannot run empty meanwhile.
+const refusalShare = 10
+
+// refusals remembers ErrWaitTooLong for a moment, so that most of a crowd costs no request. The zero value is ready for use.
+type refusals struct {
+	mu     sync.Mutex
+	latest map[string]refusal // by semaphore
+}
+
+type refusal struct {
+	err     Error
+	maxWait time.Duration
+	until   time.Time
+}
+
+// recall returns the error of a recent request that would have waited as long as req, or nil.
+func (rs *refusals) recall(req Request) error {
+	if req.MaxWait == 0 {
+		return nil
+	}
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	last := rs.latest[req.Semaphore]
+	if req.MaxWait > last.maxWait || !time.Now().Before(last.until) {
+		return nil
+	}
+	return new(last.err)
+}
+
+// record remembers the server's response to req, if it is a refusal.
+func (rs *refusals) record(req Request, err error) {
+	e, ok := errors.AsType[*Error](err)
+	if !ok || !errors.Is(e, ErrWaitTooLong) {
+		return
+	}
+	now := time.Now()
+	lasts := min(req.MaxWait/refusalShare, e.RetryAfter)
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if rs.latest == nil {
+		rs.latest = map[string]refusal{}
+	}
+	maps.DeleteFunc(rs.latest, func(_ string, old refusal) bool { return old.until.Before(now) })
+	rs.latest[req.Semaphore] = refusal{err: *e, maxWait: req.MaxWait, until: now.Add(lasts)}
+}

@@ -1,0 +1,37 @@
+package reservation
+
+import (
+	"sync"
+	"time"
+)
+
+// maxSilence is how long an address may owe a response to callers who have left, before the client moves on.
+const maxSilence = 100 * time.Millisecond
+
+// silence judges an address by the attempts that callers abandon. Callers with short time limits would otherwise never leave a
+// frozen server, because no attempt of theirs times out.
+type silence struct {
+	mu    sync.Mutex
+	heard time.Time // the latest response
+	owed  time.Time // when the first abandoned attempt since then was due; zero if there is none
+}
+
+func (s *silence) hear() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.heard = time.Now()
+	s.owed = time.Time{}
+}
+
+// abandon records an attempt whose caller has left, and reports whether the address counts as silent.
+func (s *silence) abandon(due time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Now().Before(due) || s.heard.After(due) {
+		return false
+	}
+	if s.owed.IsZero() || due.Before(s.owed) {
+		s.owed = due
+	}
+	return time.Since(s.owed) > maxSilence
+}
