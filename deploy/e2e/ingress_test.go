@@ -92,7 +92,7 @@ func (c cluster) startTraefik() {
 }
 
 // checkSite lets a buyer enter through Traefik. Then `ticketing gate check` must pass. It may warn
-// only of long polls, for which a busy machine leaves it no time.
+// only that the shop has no key, and of long polls, for which a busy machine leaves it no time.
 func (c cluster) checkSite() {
 	c.t.Helper()
 	c.run(outsideBuyer + "enter " + siteURL)
@@ -101,7 +101,8 @@ func (c cluster) checkSite() {
 			" --address $address --ca /tls/ca.crt --code-file /staff/staff.csv")
 	c.t.Log(report)
 	for line := range strings.Lines(report) {
-		if strings.HasPrefix(line, "warn") && !strings.Contains(line, "long-poll") {
+		isExpected := strings.Contains(line, "shows no key") || strings.Contains(line, "long-poll")
+		if strings.HasPrefix(line, "warn") && !isExpected {
 			c.t.Error(line)
 		}
 	}

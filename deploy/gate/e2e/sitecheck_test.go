@@ -80,8 +80,10 @@ func hasFinding(report sitecheck.Report, status sitecheck.Status, text string) b
 	})
 }
 
+// wantCleanReport takes the report on a shop that has no key.
 func (s *sale) wantCleanReport(t *testing.T, report sitecheck.Report) {
-	gatetest.Equal(t, "failures and warnings", report.Failures+report.Warnings, 0)
+	gatetest.Equal(t, "failures and warnings", report.Failures+report.Warnings, 1)
+	gatetest.Equal(t, "the warning is of the key", hasFinding(report, sitecheck.Warn, "shows no key"), true)
 	gatetest.Equal(t, "all gates are counted", hasFinding(report, sitecheck.OK, fmt.Sprint(len(s.gates), " gates")), true)
 	gatetest.Equal(t, "a gate is reserved", hasFinding(report, sitecheck.OK, "reach a reserved gate"), s.proxy.reserves)
 }

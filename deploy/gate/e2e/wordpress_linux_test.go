@@ -127,7 +127,7 @@ func (w wordPress) enterByOtherName() *gatetest.Browser {
 func (w wordPress) checkReport() {
 	trust := []string{"SSL_CERT_FILE=/etc/letsencrypt/live/shop.example.com/fullchain.pem"}
 	report := output(w.t, trust, program(w.t, buildCLI), "gate", "check", shopURL+"/", "--code-file", w.staffFile)
-	for _, text := range []string{"ok    plugin", "ok    bypass", "failures: 0, warnings: 0"} {
+	for _, text := range []string{"ok    plugin", "ok    bypass", "shows no key", "failures: 0, warnings: 1"} {
 		if !strings.Contains(string(report), text) {
 			w.t.Errorf("the site check does not say %q:\n%s", text, report)
 		}
