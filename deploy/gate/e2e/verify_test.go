@@ -36,6 +36,7 @@ var verifiers = map[string]verifier{
 	"django asgi": {program: "python3", probe: frameworks["django"].probe, args: []string{"-B", "shop.py", "ADDRESS", "asgi"}},
 	"express":     {program: "node", args: []string{"shop.cjs", "ADDRESS"}},
 	"php":         {program: "php", args: []string{"-n", "-S", "ADDRESS", "shop.php"}},
+	"php, late":   {program: "php", args: []string{"-n", "-S", "ADDRESS", "shop.php"}, env: "LATE=yes"},
 	"woocommerce": {program: "php", args: []string{"-n", "-S", "ADDRESS", "shop.php"}, env: "PLUGIN=yes"},
 }
 
@@ -144,6 +145,11 @@ func TestShopsVerifyTheSignature(t *testing.T) {
 			got = shop.send(t, http.MethodGet, "/?no-ticketing-check=1&a=ticketing-check", unsigned)
 			if got.Log != "" || got.verdict != "" || got.Entries[0] != "open" {
 				t.Errorf("a stranger's GET: %+v", got)
+			}
+
+			got = shop.send(t, http.MethodPost, "/scan/%0Ame?token=private", unsigned)
+			if !strings.Contains(got.Log, `"/scan/`) || strings.Contains(got.Log, "private") || strings.Count(got.Log, "\n") != 1 {
+				t.Errorf("want one line with the path and without the query, got %q", got.Log)
 			}
 		})
 	}

@@ -11,6 +11,9 @@ const WINDOW_SECONDS = 300
 /** The form of a key, and of a MAC. */
 const HEX = /^[0-9a-f]{64}$/
 const TIME = /^[0-9]{1,12}$/
+/** Some files of variables keep the quotes around a value. */
+const PADDING = /^[\s"']+|[\s"']+$/g
+const MAX_LOGGED_PATH_CHARACTERS = 200
 const SITE_CHECK = /^[^?]*\?(.*&)?ticketing-check(=|&|$)/
 const ENTRY = 'ticketing-entry'
 const CURES = {
@@ -29,13 +32,14 @@ const MALFORMED = 'TICKETING_SHOP_KEY is malformed: it needs 64 hexadecimal digi
  */
 function verify(request, response, next) {
   // The key is read here, because a shop may load its environment after this file.
-  const setting = (process.env.TICKETING_SHOP_KEY ?? '').trim().toLowerCase()
+  const setting = (process.env.TICKETING_SHOP_KEY ?? '').replace(PADDING, '').toLowerCase()
   if (setting === '') {
     next()
     return
   }
-  const isTrial = setting.startsWith('try:')
-  const key = setting.replace(/^try:\s*/, '')
+  // No key has these letters, so a slip beside them does not close the shop.
+  const isTrial = setting.includes('try')
+  const key = setting.replace(/^try:/, '').replace(PADDING, '')
 
   const signature = String(request.headers['ticketing-signature'] ?? '')
   const entry = String(request.headers[ENTRY] ?? '')
@@ -48,7 +52,8 @@ function verify(request, response, next) {
   if (verdict !== 'valid' && request.method !== 'GET' && request.method !== 'HEAD') {
     const action = isRefused ? 'refuses' : 'would refuse'
     const cure = HEX.test(key) ? CURES[verdict] : MALFORMED
-    console.warn(`Ticketing gate ${action} any order in a request whose signature is ${verdict}. ${cure}`)
+    const source = describe(request)
+    console.warn(`Ticketing gate ${action} any order in a request whose signature is ${verdict}. ${cure} ${source}`)
   }
   if (SITE_CHECK.test(request.url ?? '')) {
     const outcome = isRefused ? 'refused' : 'accepted'
@@ -78,6 +83,18 @@ function judge(key, signature, entry) {
   }
   const age = Math.floor(Date.now() / 1000) - Number(signedAt)
   return Math.abs(age) > WINDOW_SECONDS ? 'stale' : 'valid'
+}
+
+/**
+ * Returns the path for the log, on one line. It leaves out the query, which can hold a secret.
+ *
+ * @param {import('node:http').IncomingMessage & {originalUrl?: string}} request
+ * @returns {string}
+ */
+function describe(request) {
+  const [path] = (request.originalUrl ?? request.url ?? '').split('?')
+  const printable = path.replace(/[^ -~]/g, '?')
+  return JSON.stringify({path: printable.slice(0, MAX_LOGGED_PATH_CHARACTERS)})
 }
 
 /**

@@ -7,6 +7,7 @@ environment. Without a key, it does nothing. The manual is docs/ORDERS.md in Tic
 from __future__ import annotations
 
 import hmac
+import json
 import logging
 import os
 import re
@@ -24,6 +25,9 @@ if TYPE_CHECKING:
 WINDOW_SECONDS = 300
 KEY = re.compile(r"[0-9a-f]{64}")
 TIME = re.compile(r"[0-9]{1,12}")
+# Some files of variables keep the quotes around a value.
+PADDING = re.compile(r"""^[\s"']+|[\s"']+$""")
+MAX_LOGGED_PATH_CHARACTERS = 200
 SITE_CHECK = re.compile(r"(^|&)ticketing-check(=|&|$)")
 CURES = {
     "missing": "Run the site check. If the gate is gone, remove TICKETING_SHOP_KEY.",
@@ -37,11 +41,12 @@ logger = logging.getLogger("ticketing.signature")
 
 def middleware(get_response: View) -> View:
     """Verify each request. A key that starts with "try:" only reports."""
-    setting = os.environ.get("TICKETING_SHOP_KEY", "").strip().lower()
+    setting = PADDING.sub("", os.environ.get("TICKETING_SHOP_KEY", "")).lower()
     if not setting:
         return get_response
-    is_trial = setting.startswith("try:")
-    key = setting.removeprefix("try:").lstrip()
+    # No key has these letters, so a slip beside them does not close the shop.
+    is_trial = "try" in setting
+    key = PADDING.sub("", setting.removeprefix("try:"))
 
     def verify(request: HttpRequest) -> HttpResponseBase:
         signature = request.META.get("HTTP_TICKETING_SIGNATURE", "")
@@ -55,10 +60,11 @@ def middleware(get_response: View) -> View:
             action = "refuses" if is_refused else "would refuse"
             cure = CURES[verdict] if KEY.fullmatch(key) else MALFORMED
             logger.warning(
-                "Ticketing gate %s any order in a request whose signature is %s. %s",
+                "Ticketing gate %s any order in a request whose signature is %s. %s %s",
                 action,
                 verdict,
                 cure,
+                json.dumps({"path": request.path[:MAX_LOGGED_PATH_CHARACTERS]}),
             )
         response = get_response(request)
         if SITE_CHECK.search(request.META.get("QUERY_STRING", "")):

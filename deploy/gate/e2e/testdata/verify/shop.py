@@ -26,7 +26,7 @@ def asgi_request(environ: dict[str, Any]) -> ASGIRequest:
             headers.append((header.encode(), value.encode("latin-1")))
     scope = {
         "method": environ["REQUEST_METHOD"],
-        "path": "/",
+        "path": environ["PATH_INFO"],
         "query_string": environ["QUERY_STRING"].encode(),
         "headers": headers,
     }
