@@ -75,8 +75,8 @@ func sellWithoutRoom(t *testing.T, apply func(*testing.T)) {
 }
 
 // changeSecret follows a page from its block add-secret, and orders at every stage. Since a site check
-// takes most of a minute, only one journey passes checkSignature as check, and the others skipCheck.
-func changeSecret(t *testing.T, page *reader, apply func(*testing.T), check func(t *testing.T, status string)) {
+// takes most of a minute, only one journey passes dropTooEarly as slip, and the others skipSlip.
+func changeSecret(t *testing.T, page *reader, apply, slip func(*testing.T)) {
 	buyer, oldKey := newAdmittedBuyer(t), shopKey(t)
 	add := page.next(t, "add-secret")
 	shell(t, add)
@@ -87,13 +87,12 @@ func changeSecret(t *testing.T, page *reader, apply func(*testing.T), check func
 	page.run(t, "swap-secrets")
 	apply(t)
 	expectOrders(t, buyer)
-	check(t, "warn")
+	slip(t)
 
-	setShopKey(t, "try:"+repeatStep(t, "key"))
+	setShopKey(t, "try:"+page.run(t, "new-key"))
 	expectOrders(t, buyer)
 	enforceShopKey(t)
 	expectOrders(t, buyer)
-	check(t, "ok")
 
 	buyer = newAdmittedBuyer(t) // a day later
 	page.run(t, "drop-secret")
@@ -106,11 +105,12 @@ func changeSecret(t *testing.T, page *reader, apply func(*testing.T), check func
 	setShopKey(t, newKey)
 }
 
-func checkSignature(t *testing.T, status string) {
-	expectSignatureLine(t, repeatStep(t, "check"), status)
+// dropTooEarly runs the last step while the shop has the old key.
+func dropTooEarly(t *testing.T) {
+	fails(t, openPage(t, "GATE-DEPLOYMENT.md", "drop-secret").next(t, "drop-secret"), "the old secret stays")
 }
 
-func skipCheck(*testing.T, string) {}
+func skipSlip(*testing.T) {}
 
 // sellAgain requires that the shop refuses a buyer's order, and does the runbook's first two steps.
 func sellAgain(t *testing.T, buyer *customer, finding string) {

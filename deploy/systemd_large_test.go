@@ -28,7 +28,7 @@ func followLargeSales(t *testing.T) {
 	}
 	page.expectEnd(t)
 
-	changeSecret(t, openPage(t, "GATE-DEPLOYMENT.md", "add-secret"), applyToBothGates, skipCheck)
+	changeSecret(t, openPage(t, "GATE-DEPLOYMENT.md", "add-secret"), applyToBothGates, skipSlip)
 	loseHost(t)
 	loseEachGate(t)
 	runSale(t, "ADMIN_TOKEN_FILE=/etc/ticketing/admin-token ticketing semaphore", "")
