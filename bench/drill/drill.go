@@ -315,7 +315,7 @@ func (d *drill) end() {
 	d.result.add(d, h, r, stopped)
 	for i, v := range r.Violations {
 		if i == 5 {
-			fmt.Fprintf(d.out, "  … and %d more\n", len(r.Violations)-i)
+			fmt.Fprintf(d.out, "  … and %d more\n", r.Count()-i)
 			break
 		}
 		fmt.Fprintf(d.out, "  VIOLATION in chapter %d: %v\n", d.chapter, v)

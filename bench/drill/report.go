@@ -63,6 +63,10 @@ func (r *result) add(d *drill, h *history.History, report *history.Report, stopp
 	for _, v := range report.Violations {
 		r.violated(v.Rule)
 	}
+	for rule, count := range report.Unlisted {
+		r.rules[rule] += count
+		r.violations += count
+	}
 	for _, k := range d.kills {
 		at := firstOn(h, d.hotKey(), k)
 		if at > 0 {

@@ -70,7 +70,7 @@ const maxViolations = 100
 
 // Report is what a check has found.
 type Report struct {
-	Violations []Violation
+	Violations []Violation // at most maxViolations of each rule; Count includes the rest
 	Ops        int
 	Outcomes   [Unanswered + 1]int // operations by outcome
 	Keys       int
@@ -84,11 +84,23 @@ type Report struct {
 	Returns      int // of these, how many had been overtaken while they were absent
 	CartChanges  int // that were seen with their new token
 
+	// Unlisted counts the violations of each rule that Violations leaves out.
+	Unlisted map[Rule]int
+
 	reported map[Rule]int
 }
 
 // OK says that nothing was found.
 func (r *Report) OK() bool { return len(r.Violations) == 0 }
+
+// Count returns the number of violations, listed or not.
+func (r *Report) Count() int {
+	count := len(r.Violations)
+	for _, unlisted := range r.Unlisted {
+		count += unlisted
+	}
+	return count
+}
 
 // Has says that a rule was broken.
 func (r *Report) Has(rule Rule) bool {
@@ -96,11 +108,13 @@ func (r *Report) Has(rule Rule) bool {
 }
 
 func (r *Report) add(rule Rule, format string, args ...any) {
-	if r.reported[rule] == maxViolations {
-		return
-	}
 	if r.reported == nil {
 		r.reported = map[Rule]int{}
+		r.Unlisted = map[Rule]int{}
+	}
+	if r.reported[rule] == maxViolations {
+		r.Unlisted[rule]++
+		return
 	}
 	r.reported[rule]++
 	r.Violations = append(r.Violations, Violation{rule, fmt.Sprintf(format, args...)})

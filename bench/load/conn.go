@@ -17,6 +17,9 @@ import (
 
 const handshakeTimeout = 10 * time.Second
 
+// ErrTLS says that a TLS handshake has failed.
+var ErrTLS = errors.New("TLS")
+
 // conn is one authenticated connection that never blocks. out collects requests until flush.
 type conn struct {
 	index  int
@@ -77,7 +80,7 @@ func connect(ctx context.Context, t Target, addr string) (*conn, error) {
 		}
 		c.secure = tls.Client(socket, settings)
 		if err := c.secure.Handshake(); err != nil {
-			return nil, fmt.Errorf("TLS with %s: %w", addr, err)
+			return nil, fmt.Errorf("%w with %s: %w", ErrTLS, addr, err)
 		}
 		speak = c.secure
 	}

@@ -193,8 +193,8 @@ func benchRows(r *load.Result) [][2]string {
 	add(r.HandOvers > 0, "handoff", "p50 %s, p99 %s, from a release to the next grant", us(r.HandOverP50), us(r.HandOverP99))
 	add(r.RoundTripP50 > 0, "release", "p50 %s", us(r.RoundTripP50))
 	add(r.Arrivals > 0, "arrivals", "%s planned, %s not sent", grouped(int(r.Arrivals)), grouped(int(r.Unsent)))
-	add(r.Busy+r.TimedOut+r.Lost+r.Died > 0, "failures", "%s busy, %s timed out, %s lost; %s holders crashed", grouped(int(r.Busy)), grouped(int(r.TimedOut)),
-		grouped(int(r.Lost)), grouped(int(r.Died)))
+	add(r.Busy+r.TimedOut+r.Lost+r.Died > 0, "failures", "%s busy, %s timed out, %s lost; %s crashed", grouped(int(r.Busy)), grouped(int(r.TimedOut)),
+		grouped(int(r.Lost)), counted(int(r.Died), "holder", "holders"))
 	add(r.ServerCores > 0, "server", "%.2f cores, %.2f µs of CPU per reply", r.ServerCores, r.ServerCPUPerOp)
 	add(true, "load generator", "%.2f cores%s", r.GeneratorCores, limited(r))
 	add(true, "load", "%s, %d connections × %d, keys of %d bytes, %.1f s; %s", r.Workload, r.Conns, r.Depth, r.KeyBytes, r.Seconds, machine())

@@ -187,7 +187,7 @@ func blame(crowd *load.Crowd, key string, s *running) error {
 	if addr := crowd.Granting(key); addr != "" {
 		advice := "check that the drill can reach the address that the leader advertises"
 		if queued := crowd.Queued(); queued > 0 {
-			advice = fmt.Sprintf("the server may have lost the %s buyers that it had queued", grouped(queued))
+			advice = fmt.Sprintf("the server may have lost the %s that it had queued", buyerCount(queued))
 		}
 		return fmt.Errorf("%w, although %s grants another key; %s", errStalled, addr, advice)
 	}
@@ -252,4 +252,23 @@ func grouped(n int) string {
 		s = s[:i] + "," + s[i:]
 	}
 	return s
+}
+
+// counted writes a number before the words that suit it, as in "1 buyer was" and "2 buyers were".
+func counted(n int, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return grouped(n) + " " + many
+}
+
+func buyerCount(n int) string { return counted(n, "buyer", "buyers") }
+
+// buyersWere begins a sentence about n of all buyers.
+func buyersWere(n, all int) string {
+	verb := "were"
+	if n == 1 || all == 1 {
+		verb = "was"
+	}
+	return fmt.Sprintf("%s of %s %s", grouped(n), buyerCount(all), verb)
 }

@@ -1,7 +1,11 @@
 package rehearse
 
 import (
+	"crypto/tls"
 	"errors"
+	"net"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"syscall"
@@ -103,6 +107,25 @@ func TestFullServerNamesItsLimit(t *testing.T) {
 	o.Stage.Target = load.Target{Addr: p.Addr}
 	if _, err := Drill(t.Context(), o); err == nil || !strings.Contains(err.Error(), "MAX_CONNECTIONS and each side's ulimit -n") {
 		t.Error(err)
+	}
+}
+
+// A full server closes a new connection, sometimes before the TLS handshake and sometimes after it.
+func TestOnlyAClosedTLSHandshakeNamesTheLimit(t *testing.T) {
+	full := httptest.NewUnstartedServer(nil)
+	full.Config.ConnState = func(c net.Conn, _ http.ConnState) { _ = c.Close() }
+	full.Start()
+	defer full.Close()
+	untrusted := httptest.NewTLSServer(nil)
+	defer untrusted.Close()
+
+	for server, wantsHint := range map[*httptest.Server]bool{full: true, untrusted: false} {
+		o := sale(t)
+		o.Stage.Target = load.Target{Addr: server.Listener.Addr().String(), TLS: &tls.Config{}}
+		_, err := Drill(t.Context(), o)
+		if err == nil || strings.Contains(err.Error(), "MAX_CONNECTIONS and each side's ulimit -n") != wantsHint {
+			t.Errorf("want a hint: %v, got %v", wantsHint, err)
+		}
 	}
 }
 

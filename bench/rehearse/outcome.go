@@ -100,6 +100,7 @@ type Outcome struct {
 	GeneratorRSS int64    `json:"generator_peak_rss_bytes,omitempty"` // where the system tells it
 	Warning      string   `json:"warning,omitempty"`                  // about the figures; it fails no run
 	OpenSections int      `json:"sections_with_seats_left"`
+	Violations   int      `json:"violations"` // Broken lists only the first of each rule
 }
 
 // noticeableLag is the lag of the generator that earns a warning.
@@ -135,6 +136,7 @@ func (b *buyers) outcome(s *running, m *history.Monitor) *Outcome {
 			o.Broken = append(o.Broken, fmt.Sprintf("section %d had %d seats, sold %d, and has %d left", i+1, k.seats, k.sold, k.left))
 		}
 	}
+	o.Violations = len(o.Broken) + report.Count()
 	for _, v := range report.Violations {
 		o.Broken = append(o.Broken, v.String())
 	}
@@ -152,16 +154,29 @@ func (o *Outcome) err(ended error) {
 	switch {
 	case len(o.Broken) > 0:
 		o.Err = fmt.Errorf("%w: %s", ErrFailed, o.Broken[0])
-		o.Verdict = fmt.Sprintf("FAILED: guarantee violations: %d. The first: %s", len(o.Broken), o.Broken[0])
+		o.Verdict = fmt.Sprintf("FAILED: guarantee violations: %s. The first: %s", grouped(o.Violations), o.Broken[0])
 	case errors.Is(ended, context.Canceled):
-		o.Err, o.Verdict = ended, fmt.Sprintf("Interrupted after %s of %s buyers were served, with no guarantee violated.", grouped(o.Served), grouped(o.Buyers))
+		o.Err, o.Verdict = ended, fmt.Sprintf("Interrupted after %s served, with no guarantee violated.", buyersWere(o.Served, o.Buyers))
 	case ended != nil:
-		o.Err, o.Verdict = ended, fmt.Sprintf("ABORTED after %s of %s buyers were served: %v", grouped(o.Served), grouped(o.Buyers), ended)
+		o.Err, o.Verdict = ended, fmt.Sprintf("ABORTED after %s served: %v", buyersWere(o.Served, o.Buyers), ended)
 	default:
 		o.Passed = true
-		o.Verdict = fmt.Sprintf("Passed: %s buyers were served in %s, %s seats of %s were sold, and no key ever had two holders.",
-			grouped(o.Served), seconds(o.Seconds*1e3), grouped(o.Sold), grouped(o.Stock))
+		o.Verdict = o.passed()
 	}
+}
+
+// passed is the verdict on a sale in which every buyer was served, or has crashed.
+func (o *Outcome) passed() string {
+	served := counted(o.Served, "buyer was", "buyers were")
+	sold := fmt.Sprintf("%s seats of %s were", grouped(o.Sold), grouped(o.Stock))
+	if o.Sold == 1 {
+		sold = fmt.Sprintf("1 seat of %s was", grouped(o.Stock))
+	}
+	text := fmt.Sprintf("Passed: %s served in %s, %s sold, and no key ever had two holders.", served, seconds(o.Seconds*1e3), sold)
+	if o.Died > 0 {
+		text += fmt.Sprintf(" The other %s made to crash while holding a lock.", counted(o.Died, "buyer was", "buyers were"))
+	}
+	return text
 }
 
 // Text is the outcome for people.
@@ -203,7 +218,7 @@ func (o *Outcome) Text() string {
 	line("reproduce", "--seed %d; %s", o.Seed, o.Machine)
 	for i, broken := range o.Broken {
 		if i == 10 {
-			fmt.Fprintf(&b, "  … and %d more\n", len(o.Broken)-i)
+			fmt.Fprintf(&b, "  … and %s more\n", grouped(o.Violations-i))
 			break
 		}
 		fmt.Fprintf(&b, "  VIOLATION: %s\n", broken)
@@ -255,7 +270,7 @@ func (o *Outcome) sentAway() string {
 	if o.Busy == 0 {
 		return "none"
 	}
-	return fmt.Sprintf("%s buyers, not in FIFO order; the server replied busy %s times", grouped(o.Outside), grouped(o.Busy))
+	return fmt.Sprintf("%s, not in FIFO order; the server replied busy %s", buyerCount(o.Outside), counted(o.Busy, "time", "times"))
 }
 
 func (o *Outcome) peak() string {
@@ -267,9 +282,12 @@ func (o *Outcome) peak() string {
 
 func (o *Outcome) order() string {
 	if !o.Resumable {
-		return fmt.Sprintf("FIFO checked for %s buyers; this server does not support resumable acquires with the W frame", grouped(o.overtake))
+		return fmt.Sprintf("FIFO checked for %s; this server does not support resumable acquires with the W frame", buyerCount(o.overtake))
 	}
 	checked := fmt.Sprintf("FIFO checked for all %s grants", grouped(o.Grants))
+	if o.Grants == 1 {
+		checked = "FIFO checked for the only grant"
+	}
 	if o.Outside > 0 {
 		checked += ", from when each buyer was in the server"
 	}

@@ -1,9 +1,12 @@
 package rehearse
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -73,6 +76,62 @@ func TestLateGeneratorWarnsAndPasses(t *testing.T) {
 	}
 	if page, _ := os.ReadFile(o.Output.Report); !strings.Contains(string(page), `<p id="warning">The load generator fell`) {
 		t.Error("the page has no warning")
+	}
+}
+
+func TestVerdictAccountsForEveryBuyer(t *testing.T) {
+	for want, out := range map[string]Outcome{
+		"Passed: 978 buyers were served in 2.0 s, 800 seats of 800 were sold, and no key ever had two holders. " +
+			"The other 22 buyers were made to crash while holding a lock.": {Buyers: 1000, Served: 978, Died: 22, Stock: 800, Sold: 800},
+		"Passed: 1 buyer was served in 2.0 s, 1 seat of 5 was sold, and no key ever had two holders. " +
+			"The other 1 buyer was made to crash while holding a lock.": {Buyers: 2, Served: 1, Died: 1, Stock: 5, Sold: 1},
+		"Passed: 2 buyers were served in 2.0 s, 2 seats of 5 were sold, and no key ever had two holders.": {Buyers: 2, Served: 2, Stock: 5, Sold: 2},
+	} {
+		out.Seconds, out.waits = 2, load.NewHistogram()
+		out.err(nil)
+		page := out.page()
+		if page.Verdict != want {
+			t.Errorf("got %q, want %q", page.Verdict, want)
+		}
+		crashed := figure{"Buyers crashed", grouped(out.Died), "on purpose"}
+		if slices.Contains(page.Figures, crashed) != (out.Died > 0) {
+			t.Errorf("%d crashed, and the figures are %v", out.Died, page.Figures)
+		}
+	}
+}
+
+func TestViolationsAreCountedBeyondThoseListed(t *testing.T) {
+	crowd, err := load.NewCrowd(load.Target{}, 0, 1, []string{"key"}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = crowd.Close() }()
+	monitor := history.NewMonitor(0, history.DefaultLimits())
+	for range 250 {
+		monitor.Stray("a reply")
+	}
+	o := sale(t)
+	out := newBuyers(&o, crowd, rand.New(rand.NewPCG(1, 1))).outcome(&running{}, monitor)
+	out.err(nil)
+	if text := out.Text(); !strings.Contains(text, "violations: 250.") || !strings.Contains(text, "… and 240 more") {
+		t.Error(text)
+	}
+	if err := writeReport(o.Output.Report, out.page()); err != nil {
+		t.Fatal(err)
+	}
+	if page, _ := os.ReadFile(o.Output.Report); !strings.Contains(string(page), "… and 150 more") {
+		t.Error("the page does not say that its list of 100 is incomplete")
+	}
+}
+
+func TestOneBuyerIsSingular(t *testing.T) {
+	lock := Outcome{Buyers: 1, counts: counts{Busy: 1, Outside: 1}, overtake: 1}
+	lock.err(context.Canceled)
+	room := RoomOutcome{Joined: 1, Due: 1, Admitted: 1, Overtakings: new(1), Shop: &ShopCount{Loaded: 1, Requests: new(1), FromWaiting: new(0)}}
+	room.judge(nil)
+	said := fmt.Sprint(lock.Text(), room.Text(), room.page().Figures)
+	if found := regexp.MustCompile(`\b1 (admitted )?(buyers|buyer were|requests|times)`).FindString(said); found != "" {
+		t.Errorf("%q in:\n%s", found, said)
 	}
 }
 

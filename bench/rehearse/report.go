@@ -5,6 +5,7 @@ import (
 	"html/template"
 	"math"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -28,6 +29,8 @@ type page struct {
 	Plots   []plot
 	Broken  []string
 	Rows    [][2]string
+
+	Unlisted string // says how many violations Broken leaves out, if any
 }
 
 // figure is one number that is read from afar.
@@ -84,13 +87,19 @@ func percentiles(of string, h *hdrhistogram.Histogram) plot {
 func (o *Outcome) page() page {
 	p := page{Title: "Ticket sale drill", Passed: o.Passed, Verdict: o.Verdict, Warning: o.Warning, Broken: o.Broken,
 		Figures: []figure{
-			{"Buyers served", grouped(o.Served), "in " + seconds(o.Seconds*1e3)},
+			{"Buyers served", grouped(o.Served), "of " + grouped(o.Buyers)},
 			{"Seats sold", grouped(o.Sold), "of " + grouped(o.Stock) + " in stock"},
 			{"Grants", grouped(int(o.Rate)) + "/s", "max gap " + seconds(o.Silence)},
 			{"Wait p50", seconds(o.WaitP50), "arrival to grant"},
 			{"Wait p99", seconds(o.WaitP99), "max " + seconds(o.WaitMax)},
 			{"Waited outside", grouped(o.Outside), "buyers not queued"},
 		},
+	}
+	if o.Died > 0 {
+		p.Figures = slices.Insert(p.Figures, 1, figure{"Buyers crashed", grouped(o.Died), "on purpose"})
+	}
+	if unlisted := o.Violations - len(o.Broken); unlisted > 0 {
+		p.Unlisted = "… and " + grouped(unlisted) + " more"
 	}
 	if o.PeakWaiters != nil {
 		p.Figures = append(p.Figures, figure{"Peak waiters", grouped(*o.PeakWaiters), "in the server"})

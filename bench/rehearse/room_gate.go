@@ -75,7 +75,7 @@ func (o *RoomOptions) readCodes() error {
 	case err != nil:
 		return badOption("--codes: %v", err)
 	case len(o.codes) < o.Buyers:
-		return badOption("--codes has %s codes, too few for %s buyers", grouped(len(o.codes)), grouped(o.Buyers))
+		return badOption("--codes has %s, too few for %s buyers", counted(len(o.codes), "code", "codes"), grouped(o.Buyers))
 	}
 	return nil
 }
@@ -211,7 +211,7 @@ func (d *roomDrill) browsersOutcome(r *crowd.Result, ended error, browsers *crow
 		leaks := int(shop.fromWaiting.Load())
 		out.Shop.Requests, out.Shop.FromWaiting = new(int(shop.requests.Load())), &leaks
 		if leaks > 0 {
-			out.violated("%s requests of waiting buyers reached the shop", grouped(leaks))
+			out.violated("%s reached the shop", counted(leaks, "request of a waiting buyer", "requests of waiting buyers"))
 		}
 	}
 	out.judge(ended)

@@ -46,9 +46,9 @@ func (l Latency) text() string {
 	if l.Count == 0 {
 		return "none was timed"
 	}
-	text := fmt.Sprintf("p50 %s, p99 %s, max %s, of %s requests", seconds(l.P50), seconds(l.P99), seconds(l.Max), grouped(l.Count))
+	text := fmt.Sprintf("p50 %s, p99 %s, max %s, of %s", seconds(l.P50), seconds(l.P99), seconds(l.Max), counted(l.Count, "request", "requests"))
 	if l.Unserved > 0 {
-		text += fmt.Sprintf("; %s were not served", grouped(l.Unserved))
+		text += fmt.Sprintf("; %s not served", counted(l.Unserved, "was", "were"))
 	}
 	return text
 }

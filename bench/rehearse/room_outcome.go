@@ -223,8 +223,8 @@ func (o *RoomOutcome) checkOrder(r *crowd.Result) {
 	o.Overtakings = new(len(found))
 	if len(found) > 0 {
 		first := found[0]
-		o.violated("%s buyers overtook one that followed the hint; buyer %d was admitted at %.1f s, ahead of buyer %d",
-			grouped(len(found)), first.Later, r.Buyers[first.Later].Admitted.Seconds(), first.Earlier)
+		o.violated("%s overtook one that followed the hint; buyer %d was admitted at %.1f s, ahead of buyer %d",
+			buyerCount(len(found)), first.Later, r.Buyers[first.Later].Admitted.Seconds(), first.Earlier)
 	}
 }
 
@@ -243,7 +243,7 @@ func (o *RoomOutcome) checkPlaces(r *crowd.Result) {
 		}
 	}
 	b := &r.Buyers[first]
-	o.violated("%s buyers lost their place; the first is buyer %d (%v), with the cause %.20q", grouped(count), first, b.Kind, b.Ended)
+	o.violated("%s lost their place; the first is buyer %d (%v), with the cause %.20q", buyerCount(count), first, b.Kind, b.Ended)
 }
 
 // judge gives the verdict. ended is what ended the run early, or nil.
@@ -261,8 +261,8 @@ func (o *RoomOutcome) judge(ended error) {
 		o.Err, o.Verdict = ended, fmt.Sprintf("ABORTED after %s: %v", elapsed, ended)
 	case o.lumped:
 		o.Err = fmt.Errorf("%w: a limit per address kept buyers out", ErrVoid)
-		o.Verdict = fmt.Sprintf("Invalid run: the gate's --places-per-address kept %s of %s buyers out, so their load was not applied. %s",
-			grouped(o.KeptOut), grouped(o.Due), lumpedAdvice)
+		o.Verdict = fmt.Sprintf("Invalid run: the gate's --places-per-address kept %s of %s out, so their load was not applied. %s",
+			grouped(o.KeptOut), buyerCount(o.Due), lumpedAdvice)
 	case o.TooSlow == slowDrill:
 		o.Err = fmt.Errorf("%w: the generator fell behind", ErrVoid)
 		o.Verdict = fmt.Sprintf("Invalid run: %s. %s", o.Latency.shortfall(), o.blame)
@@ -279,6 +279,6 @@ func (o *RoomOutcome) judge(ended error) {
 		o.Err, o.Verdict = fmt.Errorf("%w: no buyer was admitted", ErrVoid), "Invalid run: no buyer was admitted."
 	default:
 		o.Passed = true
-		o.Verdict = fmt.Sprintf("Passed: %s of %s buyers were admitted in %s, with no guarantee violated.", grouped(o.Admitted), grouped(o.Joined), elapsed)
+		o.Verdict = fmt.Sprintf("Passed: %s admitted in %s, with no guarantee violated.", buyersWere(o.Admitted, o.Joined), elapsed)
 	}
 }

@@ -44,13 +44,13 @@ func (o *RoomOutcome) rows() (rows [][2]string) {
 		if k.Left > 0 {
 			left = grouped(k.Left) + " left, "
 		}
-		add(kindLabels[k.Kind], "%s buyers: %s admitted, %s waiting, %s%s lost their place",
-			grouped(k.Buyers), grouped(k.Admitted), grouped(k.Waiting), left, grouped(k.Lost))
+		add(kindLabels[k.Kind], "%s: %s admitted, %s waiting, %s%s lost their place",
+			buyerCount(k.Buyers), grouped(k.Admitted), grouped(k.Waiting), left, grouped(k.Lost))
 	}
 	if o.Overtakings == nil {
 		add("order", "not checked: buyers came before the opening, and may have been shuffled")
 	} else {
-		add("order", "%s buyers overtook one that followed the hint", grouped(*o.Overtakings))
+		add("order", "%s overtook one that followed the hint", buyerCount(*o.Overtakings))
 	}
 	if o.Capacity > 0 {
 		add("capacity", "at most %s of %s inside", grouped(o.PeakInside), grouped(o.Capacity))
@@ -81,7 +81,7 @@ func (o *RoomOutcome) serviceRows() (rows [][2]string) {
 	add := func(name, format string, args ...any) {
 		rows = append(rows, [2]string{name, fmt.Sprintf(format, args...)})
 	}
-	add("arrivals", "%s of %s buyers joined, and were sent at most %s late", grouped(o.Joined), grouped(o.Due), seconds(o.ArrivalLag*1e3))
+	add("arrivals", "%s of %s joined, sent at most %s late", grouped(o.Joined), buyerCount(o.Due), seconds(o.ArrivalLag*1e3))
 	if o.KeptOut > 0 {
 		add("", "the gate's --places-per-address kept %s out, at least for a while", grouped(o.KeptOut))
 	}
@@ -123,9 +123,9 @@ func (a Admissions) text() string {
 }
 
 func (s *ShopCount) text() string {
-	text := fmt.Sprintf("%s admitted buyers loaded its page, %s failed", grouped(s.Loaded), grouped(s.Failed))
+	text := fmt.Sprintf("%s loaded its page, %s failed", counted(s.Loaded, "admitted buyer", "admitted buyers"), grouped(s.Failed))
 	if s.Requests != nil {
-		text += fmt.Sprintf("; it got %s requests, %s from waiting buyers", grouped(*s.Requests), grouped(*s.FromWaiting))
+		text += fmt.Sprintf("; it got %s, %s from waiting buyers", counted(*s.Requests, "request", "requests"), grouped(*s.FromWaiting))
 	}
 	return text
 }
@@ -134,7 +134,7 @@ func (r Ratios) text() string {
 	if r.Count == 0 {
 		return "no estimate could be compared"
 	}
-	return fmt.Sprintf("median %.2f, p10 %.2f, p90 %.2f, of %s estimates", r.Median, r.P10, r.P90, grouped(r.Count))
+	return fmt.Sprintf("median %.2f, p10 %.2f, p90 %.2f, of %s", r.Median, r.P10, r.P90, counted(r.Count, "estimate", "estimates"))
 }
 
 func (o *RoomOutcome) page() page {
@@ -143,7 +143,7 @@ func (o *RoomOutcome) page() page {
 		lost += k.Lost
 	}
 	p := page{Title: "Waiting room drill", Passed: o.Passed, Verdict: o.Verdict, Broken: o.Broken, Rows: o.rows(), Figures: []figure{
-		{"Admitted", grouped(o.Admitted), "of " + grouped(o.Joined) + " buyers"},
+		{"Admitted", grouped(o.Admitted), "of " + buyerCount(o.Joined)},
 		{"Places lost", grouped(lost), "by buyers who came back"},
 	}}
 	if o.Overtakings != nil {

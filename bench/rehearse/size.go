@@ -46,7 +46,7 @@ func sizeAdvice(buyers int, limit *int, resumable, temporary bool) string {
 	const outside = "the rest wait outside, not in FIFO order"
 	switch {
 	case !resumable || (limit != nil && *limit == 0):
-		return fmt.Sprintf("Note: MAX_WAITERS and MAX_TOTAL_WAITERS limit this server's queues. If they are too low for %s buyers, %s.", grouped(buyers), outside)
+		return fmt.Sprintf("Note: MAX_WAITERS and MAX_TOTAL_WAITERS limit this server's queues. If they are too low for %s, %s.", buyerCount(buyers), outside)
 	case limit == nil && buyers > defaultWaiters:
 		return fmt.Sprintf("Warning: by default, a server queues at most %s buyers; %s. Set MAX_RESUMABLE_WAITERS=%d, and pass --admin to have it checked.",
 			grouped(defaultWaiters), outside, min(buyers, mostWaiters))

@@ -113,7 +113,9 @@ func (s Stage) Program(ctx context.Context, dir string) (string, error) {
 
 // hint says what may help where connections were refused.
 func (r *running) hint(conns int, err error) string {
-	closedAtOnce := errors.Is(err, load.ErrRefused) && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET))
+	inHandshake := errors.Is(err, load.ErrRefused) || errors.Is(err, load.ErrTLS)
+	closed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	closedAtOnce := inHandshake && closed
 	if closedAtOnce || errors.Is(err, syscall.EMFILE) || (r.fleet == nil && conns > defaultConns) {
 		return fmt.Sprintf("; check that the server's MAX_CONNECTIONS and each side's ulimit -n are well above %s, or lower --connections", grouped(conns))
 	}
