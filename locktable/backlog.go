@@ -6,14 +6,15 @@ import (
 )
 
 // A put with MaxWait is refused if its wait would be longer. A wrong refusal loses a buyer, whereas a wrong admission only times out.
-// So the estimate takes the fastest pace that this queue has recently shown, and ignores what came before the queue formed.
+// So the estimate ignores what came before this queue formed, and its stalls. It must not stay too hopeful either, because each
+// buyer who waits in vain costs the backend as much as one who is served.
 
 const (
 	// A stretch has at least this many holds, one for each permit, and lasts this long.
 	stretchHolds = 32
 	stretchTime  = 100 * time.Millisecond
-	// enoughStretches is how many it takes to have one that a stall has missed: the stalled holds may end in two.
-	enoughStretches = 3
+	// stalledStretches is how many of the slowest do not count. The holds that one stall has delayed may end in two.
+	stalledStretches = 2
 	// keptStretches is how many are remembered.
 	keptStretches = 16
 	// youngDoubt is by what factor the estimate must exceed the limit, until the backlog is as old as the limit.
@@ -26,6 +27,8 @@ type backlog struct {
 	shortest time.Duration   // of its holds; 0 before the first
 	means    []time.Duration // the mean hold of each complete stretch, oldest first
 	current  stretch
+
+	longestWait time.Duration // that a newcomer has found at the head of the queue
 }
 
 // stretch is a run of consecutive holds.
@@ -62,17 +65,26 @@ func (b *backlog) observeHold(now, held time.Duration, capacity int) {
 	b.current = stretch{since: now}
 }
 
-// hold returns an optimistic mean of the time for which a permit is held.
+// hold returns the usual time for which a permit is held, or a low guess until that is known.
 func (b *backlog) hold(now time.Duration, young bool) time.Duration {
 	switch {
-	case len(b.means) >= enoughStretches:
-		return slices.Min(b.means)
+	case len(b.means) > stalledStretches:
+		fastestFirst := slices.Sorted(slices.Values(b.means))
+		return mean(fastestFirst[:len(b.means)-stalledStretches])
 	case young:
 		return 0
 	case b.shortest > 0:
 		return b.shortest
 	}
 	return now - b.since // no permit has come back
+}
+
+func mean(durations []time.Duration) time.Duration {
+	var sum time.Duration
+	for _, d := range durations {
+		sum += d
+	}
+	return sum / time.Duration(len(durations))
 }
 
 // excessWait returns how long a newcomer should stay away from sem, or 0 if it may be granted within limit.
@@ -94,7 +106,12 @@ func (e *engine) excessWait(now time.Duration, sem *semaphore, limit time.Durati
 	}
 	ahead := sem.queue.size + sem.arriving - sem.granting
 	wait := sem.timeToGrant(ahead+1, b.hold(now, young))
-	wait = sem.pace.lessLeavers(wait)
+	if first := sem.queue.first(); first != nil {
+		b.longestWait = max(b.longestWait, first.age(e.table.micros(now)))
+	}
+	if b.longestWait < limit/2 { // those ahead may be less patient than the newcomer
+		wait = sem.pace.lessLeavers(wait)
+	}
 	if young {
 		wait /= youngDoubt
 	}

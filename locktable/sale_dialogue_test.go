@@ -16,10 +16,10 @@ import (
 // They extend the scripts of TestDialogues; the speaker's name is the reservation ID.
 //
 //	table reservations=2 max-lease=40s
-//	alice puts a1 a2 queue           or sem=door; lease=30s idle=5m claim=30s lot=7 as=web; park for a long poll
-//	alice waits, gets, renews, deletes    with serial=3, lease=1m, park, patient; forbidden makes Allow return false
+//	alice puts a1 a2 queue           or sem=door; lease=30s idle=5m claim=30s lot=7 as=web max-wait=2s; park for a long poll
+//	alice waits, gets, renews, deletes    with serial=3, lease=1m, park, patient, leave; forbidden makes Allow return false
 //	alice changes a1 a3, is-promoted, is-removed, is-shown
-//	alice unparks                    ends her long poll
+//	alice unparks, is-interrupted    ends her long poll
 //	alice looks-up a1 a2
 //	op sets door capacity=2 rate=5 open-at=10s shuffle=on     the rate is per second; open-at may be now
 //	op pauses, resumes, closes, removes, shows door           closes takes reason=sold-out
@@ -89,6 +89,8 @@ func (d *dialogue) saySale(words []string) bool {
 		table.SubmitSemaphore(d.now, q)
 	case verb == "unparks":
 		table.Unpark(d.now, d.person(words[0]).poll)
+	case verb == "is-interrupted":
+		table.Interrupt(d.now, d.person(words[0]).poll)
 	case verb == "shows":
 		v, _ := table.Semaphore(d.now, words[2])
 		say(fmt.Sprintf("%v held=%d offered=%d waiting=%d missed=%d stalled=%v", v.State, v.Held, v.Offered, v.Waiting, v.MissedOffers, v.Stalled))
@@ -117,6 +119,7 @@ func parseReservation(words []string) *locktable.ReservationRequest {
 	allowed := !has("forbidden")
 	q := &locktable.ReservationRequest{
 		Op: reservationVerbs[words[1]], ID: words[0], Client: cmp.Or(opts["as"], "-"), Park: has("park"), Patient: has("patient"),
+		Leave: has("leave"), MaxWait: span(cmp.Or(opts["max-wait"], "0")),
 		Serial: number(cmp.Or(opts["serial"], "0")), Lot: number(cmp.Or(opts["lot"], "0")),
 		Allow: func(locktable.KeySet, string) bool { return allowed },
 		Terms: locktable.Terms{

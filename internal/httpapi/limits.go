@@ -44,9 +44,9 @@ const (
 	defaultIdle  = 5 * time.Minute
 	maxWait      = 30 * time.Second
 
-	// Bounds of Ticketing-Max-Wait.
+	// Bounds of Ticketing-Max-Wait. A higher value sets no limit.
 	leastMaxWait = time.Millisecond
-	mostMaxWait  = 7 * 24 * time.Hour
+	mostMaxWait  = 365 * 24 * time.Hour
 
 	leaderWait   = 5 * time.Second // for a leader and its response, beyond the request's own wait
 	readTimeout  = 5 * time.Second // for a whole request

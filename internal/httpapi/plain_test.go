@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
@@ -61,6 +62,7 @@ type exchange struct {
 type twoRoutes struct {
 	api      *API
 	outcome  Outcome
+	header   http.Header // of every request
 	executed []Request
 }
 
@@ -84,6 +86,7 @@ func (routes *twoRoutes) serve(request, accept string, mayBePlain bool) (_ excha
 	if err != nil {
 		return exchange{}, false
 	}
+	maps.Copy(r.Header, routes.header)
 	r.Header.Set("Accept", accept)
 	w := httptest.NewRecorder()
 	routes.executed = nil
@@ -109,7 +112,7 @@ func (routes *twoRoutes) compare(t *testing.T, request, accept string) (plain bo
 
 func TestPlainRequestsAreServedAsOnTheGeneralRoute(t *testing.T) {
 	routes := newTwoRoutes(t)
-	for _, outcome := range []Outcome{Done, Waiting, Offered, Held, NotFound, Unavailable, Closed, Busy, Upgrading, Invalid} {
+	for _, outcome := range []Outcome{Done, Waiting, Offered, Held, NotFound, Unavailable, Closed, Busy, Upgrading, Invalid, WaitTooLong} {
 		routes.outcome = outcome
 		for _, request := range plainRequests {
 			for _, accept := range []string{"", "*/*", "json", "text/html, application/json;q=0.1"} {
