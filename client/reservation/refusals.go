@@ -1,6 +1,7 @@
 package reservation
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"sync"
@@ -22,9 +23,30 @@ type refusal struct {
 	until   time.Time
 }
 
+// unlessRefused calls create, unless a refusal of req arrives while it waits for its turn to dial. That time counts against MaxWait.
+func (c *Client) unlessRefused(ctx context.Context, req Request, create func(context.Context, Request) (receipt, error)) (receipt, error) {
+	if req.MaxWait <= 0 {
+		return create(ctx, req)
+	}
+	began := time.Now()
+	ctx, endTurn, err := c.dials.take(ctx)
+	if err != nil {
+		return receipt{}, err
+	}
+	defer endTurn()
+	if err := c.refusals.recall(req); err != nil {
+		return receipt{}, err
+	}
+	reduced := req
+	reduced.MaxWait = max(req.MaxWait-time.Since(began), time.Millisecond)
+	rc, err := create(ctx, reduced)
+	c.refusals.record(req, err)
+	return rc, err
+}
+
 // recall returns the error of a recent request that would have waited as long as req, or nil.
 func (rs *refusals) recall(req Request) error {
-	if req.MaxWait == 0 {
+	if req.MaxWait <= 0 {
 		return nil
 	}
 	rs.mu.Lock()
