@@ -4,6 +4,7 @@ import (
 	"database/sql"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/ticketing-go/ticketing/client/reservation"
 )
@@ -33,6 +34,18 @@ func TestRulesOfStandingTickets(t *testing.T) {
 	c.expect("bought", "", "stand", 2)
 	newVisitor(t, url).await("sold-out", "view")
 	d.checkStanding(5, []*visit{{bot: a.bot, last: a.do("view")}, {bot: c.bot, last: c.do("view")}})
+}
+
+func TestARefusedBuyerCanTryAgain(t *testing.T) {
+	t.Parallel()
+	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	url, _ := d.webServer("-capacity 0 -standing 5")
+	control := func(c reservation.Controls) { must(t, d.operator.SetSemaphore(t.Context(), d.standingSemaphore(), c)) }
+	control(reservation.Controls{OpenAt: time.Now().Add(time.Hour)})
+	buyer := newVisitor(t, url)
+	buyer.expect("seats", errCrowded, "stand", 2)
+	control(reservation.Controls{OpenNow: true})
+	buyer.await("bought", "stand", 2)
 }
 
 func TestAnOrderOutlivesItsPermit(t *testing.T) {
