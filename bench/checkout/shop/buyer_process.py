@@ -20,7 +20,7 @@ import psycopg
 import pymysql
 from ticketing_reservations import Client
 
-SEMAPHORE = "stock"
+SEMAPHORE = "stock-0"
 PERMIT_LEASE_SECONDS = 5  # as in the recipes
 
 
