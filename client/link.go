@@ -3,7 +3,6 @@ package client
 import (
 	"bytes"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -66,10 +65,7 @@ func (b *Broker) keepConnected(n *node) {
 		if !causedByClient(err) {
 			baseUntil = 0 // the server may have been replaced
 		}
-		if n.discovered && errors.As(err, new(x509.HostnameError)) {
-			n.sharedCert = !n.sharedCert
-		}
-		news, retired := b.failed(n, err)
+		news, retired := b.failed(n, err, lived)
 		level := slog.LevelDebug
 		if news {
 			level = slog.LevelWarn
@@ -80,6 +76,7 @@ func (b *Broker) keepConnected(n *node) {
 		}
 		select {
 		case <-time.After(jittered(pause)):
+		case <-n.hurry:
 		case <-b.ctx.Done():
 		}
 		pause = min(2*pause, backoffLast)

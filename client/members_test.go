@@ -54,9 +54,9 @@ func TestMembersAreDialedWhenNoKnownAddressServes(t *testing.T) {
 		fault string
 		took  time.Duration
 	}{
-		"dead":     {"on connect always: cut\nnow cut", seekAfter},
-		"frozen":   {"on connect always: stall\nnow stall", 2*silenceLimit + seekAfter},
-		"isolated": {"hello flags=0 key=a:1\non join always: error no_leader\nnow hello flags=0 key=a:1", electionTime},
+		"dead":     {"on connect always: cut\nnow cut", 0},
+		"frozen":   {"on connect always: stall\nnow stall", 2 * silenceLimit},
+		"isolated": {"hello flags=0 key=a:1\non join always: error no_leader\nnow hello flags=0 key=a:1", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			placed(t, "a:1+b:1", leading("a:1", "a:1", "a:1 b:1")+"b:1> hello key=b:1", func(s *stage) {
@@ -87,10 +87,11 @@ func TestRestrictedBrokerDialsNoMember(t *testing.T) {
 	}
 }
 
+var strangers = []string{"hello sequence=2", "hello sequence=2 flags=3", "hello sequence=0 flags=0", "hello off", "places off"}
+
 func TestReusedAddressIsNotUsed(t *testing.T) {
-	strangers := []string{"hello sequence=2", "hello sequence=2 flags=3", "hello sequence=0 flags=0", "hello off", "places off"}
 	for _, stranger := range strangers {
-		for role, members := range map[string]string{"a:1": "b:1 c:1", "b:1": "a:1 b:1", "c:1": "a:1 c:1"} {
+		for role, members := range map[string]string{"b:1": "a:1 b:1", "c:1": "a:1 c:1"} {
 			t.Run(stranger+" at "+role, func(t *testing.T) {
 				// a:1 is listed, b:1 is the leader that it names, and c:1 is known only as a member.
 				script := "a:1> hello flags=0 key=a:1\na:1> on login: notice b:1\n" + leading("b:1", "b:1", "a:1 b:1 c:1")
@@ -115,84 +116,45 @@ func TestReusedAddressIsNotUsed(t *testing.T) {
 	}
 }
 
-func TestSuccessorAtAVacatedAddressIsAcceptedInTheEnd(t *testing.T) {
-	placed(t, "a:1", leading("a:1", "a:1", "a:1"), func(s *stage) {
-		s.ready()
-		s.nameMembers("a:1", "b:1")
-		s.do("hello sequence=2")
-		s.do("now cut")
-		s.saw("a:1")
-		if o := <-s.start(background, "k", Wait(time.Minute)); o.err != nil || o.took < vacatedTime {
-			t.Errorf("%v after %v, want a grant after %v", o.err, o.took, vacatedTime)
+// The member at b:1 neither leads nor fails, so its cluster may only be slow.
+func TestFormerAddressWaitsWhileAMemberMayAnswer(t *testing.T) {
+	for _, stranger := range strangers {
+		for _, remnant := range []string{"hello flags=0 key=b:1", "on connect always: stall"} {
+			t.Run(stranger+", "+remnant, func(t *testing.T) {
+				placed(t, "a:1+b:1", leading("a:1", "a:1", "a:1")+"b:1> "+remnant, func(s *stage) {
+					s.ready()
+					s.nameMembers("a:1", "b:1")
+					s.do("a:1> hello off")
+					s.do("a:1> " + stranger)
+					s.do("a:1> now cut")
+					s.pass(goneAfter - time.Millisecond)
+					if got := s.connections("a:1"); got != 2 {
+						t.Errorf("%d connections before %v, want only the first two", got, goneAfter)
+					}
+					s.pass(2 * backoffLast)
+					if got := s.connections("a:1"); got != 4 {
+						t.Errorf("%d connections in the end, want two more", got)
+					}
+				})
+			})
 		}
-		s.do("now cut") // the successor has named no members, like a standalone node
-		s.saw("a:1")
-		_, err := s.acquire("again", Wait(5*time.Second))
-		s.is(err)
-		if log := s.logged(); strings.Count(log, "now leads to another cluster") != 1 {
-			t.Errorf("want one warning of the successor in %s", log)
-		}
-	})
+	}
 }
 
-func TestFormerClusterIsLeftWhenTheListLeadsToAnother(t *testing.T) {
-	script := leading("lb:1", "lb:1", "lb:1 a:1 b:1") + leading("a:1", "a:1", "lb:1 a:1 b:1") + "b:1> hello flags=0 key=b:1"
-	placed(t, "lb:1+a:1,b:1", script, func(s *stage) {
-		s.ready()
-		s.kill("lb:1")
-		s.hold("blue")
-		s.do("lb:1> forget")
-		s.do("lb:1> hello sequence=2 key=green:1")
-		s.pass(2 * backoffLast)
-		s.do("b:1> now notice a:1")
-		s.saw("b:1")
-		s.hold("green")
-		if got := s.saw("lb:1", "acquire"); len(got) != 1 {
-			t.Errorf("the listed address got %+v, want the second acquire", got)
+// connections counts those to addr that have become usable.
+func (s *stage) connections(addr string) (count int) {
+	s.telling.Lock()
+	defer s.telling.Unlock()
+	for _, e := range s.told {
+		if e.What == Connected && e.Addr == addr {
+			count++
 		}
-	})
+	}
+	return count
 }
 
-func TestFormerClusterIsLeftForAStandaloneNode(t *testing.T) {
-	script := "lb:1> hello flags=0 key=b:1\nlb:1> on login: notice a:1\n" + leading("a:1", "a:1", "a:1 b:1")
-	placed(t, "lb:1+a:1", script, func(s *stage) {
-		s.hold("blue")
-		s.do("lb:1> hello sequence=2 flags=3")
-		s.do("lb:1> now cut")
-		s.pass(backoffLast)
-		s.hold("green")
-		if got := s.saw("lb:1", "acquire"); len(got) != 1 {
-			t.Errorf("the listed address got %+v, want the second acquire", got)
-		}
-	})
-}
-
-func TestRenamedMemberIsUsedAtOnce(t *testing.T) {
-	placed(t, "a:1", leading("a:1", "a:1", "a:1"), func(s *stage) {
-		s.ready()
-		s.do(leading("a:1", "name:1", "name:1"))
-		s.do("now cut")
-		s.pass(backoffLast)
-		s.do("hello sequence=2 key=name:1")
-		s.do("now cut")
-		s.hold("k")
-	})
-}
-
-func TestClosedBalancerIsNotBypassed(t *testing.T) {
-	placed(t, "lb:1+a:1", leading("lb:1", "a:1", "a:1")+leading("a:1", "a:1", "a:1"), func(s *stage) {
-		s.ready()
-		s.kill("lb:1")
-		_, err := s.acquire("k", Wait(time.Minute))
-		s.is(err, ErrNotConnected)
-		if dials := s.saw("a:1", "connect"); len(dials) > 0 {
-			t.Errorf("dialed %+v", dials)
-		}
-	})
-}
-
-// Every address but the balancer's swallows connections.
-func TestBlackHolesDoNotDelayTheBalancer(t *testing.T) {
+// Every address but the listed one swallows connections. That one is a member's at first, so the others are dialed.
+func TestBlackHolesDoNotDelayTheList(t *testing.T) {
 	blackHoles := func(c *config) error {
 		dial := c.dial
 		c.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -205,7 +167,7 @@ func TestBlackHolesDoNotDelayTheBalancer(t *testing.T) {
 		return nil
 	}
 	for _, outage := range []time.Duration{0, time.Second, 5 * time.Second, 30 * time.Second} {
-		stageIt(t, "lb:1", leading("lb:1", "v:1", "v:1 w:1 x:1 y:1 z:1"), true, func(s *stage) {
+		stageIt(t, "lb:1", leading("lb:1", "lb:1", "lb:1 w:1 x:1 y:1 z:1"), true, func(s *stage) {
 			s.ready()
 			s.kill("lb:1")
 			call := s.start(background, "k", Wait(time.Minute))
@@ -223,7 +185,7 @@ func TestBlackHolesDoNotDelayTheBalancer(t *testing.T) {
 			}
 			s.telling.Unlock()
 			if late := time.Since(connected); late != 0 || o.took > outage+backoffLast {
-				t.Errorf("outage of %v: granted after %v, %v after the last dial of the balancer", outage, o.took, late)
+				t.Errorf("outage of %v: granted after %v, %v after the last dial of the list", outage, o.took, late)
 			}
 			s.pass(time.Minute)
 			if log := s.logged(); strings.Contains(log, outdated) {

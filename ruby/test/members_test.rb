@@ -52,20 +52,6 @@ class MembersTest < Minitest::Test
     assert_equal [1, 0], [heir.events("release").size, former.events("connect").size]
   end
 
-  def test_an_isolated_member_is_left_after_an_election
-    heir = member
-    leader = leader_of(heir.address)
-    made = connected(leader)
-    name_members(leader, made, leader.address, heir.address)
-    leader.say("now hello flags=0 key=#{leader.address}")
-    wait_until("a standby link") { learned_by(made).include?(heir.address) }
-    clock.advance(2.9)
-    assert_empty heir.events("connect")
-    clock.run
-    made.acquire("key", 20, 30, 0)
-    assert_equal 1, acquires(heir, 1).size
-  end
-
   def test_a_restricted_broker_dials_no_member
     heir = member
     leader = leader_of(heir.address)
@@ -94,66 +80,18 @@ class MembersTest < Minitest::Test
     end
   end
 
-  def test_another_cluster_at_a_vacated_address_is_accepted_only_in_the_end
+  def test_a_former_address_waits_while_a_member_answers
     leader = leader_of
     made = connected(leader, logger: said = Said.new)
     name_members(leader, made, leader.address)
-    name_members(leader, made, server(DIE).address)
+    name_members(leader, made, server("hello flags=0").address)
     leader.say("hello sequence=2\nnow cut")
     clock.run
     leader.event("question", 6)
-    assert_empty exchange_of(made).members.sessions
-    clock.advance(Ticketing::Discovery::VACATED_SECONDS)
+    assert_empty said.grep(/another cluster/)
+    clock.advance(Ticketing::Roster::GONE_SECONDS)
     assert_equal "key", made.acquire("key", 20, 30, 0).key
-    sessions_of(made, 2)
-    assert_empty roster_of(made).addresses # the successor has named no members, like a standalone node
     wait_until("a warning of the successor") { said.any?(/now leads to another cluster/) }
-  end
-
-  def test_the_former_cluster_is_left_when_the_list_leads_to_another
-    blue = member
-    balancer = leader_of(blue.address)
-    made = connected(balancer)
-    name_members(balancer, made, balancer.address, blue.address)
-    kill(balancer, made)
-    clock.run
-    made.acquire("blue", 20, 30, 0)
-    balancer.say("forget\nhello sequence=2 key=green:1")
-    wait_until("the end of the former cluster's connection") { open_connections(blue).empty? }
-    made.acquire("green", 20, 30, 0)
-    assert_equal ["green"], acquires(balancer, 1).map { _1["key"] }
-  end
-
-  def test_the_former_cluster_is_left_for_a_standalone_node
-    blue = leader_of
-    balancer = server("on question always: notice #{blue.address}; hello flags=0")
-    made = broker(balancer.address)
-    made.acquire("blue", 20, 30, 0)
-    balancer.say("forget\nhello sequence=2 flags=3\nnow cut")
-    wait_until("the end of the former cluster's connection") { open_connections(blue).empty? }
-    made.acquire("green", 20, 30, 0)
-    assert_equal ["green"], acquires(balancer, 1).map { _1["key"] }
-  end
-
-  def test_a_renamed_member_is_used_at_once
-    leader = leader_of
-    made = connected(leader)
-    leader.say("hello key=name.invalid:1; #{naming("name.invalid:1")}\nnow cut")
-    clock.run
-    wait_until("the new name") { roster_of(made).addresses == ["name.invalid:1"] }
-    leader.say("hello sequence=2 key=name.invalid:1\nnow cut")
-    assert_equal "key", made.acquire("key", 20, 30, 0).key
-  end
-
-  def test_a_closed_balancer_is_not_bypassed
-    blue = member
-    balancer = server("hello key=#{blue.address}; #{naming(blue.address)}")
-    made = connected(balancer)
-    name_members(balancer, made, blue.address)
-    kill(balancer, made)
-    clock.run(5)
-    assert_raises(Ticketing::Timeout) { made.acquire("key", 5, 30, 0) }
-    assert_empty blue.events("connect")
   end
 
   def test_a_load_balancer_is_reconnected_without_the_members
@@ -164,7 +102,7 @@ class MembersTest < Minitest::Test
     name_members(balancer, made, *names.drop(1))
     balancer.say("now cut")
     sessions_of(made, 0)
-    wait_until("resting links") { exchange_of(made).members.links.all? { _1.instance_variable_get(:@resting) } }
+    wait_until("resting links") { exchange_of(made).members.links.all? { _1.instance_variable_get(:@rests_until).to_f > clock.now } }
     clock.advance(0.2)
     assert_equal "key", made.acquire("key", 20, 30, 0).key
     assert_empty hidden.flat_map { _1.events("connect") }
@@ -188,9 +126,9 @@ class MembersTest < Minitest::Test
     warnings = {["x:1 y:1", 60] => 0, ["y:1 z:1", 9] => 0, ["y:1 z:1", 10] => 1}
     warnings.each do |(members, seconds), expected|
       listed = Ticketing::Server.new("alias:1")
-      listed.name = "x:1"
       listed.failing_since = clock.now - seconds
       roster = Ticketing::Roster.new([listed.address])
+      roster.connected(listed.address, Struct.new(:advertised).new("x:1"))
       roster.update(members, Ticketing::Hello::BASE)
       assert_equal expected, roster.to_enum(:check, [listed]).count, [members, seconds]
     end
@@ -226,6 +164,19 @@ class MembersProcessTest < Minitest::Test
     RUBY
     assert_includes output, "granted"
     assert_equal ["child"], acquires(heir).map { _1["key"] }
+  end
+
+  def test_a_forked_child_tries_its_list_first
+    heir = member
+    leader = leader_of(heir.address)
+    output = ruby(<<~RUBY, leader.address)
+      broker = Ticketing::TicketBroker.new(ARGV[0])
+      broker.acquire("parent", 20, 30, 0).release
+      def (Ticketing::Clock).now = 0.0 # so that a slow machine does not use up the list's time
+      Process.wait(fork { broker.acquire("child", 20, 30, 0) { puts "granted" } })
+    RUBY
+    assert_includes output, "granted"
+    assert_empty heir.events("connect")
   end
 
   def test_a_broker_survives_a_lack_of_descriptors_while_it_seeks

@@ -32,6 +32,9 @@ module Ticketing
     def leading? = @flags.anybits?(LEADING)
     def volatile? = @flags.anybits?(VOLATILE)
 
+    # Whether the server issues tokens, as far as the client can tell.
+    def issues? = leading? || !reported?
+
     # The rest of the grace period in seconds, or nil.
     def grace
       left = @grace_end - Clock.now
