@@ -130,7 +130,7 @@ func (w *World) connect(f *keyFlags) (*client.Broker, error) {
 	f.tokenless = secret == ""
 	quiet := slog.New(slog.DiscardHandler) // errors say what there is to say
 	if !f.json {
-		quiet = slog.New(outdatedList{slog.DiscardHandler, w})
+		quiet = slog.New(listWarnings{slog.DiscardHandler, w})
 	}
 	options := []client.Option{
 		client.Token(secret), client.TLS(cmp.Or(f.tls, w.setting("TICKETING_TLS"))), client.Logger(quiet), client.FollowLeader(!f.noFollow),
