@@ -55,6 +55,20 @@ class ReservationRetriesTest < Minitest::Test
     end
   end
 
+  def test_the_server_ends_a_wait_under_a_chosen_id
+    gate = Queue.new
+    made = client(serve(WAITING, [404, {code: "not_found", ended: "released"}, gate], :success))
+    call = in_thread { assert_raises(Ticketing::Timeout) { made.hold(id: "a", keys: "k", queue: true, wait: 20) { flunk } } }
+    assert_equal ["PUT /a", "POST /a/wait?serial=7&wait=19.75"], Array.new(2) { @requests.pop }
+    clock.advance(19.75)
+    gate.close
+    wait_until("pause") { call.backtrace_locations.first.base_label == "sleep" }
+    clock.advance(0.25)
+    assert_instance_of Ticketing::Timeout, call.value
+    made.close
+    assert_empty @requests
+  end
+
   def test_a_renewal_leaves_a_silent_server_before_the_lease_ends
     cart = client(serve(HELD, :hang), serve(*[:success] * 20)).create(id: "a", keys: "k")
     clock.advance(29)

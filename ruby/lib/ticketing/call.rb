@@ -5,10 +5,12 @@ module Ticketing
   class Call # :nodoc:
     # The timeout of an attempt beyond its long poll. A member waits 5 s for a leader before it responds.
     RESPONSE_SECONDS = 7
+    # How long a connection may have been idle. If its server has vanished, a new one fails sooner.
+    IDLE_SECONDS = 2
     # The fields that mark a response as a reservation.
     RESERVATION = %w[serial state].freeze
 
-    attr_reader :verb, :path, :body, :expects, :query, :deadline, :max_pause, :retries, :attempts
+    attr_reader :verb, :path, :body, :expects, :deadline, :max_pause, :max_idle, :retries, :attempts
     # When the last attempt began.
     attr_reader :sent_at
     # The header Ticketing-Ended of the response, or nil.
@@ -20,26 +22,44 @@ module Ticketing
 
     # [expects]  the fields that mark a success as Ticketing's; without any, only 204 does
     # [wait]     the long poll of the first attempt; retries have none
+    # [leave]    whether the server ends the reservation if that long poll runs out
+    # [max_wait] the server refuses a creation that would wait longer
     # [deadline] bounds the whole call, including an attempt in flight
     # [slack]    returns the timeout of the next attempt beyond its long poll, given the number of timeouts so far
+    # [max_idle] a connection that has been idle for longer is reopened
     # [retries]  +:unanswered+ attempts, those and +:busy+ ones, or +:none+
-    def initialize(verb, path, body: nil, expects: [], query: {}, serial: nil, wait: 0, deadline: Float::INFINITY, slack: nil,
-                   max_pause: Float::INFINITY, retries: :unanswered)
+    def initialize(verb, path, body: nil, expects: [], query: {}, serial: nil, wait: 0, leave: false, max_wait: nil,
+                   deadline: Float::INFINITY, slack: nil, max_pause: Float::INFINITY, max_idle: IDLE_SECONDS, retries: :unanswered)
       @verb = verb
       @path = path
       @body = body
       @expects = expects
       @query = query.merge(serial: serial).compact
       @wait = wait
+      @leave = leave
+      @max_wait = max_wait
       @deadline = deadline
       @slack = slack
       @max_pause = max_pause
+      @max_idle = max_idle
       @retries = retries
       @attempts = @timeouts = @unanswered = 0
     end
 
     # The long poll of the next attempt.
     def wait = @attempts.zero? ? @wait : 0
+
+    # The path and query of the next attempt.
+    def target
+      parameters = @query.merge(wait: wait.round(3).nonzero?).compact
+      "#{@path}?#{URI.encode_www_form(parameters)}".chomp("?")
+    end
+
+    # The headers that the next attempt adds to the client's.
+    def headers
+      leave = "true" if @leave && wait.positive?
+      {"Ticketing-Leave" => leave, "Ticketing-Max-Wait" => @max_wait&.to_s}.compact
+    end
 
     # The timeout of the next attempt.
     def seconds = wait + [@slack&.call(@timeouts), RESPONSE_SECONDS].compact.min

@@ -1,6 +1,17 @@
 # frozen_string_literal: true
 
 module Ticketing
+  # The server expects a longer wait for a permit than +max_wait+, and has created nothing.
+  class WaitTooLong < Timeout
+    # Seconds to wait before a retry, or nil.
+    attr_reader :retry_after
+
+    def initialize(message = nil, retry_after: nil, address: nil)
+      super(message, address: address)
+      @retry_after = retry_after
+    end
+  end
+
   # The reservation API rejected a request. Each +code+ that callers handle has a subclass.
   class ReservationError < Error
     # The HTTP status.
@@ -56,6 +67,7 @@ module Ticketing
       detail = problem["detail"] || "unexpected response with status #{status}; check that #{address} is the HTTP_BIND listener"
       message = [detail, *fields].join("; ")
       return BY_STATUS[status].new(message, address: address) if BY_STATUS.key?(status)
+      return WaitTooLong.new(message, retry_after: retry_after, address: address) if problem["code"] == "wait_too_long"
 
       kind = status == 429 ? Busy : BY_CODE.fetch(problem["code"], self) # a proxy's 429 has no code
       kind.new(message, status: status, problem: problem, retry_after: retry_after, address: address)

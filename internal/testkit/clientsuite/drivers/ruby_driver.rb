@@ -13,6 +13,7 @@ OUTCOMES = {
   BlockError => "raised",
   Ticketing::Lost => "lost",
   Ticketing::NotConnected => "indeterminate",
+  Ticketing::WaitTooLong => "wait_too_long",
   Ticketing::Timeout => "timeout",
   Timeout::Error => "timeout",
   Ticketing::ReservationError::Unavailable => "unavailable",
@@ -36,7 +37,7 @@ class Driver
   READERS = {
     "eta_seconds" => :eta, "poll_after_seconds" => :poll_after, "expires_in_seconds" => :remaining,
     "shuffle" => :shuffle?, "braking" => :braking?,
-    "error_keys" => :keys, "error_reason" => :reason, "error_ended" => :ended
+    "error_keys" => :keys, "error_reason" => :reason, "error_ended" => :ended, "error_retry_after" => :retry_after
   }.freeze
 
   # @rbs (Array[String]) -> void
@@ -52,7 +53,8 @@ class Driver
   # @rbs (Array[String]) -> String
   def execute(words)
     command, *arguments = words
-    result = dispatch(command, arguments)
+    limit = parse(arguments.grep(/=/)).values_at("deadline", "cancel").compact.first # the client can foresee neither
+    result = Timeout.timeout(limit&.to_i) { dispatch(command, arguments) }
     "ok #{fields(command, result)}"
   rescue *OUTCOMES.keys => error
     _, outcome = OUTCOMES.find { |kind, _| error.is_a?(kind) }
@@ -86,17 +88,15 @@ class Driver
 
   def request(options)
     queue = options["queue"] == "true" if options.key?("queue")
-    times = options.slice("lease", "idle", "claim", "wait").to_h { |name, seconds| [name.to_sym, seconds.to_i] }
+    times = options.slice("lease", "idle", "claim", "max_wait", "wait").to_h { |name, seconds| [name.to_sym, seconds.to_i] }
     {keys: options["keys"]&.split(","), semaphore: options["semaphore"], queue: queue, **times}.compact
   end
 
   def hold(options)
-    Timeout.timeout(options["deadline"]&.to_i) do
-      @client.hold(**request(options)) do |held|
-        puts "held #{held.token}"
-        command = $stdin.gets(chomp: true)
-        raise BlockError if command == "raise"
-      end
+    @client.hold(**request(options)) do |held|
+      puts "held #{held.token}"
+      command = $stdin.gets(chomp: true)
+      raise BlockError if command == "raise"
     end
   end
 
@@ -109,8 +109,9 @@ class Driver
 
   def error_fields(error)
     case error
+    when Ticketing::WaitTooLong then describe(error, %w[error_retry_after])
     when Ticketing::Timeout then "outage=#{error.is_a?(Ticketing::NotConnected)}"
-    when Ticketing::ReservationError then describe(error, %w[error_keys error_reason error_ended])
+    when Ticketing::ReservationError then describe(error, %w[error_keys error_reason error_ended error_retry_after])
     end
   end
 

@@ -1,0 +1,104 @@
+# frozen_string_literal: true
+
+require_relative "support"
+require_relative "certificates"
+
+# Counts the TLS connections that the reservation client opens to the real server.
+class ReservationConnectionsTest < Minitest::Test
+  parallelize_me!
+
+  WAITERS = 24
+
+  def setup
+    certificates = keep(Certificates.new)
+    daemon = keep(Programs::Daemon.new(HTTP_BIND: "127.0.0.1:0", **certificates.settings))
+    @accepted = []
+    @client = keep(Ticketing::ReservationClient.new(relay(daemon.listener("http")), tls: certificates.authority, logger: Said.new))
+    @client.create(keys: "taken", lease: 900)
+  end
+
+  def test_a_deadline_costs_only_its_own_connection
+    assert_costs_one_connection do |waiter|
+      poll = Ticketing::Call.new("POST", "/v1/reservations/#{waiter.id}/wait", wait: 30, deadline: Ticketing::Clock.now + 0.2)
+      assert_raises(Ticketing::Indeterminate, Ticketing::NotConnected) { transport.request(poll) }
+    end
+  end
+
+  def test_an_interrupt_costs_only_its_own_connection
+    assert_costs_one_connection do |waiter|
+      assert_raises(Timeout::Error) { Timeout.timeout(0.2) { waiter.poll(wait: 30) } }
+    end
+  end
+
+  def test_sweeps_reuse_a_connection_after_their_pauses
+    clock.stop
+    @cut_next_request = true
+    @client.hold(keys: "free", lease: 900) { nil }
+    sweeps = @client.instance_variable_get(:@cleanup).instance_variable_get(:@jobs)
+    refute_empty sweeps
+    before = @accepted.size
+    wait_until("end of the sweeps") do
+      age_idle_connections(32)
+      clock.advance(32)
+      sweeps.empty?
+    end
+    assert_equal before, @accepted.size
+  end
+
+  private
+
+  def transport = @client.instance_variable_get(:@transport)
+
+  # A stall makes the client reopen its idle connections, so a round may be repeated.
+  def assert_costs_one_connection
+    waiters = Array.new(WAITERS) { @client.create(keys: "taken", queue: true) }
+    wait_until("departure that costs one connection") do
+      poll_together(waiters)
+      before = @accepted.size
+      yield waiters.first
+      poll_together(waiters)
+      @accepted.size == before + 1
+    end
+  end
+
+  def poll_together(waiters) = waiters.map { |waiter| in_thread { waiter.poll(wait: 0.5) } }.each(&:join)
+
+  # Net::HTTP does not use the virtual clock.
+  def age_idle_connections(seconds)
+    last_use = Process.clock_gettime(Process::CLOCK_MONOTONIC) - seconds
+    idle = transport.instance_variable_get(:@endpoints).first.instance_variable_get(:@idle)
+    idle.each { |http| http.instance_variable_set(:@last_communicated, last_use) }
+  end
+
+  # Returns the address of a relay to +target+. Its threads end with their connections, or with the test.
+  def relay(target)
+    listener = keep(TCPServer.new("127.0.0.1", 0))
+    in_thread do
+      loop do
+        near = keep(listener.accept)
+        @accepted << near
+        far = keep(TCPSocket.new(*target.split(":")))
+        in_thread { copy(near, far) { cut? } }
+        in_thread { copy(far, near) { false } }
+      end
+    end
+    listener.local_address.inspect_sockaddr
+  end
+
+  def cut?
+    cut = @cut_next_request
+    @cut_next_request = false
+    cut
+  end
+
+  def copy(from, to)
+    loop do
+      data = from.readpartial(4096)
+      break if yield
+
+      to.write(data)
+    end
+  ensure
+    to.close
+  end
+end
