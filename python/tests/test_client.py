@@ -47,6 +47,13 @@ def test_errors(node, client):
             call()
 
 
+def test_a_hold_with_a_timeout_that_did_not_wait_names_queue(client):
+    client.create("cart", keys="a")
+    with pytest.raises(tr.UnavailableError, match="pass queue=True") as taken, client.hold(keys="a", timeout=5):
+        pass
+    assert taken.value.keys == ["a"]
+
+
 def test_semaphore(node, client):
     node.semaphore("PATCH", "door", capacity=1, open_at="+10m")
     first, second = (client.create(id, semaphore="door") for id in "ab")

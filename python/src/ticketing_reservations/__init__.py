@@ -23,6 +23,7 @@ from ._errors import (
     UnknownSemaphoreError,
     UnsupportedError,
     WaitTimeoutError,
+    WaitTooLongError,
 )
 from ._records import Record
 from ._request import Request, new_id
@@ -72,6 +73,7 @@ __all__ = [
     "UnknownSemaphoreError",
     "UnsupportedError",
     "WaitTimeoutError",
+    "WaitTooLongError",
     "fence",
     "new_id",
 ]

@@ -1,10 +1,14 @@
 """Exceptions, and their mapping from error responses."""
 
+import re
 from collections.abc import Sequence
 from http import HTTPStatus
 
 from ._http import Response
 from ._signals import reraise_if_from_handler
+
+# The page with which a node, or nginx, rejects a request without TLS.
+_PLAIN_TO_TLS = re.compile(rb"[^{]*HTTP request (to an HTTPS server|was sent to HTTPS port)")
 
 
 class TicketingError(Exception):
@@ -79,6 +83,10 @@ class WaitTimeoutError(TicketingError, TimeoutError):
         return isinstance(self.__cause__, IndeterminateError)
 
 
+class WaitTooLongError(WaitTimeoutError):
+    """The wait for a permit would exceed `max_wait`, so nothing was created. Retry after `retry_after` seconds."""
+
+
 class LeaseLostError(TicketingError):
     """The lease ended, or could not be renewed in time, inside `hold`."""
 
@@ -90,6 +98,7 @@ _BY_CODE: dict[str | None, type[TicketingError]] = {
     "unavailable": UnavailableError,
     "not_held": NotHeldError,
     "closed": ClosedError,
+    "wait_too_long": WaitTooLongError,
     "unauthorized": UnauthorizedError,
     "forbidden": ForbiddenError,
     "invalid": InvalidError,
@@ -126,10 +135,16 @@ def from_admin_response(response: Response) -> TicketingError:
         error = _from_admin_text(response.status, response.content.decode(errors="replace").strip())
     else:
         kind = BusyError if response.status == HTTPStatus.TOO_MANY_REQUESTS else TicketingError
-        error = kind(f"unexpected response (HTTP {response.status}); check that the address leads to ADMIN_BIND")
+        error = kind(_unexpected(response, "ADMIN_BIND"))
     error.status = response.status
     error.retry_after = _retry_after(response)
     return error
+
+
+def _unexpected(response: Response, listener: str) -> str:
+    if response.status == HTTPStatus.BAD_REQUEST and _PLAIN_TO_TLS.match(response.content):
+        return "the server requires TLS; pass tls=True, or as tls the file of the CA that signed its certificate"
+    return f"unexpected response (HTTP {response.status}); check that the address leads to {listener}"
 
 
 def _retry_after(response: Response) -> int:
@@ -149,8 +164,10 @@ def from_response(response: Response) -> TicketingError:
     except (ValueError, KeyError, TypeError) as failure:
         reraise_if_from_handler(failure)
         problem, code = {}, None
-        message = f"unexpected response (HTTP {response.status}); check that the address leads to HTTP_BIND"
-    kind = BusyError if response.status == HTTPStatus.TOO_MANY_REQUESTS else _BY_CODE.get(code, TicketingError)
+        message = _unexpected(response, "HTTP_BIND")
+    kind = _BY_CODE.get(code, TicketingError)
+    if response.status == HTTPStatus.TOO_MANY_REQUESTS and kind is not WaitTooLongError:
+        kind = BusyError
     error = kind(message)
     error.status = response.status
     error.code = code

@@ -6,10 +6,15 @@ from collections.abc import Iterable
 from datetime import timedelta
 from typing import Any, TypeAlias, TypedDict
 
+from ._errors import InvalidError
+
 # The server's defaults.
 DEFAULT_SECONDS = {"lease_seconds": 30, "idle_seconds": 300, "claim_seconds": 30}
 # A scoped hold polls continuously, so it needs little of either. Their sum bounds how long dead waiters block a key.
 SCOPED_SECONDS = {"idle_seconds": 6, "claim_seconds": 3}
+# The range of the header Ticketing-Max-Wait.
+LEAST_MAX_WAIT_SECONDS = 0.001
+MOST_MAX_WAIT_SECONDS = 604_800
 
 Duration: TypeAlias = float | timedelta
 
@@ -20,6 +25,9 @@ class Request(TypedDict, total=False):
     `lease` (30 s) is how long the grant lasts, `idle` (300 s) how long a waiter may go without polling, and `claim`
     (30 s) how long an offer is kept. In a client's `hold`, `idle` defaults to 6 s and `claim` to 3 s. `queue` defaults
     to False for keys and True for a semaphore.
+
+    With `max_wait`, a request for a permit raises WaitTooLongError at once if the server expects a longer wait. It is
+    not rounded, and does not end a wait. Older servers ignore it.
     """
 
     keys: str | Iterable[str]
@@ -28,6 +36,7 @@ class Request(TypedDict, total=False):
     lease: Duration
     idle: Duration
     claim: Duration
+    max_wait: Duration | None
 
 
 def new_id() -> str:
@@ -51,12 +60,25 @@ def encode(request: Request) -> dict[str, Any]:
     if unknown:
         raise TypeError(f"unexpected argument {min(unknown)!r}; expected {', '.join(Request.__annotations__)}")
     body: dict[str, Any] = {name: value for name, value in request.items() if value is not None}
+    body.pop("max_wait", None)  # a header, which older servers ignore
     if "keys" in body:
         body["keys"] = key_list(body["keys"])
     for name in body.keys() & {"lease", "idle", "claim"}:
         duration = body.pop(name)
         body[f"{name}_seconds"] = math.ceil(seconds(duration))
     return body
+
+
+def max_wait_of(request: Request) -> float | None:
+    """Return the longest acceptable wait in seconds, if there is one, or raise InvalidError."""
+    duration = request.get("max_wait")
+    if duration is None:
+        return None
+    if request.get("semaphore") is None:
+        raise InvalidError("max_wait needs a semaphore; for keys, use the timeout of hold or wait")
+    if not 0 <= seconds(duration) <= MOST_MAX_WAIT_SECONDS:
+        raise InvalidError(f"max_wait must be 0 to {MOST_MAX_WAIT_SECONDS} seconds")
+    return max(float(seconds(duration)), LEAST_MAX_WAIT_SECONDS)
 
 
 def may_queue(body: dict[str, Any]) -> bool:

@@ -15,10 +15,13 @@ from contextlib import _GeneratorContextManager
 from functools import partial, wraps
 from inspect import GEN_CREATED, currentframe, getgeneratorstate
 from types import FrameType
-from typing import Any, ParamSpec, TypeVar
+from typing import Any, ParamSpec, TypeVar, cast
+
+from ._decorator import checked
 
 P = ParamSpec("P")
 T = TypeVar("T")
+F = TypeVar("F", bound=Callable[..., Any])
 
 # Up to Python 3.13, and from 3.14. With any other instruction, a scope is a plain `contextmanager`.
 _WITH_INSTRUCTIONS = ("BEFORE_WITH", "LOAD_SPECIAL")
@@ -50,6 +53,9 @@ class _Scope(_GeneratorContextManager[T]):
     watch: weakref.ref[Any] | None = None
 
     __exit__ = _ExitLookup()
+
+    def __call__(self, func: F) -> F:
+        return cast(F, super().__call__(checked(func)))
 
     def exit(self, *failure: Any) -> bool | None:
         try:

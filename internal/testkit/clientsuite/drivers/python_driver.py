@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import signal
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -18,6 +19,7 @@ class BlockError(Exception):
 OUTCOMES: dict[type[Exception], str] = {
     BlockError: "raised",
     tr.LeaseLostError: "lost",
+    tr.WaitTooLongError: "wait_too_long",
     TimeoutError: "timeout",
     tr.UnavailableError: "unavailable",
     tr.BusyError: "busy",
@@ -112,10 +114,12 @@ def notation(value: object) -> str:
 
 def describe_error(error: Exception) -> list[str]:
     """Return the fields of an error."""
+    if isinstance(error, tr.WaitTooLongError):
+        return describe({"outage": error.outage, "error_retry_after": error.retry_after})
     if isinstance(error, tr.WaitTimeoutError):
         return describe({"outage": isinstance(error.__cause__, tr.IndeterminateError)})
     if isinstance(error, tr.TicketingError):
-        return describe({"error_keys": error.keys, "error_reason": error.reason, "error_ended": error.ended})
+        return describe({f"error_{name}": getattr(error, name) for name in ("keys", "reason", "ended", "retry_after")})
     return []
 
 
@@ -139,13 +143,38 @@ def parse(words: list[str]) -> dict[str, Any]:
                 options[name] = value
             case "queue", value:
                 options["queue"] = value == "true"
-            case "lease" | "idle" | "claim" | "capacity" as name, value:
+            case "lease" | "idle" | "claim" | "max_wait" | "capacity" as name, value:
                 options[name] = int(value)
             case "deadline" | "wait", seconds:
                 options["timeout"] = int(seconds)
             case _:
                 raise ValueError(f"unknown option {word}")
     return options
+
+
+def take_limit(words: list[str], *names: str) -> int | None:
+    """Remove an option that limits the call from outside, and return its seconds."""
+    for word in words:
+        name, _, seconds = word.partition("=")
+        if name in names:
+            words.remove(word)
+            return int(seconds)
+    return None
+
+
+@contextmanager
+def alarm(seconds: int | None) -> Iterator[None]:
+    """Interrupt a blocking call, as the time limit of a job does."""
+
+    def interrupt(_signal: int, _frame: object) -> None:
+        raise TimeoutError
+
+    signal.signal(signal.SIGALRM, interrupt)
+    signal.alarm(seconds or 0)
+    try:
+        yield
+    finally:
+        signal.alarm(0)
 
 
 def leave_block(line: str) -> None:
@@ -161,7 +190,8 @@ def drive() -> None:
         session = Session(client, tr.Admin)
         for line in sys.stdin:
             words = line.split()
-            with session.reported(words[0]):
+            limit = take_limit(words, "cancel") if words[0] == "hold" else take_limit(words, "cancel", "deadline")
+            with session.reported(words[0]), alarm(limit):
                 if words[0] == "hold":
                     with client.hold(**parse(words[1:])) as held:
                         print("held", held.token, flush=True)
@@ -172,10 +202,7 @@ def drive() -> None:
 
 async def hold_asyncio(client: tr.AsyncClient, words: list[str], commands: asyncio.StreamReader) -> None:
     """Execute `hold` with the asyncio client."""
-    options = parse(words)
-    has_deadline = any(word.startswith("deadline=") for word in words)
-    timeout = options.pop("timeout") if has_deadline else None
-    async with asyncio.timeout(timeout), client.hold(**options) as held:
+    async with client.hold(**parse(words)) as held:
         print("held", held.token, flush=True)
         command = await commands.readline()
         leave_block(command.decode())
@@ -194,11 +221,12 @@ async def drive_asyncio() -> None:
             if words == ["return"]:  # meant for a block that was canceled
                 continue
             with session.reported(words[0]):
-                if words[0] == "hold":
-                    await hold_asyncio(client, words[1:], commands)
-                else:
-                    started = session.call(words)
-                    session.result = await started if asyncio.iscoroutine(started) else started
+                async with asyncio.timeout(take_limit(words, "cancel", "deadline")):  # it cancels the task
+                    if words[0] == "hold":
+                        await hold_asyncio(client, words[1:], commands)
+                    else:
+                        started = session.call(words)
+                        session.result = await started if asyncio.iscoroutine(started) else started
 
 
 if sys.argv[1:] == ["asyncio"]:

@@ -11,6 +11,7 @@ from socketserver import ThreadingTCPServer
 from typing import Self
 from urllib.parse import parse_qsl, unquote, urlsplit
 
+from .. import _refusals
 from .._admin import Admin
 from .._request import Duration, seconds
 from .._scope import scoped
@@ -37,6 +38,7 @@ class _Listener(ThreadingTCPServer):
             finally:
                 self.routes.table.serve()
                 self.routes.changed.notify_all()
+                _refusals.forget()
 
 
 class _Exchange(BaseHTTPRequestHandler):
@@ -46,21 +48,26 @@ class _Exchange(BaseHTTPRequestHandler):
         url = urlsplit(self.path)
         path = [unquote(segment) for segment in url.path.split("/")[1:]]
         content = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        query = dict(parse_qsl(url.query))
+        retry_after = 0
         try:
             with self.server.turn():
                 body = json.loads(content or "{}")
-                status, fields = self.server.routes.execute(self.command, path, dict(parse_qsl(url.query)), body)
+                status, fields = self.server.routes.execute(self.command, path, query, self.headers, body)
         except RefusalError as refusal:
             status, fields = refusal.status, refusal.problem
+            retry_after = refusal.retry_after
         except (ValueError, TypeError, KeyError, AttributeError) as error:
             status, fields = 400, {"code": "invalid", "detail": f"malformed request: {error!r}"}
         with suppress(ConnectionError):  # the caller has abandoned a long poll
-            self._respond(status, fields, admin=path[:1] in (["semaphores"], ["reservations"]))
+            self._respond(status, fields, retry_after, admin=path[:1] in (["semaphores"], ["reservations"]))
 
     do_GET = do_PUT = do_POST = do_PATCH = do_DELETE = _serve  # noqa: N815
 
-    def _respond(self, status: int, fields: Json, *, admin: bool) -> None:
+    def _respond(self, status: int, fields: Json, retry_after: int, *, admin: bool) -> None:
         self.send_response(status)
+        if retry_after:
+            self.send_header("Retry-After", str(retry_after))
         if status == 204:
             if "ended" in fields:
                 self.send_header("Ticketing-Ended", fields["ended"])
@@ -82,6 +89,8 @@ class FakeServer:
 
     Its clock stands still until `advance`. A client's own clock is unaffected, so like a process that was frozen, it
     learns of an expiry at its next request.
+
+    It refuses a request with `max_wait` if the opening is further away, or if the first waiter has waited longer.
     """
 
     def __init__(self) -> None:
