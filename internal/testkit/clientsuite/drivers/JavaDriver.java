@@ -21,6 +21,7 @@ import io.github.ticketinggo.UnavailableException;
 import io.github.ticketinggo.UnknownSemaphoreException;
 import io.github.ticketinggo.UnsupportedCallException;
 import io.github.ticketinggo.WaitTimeoutException;
+import io.github.ticketinggo.WaitTooLongException;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -33,6 +34,8 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 
 /** Drives the Java client for the suite. */
@@ -41,7 +44,9 @@ public final class JavaDriver {
     private static final List<Map.Entry<Class<?>, String>> OUTCOMES = List.of(
             Map.entry(BlockException.class, "raised"),
             Map.entry(LeaseLostException.class, "lost"),
+            Map.entry(WaitTooLongException.class, "wait_too_long"),
             Map.entry(WaitTimeoutException.class, "timeout"),
+            Map.entry(InterruptedException.class, "timeout"),
             Map.entry(UnavailableException.class, "unavailable"),
             Map.entry(BusyException.class, "busy"),
             Map.entry(NotFoundException.class, "not_found"),
@@ -53,6 +58,28 @@ public final class JavaDriver {
     /** The error with which the suite asks a block to fail. */
     private static final class BlockException extends RuntimeException {
         private static final long serialVersionUID = 1L;
+    }
+
+    /** Interrupts the thread that has created it, unless that closes it first. */
+    private static final class Alarm implements AutoCloseable {
+        private final Thread caller = Thread.currentThread();
+        private boolean closed;
+
+        void set(Duration delay) {
+            CompletableFuture.delayedExecutor(delay.toMillis(), TimeUnit.MILLISECONDS).execute(this::ring);
+        }
+
+        private synchronized void ring() {
+            if (!closed) {
+                caller.interrupt();
+            }
+        }
+
+        @Override
+        public synchronized void close() {
+            closed = true;
+            Thread.interrupted();
+        }
     }
 
     private final BufferedReader input = new BufferedReader(new InputStreamReader(System.in, UTF_8));
@@ -89,12 +116,16 @@ public final class JavaDriver {
         }
     }
 
-    private String execute(List<String> words) throws IOException, InterruptedException {
+    private String execute(List<String> words) throws IOException {
         String command = words.get(0);
-        try {
-            String fields = dispatch(command, words.get(words.size() > 1 ? 1 : 0), options(words));
+        Map<String, String> options = options(words);
+        // Only a lock takes a time limit. An interrupt limits any other call.
+        Optional<Duration> deadline = command.equals("hold") ? Optional.empty() : seconds(options, "deadline");
+        try (Alarm alarm = new Alarm()) {
+            seconds(options, "cancel").or(() -> deadline).ifPresent(alarm::set);
+            String fields = dispatch(command, words.get(words.size() > 1 ? 1 : 0), options);
             return "ok " + fields + reservationFields(command);
-        } catch (TicketingException | BlockException e) {
+        } catch (TicketingException | BlockException | InterruptedException e) {
             String outcome = OUTCOMES.stream().filter(row -> row.getKey().isInstance(e)).map(Map.Entry::getValue).findFirst().orElse("error");
             return outcome + " " + reservationFields(command) + " " + errorFields(e) + " " + e.toString().replace('\n', ' ');
         }
@@ -150,6 +181,7 @@ public final class JavaDriver {
                 : Request.keys(keys(options)).queue(options.containsKey("queue"));
         request = seconds(options, "idle").map(request::idle).orElse(request);
         request = seconds(options, "claim").map(request::claim).orElse(request);
+        request = seconds(options, "max_wait").map(request::maxWait).orElse(request);
         return seconds(options, "lease").map(request::lease).orElse(request);
     }
 
@@ -186,7 +218,7 @@ public final class JavaDriver {
         return String.join(" ",
                 "id=" + current.id(),
                 "serial=" + current.serial(),
-                "state=" + current.state(),
+                "state=" + current.state().name().toLowerCase(Locale.ROOT),
                 "token=" + current.token(),
                 "keys=" + String.join(",", current.keys()),
                 "semaphore=" + current.semaphore().orElse(""),
@@ -199,7 +231,10 @@ public final class JavaDriver {
                 "open_at=" + current.openAt().map(Instant::toString).orElse(""));
     }
 
-    private static String errorFields(RuntimeException error) {
+    private static String errorFields(Exception error) {
+        if (error instanceof WaitTooLongException refusal) {
+            return "error_retry_after=" + refusal.retryAfter().orElseThrow().toSeconds();
+        }
         if (error instanceof WaitTimeoutException timeout) {
             return "outage=" + timeout.outage().isPresent();
         }

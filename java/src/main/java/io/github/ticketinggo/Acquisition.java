@@ -12,6 +12,8 @@ final class Acquisition {
     private static final Duration IDLE = Duration.ofSeconds(6);
     /** The long poll of the creation. A lock that is granted within it costs two requests. */
     private static final Duration FIRST_POLL = Duration.ofSeconds(1);
+    /** Stands in for the deadline of a lock that does not wait. It allows for a cold start, or for a change of leader. */
+    private static final Duration NO_WAIT_LIMIT = Duration.ofMillis(2500);
 
     /**
      * A held reservation with a random ID.
@@ -23,9 +25,11 @@ final class Acquisition {
     private final Transport transport;
     private final LeaseClock clock;
     private final Releases releases;
+    private final boolean waits;
     private final boolean queues;
     private final Request request;
     private final Deadline deadline;
+    private final Departure departure;
 
     /** Whether the server has accepted the latest creation, and whether it has granted it. */
     private boolean created;
@@ -35,9 +39,11 @@ final class Acquisition {
         this.transport = transport;
         this.clock = clock;
         this.releases = releases;
-        this.queues = !waitFor.isZero() && request.fields().flag("queue").orElse(true);
+        this.waits = !waitFor.isZero();
+        this.queues = waits && request.fields().flag("queue").orElse(true);
         this.request = request.queue(queues);
-        this.deadline = waitFor.isZero() ? Deadline.never() : Deadline.after(waitFor);
+        this.deadline = Deadline.after(waits ? waitFor : NO_WAIT_LIMIT);
+        this.departure = new Departure(deadline);
     }
 
     Granted run() throws InterruptedException {
@@ -52,6 +58,10 @@ final class Acquisition {
                 }
                 terms = request; // MAX_RESERVATION_LEASE may be below CLAIM
             } catch (NotFoundException e) {
+                if (queues && !granted && departure.explains(e)) {
+                    TimeUnit.NANOSECONDS.sleep(deadline.left().toNanos()); // callers expect a timeout no earlier
+                    throw timeout(null);
+                }
                 if (granted || !usesShortTimes || wasEndedOnPurpose(e)) {
                     throw e;
                 }
@@ -76,11 +86,12 @@ final class Acquisition {
     private Granted queueOnce(Request terms) throws InterruptedException {
         Reservation reservation = new Reservation(transport, clock, UUID.randomUUID().toString(), terms.fields());
         Call creation = reservation.call(Operation.CREATE)
-                .body(terms.body())
+                .creating(terms)
                 .longPoll(queues ? deadline.cap(FIRST_POLL) : Duration.ZERO)
                 .until(deadline, Waiter.GRACE);
+        creation.brief = !waits;
         try {
-            if (!new Waiter(reservation, deadline).awaitGrantAfter(creation)) {
+            if (!new Waiter(reservation, deadline, departure).awaitGrantAfter(creation)) {
                 throw timeout(reservation.outage().orElse(null));
             }
             return new Granted(reservation, creation.inDoubt);
@@ -93,7 +104,7 @@ final class Acquisition {
         } catch (RuntimeException e) {
             // A semaphore that closes during the creation's long poll keeps the waiter, and the response has no serial.
             creation.inDoubt |= e instanceof SemaphoreClosedException && reservation.serial().isEmpty();
-            abandon(reservation, creation, deadline.left());
+            abandon(reservation, creation, waits ? deadline.left() : Duration.ZERO);
             throw e;
         }
     }

@@ -1,5 +1,6 @@
 package io.github.ticketinggo;
 
+import java.net.InetAddress;
 import java.nio.channels.AsynchronousCloseException;
 import org.jspecify.annotations.Nullable;
 
@@ -11,7 +12,9 @@ final class Attempt {
     private Runnable unblock = () -> {};
     private boolean aborted;
 
-    /** The connection, once there is one. Only the caller's thread uses it. */
+    // Only the caller's thread uses these.
+    /** The IP address that it has reached, or is connecting to. */
+    @Nullable InetAddress peer;
     @Nullable Connection connection;
 
     Attempt(Deadline deadline) {

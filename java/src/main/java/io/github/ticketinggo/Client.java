@@ -16,10 +16,10 @@ final class Client implements Ticketing {
     private final LeaseClock clock;
     private final Locks locks;
 
-    Client(Transport transport, LeaseClock clock) {
+    Client(Transport transport, LeaseClock clock, Refusals refusals) {
         this.transport = transport;
         this.clock = clock;
-        this.locks = new Locks(transport, clock);
+        this.locks = new Locks(transport, clock, refusals);
     }
 
     @Override
@@ -30,7 +30,7 @@ final class Client implements Ticketing {
     @Override
     public Reservation create(String id, Request request) {
         Reservation reservation = new Reservation(transport, clock, id, request.fields());
-        reservation.updateOrFail(reservation.call(Operation.CREATE).body(request.body()));
+        reservation.updateOrFail(reservation.call(Operation.CREATE).creating(request));
         return reservation;
     }
 

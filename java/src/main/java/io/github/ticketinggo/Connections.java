@@ -29,6 +29,7 @@ final class Connections {
     private record Idle(Connection connection, Deadline expiry) {}
 
     final Endpoint endpoint;
+    final Silence silence = new Silence();
     private final LeaseClock clock;
 
     // Guarded by this.
@@ -49,6 +50,7 @@ final class Connections {
         for (Idle next = nextIdle(); next != null; next = nextIdle()) {
             Connection connection = next.connection();
             if (isCurrent(connection.peer()) && connection.isQuiet()) {
+                attempt.peer = connection.peer();
                 attempt.unblockWith(connection::close);
                 return connection;
             }
@@ -111,17 +113,15 @@ final class Connections {
         IOException failure = new IOException("the host has no address");
         for (int i = 0; i < candidates.size(); i++) {
             InetAddress peer = candidates.get(i);
+            attempt.peer = peer;
             Duration share = Durations.max(attempt.deadline.left().dividedBy(candidates.size() - i), MIN_CONNECT_TIME);
             try {
                 return connect(new InetSocketAddress(peer, hop.getPort()), share, attempt);
             } catch (IOException e) {
-                if (Thread.currentThread().isInterrupted()) {
+                if (Thread.currentThread().isInterrupted() || attempt.isAborted()) {
                     throw e;
                 }
                 avoid(peer);
-                if (attempt.isAborted()) {
-                    throw e;
-                }
                 failure = UntrustedServerException.explains(failure) ? failure : e;
             }
         }

@@ -226,8 +226,8 @@ final class Grant {
             return;
         }
         try {
-            Deadline half = Deadline.after(remaining.dividedBy(2)); // the other half is for another address
-            reservation.updateOrFail(reservation.call(Operation.RENEW).until(half, Duration.ZERO));
+            Duration half = remaining.dividedBy(2); // the other half is for another address
+            reservation.updateOrFail(reservation.call(Operation.RENEW).within(half));
             scheduleRenewal(null);
         } catch (NotFoundException e) {
             lose(gone(e.ended().orElse(null)));

@@ -10,12 +10,13 @@ import java.util.Optional;
  * tokens, cart changes and semaphores.
  *
  * <p>Leases follow a manual clock, which only {@link #advance} moves. The time that a call waits for a grant is real. Waiters never
- * idle out or miss an offer, and semaphores have no rate, opening time or shuffle.
+ * idle out or miss an offer, and semaphores have no rate, opening time or shuffle. It estimates no waits, so to test
+ * {@link Request#maxWait}, pass a {@link WaitTooLongException} to {@link #failNext(TicketingException)}.
  */
 public final class InMemoryTicketing implements Ticketing {
     private final ManualClock clock = new ManualClock();
     private final MemoryTransport transport = new MemoryTransport(clock);
-    private final Client client = new Client(transport, clock);
+    private final Client client = new Client(transport, clock, new Refusals(false)); // an injected refusal hits one call
 
     /** Creates an empty lock table whose first token is 1. */
     public InMemoryTicketing() {}

@@ -22,14 +22,16 @@ final class Locks {
     private final Transport transport;
     private final LeaseClock clock;
     private final Releases releases;
+    private final Refusals refusals;
     private final Map<Owned, Grant> reentrant = new ConcurrentHashMap<>();
     private final Set<Grant> open = ConcurrentHashMap.newKeySet();
     private volatile boolean closed;
 
-    Locks(Transport transport, LeaseClock clock) {
+    Locks(Transport transport, LeaseClock clock, Refusals refusals) {
         this.transport = transport;
         this.clock = clock;
         this.releases = new Releases(transport);
+        this.refusals = refusals;
     }
 
     Hold lock(Request request, Duration waitFor) throws InterruptedException {
@@ -42,9 +44,15 @@ final class Locks {
         if (again.isPresent()) {
             return again.get();
         }
+        if (!closed) {
+            refusals.recall(request);
+        }
         releases.expect();
         try {
             return keep(acquisition.run(), owned);
+        } catch (WaitTooLongException e) {
+            refusals.remember(request, e);
+            throw e;
         } finally {
             releases.settle();
         }

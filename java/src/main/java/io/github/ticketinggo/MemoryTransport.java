@@ -33,13 +33,18 @@ final class MemoryTransport implements Transport {
         Fields body = execute(call);
         notifyAll();
         boolean earlierDoubt = call.inDoubt;
-        while (body.text("state").equals(Optional.of("waiting")) && !longPoll.passed()) {
+        while (isWaiting(body) && !longPoll.passed()) {
             call.inDoubt = true; // the caller does not know the serial yet
             TimeUnit.NANOSECONDS.timedWait(this, longPoll.left().toNanos());
             checkOpen(call);
             body = execute(new Call(Operation.WAIT, call.name).serial(body.text("serial").orElse("")));
         }
         call.inDoubt = earlierDoubt;
+        if (call.leave && isWaiting(body)) {
+            execute(new Call(Operation.END, call.name));
+            notifyAll();
+            throw new NotFoundException("the wait has ended", "released");
+        }
         Duration took = call.longPoll.minus(longPoll.left());
         return new Reply(body, body.text("ended").orElse(null), clock.now(), took, false);
     }
@@ -74,6 +79,10 @@ final class MemoryTransport implements Transport {
     public synchronized void close() {
         closed = true;
         notifyAll();
+    }
+
+    private static boolean isWaiting(Fields body) {
+        return body.text("state").equals(Optional.of("waiting"));
     }
 
     private void checkOpen(Call call) {

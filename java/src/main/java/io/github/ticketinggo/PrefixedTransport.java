@@ -22,6 +22,8 @@ record PrefixedTransport(Transport server, String prefix) implements Transport {
         try {
             Reply reply = server.exchange(call);
             return new Reply(withoutPrefix(reply.body()), reply.ended(), reply.sent(), reply.took(), reply.retried());
+        } catch (WaitTooLongException e) {
+            throw e; // it names no keys
         } catch (UnavailableException e) {
             throw new UnavailableException(String.valueOf(e.getMessage()), e.keys().stream().map(this::strip).toList());
         }

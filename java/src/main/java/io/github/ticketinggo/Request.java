@@ -6,21 +6,29 @@ import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import org.jspecify.annotations.Nullable;
 
 /**
- * What a lock or a reservation asks for: keys, or one permit of a semaphore. Immutable. Durations are rounded up to seconds.
+ * What a lock or a reservation asks for: keys, or one permit of a semaphore. Immutable. Durations other than {@link #maxWait}
+ * are rounded up to seconds.
  *
  * <pre>{@code
  * Request.semaphore("door").lease(Duration.ofMinutes(10))
  * }</pre>
  */
 public final class Request {
+    // The range that a server accepts.
+    private static final Duration LEAST_MAX_WAIT = Duration.ofMillis(1);
+    private static final Duration MOST_MAX_WAIT = Duration.ofDays(7);
+
     private final List<String> keys;
     private final Map<String, Object> body;
+    private final @Nullable Duration maxWait;
 
-    private Request(List<String> keys, Map<String, Object> body) {
+    private Request(List<String> keys, Map<String, Object> body, @Nullable Duration maxWait) {
         this.keys = keys;
         this.body = body;
+        this.maxWait = maxWait;
     }
 
     /** Asks for keys, as {@link #keys(Collection)} does. */
@@ -31,12 +39,12 @@ public final class Request {
     /** Asks for 1 to 16 keys, all or none. A key has 1 to 128 bytes of UTF-8, and no space or line break. Duplicates count once. */
     public static Request keys(Collection<String> keys) {
         List<String> distinct = Names.checkKeySet(keys);
-        return new Request(distinct, Map.of("keys", distinct));
+        return new Request(distinct, Map.of("keys", distinct), null);
     }
 
     /** Asks for one permit. */
     public static Request semaphore(String name) {
-        return new Request(List.of(), Map.of("semaphore", Names.checkKey(name)));
+        return new Request(List.of(), Map.of("semaphore", Names.checkKey(name)), null);
     }
 
     /** Sets how long the grant lasts without renewal. The default is 30 s. A lock is renewed whatever its lease. */
@@ -59,6 +67,21 @@ public final class Request {
         return with("claim_seconds", Durations.wholeSeconds("claim", claim));
     }
 
+    /**
+     * Makes a request for a permit fail at once with {@link WaitTooLongException} if the server expects a longer wait. It does not
+     * end a wait. By default every request queues, as it does with a time of over a week, or on a server that lacks this option.
+     * For a tenth of this time after a refusal, {@link Ticketing#lock} repeats it without a request to callers who allow no more.
+     *
+     * @throws InvalidRequestException if the request is for keys, or the time is not positive
+     */
+    public Request maxWait(Duration maxWait) {
+        if (!keys.isEmpty()) {
+            throw new InvalidRequestException("maxWait needs a semaphore, because the server does not estimate the wait for keys");
+        }
+        Duration limit = Durations.max(Durations.requirePositive("maxWait", maxWait), LEAST_MAX_WAIT);
+        return new Request(keys, body, limit.compareTo(MOST_MAX_WAIT) > 0 ? null : limit);
+    }
+
     @Override
     public String toString() {
         return Json.write(body);
@@ -77,9 +100,13 @@ public final class Request {
         return body;
     }
 
+    @Nullable Duration waitLimit() {
+        return maxWait;
+    }
+
     private Request with(String field, Object value) {
         Map<String, Object> changed = new LinkedHashMap<>(body);
         changed.put(field, value);
-        return new Request(keys, changed);
+        return new Request(keys, changed, maxWait);
     }
 }

@@ -136,7 +136,7 @@ public final class Reservation implements Holder {
      * @return whether it is held; if not, {@link #outage} tells whether the servers had stopped responding
      */
     public boolean await(Duration waitFor) throws InterruptedException {
-        return new Waiter(this, Deadline.after(waitFor)).awaitGrant();
+        return new Waiter(this, Deadline.after(waitFor), new Departure(Deadline.never())).awaitGrant();
     }
 
     /** Renews the lease for the length that the creator chose. */

@@ -4,11 +4,13 @@ import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
 import java.util.StringJoiner;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /** An HTTP response, which may come from a proxy instead of Ticketing. */
 final class Response {
     private static final int NO_CONTENT = 204;
+    private static final int BAD_REQUEST = 400;
     private static final int NOT_FOUND = 404;
     private static final int REQUEST_TIMEOUT = 408;
     private static final int TOO_MANY_REQUESTS = 429;
@@ -21,6 +23,8 @@ final class Response {
             409, "rejected",
             413, "too_large",
             421, "unknown_host");
+    /** The pages with which a node and nginx reject a request without TLS. */
+    private static final Pattern PLAIN_TO_TLS = Pattern.compile("HTTP request (to an HTTPS server|was sent to HTTPS port)");
 
     private final int status;
     /** By name, in lower case. */
@@ -55,7 +59,12 @@ final class Response {
             throw new IndeterminateException("no answer from a leader, so the outcome is unknown: " + problem.strip(), null, retryAfter());
         }
         if (status == TOO_MANY_REQUESTS) {
-            throw new BusyException(body().text("detail").orElse("too many requests"), retryAfter());
+            String detail = body().text("detail").orElse("too many requests");
+            boolean refused = body().text("code").orElse("").equals("wait_too_long");
+            throw refused ? new WaitTooLongException(detail, retryAfter()) : new BusyException(detail, retryAfter());
+        }
+        if (status == BAD_REQUEST && json.isEmpty() && PLAIN_TO_TLS.matcher(text).find()) {
+            throw new UnexpectedResponseException("the server requires TLS; use an https address, call tls(), or set ticketing.tls in Spring");
         }
         throw operation.isAdmin() ? adminError() : problem();
     }

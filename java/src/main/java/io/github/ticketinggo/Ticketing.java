@@ -39,12 +39,15 @@ public interface Ticketing extends AutoCloseable {
 
     /**
      * Waits in FIFO order for keys or a permit, and renews the lease until the hold is closed. If the call fails, it leaves
-     * nothing behind on the server. It returns within a second of a timeout or an interrupt.
+     * nothing behind on the server. It returns within a second of a timeout or an interrupt. So that no grant arrives too late,
+     * the server ends the wait a tenth of its length early, by at most 0.25 s. The timeout still comes at the deadline.
      *
      * <p>A thread may lock keys again that it already has in one hold, and must close each result. Permits are not reentrant.
      *
-     * @param waitFor how long to queue; with zero, the call makes one request and does not queue
+     * @param waitFor how long to queue; with zero, the call neither queues nor waits for the end of an outage: it tries each address
+     *     once and the first once more, for at most 3 s in all
      * @throws UnavailableException if there was no grant in time; see {@link WaitTimeoutException#outage}
+     * @throws WaitTooLongException at once, if the wait would exceed {@link Request#maxWait}
      * @throws LeaseLostException if the thread already has the keys, but their lease is lost
      * @throws NotFoundException if the reservation ended before the call could return it, for example in an outage
      * @throws InvalidRequestException if the thread already has only some of the keys
@@ -61,7 +64,7 @@ public interface Ticketing extends AutoCloseable {
         return tryLock(Request.keys(keys), waitFor);
     }
 
-    /** Like {@link #lock(Request, Duration)}, but returns nothing if there was no grant in time. */
+    /** Like {@link #lock(Request, Duration)}, but returns nothing if there was no grant in time, or the wait would be too long. */
     default Optional<Hold> tryLock(Request request, Duration waitFor) throws InterruptedException {
         try {
             return Optional.of(lock(request, waitFor));
@@ -76,6 +79,7 @@ public interface Ticketing extends AutoCloseable {
      *
      * @param id 1 to 128 printable ASCII characters without space or {@code /}, and not {@code .} or {@code ..}
      * @throws UnavailableException if the request does not queue and cannot be granted
+     * @throws WaitTooLongException if the wait would exceed {@link Request#maxWait}
      * @throws ConflictException if the ID is in use for a different request
      */
     Reservation create(String id, Request request);

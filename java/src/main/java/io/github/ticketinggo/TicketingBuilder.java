@@ -96,7 +96,7 @@ public final class TicketingBuilder {
     /** Returns a client. The addresses are those of {@code HTTP_BIND}. */
     public Ticketing build() {
         Transport transport = keyPrefix.isEmpty() ? transport() : new PrefixedTransport(transport(), keyPrefix);
-        return new Client(transport, new SystemClock("ticketing-renewal"));
+        return new Client(transport, new SystemClock("ticketing-renewal"), new Refusals(true));
     }
 
     /** Returns a client that controls semaphores. The addresses are those of {@code ADMIN_BIND}. */

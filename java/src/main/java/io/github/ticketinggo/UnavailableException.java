@@ -1,5 +1,6 @@
 package io.github.ticketinggo;
 
+import java.time.Duration;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -11,11 +12,11 @@ public class UnavailableException extends TicketingException {
 
     /** Creates an exception that names the keys. */
     public UnavailableException(String message, List<String> keys) {
-        this(message, keys, null);
+        this(message, keys, null, null);
     }
 
-    UnavailableException(String message, List<String> keys, @Nullable Throwable cause) {
-        super(message, cause);
+    UnavailableException(String message, List<String> keys, @Nullable Throwable cause, @Nullable Duration retryAfter) {
+        super(message, cause, retryAfter);
         this.keys = keys.toArray(String[]::new);
     }
 

@@ -23,7 +23,7 @@ class AbandonTest {
     /** InMemoryTicketing would close its holds. */
     private static Ticketing newClient() {
         ManualClock clock = new ManualClock();
-        return new Client(new MemoryTransport(clock), clock);
+        return new Client(new MemoryTransport(clock), clock, new Refusals(false));
     }
 
     /** All clients of the JVM share that patience. */

@@ -228,7 +228,8 @@ class ConnectionsTest {
 
     @Test
     void anInterruptedLockDeletesAgainIfItsPutMayArriveLate() throws IOException {
-        Thread caller = new Thread(() -> assertThatThrownBy(() -> ticketing.lock("a", Duration.ZERO)).isInstanceOf(InterruptedException.class));
+        Request key = Request.keys("a").queue(false);
+        Thread caller = new Thread(() -> assertThatThrownBy(() -> ticketing.lock(key, Waits.PATIENCE)).isInstanceOf(InterruptedException.class));
         caller.start();
         String put = accept(server).request();
         caller.interrupt();

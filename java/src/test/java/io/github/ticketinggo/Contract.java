@@ -87,6 +87,16 @@ abstract class Contract {
     }
 
     @Test
+    void maxWaitNeedsAPermitAndAPositiveTime() throws Exception {
+        assertThatThrownBy(() -> Request.keys(a).maxWait(LONG)).isInstanceOf(InvalidRequestException.class);
+        assertThatThrownBy(() -> Request.semaphore(door).maxWait(Duration.ZERO)).isInstanceOf(InvalidRequestException.class);
+        admin.setSemaphore(door, new Controls().capacity(1));
+        try (Hold permit = ticketing.lock(Request.semaphore(door).maxWait(Duration.ofNanos(1)), PATIENCE)) {
+            assertThat(permit.token()).isPositive();
+        }
+    }
+
+    @Test
     void aWaitingSetBlocksItsFreeKeys() throws Exception {
         Reservation holder = cart(a);
         Reservation waiter = enqueue(Request.keys(a, b));

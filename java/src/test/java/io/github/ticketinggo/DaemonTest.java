@@ -213,8 +213,8 @@ class DaemonTest extends Contract {
             trusting.lock(a, Waits.PATIENCE).close();
             pinning.lock(a, Waits.PATIENCE).close();
             for (Ticketing client : List.of(wrongAuthority, systemRoots, wrongName, plainServer)) {
-                // A waiter's short timeout could end a slow handshake first, and leave the outcome unknown.
-                assertThatThrownBy(() -> client.lock(a, Duration.ZERO)).isInstanceOf(UntrustedServerException.class);
+                // A lock's short timeout could end a slow handshake first, and leave the outcome unknown.
+                assertThatThrownBy(() -> client.create(a, Request.keys(a))).isInstanceOf(UntrustedServerException.class);
             }
         }
     }

@@ -51,6 +51,15 @@ class InMemoryTicketingTest extends Contract {
     }
 
     @Test
+    void aWaitEndsEarlyButItsTimeoutComesAtTheDeadline() {
+        memory.create("cart", Request.keys(a));
+        Deadline deadline = Deadline.after(Duration.ofMillis(500));
+        assertThatThrownBy(() -> memory.lock(a, deadline.length())).isInstanceOf(WaitTimeoutException.class);
+        assertThat(deadline.passed()).isTrue();
+        assertThat(memory.waiters(a)).isZero();
+    }
+
+    @Test
     void theHolderHearsOfFailingRenewalsBeforeItsLeaseEnds() throws Exception {
         Hold hold = memory.lock(a, Duration.ZERO);
         List<LeaseLostException> signals = new ArrayList<>();
@@ -81,6 +90,15 @@ class InMemoryTicketingTest extends Contract {
         Waits.until(() -> memory.waiters(a) == 1);
         memory.advance(Duration.ofHours(1));
         assertThat(Waits.result(waiter).remaining()).isEqualTo(Duration.ofSeconds(30));
+    }
+
+    @Test
+    void anInjectedRefusalHitsOneLock() throws Exception {
+        admin.setSemaphore("door", new Controls().capacity(1));
+        Request permit = Request.semaphore("door").maxWait(Duration.ofDays(1));
+        memory.failNext(new WaitTooLongException("long", Duration.ofHours(1)));
+        assertThatThrownBy(() -> memory.lock(permit, Waits.PATIENCE)).isInstanceOf(WaitTooLongException.class);
+        assertThat(memory.tryLock(permit, Waits.PATIENCE)).isPresent();
     }
 
     @Test

@@ -25,6 +25,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Checks the client's requests against a scripted server. internal/testkit/clientsuite injects faults in front of the real one. */
@@ -79,8 +80,12 @@ class WireTest {
     }
 
     private static void respond(HttpExchange exchange, String body) throws IOException {
+        respond(exchange, 200, body);
+    }
+
+    private static void respond(HttpExchange exchange, int status, String body) throws IOException {
         exchange.getResponseHeaders().add("Content-Type", "application/json");
-        exchange.sendResponseHeaders(200, body.length());
+        exchange.sendResponseHeaders(status, body.length());
         exchange.getResponseBody().write(body.getBytes(UTF_8));
     }
 
@@ -189,6 +194,107 @@ class WireTest {
             Waits.until(() -> !seen("DELETE").isEmpty());
             healed.countDown();
         }
+    }
+
+    /** The client retries other calls for longer than the test waits. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aLockThatDoesNotWaitDoesNotWaitForTheEndOfAnOutage(boolean silent) {
+        script = (request, exchange) -> {
+            if (silent) {
+                new CountDownLatch(1).await();
+            }
+            exchange.sendResponseHeaders(503, -1);
+        };
+        deletions = script;
+        Ticketing patient = Ticketing.at("localhost:" + server.getAddress().getPort()).retryFor(Duration.ofDays(1)).build();
+        try (patient) {
+            assertThatThrownBy(() -> Waits.elsewhere(() -> patient.tryLock("a", Duration.ZERO))).isInstanceOf(IndeterminateException.class);
+            assertThat(seen("PUT")).hasSizeLessThanOrEqualTo(2);
+            deletions = (request, exchange) -> exchange.sendResponseHeaders(204, -1);
+        }
+    }
+
+    /** A stall can use up the lock's time, so a round may be repeated. */
+    @Test
+    void aLockThatDoesNotWaitPassesASilentAndABrokenAddress() {
+        script = (request, exchange) -> {
+            String path = request.uri().getPath();
+            if (path.startsWith("/silent/")) {
+                new CountDownLatch(1).await();
+            } else if (path.startsWith("/v1/")) {
+                held(exchange, 900);
+            }
+        };
+        String address = "localhost:" + server.getAddress().getPort();
+        Waits.until(() -> {
+            try (Ticketing client = Ticketing.at(address + "/silent," + address + "/broken," + address).build()) {
+                return client.tryLock("a", Duration.ZERO).isPresent();
+            } catch (IndeterminateException e) {
+                return false;
+            }
+        });
+    }
+
+    @ParameterizedTest
+    @CsvSource({"PT1.6S, 1.6", "PT0.000001S, 0.001", "P7D, 604800.0", "P8D, absent"})
+    void maxWaitIsSentUnroundedWithinTheServersRange(Duration maxWait, String header) {
+        script = (request, exchange) -> {
+            String sent = exchange.getRequestHeaders().getOrDefault("Ticketing-Max-Wait", List.of("absent")).get(0);
+            respond(exchange, Json.write(Map.of("serial", sent, "state", "waiting")));
+        };
+        assertThat(ticketing.create("a", Request.semaphore("door").maxWait(maxWait).lease(Waits.PATIENCE)).serial()).isEqualTo(header);
+    }
+
+    private void refuseAll(String retryAfter) {
+        script = (request, exchange) -> {
+            exchange.getResponseHeaders().add("Retry-After", retryAfter);
+            respond(exchange, 429, Json.write(Map.of("code", "wait_too_long")));
+        };
+    }
+
+    /** With the default times, a JVM that starts slowly would repeat the creation. */
+    private static Request permit(String semaphore, Duration maxWait) {
+        return Request.semaphore(semaphore).maxWait(maxWait).claim(Waits.PATIENCE).idle(Waits.PATIENCE);
+    }
+
+    @Test
+    void aRefusalIsRepeatedOnlyToLocksOfItsSemaphoreThatAllowNoMore() throws Exception {
+        refuseAll("3600");
+        Request first = permit("door", Duration.ofDays(1));
+        assertThat(ticketing.tryLock(first, Waits.PATIENCE)).isEmpty();
+        assertThatThrownBy(() -> ticketing.lock(first, Waits.PATIENCE))
+                .isInstanceOfSatisfying(WaitTooLongException.class, e -> assertThat(e.retryAfter()).contains(Duration.ofHours(1)));
+        assertThat(seen).hasSize(1);
+
+        assertThatThrownBy(() -> ticketing.create("a", first)).isInstanceOf(WaitTooLongException.class);
+        assertThat(ticketing.tryLock(permit("other", Duration.ofDays(1)), Waits.PATIENCE)).isEmpty();
+        assertThat(ticketing.tryLock(permit("door", Duration.ofDays(2)), Waits.PATIENCE)).isEmpty();
+        assertThat(seen).hasSize(4);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"P1D, 1", "PT1S, 3600"})
+    void aRefusalIsForgottenAfterTheShorterOfItsTimes(Duration maxWait, String retryAfter) throws Exception {
+        refuseAll(retryAfter);
+        assertThat(ticketing.tryLock(permit("door", maxWait), Waits.PATIENCE)).isEmpty();
+        script = (request, exchange) -> held(exchange, 900);
+        Waits.until(() -> ticketing.tryLock(permit("door", maxWait), Waits.PATIENCE).isPresent());
+    }
+
+    @Test
+    void aRefusalIsATimeoutWithoutAnOutageAlsoUnderAKeyPrefix() throws Exception {
+        refuseAll("17");
+        Request permit = permit("door", Duration.ofSeconds(1));
+        try (Ticketing shop = Ticketing.at("localhost:" + server.getAddress().getPort()).keyPrefix("shop/").build()) {
+            assertThatThrownBy(() -> shop.lock(permit, Waits.PATIENCE)).isInstanceOfSatisfying(WaitTimeoutException.class, refusal -> {
+                assertThat(refusal).isInstanceOf(WaitTooLongException.class);
+                assertThat(refusal.retryAfter()).contains(Duration.ofSeconds(17));
+                assertThat(refusal.outage()).isEmpty();
+            });
+            assertThat(shop.tryLock(permit, Waits.PATIENCE)).isEmpty();
+        }
+        assertThat(seen).allMatch(request -> request.method().equals("PUT"));
     }
 
     @Test

@@ -1,0 +1,49 @@
+package io.github.ticketinggo;
+
+import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import org.jspecify.annotations.Nullable;
+
+/** Repeats a {@link WaitTooLongException} for a moment, so that most of a crowd costs no request. */
+final class Refusals {
+    /** Divides {@link Request#maxWait} into the time for which a refusal is repeated. The queue cannot run empty meanwhile. */
+    private static final int SHARE = 10;
+
+    private record Refusal(String message, @Nullable Duration retryAfter, Duration maxWait, Deadline expiry) {}
+
+    private final boolean enabled;
+    /** By semaphore. */
+    private final Map<String, Refusal> latest = new ConcurrentHashMap<>();
+
+    Refusals(boolean enabled) {
+        this.enabled = enabled;
+    }
+
+    /** Throws if a recent request was refused that would have waited as long. */
+    void recall(Request request) {
+        Duration maxWait = request.waitLimit();
+        if (maxWait == null) {
+            return;
+        }
+        Refusal last = latest.get(semaphore(request));
+        if (last != null && maxWait.compareTo(last.maxWait()) <= 0 && !last.expiry().passed()) {
+            throw new WaitTooLongException(last.message(), last.retryAfter());
+        }
+    }
+
+    void remember(Request request, WaitTooLongException refusal) {
+        Duration maxWait = request.waitLimit();
+        if (!enabled || maxWait == null) {
+            return;
+        }
+        Duration lasts = Durations.min(maxWait.dividedBy(SHARE), refusal.retryAfter().orElse(Duration.ZERO));
+        String message = String.valueOf(refusal.getMessage());
+        latest.values().removeIf(old -> old.expiry().passed());
+        latest.put(semaphore(request), new Refusal(message, refusal.retryAfter().orElse(null), maxWait, Deadline.after(lasts)));
+    }
+
+    private static String semaphore(Request request) {
+        return request.fields().text("semaphore").orElseThrow();
+    }
+}
