@@ -26,7 +26,8 @@ module NamedMembers
 
   def kill(server, made)
     server.say(DIE)
-    sessions_of(made, 0)
+    exchange = exchange_of(made)
+    wait_until("end of its sessions") { exchange.exclusively { !exchange.members.discovery.connected?(server.address) } }
   end
 end
 
