@@ -14,6 +14,8 @@ const (
 
 	addStaffList = `kubectl patch secret ticketing-gate --patch '{"stringData": {"staff.csv": "code\n` + staffCode + `\n"}}'`
 
+	siteCheckInPod = "kubectl exec deployment/ticketing-gate -- /ticketing gate check " + gateURL + " --code-file /secrets/staff.csv"
+
 	// orderLoad makes the admitted buyers of underLoad post to the path at which the PHP shop checks the entry.
 	orderLoad = "-gate " + gateURL + "order"
 )
@@ -66,7 +68,7 @@ func (c cluster) checkOrders(buyer, staff, webhook string) {
 // Other lines may fail, because the gates have no proxy here.
 func (c cluster) checkSignature(status string) {
 	c.t.Helper()
-	said := c.run("kubectl exec deployment/ticketing-gate -- /ticketing gate check " + gateURL + " --code-file /secrets/staff.csv 2>&1 || true")
+	said := c.run(siteCheckInPod + " 2>&1 || true")
 	c.t.Log(c.find(said, `^(`+status+` +signature .*)`))
 }
 
@@ -97,7 +99,8 @@ func TestScenarioShopKey(t *testing.T) {
 	c.checkSignature("warn")
 	giveKey()
 	c.run(c.inFreshShell("", c.printed("save-gate-secret")))
-	c.underLoad("old gate secret dropped", func() { c.run(c.inFreshShell("", c.printed("drop-gate-secret"))) }, orderLoad)
+	drop := "ticketing() { " + siteCheckInPod + "; }\n" + c.printed("drop-gate-secret")
+	c.underLoad("old gate secret dropped", func() { c.run(c.inFreshShell("", drop)) }, orderLoad)
 	c.checkOrders("admitted", "staff", "open")
 
 	c.prepareLocalBackup()
