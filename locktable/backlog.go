@@ -28,7 +28,8 @@ type backlog struct {
 	means    []time.Duration // the mean hold of each complete stretch, oldest first
 	current  stretch
 
-	longestWait time.Duration // that a newcomer has found at the head of the queue
+	longestLimit time.Duration // that a newcomer has asked for
+	longestWait  time.Duration // that a newcomer has found at the head of the queue
 }
 
 // stretch is a run of consecutive holds.
@@ -38,17 +39,21 @@ type stretch struct {
 	held  time.Duration // their sum
 }
 
-// observeArrival ends the backlog if a creation is granted at once, and otherwise begins one if there is none.
-func (s *semaphore) observeArrival(now time.Duration, granted bool) {
+// observeArrival begins a backlog if a creation waits for holders, and otherwise ends it.
+func (s *semaphore) observeArrival(now time.Duration, waitsForHolders bool) {
 	switch {
-	case granted:
+	case !waitsForHolders:
 		s.backlog = nil
 	case s.backlog == nil:
 		s.backlog = &backlog{since: now, current: stretch{since: now}}
 	}
 }
 
-func (b *backlog) observeHold(now, held time.Duration, capacity int) {
+func (b *backlog) observeHold(now, waited, held time.Duration, capacity int) {
+	late := b.longestLimit > 0 && waited > b.longestLimit
+	if late && held < b.hold(now, false)/2 { // its buyer had probably hung up, so it must not make the queue look fast
+		return
+	}
 	if b.shortest == 0 || held < b.shortest {
 		b.shortest = held
 	}
@@ -89,31 +94,36 @@ func mean(durations []time.Duration) time.Duration {
 
 // excessWait returns how long a newcomer should stay away from sem, or 0 if it may be granted within limit.
 func (e *engine) excessWait(now time.Duration, sem *semaphore, limit time.Duration) time.Duration {
-	if sem == nil || limit == 0 {
+	switch {
+	case sem == nil || limit == 0:
 		return 0
-	}
-	if !sem.opened {
+	case !sem.opened:
 		return max(e.untilOpening(now, sem, longestEstimate)-limit, 0)
+	case e.table.grace:
+		return max(e.table.GraceLeft(now)-limit, 0)
+	case sem.backlog == nil:
+		return 0
 	}
 	b := sem.backlog
-	if b == nil {
-		return 0
-	}
+	b.longestLimit = max(b.longestLimit, limit)
 	young := now-b.since < limit
 	stopped := sem.mode == SemaphorePaused || sem.capacity == 0
 	if stopped && !young {
 		return limit
 	}
-	ahead := sem.queue.size + sem.arriving - sem.granting
-	wait := sem.timeToGrant(ahead+1, b.hold(now, young))
 	if first := sem.queue.first(); first != nil {
 		b.longestWait = max(b.longestWait, first.age(e.table.micros(now)))
 	}
-	if b.longestWait < limit/2 { // those ahead may be less patient than the newcomer
-		wait = sem.pace.lessLeavers(wait)
+	grants := sem.queue.size + sem.arriving - sem.granting + 1
+	hold := b.hold(now, young)
+	atRate := sem.timeToGrant(grants, 0)
+	wait := max(sem.timeToGrant(grants, hold)-hold, atRate) // the present holders may be about to finish
+	hoped := wait
+	if b.longestWait < limit-limit/10 { // those ahead may be less patient than the newcomer
+		hoped = sem.pace.lessLeavers(wait)
 	}
 	if young {
-		wait /= youngDoubt
+		hoped = min(hoped, wait/youngDoubt)
 	}
-	return min(max(wait-limit, 0), limit)
+	return min(max(hoped-limit, 0), limit)
 }

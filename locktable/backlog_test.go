@@ -23,6 +23,7 @@ type checkout struct {
 	order    func(n int) time.Duration // the length of the nth order
 	maxWait  time.Duration
 	patience time.Duration // 0: unlimited
+	hangUp   time.Duration // if set, a buyer leaves without notice, and its DELETE takes this long
 	agenda   map[time.Duration][]func()
 
 	buyers, served, refused, timedOut int
@@ -67,8 +68,9 @@ func (c *checkout) buy(maxWait, patience time.Duration) {
 	put := parseReservation(strings.Fields(id + " puts sem=door queue"))
 	put.MaxWait = maxWait
 	poll := parseReservation(strings.Fields(id + " waits park leave"))
+	gone := false
 	poll.Done = func(v locktable.Reservation, err error) {
-		if err != nil {
+		if err != nil || gone {
 			c.timedOut++
 			return
 		}
@@ -76,15 +78,23 @@ func (c *checkout) buy(maxWait, patience time.Duration) {
 		c.longestWait = max(c.longestWait, c.now-arrived)
 		c.after(c.order(c.served), func() { c.play(id + " deletes") })
 		c.served++
+		patience = 0
 	}
 	if _, err := c.request(put); errors.Is(err, locktable.ErrWaitTooLong) {
 		c.refused++
 		return
 	}
 	c.SubmitReservation(c.now, poll)
-	if patience > 0 {
-		c.after(patience, func() { c.Unpark(c.now, poll) })
-	}
+	c.after(patience, func() {
+		switch {
+		case patience == 0:
+		case c.hangUp == 0:
+			c.Unpark(c.now, poll)
+		default:
+			gone = true
+			c.after(c.hangUp, func() { c.play(id + " deletes") })
+		}
+	})
 }
 
 func (c *checkout) resetCounts() { c.served, c.refused, c.timedOut, c.longestWait = 0, 0, 0, 0 }
@@ -151,6 +161,24 @@ func TestABurstThatFitsIsServedWhole(t *testing.T) {
 		c.after(100*time.Millisecond, func() { c.play("e deletes", "a deletes", "b deletes", "c deletes", "d deletes") })
 		c.expectWhole(t, 850, 300*time.Millisecond)
 	})
+	t.Run("of orders that take most of the limit", func(t *testing.T) {
+		c := newCheckout(always(1500 * time.Millisecond))
+		c.send(8, 100*time.Millisecond)
+		c.pass(2900 * time.Millisecond)
+		c.expectWhole(t, 8, 0)
+	})
+	t.Run("at the end of a grace period", func(t *testing.T) {
+		c := newCheckout(always(10 * time.Millisecond))
+		c.Table = locktable.New(roomy, 1, sinkFunc(quiet))
+		c.Commit(c.now, c.Begin(c.now, locktable.Proposer{Stint: 1}, locktable.StartTerms{Grace: 10 * time.Second}))
+		c.play("op sets door capacity=4")
+		c.send(400, 8*time.Second)
+		c.pass(8500 * time.Millisecond)
+		if c.refused < 399 {
+			t.Errorf("only %d of 400 were refused long before its end", c.refused)
+		}
+		c.expectWhole(t, 75, 1400*time.Millisecond)
+	})
 	t.Run("through a short pause", func(t *testing.T) {
 		c := newCheckout(always(10 * time.Millisecond))
 		c.play("op pauses door")
@@ -209,6 +237,22 @@ func TestOverloadIsRefusedAndNotQueued(t *testing.T) {
 	}
 }
 
+// A grant that crosses a DELETE looks like a very short order.
+func TestBuyersWhoHangUpDoNotMakeTheQueueLookFast(t *testing.T) {
+	for _, order := range []time.Duration{50 * time.Millisecond, 200 * time.Millisecond} {
+		c := newCheckout(always(order))
+		c.patience, c.hangUp = checkoutMaxWait*5/4, order/4
+		perSecond := int(4 * time.Second / order)
+		c.send(10*perSecond*16, 16*time.Second)
+		c.pass(6 * time.Second)
+		c.resetCounts()
+		c.pass(10 * time.Second)
+		if c.served < 10*perSecond || c.timedOut > 0 {
+			t.Errorf("orders of %v, in 10 s: %d served, and %d hung up", order, c.served, c.timedOut)
+		}
+	}
+}
+
 func TestAFrozenShopGetsNoLongQueue(t *testing.T) {
 	c := newCheckout(always(time.Minute))
 	c.patience = checkoutMaxWait
@@ -222,13 +266,13 @@ func TestAFrozenShopGetsNoLongQueue(t *testing.T) {
 	}
 }
 
-// The crowd of another backend sets no limit, and would take 10 s to serve if it stayed.
+// The crowd of another backend sets no limit, and would take over 20 s to serve if it stayed.
 func TestAPatientBuyerIsNotRefusedBehindAnImpatientCrowd(t *testing.T) {
 	c := newCheckout(always(50 * time.Millisecond))
-	c.maxWait, c.patience = 0, time.Second
+	c.maxWait, c.patience = 0, 2*time.Second
 	c.send(8000, 10*time.Second)
 	c.pass(6 * time.Second)
-	c.maxWait, c.patience = 4*time.Second, 0
+	c.maxWait, c.patience = 8*time.Second, 0
 	c.send(20, 2*time.Second)
 	c.pass(4 * time.Second)
 	if c.refused > 0 {

@@ -115,7 +115,7 @@ func (e *engine) admitReservation(now time.Duration, q *ReservationRequest, r *r
 		return
 	}
 	if sem != nil {
-		sem.observeArrival(now, available)
+		sem.observeArrival(now, !available && !e.table.grace)
 	}
 	r.serial = e.table.nextPlace(now)
 	e.proposeFor(q, createEntry, &saleEntry{created: r, client: q.Client})
