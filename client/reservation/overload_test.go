@@ -70,7 +70,7 @@ func TestARefusalIsRememberedForAMoment(t *testing.T) {
 		expect(permit(time.Hour), 4)
 		is(t, ErrWaitTooLong, failure(c.Create(t.Context(), "may-exist", permit(time.Second))))
 		expect(permit(time.Hour), 5)
-		time.Sleep(2 * time.Second)
+		time.Sleep(time.Second)
 		expect(permit(time.Hour), 6)
 		is(t, ErrInvalid, c.Hold(t.Context(), permit(-time.Second), noWork))
 	})
@@ -84,6 +84,7 @@ func TestACrowdSendsFewRequestsBeforeItsRefusal(t *testing.T) {
 			time.Sleep(maxDialTurn / 2)
 			return 429, tooLong
 		})
+		c.traced.Store(true)
 		var crowd sync.WaitGroup
 		for range 1000 {
 			crowd.Go(func() { is(t, ErrWaitTooLong, holdFor(t, c, 2*time.Second, permit(time.Second))) }) // ends with the refusal
@@ -92,6 +93,20 @@ func TestACrowdSendsFewRequestsBeforeItsRefusal(t *testing.T) {
 		if n := requests.Load(); n != maxDials {
 			t.Errorf("%d requests, want %d", n, maxDials)
 		}
+	})
+}
+
+func TestATransportWithoutConnectionsHasNoDialsToBound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := scripted(t, func(*http.Request) (int, string) {
+			time.Sleep(2 * maxDialTurn)
+			return 200, heldFor9s
+		})
+		var crowd sync.WaitGroup
+		for range 1000 {
+			crowd.Go(func() { must(t, holdFor(t, c, time.Second, permit(time.Second))) }) // ends at its deadline
+		}
+		crowd.Wait()
 	})
 }
 
@@ -126,7 +141,9 @@ func (c *idleCounter) CloseIdleConnections() { c.discards++ }
 func TestADeadlineInALongPollCostsOthersNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := &idleCounter{script: func(r *http.Request) (int, string) {
-			if r.URL.Query().Has("wait") {
+			wait, _ := time.ParseDuration(r.FormValue("wait") + "s")
+			sleep(r.Context(), wait)
+			if r.Context().Err() != nil {
 				return 0, ""
 			}
 			return 202, `{"serial":"7","state":"waiting","poll_after_seconds":5}`
@@ -135,8 +152,35 @@ func TestADeadlineInALongPollCostsOthersNothing(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 		is(t, context.DeadlineExceeded, c.Ref("a", "7").Wait(ctx, nil))
+		for range 2 {
+			is(t, context.DeadlineExceeded, failure(c.Get(ctx, "a")))
+			time.Sleep(time.Second)
+		}
 		if moves := c.current.Load(); server.discards > 0 || moves > 0 {
 			t.Errorf("the client discarded its connections %d times, and moved %d times", server.discards, moves)
+		}
+	})
+}
+
+func TestAWaitShorterThanItsHintLeavesASilentServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := scripted(t, func(r *http.Request) (int, string) {
+			switch {
+			case r.Method == http.MethodPut:
+				return 202, `{"serial":"7","state":"waiting","poll_after_seconds":10}`
+			case r.URL.Port() == "1":
+				return 0, ""
+			}
+			return 200, heldFor9s
+		})
+		r := create(t, c, "a", permit(0))
+		for _, want := range []error{context.DeadlineExceeded, nil} {
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			err := r.Wait(ctx, nil)
+			cancel()
+			if !errors.Is(err, want) {
+				t.Fatalf("got %v, want %v", err, want)
+			}
 		}
 	})
 }

@@ -8,8 +8,12 @@ import (
 	"time"
 )
 
-// refusalShare divides Request.MaxWait into the time for which a refusal is repeated. The queue cannot run empty meanwhile.
-const refusalShare = 10
+const (
+	// refusalShare divides Request.MaxWait into the time for which a refusal is repeated. The queue barely shrinks meanwhile.
+	refusalShare = 10
+	// maxRefusalTime bounds that time, because an operator may open the semaphore at any moment.
+	maxRefusalTime = time.Second
+)
 
 // refusals remembers ErrWaitTooLong for a moment, so that most of a crowd costs no request. The zero value is ready for use.
 type refusals struct {
@@ -29,11 +33,14 @@ func (c *Client) unlessRefused(ctx context.Context, req Request, create func(con
 		return create(ctx, req)
 	}
 	began := time.Now()
-	ctx, endTurn, err := c.dials.take(ctx)
-	if err != nil {
-		return receipt{}, err
+	if c.traced.Load() {
+		dialing, endTurn, err := c.dials.take(ctx)
+		if err != nil {
+			return receipt{}, err
+		}
+		defer endTurn()
+		ctx = dialing
 	}
-	defer endTurn()
 	if err := c.refusals.recall(req); err != nil {
 		return receipt{}, err
 	}
@@ -65,7 +72,7 @@ func (rs *refusals) record(req Request, err error) {
 		return
 	}
 	now := time.Now()
-	lasts := min(req.MaxWait/refusalShare, e.RetryAfter)
+	lasts := min(req.MaxWait/refusalShare, maxRefusalTime)
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	if rs.latest == nil {

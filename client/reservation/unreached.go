@@ -48,7 +48,10 @@ func (c *Client) roundTrip(req *http.Request, address string) (*http.Response, e
 	_, isStandard := c.http.Transport.(*http.Transport)
 	traced.Store(isStandard)
 	trace := &httptrace.ClientTrace{
-		GetConn: func(string) { traced.Store(true) },
+		GetConn: func(string) {
+			traced.Store(true)
+			c.traced.Store(true)
+		},
 		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
 	}
 	resp, err := c.http.Do(req.WithContext(httptrace.WithClientTrace(req.Context(), trace)))
