@@ -11,7 +11,7 @@ import (
 
 const (
 	// A stretch has at least this many holds, one for each permit, and lasts this long.
-	stretchHolds = 32
+	stretchHolds = 16
 	stretchTime  = 100 * time.Millisecond
 	// stalledStretches is how many of the slowest do not count. The holds that one stall has delayed may end in two.
 	stalledStretches = 2
