@@ -127,9 +127,9 @@ def test_a_refusal_is_repeated_briefly_and_only_to_holds_that_accept_no_more(hol
         assert requests_of(lambda **request: hold_blocking(other, **request)) == 1
         assert requests_of(other.reserve) == 1
         assert requests_of(hold, max_wait=70) == 1
-        clock[0] = 6.9
+        clock[0] = 0.9
         assert requests_of(hold) == 0
-        clock[0] = 7.1
+        clock[0] = 1.1
         assert requests_of(hold) == 1
     assert len(_refusals._latest) == 1
 

@@ -10,7 +10,8 @@ from ._errors import WaitTooLongError
 from ._request import Request, max_wait_of
 from ._transport import Servers, now
 
-SHARE_OF_MAX_WAIT = 0.1  # for which a refusal is repeated; the queue cannot run empty meanwhile
+SHARE_OF_MAX_WAIT = 0.1  # for which a refusal is repeated; the queue barely shrinks meanwhile
+MAX_SECONDS = 1.0  # bounds that time, because an operator may open the semaphore at any moment
 
 
 @dataclass(frozen=True)
@@ -42,7 +43,7 @@ def record(servers: Servers, request: Request, error: WaitTooLongError) -> None:
     for key, old in _latest.copy().items():
         if old.until <= now():
             _latest.pop(key, None)
-    until = now() + min(max_wait * SHARE_OF_MAX_WAIT, error.retry_after)
+    until = now() + min(max_wait * SHARE_OF_MAX_WAIT, MAX_SECONDS)
     _latest[servers, request["semaphore"]] = _Refusal(copy(error), max_wait, until)
 
 

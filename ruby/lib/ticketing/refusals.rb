@@ -4,8 +4,10 @@ module Ticketing
   # Remembers each semaphore's last WaitTooLong for a moment, so that most of a crowd costs no request. Its table is replaced and
   # never changed, so it needs no lock: an entry that is lost in a race costs one request.
   class Refusals # :nodoc:
-    # The share of +max_wait+ for which a refusal is repeated. The queue cannot run empty meanwhile.
+    # The share of +max_wait+ for which a refusal is repeated. The queue barely shrinks meanwhile.
     SHARE = 0.1
+    # Bounds that time, because an operator may open the semaphore at any moment.
+    MAX_SECONDS = 1
 
     Entry = Struct.new(:error, :max_wait, :expires_at)
 
@@ -24,7 +26,7 @@ module Ticketing
 
     def record(semaphore, max_wait, error)
       now = Clock.now
-      seconds = [max_wait * SHARE, error.retry_after.to_i].min
+      seconds = [max_wait * SHARE, MAX_SECONDS].min
       current = @latest.select { |_, entry| now < entry.expires_at }
       @latest = current.merge(semaphore => Entry.new(error, max_wait, now + seconds))
     end

@@ -7,8 +7,10 @@ import org.jspecify.annotations.Nullable;
 
 /** Repeats a {@link WaitTooLongException} for a moment, so that most of a crowd costs no request. */
 final class Refusals {
-    /** Divides {@link Request#maxWait} into the time for which a refusal is repeated. The queue cannot run empty meanwhile. */
+    /** Divides {@link Request#maxWait} into the time for which a refusal is repeated. The queue barely shrinks meanwhile. */
     private static final int SHARE = 10;
+    /** Bounds that time, because an operator may open the semaphore at any moment. */
+    private static final Duration MAX_TIME = Duration.ofSeconds(1);
 
     private record Refusal(String message, @Nullable Duration retryAfter, Duration maxWait, Deadline expiry) {}
 
@@ -37,7 +39,7 @@ final class Refusals {
         if (!enabled || maxWait == null) {
             return;
         }
-        Duration lasts = Durations.min(maxWait.dividedBy(SHARE), refusal.retryAfter().orElse(Duration.ZERO));
+        Duration lasts = Durations.min(maxWait.dividedBy(SHARE), MAX_TIME);
         String message = String.valueOf(refusal.getMessage());
         latest.values().removeIf(old -> old.expiry().passed());
         latest.put(semaphore(request), new Refusal(message, refusal.retryAfter().orElse(null), maxWait, Deadline.after(lasts)));

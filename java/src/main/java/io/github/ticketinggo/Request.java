@@ -70,7 +70,8 @@ public final class Request {
     /**
      * Makes a request for a permit fail at once with {@link WaitTooLongException} if the server expects a longer wait. It does not
      * end a wait. By default every request queues, as it does with a time of over a week, or on a server that lacks this option.
-     * For a tenth of this time after a refusal, {@link Ticketing#lock} repeats it without a request to callers who allow no more.
+     * For up to a tenth of this time after a refusal, {@link Ticketing#lock} repeats it without a request to callers who allow
+     * no more.
      *
      * @throws InvalidRequestException if the request is for keys, or the time is not positive
      */

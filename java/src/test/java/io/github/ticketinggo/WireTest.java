@@ -262,21 +262,24 @@ class WireTest {
     void aRefusalIsRepeatedOnlyToLocksOfItsSemaphoreThatAllowNoMore() throws Exception {
         refuseAll("3600");
         Request first = permit("door", Duration.ofDays(1));
-        assertThat(ticketing.tryLock(first, Waits.PATIENCE)).isEmpty();
-        assertThatThrownBy(() -> ticketing.lock(first, Waits.PATIENCE))
-                .isInstanceOfSatisfying(WaitTooLongException.class, e -> assertThat(e.retryAfter()).contains(Duration.ofHours(1)));
-        assertThat(seen).hasSize(1);
+        Waits.until(() -> { // a stall may outlast the memory
+            int sent = seen.size();
+            assertThatThrownBy(() -> ticketing.lock(first, Waits.PATIENCE))
+                    .isInstanceOfSatisfying(WaitTooLongException.class, e -> assertThat(e.retryAfter()).contains(Duration.ofHours(1)));
+            return seen.size() == sent;
+        });
+        int before = seen.size();
 
         assertThatThrownBy(() -> ticketing.create("a", first)).isInstanceOf(WaitTooLongException.class);
         assertThat(ticketing.tryLock(permit("other", Duration.ofDays(1)), Waits.PATIENCE)).isEmpty();
         assertThat(ticketing.tryLock(permit("door", Duration.ofDays(2)), Waits.PATIENCE)).isEmpty();
-        assertThat(seen).hasSize(4);
+        assertThat(seen).hasSize(before + 3);
     }
 
     @ParameterizedTest
-    @CsvSource({"P1D, 1", "PT1S, 3600"})
-    void aRefusalIsForgottenAfterTheShorterOfItsTimes(Duration maxWait, String retryAfter) throws Exception {
-        refuseAll(retryAfter);
+    @CsvSource({"P1D", "PT1S"})
+    void aRefusalIsSoonForgotten(Duration maxWait) throws Exception {
+        refuseAll("3600");
         assertThat(ticketing.tryLock(permit("door", maxWait), Waits.PATIENCE)).isEmpty();
         script = (request, exchange) -> held(exchange, 900);
         Waits.until(() -> ticketing.tryLock(permit("door", maxWait), Waits.PATIENCE).isPresent());
