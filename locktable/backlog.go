@@ -19,17 +19,23 @@ const (
 	keptStretches = 16
 	// youngDoubt is by what factor the estimate must exceed the limit, until the backlog is as old as the limit.
 	youngDoubt = 2
+	// returnTime is how long a backlog outlasts a refusal. Clients repeat one for up to a second, and the queue may run empty meanwhile.
+	returnTime = 1500 * time.Millisecond
+	// floodWaiters is a queue that cannot wait for its first stretches, because its cost to the backend slows them down.
+	floodWaiters = 1000
 )
 
 // backlog is the leader's measure of a semaphore since a creation last found a free permit, or the controls last changed.
 type backlog struct {
 	since    time.Duration
-	shortest time.Duration   // of its holds; 0 before the first
+	holds    int             // that have ended
+	shortest time.Duration   // of those; 0 before the first
 	means    []time.Duration // the mean hold of each complete stretch, oldest first
 	current  stretch
 
 	longestLimit time.Duration // that a newcomer has asked for
 	longestWait  time.Duration // that a newcomer has found at the head of the queue
+	lastsUntil   time.Duration // even if a permit is free
 }
 
 // stretch is a run of consecutive holds.
@@ -42,21 +48,22 @@ type stretch struct {
 // observeArrival begins a backlog if a creation waits for holders, and otherwise ends it.
 func (s *semaphore) observeArrival(now time.Duration, waitsForHolders bool) {
 	switch {
-	case !waitsForHolders:
-		s.backlog = nil
-	case s.backlog == nil:
+	case s.backlog == nil && waitsForHolders:
 		s.backlog = &backlog{since: now, current: stretch{since: now}}
+	case s.backlog != nil && !waitsForHolders && now >= s.backlog.lastsUntil:
+		s.backlog = nil
 	}
 }
 
 func (b *backlog) observeHold(now, waited, held time.Duration, capacity int) {
 	late := b.longestLimit > 0 && waited > b.longestLimit
-	if late && held < b.hold(now, false)/2 { // its buyer had probably hung up, so it must not make the queue look fast
+	if late && held < b.hold(now)/2 { // its buyer had probably hung up, so it must not make the queue look fast
 		return
 	}
 	if b.shortest == 0 || held < b.shortest {
 		b.shortest = held
 	}
+	b.holds++
 	s := &b.current
 	s.holds++
 	s.held += held
@@ -70,14 +77,15 @@ func (b *backlog) observeHold(now, waited, held time.Duration, capacity int) {
 	b.current = stretch{since: now}
 }
 
-// hold returns the usual time for which a permit is held, or a low guess until that is known.
-func (b *backlog) hold(now time.Duration, young bool) time.Duration {
+// knowsPace reports whether there are enough stretches for a mean.
+func (b *backlog) knowsPace() bool { return len(b.means) > stalledStretches }
+
+// hold returns the usual time for which a permit is held, or a guess until that is known.
+func (b *backlog) hold(now time.Duration) time.Duration {
 	switch {
-	case len(b.means) > stalledStretches:
+	case b.knowsPace():
 		fastestFirst := slices.Sorted(slices.Values(b.means))
 		return mean(fastestFirst[:len(b.means)-stalledStretches])
-	case young:
-		return 0
 	case b.shortest > 0:
 		return b.shortest
 	}
@@ -106,24 +114,38 @@ func (e *engine) excessWait(now time.Duration, sem *semaphore, limit time.Durati
 	}
 	b := sem.backlog
 	b.longestLimit = max(b.longestLimit, limit)
-	young := now-b.since < limit
-	stopped := sem.mode == SemaphorePaused || sem.capacity == 0
-	if stopped && !young {
-		return limit
-	}
 	if first := sem.queue.first(); first != nil {
 		b.longestWait = max(b.longestWait, first.age(e.table.micros(now)))
 	}
-	grants := sem.queue.size + sem.arriving - sem.granting + 1
-	hold := b.hold(now, young)
-	atRate := sem.timeToGrant(grants, 0)
-	wait := max(sem.timeToGrant(grants, hold)-hold, atRate) // the present holders may be about to finish
+	excess := sem.hopedWait(now, limit) - limit
+	if excess <= 0 {
+		return 0
+	}
+	b.lastsUntil = now + returnTime
+	return min(excess, limit)
+}
+
+// hopedWait returns a low estimate of the wait of a newcomer who accepts limit. s must have a backlog.
+func (s *semaphore) hopedWait(now, limit time.Duration) time.Duration {
+	b := s.backlog
+	young := now-b.since < limit
+	stopped := s.mode == SemaphorePaused || s.capacity == 0
+	if stopped && !young {
+		return Forever
+	}
+	grants := s.queue.size + s.arriving - s.granting + 1
+	flooded := grants > floodWaiters && b.holds > s.capacity // the first hold of each permit may have stalled
+	wait := s.timeToGrant(grants, 0)
+	if !young || b.knowsPace() || flooded {
+		hold := b.hold(now)
+		wait = max(wait, s.timeToGrant(grants, hold)-hold) // the present holders may be about to finish
+	}
 	hoped := wait
 	if b.longestWait < limit-limit/10 { // those ahead may be less patient than the newcomer
-		hoped = sem.pace.lessLeavers(wait)
+		hoped = s.pace.lessLeavers(wait)
 	}
 	if young {
 		hoped = min(hoped, wait/youngDoubt)
 	}
-	return min(max(hoped-limit, 0), limit)
+	return hoped
 }

@@ -133,6 +133,7 @@ func (c *checkout) expectWhole(t *testing.T, buyers int, over time.Duration) {
 func TestABurstThatFitsIsServedWhole(t *testing.T) {
 	t.Run("at once", func(t *testing.T) {
 		newCheckout(always(10*time.Millisecond)).expectWhole(t, 790, 0)
+		newCheckout(always(2*time.Millisecond)).expectWhole(t, 3900, 100*time.Millisecond)
 	})
 	t.Run("for longer than the limit", func(t *testing.T) {
 		newCheckout(always(10*time.Millisecond)).expectWhole(t, 2380, 4*time.Second)
@@ -250,6 +251,37 @@ func TestBuyersWhoHangUpDoNotMakeTheQueueLookFast(t *testing.T) {
 		if c.served < 10*perSecond || c.timedOut > 0 {
 			t.Errorf("orders of %v, in 10 s: %d served, and %d hung up", order, c.served, c.timedOut)
 		}
+	}
+}
+
+// The cost of its waiters slows a backend's orders, so that the pace is known late.
+func TestAFloodIsBoundedBeforeItsPaceIsKnown(t *testing.T) {
+	c := newCheckout(func(n int) time.Duration {
+		if n < 8 {
+			return 20 * time.Millisecond
+		}
+		return 200 * time.Millisecond
+	})
+	c.send(5000, time.Second)
+	c.pass(time.Second)
+	if waiting := c.door().Waiting; waiting > 1000 {
+		t.Errorf("%d wait", waiting)
+	}
+}
+
+// The first wave times out together, while the backends remember their refusals.
+func TestAnOverloadOutlastsAMomentWithoutWaiters(t *testing.T) {
+	c := newCheckout(always(50 * time.Millisecond))
+	c.patience = checkoutMaxWait
+	c.send(2000, 2*time.Second)
+	c.pass(3200 * time.Millisecond)
+	if door := c.door(); door.Waiting+door.Held > 0 {
+		t.Fatalf("the first wave has not ended: %+v", door)
+	}
+	c.send(900, 0)
+	c.pass(checkoutStep)
+	if c.door().Waiting > 300 {
+		t.Errorf("%d of the second wave wait", c.door().Waiting)
 	}
 }
 
