@@ -45,7 +45,7 @@ public interface Ticketing extends AutoCloseable {
      * <p>A thread may lock keys again that it already has in one hold, and must close each result. Permits are not reentrant.
      *
      * @param waitFor how long to queue; with zero, the call neither queues nor waits for the end of an outage: it tries each address
-     *     once and the first once more, for at most 3 s in all
+     *     once and the first once more, for at most 3.5 s in all
      * @throws UnavailableException if there was no grant in time; see {@link WaitTimeoutException#outage}
      * @throws WaitTooLongException at once, if the wait would exceed {@link Request#maxWait}
      * @throws LeaseLostException if the thread already has the keys, but their lease is lost
