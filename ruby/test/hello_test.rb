@@ -112,6 +112,16 @@ class HelloTest < Minitest::Test
     assert_empty leader.events("connect")
   end
 
+  def test_does_not_advise_listing_the_leader_when_its_balancer_is_down
+    balancer = server("hello key=127.0.0.1:1")
+    made = connected(balancer)
+    balancer.say("on connect always: cut\nnow cut")
+    sessions_of(made, 0)
+    error = assert_raises(Ticketing::NotConnected) { ends_after(1, waiting { made.acquire("key", 1, 30, 0) }) }
+    assert_includes error.message, balancer.address
+    refute_includes error.message, "add it to the addresses"
+  end
+
   def test_does_not_follow_into_another_cluster
     stranger = server("hello sequence=99")
     made = connected(follower_of(stranger.address))
