@@ -36,8 +36,9 @@ func pollsAfterCut(t *testing.T, waiters int, hint, outage time.Duration) (polls
 			return http.StatusAccepted, waitingBody
 		}
 		c := connect(t, "127.0.0.1:1", Options{Transport: withoutRetryAfter(server)})
-		ctx, cancel := context.WithDeadline(t.Context(), cut.Add(outage+30*time.Second))
+		ctx, cancel := context.WithCancel(t.Context()) // a deadline would shorten the last poll
 		defer cancel()
+		time.AfterFunc(time.Until(cut)+outage+30*time.Second, cancel)
 		var crowd sync.WaitGroup
 		for range waiters {
 			crowd.Go(func() { _ = c.Ref("a", "7").Wait(ctx, nil) }) // ends with ctx

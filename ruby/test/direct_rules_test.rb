@@ -133,7 +133,7 @@ class DirectHelloTest < HelloTest
 
   # Like a server without a hello, it does not know its sequence.
   def greeting = "hello sequence=0"
-  def without_calls = %w[follows_the_advertised reconnects_until]
+  def without_calls = %w[follows_the_advertised reconnects_until does_not_advise]
   def without_leader = %w[strict names_the_leader does_not_follow]
 end
 
