@@ -212,17 +212,19 @@ func TestListingsDelayNothingElseAndOutliveTheCallerWhoBegan(t *testing.T) {
 func TestScanStopsWhenItsCallerDisconnects(t *testing.T) {
 	for _, path := range []string{"/keys?sort=held", "/watch?prefix=none"} {
 		caller, leave := context.WithCancel(t.Context())
-		served := make(chan context.Context, 1) // the one request
+		ended := make(chan struct{}) // closed once the end of the request has reached the contexts below it
 		s := &stadium{pause: func() {
 			leave()
-			request := <-served
-			<-request.Done()
-			served <- request
+			<-ended
 		}}
 		h := s.routes(t)
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			served <- r.Context()
-			h.ServeHTTP(w, r)
+			ctx, cancel := context.WithCancel(context.WithoutCancel(r.Context()))
+			context.AfterFunc(r.Context(), func() {
+				cancel()
+				close(ended)
+			})
+			h.ServeHTTP(w, r.WithContext(ctx))
 		}))
 		r, _ := http.NewRequestWithContext(caller, http.MethodGet, server.URL+path, nil)
 		if resp, err := server.Client().Do(r); err == nil {

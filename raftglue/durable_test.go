@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -126,6 +127,9 @@ func TestSnapshotsThatTheLogNeeds(t *testing.T) {
 				w.mustCommit(time.Second)
 			}
 			c := w.procs[1].consensus.Load()
+			committed := w.led().consensus.Load().raft.AppliedIndex()
+			w.within(time.Second, "slot 1 has applied the commits", func() bool { return c.raft.AppliedIndex() >= committed })
+			synctest.Wait() // until its state machine has them too
 			rc := c.raft.ReloadableConfig()
 			rc.TrailingLogs = 1
 			if err := errors.Join(c.raft.ReloadConfig(rc), c.raft.Snapshot().Error()); err != nil {
