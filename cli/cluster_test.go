@@ -33,7 +33,7 @@ type console map[string]string
 
 func (c console) run(args ...string) (code int, out, errs string) {
 	var o, e bytes.Buffer
-	w := &World{Environ: func(k string) (string, bool) { v, ok := c[k]; return v, ok }, In: strings.NewReader(""), Out: &o, Errs: &e}
+	w := &World{Environ: func(k string) (string, bool) { v, ok := c[k]; return v, ok }, In: strings.NewReader(""), Out: &o, Errs: &serialWriter{to: &e}}
 	code = Run(context.Background(), w, args)
 	return code, o.String(), e.String()
 }

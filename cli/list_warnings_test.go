@@ -1,9 +1,23 @@
 package cli
 
 import (
+	"io"
 	"strings"
+	"sync"
 	"testing"
 )
+
+// serialWriter lets a warning and a command's output share a buffer, as they share a file.
+type serialWriter struct {
+	mu sync.Mutex
+	to io.Writer
+}
+
+func (w *serialWriter) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.to.Write(p)
+}
 
 func TestLockWarnsOfAnotherCluster(t *testing.T) {
 	t.Parallel()
