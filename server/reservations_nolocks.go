@@ -18,9 +18,10 @@ func (t *lockTable) SubmitSemaphore(_ time.Duration, q *locktable.SemaphoreReque
 	q.Done(locktable.SemaphoreView{}, locktable.ErrInvalid)
 }
 
-func (t *lockTable) Unpark(time.Duration, *locktable.ReservationRequest) {}
-func (t *lockTable) LookupKey(string) locktable.KeyState                 { return locktable.Free }
-func (t *lockTable) Semaphores(time.Duration) []locktable.SemaphoreView  { return nil }
+func (t *lockTable) Unpark(time.Duration, *locktable.ReservationRequest)    {}
+func (t *lockTable) Interrupt(time.Duration, *locktable.ReservationRequest) {}
+func (t *lockTable) LookupKey(string) locktable.KeyState                    { return locktable.Free }
+func (t *lockTable) Semaphores(time.Duration) []locktable.SemaphoreView     { return nil }
 
 func (t *lockTable) FindReservations(time.Duration, string) []locktable.ReservationView { return nil }
 
