@@ -192,8 +192,17 @@ def test_a_short_hold_of_a_missing_reservation_is_no_timeout(client):
         pass
 
 
+@pytest.fixture
+def interruptible():
+    """A shell starts its background jobs with SIGINT ignored."""
+    previous = signal.signal(signal.SIGINT, signal.default_int_handler)
+    yield
+    signal.signal(signal.SIGINT, previous)
+
+
 @pytest.mark.parametrize("silent", [False, True])
 @pytest.mark.parametrize("departure", ["cancellation", "deadline", "blocking deadline", "interrupt"])
+@pytest.mark.usefixtures("interruptible")
 def test_a_departure_discards_the_idle_connections_only_of_a_silent_server(tls, monkeypatch, departure, silent):
     monkeypatch.setattr(_silence, "MAX_SILENCE_SECONDS", 0 if silent else math.inf)
     context, ca = tls
