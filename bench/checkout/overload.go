@@ -91,7 +91,7 @@ func (c *comparison) hotRow(name string, begin float64) workload {
 	return workload{name: name, language: goShop, job: j}
 }
 
-// curveRound measures the capacity anew, because the machine's speed drifts. All sides then get the same arrivals.
+// curveRound measures the capacity again, because the machine's speed drifts. All sides then get the same arrivals.
 func (c *comparison) curveRound(ctx context.Context, round int) error {
 	capacity, err := c.peak(ctx, fifoPool(c.permits))
 	if err != nil {
