@@ -162,6 +162,22 @@ func TestADeadlineInALongPollCostsOthersNothing(t *testing.T) {
 	})
 }
 
+func TestWaitKeepsItsPlaceAtItsDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := scripted(t, func(r *http.Request) (int, string) {
+			if r.Header.Get("Ticketing-Leave") != "" || r.Method == http.MethodDelete {
+				t.Errorf("%s %s gives up the place", r.Method, r.URL)
+			}
+			wait, _ := time.ParseDuration(r.FormValue("wait") + "s")
+			sleep(r.Context(), wait)
+			return 202, `{"serial":"7","state":"waiting","poll_after_seconds":5}`
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		is(t, context.DeadlineExceeded, c.Ref("a", "7").Wait(ctx, nil))
+	})
+}
+
 func TestAWaitShorterThanItsHintLeavesASilentServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := scripted(t, func(r *http.Request) (int, string) {
