@@ -29,7 +29,7 @@ func (s *session) answer(r *codec.Reply) error {
 		if a := s.acquires[r.ID]; a != nil && a.key == string(r.Key) {
 			a.refused = nil
 			a.answeredOn(s)
-			a.hear(r.Place, r.Ahead)
+			s.hear(a, r.Place, r.Ahead)
 		}
 		return nil
 	case codec.Released, codec.NotHeld, codec.Extended:
@@ -110,7 +110,7 @@ func (s *session) answerJoin(r *codec.Reply) error {
 		if r.Kind == codec.Granted {
 			s.giveBack(context.Background(), grant{a.key, a.keys, r.Token, s.sequence}, a.lease)
 		}
-		a.finish(a.why.Kind, errors.Join(a.why.Cause, a.refused, s.gracePeriod(s.readAt)))
+		s.finish(a, a.why.Kind, errors.Join(a.why.Cause, a.refused, s.gracePeriod(s.readAt)))
 		return nil
 	}
 	a.begins = min(a.first+r.Age, s.readAt)
@@ -123,11 +123,11 @@ func (s *session) conclude(r *request, reply *codec.Reply) {
 	switch reply.Kind {
 	case codec.Granted:
 		r.token, r.sequence = reply.Token, s.sequence
-		s.settle(r, nil, nil)
+		s.settleAnswered(r, nil, nil)
 	case codec.TimedOut:
-		s.settle(r, ErrTimeout, errors.Join(r.refused, s.gracePeriod(s.readAt)))
+		s.settleAnswered(r, ErrTimeout, errors.Join(r.refused, s.gracePeriod(s.readAt)))
 	case codec.Busy:
-		s.settle(r, ErrBusy, s.whyBusy(r))
+		s.settleAnswered(r, ErrBusy, s.whyBusy(r))
 	}
 }
 
@@ -151,22 +151,25 @@ func (s *session) whyBusy(r *request) error {
 	return errAtCapacity
 }
 
-// settle ends a request that was answered. Its caller is woken when all replies of a read are dealt with: he wants Broker.mu.
-func (s *session) settle(r *request, kind, cause error) {
-	if r.settle(kind, cause) {
+// settleAnswered ends a request that was answered. Its caller is woken when all replies of a read are dealt with: he wants Broker.mu.
+func (s *session) settleAnswered(r *request, kind, cause error) {
+	if s.settle(r, kind, cause) {
 		s.settled = append(s.settled, r)
 	}
 }
 
 // hear notes how far a join has come.
-func (r *request) hear(place uint64, ahead uint32) {
+func (s *session) hear(r *request, place uint64, ahead uint32) {
 	r.place, r.ahead = place, ahead
-	if r.news != nil {
-		select {
-		case r.news <- struct{}{}:
-		default:
-		}
+	if r.news == nil || r.over || r.phase != waiting {
+		return
 	}
+	select {
+	case <-r.news:
+	default:
+	}
+	r.news <- ahead                                         // has room: every sender holds mu
+	s.checkBy(&r.alarm, max(s.readAt, r.written+r.pause())) // copies are more frequent near the front
 }
 
 // answerToken takes an answer to a release or an extension. The server says the same no to both: the extension gets it first.
@@ -206,6 +209,6 @@ func (s *session) answerToken(r *codec.Reply) error {
 func (s *session) answerCaller(r *request, outcome error) {
 	if !r.over {
 		r.answered = true
-		s.settle(r, outcome, nil)
+		s.settleAnswered(r, outcome, nil)
 	}
 }

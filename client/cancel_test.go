@@ -17,7 +17,7 @@ func TestTimeoutIsDefiniteOnASlowLink(t *testing.T) {
 		}{
 			{"250 ms", 250, 250, 900, true},
 			{"390 ms", 390, 390, 900, true},
-			{"sent near the deadline", 530, 250, 800, false},
+			{"sent near the deadline", 530, 250, 780, false},
 			{"still connecting", 250, 250, 900, false},
 			{"only the handshake is slow", 390, 10, 810, true},
 		} {

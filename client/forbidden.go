@@ -39,7 +39,7 @@ func (s *session) ask(r *request, now instant) {
 	if slots := s.slots(r); slots > 0 {
 		if s.inFlight == 0 {
 			s.quietSince = now
-			s.watch(now, silenceLimit)
+			s.checkBy(&s.alarm, now+silenceLimit)
 		}
 		s.inFlight += slots
 	}
@@ -61,6 +61,7 @@ func (r *request) drop() {
 // answeredOn notes that a server has answered r on s.
 func (r *request) answeredOn(s *session) {
 	s.quietSince, s.lastAnswer = s.readAt, s.readAt
+	s.excuses = 0
 	if s.leads() && !s.ended { // what is read after the end says nothing of now
 		s.leaderGone = 0
 	}
@@ -105,7 +106,7 @@ func (s *session) forbid() (found bool) {
 	}
 	s.remember(first.allKeys())
 	if s.places || first.op != codec.Acquire { // a strict server leaves acquires in doubt, whatever it says
-		first.forbidden()
+		s.refuse(first)
 	}
 	return true
 }
@@ -130,12 +131,12 @@ func (b *Broker) isForbidden(key string) bool {
 	return known && b.now() < until
 }
 
-// forbidden ends a request whose key the client token may not use. An acquire that has had a place was allowed before: then a
+// refuse ends a request whose key the client token may not use. An acquire that has had a place was allowed before: then a
 // grant of that time may still be on its way.
-func (r *request) forbidden() {
+func (b *Broker) refuse(r *request) {
 	if r.place != 0 {
-		r.finish(ErrIndeterminate, errForbidden)
+		b.finish(r, ErrIndeterminate, errForbidden)
 		return
 	}
-	r.finish(ErrForbidden, errForbidden)
+	b.finish(r, ErrForbidden, errForbidden)
 }

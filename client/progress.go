@@ -32,11 +32,11 @@ type progress struct {
 }
 
 // news is where a request says that its position has changed.
-func (w watch) news() chan struct{} {
+func (w watch) news() chan uint32 {
 	if w.progress == nil {
 		return nil
 	}
-	return make(chan struct{}, 1) // the latest position is enough
+	return make(chan uint32, 1) // the latest position is enough
 }
 
 func (w watch) report(ahead uint32) {

@@ -92,9 +92,20 @@ func stageIt(t *testing.T, addrs, script string, places bool, test func(s *stage
 		if s.Broker, err = Open(listed, all...); err != nil {
 			t.Fatal(err)
 		}
-		defer s.Broker.Close()
+		defer s.closeAndCheck()
 		test(s)
 	})
+}
+
+// closeAndCheck closes the broker, and fails if a request is left that nothing would end any more.
+func (s *stage) closeAndCheck() {
+	s.Broker.Close()
+	s.Broker.mu.Lock()
+	defer s.Broker.mu.Unlock()
+	failed, _ := s.dispatcher.failed.ends()
+	if len(s.dispatcher.alarms) > 0 || failed != nil || s.canceling != 0 || s.disowned != 0 {
+		s.Errorf("after Close: %d alarms, %d canceling, %d disowned, not woken: %v", len(s.dispatcher.alarms), s.canceling, s.disowned, failed)
+	}
 }
 
 // Observe keeps what the broker tells.

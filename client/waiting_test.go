@@ -147,3 +147,25 @@ func TestAcquireAll(t *testing.T) {
 		s.sentOnce()
 	})
 }
+
+// The leader dies, and the crowd gives up before the next one is named. That one grants every call, though its caller has left.
+func TestFailoverReleasesTheGrantsOfACrowdThatHasLeft(t *testing.T) {
+	const callers = 3 * acquireWindow
+	placed(t, "a:1,b:1", timedLeader+"a:1> on acquire always: queued\nb:1> on acquire always: granted", func(s *stage) {
+		ctx, cancel := context.WithCancel(background)
+		calls := s.crowd(ctx, callers)
+		s.pass(time.Second)
+		s.do("a:1> on connect always: stall")
+		s.do("a:1> now stall")
+		cancel()
+		for _, call := range calls {
+			s.is((<-call).err, ErrIndeterminate)
+		}
+		s.do("b:1> now hello capabilities=3 key=b:1")
+		s.pass(time.Second)
+		if n := len(s.saw("b:1", "release")); n != callers {
+			t.Errorf("%d of %d grants were released", n, callers)
+		}
+		s.is(s.Close())
+	})
+}
