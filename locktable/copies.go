@@ -157,6 +157,11 @@ func (t *Table) joinWaiter(now, arrived time.Duration, w *waiter, a *Acquire) {
 	}
 	t.waits.cancel(w)
 	t.waits.schedule(w, due(arrived, a.Wait))
+	for l := range w.links {
+		if l.key.unskip(w) {
+			t.touch(l.key)
+		}
+	}
 	if earlier {
 		for l := range w.links {
 			l.key.remove(w)

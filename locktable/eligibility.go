@@ -17,7 +17,7 @@ func (t *Table) eligible(name []byte, k *key, at rank) bool {
 // freeFor is eligible without regard to reservations.
 func (t *Table) freeFor(k *key, at rank) bool {
 	taken := k != nil && !k.free()
-	waiterAhead := k != nil && k.waitlist.head != nil && k.waitlist.head.rank().less(at)
+	waiterAhead := k != nil && k.first() != nil && k.first().rank().less(at)
 	aboutToReturn := t.returns.holdsBack(at)
 	return !t.grace && !taken && !waiterAhead && !aboutToReturn
 }

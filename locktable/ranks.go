@@ -47,6 +47,7 @@ func (k *key) insert(w *waiter) {
 		l.next.at(k).prev = w
 	}
 	k.waitlist.waiting++
+	k.unskip(w)
 	if k.waitlist.ranks != nil {
 		k.indexInsert(w, w == k.waitlist.tail)
 	} else if k.waitlist.waiting > unindexedMost {
@@ -60,6 +61,9 @@ func (k *key) remove(w *waiter) {
 		k.indexRemove(w)
 	}
 	l := w.at(k)
+	if k.waitlist.skipped == w {
+		k.waitlist.skipped = l.prev
+	}
 	if l.prev == nil {
 		k.waitlist.head = l.next
 	} else {
@@ -72,6 +76,24 @@ func (k *key) remove(w *waiter) {
 	}
 	l.prev, l.next = nil, nil
 	k.waitlist.waiting--
+}
+
+// first returns the first waiter that has not been skipped, or nil.
+func (k *key) first() *waiter {
+	if last := k.waitlist.skipped; last != nil {
+		return last.at(k).next
+	}
+	return k.waitlist.head
+}
+
+// unskip makes sure that w, which is in the queue, does not count as skipped. It reports whether it did.
+func (k *key) unskip(w *waiter) bool {
+	last := k.waitlist.skipped
+	if last == nil || last.rank().less(w.rank()) {
+		return false
+	}
+	k.waitlist.skipped = w.at(k).prev
+	return true
 }
 
 // ahead is how many stand before w.
