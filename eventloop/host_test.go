@@ -21,7 +21,7 @@ import (
 
 // event is what a fake Host was told.
 type event struct {
-	what string // acquire, release, reject, leave, disconnected, undelivered
+	what string // acquire, release, renewal, reject, leave, disconnected, undelivered
 	s    SessionID
 	id   uint64
 	key  string
@@ -67,7 +67,7 @@ func (h *fakeHost) Request(s SessionID, r *codec.Request) bool {
 		h.live = map[SessionID]bool{}
 	}
 	h.live[s] = true
-	what := [...]string{codec.Acquire: "acquire", codec.Release: "release", codec.Reject: "reject"}[r.Op]
+	what := [...]string{codec.Acquire: "acquire", codec.Release: "release", codec.Reject: "reject", codec.Extend: "renewal"}[r.Op]
 	if !h.quiet {
 		h.events = append(h.events, event{what, s, r.ID, string(r.Key)})
 	}

@@ -32,6 +32,7 @@ func (s *session) keep(b []byte) {
 	}
 	before := cap(s.kept.B)
 	s.kept.B = append(s.kept.B, b...)
+	s.unseen += len(b)
 	s.l.kept += cap(s.kept.B) - before
 	if s.l.kept > maxKeptLoop {
 		s.l.shed()

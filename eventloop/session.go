@@ -40,8 +40,9 @@ type session struct {
 	counted bool // its failure to authenticate
 	met     bool // its first frame was looked at
 
-	deferred bool // what is kept waits for its turn: see fairness.go
-	inLine   bool // in l.turns.deferred
+	deferred bool            // what is kept waits for its turn: see fairness.go
+	inLine   [lineCount]bool // in l.turns.lines
+	unseen   int             // bytes at the end of kept that noticeHolder has not passed
 
 	wantsHello   bool
 	wantsMembers bool
@@ -112,6 +113,7 @@ func (s *session) feed(buf []byte) {
 		}
 		s.decode(buf)
 		s.catchUp()
+		s.noticeHolder()
 	}
 }
 
@@ -242,6 +244,7 @@ func (s *session) resume() {
 		s.discard()
 		return
 	}
+	s.noticeHolder()
 	if !s.held() {
 		if taken > 0 {
 			spent = 0
