@@ -10,8 +10,8 @@ const (
 	// connWindow is how many resumable acquires of one connection may lack their first reply. They share a write.
 	connWindow = 64
 	// crowdWindow is the same for all connections together. A release waits behind the acquires of its connection, so grants nearly
-	// stop while all connections are full. While most are empty, grants take the processor from the arrivals. This fills 800.
-	crowdWindow = 800 * connWindow
+	// stop while all connections are full. While most are empty, grants take the processor from the arrivals. This fills 300.
+	crowdWindow = 300 * connWindow
 	// returnPause is how long the backlog waits for the next of the connections that are returning after a failover.
 	returnPause = 50 * time.Millisecond
 )
