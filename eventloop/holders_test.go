@@ -1,6 +1,7 @@
 package eventloop
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"sync"
@@ -9,9 +10,15 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/ticketing-go/ticketing/bench/frames"
 	"github.com/ticketing-go/ticketing/codec"
 )
+
+func renewal(token uint64, key string) []byte {
+	const leaseSeconds = 10
+	b := binary.BigEndian.AppendUint64([]byte{'X'}, token)
+	b = append(b, leaseSeconds)
+	return append(append(b, key...), '\n')
+}
 
 // silentHost configures a server that takes resumable acquires and renewals, and answers nothing.
 func silentHost(loops int) func(*Config, *fakeHost) {
@@ -63,7 +70,7 @@ func (r *rig) requests(n int) (taken []event) {
 // A holder waits for the acquires on its own connection, and for about as many of the others, however many there are.
 func TestHolderDoesNotWaitForOtherConnections(t *testing.T) {
 	const connections, depth = 400, 256
-	holderRequests := map[string][]byte{"release": release(1, "held"), "renewal": frames.AppendRenew(nil, 1, 10, "held")}
+	holderRequests := map[string][]byte{"release": release(1, "held"), "renewal": renewal(1, "held")}
 	over(t, func(t *testing.T, start func(func(*Config, *fakeHost)) *rig) {
 		for what, request := range holderRequests {
 			r := start(silentHost(1))
