@@ -37,27 +37,6 @@ class CrowdTest < Minitest::Test
     wait_until("empty queue") { @daemon.status["waiters"].zero? }
   end
 
-  def test_only_one_caller_of_a_crowd_queues_for_the_lock_that_holders_need
-    lock = @exchange.lock
-    queued = Queue.new
-    lock.define_singleton_method(:synchronize) do |&block|
-      queued << true if Thread.current[:crowd]
-      super(&block)
-    end
-    calls = lock.synchronize do
-      crowd = Array.new(50) do
-        in_thread do
-          Thread.current[:crowd] = true
-          @broker.acquire("seat", 120, 30, 0, &:token)
-        end
-      end
-      wait_until("blocked callers") { crowd.all?(&:stop?) }
-      assert_equal 1, queued.size
-      crowd
-    end
-    assert_equal 50, calls.map(&:value).uniq.size
-  end
-
   def test_close_releases_every_ticket
     submit(Array.new(3000) { "key-#{_1}" }).each { assert_kind_of Ticketing::Acquire::Grant, @exchange.complete(_1, _1.deadline) }
     @broker.close

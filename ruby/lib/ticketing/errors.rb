@@ -17,7 +17,6 @@ module Ticketing
     attr_reader :address
     # How long the call took, in seconds, or nil.
     attr_reader :elapsed
-    attr_writer :elapsed # :nodoc:
     # For Timeout and Busy: the seconds left of the grace period in which a restarted server grants nothing, or nil.
     attr_reader :grace_period
 
