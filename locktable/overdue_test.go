@@ -122,3 +122,35 @@ func TestSkippedWaiterThatIsSentAgainKeepsItsPlace(t *testing.T) {
 		t.Errorf("grants %+v, want the free key for owner 2", got)
 	}
 }
+
+// A grant that waited in line behind a timeout would reach its holder late in its lease, or never.
+func TestGrantInOrderIsNotHeldBackByAnOverdueWaiter(t *testing.T) {
+	c := newCrowdTable(t, true)
+	for _, wait := range []time.Duration{waitOver, Forever} {
+		c.Acquire(0, &Acquire{Session: crowdSession(1), Keys: KeySet(crowdKey), Flags: ByKey | InOrder, Wait: wait, Lease: time.Hour})
+	}
+	c.free(released)
+	if r := c.Propose(released); r != nil {
+		c.Commit(released, r)
+	}
+	if len(c.replies[TimedOut]) != 1 || len(c.replies[Granted]) != 1 {
+		t.Errorf("%d grants were made and the replies are %+v, want a timeout and the grant", c.Counts().Grants-1, c.replies)
+	}
+}
+
+func TestOverdueSetDoesNotBlockItsOtherKeys(t *testing.T) {
+	const both = crowdKey + "\x01l"
+	for _, next := range []string{both, "\x01l"} {
+		c := newCrowdTable(t, true)
+		overdue, live := crowdAcquire(1, 1, waitOver), crowdAcquire(2, 2, Forever)
+		overdue.Keys, live.Keys = KeySet(both), KeySet(next)
+		c.Acquire(0, overdue)
+		c.Acquire(0, live)
+		c.free(released)
+		if r := c.Propose(released); r != nil {
+			c.Commit(released, r)
+		}
+		c.check()
+		c.wantOnlyGrant(2)
+	}
+}
