@@ -73,6 +73,29 @@ func TestLongStallEndsAReleaseButNotItsConnection(t *testing.T) {
 	})
 }
 
+// A stall outlasts a request on a dead connection. The next request about that token waits for the same answer.
+func TestDeadServerIsDetectedAfterALongStall(t *testing.T) {
+	for _, request := range []string{"release", "extend"} {
+		placed(t, "a:1,b:1", timedLeader, func(s *stage) {
+			s.ready()
+			ticket := s.hold("k", Lease(250*time.Second))
+			call := ticket.Release
+			if request == "extend" {
+				call = ticket.Extend
+			}
+			s.do("a:1> on " + request + ": silence")
+			s.stallAfter(time.Millisecond, 2*releaseLimit)
+			if call(background) == nil {
+				s.Fatalf("%s was confirmed by a silent server", request)
+			}
+			err := call(background)
+			if n := s.declaredDead(); err != nil || n != 1 {
+				s.Errorf("second %s: error %v, and %d connections closed; want none, and 1", request, err, n)
+			}
+		})
+	}
+}
+
 func TestStallLeavesABurstOfCancellationsDefinite(t *testing.T) {
 	placed(t, "a:1,b:1", timedLeader+"on acquire always: queued", func(s *stage) {
 		ctx, cancel := context.WithCancel(background)
