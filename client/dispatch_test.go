@@ -179,6 +179,42 @@ func TestCallsLeaveBeforeTheirContextEndsOnlyInABurst(t *testing.T) {
 	}
 }
 
+// burst has the broker act as if a burst of cancellations had just happened.
+func (s *stage) burst() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lastBurst = s.now()
+}
+
+func TestUnsentCallInABurstReturnsWhenItsContextEnds(t *testing.T) {
+	for _, patience := range []time.Duration{10 * time.Millisecond, 500 * time.Millisecond, time.Second} {
+		placed(t, "a:1", "on connect always: stall", func(s *stage) {
+			s.burst()
+			ctx, cancel := context.WithTimeout(background, patience)
+			defer cancel()
+			o := <-s.start(ctx, "k")
+			s.is(o.err, ErrTimeout, ErrNotConnected, context.DeadlineExceeded)
+			if o.took != patience {
+				s.Errorf("returned after %v, want %v", o.took, patience)
+			}
+		})
+	}
+}
+
+// The burst was on another server, or before a restart.
+func TestCallInABurstLetsAStrictServerAnswerFirst(t *testing.T) {
+	stageIt(t, "a:1", "on acquire: timeout", false, func(s *stage) {
+		s.ready()
+		s.burst()
+		ctx, cancel := context.WithTimeout(background, 2500*time.Millisecond)
+		defer cancel()
+		s.is((<-s.start(ctx, "k", Wait(10*time.Second))).err, ErrTimeout)
+		if sent := s.saw("a:1", "acquire"); len(sent) != 1 || sent[0].Wait != 2 {
+			s.Errorf("acquires %+v, want one with a wait of 2 s", sent)
+		}
+	})
+}
+
 func TestBlockedCallbacksDelayNoOtherCall(t *testing.T) {
 	var unblock chan struct{}
 	block := observerFunc(func(e Event) {
