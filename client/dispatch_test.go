@@ -215,6 +215,27 @@ func TestCallInABurstLetsAStrictServerAnswerFirst(t *testing.T) {
 	})
 }
 
+// detached drops the cancellation of a context but not its deadline, as some substitutes for context.WithoutCancel do.
+type detached struct{ context.Context }
+
+func (detached) Done() <-chan struct{} { return nil }
+func (detached) Err() error            { return nil }
+
+func TestWaitEndsACallInABurstIfItsContextDoesNot(t *testing.T) {
+	placed(t, "a:1", "on acquire: queued", func(s *stage) {
+		s.ready()
+		s.burst()
+		ctx, cancel := context.WithTimeout(background, time.Second)
+		defer cancel()
+		select {
+		case o := <-s.start(detached{ctx}, "k", Wait(3*time.Second)):
+			s.is(o.err, ErrTimeout)
+		case <-time.After(4 * time.Second):
+			s.Error("the call has outlasted its wait")
+		}
+	})
+}
+
 func TestBlockedCallbacksDelayNoOtherCall(t *testing.T) {
 	var unblock chan struct{}
 	block := observerFunc(func(e Event) {

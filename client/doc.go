@@ -42,7 +42,7 @@
 // A Broker keeps a connection to each server, two if there is only one, and connects to members that are not listed as
 // [FollowLeader] says. Requests of all goroutines share them: what is
 // queued while a write runs goes into the next one. A connection has three goroutines, which end with it; all state is
-// guarded by one mutex. Callers have no timers: one more goroutine, the dispatcher, keeps the time for all requests, and wakes
+// guarded by one mutex. Requests have no timers: one more goroutine, the dispatcher, keeps the time for all of them, and wakes
 // the callers of failed acquires in batches. The package decides which server is asked, what may be sent again, and what an
 // answer is worth; it refuses to know what keys stand for. Sections named in comments are those of docs/PROTOCOL.md.
 package client
