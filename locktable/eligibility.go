@@ -22,10 +22,10 @@ func (t *Table) freeFor(k *key, at rank) bool {
 	return !t.grace && !taken && !waiterAhead && !aboutToReturn
 }
 
-// grantable reports whether w is eligible for all its keys.
+// grantable reports whether w is the first waiter of all its keys, and eligible for them. A key that has skipped w may go to another.
 func (t *Table) grantable(w *waiter) bool {
 	for l := range w.links {
-		if !t.eligible(l.key.name, l.key, w.rank()) {
+		if l.key.first() != w || !t.eligible(l.key.name, l.key, w.rank()) {
 			return false
 		}
 	}

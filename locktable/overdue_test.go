@@ -154,3 +154,29 @@ func TestOverdueSetDoesNotBlockItsOtherKeys(t *testing.T) {
 		c.wantOnlyGrant(2)
 	}
 }
+
+// While Tick is partway through a millisecond, the waiters that are due in it do not count as overdue.
+func TestSkippedSetIsNotGrantedBesideTheWaiterBehindIt(t *testing.T) {
+	c := newCrowdTable(t, false)
+	held := []KeySet{KeySet("\x01a"), KeySet("\x01b\x01c")}
+	for _, keys := range held {
+		c.Acquire(0, &Acquire{Session: crowdSession(0), Keys: keys, Lease: crowdHolderLease})
+	}
+	for owner := range 2 * tickMost {
+		c.Acquire(0, crowdAcquire(1, 100+owner, waitOver))
+	}
+	skipped, behind := crowdAcquire(2, 1, waitOver), crowdAcquire(2, 2, Forever)
+	skipped.Keys, behind.Keys = KeySet("\x01a\x01b"), KeySet("\x01a\x01c")
+	c.Acquire(0, skipped)
+	c.Acquire(0, behind)
+	c.settle(waitOver - time.Millisecond)
+	delete(c.replies, Granted)
+
+	c.Release(waitOver, &Release{Session: crowdSession(0), Token: 2, Keys: held[0]})
+	c.Tick(waitOver)
+	c.Release(waitOver, &Release{Session: crowdSession(0), Token: 3, Keys: held[1]})
+	c.settle(waitOver)
+	if got := c.replies[Granted]; len(got) != 1 || got[0].ID != behind.ID {
+		t.Errorf("grants %+v, want one to owner %d", got, behind.ID)
+	}
+}
