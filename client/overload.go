@@ -2,6 +2,7 @@ package client
 
 import (
 	"hash/maphash"
+	"slices"
 	"time"
 )
 
@@ -30,21 +31,44 @@ func (o *overloads) slot(key string) *instant {
 	return &o[maphash.String(overloadSeed, key)%overloadSlots]
 }
 
-func (o *overloads) countTimeout(key string, now instant) {
-	until := o.slot(key)
-	*until = min(max(*until, now)+timeoutWeight, now+maxOverload)
+// countTimeout counts a timeout for each key of r.
+func (o *overloads) countTimeout(r *request, now instant) {
+	for key := range r.eachKey {
+		until := o.slot(key)
+		*until = min(max(*until, now)+timeoutWeight, now+maxOverload)
+	}
 }
 
-func (o *overloads) has(key string, now instant) bool { return *o.slot(key) > now+overloadLevel }
+// affect reports whether a key of r is overloaded.
+func (o *overloads) affect(r *request, now instant) bool {
+	for key := range r.eachKey {
+		if *o.slot(key) > now+overloadLevel {
+			return true
+		}
+	}
+	return false
+}
+
+func (r *request) eachKey(yield func(string) bool) {
+	if r.keys == nil {
+		yield(r.key)
+		return
+	}
+	slices.Values(r.keys)(yield)
+}
 
 // endsWithContext reports whether r waits, and its context's deadline comes before its own.
 func (r *request) endsWithContext() bool {
 	return r.wait > 0 && r.patience != 0 && r.patience < r.deadline
 }
 
+// earlyLastCall returns when r leaves the queue if it is shortened.
+func (r *request) earlyLastCall() instant {
+	return r.patience - min(minMargin, (r.patience-r.start)/maxLeadShare)
+}
+
 // shorten moves the last call of an acquire before the deadline of its context.
 func (r *request) shorten() {
-	lastCall := r.patience - min(minMargin, (r.patience-r.start)/maxLeadShare)
-	r.deadline = min(lastCall+minMargin, r.deadline)
+	r.deadline = min(r.earlyLastCall()+minMargin, r.deadline)
 	r.shortened = true
 }

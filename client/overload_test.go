@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -42,6 +43,7 @@ func TestCallsLeaveBeforeTheirContextEndsOnlyUnderOverload(t *testing.T) {
 			s.do("forget")
 			s.do("on acquire k always: timeout")
 			s.pass(time.Second/2 + c.pause)
+			synctest.Wait()
 			s.do("forget")
 			if left := s.leavesAfter("k", c.patience); left != c.leave {
 				s.Errorf("%+v: left the queue after %v", c, left)
@@ -53,17 +55,40 @@ func TestCallsLeaveBeforeTheirContextEndsOnlyUnderOverload(t *testing.T) {
 func TestOverloadLastsWhileTimeoutsGoOnAndConcernsOnlyItsKey(t *testing.T) {
 	var o overloads
 	quiet := "quiet"
-	for o.slot(quiet) == o.slot("hot") {
+	for o.slot(quiet) == o.slot("hot") || o.slot(quiet) == o.slot("a") {
 		quiet += "!"
 	}
 	for now := time.Duration(0); now < time.Minute; now += 25 * time.Millisecond {
-		o.countTimeout("hot", now)
-		if now > 2*time.Second && !o.has("hot", now) {
+		cart := &request{key: "a"}
+		cart.keys = []string{"a", "hot"}
+		o.countTimeout(cart, now)
+		if now > 2*time.Second && !o.affect(&request{key: "hot"}, now) {
 			t.Fatalf("40 timeouts a second are no overload at %v", now)
 		}
-		if o.has(quiet, now) {
+		if o.affect(&request{key: quiet}, now) {
 			t.Fatal("a key without timeouts is overloaded")
 		}
+	}
+}
+
+// In a moderate overload, hardly any call times out in the queue: each gets the key just before its context ends.
+func TestGrantsInTheLastMomentCountAsTimeouts(t *testing.T) {
+	for delay, want := range map[string]bool{"700ms": false, "900ms": true} {
+		placed(t, "a:1", timedLeader+"on acquire always: delay "+delay+"; granted", func(s *stage) {
+			s.ready()
+			ctx, cancel := context.WithTimeout(background, time.Second)
+			defer cancel()
+			for _, call := range s.crowd(ctx, 30) {
+				if err := (<-call).err; err != nil {
+					s.Fatal(err)
+				}
+			}
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if got := s.overloads.affect(&request{key: "k"}, s.now()); got != want {
+				s.Errorf("grants after %s of 1 s: overloaded is %v, want %v", delay, got, want)
+			}
+		})
 	}
 }
 
