@@ -59,6 +59,19 @@ func withCodes(t *testing.T) func(*gate.Config) {
 	return func(c *gate.Config) { c.Codes = list }
 }
 
+// leaveFor is join from a page that may reload itself. Such a reload cancels a navigation that has not committed.
+func (r *room) leaveFor(uri string) {
+	const tries = 5
+	path, _, _ := strings.Cut(uri, "#")
+	for range tries {
+		r.join(uri)
+		if strings.HasPrefix(r.URL(), r.url+path) {
+			return
+		}
+	}
+	r.t.Fatalf("the browser did not reach %s", uri)
+}
+
 func TestPageUnderAPolicy(t *testing.T) {
 	t.Parallel()
 	page := webdriver.Open(t, "about:blank")
@@ -81,7 +94,7 @@ func TestPageUnderAPolicy(t *testing.T) {
 			r.Command("Network.clearBrowserCache", map[string]any{})
 			r.setFront(c.proxy.serve)
 			reference := r.join("/other")
-			r.join("/gig#map")
+			r.leaveFor("/gig#map")
 			r.Await(fmt.Sprint("(", isStyled, ") === ", c.styled))
 			r.Shoot("gate-policy-" + name)
 			if c.polls {

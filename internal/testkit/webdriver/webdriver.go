@@ -100,6 +100,12 @@ func (p *Page) Text(selector, pattern string) string {
 	return p.awaitText(fmt.Sprintf("[document.querySelector(%q)?.innerText ?? ''].find(text => new RegExp(%q, 's').test(text))", selector, pattern))
 }
 
+// URL waits until the page has loaded, and returns its address.
+func (p *Page) URL() string {
+	p.t.Helper()
+	return p.awaitText("location.href")
+}
+
 // awaitText waits until the page has loaded and an expression yields a string. An error does not end the wait, because a page that
 // navigates by itself interrupts the evaluation.
 func (p *Page) awaitText(expression string) string {
