@@ -49,16 +49,19 @@ class ReservationConnectionsTest < Minitest::Test
 
   def transport = @client.instance_variable_get(:@transport)
 
-  # A stall makes the client reopen its idle connections, so a round may be repeated.
+  def idle_connections = transport.instance_variable_get(:@endpoints).first.instance_variable_get(:@idle)
+
+  # Counting reconnects instead would depend on time: a connection that has been idle for 2 s is reopened.
   def assert_costs_one_connection
     waiters = Array.new(WAITERS) { @client.create(keys: "taken", queue: true) }
-    wait_until("departure that costs one connection") do
+    wait_until("several idle connections") do
       poll_together(waiters)
-      before = @accepted.size
-      yield waiters.first
-      poll_together(waiters)
-      @accepted.size == before + 1
+      idle_connections.size > 2
     end
+    others = idle_connections[0...-1] # the next call takes the last
+    yield waiters.first
+    assert_equal others, idle_connections.first(others.size)
+    assert others.all?(&:started?), "an idle connection was closed"
   end
 
   def poll_together(waiters) = waiters.map { |waiter| in_thread { waiter.poll(wait: 0.5) } }.each(&:join)
@@ -66,8 +69,7 @@ class ReservationConnectionsTest < Minitest::Test
   # Net::HTTP does not use the virtual clock.
   def age_idle_connections(seconds)
     last_use = Process.clock_gettime(Process::CLOCK_MONOTONIC) - seconds
-    idle = transport.instance_variable_get(:@endpoints).first.instance_variable_get(:@idle)
-    idle.each { |http| http.instance_variable_set(:@last_communicated, last_use) }
+    idle_connections.each { |http| http.instance_variable_set(:@last_communicated, last_use) }
   end
 
   # Returns the address of a relay to +target+. Its threads end with their connections, or with the test.
