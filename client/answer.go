@@ -151,7 +151,7 @@ func (s *session) whyBusy(r *request) error {
 	return errAtCapacity
 }
 
-// settleAnswered ends a request that was answered. Its caller is woken when all replies of a read are dealt with: he wants Broker.mu.
+// settleAnswered ends a request that was answered. Its caller needs Broker.mu, and so is woken only after all replies of the read.
 func (s *session) settleAnswered(r *request, kind, cause error) {
 	if s.settle(r, kind, cause) {
 		s.settled = append(s.settled, r)
