@@ -33,7 +33,7 @@ func newKeeping(t *testing.T, f *store.TokenFile, next uint64, fail func(error))
 	t.Helper()
 	d := newDesk(t, deskSizes{loops: 1, requests: 4, replies: 64})
 	limits := locktable.Limits{MaxKeys: 10, MaxWaiters: 1, MaxTotalWaiters: 1, MaxRecords: 1, MaxEntries: 1}
-	d.decider.table = newTable(limits, locktable.Token(next), d.decider)
+	d.decider.table = locktable.New(limits, locktable.Token(next), d.decider)
 	d.decider.table.Commit(0, d.decider.table.Begin(0, locktable.Proposer{Stint: 1}, locktable.StartTerms{}))
 	k = newKept(d.decider, slog.New(slog.DiscardHandler), fail, f)
 	return k, func(ok func() bool) {

@@ -37,7 +37,7 @@ func startTokenNode(t *testing.T, dir string) *tokenNode {
 	}
 	n := &tokenNode{t: t, Server: &Server{settings: cfg, log: slog.New(slog.DiscardHandler), host: newHost(1)}}
 	n.decider = newDecider(n.host, n.limits(), 1)
-	n.decider.table = newTable(n.limits(), 1, &n.grantLog)
+	n.decider.table = locktable.New(n.limits(), 1, &n.grantLog)
 	if err := n.beginAlone(); err != nil {
 		t.Fatal(err)
 	}

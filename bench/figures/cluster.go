@@ -1,12 +1,12 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"os"
 	"time"
 
+	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/bench/load"
 )
@@ -18,11 +18,10 @@ const (
 
 var errNoLeader = errors.New("no leader, though all are ready")
 
-// cluster measures what lock logic costs in a cluster of three: the product against a build of it that grants everything (tag
-// nolocks) and has the same event loops, rings, gates and Raft. Both are there all the time, and one of them is under load.
+// cluster compares a cluster of three with the ceiling, or with a cluster of the old release. Both run all the time, and one is under load.
 func (c *command) cluster(r *report, i int) error {
 	short := c.inRounds(c.scale.rounds)
-	name := "no locks"
+	name := "ceiling"
 	if c.old != "" {
 		name = "old"
 	}
@@ -34,7 +33,7 @@ func (c *command) cluster(r *report, i int) error {
 		{short.ownKeys(64, 16), cluster16, func(r load.Result) float64 { return r.RepliesPerSecond }},
 		{short.ownKeys(1, 1), cluster1, func(r load.Result) float64 { return r.AcquireP50 }},
 	}
-	return withLeader(cmp.Or(c.old, c.noLocks), func(reference load.Target) error {
+	return c.withClusterReference(func(reference load.Target) error {
 		return withLeader(c.server, func(product load.Target) error {
 			return r.middle(c.scale.rounds, func(r *report, n int) error {
 				for _, l := range loads {
@@ -51,6 +50,18 @@ func (c *command) cluster(r *report, i int) error {
 			})
 		})
 	})
+}
+
+func (c *command) withClusterReference(measure func(load.Target) error) (err error) {
+	if c.old != "" {
+		return withLeader(c.old, measure)
+	}
+	ceiling, err := daemon.StartCeiling(daemon.Options{Bin: c.ceiling, Token: token})
+	if err != nil {
+		return err
+	}
+	defer stopping(ceiling, &err)
+	return measure(target(ceiling))
 }
 
 // withLeader starts a cluster, calls measure with its leader, and ends it. The target's CPU is that of all members.

@@ -87,7 +87,6 @@ var (
 type command struct {
 	server, old, ceiling string // programs; empty: built here, but old, which is then not part of it
 	cli                  string // `ticketing`; empty: built here
-	noLocks              string // the product without lock logic; built here
 	runs                 int
 	readBuffer           int
 	only                 string
@@ -251,19 +250,11 @@ func (c *command) build(ctx context.Context, dir string) (err error) {
 			return err
 		}
 	}
-	if c.ceiling == "" && slices.Contains([]string{"http", "gate", "costs", "opening", "overload", "tls", "include"}, c.only) {
+	byDefault := c.old == "" && !slices.Contains(ownTables, c.only)
+	needed := byDefault || slices.Contains([]string{"http", "gate", "costs", "opening", "overload", "tls", "include"}, c.only)
+	if c.ceiling == "" && needed {
 		c.ceiling, err = daemon.Build(ctx, daemon.Ceiling, dir)
-		return err
 	}
-	if c.old != "" || slices.Contains(ownTables, c.only) {
-		return nil
-	}
-	if c.ceiling == "" {
-		if c.ceiling, err = daemon.Build(ctx, daemon.Ceiling, dir); err != nil {
-			return err
-		}
-	}
-	c.noLocks, err = daemon.Build(ctx, daemon.Product, dir, "nolocks")
 	return err
 }
 

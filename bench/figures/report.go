@@ -32,8 +32,8 @@ var (
 	relayedCrowd  = &definition{load: "one hot key, 1,000 waiters", figure: "handoffs/s", reference: "no-op relay"}
 	relayRate     = &definition{load: "no-op relay, 64 waiters", figure: "handoffs/s", reference: "Ticketing's replies/s at 1 × 1"}
 	relayCrowd    = &definition{load: "no-op relay, 1,000 waiters", figure: "handoffs/s", reference: "Ticketing's replies/s at 1 × 1"}
-	cluster16     = &definition{load: "3 nodes, 64 × 16", figure: "replies/s", reference: "no-op lock table"}
-	cluster1      = &definition{load: "3 nodes, 1 × 1", figure: "acquire p50, µs", reference: "no-op lock table"}
+	cluster16     = &definition{load: "3 nodes, 64 × 16", figure: "replies/s"}
+	cluster1      = &definition{load: "3 nodes, 1 × 1", figure: "acquire p50, µs"}
 	ballastCPU    = &definition{load: "64 × 16, with 1,000,000 held keys and 58,000 waiters", figure: "server CPU per reply, µs", reference: "with 64 of each", digits: 3}
 	perWaiter     = &definition{load: "waiters", figure: "heap bytes per waiter, key included", absolute: true, digits: 1}
 	placesRate    = &definition{load: "64 × 16", figure: "replies/s"}

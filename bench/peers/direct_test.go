@@ -8,10 +8,10 @@ import (
 )
 
 // builtServer builds ticketingd in the main module, which has its dependencies.
-func builtServer(t *testing.T, tags ...string) string {
+func builtServer(t *testing.T) string {
 	t.Helper()
 	t.Chdir("../..")
-	bin, err := daemon.Build(t.Context(), daemon.Product, t.TempDir(), tags...)
+	bin, err := daemon.Build(t.Context(), daemon.Product, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}

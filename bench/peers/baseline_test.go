@@ -4,12 +4,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/load"
 )
 
 // A baseline that granted a hot key to all waiters at once would be no limit for handoffs.
 func TestTheBaselineHandsOffAKeyToOneHolderAtATime(t *testing.T) {
-	baseline := &noLocks{ours{bin: builtServer(t, "nolocks"), nodes: 1}}
+	own := &ours{bin: builtServer(t), nodes: 1}
+	mustStart(t, own)
+	bin, err := daemon.Build(t.Context(), daemon.Ceiling, t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	baseline := &baseline{bin: bin, beside: own}
 	mustStart(t, baseline)
 	deadline := time.Now().Add(time.Minute)
 	for handoffs := uint64(0); handoffs < 1000; {
@@ -25,7 +32,7 @@ func TestTheBaselineHandsOffAKeyToOneHolderAtATime(t *testing.T) {
 }
 
 func TestTheBaselineHasARatioWhenTheGeneratorLimitsIt(t *testing.T) {
-	own, baseline := &ours{nodes: 1}, &noLocks{}
+	own, baseline := &ours{nodes: 1}, &baseline{}
 	m := measure{name: "pairs/s"}
 	all := table{peers: []peer{own, baseline}, results: map[string]map[string][]load.Result{
 		own.name():      {m.name: {{Grants: 90, GrantsPerSecond: 90, GeneratorCores: 1}}},
