@@ -26,6 +26,7 @@ func (w *world) operator(list []string) peers.Admin {
 // Who replaces the first member of a list finds the cluster by the others: the first is dead, or, in the list as it shall
 // be, not a member yet.
 func TestTheFirstOfTheListIsNoMember(t *testing.T) {
+	t.Parallel()
 	for name, dead := range map[string]bool{"dead": true, "newcomer": false} { // order does not matter: each is a test of its own
 		t.Run(name, func(t *testing.T) {
 			virtual(t, func(t *testing.T) {
@@ -59,6 +60,7 @@ func TestTheFirstOfTheListIsNoMember(t *testing.T) {
 
 // Where nobody is part of a cluster, or nobody is there, that is said at once, with what to do.
 func TestNobodyOfTheListIsAMember(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		w.startAll()
@@ -80,6 +82,7 @@ func TestNobodyOfTheListIsAMember(t *testing.T) {
 
 // A command that names one member finishes through the others when that member dies at any point after its first response.
 func TestTheOnlyNamedMemberDies(t *testing.T) {
+	t.Parallel()
 	for _, delay := range []time.Duration{10, 30, 60, 100, 150, 250} {
 		delay *= time.Millisecond
 		t.Run(delay.String(), func(t *testing.T) {

@@ -74,6 +74,7 @@ func FuzzAppendCodec(f *testing.F) {
 }
 
 func TestLeaderKeepsOneAppendConnPerFollower(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()

@@ -27,6 +27,7 @@ func (w slowWorld) failOver() time.Duration {
 // Raft draws its timeouts at random, and has no seed. The limits are therefore on the median, with room to spare.
 // The short form makes one failover per case, and checks only that the cluster grants again and becomes ready.
 func TestFailoverOnSlowDisksAndLinks(t *testing.T) {
+	t.Parallel()
 	const ms = time.Millisecond
 	for _, c := range []struct {
 		size                    int
@@ -72,6 +73,7 @@ func (w *world) noneBacksOff() bool {
 }
 
 func TestFailoverAfterTheDisksOfAnIdleClusterSlowDown(t *testing.T) {
+	t.Parallel()
 	inSlowWorld(t, 3, func(w slowWorld) {
 		wait(time.Second)
 		w.setSync(supportedSync)
@@ -85,6 +87,7 @@ func TestFailoverAfterTheDisksOfAnIdleClusterSlowDown(t *testing.T) {
 }
 
 func TestAMemberWithoutAQuorumDoesNotBackOff(t *testing.T) {
+	t.Parallel()
 	inSlowWorld(t, 3, func(w slowWorld) {
 		wait(time.Second)
 		for slot := range w.procs {
@@ -100,6 +103,7 @@ func TestAMemberWithoutAQuorumDoesNotBackOff(t *testing.T) {
 }
 
 func TestElectionPace(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		var p electionPace
 		want := func(why string, timeout time.Duration) {

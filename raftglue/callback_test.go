@@ -10,6 +10,7 @@ import (
 
 // A node that starts anew where the leader does not reach it, or under the address of another, is told so and not taken in.
 func TestAJoinerThatCannotBeCalledBack(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()
@@ -43,6 +44,7 @@ func TestAJoinerThatCannotBeCalledBack(t *testing.T) {
 
 // A learner that is reached no more, and goes on asking to be taken in, is taken out once and for all.
 func TestALearnerThatIsReachedNoMore(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := formedWorld(t, 3)
 		defer w.stopAll()

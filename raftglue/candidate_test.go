@@ -10,6 +10,7 @@ import (
 
 // A member that was cut off is a candidate in the leader's term. A snapshot may be the last that it hears of that leader.
 func TestACandidateForgetsTheSenderOfASnapshot(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()

@@ -99,6 +99,7 @@ func nthStep(p *process, n int) func() bool {
 }
 
 func TestCatchUpSurvivesLateAndLostReplies(t *testing.T) {
+	t.Parallel()
 	for step, reply := range []string{"the snapshot", "the first entries"} {
 		for _, fault := range []string{"late", "lost", "late during compaction"} {
 			t.Run(reply+" "+fault, func(t *testing.T) {
@@ -153,6 +154,7 @@ func TestCatchUpSurvivesLateAndLostReplies(t *testing.T) {
 
 // Leaders of earlier releases repeat a request as it was, on either kind of connection.
 func TestFollowerAcceptsRepeatedEntriesThatStartInItsSnapshot(t *testing.T) {
+	t.Parallel()
 	inBothStores(t, func(t *testing.T, w *world) {
 		w.serve()
 		leader := w.led()
@@ -245,6 +247,7 @@ func (w *world) wantNoUncommittedEntries(slot int) {
 }
 
 func TestSnapshotReplacesALongerConflictingLog(t *testing.T) {
+	t.Parallel()
 	inBothStores(t, func(t *testing.T, w *world) {
 		w.serve()
 		slot := w.depose()
@@ -257,6 +260,7 @@ func TestSnapshotReplacesALongerConflictingLog(t *testing.T) {
 }
 
 func TestRestartBetweenASnapshotAndTheRemovalOfAConflictingLog(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)

@@ -14,6 +14,7 @@ func virtual(t *testing.T, f func(t *testing.T)) {
 }
 
 func TestFormingAndCommitting(t *testing.T) {
+	t.Parallel()
 	for _, size := range []int{3, 5} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			virtual(t, func(t *testing.T) {
@@ -56,6 +57,7 @@ func TestFormingAndCommitting(t *testing.T) {
 }
 
 func TestRollingRestart(t *testing.T) {
+	t.Parallel()
 	for _, size := range []int{3, 5} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			virtual(t, func(t *testing.T) {

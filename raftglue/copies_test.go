@@ -37,6 +37,7 @@ func (w *world) expectNoFailure() {
 }
 
 func TestCopiesDisturbNoMember(t *testing.T) {
+	t.Parallel()
 	for _, oneIsDown := range []bool{false, true} {
 		dir := t.TempDir()
 		virtual(t, func(t *testing.T) {
@@ -77,6 +78,7 @@ func TestCopiesDisturbNoMember(t *testing.T) {
 
 // A peer of release 1.3.0 records the start of any dialer.
 func TestARunningMemberIsNotTheRestoredOne(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)
@@ -112,6 +114,7 @@ func (w *world) blockSaves(slot int, name string) (unblock func()) {
 }
 
 func TestARestartEndsNoMemberThatCannotRecordIt(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)

@@ -6,6 +6,7 @@ import (
 )
 
 func TestCutOffMemberIsReadyButNotCurrent(t *testing.T) {
+	t.Parallel()
 	for afterLeader := range 2 {
 		inEmptyWorld(t, nil, func(w *world) {
 			w.form()

@@ -9,6 +9,7 @@ import (
 
 // With an election timeout of a second, the ping of the silent member takes as long as a learner may take to catch up.
 func TestAMemberThatIsCutOffIsReplaced(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		w.edit = func(_ int, c *Config) { c.Election = caughtUpWithin }

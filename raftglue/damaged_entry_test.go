@@ -25,9 +25,10 @@ func (w *world) require(errs ...error) {
 
 func useSmallSegments(t *testing.T) { useSegmentsOf(t, 32<<10) }
 
-// useRealSegments is for tests that depend on the size, which race_test.go lowers.
+// useRealSegments is for tests that depend on the size, which TestMain may lower.
 func useRealSegments(t *testing.T) { useSegmentsOf(t, 64<<20) }
 
+// useSegmentsOf changes a global variable, so the test must not be parallel. Its subtests may be.
 func useSegmentsOf(t *testing.T, size int) {
 	before := wal.DefaultSegmentSize
 	wal.DefaultSegmentSize = size
@@ -144,6 +145,7 @@ func TestADamagedMemberCatchesUpOrFails(t *testing.T) {
 		for _, tail := range []uint64{0, 2} {
 			for back := range sceneEntries + tail {
 				t.Run(fmt.Sprintf("%s/tail %d/entry last-%d", role, tail, back), func(t *testing.T) {
+					t.Parallel()
 					playDamageScene(t, role, tail, back)
 				})
 			}

@@ -25,6 +25,7 @@ func durableWorld(t *testing.T, dir string) *world {
 }
 
 func TestDurableNodesGoOn(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)
@@ -75,6 +76,7 @@ func TestDurableNodesGoOn(t *testing.T) {
 }
 
 func TestDurableSnapshotsAreGoneOnFrom(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)
@@ -117,6 +119,7 @@ func startError(t *testing.T, w *world, slot int) error {
 
 // TestSnapshotsThatTheLogNeeds: where the log begins behind a snapshot, the node does not start without that snapshot.
 func TestSnapshotsThatTheLogNeeds(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)
@@ -214,6 +217,7 @@ func (w *world) refuses(slot int) {
 }
 
 func TestADirectoryRestoredFromABackup(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)
@@ -244,6 +248,7 @@ func TestADirectoryRestoredFromABackup(t *testing.T) {
 // TestAStartOutlivesItsLeader: the member that has led meanwhile is dead, and the third, which never led, must not go on with one that
 // has forgotten what it acknowledged.
 func TestAStartOutlivesItsLeader(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)
@@ -269,6 +274,7 @@ func TestAStartOutlivesItsLeader(t *testing.T) {
 
 // TestABackupFromBeforeTheCluster: it would join as the voter that it has become since, with an empty log.
 func TestABackupFromBeforeTheCluster(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)
@@ -289,6 +295,7 @@ func TestABackupFromBeforeTheCluster(t *testing.T) {
 
 // TestAMajorityOfDirectoriesIsLost: who follows the advice to the letter gets a new cluster, also where FORM was auto.
 func TestAMajorityOfDirectoriesIsLost(t *testing.T) {
+	t.Parallel()
 	for _, form := range []string{"explicit", "auto"} {
 		dir := t.TempDir()
 		virtual(t, func(t *testing.T) {
@@ -330,6 +337,7 @@ func TestAMajorityOfDirectoriesIsLost(t *testing.T) {
 
 // TestAPromiseOutlivesItsProcess: with a data directory a promise is kept across starts, until it is abandoned.
 func TestAPromiseOutlivesItsProcess(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)
@@ -360,6 +368,7 @@ func TestAPromiseOutlivesItsProcess(t *testing.T) {
 
 // TestACoordinatorThatFellAsItBegan: its log is there, and nothing says yet that it is part of a cluster.
 func TestACoordinatorThatFellAsItBegan(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)
@@ -390,6 +399,7 @@ func TestACoordinatorThatFellAsItBegan(t *testing.T) {
 }
 
 func TestADiskThatFails(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)
@@ -415,6 +425,7 @@ func TestADiskThatFails(t *testing.T) {
 // TestAutoFormsByItself: with FORM=auto nobody is asked, and what an earlier attempt left behind is cleared; but the
 // loss of a majority is not.
 func TestAutoFormsByItself(t *testing.T) {
+	t.Parallel()
 	for _, durable := range []bool{false, true} {
 		dir := t.TempDir()
 		virtual(t, func(t *testing.T) {

@@ -67,6 +67,7 @@ func amnesia(t *testing.T, edit func(int, *Config)) (twoLeaders bool) {
 }
 
 func TestAnEmptyProcessHasNoVote(t *testing.T) {
+	t.Parallel()
 	if amnesia(t, nil) {
 		t.Fatal("an empty process on the old address voted as the dead voter: two leaders")
 	}
@@ -75,6 +76,7 @@ func TestAnEmptyProcessHasNoVote(t *testing.T) {
 // TestTheFaultOfTakingAnyIncarnation shows that the scenario above notices what it is there for: a node that takes every
 // connection to its address for meant, and so votes as the one that died there.
 func TestTheFaultOfTakingAnyIncarnation(t *testing.T) {
+	t.Parallel()
 	naive := func(n *Node, p *peers.Preface) peers.Verdict {
 		meant := p.Meant
 		p.Meant = n.inc
@@ -122,6 +124,7 @@ func (l *lockedLog) String() string {
 }
 
 func TestAMajorityThatLostItsMemory(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		logs := make([]lockedLog, 3)
@@ -189,6 +192,7 @@ func TestAMajorityThatLostItsMemory(t *testing.T) {
 
 // TestANewLeaderTellsWhoIsDead: also of a member that it has never heard, such as the leader before it.
 func TestANewLeaderTellsWhoIsDead(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()
@@ -215,6 +219,7 @@ func TestANewLeaderTellsWhoIsDead(t *testing.T) {
 }
 
 func TestAHealedFollowerCatchesUpAtOnce(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()
@@ -236,6 +241,7 @@ func TestAHealedFollowerCatchesUpAtOnce(t *testing.T) {
 }
 
 func TestAPausedLeaderHasHeardFromNobody(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()
@@ -267,6 +273,7 @@ func TestAPausedLeaderHasHeardFromNobody(t *testing.T) {
 }
 
 func TestTransfer(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()
@@ -305,6 +312,7 @@ func TestTransfer(t *testing.T) {
 // A leader hands over to a voter that lives, whichever are dead and however quiet the cluster: an election would cost its
 // clients some hundred milliseconds.
 func TestATransferPassesTheDeadBy(t *testing.T) {
+	t.Parallel()
 	for dead := range 4 { // by their places behind the leader's slot
 		t.Run(fmt.Sprint(dead), func(t *testing.T) {
 			virtual(t, func(t *testing.T) {
@@ -331,6 +339,7 @@ func TestATransferPassesTheDeadBy(t *testing.T) {
 }
 
 func TestReplacingAndRemovingMembers(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()
@@ -374,6 +383,7 @@ func TestReplacingAndRemovingMembers(t *testing.T) {
 
 // A member that is taken out before it has looked round once does not ask to be taken in again.
 func TestRemovedAtOnce(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		w.startAll()
@@ -436,6 +446,7 @@ func (w *world) replace(slot int, to string, procs []*process) {
 }
 
 func TestAStrangerIsNotTakenIn(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()
@@ -482,6 +493,7 @@ var (
 // TestFaultsInVirtualTime lives through partitions, isolations and restarts, drawn from a seed, with a few proposers at
 // work all the time, and checks that what was acknowledged stays, and that after each fault the cluster works again.
 func TestFaultsInVirtualTime(t *testing.T) {
+	t.Parallel()
 	seed := seeds.For(t)
 	for _, size := range []int{3, 5} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {

@@ -335,6 +335,7 @@ func walk(t *testing.T, start *interleaving, forgets bool) (formed int) {
 }
 
 func TestEveryInterleavingFormsOneClusterOrNone(t *testing.T) {
+	t.Parallel()
 	members := []string{"a:1", "b:1", "c:1"}
 	fresh := func(restarts int, coords ...coordinator) *interleaving {
 		s := &interleaving{coords: coords, restarts: restarts}

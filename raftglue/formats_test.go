@@ -8,6 +8,7 @@ import (
 )
 
 func TestRollbackIsPossibleUntilAFormatIsUsed(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w, reads := newWorld(t, 3), uint8(3)
 		w.edit = func(_ int, c *Config) { c.Reads = reads }
@@ -36,6 +37,7 @@ func TestRollbackIsPossibleUntilAFormatIsUsed(t *testing.T) {
 }
 
 func TestSuccessorKnowsWhatTheDeadLeaderRead(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		w.edit = func(_ int, c *Config) { c.Reads = 3 }
@@ -50,6 +52,7 @@ func TestSuccessorKnowsWhatTheDeadLeaderRead(t *testing.T) {
 }
 
 func TestQuorumRemembersFormatsAcrossRestart(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		before, after [3]uint8 // what each slot reads; slot 2 stays down after the restart
 		want          uint8

@@ -18,6 +18,7 @@ import (
 // TestInitsAtOnce has operators, and FORM=auto, form clusters at the same moments on different nodes: in the end there
 // is one, or none and nothing in the way of the next try.
 func TestInitsAtOnce(t *testing.T) {
+	t.Parallel()
 	seed := seeds.For(t)
 	formed := 0
 	for round := range 60 {
@@ -65,6 +66,7 @@ func TestInitsAtOnce(t *testing.T) {
 
 // TestANodeWithAnotherPeerToken: init on any node, and the node's own reason, say what is wrong.
 func TestANodeWithAnotherPeerToken(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		w.edit = func(slot int, c *Config) {
@@ -98,6 +100,7 @@ func TestANodeWithAnotherPeerToken(t *testing.T) {
 
 // TestAListOfAnotherLength: a member that lists five where the cluster was formed of three is taken in, and says so.
 func TestAListOfAnotherLength(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()
@@ -120,6 +123,7 @@ func TestAListOfAnotherLength(t *testing.T) {
 // TestTermsAreKept: every leader has the first token and the grace with which its cluster was formed, whenever it came and
 // however often it was started.
 func TestTermsAreKept(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	for _, durable := range []bool{false, true} {
 		virtual(t, func(t *testing.T) {
@@ -156,6 +160,7 @@ func TestTermsAreKept(t *testing.T) {
 
 // TestAWithdrawalOutlivesItsProcess: what was withdrawn is promised no more, though the promise is asked for late.
 func TestAWithdrawalOutlivesItsProcess(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)
@@ -187,6 +192,7 @@ func TestAWithdrawalOutlivesItsProcess(t *testing.T) {
 // Where the coordinator does not withdraw, nobody does: a cluster that it begins after all needs their promises. Here its
 // disk fails.
 func TestACoordinatorWithdrawsFirst(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)
@@ -218,6 +224,7 @@ func TestACoordinatorWithdrawsFirst(t *testing.T) {
 
 // A promise to a coordinator of a list that was longer is cleared like any other.
 func TestAPromiseOfALongerListIsAbandoned(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		w.startAll()

@@ -52,6 +52,7 @@ func (d *tightDisk) Create(dir, name string, size uint64) (types.WritableFile, e
 // withStandalone runs test on a node with a snapshot and a log, and then restarts it.
 func withStandalone(t *testing.T, name string, test func(*world, *process, *tightDisk)) {
 	t.Run(name, func(t *testing.T) {
+		t.Parallel()
 		dir := t.TempDir()
 		virtual(t, func(t *testing.T) {
 			w, disk := newWorld(t, 1), newTightDisk()
@@ -133,6 +134,7 @@ func TestAStopFindsAndRepairsLostFiles(t *testing.T) {
 }
 
 func TestALeaderWithoutSpaceLetsNoMemberStayBehind(t *testing.T) {
+	t.Parallel()
 	for _, freeMiB := range []int64{1, 46} {
 		dir := t.TempDir()
 		virtual(t, func(t *testing.T) {
@@ -177,6 +179,7 @@ func TestAStopFinishesARepair(t *testing.T) {
 }
 
 func TestAFollowersStopWaitsForTheCommitThatItsRepairNeeds(t *testing.T) {
+	t.Parallel()
 	withEachDamage(t, []fileDamage{{"entry flipped", "wal/*.wal", flipAfter("record ")}}, func(w *world, d fileDamage) {
 		w.mustCommit(time.Second)
 		p := w.procs[(w.led().slotNow()+1)%3]
@@ -188,6 +191,7 @@ func TestAFollowersStopWaitsForTheCommitThatItsRepairNeeds(t *testing.T) {
 }
 
 func TestAStopDoesNotWaitForAQuorum(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)
@@ -281,6 +285,7 @@ func TestMembersBeyondRepairRejoinOneAtATime(t *testing.T) {
 
 // This follows the runbook's steps for a standalone node.
 func TestANodeBeyondRepairSavesAllForARecovery(t *testing.T) {
+	t.Parallel()
 	for _, d := range append(lossesOf("wal/wal-meta.db"), fileDamage{"wal missing", "wal", os.RemoveAll}) {
 		dir := t.TempDir()
 		virtual(t, func(t *testing.T) {

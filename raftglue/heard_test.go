@@ -9,6 +9,7 @@ import (
 )
 
 func TestHeardMajority(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		voters, self := []raft.ServerID{"b", "c", "d", "e"}, true
 		lease := 100 * time.Millisecond
@@ -67,6 +68,7 @@ func TestHeardMajority(t *testing.T) {
 }
 
 func TestComebackWaitsForMembersOnly(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		in := true
 		b := newComeback(func(raft.ServerID) bool { return in })

@@ -78,6 +78,7 @@ func (r *reversion) expectWithdrawal(records int) {
 }
 
 func TestARestartedMemberFindsItsEntriesLost(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name     string
 		sameTerm bool // the lost entries have the term of their replacements, so Raft sees no conflict
@@ -110,6 +111,7 @@ func TestARestartedMemberFindsItsEntriesLost(t *testing.T) {
 }
 
 func TestALossIsFoundAfterTheLeaderHasCompactedIt(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		r := beginReversion(t, dir)
@@ -126,6 +128,7 @@ func TestALossIsFoundAfterTheLeaderHasCompactedIt(t *testing.T) {
 }
 
 func TestLostEntriesAtTheStartOfTheLogAreKept(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		r := beginReversion(t, dir)
@@ -143,6 +146,7 @@ func TestLostEntriesAtTheStartOfTheLogAreKept(t *testing.T) {
 }
 
 func TestARunningMemberFindsItsEntriesLost(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		r := beginReversion(t, dir)
@@ -162,6 +166,7 @@ func TestARunningMemberFindsItsEntriesLost(t *testing.T) {
 }
 
 func TestAnUncommittedTailIsNoLoss(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)
@@ -189,6 +194,7 @@ func TestAnUncommittedTailIsNoLoss(t *testing.T) {
 
 // Restarts, partitions and compactions lose nothing, even if no entry is left before a snapshot.
 func TestOrdinaryFaultsAreNoLoss(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(2) {
 		dir := t.TempDir()
 		virtual(t, func(t *testing.T) {
@@ -245,6 +251,7 @@ func (w *world) compact(slot int, trailing uint64) {
 }
 
 func TestASnapshotThatContradictsACommittedEntryIsRefused(t *testing.T) {
+	t.Parallel()
 	for name, contradict := range map[string]func(index, term uint64) (uint64, uint64){
 		"another term for a committed entry": func(index, term uint64) (uint64, uint64) { return index - 1, term + 1 },
 		"an earlier term for a later entry":  func(index, term uint64) (uint64, uint64) { return index + 9, term - 1 },
@@ -269,6 +276,7 @@ func TestASnapshotThatContradictsACommittedEntryIsRefused(t *testing.T) {
 }
 
 func TestWithoutALeaderTheHighestTokenCoversTheLog(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)

@@ -47,6 +47,7 @@ func awaited(ch <-chan struct{}) <-chan bool {
 
 // A follower that is cut off while it is sent a snapshot lags no longer than any other when it is back.
 func TestAFollowerCutOffWhileItIsSentASnapshot(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		slow := make([]*slowToRestore, 3)
@@ -78,6 +79,7 @@ func TestAFollowerCutOffWhileItIsSentASnapshot(t *testing.T) {
 
 // A snapshot whose sender gave it up, and sent it again, may arrive after all, behind entries that came later.
 func TestASnapshotThatComesLate(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	for _, durable := range []bool{false, true} {
 		t.Run(fmt.Sprintf("durable %v", durable), func(t *testing.T) {
@@ -145,6 +147,7 @@ func TestASnapshotThatComesLate(t *testing.T) {
 
 // A snapshot may take long, as long as it goes on coming, and one that this node takes itself, or has, hangs nobody up.
 func TestWhatHangsUpOnASnapshot(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		const patience = time.Second
 		var hungUp atomic.Int32
@@ -192,6 +195,7 @@ func (m *large) Restore(b []byte) error  { return nil }
 // The leader's machine is gone while it sends a snapshot, and nobody says so. The follower that was being sent it is needed
 // for the election of the next.
 func TestALeaderIsGoneWhileItSendsASnapshot(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		w.edit = func(_ int, c *Config) { c.Machine = &large{c.Machine.(*register)} }

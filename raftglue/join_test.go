@@ -32,6 +32,7 @@ func (h *reasonWatch) Handle(_ context.Context, r slog.Record) error {
 // A leader that starts anew at once is still the leader to the others. It must not take itself for a node that nobody has
 // formed a cluster with.
 func TestALeaderThatStartsAnew(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		watch := &reasonWatch{Handler: slog.DiscardHandler, text: "ticketing init` once"}

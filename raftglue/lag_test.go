@@ -43,6 +43,7 @@ func (m gatedRestore) Restore(b []byte) error {
 }
 
 func TestMemberThatDoesNotReplicateIsNotReady(t *testing.T) {
+	t.Parallel()
 	for _, restarted := range []bool{false, true} {
 		dir := t.TempDir()
 		virtual(t, func(t *testing.T) {
@@ -90,6 +91,7 @@ func TestMemberThatDoesNotReplicateIsNotReady(t *testing.T) {
 }
 
 func TestBusyFollowerStaysReady(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		var filters [3]atomic.Pointer[func() bool]

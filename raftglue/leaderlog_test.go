@@ -46,6 +46,7 @@ func settledOnDisk(t *testing.T, size int, test func(t *testing.T, w *world, lea
 }
 
 func TestNothingCommitsBeforeTheLeadersSync(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name    string
 		size    int
@@ -85,6 +86,7 @@ func TestNothingCommitsBeforeTheLeadersSync(t *testing.T) {
 }
 
 func TestACommitTakesOneSync(t *testing.T) {
+	t.Parallel()
 	const syncTime = 10 * time.Millisecond
 	settledOnDisk(t, 3, func(t *testing.T, w *world, l *process) {
 		for _, p := range w.procs {
@@ -98,6 +100,7 @@ func TestACommitTakesOneSync(t *testing.T) {
 
 // A deposed leader's queued entry may also be in its successor's log. Raft then acknowledges it without storing it again.
 func TestTheQueueIsWrittenBeforeTheTermRises(t *testing.T) {
+	t.Parallel()
 	settledOnDisk(t, 3, func(t *testing.T, w *world, l *process) {
 		c := l.consensus.Load()
 		w.isolate(l.slotNow())
@@ -121,6 +124,7 @@ func TestTheQueueIsWrittenBeforeTheTermRises(t *testing.T) {
 }
 
 func TestALoneVoterCommitsAfterItsSync(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 1)
@@ -137,6 +141,7 @@ func TestALoneVoterCommitsAfterItsSync(t *testing.T) {
 }
 
 func TestPipeliningIsOff(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := formedWorld(t, 3)
 		defer w.stopAll()
@@ -194,6 +199,7 @@ func TestQueuedEntriesStayReadableWhileTheyAreWritten(t *testing.T) {
 
 // A learner is in no quorum, so its acknowledgment cannot stand for the leader's sync.
 func TestAVoterWithOnlyLearnersCommitsAfterItsSync(t *testing.T) {
+	t.Parallel()
 	settledOnDisk(t, 3, func(t *testing.T, _ *world, l *process) {
 		c := l.consensus.Load()
 		others, _ := c.voters(l.raftID())

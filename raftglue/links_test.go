@@ -145,6 +145,7 @@ func (w linkWorld) healAndRecover() {
 }
 
 func TestALeaderThatLosesLargePacketsIsReplacedForGood(t *testing.T) {
+	t.Parallel()
 	setups := []linkSetup{{3, tunnelMTU, false}, {5, tunnelMTU, false}, {3, tunnelMTU, true}, {5, tunnelMTU, true}, {3, jumboMTU, true}}
 	for _, s := range firstIfShort(setups) {
 		inLinkWorld(t, s, func(w linkWorld) {
@@ -169,6 +170,7 @@ func TestALeaderThatLosesLargePacketsIsReplacedForGood(t *testing.T) {
 
 // The others are slow to elect, and the former leader has the longest log.
 func TestAFormerLeaderThatLosesLargePacketsAbstains(t *testing.T) {
+	t.Parallel()
 	inLinkWorld(t, linkSetup{size: 3}, func(w linkWorld) {
 		old := w.leadership()
 		w.setMTUOf(old.slotNow(), tunnelMTU)
@@ -185,6 +187,7 @@ func TestAFormerLeaderThatLosesLargePacketsAbstains(t *testing.T) {
 
 // The leader and one follower are behind the same tunnel, so that follower is no better as a leader.
 func TestLeadershipLeavesAMinorityBehindABrokenTunnel(t *testing.T) {
+	t.Parallel()
 	skipIfShort(t)
 	inLinkWorld(t, linkSetup{size: 5}, func(w linkWorld) {
 		old := w.leadership()
@@ -198,6 +201,7 @@ func TestLeadershipLeavesAMinorityBehindABrokenTunnel(t *testing.T) {
 }
 
 func TestALeaderResignsOnlyIfASuccessorMayCommit(t *testing.T) {
+	t.Parallel()
 	skipIfShort(t)
 	for name, c := range map[string]struct {
 		size, blocked, dead int
@@ -229,6 +233,7 @@ func TestALeaderResignsOnlyIfASuccessorMayCommit(t *testing.T) {
 }
 
 func TestAFollowerThatLosesLargePacketsIsNotReady(t *testing.T) {
+	t.Parallel()
 	setups := []linkSetup{{3, tunnelMTU, false}, {5, tunnelMTU, false}, {3, tunnelMTU, true}, {3, jumboMTU, false}}
 	for _, s := range firstIfShort(setups) {
 		inLinkWorld(t, s, func(w linkWorld) {
@@ -259,6 +264,7 @@ func TestAFollowerThatLosesLargePacketsIsNotReady(t *testing.T) {
 
 // Without its connections, the follower hears no leader, while the other follower responds.
 func TestAFollowerWithoutTLSHandshakesWithItsLeaderSaysWhy(t *testing.T) {
+	t.Parallel()
 	inLinkWorld(t, linkSetup{size: 3, tls: true}, func(w linkWorld) {
 		l := w.leadership()
 		w.setMTUBetween(l.slotNow(), l.follower(1), tunnelMTU)
@@ -269,6 +275,7 @@ func TestAFollowerWithoutTLSHandshakesWithItsLeaderSaysWhy(t *testing.T) {
 }
 
 func TestLeadershipIsNotTransferredOverALinkThatLosesLargePackets(t *testing.T) {
+	t.Parallel()
 	for nth := 1; nth <= 2; nth++ {
 		inLinkWorld(t, linkSetup{size: 3}, func(w linkWorld) {
 			l := w.leadership()
@@ -284,6 +291,7 @@ func TestLeadershipIsNotTransferredOverALinkThatLosesLargePackets(t *testing.T) 
 }
 
 func TestEveryLinkLosesLargePackets(t *testing.T) {
+	t.Parallel()
 	skipIfShort(t)
 	for _, s := range []linkSetup{{3, tunnelMTU, false}, {3, tunnelMTU, true}} {
 		inLinkWorld(t, s, func(w linkWorld) {
@@ -312,6 +320,7 @@ func TestEveryLinkLosesLargePackets(t *testing.T) {
 
 // In each case, requests to all followers time out for a long time, while they answer heartbeats.
 func TestLateEntriesAreNotBlamedOnTheLink(t *testing.T) {
+	t.Parallel()
 	skipIfShort(t)
 	const slowSync = 900 * time.Millisecond // just short of a stall
 	for name, fault := range map[string]func(w linkWorld, l leadership){
@@ -359,6 +368,7 @@ func (w *world) throttle(bytesPerSecond int) {
 
 // With TLS, the follower's questions about its lag time out on this link, although it keeps up.
 func TestASlowLinkCostsNoReadiness(t *testing.T) {
+	t.Parallel()
 	skipIfShort(t)
 	inLinkWorld(t, linkSetup{size: 3, tls: true}, func(w linkWorld) {
 		l := w.leadership()
@@ -384,6 +394,7 @@ func TestASlowLinkCostsNoReadiness(t *testing.T) {
 
 // The other follower is frozen, so nothing commits until the snapshot has arrived.
 func TestALongSnapshotTransferCostsNoElection(t *testing.T) {
+	t.Parallel()
 	skipIfShort(t)
 	inLinkWorld(t, linkSetup{size: 3}, func(w linkWorld) {
 		l := w.leadership()

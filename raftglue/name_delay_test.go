@@ -38,6 +38,7 @@ func (w *world) startAt(slot int, host string) {
 }
 
 func TestAdviceWaitsForDNS(t *testing.T) {
+	t.Parallel()
 	alarming := regexp.MustCompile(".*(copy|firewall|ticketing init).*")
 	for later, isEmpty := range map[string]bool{"from a copy": false, "firewall": true} {
 		dir := t.TempDir()
@@ -68,6 +69,7 @@ func TestAdviceWaitsForDNS(t *testing.T) {
 }
 
 func TestBootstrapWaitsForDNS(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		var log lockedLog

@@ -61,6 +61,7 @@ func (w *world) awaitSomeParts(slot int) {
 }
 
 func TestAQuorumBehindASlowLinkCommitsAgain(t *testing.T) {
+	t.Parallel()
 	inSlowWorld(t, 3, func(w slowWorld) {
 		l := w.leadership()
 		slot := w.missRush()
@@ -72,6 +73,7 @@ func TestAQuorumBehindASlowLinkCommitsAgain(t *testing.T) {
 }
 
 func TestOneRecordMayTakeLongerThanTheTimeout(t *testing.T) {
+	t.Parallel()
 	inSlowWorld(t, 3, func(w slowWorld) {
 		w.throttle(slowLinkBytesPerSecond / 2)
 		if err := w.led().propose(strings.Repeat("x", 500_000), 10*time.Second); err != nil {
@@ -81,6 +83,7 @@ func TestOneRecordMayTakeLongerThanTheTimeout(t *testing.T) {
 }
 
 func TestAFailureBetweenTwoParts(t *testing.T) {
+	t.Parallel()
 	for name, fail := range map[string]func(w slowWorld, slot int){
 		"the leader dies":       func(w slowWorld, _ int) { w.kill(w.led().slotNow()) },
 		"the leader is cut off": func(w slowWorld, _ int) { w.isolate(w.led().slotNow()) },
@@ -109,6 +112,7 @@ func TestAFailureBetweenTwoParts(t *testing.T) {
 
 // A limit of a few hundred kilobytes would take a dozen round trips for this rush.
 func TestADistantMemberCatchesUpInOneRequest(t *testing.T) {
+	t.Parallel()
 	const roundTrip = 70 * time.Millisecond
 	inSlowWorld(t, 3, func(w slowWorld) {
 		slot := w.missRush()

@@ -39,6 +39,7 @@ func (w *world) stays(d time.Duration, slots ...int) {
 // A change of members is pending until every live voter has applied it, and while a learner is on its way: nobody is
 // ready, or next, before.
 func TestWhileAChangeIsPending(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := formedWorld(t, 5)
 		defer w.stopAll()
@@ -100,6 +101,7 @@ func TestWhileAChangeIsPending(t *testing.T) {
 
 // A leader that is to be taken out hands leadership over, and its successor does it.
 func TestRemovingTheLeader(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := formedWorld(t, 3)
 		defer w.stopAll()
@@ -120,6 +122,7 @@ func TestRemovingTheLeader(t *testing.T) {
 
 // What `members replace` refuses, and that nothing is left of one that ran out of time.
 func TestRefusalsOfReplace(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := formedWorld(t, 3)
 		defer w.stopAll()
@@ -180,6 +183,7 @@ func (w *world) pretender(host string, applied func() uint64) *peers.Port {
 // Who asks for a slot that nobody has: one at a time, with a list of as many members as the cluster has, and only for as
 // long as it asks.
 func TestWhoAsksForAFreeSlot(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := formedWorld(t, 3)
 		defer w.stopAll()
@@ -236,6 +240,7 @@ func TestWhoAsksForAFreeSlot(t *testing.T) {
 
 // CLUSTER.md: a learner is made a voter when it has applied what the leader had committed, not before.
 func TestALearnerThatLags(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := formedWorld(t, 3)
 		defer w.stopAll()
@@ -275,6 +280,7 @@ func TestALearnerThatLags(t *testing.T) {
 
 // A leader that is cut off and does not know it tells no member that it is none.
 func TestACutOffLeaderRemovesNobody(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := formedWorld(t, 3)
 		defer w.stopAll()
@@ -291,6 +297,7 @@ func TestACutOffLeaderRemovesNobody(t *testing.T) {
 
 // CLUSTER.md: who took a second or more to answer has not caught up, and who is silent for a moment is not gone.
 func TestWhatALeaderSees(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		w.edit = func(_ int, c *Config) { c.Election = 4 * time.Second }
@@ -341,6 +348,7 @@ func TestWhatALeaderSees(t *testing.T) {
 
 // A process that starts anew at once need not wait until its former life counts as gone, and nobody waits for that one.
 func TestANextLifeComesInAtOnce(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := formedWorld(t, 3)
 		defer w.stopAll()
@@ -379,6 +387,7 @@ func TestANextLifeComesInAtOnce(t *testing.T) {
 
 // A connection for Raft is taken from a member of the own cluster that means this very incarnation, and from nobody else.
 func TestWhoseConnectionsAreTaken(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := formedWorld(t, 3)
 		defer w.stopAll()
@@ -407,6 +416,7 @@ func TestWhoseConnectionsAreTaken(t *testing.T) {
 // has applied it, however far all have applied what was committed before. Here the disk of one takes its time, which holds
 // up no heartbeat: of three, one of whom is to go, it is needed to commit, of five it is not.
 func TestAChangeIsPendingUntilItIsApplied(t *testing.T) {
+	t.Parallel()
 	for _, size := range []int{3, 5} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			dir := t.TempDir()
@@ -448,6 +458,7 @@ func TestAChangeIsPendingUntilItIsApplied(t *testing.T) {
 
 // What a leader knows of the members holds for one term: a voter that was heard last in an earlier one has only not been asked since.
 func TestALeaderForgetsItsTerm(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := formedWorld(t, 3)
 		defer w.stopAll()

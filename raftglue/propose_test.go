@@ -10,6 +10,7 @@ import (
 // Propose copies the record and never waits; what is too much is refused at once, and what was on its way when leadership
 // was lost is not: it may yet be committed.
 func TestPropose(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := formedWorld(t, 3)
 		defer w.stopAll()
@@ -46,6 +47,7 @@ func TestPropose(t *testing.T) {
 // While leadership is handed over Raft takes no record: whoever proposes one is told at once. A former leader has heard from
 // nobody.
 func TestProposeDuringATransfer(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := formedWorld(t, 3)
 		defer w.stopAll()
@@ -73,6 +75,7 @@ func TestProposeDuringATransfer(t *testing.T) {
 
 // A leader has heard from a peer when it sent what the peer acknowledged, not when the answer came.
 func TestHeardWhenItWasSent(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := formedWorld(t, 3)
 		defer w.stopAll()

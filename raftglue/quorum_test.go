@@ -21,6 +21,7 @@ func (w *world) allLive() bool {
 }
 
 func TestSlowLinksAndDisksCostNoElection(t *testing.T) {
+	t.Parallel()
 	const ms = time.Millisecond
 	for _, c := range []struct {
 		size            int
@@ -52,6 +53,7 @@ func TestSlowLinksAndDisksCostNoElection(t *testing.T) {
 // With a quota of 20 %, a process runs for 20 of every 100 ms. Its peers see that as links that come and go. The members
 // run at the same time here, because memnet connects only while both directions are open.
 func TestThrottledMembersCostNoElection(t *testing.T) {
+	t.Parallel()
 	inSlowWorld(t, 3, func(w slowWorld) {
 		l := w.leadership()
 		done := make(chan struct{})
@@ -79,6 +81,7 @@ func TestThrottledMembersCostNoElection(t *testing.T) {
 
 // The acknowledgments arrive in time, but the leader's sync ends when the quorum has been silent for too long.
 func TestNothingCommitsUntilTheQuorumIsHeard(t *testing.T) {
+	t.Parallel()
 	inSlowWorld(t, 3, func(w slowWorld) {
 		l := w.leadership()
 		c := l.consensus.Load()
@@ -108,6 +111,7 @@ func TestNothingCommitsUntilTheQuorumIsHeard(t *testing.T) {
 }
 
 func TestTheWaitForAQuorumEndsWithTheLeadership(t *testing.T) {
+	t.Parallel()
 	inSlowWorld(t, 3, func(w slowWorld) {
 		l := w.led()
 		w.isolate(l.slotNow())
@@ -128,6 +132,7 @@ func raiseRoundTrip(to time.Duration, set func(time.Duration)) {
 }
 
 func TestAClusterThatCannotGrantIsNotReady(t *testing.T) {
+	t.Parallel()
 	for _, roundTrip := range []time.Duration{testElection + testElection/20, 3 * testElection / 2, 3 * testElection} {
 		inSlowWorld(t, 3, func(w slowWorld) {
 			raiseRoundTrip(roundTrip, w.setRoundTrip)
@@ -148,6 +153,7 @@ func TestAClusterThatCannotGrantIsNotReady(t *testing.T) {
 }
 
 func TestALeaderWithSlowLinksIsReplaced(t *testing.T) {
+	t.Parallel()
 	inSlowWorld(t, 3, func(w slowWorld) {
 		old := w.led()
 		raiseRoundTrip(testElection+testElection/20, func(d time.Duration) { w.setRoundTripOf(old.slotNow(), d) })
@@ -157,6 +163,7 @@ func TestALeaderWithSlowLinksIsReplaced(t *testing.T) {
 }
 
 func TestAMemberWithoutADirectoryRejoinsOverSlowLinks(t *testing.T) {
+	t.Parallel()
 	for election, roundTrip := range map[time.Duration]time.Duration{testElection: supportedRoundTrip, 600 * time.Millisecond: 400 * time.Millisecond} {
 		virtual(t, func(t *testing.T) {
 			w := newWorld(t, 3)

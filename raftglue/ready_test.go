@@ -25,6 +25,7 @@ func (p *process) wantChecks(t *testing.T, serving, settled, ready bool) {
 
 // While one member joins, the others serve and stay settled, but none is ready. Without a quorum, every check fails.
 func TestChecksWhileAMemberJoins(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()
@@ -77,6 +78,7 @@ func (l *sharedLog) count(part string) int {
 
 // Either side of a handshake may be the one that finds a certificate expired.
 func TestFailedElectionNamesTheCertificate(t *testing.T) {
+	t.Parallel()
 	for _, side := range []string{"dialer", "acceptor"} {
 		t.Run(side, func(t *testing.T) {
 			virtual(t, func(t *testing.T) {

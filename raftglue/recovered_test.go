@@ -64,6 +64,7 @@ func (w *world) wantRecoveredState() {
 }
 
 func TestRecoveredStateStartsOnlyItsOwnCluster(t *testing.T) {
+	t.Parallel()
 	for holder := range 2 {
 		dir := t.TempDir()
 		recoverInto(t, dir, 1, holder)
@@ -101,6 +102,7 @@ func TestRecoveredStateStartsOnlyItsOwnCluster(t *testing.T) {
 }
 
 func TestRecoveredBootstrapOutlastsACrashBeforeItsIdentityIsSaved(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	recoverInto(t, dir, 1, 0)
 	virtual(t, func(t *testing.T) {
@@ -137,6 +139,7 @@ func TestRecoveredBootstrapOutlastsACrashBeforeItsIdentityIsSaved(t *testing.T) 
 }
 
 func TestRecoveredBootstrapChecksTheOtherMembers(t *testing.T) {
+	t.Parallel()
 	for reason, holders := range map[string][]int{"holds a recovered state too": {0, 2}, "upgrade that node": {0}} {
 		dir := t.TempDir()
 		recoverInto(t, dir, 5, holders...)
@@ -157,6 +160,7 @@ func TestRecoveredBootstrapChecksTheOtherMembers(t *testing.T) {
 }
 
 func TestRecoveredMemberJoinsNoCluster(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)

@@ -63,6 +63,7 @@ func TestReleasedEncodings(t *testing.T) {
 
 // A follower measures its lag only against a node that reports this role.
 func TestReleasedLeaderRole(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()

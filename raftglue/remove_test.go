@@ -64,6 +64,7 @@ func (w *world) mustBeMember(slot int) {
 }
 
 func TestRetriedRemovalSparesTheSuccessor(t *testing.T) {
+	t.Parallel()
 	for name, failover := range map[string]bool{"same leader": false, "new leader": true} {
 		t.Run(name, func(t *testing.T) {
 			virtual(t, func(t *testing.T) {
@@ -102,6 +103,7 @@ func TestRetriedRemovalSparesTheSuccessor(t *testing.T) {
 
 // Command lines before 1.3.0 name only the slot. Their retry spares the successor, and their next command does not.
 func TestRemovalWithoutAnIncarnation(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()
@@ -128,6 +130,7 @@ func TestRemovalWithoutAnIncarnation(t *testing.T) {
 
 // The operator reaches all members, and names first, or only, one that is cut off from the others.
 func TestCommandsFindTheMajority(t *testing.T) {
+	t.Parallel()
 	for name, named := range map[string]int{"named first": 3, "named alone": 1} {
 		t.Run(name, func(t *testing.T) {
 			virtual(t, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 )
 
 func TestRemovalIsRecordedForBackups(t *testing.T) {
+	t.Parallel()
 	dir, gone := t.TempDir(), 0
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)
@@ -35,6 +36,7 @@ func TestRemovalIsRecordedForBackups(t *testing.T) {
 
 // A member whose log has its own removal asks to join when it restarts.
 func TestAMemberThatRetakesItsSlotIsNoLongerRemoved(t *testing.T) {
+	t.Parallel()
 	dir, gone := t.TempDir(), 0
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)

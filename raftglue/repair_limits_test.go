@@ -27,6 +27,7 @@ func standaloneLogOf(t *testing.T, test func(*world, *process)) string {
 }
 
 func TestAnIdleNodeBeyondRepairReplacesItsSnapshot(t *testing.T) {
+	t.Parallel()
 	standaloneLogOf(t, func(w *world, p *process) {
 		for _, pattern := range []string{"raft/wal", "raft/snapshots"} {
 			w.damage(p, fileDamage{pattern: pattern, harm: os.RemoveAll})
@@ -64,6 +65,7 @@ func TestANodeBeyondRepairCompactsOnlyIfThatIsSafe(t *testing.T) {
 }
 
 func TestAPassingReadErrorIsNotBeyondRepair(t *testing.T) {
+	t.Parallel()
 	log := standaloneLogOf(t, func(w *world, p *process) {
 		path := filepath.Join(p.dir.Path, "wal", "wal-meta.db")
 		w.require(os.Rename(path, path+".kept"), os.Symlink(path, path)) // even root cannot read a loop
@@ -77,6 +79,7 @@ func TestAPassingReadErrorIsNotBeyondRepair(t *testing.T) {
 }
 
 func TestAStopThatTimesOutReportsTheDamage(t *testing.T) {
+	t.Parallel()
 	log := standaloneLogOf(t, func(w *world, p *process) {
 		busy := make(chan struct{})
 		p.consensus.Load().lastRepair <- func() { <-busy }
@@ -96,6 +99,7 @@ func TestAStopThatTimesOutReportsTheDamage(t *testing.T) {
 }
 
 func TestAStopWaitsForASlowCommitToRepair(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)

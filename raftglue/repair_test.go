@@ -88,6 +88,7 @@ func (w *world) restartAndCompare() {
 func withEachDamage(t *testing.T, damages []fileDamage, test func(*world, fileDamage)) {
 	for _, d := range damages {
 		t.Run(d.name, func(t *testing.T) {
+			t.Parallel()
 			dir := t.TempDir()
 			virtual(t, func(t *testing.T) {
 				w := durableWorld(t, dir)
@@ -101,6 +102,7 @@ func withEachDamage(t *testing.T, damages []fileDamage, test func(*world, fileDa
 }
 
 func TestIdleMembersRepairTheirFiles(t *testing.T) {
+	t.Parallel()
 	withEachDamage(t, fileDamages, func(w *world, d fileDamage) {
 		w.commitAndCompact()
 		w.mustCommit(time.Second)
@@ -114,6 +116,7 @@ func TestIdleMembersRepairTheirFiles(t *testing.T) {
 }
 
 func TestMembersWithoutTheirVotesServeAndSaveTheirState(t *testing.T) {
+	t.Parallel()
 	for _, pattern := range []string{"wal", "wal/*", "wal/wal-meta.db"} {
 		dir := t.TempDir()
 		virtual(t, func(t *testing.T) {
@@ -141,6 +144,7 @@ func TestMembersWithoutTheirVotesServeAndSaveTheirState(t *testing.T) {
 }
 
 func TestANewMemberJoinsDamagedOnes(t *testing.T) {
+	t.Parallel()
 	withEachDamage(t, fileDamages, func(w *world, d fileDamage) {
 		w.commitAndCompact()
 		leader := w.led()
@@ -162,6 +166,7 @@ func TestANewMemberJoinsDamagedOnes(t *testing.T) {
 
 // The damaged member is the only one with all entries, and can commit nothing until another has them.
 func TestAQuorumThatNeedsDamagedFiles(t *testing.T) {
+	t.Parallel()
 	test := func(applies bool) func(*world, fileDamage) {
 		return func(w *world, d fileDamage) {
 			leader := w.led().slotNow()
@@ -184,11 +189,16 @@ func TestAQuorumThatNeedsDamagedFiles(t *testing.T) {
 			w.check()
 		}
 	}
-	t.Run("running", func(t *testing.T) { withEachDamage(t, fileDamages, test(true)) })
-	t.Run("nothing applied since its start", func(t *testing.T) { withEachDamage(t, fileDamages, test(false)) })
+	for name, applies := range map[string]bool{"running": true, "nothing applied since its start": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			withEachDamage(t, fileDamages, test(applies))
+		})
+	}
 }
 
 func TestALeaderSendsASnapshotInPlaceOfADamagedEntry(t *testing.T) {
+	t.Parallel()
 	withEachDamage(t, []fileDamage{{"entry flipped", "wal/*.wal", flipAfter("record ")}}, func(w *world, d fileDamage) {
 		behind := (w.led().slotNow() + 1) % 3
 		w.kill(behind)
@@ -202,6 +212,7 @@ func TestALeaderSendsASnapshotInPlaceOfADamagedEntry(t *testing.T) {
 }
 
 func TestARepairNeedsNoFurtherRecord(t *testing.T) {
+	t.Parallel()
 	withEachDamage(t, []fileDamage{{"after a restart", "snapshots", os.RemoveAll}}, func(w *world, d fileDamage) {
 		w.commitAndCompact()
 		slot := (w.led().slotNow() + 1) % 3

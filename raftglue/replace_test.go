@@ -37,6 +37,7 @@ func (h *changeWatch) Handle(_ context.Context, r slog.Record) error {
 
 // While a member that lives is replaced, the cluster bears the loss of its leader, at any of the changes.
 func TestALeaderFallsWhileAMemberIsReplaced(t *testing.T) {
+	t.Parallel()
 	for at := int32(1); at <= 3; at++ {
 		t.Run(fmt.Sprint(at), func(t *testing.T) {
 			virtual(t, func(t *testing.T) {
@@ -100,6 +101,7 @@ func moving(w *world, slot int) (old *process, to string) {
 // A slot that moves is a change that goes on until it is over: with a learner in the table, and then with two voters in
 // that slot, nobody is told that all have agreed.
 func TestASlotThatMovesIsNotSettled(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		var agreed []bool // as Raft began each change
@@ -124,6 +126,7 @@ func TestASlotThatMovesIsNotSettled(t *testing.T) {
 // The member that is being replaced comes to lead when the new one is a voter. It cannot remove itself, and it need not be
 // asked again.
 func TestALeaderThatWasReplacedHandsOver(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		var changes atomic.Int32
@@ -167,6 +170,7 @@ func TestALeaderThatWasReplacedHandsOver(t *testing.T) {
 
 // `members remove` of a slot that has two voters takes out the older one, and spares its successor.
 func TestRemovingASlotWithTwoVoters(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := formedWorld(t, 3)
 		defer w.stopAll()
@@ -222,6 +226,7 @@ func (w *world) stranger(client string, edit ...func(*Config)) (stop func()) {
 // TestNobodyIsThereToTakeASlot: the command says so within two seconds, and whoever leads goes on leading, also where the
 // slot is his own.
 func TestNobodyIsThereToTakeASlot(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()
@@ -266,6 +271,7 @@ func TestNobodyIsThereToTakeASlot(t *testing.T) {
 // A leader whose own slot is to move hands over first. Whoever gives the command twice, or whose next leader takes long to answer, does
 // not lose the process: a transfer that is only slow is not one that hangs.
 func TestASlowTransferIsNoFailure(t *testing.T) {
+	t.Parallel()
 	for _, commands := range []int{1, 2} {
 		t.Run(fmt.Sprint(commands), func(t *testing.T) {
 			virtual(t, func(t *testing.T) {
@@ -317,6 +323,7 @@ func TestASlowTransferIsNoFailure(t *testing.T) {
 
 // The seat of a member that has died does not count for who is to have the slot at the same address.
 func TestADeadMemberDoesNotReplaceItself(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()
@@ -343,6 +350,7 @@ func TestADeadMemberDoesNotReplaceItself(t *testing.T) {
 
 // Who is to have a slot falls when it has its vote, and comes back: the command ends when its next life has the slot.
 func TestANewcomerFallsWhileItTakesASlot(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		var changes atomic.Int32
@@ -373,6 +381,7 @@ func TestANewcomerFallsWhileItTakesASlot(t *testing.T) {
 // A command that ends between two changes leaves a learner beside the member that it was to replace. No member is ready then, so the
 // learner goes, and comes back when the command is given again.
 func TestAReplacementThatWasGivenUp(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		var givesUp atomic.Pointer[Node] // after each change

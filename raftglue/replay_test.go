@@ -73,6 +73,7 @@ func (w *world) listMembers() peers.Status {
 }
 
 func TestReplayShowsNoLowTokenAndNoChangeOfMembers(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := servedWorld(t, dir)
@@ -107,6 +108,7 @@ func TestReplayShowsNoLowTokenAndNoChangeOfMembers(t *testing.T) {
 }
 
 func TestFollowerIsNotReadyWhileItReplays(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := servedWorld(t, dir)
@@ -123,6 +125,7 @@ func TestFollowerIsNotReadyWhileItReplays(t *testing.T) {
 
 // The leader waits for the absent member for a while. Nobody has changed the members.
 func TestRestartWithoutAMemberShowsNoChange(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := servedWorld(t, dir)
@@ -142,6 +145,7 @@ func TestRestartWithoutAMemberShowsNoChange(t *testing.T) {
 
 // A deposed leader's last entries never commit, so its replay must end without them.
 func TestReplayEndsWithATruncatedLog(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := servedWorld(t, dir)
@@ -165,6 +169,7 @@ func TestReplayEndsWithATruncatedLog(t *testing.T) {
 
 // Raft remembers the end of a log that a snapshot has replaced, until the next entry comes.
 func TestReplayEndsWithASnapshotInAnIdleCluster(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := servedWorld(t, dir)

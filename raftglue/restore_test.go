@@ -47,6 +47,7 @@ func (m *failsToRestore) use(how string) {
 }
 
 func TestMachineIsNotUsedDuringOrAfterAFailedRestore(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		machines := make([]*failsToRestore, 3)

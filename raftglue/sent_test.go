@@ -57,6 +57,7 @@ func (w *world) wantError(err error, reason string) {
 }
 
 func TestSentStateStartsOneCluster(t *testing.T) {
+	t.Parallel()
 	inEmptyWorld(t, nil, func(w *world) {
 		first, sent, err := w.send(1, peers.Recovery{Origin: "a"})
 		if err != nil || !sent {
@@ -76,6 +77,7 @@ func TestSentStateStartsOneCluster(t *testing.T) {
 }
 
 func TestRefusedStateChangesNothing(t *testing.T) {
+	t.Parallel()
 	for reason, c := range map[string]struct {
 		edit  func(*Config)
 		about peers.Recovery
@@ -96,6 +98,7 @@ func TestRefusedStateChangesNothing(t *testing.T) {
 }
 
 func TestSentStateSparesASurvivor(t *testing.T) {
+	t.Parallel()
 	inEmptyWorld(t, nil, func(w *world) {
 		w.form()
 		w.within(10*time.Second, "all ready", w.allReady)
@@ -115,6 +118,7 @@ func TestSentStateSparesASurvivor(t *testing.T) {
 }
 
 func TestSentStateFollowsACrashedAttempt(t *testing.T) {
+	t.Parallel()
 	inEmptyWorld(t, nil, func(w *world) {
 		n := w.procs[0].Node
 		hellos, _ := n.helloAll(peers.AskTimeout)
@@ -133,6 +137,7 @@ func TestSentStateFollowsACrashedAttempt(t *testing.T) {
 }
 
 func TestConcurrentRecoveriesStartOneCluster(t *testing.T) {
+	t.Parallel()
 	inEmptyWorld(t, nil, func(w *world) {
 		var commands sync.WaitGroup
 		for slot := range w.procs {
@@ -147,6 +152,7 @@ func TestConcurrentRecoveriesStartOneCluster(t *testing.T) {
 }
 
 func TestInitComparesTheClocks(t *testing.T) {
+	t.Parallel()
 	inEmptyWorld(t, func(c *Config) { c.clockAhead = -time.Hour }, func(w *world) {
 		_, err := w.operatorAt(0).InitWith(fromClock())
 		w.wantError(err, "the command's clock")

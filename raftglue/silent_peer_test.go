@@ -8,6 +8,7 @@ import (
 )
 
 func TestAChangeWaitsForASilentPeerOnlyOnce(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := formedWorld(t, 3)
 		defer w.stopAll()

@@ -3,3 +3,5 @@
 package raftglue
 
 const restoredStates = 10
+
+const raceDetector = false

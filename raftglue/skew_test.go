@@ -15,6 +15,7 @@ func TestASlowReplyIsNoSkew(t *testing.T) {
 }
 
 func TestTheLeaderMeasuresClockSkew(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		ahead := []time.Duration{0, 2 * time.Hour, 300 * time.Millisecond}

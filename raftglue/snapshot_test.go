@@ -38,6 +38,7 @@ type zeros struct{}
 func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
 
 func TestReplacedMemberInstallsAStreamedSnapshot(t *testing.T) {
+	t.Parallel()
 	size := int64(100 << 20)
 	if !slow.Enabled() {
 		size = 4 << 20

@@ -49,6 +49,7 @@ func (w *world) sendSnapshot(slot int, sent func() bool) {
 
 // A member falls when it has been sent a snapshot and its log still ends before it.
 func TestAFallWhileASnapshotIsInstalled(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)

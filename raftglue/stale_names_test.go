@@ -11,6 +11,7 @@ import (
 
 // The members in slots 1 and 2 restart at each other's addresses, so that the name of each leads to the other.
 func TestSwappedAddressesAreNoLoss(t *testing.T) {
+	t.Parallel()
 	for name, emptied := range map[string]string{"all have their state": "", "the third is empty": "0", "one of them is empty": "1"} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -48,6 +49,7 @@ func TestSwappedAddressesAreNoLoss(t *testing.T) {
 }
 
 func TestAnotherClustersLeaderRemovesNobody(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		ours, theirs := newWorld(t, 3), newWorld(t, 3)
 		theirs.net = ours.net

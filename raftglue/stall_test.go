@@ -37,6 +37,7 @@ func (w slowWorld) freezeAllFor(d time.Duration) {
 }
 
 func TestAllDisksFreeze(t *testing.T) {
+	t.Parallel()
 	for name, stalls := range map[string][]time.Duration{
 		"for 5 s":       {5 * time.Second},
 		"twice for 2 s": {2 * time.Second, 2 * time.Second},
@@ -55,6 +56,7 @@ func TestAllDisksFreeze(t *testing.T) {
 
 // The leader's disk freezes first and thaws last, so the followers have nothing to write, and resume before it.
 func TestDisksFreezeOneAfterAnother(t *testing.T) {
+	t.Parallel()
 	inSlowWorld(t, 3, func(w slowWorld) {
 		for stall := 1300 * time.Millisecond; stall < 4*time.Second; stall += 450 * time.Millisecond {
 			l := w.leadership()
@@ -79,6 +81,7 @@ func TestDisksFreezeOneAfterAnother(t *testing.T) {
 }
 
 func TestAStalledLeaderIsReplaced(t *testing.T) {
+	t.Parallel()
 	for _, size := range []int{3, 5} {
 		inSlowWorld(t, size, func(w slowWorld) {
 			old := w.led()
@@ -99,6 +102,7 @@ func TestAStalledLeaderIsReplaced(t *testing.T) {
 }
 
 func TestAStalledLeaderIsReplacedOnceTheOthersResume(t *testing.T) {
+	t.Parallel()
 	inSlowWorld(t, 3, func(w slowWorld) {
 		old := w.leadership()
 		w.freezeAll()
@@ -114,6 +118,7 @@ func TestAStalledLeaderIsReplacedOnceTheOthersResume(t *testing.T) {
 
 // Raft's main loop writes a configuration itself, and cannot step down while it does.
 func TestALeaderThatStallsInAMembershipChangeReleasesItsClients(t *testing.T) {
+	t.Parallel()
 	inSlowWorld(t, 3, func(w slowWorld) {
 		old := w.led()
 		w.disks[old.slotNow()].freeze()
@@ -126,6 +131,7 @@ func TestALeaderThatStallsInAMembershipChangeReleasesItsClients(t *testing.T) {
 }
 
 func TestAStalledFollowerCatchesUpAtOnce(t *testing.T) {
+	t.Parallel()
 	inSlowWorld(t, 3, func(w slowWorld) {
 		l := w.leadership()
 		slot := (l.slotNow() + 1) % 3
@@ -144,6 +150,7 @@ func TestAStalledFollowerCatchesUpAtOnce(t *testing.T) {
 
 // A backup that freezes one disk at a time begins with the leader's, which then cannot store its successor's term.
 func TestAStalledFormerLeaderCatchesUpAtOnce(t *testing.T) {
+	t.Parallel()
 	for _, stall := range []time.Duration{40 * time.Second, 45 * time.Second} {
 		inSlowWorld(t, 3, func(w slowWorld) {
 			old := w.led().slotNow()
@@ -165,6 +172,7 @@ var stallSeeds = flag.Uint64("stall-seeds", 2, "seeds of TestRandomStalls")
 
 // Whichever disks have stalled before, and for however long, a quorum of working disks soon commits.
 func TestRandomStalls(t *testing.T) {
+	t.Parallel()
 	seeds, stalls := *stallSeeds, 4
 	if !slow.Enabled() {
 		seeds, stalls = 1, 2
@@ -198,6 +206,7 @@ func TestRandomStalls(t *testing.T) {
 }
 
 func TestAStalledMemberCanBeRemoved(t *testing.T) {
+	t.Parallel()
 	inSlowWorld(t, 3, func(w slowWorld) {
 		old := w.led()
 		w.disks[old.slotNow()].freeze()
@@ -211,6 +220,7 @@ func TestAStalledMemberCanBeRemoved(t *testing.T) {
 }
 
 func TestAStalledMemberDoesNotCountTowardTheQuorumOfARemoval(t *testing.T) {
+	t.Parallel()
 	inSlowWorld(t, 3, func(w slowWorld) {
 		l := w.led()
 		stalled, healthy := (l.slotNow()+1)%3, (l.slotNow()+2)%3
@@ -225,6 +235,7 @@ func TestAStalledMemberDoesNotCountTowardTheQuorumOfARemoval(t *testing.T) {
 }
 
 func TestALongStallDoesNotFillThePeerPort(t *testing.T) {
+	t.Parallel()
 	slow.Test(t) // takes ten minutes of virtual time
 	inSlowWorld(t, 3, func(w slowWorld) {
 		l := w.leadership()
@@ -242,6 +253,7 @@ func TestALongStallDoesNotFillThePeerPort(t *testing.T) {
 }
 
 func TestAFollowerOfAStalledLeaderDoesNotServe(t *testing.T) {
+	t.Parallel()
 	inSlowWorld(t, 3, func(w slowWorld) {
 		l := w.leadership()
 		healthy := w.procs[(l.slotNow()+2)%3]
@@ -259,6 +271,7 @@ func TestAFollowerOfAStalledLeaderDoesNotServe(t *testing.T) {
 }
 
 func TestLeadershipIsNotTransferredToAStalledMember(t *testing.T) {
+	t.Parallel()
 	for _, offsets := range [][]int{{1}, {2}, {1, 2}} {
 		inSlowWorld(t, 3, func(w slowWorld) {
 			l := w.leadership()

@@ -26,6 +26,7 @@ func (w *world) startStandalone(dir string, disk types.VFS) *process {
 }
 
 func TestStandaloneRecoversSnapshotAndLog(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 1)
@@ -45,6 +46,7 @@ func TestStandaloneRecoversSnapshotAndLog(t *testing.T) {
 }
 
 func TestStandaloneWaitsOutASlowDiskButNotABrokenOne(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w, disk := newWorld(t, 1), newFaultyDisk()

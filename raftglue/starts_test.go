@@ -8,6 +8,7 @@ import (
 )
 
 func TestIsolatedRestartsDoNotDisguiseABackup(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)

@@ -26,6 +26,7 @@ func quietWorld(t *testing.T) (w *world, l *process) {
 
 // TestStatus holds what nodes say of themselves to what a test can know.
 func TestStatus(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w, l := quietWorld(t)
 		defer w.stopAll()
@@ -58,6 +59,7 @@ func TestStatus(t *testing.T) {
 
 // What a leader says while a record is on its way, and of its snapshot.
 func TestStatusOfTheLog(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w, l := quietWorld(t)
 		defer w.stopAll()
@@ -106,6 +108,7 @@ func TestStatusOfTheLog(t *testing.T) {
 
 // What is said of a member that is silent, by itself and by its leader, and by one that has stopped.
 func TestStatusOfWhoIsSilent(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w, l := quietWorld(t)
 		defer w.stopAll()

@@ -17,6 +17,7 @@ import (
 // TestSilence: who says nothing, or stops in the middle, is dropped after the time for the whole handshake, and holds
 // nobody up.
 func TestSilence(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()
@@ -49,6 +50,7 @@ func TestSilence(t *testing.T) {
 
 // TestStrangersDoNotFillTheLog: whoever reaches the peer port may connect as often as he likes.
 func TestStrangersDoNotFillTheLog(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		var log bytes.Buffer
@@ -88,6 +90,7 @@ func TestStrangersDoNotFillTheLog(t *testing.T) {
 
 // TestConnectionsToFormerMembers: whoever starts anew without a data directory is another member, whom nobody calls by the old name.
 func TestConnectionsToFormerMembers(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()

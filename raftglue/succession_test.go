@@ -43,6 +43,7 @@ func (r *reasons) last() string {
 
 // TestWhyTheLeaderChanged: the old leader and the new one say who was not heard, and for how long.
 func TestWhyTheLeaderChanged(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		logs := make([]*reasons, 3)
@@ -100,6 +101,7 @@ func (p *process) handOverTo(slot int, w *world) error {
 // TestLateAnswersEndNoLeadership: for less than the patience of all the members' answers come late, and everybody follows. The
 // leader goes on.
 func TestLateAnswersEndNoLeadership(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()
@@ -132,6 +134,7 @@ func TestLateAnswersEndNoLeadership(t *testing.T) {
 // TestTheLastMoment: Raft looks for answers just before they are read, as after a pause of this process. Now and then the others
 // have elected another by then.
 func TestTheLastMoment(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		w.startAll()

@@ -14,6 +14,7 @@ import (
 // A newcomer that falls as soon as it has its vote has replaced nobody: the member that lives keeps its slot, and the
 // command does not say that it has moved. When the newcomer is back, the slot moves after all.
 func TestANewcomerFallsWithItsVote(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		var changes atomic.Int32

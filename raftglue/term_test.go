@@ -15,6 +15,7 @@ import (
 // which hashicorp/raft takes up beside its main loop (hashicorp/raft#695): what a client asks just then must not be
 // written as an entry of the successor's term.
 func TestADeposedLeaderWritesNothingInItsSuccessorsTerm(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		// Slot 0 has a lease so long that it finds nothing out by itself, as if it had been stopped meanwhile.
@@ -104,6 +105,7 @@ func TestAVoterWhoseTermRisesIsNotHeard(t *testing.T) {
 // A leader that was stopped asks whether it is still heard, and is told of a later term: that is an answer, and none to a
 // leader.
 func TestAnAnswerOfALaterTermIsNotHeard(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		w.edit = func(slot int, c *Config) {
@@ -167,6 +169,7 @@ func (w *world) transfer(slot int) error {
 // What a follower's log has beyond the entries that its leader compares may be a dead leader's, though the leader knows
 // by then that entries at those places are committed.
 func TestAFollowerCommitsOnlyWhatWasCompared(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()
@@ -207,6 +210,7 @@ func TestAFollowerCommitsOnlyWhatWasCompared(t *testing.T) {
 // Replication that outlives its leadership reads a log that is no longer its own, and must send none of it: another term
 // may have come to stand behind an entry of the old one.
 func TestADeposedLeaderReplicatesNothing(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()

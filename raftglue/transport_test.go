@@ -17,6 +17,7 @@ import (
 // A voter misses that another member was made a voter, and the leader that did it dies before the two meet again. Neither
 // stands in the other's configuration as a voter, but the cluster of three has lost one member only.
 func TestAVoterThatMissedTheLastChange(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()
@@ -69,6 +70,7 @@ func TestAVoterThatMissedTheLastChange(t *testing.T) {
 // Of five, one was cut off when it and another were made voters: it takes neither for one. Two more are lost, which five
 // bear, and only that other has all that was said to be done.
 func TestAVoterThatMissedItsOwnChange(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 5)
 		defer w.stopAll()
@@ -111,6 +113,7 @@ func TestAVoterThatMissedItsOwnChange(t *testing.T) {
 
 // A leader falls when it has told nobody but the member concerned that this one is to go.
 func TestALeaderFallsAsItRemovesAMember(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()
@@ -168,6 +171,7 @@ func (m *busyMachine) Apply(records [][]byte) error {
 // Raft leaves what it has committed and not applied at its end without an answer. Whoever waits for one must not hold
 // Stop up.
 func TestStopWithUnansweredFutures(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		busy := make([]*busyMachine, 3)

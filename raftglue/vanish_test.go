@@ -50,6 +50,7 @@ func (c *strandingConn) Close() error {
 }
 
 func TestARestartedMemberDoesNotWaitForItsLastSnapshot(t *testing.T) {
+	t.Parallel()
 	var stranded atomic.Bool
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
@@ -106,6 +107,7 @@ func (s pausingSink) Write(b []byte) (int, error) {
 }
 
 func TestAStalledDiskDoesNotHangUpOnTheLeader(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		const patience = time.Second
 		disk := pausingStore{raft.NewInmemSnapshotStore(), func(int) { wait(3 * patience) }}

@@ -27,6 +27,7 @@ func stopped(t *testing.T, p *process) error {
 // TestARecordThatCannotBeRead: the node stops there, with what it had, and keeps no state without the record. With a version
 // that reads it, the node goes on from where it was.
 func TestARecordThatCannotBeRead(t *testing.T) {
+	t.Parallel()
 	for _, newer := range []bool{true, false} {
 		dir := t.TempDir()
 		virtual(t, func(t *testing.T) {
@@ -97,6 +98,7 @@ func (m *choosy) Apply(records [][]byte) error {
 
 // TestASnapshotThatCannotBeRead: a node does not start from an older one instead, nor is it told to forget what it has.
 func TestASnapshotThatCannotBeRead(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	virtual(t, func(t *testing.T) {
 		w := durableWorld(t, dir)
@@ -159,6 +161,7 @@ func (m *versioned) Restore(b []byte) error {
 
 // TestTheFirstLeaderKnowsWhatAllRead: it writes the newest version of records from the first one on.
 func TestTheFirstLeaderKnowsWhatAllRead(t *testing.T) {
+	t.Parallel()
 	for _, reads := range [][]uint8{{2, 2, 2}, {2, 0, 2}} {
 		virtual(t, func(t *testing.T) {
 			w := newWorld(t, 3)
@@ -181,6 +184,7 @@ func TestTheFirstLeaderKnowsWhatAllRead(t *testing.T) {
 // TestAnUpgradeOneByOne: the leader is told that it may write the newer version when the last member reads it, and that
 // stays so when a member dies and another leads. Who comes with the old version then is not taken in.
 func TestAnUpgradeOneByOne(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		reads := []uint8{0, 0, 0} // as a version says that does not know the question

@@ -12,6 +12,7 @@ import (
 
 // A mistyped slot must not cost a cluster that has lost one member a second one.
 func TestReplaceEvictsNobodyForANewcomerOfAnotherSlot(t *testing.T) {
+	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := formedWorld(t, 3)
 		defer w.stopAll()
