@@ -8,6 +8,7 @@ import (
 
 // permittedSleeps names the test functions that may sleep, each with its reason.
 var permittedSleeps = map[string]string{
+	"admin/dashboard/browser.TestARefusedCrowd":              "a buyer works while it holds a permit",
 	"admin/dashboard/browser.serve":                          "a buyer works while it holds a seat",
 	"bench/drill.TestSlowDisk":                               "the injected fault is a slow write",
 	"bench/drill.campaign":                                   "the fake server's clock ticks",

@@ -35,6 +35,17 @@ func (n *Numbers) stalledSemaphore() string {
 	return ""
 }
 
+// refusals returns the counts of wait_too_long by name, for the busiest semaphores that have any.
+func (n *Numbers) refusals() map[string]uint64 {
+	refusing := slices.DeleteFunc(slices.Clone(n.Semaphores), func(v locktable.SemaphoreView) bool { return v.WaitTooLong == 0 })
+	refusing = busiest(refusing, maxLabeledSemaphores)
+	counts := map[string]uint64{}
+	for i := range refusing {
+		counts[refusing[i].Name] = refusing[i].WaitTooLong
+	}
+	return counts
+}
+
 func (p page) reservations(n *Numbers) {
 	r := &n.Reservations
 	p.gauge("reservations", float64(r.Waiting), "waiting")
@@ -68,6 +79,7 @@ func (p page) semaphores(all []locktable.SemaphoreView) {
 		p.gauge("semaphore_reservations", float64(s.Held), s.Name, "held")
 		p.counter("semaphore_grants_total", float64(s.Granted), s.Name)
 		p.counter("semaphore_missed_offers_total", float64(s.MissedOffers), s.Name)
+		p.counter("semaphore_wait_too_long_total", float64(s.WaitTooLong), s.Name)
 		p.flag("semaphore_stalled", s.Stalled, s.Name)
 		p.funnel(s)
 		p.shop(s)

@@ -12,11 +12,11 @@ import (
 // manySemaphores returns more than a scrape labels. The stalled one has the fewest waiters and the last name.
 func manySemaphores() (all []locktable.SemaphoreView) {
 	for i := range 2 * maxLabeledSemaphores {
-		all = append(all, locktable.SemaphoreView{Name: fmt.Sprintf("door%03d", i), Waiting: 2 + i})
+		all = append(all, locktable.SemaphoreView{Name: fmt.Sprintf("door%03d", i), Waiting: 2 + i, WaitTooLong: 1})
 	}
 	return append(all, locktable.SemaphoreView{
 		Name: `z"`, Waiting: 1, Offered: 2, Held: 3, Capacity: 9, Granted: 8, MissedOffers: 4, Stalled: true,
-		Away: 1, Purging: 5, Visit: time.Minute, DrainIn: time.Hour,
+		Away: 1, Purging: 5, Visit: time.Minute, DrainIn: time.Hour, WaitTooLong: 17,
 		Funnel: locktable.Funnel{Arrived: 70, Admitted: 11, Left: 12, IdledOut: 13, MissedOut: 14, Removed: 15, PassedOver: 16},
 		Shop:   locktable.ShopView{Reported: true, Failing: true, Total: locktable.Load{Responses: 30, Failures: 20, Seconds: 1.5}},
 		Brake:  locktable.BrakeView{Slow: time.Second, Limit: 2.5, Acting: true},
@@ -26,13 +26,14 @@ func manySemaphores() (all []locktable.SemaphoreView) {
 func TestSemaphoreSeriesAreBoundedAndIncludeStalledOnes(t *testing.T) {
 	_, url := startPages(t)
 	_, body := get(t, url+"/metrics")
-	if n := strings.Count(body, `{semaphore="`); n != 15*maxLabeledSemaphores+7 {
-		t.Errorf("%d series have a semaphore label, want 15 for each of %d, and 7 for the one with a shop", n, maxLabeledSemaphores)
+	if n := strings.Count(body, `{semaphore="`); n != 16*maxLabeledSemaphores+7 {
+		t.Errorf("%d series have a semaphore label, want 16 for each of %d, and 7 for the one with a shop", n, maxLabeledSemaphores)
 	}
 	for _, line := range []string{
 		"semaphores 201", `semaphore_stalled{semaphore="z\""} 1`, `semaphore_capacity{semaphore="z\""} 9`,
 		`semaphore_reservations{semaphore="z\"",state="offered"} 2`, `semaphore_reservations{semaphore="z\"",state="held"} 3`,
 		`semaphore_grants_total{semaphore="z\""} 8`, `semaphore_missed_offers_total{semaphore="z\""} 4`,
+		`semaphore_wait_too_long_total{semaphore="z\""} 17`,
 		`semaphore_reservations{semaphore="door199",state="waiting"} 201`,
 		`semaphore_away{semaphore="z\""} 1`, `semaphore_purging{semaphore="z\""} 5`, `semaphore_passed_over_total{semaphore="z\""} 16`,
 		`semaphore_arrivals_total{semaphore="z\""} 70`, `semaphore_admissions_total{semaphore="z\""} 11`,
@@ -47,7 +48,11 @@ func TestSemaphoreSeriesAreBoundedAndIncludeStalledOnes(t *testing.T) {
 			t.Errorf("missing: %s", line)
 		}
 	}
-	if _, status := get(t, url+"/status"); !strings.Contains(status, `"stalled_semaphore": "z\""`) {
+	_, status := get(t, url+"/status")
+	if n := strings.Count(status, `"door`); n != maxLabeledSemaphores-1 || !strings.Contains(status, `"z\"": 17`) {
+		t.Errorf("/status must have the refusals of the %d busiest semaphores: %s", maxLabeledSemaphores, status)
+	}
+	if !strings.Contains(status, `"stalled_semaphore": "z\""`) {
 		t.Errorf("/status does not name the stalled semaphore: %s", status)
 	}
 }

@@ -346,6 +346,34 @@ func TestRefusalOfASemaphoreThatGrantsNothing(t *testing.T) {
 	}
 }
 
+func TestEachLeaderCountsTheRefusalsOfEachSemaphore(t *testing.T) {
+	s := newSaleTable(roomy)
+	refuse := func() {
+		_, err := s.request(parseReservation(strings.Fields("a puts sem=door queue max-wait=10s")))
+		must(errors.Is(err, locktable.ErrWaitTooLong), "got %v, want a refusal", err)
+	}
+	want := func(when string, door uint64) {
+		t.Helper()
+		other, _ := s.Semaphore(s.now, "other")
+		if got := s.door().WaitTooLong; got != door || other.WaitTooLong != 0 {
+			t.Errorf("%s: door has %d refusals and other %d, want %d and 0", when, got, other.WaitTooLong, door)
+		}
+	}
+	s.play("op sets door capacity=4 open-at=1h", "op sets other capacity=4")
+	refuse()
+	refuse()
+	s.play("op closes door", "op purges door", "op resumes door")
+	want("after a purge", 2)
+	s.play("op removes door", "op sets door capacity=4 open-at=1h")
+	want("after a deletion", 0)
+	refuse()
+	s.Lose(s.now)
+	want("on a follower", 0)
+	s.lead()
+	refuse()
+	want("in the next epoch", 1)
+}
+
 func TestARepeatedPutIsNeverRefused(t *testing.T) {
 	s := newSaleTable(roomy)
 	s.play("op sets door capacity=0", "alice puts sem=door queue max-wait=1s")

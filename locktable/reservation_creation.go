@@ -72,9 +72,10 @@ func (e *engine) rejectBusy(q *ReservationRequest, err error) {
 	})
 }
 
-func (e *engine) refuseWait(q *ReservationRequest, retryAfter time.Duration) {
+func (e *engine) refuseWait(q *ReservationRequest, sem *semaphore, retryAfter time.Duration) {
 	e.afterBarrier(q, func() {
 		e.counts.WaitTooLong++
+		sem.refusals++
 		q.Done(Reservation{RetryAfter: retryAfter}, ErrWaitTooLong)
 	})
 }
@@ -108,7 +109,7 @@ func (e *engine) admitReservation(now time.Duration, q *ReservationRequest, r *r
 		e.respond(q, Reservation{Taken: taken}, ErrUnavailable)
 		return
 	case excess > 0:
-		e.refuseWait(q, excess)
+		e.refuseWait(q, sem, excess)
 		return
 	case !e.fitsBudget(1, r.cost(), false):
 		e.rejectBusy(q, errBudget)

@@ -100,7 +100,7 @@ func (s SemaphoreState) String() string {
 	return [...]string{"open", "not_open", "paused", "closed"}[s]
 }
 
-// SemaphoreView is the committed state of a semaphore. Every member has it, except for Stalled, Opening, Shop and Brake.
+// SemaphoreView is the committed state of a semaphore. Every member has it, except for Stalled, Opening, Shop, Brake and WaitTooLong.
 type SemaphoreView struct {
 	Name     string
 	State    SemaphoreState
@@ -128,6 +128,9 @@ type SemaphoreView struct {
 
 	Shop  ShopView
 	Brake BrakeView
+
+	// WaitTooLong counts the creations refused with ErrWaitTooLong in this leader epoch. A refusal is not in the log.
+	WaitTooLong uint64
 }
 
 // Funnel counts what became of a semaphore's reservations, since its creation or the start of FormatBuyers, whichever is later.

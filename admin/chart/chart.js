@@ -47,7 +47,7 @@ export class Chart {
   // cutPeaks: a brief peak leaves the scale instead of flattening the rest}; the last three may be missing.
   // time: (seconds, exact) => string. caption: what stands on the right while no moment is read.
   // gap: seconds without a sample after which a line is broken; without it never.
-  // oneScale: both lines are drawn to the scale on the left.
+  // oneScale: all lines are drawn to the scale on the left, and there may be more than two.
   constructor(figure, {lines, time, caption = '', gap = Infinity, oneScale = false}) {
     Object.assign(this, {figure, lines, time, caption, gap, oneScale, data: null, reading: null})
     this.scaled = oneScale ? lines.slice(0, 1) : lines

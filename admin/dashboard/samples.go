@@ -16,6 +16,8 @@ type Sample struct {
 	MissedOffers uint64 `json:"missed_offers,omitempty"`
 	Arrived      uint64 `json:"arrived,omitempty"` // this and Admitted are 0 before locktable.FormatBuyers
 	Admitted     uint64 `json:"admitted,omitempty"`
+
+	WaitTooLong uint64 `json:"wait_too_long,omitempty"` // not replicated: each leader counts from 0
 }
 
 // Samples holds up to MaxSamples samples, followed by zero values. It is an array so that Numbers stays comparable.
@@ -27,7 +29,7 @@ func SamplesOf(views []locktable.SemaphoreView) (samples Samples) {
 		v := &views[i]
 		samples[i] = Sample{
 			Name: v.Name, Waiting: v.Waiting, Held: v.Held, Offered: v.Offered,
-			Granted: v.Granted, MissedOffers: v.MissedOffers, Arrived: v.Funnel.Arrived, Admitted: v.Funnel.Admitted,
+			Granted: v.Granted, MissedOffers: v.MissedOffers, Arrived: v.Funnel.Arrived, Admitted: v.Funnel.Admitted, WaitTooLong: v.WaitTooLong,
 		}
 	}
 	return samples

@@ -118,10 +118,14 @@ func listSemaphores(ctx context.Context, p *pages, _ []string) error {
 		return p.printJSON(all)
 	}
 	t := tabwriter.NewWriter(p.out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "NAME\tSTATE\tCAPACITY\tHELD\tOFFERED\tWAITING\tRATE")
+	fmt.Fprintln(t, "NAME\tSTATE\tCAPACITY\tHELD\tOFFERED\tWAITING\tRATE\tREFUSED")
 	for i := range all.Semaphores {
 		s := &all.Semaphores[i]
-		fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%d\t%s\n", printable(s.Name), s.State, s.Capacity, s.Held, s.Offered, s.Waiting, cmp.Or(s.Rate, "-"))
+		refused := "-" // not 0, because an older leader does not count
+		if s.WaitTooLong > 0 {
+			refused = strconv.FormatUint(s.WaitTooLong, 10)
+		}
+		fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%d\t%s\t%s\n", printable(s.Name), s.State, s.Capacity, s.Held, s.Offered, s.Waiting, cmp.Or(s.Rate, "-"), refused)
 	}
 	return t.Flush()
 }
@@ -208,6 +212,9 @@ func (d *details) semaphore(s *answer.Semaphore) {
 	}
 	d.add("granted", s.Granted)
 	d.add("missed offers", s.MissedOffers)
+	if s.WaitTooLong > 0 {
+		d.add("refused", fmt.Sprintf("%d under this leader; %s", s.WaitTooLong, uncountedRefusals))
+	}
 	d.funnel(s)
 }
 

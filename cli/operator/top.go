@@ -13,19 +13,10 @@ import (
 	"github.com/ticketing-go/ticketing/admin/answer"
 )
 
-// topStatus is what top reads of /status.
+// topStatus is the leader's /status.
 type topStatus struct {
-	Node    string `json:"node"`
-	Ready   bool   `json:"ready"`
-	Reason  string `json:"reason"`
-	Held    int    `json:"keys_held"`
-	Waiters int    `json:"waiters"`
-	Totals  struct {
-		Grants    uint64 `json:"grants"`
-		HandOvers uint64 `json:"hand_overs"`
-		Busy      uint64 `json:"busy"`
-	} `json:"totals"`
-	saleStatus
+	nodeStatus
+	Reason string `json:"reason"` // top --json prints it even if it is empty
 }
 
 // view is one look of top.
@@ -89,6 +80,7 @@ func (p *pages) look(ctx context.Context, most int) (v view, err error) {
 	if err := p.get(ctx, "/status?of=leader", &v.Status); err != nil {
 		return v, err
 	}
+	most -= strings.Count(refusalLines(v.Status.WaitTooLong, nil, 0), "\n")
 	keys, err := p.keys(ctx, "", "waiters", min(max(most, 1), 1000), nil)
 	v.Keys, v.Partial = keys.Keys, keys.Partial
 	return v, err
@@ -97,8 +89,11 @@ func (p *pages) look(ctx context.Context, most int) (v view, err error) {
 // print writes a look; rates are since the last one, if there was any of the same node.
 func (v *view) print(page *bytes.Buffer, last *view, since time.Duration) {
 	s, before := &v.Status, &last.Status
-	fmt.Fprintf(page, "%s  %s  waiting: %d, keys held: %d", s.Node, time.Now().Format(time.TimeOnly), s.Waiters, s.Held)
-	if before.Node == s.Node && s.Totals.Grants >= before.Totals.Grants {
+	fmt.Fprintf(page, "%s  %s  waiting: %d, keys held: %d", s.Node, time.Now().Format(time.TimeOnly), s.Waiters, s.KeysHeld)
+	if before.Node != s.Node || s.Totals.Grants < before.Totals.Grants {
+		since = 0
+	}
+	if since > 0 {
 		rate := func(now, then uint64) float64 { return float64(now-then) / since.Seconds() }
 		fmt.Fprintf(page, ", %.0f grants/s, %.0f handoffs/s, %.0f rejected/s", rate(s.Totals.Grants, before.Totals.Grants),
 			rate(s.Totals.HandOvers, before.Totals.HandOvers), rate(s.Totals.Busy, before.Totals.Busy))
@@ -107,6 +102,7 @@ func (v *view) print(page *bytes.Buffer, last *view, since time.Duration) {
 		fmt.Fprintf(page, "\nnot ready: %s", strings.TrimSpace(s.Reason))
 	}
 	page.WriteString("\n" + s.summary() + "\n")
+	page.WriteString(refusalLines(s.WaitTooLong, before.WaitTooLong, since))
 	_ = printKeys(page, v.Keys) // a buffer takes everything
 	if v.Partial {
 		fmt.Fprintln(page, sampleNote)

@@ -13,7 +13,7 @@ func Semaphore(v *locktable.SemaphoreView) answer.Semaphore {
 	return answer.Semaphore{
 		Name: v.Name, State: v.State.String(), Capacity: v.Capacity, Rate: v.Rate.String(), OpenAt: v.OpenAt.UTC(), Shuffle: v.Shuffle,
 		Reason: v.Reason, Held: v.Held, Offered: v.Offered, Waiting: v.Waiting, Granted: v.Granted, MissedOffers: v.MissedOffers,
-		Stalled: v.Stalled, Opening: roundedSeconds(v.Opening), Away: v.Away, Purging: v.Purging,
+		Stalled: v.Stalled, Opening: roundedSeconds(v.Opening), Away: v.Away, Purging: v.Purging, WaitTooLong: v.WaitTooLong,
 		Funnel: answer.Funnel(v.Funnel), Visit: roundedSeconds(v.Visit), Drain: roundedSeconds(v.DrainIn),
 		Message: v.Message, Braking: v.Brake.Acting, Shop: shop(&v.Shop), Brake: brake(&v.Brake),
 	}

@@ -3,9 +3,10 @@
 /**
  * @typedef {import('./api-sale.js').Semaphore} Semaphore
  * @typedef {{name: string, waiting?: number, held?: number, offered?: number, granted?: number, missed_offers?: number,
- *   arrived?: number, admitted?: number}} Sample
+ *   arrived?: number, admitted?: number, wait_too_long?: number}} Sample
  * @typedef {{t: number, leaderless?: boolean, semaphores?: number, samples?: Sample[]}} Row
- * @typedef {{seconds: number, arrived: number | null, admitted: number, missed: number}} Flow arrived is null if it is not counted
+ * @typedef {{seconds: number, arrived: number | null, admitted: number, missed: number, refused: number}} Flow arrived includes
+ *   refused, and is null if it is not counted
  */
 
 /** @type {(row: Row, name: string) => Sample | undefined} */
@@ -17,9 +18,9 @@ export const sampleOf = (row, name) => row.samples?.find(sample => sample.name =
  */
 export function addSamples(row, semaphores) {
   row.samples ??= []
-  for (const {name, waiting, held, offered, granted, missed_offers, funnel} of semaphores) {
+  for (const {name, waiting, held, offered, granted, missed_offers, wait_too_long, funnel} of semaphores) {
     if (sampleOf(row, name)) continue
-    row.samples.push({name, waiting, held, offered, granted, missed_offers, arrived: funnel?.arrived, admitted: funnel?.admitted})
+    row.samples.push({name, waiting, held, offered, granted, missed_offers, wait_too_long, arrived: funnel?.arrived, admitted: funnel?.admitted})
   }
 }
 
@@ -42,11 +43,14 @@ export function flow(rows, name, seconds, end = rows.length - 1) {
   if (recreated) return null
   const counted = Boolean(after.arrived || after.admitted)
   const unused = !after.waiting && !after.granted
+  const newLeader = rise('wait_too_long') < 0
+  const refused = newLeader ? after.wait_too_long ?? 0 : rise('wait_too_long')
   return {
     seconds: rows[end].t - first.t,
-    arrived: counted || unused ? rise('arrived') : null,
+    arrived: counted || unused ? rise('arrived') + refused : null,
     admitted: counted ? rise('admitted') : Math.max(0, claimed(after) - claimed(before)),
     missed: rise('missed_offers'),
+    refused,
   }
 }
 

@@ -28,7 +28,8 @@ const charts = {
   wait: new Chart($('chart-wait'), {time: clock, gap: 3, lines: [
     {name: 'Lock wait, p99', text: duration, scale: onScale, tops: durations}, {name: 'Grants', text: rate, scale: number}]}),
   flow: new Chart($('chart-flow'), {time: clock, gap: 3, oneScale: true, lines: [
-    {name: 'Admissions', text: rate, scale: number, cutPeaks: true}, {name: 'Arrivals', text: rate, cutPeaks: true}]}),
+    {name: 'Admissions', text: rate, scale: number, cutPeaks: true}, {name: 'Arrivals', text: rate, cutPeaks: true},
+    {name: 'Refused', text: rate, cutPeaks: true}]}),
   crowd: new Chart($('chart-crowd'), {time: clock, gap: 3, lines: [{name: 'Waiting', text: number}, {name: 'Inside', text: number}]}),
 }
 

@@ -75,11 +75,11 @@ function judgeOpenSale(s, rows) {
   if (s.opening_seconds) {
     return {word: 'OPENING', why: `waiting up to ${Math.ceil(s.opening_seconds)} s for the first buyers to hear of it`}
   }
-  const {admitted, seconds} = recentFlow(rows, s.name, rateSeconds) ?? {admitted: 0, seconds: 1}
+  const {admitted, refused, seconds} = recentFlow(rows, s.name, rateSeconds) ?? {admitted: 0, refused: 0, seconds: 1}
   const present = s.waiting - (s.away ?? 0)
   const mostlyUnclaimed = s.offered > s.held && s.offered > 2 * admitted
   if (mostlyUnclaimed) return {word: 'QUEUEING', why: `${number(s.offered)} offered and not yet claimed`}
-  if (admitted > 0) return {word: 'SELLING', why: `admitting ${rate(admitted / seconds)}`}
+  if (admitted > 0) return {word: 'SELLING', why: `admitting ${rate(admitted / seconds)}${refused ? ', refusing the excess' : ''}`}
   if (present > 0) return {word: 'QUEUEING', why: s.held + s.offered >= s.capacity ? 'full' : `no admission in ${rateSeconds} s`}
   if (s.held > 0) return {word: 'SELLING', why: `${number(s.held)} inside, nobody to admit`}
   return {word: 'IDLE', why: s.waiting ? 'every waiter is away' : 'nobody waits'}

@@ -10,6 +10,7 @@ import {inFull, secondsUntil} from './times.js'
 /**
  * @typedef {import('./api-sale.js').Semaphore} Semaphore
  * @typedef {import('./history.js').Row} Row
+ * @typedef {import('./history.js').Flow} Flow
  * @typedef {(chart: string, ...lines: (number | null)[][]) => void} Draw draws one value for each row
  */
 
@@ -68,10 +69,20 @@ function showFigures(s, rows) {
   figure('waiting', [[number(s.waiting), '']], s.away ? `${number(s.away)} of them away` : '')
   figure('inside', [[number(s.held + s.offered), `of ${number(s.capacity)}`]], s.offered ? `${number(s.offered)} not yet claimed` : '')
   figure('admissions', perSecond(recent?.admitted, recent?.seconds), describeLimit(s))
-  figure('arrivals', perSecond(recent?.arrived, recent?.seconds), `over ${rateSeconds} s`)
+  showArrivals(s, recent)
   figure('visit', s.visit_seconds ? parts(s.visit_seconds) : unknown, s.visit_seconds ? 'recent average' : 'not measured yet')
   if (s.drain_seconds) figure('drain', parts(Math.ceil(s.drain_seconds)), 'without new arrivals')
   else figure('drain', unknown, present ? 'no estimate' : 'nobody to admit')
+}
+
+/** @type {(s: Semaphore, recent: Flow | null) => void} */
+function showArrivals(s, recent) {
+  const refusing = Boolean(recent?.refused)
+  const [[count, unit]] = perSecond(recent?.arrived, recent?.seconds)
+  if (refusing) figure('arrivals', [[`≥${count}`, unit]], 'may be far more')
+  else figure('arrivals', [[count, unit]], `over ${rateSeconds} s`)
+  section.classList.toggle('refused', refusing || Boolean(s.wait_too_long))
+  figure('refused', perSecond(recent?.refused, recent?.seconds), `${number(s.wait_too_long ?? 0)} under this leader`)
 }
 
 /** @type {(s: Semaphore) => string} */
@@ -120,7 +131,8 @@ function showCharts(name, rows, draw) {
   const flows = rows.map((_, i) => flow(rows, name, rateSeconds, i))
   const admissions = flows.map(f => f && f.admitted / f.seconds)
   const arrivals = flows.map(f => f && f.arrived !== null ? f.arrived / f.seconds : null)
-  draw('flow', admissions, arrivals)
+  const refusals = flows.map(f => f?.refused ? f.refused / f.seconds : null)
+  draw('flow', admissions, arrivals, refusals)
   const samples = rows.map(row => sampleOf(row, name) ?? null)
   draw('crowd', samples.map(s => s && (s.waiting ?? 0)), samples.map(s => s && (s.held ?? 0) + (s.offered ?? 0)))
 }
