@@ -61,7 +61,7 @@ func TestARefusalIsRememberedForAMoment(t *testing.T) {
 			}
 		}
 		expect(permit(2*time.Second), 1)
-		time.Sleep(199 * time.Millisecond)
+		time.Sleep(200*time.Millisecond - 3*refusalPause)
 		expect(permit(2*time.Second), 1)
 		expect(permit(time.Second), 1)
 		expect(Request{Semaphore: "other", MaxWait: time.Second}, 2)
@@ -73,6 +73,28 @@ func TestARefusalIsRememberedForAMoment(t *testing.T) {
 		time.Sleep(time.Second)
 		expect(permit(time.Hour), 6)
 		is(t, ErrInvalid, c.Hold(t.Context(), permit(-time.Second), noWork))
+	})
+}
+
+func TestARefusalFromMemoryTakesTimeAndSparesATry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		requests := 0
+		c := scripted(t, func(r *http.Request) (int, string) {
+			requests++
+			if r.Header.Get("Ticketing-Max-Wait") != "" && r.FormValue("wait") == "" {
+				return 409, `{"code":"unavailable"}`
+			}
+			return 429, tooLong
+		})
+		for range 200 {
+			is(t, ErrWaitTooLong, c.Hold(t.Context(), permit(time.Second), noWork))
+		}
+		if requests != 2 {
+			t.Errorf("%d requests, want one for each 100 ms of refusals from memory: 2", requests)
+		}
+		try := permit(time.Second)
+		try.Queue = new(false)
+		is(t, ErrUnavailable, c.Hold(t.Context(), try, noWork))
 	})
 }
 

@@ -13,6 +13,8 @@ const (
 	refusalShare = 10
 	// maxRefusalTime bounds that time, because an operator may open the semaphore at any moment.
 	maxRefusalTime = time.Second
+	// refusalPause keeps callers that retry at once from starving the process.
+	refusalPause = time.Millisecond
 )
 
 // refusals remembers ErrWaitTooLong for a moment, so that most of a crowd costs no request. The zero value is ready for use.
@@ -53,7 +55,7 @@ func (c *Client) unlessRefused(ctx context.Context, req Request, create func(con
 
 // recall returns the error of a recent request that would have waited as long as req, or nil.
 func (rs *refusals) recall(req Request) error {
-	if req.MaxWait <= 0 {
+	if req.MaxWait <= 0 || !req.queues() {
 		return nil
 	}
 	rs.mu.Lock()
