@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -52,41 +53,55 @@ func TestCallsLeaveBeforeTheirContextEndsOnlyUnderOverload(t *testing.T) {
 	}
 }
 
-func TestOverloadLastsWhileTimeoutsGoOnAndConcernsOnlyItsKey(t *testing.T) {
-	var o overloads
-	quiet := "quiet"
-	for o.slot(quiet) == o.slot("hot") || o.slot(quiet) == o.slot("a") {
-		quiet += "!"
-	}
-	for now := time.Duration(0); now < time.Minute; now += 25 * time.Millisecond {
-		cart := &request{key: "a"}
-		cart.keys = []string{"a", "hot"}
-		o.countTimeout(cart, now)
-		if now > 2*time.Second && !o.affect(&request{key: "hot"}, now) {
+func TestOverloadLastsWhileTimeoutsGoOnAndCountsBoundedKeys(t *testing.T) {
+	o := overloads{until: map[string]instant{}}
+	overloaded := func(key string, now instant) bool { return o.affect(&request{key: key}, now) }
+	for now := time.Duration(0); now < 10*time.Second; now += 25 * time.Millisecond {
+		o.add([]string{"a", "hot"}, timeoutWeight, now)
+		for i := range 2 * maxCountedKeys / 40 {
+			o.add([]string{fmt.Sprint(now, i)}, timeoutWeight, now)
+		}
+		if now > 2*time.Second && !overloaded("hot", now) {
 			t.Fatalf("40 timeouts a second are no overload at %v", now)
 		}
-		if o.affect(&request{key: quiet}, now) {
-			t.Fatal("a key without timeouts is overloaded")
+		if overloaded("quiet", now) || len(o.until) > maxCountedKeys {
+			t.Fatalf("a key without timeouts is overloaded, or %d keys are too many", len(o.until))
 		}
+	}
+	o.add([]string{"hot"}, timeoutWeight, time.Minute)
+	if len(o.until) != 1 {
+		t.Errorf("%d keys are counted after a quiet minute, want 1", len(o.until))
 	}
 }
 
-// In a moderate overload, hardly any call times out in the queue: each gets the key just before its context ends.
-func TestGrantsInTheLastMomentCountAsTimeouts(t *testing.T) {
-	for delay, want := range map[string]bool{"700ms": false, "900ms": true} {
-		placed(t, "a:1", timedLeader+"on acquire always: delay "+delay+"; granted", func(s *stage) {
+func TestALateGrantCountsOnlyIfItsContextRunsOutBeforeTheRelease(t *testing.T) {
+	for _, c := range []struct {
+		delay      string
+		work       time.Duration
+		overloaded bool
+	}{
+		{"990ms", 20 * time.Millisecond, false},
+		{"995ms", time.Millisecond, false},
+		{"995ms", 20 * time.Millisecond, true},
+	} {
+		placed(t, "a:1", timedLeader+"on acquire always: delay "+c.delay+"; granted", func(s *stage) {
 			s.ready()
 			ctx, cancel := context.WithTimeout(background, time.Second)
 			defer cancel()
+			var tickets []*Ticket
 			for _, call := range s.crowd(ctx, 30) {
-				if err := (<-call).err; err != nil {
-					s.Fatal(err)
-				}
+				o := <-call
+				s.is(o.err)
+				tickets = append(tickets, o.ticket)
+			}
+			s.pass(c.work)
+			for _, ticket := range tickets {
+				s.is(ticket.Close())
 			}
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			if got := s.overloads.affect(&request{key: "k"}, s.now()); got != want {
-				s.Errorf("grants after %s of 1 s: overloaded is %v, want %v", delay, got, want)
+			if got := s.overloads.affect(&request{key: "k"}, s.now()); got != c.overloaded {
+				s.Errorf("%+v: overloaded is %v", c, got)
 			}
 		})
 	}
@@ -96,7 +111,7 @@ func TestGrantsInTheLastMomentCountAsTimeouts(t *testing.T) {
 func (s *stage) overload(key string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	*s.overloads.slot(key) = s.now() + maxOverload
+	s.overloads.until[key] = s.now() + maxOverload
 }
 
 func TestUnsentCallUnderOverloadReturnsWhenItsContextEnds(t *testing.T) {

@@ -71,6 +71,27 @@ func TestCancellationBurst(t *testing.T) {
 	}
 }
 
+func TestAFrozenServerDelaysACrowdOnlyUntilItsSilenceLimit(t *testing.T) {
+	for callers, want := range map[int]time.Duration{acquireWindow: time.Second + callOffLimit, 4 * acquireWindow: silenceLimit} {
+		placed(t, "a:1", timedLeader+"on acquire always: queued", func(s *stage) {
+			s.ready()
+			ctx, cancel := context.WithTimeout(background, time.Second)
+			defer cancel()
+			calls := s.crowd(ctx, callers)
+			s.pass(time.Second / 2)
+			s.do("forget")
+			s.do("on acquire always: silence")
+			for _, call := range calls {
+				o := <-call
+				s.is(o.err, ErrIndeterminate)
+				if o.took != want {
+					s.Fatalf("one of %d callers returned after %v, want %v", callers, o.took, want)
+				}
+			}
+		})
+	}
+}
+
 func TestProgressIsAsFreshAsDocumented(t *testing.T) {
 	for _, hello := range []string{"off", "capabilities=3"} {
 		for ahead, interval := range map[string]float64{"20": 1000, "300": 3000} {
