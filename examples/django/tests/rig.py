@@ -41,6 +41,7 @@ TIER_CENTS = {"gala-balcony": 2000, "gala-floor": 3000}
 SESSION_SALT = "django.contrib.sessions.backends.signed_cookies"
 
 BUSY = "503 The shop is busy. Reload this page to try again; you will not pay twice."
+TOO_MANY = "503 Too many buyers are ahead of you. Reload this page in 1 s to try again."
 CART_GONE = "409 Your cart has expired or changed. Choose your seats again."
 RETRY = "retrying after a deadlock"  # in the log
 
