@@ -21,7 +21,8 @@ var permittedSleeps = map[string]string{
 	"eventloop.TestAHeldUpLoopReadsBeforeItJudges":           "the injected fault is a stalled loop",
 	"internal/gate.TestAnOrderThatTheServerDelaysIsNotSent":  "the injected fault is a slow server",
 	"internal/gate/browser.shortenLongPolls":                 "a browser pauses between two polls",
-	"raftglue.wait":                                          "the simulations call it in virtual time",
+	"internal/testkit/compat.silenceFollowers":               "a real election timeout must pass",
+	"raftglue.wait": "the simulations call it in virtual time",
 }
 
 // sleepsInTests reports time.Sleep and a bare <-time.After, except in files that use virtual time,

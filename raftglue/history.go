@@ -100,7 +100,6 @@ func (c *consensus) withdraw() {
 
 // keepHistory saves the commit mark, and logs a loss; Node.Stop ends it.
 func (n *Node) keepHistory(c *consensus) {
-	defer n.done.Done()
 	var warned, reported bool
 	for stopping := false; ; {
 		mark := c.history.current()

@@ -74,7 +74,6 @@ func (n *Node) probeAll(c *consensus, ids []raft.ServerID) (blocked []raft.Serve
 
 // watchLinks makes a leader resign whose entries do not arrive; Node.Stop ends it.
 func (n *Node) watchLinks(c *consensus) {
-	defer n.done.Done()
 	for {
 		began, pause := time.Now(), n.cfg.Election/2
 		if n.checkFollowerLinks(c) {

@@ -92,18 +92,17 @@ func (n *Node) wakeMembership() {
 }
 
 // joinerStays is how long a request to join counts. Who wants to join asks anew at least every half election timeout.
-func (n *Node) joinerStays() time.Duration { return max(10*n.cfg.Election, 2*time.Second) }
+func (n *Node) joinerStays() time.Duration { return max(10*n.cfg.LeaderLease, 2*time.Second) }
 
 // goneAfter is how long a voter must be silent before changes of members no longer wait for it. It is far longer than one
 // missed answer: a voter that is only slow and misses a change would know a configuration that is too old to vote by.
-func (n *Node) goneAfter() time.Duration { return max(10*n.cfg.Election, 2*time.Second) }
+func (n *Node) goneAfter() time.Duration { return max(10*n.cfg.LeaderLease, 2*time.Second) }
 
 // replaceLasts is how long `ticketing members replace` asks again after a change of leader.
 const replaceLasts = 2 * peers.AdminTimeout
 
 // runMembership makes, while this node leads, the changes of members that are due; Node.Stop ends it.
 func (n *Node) runMembership(c *consensus) {
-	defer n.done.Done()
 	tick := time.NewTicker(max(n.cfg.Election/4, 5*time.Millisecond))
 	defer tick.Stop()
 	for {

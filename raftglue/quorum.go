@@ -9,12 +9,12 @@ import (
 // A leader grants only while it hears a quorum, and otherwise waits. If that takes too long, it resigns. "Leader leases" in
 // DESIGN.md has the argument.
 
-// unheardTicks is for how many ticks of the role watcher, each half an election timeout, a leader may hear no quorum. A clock would
+// unheardTicks is for how many ticks of the role watcher, each half a leader lease, a leader may hear no quorum. A clock would
 // also count the time for which the process was paused.
 const unheardTicks = 10
 
-// HeardMajority reports whether this node leads, and a quorum has acknowledged a message that it sent within the last election
-// timeout. It is false after a longer pause of the process. Any goroutine may call it.
+// HeardMajority reports whether this node leads, and a quorum has acknowledged a message that it sent within
+// Config.LeaderLease. It is false after a longer pause of the process. Any goroutine may call it.
 func (n *Node) HeardMajority() bool {
 	c := n.consensus.Load()
 	return c != nil && c.leading.Load() && (n.standalone || c.heard.lately())
@@ -57,7 +57,7 @@ func (n *Node) resignIfUnheard(c *consensus, ticks int) int {
 		return 0
 	}
 	if ticks+1 == unheardTicks {
-		n.resign(c, c.raft.CurrentTerm(), "no quorum responds within ELECTION_MS: "+c.lastHeard(n.raftID()))
+		n.resign(c, c.raft.CurrentTerm(), "no quorum responds within "+n.cfg.LeaderLease.String()+": "+c.lastHeard(n.raftID()))
 	}
 	return ticks + 1
 }

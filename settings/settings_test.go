@@ -44,7 +44,7 @@ func TestDefaults(t *testing.T) {
 		{"Bind", s.Bind, "127.0.0.1:5225"}, {"Advertise", s.Advertise, "127.0.0.1:5225"}, {"Advertise03", s.Advertise03, ""},
 		{"AdminBind", s.AdminBind, "127.0.0.1:5280"}, {"MaxConnections", s.MaxConnections, 1024},
 		{"MaxWaiters", s.MaxWaiters, 2048}, {"MaxTotalWaiters", s.MaxTotalWaiters, 16384}, {"MaxKeys", s.MaxKeys, 1048576},
-		{"FirstToken", s.FirstToken, uint64(1)}, {"GraceSet", s.GraceSet, false}, {"Election", s.Election, 200 * time.Millisecond},
+		{"FirstToken", s.FirstToken, uint64(1)}, {"GraceSet", s.GraceSet, false}, {"Election", s.Election, 300 * time.Millisecond},
 		{"NodeName", s.NodeName, host}, {"Clustered", s.Clustered(), false}, {"Slot", s.Slot, -1},
 		{"PeerBind", s.PeerBind, ""}, {"FormAuto", s.FormAuto, false}, {"LogLevel", s.LogLevel, slog.LevelInfo},
 		{"LogJSON", s.LogJSON, false}, {"TLSMinVersion", s.TLSMinVersion, uint16(0x0304)}, {"EventLoops", s.EventLoops, 0}, {"BusyPoll", s.BusyPoll, true},
