@@ -436,6 +436,36 @@ tests:
           - {labels: '{alertname="TicketingGateCodesDiffer", job="open"}', value: 1}
           - {labels: '{alertname="TicketingGateCodesStale", job="broken"}', value: 1}
 
+  - name: lost packets fire the alert on elections, and restarts do not
+    interval: 15s
+    input_series:
+      - {series: 'ticketing_build_info{job="t", instance="a"}', values: '1x80'}
+      - {series: 'ticketing_raft_elections_won_total{job="lossy", instance="a"}', values: '1x4 2x2 3x72'}
+      - {series: 'ticketing_raft_elections_won_total{job="lossy", instance="b"}', values: '0x5 1x74'}
+      - {series: 'ticketing_raft_elections_won_total{job="re-elected", instance="a"}', values: '7x4 8 9 10x73'}
+      - {series: 'ticketing_raft_elections_won_total{job="twice", instance="a"}', values: '7x4 8x75'}
+      - {series: 'ticketing_raft_elections_won_total{job="twice", instance="b"}', values: '7x5 8x74'}
+      # An upgrade and its rollback, in which every restart hits the leader.
+      - {series: 'ticketing_raft_elections_won_total{job="rollback", instance="a"}', values: '4 4 stale 0 0 0 1 stale 0 0 0 1x69'}
+      - {series: 'ticketing_raft_elections_won_total{job="rollback", instance="b"}', values: '2 2 3 stale 0 0 0 1 stale 0x71'}
+      - {series: 'ticketing_raft_elections_won_total{job="rollback", instance="c"}', values: '0 0 0 1 stale 0 0 0 1 stale 0x70'}
+      - {series: 'ticketing_raft_elections_won_total{job="rollback", instance="d"}', values: '5 5 5 5 6 0 0 0 0 1 0x70'}
+      - {series: 'ticketing_raft_elections_won_total{job="rollback", instance="e"}', values: '1 1 1 1 1 2 0 0 0 0 1 0x69'}
+      # Each pod returns at another address.
+      - {series: 'ticketing_raft_elections_won_total{job="pods", instance="a"}', values: '1 1 stale'}
+      - {series: 'ticketing_raft_elections_won_total{job="pods", instance="b"}', values: '0 0 1 stale'}
+      - {series: 'ticketing_raft_elections_won_total{job="pods", instance="c"}', values: '0 0 0 1 stale'}
+      - {series: 'ticketing_raft_elections_won_total{job="pods", instance="d"}', values: '_ _ _ 0 1x76'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (max_over_time(ALERTS[20m]))
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="TicketingFrequentElections", job="lossy"}', value: 2} # pending, and then firing
+          - {labels: '{alertname="TicketingFrequentElections", job="re-elected"}', value: 2}
+      - expr: ALERTS
+        eval_time: 12m
+        exp_samples: []
+
   - name: rooms that are off, have ended, or disagree with their semaphores
     interval: 15s
     input_series:

@@ -104,6 +104,16 @@ groups:
           action: restart no other member; check this one's disk, network and log
           runbook: docs/RUNBOOK.md#a-member-is-lagging
 
+      # Only the wins of processes that still run count. A rolling restart ends each leader that it deposes, so it leaves at most one.
+      - alert: TicketingFrequentElections
+        expr: sum by (namespace, job) (ticketing_raft_elections_won_total - min_over_time(ticketing_raft_elections_won_total[10m])) >= 3
+        for: 1m
+        labels: {severity: warn}
+        annotations:
+          summary: three elections in ten minutes were not caused by restarts
+          action: check the network between members for lost packets; the log line `member is unreachable` names the member
+          runbook: docs/RUNBOOK.md#elections-are-frequent
+
       - alert: TicketingClockSkew
         expr: max by (namespace, job) (abs(ticketing_raft_member_clock_skew_seconds)) >= 1
         for: 1m
