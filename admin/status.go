@@ -17,14 +17,14 @@ func GraceReason(left time.Duration) string {
 }
 
 // StatusPage is the response to GET /status.
-type StatusPage answer.Status[StatusCluster]
+type StatusPage answer.Status[StatusInFlight, StatusTotals, StatusBusyShare, StatusReservations, StatusCluster]
 
 // The parts of StatusPage.
 type (
-	StatusReservations = answer.StatusReservations
-	StatusInFlight     = answer.StatusInFlight
-	StatusTotals       = answer.StatusTotals
-	StatusBusyShare    = answer.StatusBusyShare
+	StatusReservations answer.StatusReservations
+	StatusInFlight     answer.StatusInFlight
+	StatusTotals       answer.StatusTotals
+	StatusBusyShare    answer.StatusBusyShare
 )
 
 // StatusCluster is what a node knows of its cluster. leader is the address by which the members know the leader; on the older

@@ -1,32 +1,33 @@
 package answer
 
-// Status is the response to GET /status. Cluster is a parameter so that a reader need not link Raft: it can use peers.Status.
-type Status[Cluster any] struct {
-	Notice      string          `json:"notice"`
-	Node        string          `json:"node"`
-	Mode        string          `json:"mode"` // single or cluster
-	Version     string          `json:"version"`
-	Commit      string          `json:"commit,omitempty"`
-	Fingerprint string          `json:"identity_fingerprint,omitempty"` // 64 hex digits
-	Ready       bool            `json:"ready"`
-	Reason      string          `json:"reason,omitempty"` // why not ready
-	UptimeS     float64         `json:"uptime_seconds"`
-	GraceLeftS  float64         `json:"grace_remaining_seconds"`
-	Keys        int             `json:"keys"`
-	KeysHeld    int             `json:"keys_held"`
-	Waiters     int             `json:"waiters"`
-	IdleKeys    int             `json:"idle_keys_with_waiter"` // must be 0
-	Connections int             `json:"connections"`
-	InFlight    StatusInFlight  `json:"in_flight"`
-	GatesClosed []string        `json:"gates_closed"`
-	Totals      StatusTotals    `json:"totals"`
-	BusyShare   StatusBusyShare `json:"busy_share_since_start"`
-	Cluster     *Cluster        `json:"cluster,omitempty"`
+// Status is the response to GET /status. Its parts are type parameters, because package admin exports them as types of its own, and
+// links Raft for the last. A reader uses the types below, and peers.Status.
+type Status[InFlight, Totals, BusyShare, Reservations, Cluster any] struct {
+	Notice      string    `json:"notice"`
+	Node        string    `json:"node"`
+	Mode        string    `json:"mode"` // single or cluster
+	Version     string    `json:"version"`
+	Commit      string    `json:"commit,omitempty"`
+	Fingerprint string    `json:"identity_fingerprint,omitempty"` // 64 hex digits
+	Ready       bool      `json:"ready"`
+	Reason      string    `json:"reason,omitempty"` // why not ready
+	UptimeS     float64   `json:"uptime_seconds"`
+	GraceLeftS  float64   `json:"grace_remaining_seconds"`
+	Keys        int       `json:"keys"`
+	KeysHeld    int       `json:"keys_held"`
+	Waiters     int       `json:"waiters"`
+	IdleKeys    int       `json:"idle_keys_with_waiter"` // must be 0
+	Connections int       `json:"connections"`
+	InFlight    InFlight  `json:"in_flight"`
+	GatesClosed []string  `json:"gates_closed"`
+	Totals      Totals    `json:"totals"`
+	BusyShare   BusyShare `json:"busy_share_since_start"`
+	Cluster     *Cluster  `json:"cluster,omitempty"`
 
-	ResumableWaiters int                `json:"resumable_waiters"`
-	Reservations     StatusReservations `json:"reservations"`
-	Semaphores       int                `json:"semaphores"`
-	StalledSemaphore string             `json:"stalled_semaphore,omitempty"` // the first by name; leader only
+	ResumableWaiters int          `json:"resumable_waiters"`
+	Reservations     Reservations `json:"reservations"`
+	Semaphores       int          `json:"semaphores"`
+	StalledSemaphore string       `json:"stalled_semaphore,omitempty"` // the first by name; leader only
 
 	// WaitTooLong has Semaphore.WaitTooLong by name, for the 100 busiest semaphores that have refused a request. Leader only.
 	WaitTooLong map[string]uint64 `json:"wait_too_long,omitempty"`
