@@ -1,9 +1,15 @@
 package raftglue
 
 import (
+	"bytes"
+	"context"
+	"net"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/peers"
 )
 
 // The daemon's timing without ELECTION_MS.
@@ -51,9 +57,10 @@ func TestTheLeaseEndsBeforeMembersWithAShorterTimeoutElect(t *testing.T) {
 	})
 }
 
-// TCP repeats a packet after 200 ms, so every connection may be silent for a little longer.
+// retransmission is how long a lost packet silences a connection. TCP repeats it after 200 ms.
+const retransmission = 210 * time.Millisecond
+
 func TestOneRetransmissionCostsNoElection(t *testing.T) {
-	const retransmission = 210 * time.Millisecond
 	inEditedSlowWorld(t, 3, withDefaults, func(w slowWorld) {
 		l := w.leadership()
 		w.kill((l.slotNow() + 1) % 3)
@@ -64,6 +71,53 @@ func TestOneRetransmissionCostsNoElection(t *testing.T) {
 			w.untilGrant(defaultElection)
 			wait(defaultElection)
 		}
+		w.mustLast(l)
+	})
+}
+
+// heartbeatLoser delays one heartbeat, as if it and its first retransmission were lost.
+type heartbeatLoser struct {
+	peers.Network
+	armed *atomic.Bool
+}
+
+func (l heartbeatLoser) Dial(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := l.Network.Dial(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	return losingConn{conn, l.armed}, nil
+}
+
+type losingConn struct {
+	net.Conn
+	armed *atomic.Bool
+}
+
+func (c losingConn) Write(p []byte) (int, error) {
+	isHeartbeat := bytes.Contains(p, []byte("PrevLogEntry")) // other requests have an encoding without names
+	if isHeartbeat && c.armed.Swap(false) {
+		wait(3 * retransmission)
+	}
+	return c.Conn.Write(p)
+}
+
+// The entry's acknowledgment is older than the lease when it arrives, and no heartbeat is due to renew that.
+func TestALateEntryAndALostHeartbeatCostNoElection(t *testing.T) {
+	var armed atomic.Bool
+	edit := func(slot int, c *Config) {
+		withDefaults(slot, c)
+		c.net = heartbeatLoser{c.net, &armed}
+	}
+	inEditedSlowWorld(t, 3, edit, func(w slowWorld) {
+		l := w.leadership()
+		w.kill((l.slotNow() + 1) % 3)
+		wait(time.Second)
+		w.setSync(retransmission)
+		armed.Store(true)
+		w.within(defaultElection, "a heartbeat is lost", func() bool { return !armed.Load() })
+		w.untilGrant(time.Second)
+		wait(time.Second)
 		w.mustLast(l)
 	})
 }
