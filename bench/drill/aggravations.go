@@ -103,5 +103,5 @@ func (d *drill) failOverAfter() error {
 	if err := d.revive(); err != nil {
 		return err
 	}
-	return slow.Fleet{Fleet: d.fleet}.KillLeader()
+	return slow.KillLeader(slow.Fleet{Fleet: d.fleet})
 }

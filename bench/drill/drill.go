@@ -36,8 +36,9 @@ type settings struct {
 	nodes        int
 	seed         uint64
 	durable      bool
-	election     time.Duration
-	expected     history.Rule // must catch the injected bug; empty without one
+	setElection  time.Duration // ELECTION_MS of the nodes; 0: unset
+	election     time.Duration // in effect
+	expected     history.Rule  // must catch the injected bug; empty without one
 	strict       bool
 	lossy        bool
 	peerTLS      bool
@@ -190,7 +191,7 @@ func (d *drill) start() (err error) {
 			return err
 		}
 	}
-	o := fleet.Options{Bin: d.bin, CLI: d.cli, Nodes: d.nodes, Dir: d.dir, Durable: d.durable, Election: d.election,
+	o := fleet.Options{Bin: d.bin, CLI: d.cli, Nodes: d.nodes, Dir: d.dir, Durable: d.durable, Election: d.setElection,
 		Env: append(slices.Clip(d.env), loopsSetting+d.eventLoops()), Spares: d.name == "members"}
 	d.place(&o)
 	if d.peerTLS {

@@ -5,6 +5,7 @@
 package main
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -23,6 +24,9 @@ const (
 	exitFailed = 1
 	exitUsage  = 2
 )
+
+// defaultElection is the daemon's. The drill does not pass it on, so that each release runs with its own defaults.
+const defaultElection = 300 * time.Millisecond
 
 // drills by name. Those in a network of their own are in network.go. Each of slow.Faults is a drill too.
 var drills = map[string]func(*drill) error{
@@ -67,7 +71,7 @@ func parse() (*settings, error) {
 	flag.IntVar(&s.nodes, "nodes", 3, "members: 3 or 5 (single: 1; power-cut and slow-freeze -reservations: also 1, with PERSIST=all)")
 	flag.Uint64Var(&s.seed, "seed", uint64(time.Now().UnixNano()), "decides what happens when")
 	flag.BoolVar(&s.durable, "durable", false, "nodes have a data directory")
-	flag.DurationVar(&s.election, "election", 0, "election timeout (default 200ms, 1s with -lossy)")
+	flag.DurationVar(&s.setElection, "election", 0, "election timeout (default: the daemon's, or 1s with -lossy)")
 	expectCaught := flag.Bool("expect-caught", false, "-env sets TICKETING_PLANTED: stop and succeed when the rule expected for that bug is violated")
 	flag.BoolVar(&s.strict, "strict", false, "fail too when an outage misses its goal; slow-*: or when an election reorders waiters")
 	flag.BoolVar(&s.lossy, "lossy", false, "partition: 5 % loss and 25±20 ms delay on every link")
@@ -138,12 +142,10 @@ func parse() (*settings, error) {
 	if s.reservations && !s.durable && (s.name == "kill-majority" || s.name == "amnesia") {
 		return nil, fmt.Errorf("drill: %s loses the state of a quorum, and with it all reservations", s.name)
 	}
-	if s.election == 0 {
-		s.election = 200 * time.Millisecond
-		if s.lossy {
-			s.election = time.Second
-		}
+	if s.lossy {
+		s.setElection = cmp.Or(s.setElection, time.Second)
 	}
+	s.election = cmp.Or(s.setElection, defaultElection)
 	return s, nil
 }
 

@@ -244,9 +244,9 @@ type goal struct{ p50, p99 time.Duration }
 
 // goals are those of the issue; what is not listed has none.
 var goals = map[string]goal{
-	"kill-leader": {500 * time.Millisecond, time.Second},
-	"pause":       {0, time.Second},
-	"places":      {600 * time.Millisecond, 1200 * time.Millisecond}, // on the hot key
+	"kill-leader": {5 * defaultElection / 2, 5 * defaultElection},
+	"pause":       {0, 5 * defaultElection},
+	"places":      {3 * defaultElection, 6 * defaultElection}, // on the hot key
 }
 
 // restartGoal is how long a key that many wait for with places may be held by nobody when a member is stopped in good order.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
@@ -125,10 +126,14 @@ func (d *drill) reign() reign {
 // endure injects the fault, and waits for grants under it.
 func (d *drill) endure() error {
 	cluster := slow.Fleet{Fleet: d.fleet}
+	from, won := d.rec.Now(), d.electionsWon()
 	err := d.fault.Inject(d.site, cluster)
 	d.reap()
+	if strings.HasPrefix(d.name, "slow-loss") && d.before == "" {
+		d.judgeElections(from, won)
+	}
 	if err == nil && d.failover == failoverDuring && len(d.stopped()) == 0 {
-		err = cluster.KillLeader()
+		err = slow.KillLeader(cluster)
 	}
 	if err != nil {
 		return err
@@ -138,6 +143,31 @@ func (d *drill) endure() error {
 		return nil
 	}
 	return d.awaitHandoffs("under the fault")
+}
+
+// electionsWon returns the counter of each member that responds.
+func (d *drill) electionsWon() map[*fleet.Node]int {
+	won := map[*fleet.Node]int{}
+	for _, n := range d.fleet.Nodes {
+		if m, err := n.Metrics(); err == nil {
+			won[n] = int(m["ticketing_raft_elections_won_total"])
+		}
+	}
+	return won
+}
+
+// judgeElections fails on repeated elections. One is tolerated, because retransmissions can be lost too.
+func (d *drill) judgeElections(since time.Duration, before map[*fleet.Node]int) {
+	elections := 0
+	for n, won := range d.electionsWon() { // order does not matter: a sum
+		elections += won - before[n]
+	}
+	summary := fmt.Sprintf("elections while packets were lost: %d", elections)
+	if elections > 1 {
+		d.unlessStoodStill(since, summary)
+	} else {
+		d.result.notes = append(d.result.notes, summary)
+	}
 }
 
 func (d *drill) stopped() []*fleet.Node {

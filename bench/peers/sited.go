@@ -109,18 +109,14 @@ func (e *sitedEtcd) exited() bool {
 	return slices.ContainsFunc(e.processes, func(p process) bool { return p.EndedByItself() != nil })
 }
 
-// KillLeader implements slow.Cluster.
-func (e *sitedEtcd) KillLeader() error {
-	leader, err := slow.AwaitLeader(func() (int, bool) {
-		member := slices.IndexFunc(e.clients[0].Endpoints(), e.leads)
-		return member, member >= 0
-	})
-	if err != nil {
-		return err
-	}
-	e.processes[leader].kill()
-	return nil
+// FindLeader implements slow.Cluster.
+func (e *sitedEtcd) FindLeader() (member int, found bool) {
+	member = slices.IndexFunc(e.clients[0].Endpoints(), e.leads)
+	return member, member >= 0
 }
+
+// KillMember implements slow.Cluster.
+func (e *sitedEtcd) KillMember(member int) { e.processes[member].kill() }
 
 func (e *sitedEtcd) leads(endpoint string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)

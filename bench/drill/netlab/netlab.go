@@ -31,7 +31,7 @@ type Lab struct {
 	name  string
 	nodes int
 	relay *relay   // of all packets, with a Link
-	delay *relay   // of the packets between nodes, once SetRoundTrip was called
+	delay *relay   // of the packets between nodes, once SetLink was called
 	made  []string // namespaces
 }
 
@@ -60,7 +60,7 @@ func New(nodes int, link Link) (*Lab, error) {
 	return l, nil
 }
 
-// Attach is the network of another process, by its name. Its Close only ends the delay of SetRoundTrip.
+// Attach is the network of another process, by its name. Its Close only ends the relay of SetLink.
 func Attach(name string, nodes int) *Lab { return &Lab{name: name, nodes: nodes} }
 
 // Name is what Attach takes.
@@ -217,10 +217,12 @@ func (l *Lab) Throttle(node, bitsPerSecond int) (end func() error, err error) {
 	return end, tc("add dev n%d root tbf rate %dbit burst 16k latency 50ms", node, bitsPerSecond)
 }
 
-// SetRoundTrip delays the packets between nodes, also on open connections, but not those of the clients. The network must have been
+// SetRoundTrip is SetLink with only a delay.
+func (l *Lab) SetRoundTrip(d time.Duration) error { return l.SetLink(Link{Delay: d / 2}) }
+
+// SetLink delays or loses the packets between nodes, also on open connections, but not those of the clients. The network must have been
 // made without a Link. From the first call until Close, this process relays those packets.
-func (l *Lab) SetRoundTrip(d time.Duration) error {
-	link := Link{Delay: d / 2}
+func (l *Lab) SetLink(link Link) error {
 	if l.delay != nil {
 		l.delay.link.Store(&link)
 		return nil

@@ -7,13 +7,16 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ticketing-go/ticketing/bench/drill/netlab"
 	"github.com/ticketing-go/ticketing/bench/internal/disk"
 )
 
 // Cluster is the service on a Site.
 type Cluster interface {
-	// KillLeader kills the member that leads, and waits for its end.
-	KillLeader() error
+	// FindLeader returns the member that leads, if any does.
+	FindLeader() (member int, found bool)
+	// KillMember kills a member, and waits for its end.
+	KillMember(member int)
 	// Signal sends a signal to a member, unless it has ended. It may be called from any goroutine.
 	Signal(member int, signal syscall.Signal)
 }
@@ -29,8 +32,10 @@ type Fault struct {
 var Faults = []*Fault{
 	{"slow-freeze", "all disks frozen for 5 s", freeze(5 * time.Second)},
 	{"slow-stalls", "all disks stall twice for 2 s", stallTwice},
-	{"slow-link-70", "round trip of 70 ms", roundTrip(70 * time.Millisecond)},
-	{"slow-link-100", "round trip of 100 ms", roundTrip(100 * time.Millisecond)},
+	{"slow-link-70", "round trip of 70 ms", relay(netlab.Link{Delay: 35 * time.Millisecond}, exposure)},
+	{"slow-link-100", "round trip of 100 ms", relay(netlab.Link{Delay: 50 * time.Millisecond}, exposure)},
+	{"slow-loss", "3% of packets are lost", losePackets},
+	{"slow-loss-down", "3% are lost, and a follower is down", losePacketsWithoutAFollower},
 	{"slow-sync", "100 ms per sync, and the leader dies", slowSync},
 	{"slow-dns", "DNS is down, and the leader dies", nameServerDown},
 	{"slow-cpu", "CPU throttled by 80 %", throttleCPU},
@@ -47,12 +52,14 @@ func Named(name string) *Fault {
 }
 
 // Inject plays the fault, which takes some seconds. Frozen disks have thawed when it returns. Any other slowness lasts until
-// Site.Heal, so that the caller can see whether the cluster works under it. A killed leader is for the caller to restart.
+// Site.Heal, so that the caller can see whether the cluster works under it. A killed member is for the caller to restart.
 func (f *Fault) Inject(s *Site, c Cluster) error { return f.inject(s, c) }
 
 const (
 	// exposure is how long a cluster must endure a slowness that comes without another event.
 	exposure = 4 * time.Second
+	// lossExposure is long enough for several moments in which every connection waits for a retransmission.
+	lossExposure = 15 * time.Second
 	// interlude is the time between two events of a fault.
 	interlude = time.Second
 )
@@ -78,15 +85,26 @@ func stallTwice(s *Site, c Cluster) error {
 	return stall(s, c)
 }
 
-func roundTrip(d time.Duration) func(*Site, Cluster) error {
+func relay(link netlab.Link, length time.Duration) func(*Site, Cluster) error {
 	return func(s *Site, _ Cluster) error {
-		s.cure = func() error { return s.lab.SetRoundTrip(0) }
-		if err := s.lab.SetRoundTrip(d); err != nil {
+		s.cure = func() error { return s.lab.SetLink(netlab.Link{}) }
+		if err := s.lab.SetLink(link); err != nil {
 			return err
 		}
-		time.Sleep(exposure)
+		time.Sleep(length)
 		return nil
 	}
+}
+
+var losePackets = relay(netlab.Link{Loss: 0.03}, lossExposure)
+
+func losePacketsWithoutAFollower(s *Site, c Cluster) error {
+	leader, err := awaitLeader(c)
+	if err != nil {
+		return err
+	}
+	c.KillMember((leader + 1) % s.members)
+	return losePackets(s, c)
 }
 
 // slowSync delays the device's flushes. A sync takes one, or two if it commits the file system's journal.
@@ -97,7 +115,7 @@ func slowSync(s *Site, c Cluster) error {
 		return err
 	}
 	time.Sleep(interlude)
-	return c.KillLeader()
+	return KillLeader(c)
 }
 
 func nameServerDown(s *Site, c Cluster) error {
@@ -107,7 +125,7 @@ func nameServerDown(s *Site, c Cluster) error {
 	}
 	s.names.down.Store(true)
 	time.Sleep(interlude)
-	return c.KillLeader()
+	return KillLeader(c)
 }
 
 func throttleCPU(s *Site, c Cluster) error {

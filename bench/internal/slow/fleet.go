@@ -8,20 +8,26 @@ import (
 	"github.com/ticketing-go/ticketing/bench/fleet"
 )
 
-// leaderWithin is how long AwaitLeader looks for a leader.
+// leaderWithin is how long awaitLeader looks for a leader.
 const leaderWithin = 15 * time.Second
 
-// ErrNoLeader means that the cluster had no leader to kill.
-var ErrNoLeader = errors.New("no member leads")
-
-// AwaitLeader calls find until it returns a member, since a fault may have started an election.
-func AwaitLeader(find func() (member int, found bool)) (int, error) {
+// awaitLeader returns the member that leads. It waits, since a fault may have started an election.
+func awaitLeader(c Cluster) (int, error) {
 	for began := time.Now(); time.Since(began) < leaderWithin; time.Sleep(20 * time.Millisecond) {
-		if member, found := find(); found {
+		if member, found := c.FindLeader(); found {
 			return member, nil
 		}
 	}
-	return 0, ErrNoLeader
+	return 0, errors.New("no member leads")
+}
+
+// KillLeader kills the member that leads, and waits for its end.
+func KillLeader(c Cluster) error {
+	leader, err := awaitLeader(c)
+	if err == nil {
+		c.KillMember(leader)
+	}
+	return err
 }
 
 // Fleet is a cluster of Ticketing as a Cluster. It needs an ADMIN_TOKEN, to find the leader. Start no node between Fault.Inject and
@@ -36,20 +42,16 @@ func (f Fleet) Leader() *fleet.Node {
 	return f.Fleet.Leader()
 }
 
-// KillLeader implements Cluster.
-func (f Fleet) KillLeader() error {
-	leader, err := AwaitLeader(func() (int, bool) {
-		if n := f.Leader(); n != nil {
-			return n.Slot, true
-		}
-		return 0, false
-	})
-	if err != nil {
-		return err
+// FindLeader implements Cluster.
+func (f Fleet) FindLeader() (member int, found bool) {
+	if n := f.Leader(); n != nil {
+		return n.Slot, true
 	}
-	f.Members[leader].Kill()
-	return nil
+	return 0, false
 }
+
+// KillMember implements Cluster.
+func (f Fleet) KillMember(member int) { f.Members[member].Kill() }
 
 // Signal implements Cluster.
 func (f Fleet) Signal(member int, signal syscall.Signal) {
