@@ -6,7 +6,6 @@
 wall_clock_tests=(
   "server/conformance TestALongWriteIsNoOverload"  # the protocol's 5 s frame timeout runs while one long write is delivered
   "server/conformance TestGrantsThatNobodyCanRead" # stops a real daemon, which must reply within 10 s of resuming
-  "server/conformance TestPlacesOutliveARestart"   # all waiters must return within a real grace period of 8 s
 )
 
 # retry_wall_clock OUTPUT EVENTS FLAGS... succeeds if every failed test is listed above and passes its retry. OUTPUT is what gotestsum

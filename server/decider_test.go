@@ -41,6 +41,7 @@ type deskSizes struct {
 	loops, requests, replies int
 	limits                   locktable.Limits
 	hold                     bool
+	grace                    time.Duration
 }
 
 // newDesk makes a desk whose table leads. Its decider runs once run is called.
@@ -67,7 +68,7 @@ func newDesk(t testing.TB, size deskSizes) *desk {
 		d.held = &heldRecords{}
 		d.decider.commitBy(d.held)
 	}
-	d.decider.table.Commit(0, d.decider.table.Begin(0, locktable.Proposer{Stint: 1}, locktable.StartTerms{FirstToken: 1}))
+	d.decider.table.Commit(0, d.decider.table.Begin(0, locktable.Proposer{Stint: 1}, locktable.StartTerms{FirstToken: 1, Grace: size.grace}))
 	return d
 }
 

@@ -188,24 +188,20 @@ func TestWithoutExtensions(t *testing.T) {
 	}
 }
 
-// After a start that may have forgotten holders nothing is granted for a while. Joins wait for the end of that, and are granted in
-// the old order, in whatever order they came back.
+// After a start that may have forgotten holders nothing is granted for a while. Joins keep their places meanwhile.
+// TestJoinsKeepTheirOrderThroughAGracePeriod in package server follows them to their grants, in virtual time.
 func TestPlacesOutliveARestart(t *testing.T) {
 	t.Parallel()
-	in := start(t, "GRACE=8") // all have come before it ends
+	in := start(t, "GRACE=3600")
 	late, early, plain := in.dial(t, "v1"), in.dial(t, "v1"), in.dial(t, "v1")
 	now := uint64(time.Now().UnixMicro())
-	join := func(c *client, owner, place uint64) {
-		c.send(textFrame('J', []byte{60, 9, 0, 0}, u64(owner), u64(place), []byte("k")))
-		c.want(textFrame('Q', u64(owner), u64(place), u64(0)[4:], []byte("k")))
+	join := func(c *client, owner, place, ahead uint64) {
+		c.send(textFrame('J', []byte{250, 9, 0, 0}, u64(owner), u64(place), []byte("k")))
+		c.want(textFrame('Q', u64(owner), u64(place), u64(ahead)[4:], []byte("k")))
 	}
-	join(late, 2, now-1_000_000)
-	join(early, 1, now-2_000_000)
+	join(late, 2, now-1_000_000, 0)
+	join(early, 1, now-2_000_000, 0)
+	join(late, 2, now-1_000_000, 1)
 	plain.send(plain.wire.AppendAcquire(nil, 3, 60, 9, []byte("k")))
 	plain.want(refused("v1", 'B', 3, "k"))
-	for owner, c := range []*client{early, late} {
-		e := c.next()
-		c.check(e, textFrame('G', u64(e.token), u64(uint64(owner)+1), []byte{0, 0}, []byte("k")))
-		c.release(0, e.token, "k")
-	}
 }

@@ -225,19 +225,27 @@ func TestNothingIsLeftBehind(t *testing.T) {
 // DATA_DIR in single mode: after a kill -9 tokens are higher, and nothing is granted before the longest lease is over.
 func TestDataDirectoryAlone(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	d := spawn(t, "DATA_DIR="+dir)
+	dir := "DATA_DIR=" + t.TempDir()
+	d := spawn(t, dir)
 	c := d.dial(t, "v1")
 	var last uint64
 	for i := range 5 {
-		last = c.grant(1, 1, 8, fmt.Sprint("k", i))
+		last = c.grant(1, 1, 3, fmt.Sprint("k", i))
 	}
-	d.signal(t, syscall.SIGKILL)
-	<-d.done
+	d.crash(t)
 	begin := time.Now()
-	d = spawn(t, "DATA_DIR="+dir)
+	d = spawn(t, dir)
 	t.Cleanup(late.Include(d.cmd.Process.Pid))
 	startup := time.Since(begin) // the grace period begins at some point in it
+	d.ready(t, formLimit)
+	wantTook(t, begin, 3*time.Second, startup+5500*time.Millisecond)
+	if got := d.dial(t, "v1").grant(3, 1, 250, "k0"); got <= last {
+		t.Errorf("token %d after a restart, want more than %d", got, last)
+	}
+
+	// This grace period outlasts the test.
+	d.crash(t)
+	d = spawn(t, dir)
 	if code, body := d.page("/readyz"); code != 503 || !strings.Contains(body, "grace") {
 		t.Errorf("/readyz in the grace: %d %q, want 503 and the reason", code, body)
 	}
@@ -246,16 +254,11 @@ func TestDataDirectoryAlone(t *testing.T) {
 		c.send(c.wire.AppendAcquire(nil, 2, 30, 4, []byte("k0")))
 		c.want(refused(w, 'B', 2, "k0"))
 	}
-	d.ready(t, 20*time.Second)
-	wantTook(t, begin, 8*time.Second, startup+10500*time.Millisecond)
-	if got := d.dial(t, "v1").grant(3, 1, 4, "k0"); got <= last {
-		t.Errorf("token %d after a restart, want more than %d", got, last)
-	}
+
 	// GRACE overrides it; the counter goes on all the same.
-	d.signal(t, syscall.SIGKILL)
-	<-d.done
-	d = spawn(t, "DATA_DIR="+dir, "GRACE=0", "FIRST_TOKEN=2")
+	d.crash(t)
+	d = spawn(t, dir, "GRACE=0", "FIRST_TOKEN=2")
 	if got := d.dial(t, "v1").grant(3, 1, 4, "k0"); got <= last+1 {
-		t.Errorf("token %d after a second restart, want more than %d", got, last+1)
+		t.Errorf("token %d after the last restart, want more than %d", got, last+1)
 	}
 }
