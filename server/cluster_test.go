@@ -62,6 +62,11 @@ func trio(t *testing.T) (nodes []*Server, leader *Server, stop func(*Server)) {
 // startTrio starts three nodes that are to be a cluster.
 func startTrio(t *testing.T, given ...string) (nodes []*Server, stop func(*Server)) {
 	t.Helper()
+	return startNodes(t, trioSettings(t, given...))
+}
+
+func startNodes(t *testing.T, all []settings.Settings) (nodes []*Server, stop func(*Server)) {
+	t.Helper()
 	stopped := map[*Server]bool{}
 	stop = func(s *Server) {
 		if !stopped[s] {
@@ -69,7 +74,7 @@ func startTrio(t *testing.T, given ...string) (nodes []*Server, stop func(*Serve
 			s.Stop()
 		}
 	}
-	for _, cfg := range trioSettings(t, given...) {
+	for _, cfg := range all {
 		s, err := Start(cfg, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
@@ -346,6 +351,15 @@ func handOver(t *testing.T, leader *Server, rest []*Server, stop func(*Server)) 
 	return leaderOfAll(t, rest)
 }
 
+// transfer passes the leadership to one of the rest, and waits until that one serves.
+func transfer(t *testing.T, leader *Server, rest []*Server) *Server {
+	t.Helper()
+	if err := leader.node.Transfer(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return leaderOfAll(t, rest)
+}
+
 // acquireSets has a client of wire 3 acquire that many sets, and returns their tokens.
 func acquireSets(c *talker, sets int) (tokens []uint64) {
 	c.t.Helper()
@@ -375,8 +389,14 @@ func releaseSets(c *talker, tokens []uint64, from, to int) {
 // gets the definite no of its wire; from below 75 %, 49,152, on it is granted again. The limit is the leader's own: all
 // nodes have all keys, and the next leader refuses likewise.
 func TestKeysOfACluster(t *testing.T) {
-	nodes, stop := startTrio(t, "FORM=auto", "ELECTION_MS=3000") // a stall of half this time would fail a grant
-	leader := leaderOfAll(t, nodes)
+	// Only the first node starts elections, and it passes the leadership on. No stall under a minute ends that of the others.
+	all := trioSettings(t, "FORM=auto", "ELECTION_MS=60000")
+	all[0].Election = 2 * time.Second
+	nodes, stop := startNodes(t, all)
+	leaderOfAll(t, nodes)
+	leader := transfer(t, nodes[0], nodes[1:])
+	stop(nodes[0])
+	nodes = nodes[1:]
 	c := talkTo(t, leader, codec.ClientV3, leader.settings.ListenV3)
 	const sets, singles = 3686, 6
 	tokens := acquireSets(c, sets)
@@ -404,7 +424,7 @@ func TestKeysOfACluster(t *testing.T) {
 			rest = append(rest, s)
 		}
 	}
-	leader = handOver(t, leader, rest, stop)
+	leader = transfer(t, leader, rest)
 	everyone(leader, codec.Busy)
 	c = talkTo(t, leader, codec.ClientV3, leader.settings.ListenV3)
 	for i, token := range single {
