@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // fleet is a cluster of three on loopback that forms itself, in memory. Its members are processes of their own: they are
@@ -217,6 +219,7 @@ func unformed(t *testing.T, n *child) {
 // A leader killed by SIGKILL: what was granted is held by the same token, an acquire of wire 0.3 finds its own grant, a
 // lease counted from the send is not cut short and ends all the same, and tokens go on above.
 func TestLeaderKilled(t *testing.T) {
+	slow.Test(t) // waits for two elections and a lease
 	t.Parallel()
 	f := newFleet(t, "ELECTION_MS=2000") // the election must end well before the short lease
 	f.form()
@@ -257,6 +260,7 @@ func TestLeaderKilled(t *testing.T) {
 // A leader that is cut off: what was queued has definitely not been acquired, what was proposed is Indeterminate, the rest
 // stays and hears of the next leader.
 func TestLossOfLeadership(t *testing.T) {
+	slow.Test(t) // waits for two elections
 	t.Parallel()
 	// A leader lease of 2 s: the proposals are sent before it is over, however late this process is.
 	f := newFleet(t, "ELECTION_MS=4000")

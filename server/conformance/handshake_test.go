@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/late"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 const (
@@ -216,6 +217,7 @@ func TestNoncesDiffer(t *testing.T) {
 
 // 1.6: 10 s for all of it, then the end without a byte, whatever was sent of the answer; with TLS, too.
 func TestHandshakeTakesTenSeconds(t *testing.T) {
+	slow.TestOrRace(t) // TestHandshakeTimeout in eventloop has a short form
 	t.Parallel()
 	for _, overTLS := range []bool{false, true} {
 		in := common(t, overTLS)

@@ -64,7 +64,7 @@ func (in *instance) ready(t testing.TB, limit time.Duration) {
 // A leader that stands still closes nothing; who watches keys at another member is told all the same that another one leads.
 func TestWatchWhenTheLeaderStandsStill(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t)
+	f := newFleet(t, "ELECTION_MS=1500")
 	f.form()
 	leader := f.leader(0, 1, 2)
 	watcher := http.Client{Timeout: formLimit}

@@ -5,6 +5,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // joiner is a client that joins a queue and comes back to its place, as PROTOCOL.md section 9 says.
@@ -38,6 +40,7 @@ func (j *joiner) queued(t testing.TB, key string, ahead int) {
 // The queue survives its leader: in order when it is told to stop, and when it is killed. Nobody gets a B, and whoever comes back,
 // in whatever order, is granted in the order of joining.
 func TestPlacesSurviveTheirLeader(t *testing.T) {
+	slow.Test(t) // waits for three elections and the return of a member
 	t.Parallel()
 	f := newFleet(t)
 	f.form()

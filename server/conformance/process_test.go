@@ -386,7 +386,7 @@ func TestFewDescriptors(t *testing.T) {
 // Strangers on all ports of a member leave it the descriptors that it needs: for members, pages, and one client after another.
 func TestStrangersLeaveDescriptors(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t)
+	f := newFleet(t, "ELECTION_MS=1000") // any leader will do
 	f.nodes[0].files = 256
 	f.form()
 	d := f.nodes[0]

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // buildCommand builds the command line and returns its path.
@@ -38,6 +39,7 @@ func (f *fleet) command(bin string, peerOf int, words ...string) (string, error)
 // A slot moves to another address while its member lives: locks stay, the one that moved out is no longer ready, and the
 // cluster of the new one bears the death of its leader.
 func TestALivingMemberIsReplaced(t *testing.T) {
+	slow.Test(t) // waits for two elections
 	t.Parallel()
 	bin := buildCommand(t) // first, because a build can outlast the lease or cause an election
 	f := newFleet(t)

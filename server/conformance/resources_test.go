@@ -28,7 +28,8 @@ func TestPeerCertificatesAreWatched(t *testing.T) {
 	now := time.Now().Truncate(time.Second)
 	first, second := authority.NewUntil(now.Add(2*time.Hour)), authority.NewUntil(now.Add(4*time.Hour))
 	cert, key := first.FilesUntil("member", now.Add(time.Hour))
-	f := newFleet(t, "PEER_TLS_CERT="+write("cert", cert), "PEER_TLS_KEY="+write("key", key), "PEER_TLS_CA="+write("ca", first.File()))
+	f := newFleet(t, "ELECTION_MS=1500",
+		"PEER_TLS_CERT="+write("cert", cert), "PEER_TLS_KEY="+write("key", key), "PEER_TLS_CA="+write("ca", first.File()))
 	f.form()
 	follower := f.nodes[(f.leader(0, 1, 2)+1)%3]
 	awaitExpiry := func(setting string, want time.Time) {

@@ -6,6 +6,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // timedFrame is a W with a lease of 250 s and age 0.
@@ -35,6 +37,7 @@ func (c *client) wantTimedGrant(owner uint64, key string) (token uint64, age tim
 }
 
 func TestKeySetsSurviveTheirLeader(t *testing.T) {
+	slow.Test(t) // waits for two elections
 	t.Parallel()
 	f := newFleet(t)
 	f.form()

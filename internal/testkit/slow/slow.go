@@ -15,6 +15,14 @@ func Enabled() bool {
 	return os.Getenv(variable) == "1" && !testing.Short()
 }
 
+// TestOrRace is Test for a test that must also run in CI's step race, which otherwise runs only short tests.
+func TestOrRace(t testing.TB) {
+	t.Helper()
+	if os.Getenv(variable) != "race" {
+		Test(t)
+	}
+}
+
 // Test skips t unless slow tests are enabled.
 func Test(t testing.TB) {
 	t.Helper()
