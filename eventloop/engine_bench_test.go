@@ -204,7 +204,7 @@ func TestNoKickIsLost(t *testing.T) {
 	// In rounds: a later kick would make up for a lost one.
 	cs := []*client{r.dial(), r.dial(), r.dial()}
 	buf := make([]byte, 1+8+8+2)
-	for i := range 10000 {
+	for i := range scaled(10000) {
 		for _, c := range cs {
 			_ = c.SetDeadline(time.Now().Add(10 * time.Second))
 			c.send(acquire(uint64(i), "k"))

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/penalty"
 )
 
@@ -73,6 +74,23 @@ func TestForm(t *testing.T) {
 	})
 }
 
+// hastenHandshakes backdates the unfinished handshakes, and returns how long after their accept they end. The long form waits in full.
+func (r *rig) hastenHandshakes() time.Duration {
+	if slow.Enabled() {
+		return authTimeout
+	}
+	const limit = 3 * time.Second
+	r.e.onLoops(func(l *loop) {
+		for _, p := range l.places {
+			if p.s != nil && (p.s.state == opening || p.s.state == greeted) {
+				p.s.opened -= authTimeout - limit
+				l.wheel.add(p.s, p.s.opened+authTimeout)
+			}
+		}
+	})
+	return limit
+}
+
 // Accept to the end of authentication takes 10 s at most, however the client spends them; then the end, without a byte.
 func TestHandshakeTimeout(t *testing.T) {
 	t.Parallel()
@@ -83,26 +101,28 @@ func TestHandshakeTimeout(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		silent, slow := wrap(t, conn), r.raw()
+		silent, dripping := wrap(t, conn), r.raw()
 		if r.tls == nil {
 			silent.line()
 		} else {
 			silent.send([]byte{22, 3, 1, 2, 0}) // stalls in the middle of the TLS handshake
 		}
-		slow.line()
+		dripping.line()
 		go func() { // ends when the connection does
 			for range time.Tick(time.Second) {
-				if _, err := slow.Conn.Write([]byte("a")); err != nil {
+				if _, err := dripping.Conn.Write([]byte("a")); err != nil {
 					return
 				}
 			}
 		}()
-		for _, c := range []*client{silent, slow} {
+		until(t, "both connections", authTimeout, func() bool { return r.e.Stats().Connections == 2 })
+		limit := r.hastenHandshakes()
+		for _, c := range []*client{silent, dripping} {
 			_, err := c.in.ReadByte()
 			if err == nil {
 				t.Errorf("a byte came")
 			}
-			between(t, "end", begin, authTimeout, authTimeout+500*time.Millisecond)
+			between(t, "end", begin, limit, limit+500*time.Millisecond)
 		}
 		if n := r.e.Stats().HandshakeFailures["timeout"]; n != 2 {
 			t.Errorf("%d time-outs were counted, want 2", n)

@@ -92,7 +92,8 @@ func TestHolderDoesNotWaitForOtherConnections(t *testing.T) {
 
 // Connections that are full of releases get two turns for each turn of another connection, and no more.
 func TestFloodOfReleasesStarvesNobody(t *testing.T) {
-	const connections, buyers, depth = 256, 5, 2000
+	const buyers, depth = 5, 2000
+	connections := scaled(256)
 	for _, loops := range []int{1, 4} {
 		t.Run(fmt.Sprint(loops, " loops"), func(t *testing.T) {
 			over(t, func(t *testing.T, start func(func(*Config, *fakeHost)) *rig) {

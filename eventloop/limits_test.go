@@ -148,7 +148,7 @@ func TestEviction(t *testing.T) {
 // Clients that drip a byte a second are each gone at most 5.5 s after the first byte of a frame.
 func TestDrippers(t *testing.T) {
 	t.Parallel()
-	n := *drippers
+	n := scaled(*drippers)
 	r := start(t, func(c *Config, _ *fakeHost) { c.MaxConnections = n })
 	frame := acquire(1, "a key that is long enough for it")
 	type dripper struct {
@@ -196,7 +196,7 @@ func TestResets(t *testing.T) {
 	r := start(t, func(_ *Config, h *fakeHost) { h.quiet = true })
 	honest := r.dial()
 	goroutines := runtime.NumGoroutine()
-	for i := range *resets {
+	for i := range scaled(*resets) {
 		c, err := net.Dial("tcp", r.addr)
 		if err != nil {
 			t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/late"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // TestMain runs children of tests, and fails if a goroutine of ours or of a gnet engine has outlived all tests.
@@ -61,4 +62,12 @@ func leaked() string {
 			return strings.Join(left, "\n\n")
 		}
 	}
+}
+
+// scaled returns n for the long form of a test, and a quarter of it for the short one.
+func scaled(n int) int {
+	if slow.Enabled() {
+		return n
+	}
+	return n / 4
 }

@@ -312,7 +312,9 @@ func TestFrameProgress(t *testing.T) {
 	frame := acquire(1, "k")
 	var begin time.Time
 	for i := range 3 { // a whole frame and the start of the next each time
-		<-tick.C
+		if i > 0 {
+			<-tick.C
+		}
 		begin = time.Now()
 		c.send(append(frame[min(i, 1):len(frame):len(frame)], frame[0]))
 	}
