@@ -95,16 +95,16 @@ func promtool(t *testing.T, args ...string) {
 func TestAlertsFire(t *testing.T) {
 	cases := "../deploy/alerts_test.yml"
 	if !slow.Enabled() {
-		cases = withoutHours(t, cases)
+		cases = withoutLongCases(t, cases)
 	}
 	promtool(t, "test", "rules", cases)
 }
 
-// withoutHours returns the path of a copy of promtool's cases that lacks those which evaluate the rules for hours.
-func withoutHours(t *testing.T, path string) string {
+// withoutLongCases returns the path of a copy of promtool's cases that lacks those which evaluate the rules for ten minutes or more.
+func withoutLongCases(t *testing.T, path string) string {
 	const separator = "\n  - name: "
 	cases := strings.Split(text(t, path), separator)
-	cases = slices.DeleteFunc(cases, regexp.MustCompile(`eval_time: \d+h`).MatchString)
+	cases = slices.DeleteFunc(cases, regexp.MustCompile(`eval_time: (\d+h|\d\dm)`).MatchString)
 	dir := t.TempDir()
 	for name, content := range map[string]string{"cases.yml": strings.Join(cases, separator), "alerts.yml": text(t, "../deploy/alerts.yml")} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 var rewriteManifest = flag.Bool("rewrite-manifest", false, "generate kubernetes.yaml from the chart")
@@ -153,6 +155,10 @@ func TestChartRefusesBadValues(t *testing.T) {
 		"env.TICKETING_FORM=auto":  "leave out the prefix",
 		"env.DATA_DIR=/data/old":   "the chart controls",
 	} {
+		// Each case runs Helm. The schema refuses the first of these two, and a template the second.
+		if !slow.Enabled() && value != "members=4" && value != "env.FORM=auto" {
+			continue
+		}
 		if _, err := tryRender(t, "--set", value); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want an error with %q", value, err, want)
 		}

@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 const (
@@ -18,7 +20,7 @@ const (
 )
 
 func TestChartPodValues(t *testing.T) {
-	for _, c := range []struct{ value, path, reaches string }{
+	cases := []struct{ value, path, reaches string }{
 		{"podLabels: {team: %s}", "metadata labels team", everyPod},
 		{"priorityClassName: %s", "spec priorityClassName", everyPod},
 		{"podSecurityContext: {seLinuxOptions: {level: %s}}", "spec securityContext seLinuxOptions level", everyPod},
@@ -32,7 +34,11 @@ func TestChartPodValues(t *testing.T) {
 		{"affinity: {podAntiAffinity: {" + required + ": [%s]}}", "spec affinity podAntiAffinity" + required + " 0", "member"},
 		{"affinity: {podAffinity: {" + required + ": [%s]}}", "spec affinity podAffinity" + required + " 0", "member"},
 		{"topologySpreadConstraints: [{topologyKey: %s}]", "spec topologySpreadConstraints 0 topologyKey", "member"},
-	} {
+	}
+	if !slow.Enabled() {
+		cases = cases[:1] // each runs Helm twice
+	}
+	for _, c := range cases {
 		for name, pod := range renderAll(t, fmt.Sprintf(c.value, "top")).pods() {
 			if got := at(pod, c.path); (got == "top") != strings.Contains(c.reaches, name) {
 				t.Errorf("%s %s is %v, but the value is for %s", name, c.path, got, c.reaches)

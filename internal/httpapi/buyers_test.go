@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/fleet"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 func (r response) wantEnded(want string) {
@@ -25,6 +26,9 @@ func TestBuyers(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
+			if nodes > 1 {
+				slow.Test(t) // waits for two elections and the loss of the quorum
+			}
 			f := startFleet(t, nodes, steadyLeader)
 			leader := f.Nodes[0]
 			if nodes > 1 {
@@ -112,6 +116,7 @@ func checkEndings(c client) {
 }
 
 func TestAnAbsentWaiterKeepsItsRankThroughAFailover(t *testing.T) {
+	slow.Test(t) // waits for two elections
 	f := startFleet(t, 3, steadyLeader)
 	var leader *fleet.Node
 	eventually(t, "a leader is elected", func() bool { leader = f.Leader(); return leader != nil })
