@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -139,7 +140,7 @@ func TestABurstThatFitsIsServedWhole(t *testing.T) {
 		newCheckout(always(10*time.Millisecond)).expectWhole(t, 2380, 4*time.Second)
 	})
 	t.Run("with a stall at any time", func(t *testing.T) {
-		for first := 0; first < 300; first += 6 {
+		for first := 0; first < 300; first += 300 / int(runs(50)) {
 			newCheckout(stalling(first)).expectWhole(t, 1000, time.Second)
 		}
 	})
@@ -192,7 +193,7 @@ func TestABurstThatFitsIsServedWhole(t *testing.T) {
 func TestABurstOfMixedOrdersIsServedWhole(t *testing.T) {
 	random := rand.New(rand.NewPCG(seeds.For(t), 1))
 	for _, share := range []float64{0.02, 0.1, 0.6} {
-		for range 10 {
+		for range runs(10) {
 			var lengths []time.Duration
 			draw := mixed(random, share, time.Duration(float64(10*time.Millisecond)/share))
 			for n := range 700 {
@@ -225,6 +226,9 @@ func TestOverloadIsRefusedAndNotQueued(t *testing.T) {
 		"mixed orders": {mixed(random, 0.1, 182*time.Millisecond), 200, 0.25},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name == "fast orders" {
+				slow.Test(t)
+			}
 			s := newCheckout(c.order)
 			s.patience = checkoutMaxWait * 9 / 8
 			s.send(10*c.perSecond*16, 16*time.Second)

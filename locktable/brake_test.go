@@ -248,7 +248,7 @@ func failing(failures int64, each time.Duration) locktable.LoadReport {
 }
 
 func TestAMinorityOfFastFailuresLeavesAThirdOfTheRate(t *testing.T) {
-	for _, failures := range []int64{15, 20, 49} {
+	for _, failures := range firstOrAll([]int64{49, 20, 15}) {
 		s := newBrakedDoor(9000)
 		s.keepReporting(failing(failures, 0), 10*time.Minute)
 		s.keepReporting(failing(failures, 3*time.Second), 10*time.Second) // no lasting loss follows from a hiccup
@@ -272,13 +272,13 @@ func TestFailuresHideNoOverload(t *testing.T) {
 }
 
 func TestARehearsalLeavesNoLowLimit(t *testing.T) {
-	for _, c := range []struct {
+	for _, c := range firstOrAll([]struct {
 		line  string
 		after time.Duration
 	}{
-		{"op sets door open-at=2h", 0}, {"op purges door", 0},
 		{"op pauses door", 72 * time.Second}, {"op sets door capacity=0", 72 * time.Second},
-	} {
+		{"op sets door open-at=2h", 0}, {"op purges door", 0},
+	}) {
 		s := newBrakedDoor(5000)
 		s.keepReporting(taking(3*time.Second), 10*time.Minute)
 		echo := taking(0)

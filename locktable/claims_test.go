@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -207,6 +208,9 @@ func TestPacedClaimsCostFewAdmissions(t *testing.T) {
 	}
 	if paced, free := admissions(true, false), admissions(false, false); paced < free {
 		t.Errorf("with absent buyers and a failover, %v were admitted, and %v without pacing", paced, free)
+	}
+	if !slow.Enabled() {
+		return
 	}
 	// Buyers who poll at random claim in bunches, which exceed the rate.
 	if paced, free := admissions(true, true), admissions(false, true); paced < 0.97*free {

@@ -380,6 +380,14 @@ func runs(n int) uint64 {
 	return uint64(n)
 }
 
+// firstOrAll returns the cases that a test plays: all, or the first without the slow tests.
+func firstOrAll[T any](cases []T) []T {
+	if !slow.Enabled() {
+		return cases[:1]
+	}
+	return cases
+}
+
 func playHistories(t *testing.T, cluster bool) {
 	seed := seedOf(t)
 	played, cut := 0, 0

@@ -158,6 +158,9 @@ func TestEveryKindOfOpeningKeepsTheOrder(t *testing.T) {
 		"a closing":       {"", []string{"op closes door", "", "op resumes door"}, 28 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "postponed" && name != "a closing" {
+				slow.Test(t)
+			}
 			c := newOpeningCrowd(largeCrowd, kind.controls)
 			for i, change := range kind.changes {
 				if i > 0 {
@@ -205,6 +208,9 @@ func TestAnOpeningKeepsTheOrderThroughAFailover(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "before" && name != "after, from a snapshot" {
+				slow.Test(t)
+			}
 			c := newOpeningCrowd(largeCrowd, "shuffle=on")
 			run(c)
 			c.wantOrder(t, time.Minute)

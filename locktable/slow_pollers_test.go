@@ -143,7 +143,7 @@ func TestSlowPollersAreAdmittedAtTheRate(t *testing.T) {
 		crowds = append(crowds, pollers{rate: 50, slow: 1, gap: gap, uneven: true})
 	}
 	if !slow.Enabled() {
-		crowds = slices.DeleteFunc(crowds, func(p pollers) bool { return p.rate > 2 || p.slow < 0.6 })
+		crowds = slices.DeleteFunc(crowds, func(p pollers) bool { return p.rate != 1 || p.slow < 0.6 })
 	}
 	lowest := 1.0
 	for _, p := range crowds {
