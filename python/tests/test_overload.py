@@ -134,6 +134,14 @@ def test_a_refusal_is_repeated_briefly_and_only_to_holds_that_accept_no_more(hol
     assert len(_refusals._latest) == 1
 
 
+def test_only_a_hold_that_has_not_chosen_is_advised_to_queue(client):
+    client.create("cart", keys="a", lease=600)
+    for options, advised in ({}, True), ({"queue": False}, False):
+        with pytest.raises(tr.UnavailableError) as refused:
+            hold_blocking(client, keys="a", timeout=PATIENCE, **options)
+        assert ("queue=True" in str(refused.value)) is advised
+
+
 def test_a_repeated_refusal_lets_other_tasks_run():
     async def main():
         async with tr.AsyncClient(server.address) as client:

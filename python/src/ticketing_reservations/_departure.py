@@ -1,34 +1,25 @@
-"""Lets the server end a scoped hold's wait, early enough for a last grant to arrive.
+"""Lets the server end a scoped hold's wait at its deadline.
 
-In an overloaded queue, the first waiter is the one whose time is just ending. If it left only at its deadline, every
-grant would cross its DELETE, and pass on to the next such waiter.
+In an overloaded queue, the first waiter is the one whose time is just ending. If it left with a DELETE, every grant
+would cross that DELETE, and pass on to the next such waiter.
 """
-
-import math
 
 from ._errors import NotFoundError
 from ._transport import Call, now
 
-MAX_MARGIN_SECONDS = 0.25  # how long before its deadline a hold leaves; a short wait uses a tenth of its length
 MAX_POLL_SECONDS = 30.0  # the longest that a server accepts
+MAX_STRETCH_SECONDS = 0.25  # a poll grows by up to this much, because another might not start in time
+CLOCK_ERROR_SECONDS = 0.1  # how early a server with a fast clock may end the wait
 
 
-class Departure:
-    """When a waiter leaves the queue. Without a deadline, it never does."""
+def adjust(poll: Call, deadline: float) -> None:
+    """Make a long poll the last one, if it would end at the deadline or too shortly before it for another."""
+    left = round(deadline - now(), 3)
+    if poll.wait and 0 < left <= min(poll.wait + MAX_STRETCH_SECONDS, MAX_POLL_SECONDS):
+        poll.wait = left
+        poll.leave = True
 
-    def __init__(self, deadline: float = math.inf) -> None:
-        self._margin = min((deadline - now()) / 10, MAX_MARGIN_SECONDS)
-        self._at = deadline - self._margin
-        self._requested = False
 
-    def adjust(self, poll: Call) -> None:
-        """Make a long poll the last one, if it would end after the departure or too shortly before it for another."""
-        left = round(self._at - now(), 3)
-        if poll.wait and 0 < left <= min(poll.wait + MAX_MARGIN_SECONDS, MAX_POLL_SECONDS):
-            poll.wait = left
-            poll.leave = True
-            self._requested = True
-
-    def explains(self, error: NotFoundError) -> bool:
-        """Return whether the error says that the server has ended the wait. Its clock may be fast."""
-        return self._requested and error.ended != "removed" and self._at - now() < self._margin + 0.001
+def explains(error: NotFoundError, poll: Call, deadline: float) -> bool:
+    """Return whether the error of a poll says that the server has ended the wait."""
+    return poll.leave and error.ended != "removed" and deadline - now() < CLOCK_ERROR_SECONDS

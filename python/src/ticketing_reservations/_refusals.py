@@ -27,7 +27,7 @@ _latest: dict[tuple[Servers, str], _Refusal] = {}  # by client and semaphore
 def recall(servers: Servers, request: Request) -> WaitTooLongError | None:
     """Return the error of a recent request that would have waited at least as long as this one."""
     max_wait = max_wait_of(request)
-    if max_wait is None:
+    if max_wait is None or request.get("queue") is False:
         return None
     last = _latest.get((servers, request["semaphore"]))
     if last and max_wait <= last.max_wait and now() < last.until:
