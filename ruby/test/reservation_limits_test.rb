@@ -31,6 +31,16 @@ class ReservationLimitsTest < Minitest::Test
     assert made.hold(semaphore: "door", max_wait: 10, &:held?)
   end
 
+  def test_a_repeated_refusal_lets_other_threads_run
+    clock.stop
+    made = client
+    admin.set_semaphore("door", capacity: 9, open_at: "+1h")
+    buy = -> { assert_raises(Ticketing::WaitTooLong) { made.hold(semaphore: "door", max_wait: 10) { flunk } } }
+    buy.call
+    buyer = in_thread { loop(&buy) }
+    wait_until("pause") { buyer.status == "sleep" }
+  end
+
   def test_max_wait_needs_a_semaphore_and_a_valid_time
     assert_raises(Ticketing::InvalidInput) { client.create(keys: "a", max_wait: 1) }
     [0, -1, 604_801, Float::NAN].each do |seconds|

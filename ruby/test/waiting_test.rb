@@ -48,6 +48,20 @@ class WaitingTest < Minitest::Test
     assert_equal %w[key barrier], acquires(server).map { _1["key"] }
   end
 
+  def test_punctual_waiters_have_no_timeout
+    server = server("on join x3: queued; hold")
+    made = connected(server)
+    [0.9, 0.95, 0.99].each_with_index do |share, earlier|
+      call = in_thread { made.acquire("key", 20, 30, 0) }
+      assert_operator acquires(server, earlier + 1).last["wait_ms"], :>, 20_000 * share
+      clock.advance(20 * share)
+      sleep VirtualClock::TICK_SECONDS * 4 # a call that leaves early gets the time to do so
+      server.say("answer granted")
+      assert_kind_of Ticketing::Ticket, call.value
+    end
+    assert_empty cancels(server)
+  end
+
   def test_progress_is_refreshed_by_position
     server = server("on join: queued ahead=400\non join: queued ahead=50\non join: queued ahead=0")
     made = connected(server)

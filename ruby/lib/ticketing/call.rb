@@ -5,6 +5,8 @@ module Ticketing
   class Call # :nodoc:
     # The timeout of an attempt beyond its long poll. A member waits 5 s for a leader before it responds.
     RESPONSE_SECONDS = 7
+    # How long the response to a last poll may outlast the deadline. With the release, this stays below a second.
+    GRACE_SECONDS = 0.4
     # How long a connection may have been idle. If its server has vanished, a new one fails sooner.
     IDLE_SECONDS = 2
     # The fields that mark a response as a reservation.
@@ -24,7 +26,7 @@ module Ticketing
     # [wait]     the long poll of the first attempt; retries have none
     # [leave]    whether the server ends the reservation if that long poll runs out
     # [max_wait] the server refuses a creation that would wait longer
-    # [deadline] bounds the whole call, including an attempt in flight
+    # [deadline] bounds the whole call, including an attempt in flight, but see #least_seconds
     # [slack]    returns the timeout of the next attempt beyond its long poll, given the number of timeouts so far
     # [max_idle] a connection that has been idle for longer is reopened
     # [retries]  +:unanswered+ attempts, those and +:busy+ ones, or +:none+
@@ -56,13 +58,16 @@ module Ticketing
     end
 
     # The headers that the next attempt adds to the client's.
-    def headers
-      leave = "true" if @leave && wait.positive?
-      {"Ticketing-Leave" => leave, "Ticketing-Max-Wait" => @max_wait&.to_s}.compact
-    end
+    def headers = {"Ticketing-Leave" => ("true" if leaves?), "Ticketing-Max-Wait" => @max_wait&.to_s}.compact
+
+    # Whether the server ends the reservation if the next attempt's long poll runs out.
+    def leaves? = @leave && wait.positive?
 
     # The timeout of the next attempt.
     def seconds = wait + [@slack&.call(@timeouts), RESPONSE_SECONDS].compact.min
+
+    # The time that the next attempt gets in spite of the deadline.
+    def least_seconds = leaves? ? wait + GRACE_SECONDS : Transport::RETRY_SECONDS.begin
 
     # Whether an attempt may yet take effect.
     def in_doubt? = @unanswered.positive?

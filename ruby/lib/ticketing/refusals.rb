@@ -8,6 +8,8 @@ module Ticketing
     SHARE = 0.1
     # Bounds that time, because an operator may open the semaphore at any moment.
     MAX_SECONDS = 1
+    # Keeps a caller that retries at once from starving other threads and fibers.
+    PAUSE_SECONDS = 0.001
 
     Entry = Struct.new(:error, :max_wait, :expires_at)
 
@@ -20,6 +22,7 @@ module Ticketing
       entry = @latest[semaphore]
       return unless entry && max_wait <= entry.max_wait && Clock.now < entry.expires_at
 
+      sleep PAUSE_SECONDS
       error = entry.error
       raise WaitTooLong.new(error.message, retry_after: error.retry_after, address: error.address)
     end
