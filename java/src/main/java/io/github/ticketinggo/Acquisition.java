@@ -22,11 +22,11 @@ final class Acquisition {
      */
     record Granted(Reservation reservation, boolean strayPut) {}
 
+    final boolean queues;
     private final Transport transport;
     private final LeaseClock clock;
     private final Releases releases;
     private final boolean waits;
-    private final boolean queues;
     private final Request request;
     private final Deadline deadline;
     private final Departure departure;

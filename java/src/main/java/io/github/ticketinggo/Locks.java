@@ -44,7 +44,7 @@ final class Locks {
         if (again.isPresent()) {
             return again.get();
         }
-        if (!closed) {
+        if (!closed && acquisition.queues) {
             refusals.recall(request);
         }
         releases.expect();

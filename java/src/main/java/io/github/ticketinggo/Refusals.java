@@ -11,6 +11,8 @@ final class Refusals {
     private static final int SHARE = 10;
     /** Bounds that time, because an operator may open the semaphore at any moment. */
     private static final Duration MAX_TIME = Duration.ofSeconds(1);
+    /** Keeps a caller that retries at once from starving other virtual threads. */
+    private static final long PAUSE_MILLIS = 1;
 
     private record Refusal(String message, @Nullable Duration retryAfter, Duration maxWait, Deadline expiry) {}
 
@@ -23,13 +25,14 @@ final class Refusals {
     }
 
     /** Throws if a recent request was refused that would have waited as long. */
-    void recall(Request request) {
+    void recall(Request request) throws InterruptedException {
         Duration maxWait = request.waitLimit();
         if (maxWait == null) {
             return;
         }
         Refusal last = latest.get(semaphore(request));
         if (last != null && maxWait.compareTo(last.maxWait()) <= 0 && !last.expiry().passed()) {
+            Thread.sleep(PAUSE_MILLIS);
             throw new WaitTooLongException(last.message(), last.retryAfter());
         }
     }

@@ -39,8 +39,7 @@ public interface Ticketing extends AutoCloseable {
 
     /**
      * Waits in FIFO order for keys or a permit, and renews the lease until the hold is closed. If the call fails, it leaves
-     * nothing behind on the server. It returns within a second of a timeout or an interrupt. So that no grant arrives too late,
-     * the server ends the wait a tenth of its length early, by at most 0.25 s. The timeout still comes at the deadline.
+     * nothing behind on the server. It returns within a second of a timeout or an interrupt.
      *
      * <p>A thread may lock keys again that it already has in one hold, and must close each result. Permits are not reentrant.
      *

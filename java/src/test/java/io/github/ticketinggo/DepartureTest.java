@@ -16,11 +16,11 @@ class DepartureTest {
 
     /** A stall shortens the poll, so a round may be repeated. */
     @ParameterizedTest
-    @CsvSource({"PT0.5S, PT0.5S, PT0.45S", "PT1.25S, PT1S, PT1.125S", "PT20S, PT20S, PT19.75S"})
-    void theLastPollEndsAtTheMargin(Duration waitFor, Duration usual, Duration last) {
+    @CsvSource({"PT0.5S, PT0.5S", "PT1.25S, PT1S", "PT20S, PT20S"})
+    void theLastPollEndsAtTheDeadline(Duration waitFor, Duration usual) {
         Waits.until(() -> {
             Call poll = adjusted(waitFor, usual);
-            return poll.leave && poll.longPoll.equals(last.minusMillis(1)); // it is rounded down
+            return poll.leave && poll.longPoll.equals(waitFor.minusMillis(1)); // it is rounded down
         });
     }
 

@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
 import java.io.IOException;
+import java.lang.management.ManagementFactory;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.URI;
@@ -274,6 +275,31 @@ class WireTest {
         assertThat(ticketing.tryLock(permit("other", Duration.ofDays(1)), Waits.PATIENCE)).isEmpty();
         assertThat(ticketing.tryLock(permit("door", Duration.ofDays(2)), Waits.PATIENCE)).isEmpty();
         assertThat(seen).hasSize(before + 3);
+    }
+
+    @Test
+    void aRepeatedRefusalLetsOtherThreadsRun() throws Exception {
+        refuseAll("3600");
+        Request request = permit("door", Duration.ofDays(1));
+        Waits.until(() -> { // a stall may outlast the memory
+            int sent = seen.size();
+            long pauses = pausesOfThisThread();
+            assertThat(ticketing.tryLock(request, Waits.PATIENCE)).isEmpty();
+            return seen.size() == sent && pausesOfThisThread() > pauses;
+        });
+    }
+
+    private static long pausesOfThisThread() {
+        return ManagementFactory.getThreadMXBean().getThreadInfo(Thread.currentThread().getId()).getWaitedCount();
+    }
+
+    @Test
+    void aRefusalIsNotRepeatedToALockWithoutAWait() throws Exception {
+        refuseAll("3600");
+        Request request = permit("door", Duration.ofDays(1));
+        assertThat(ticketing.tryLock(request, Waits.PATIENCE)).isEmpty();
+        script = (received, exchange) -> held(exchange, 900);
+        assertThat(ticketing.tryLock(request, Duration.ZERO)).isPresent();
     }
 
     @ParameterizedTest
