@@ -8,6 +8,7 @@ type client struct {
 	run      string
 	simulate string // plays the timelines, if the client has a simulator
 	recipe   bool
+	margin   bool // its holds leave the queue before their deadline (H32)
 }
 
 // python returns the client whose driver takes the given argument. Each has a virtual environment of its own, because they are
@@ -34,7 +35,7 @@ const (
 )
 
 var clients = []client{
-	{name: "go", build: `go build -o "$BUILD" ./internal/testkit/clientsuite/drivers/godriver`, run: `"$BUILD/godriver"`},
+	{name: "go", build: `go build -o "$BUILD" ./internal/testkit/clientsuite/drivers/godriver`, run: `"$BUILD/godriver"`, margin: true},
 	{
 		name: "ruby", probe: "command -v ruby",
 		run: "ruby internal/testkit/clientsuite/drivers/ruby_driver.rb", simulate: "ruby internal/testkit/clientsuite/drivers/ruby_simulator.rb",

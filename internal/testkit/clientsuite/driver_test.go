@@ -79,20 +79,26 @@ func (d *driver) send(command string) {
 	}
 }
 
-// expect reads a line that starts with the given word, and returns the other words.
-func (d *driver) expect(word string) []string {
+func (d *driver) next(want string) string {
 	d.t.Helper()
 	select {
 	case line := <-d.lines:
-		words := strings.Fields(line)
-		if len(words) < 2 || words[0] != word {
-			d.t.Fatalf("the driver printed %q, want %s", line, word)
-		}
-		return words[1:]
+		return line
 	case <-time.After(patience):
-		d.t.Fatalf("the driver did not print %s within %v", word, patience)
-		return nil
+		d.t.Fatalf("the driver did not print %s within %v", want, patience)
+		return ""
 	}
+}
+
+// expect reads a line that starts with the given word, and returns the other words.
+func (d *driver) expect(word string) []string {
+	d.t.Helper()
+	line := d.next(word)
+	words := strings.Fields(line)
+	if len(words) < 2 || words[0] != word {
+		d.t.Fatalf("the driver printed %q, want %s", line, word)
+	}
+	return words[1:]
 }
 
 // done expects one of the outcomes. A recipe tells only success from failure.
@@ -111,6 +117,21 @@ func (d *driver) finish(outcomes ...string) {
 	d.expect("held")
 	d.send("return")
 	d.done(outcomes...)
+}
+
+// completes lets a hold's block return, and reports false if the hold times out instead.
+func (d *driver) completes() bool {
+	d.t.Helper()
+	line := d.next("the block or a timeout")
+	if strings.HasPrefix(line, "done timeout") {
+		return false
+	}
+	if !strings.HasPrefix(line, "held") {
+		d.t.Fatalf("the driver printed %q, want the block or a timeout", line)
+	}
+	d.send("return")
+	d.done("ok")
+	return true
 }
 
 // do sends a command, and expects an outcome and some of its fields, as in "ok token=7".

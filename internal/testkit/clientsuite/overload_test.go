@@ -1,12 +1,15 @@
 package clientsuite
 
 import (
+	"fmt"
 	"io"
 	"log"
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/ticketing-go/ticketing/client/reservation"
@@ -30,6 +33,39 @@ func serverEndsWait(s *stage) {
 	})
 	s.unblock()
 	s.awaitFreeSeat()
+}
+
+// The key is freed when a hold has used most of its wait. Load can only make its last poll end later, so that check is strict.
+// A stall can make the client miss that poll or its response, so the hold is repeated.
+func punctualHolds(s *stage) {
+	d := s.open(s.url)
+	for _, round := range []struct{ seconds, share float64 }{{2, 0.9}, {1, 0.99}, {2, 0.99}} {
+		s.await("a grant at the end of the wait", func() bool {
+			s.heal()
+			s.awaitFreeSeat()
+			s.block()
+			free := sync.OnceFunc(s.unblock)
+			defer free()
+			s.always(anyKind, freeInLastPoll(time.Now().Add(seconds(round.seconds*round.share)), free))
+			d.send(fmt.Sprintf("%s wait=%v", holdSeat, round.seconds))
+			return d.completes()
+		})
+	}
+}
+
+// freeInLastPoll keeps a last poll back until the key is free.
+func freeInLastPoll(at time.Time, free func()) fault {
+	return func(x *exchange) {
+		if x.request.Header.Get("Ticketing-Leave") != "" {
+			wait, _ := strconv.ParseFloat(x.request.URL.Query().Get("wait"), 64) // 0 if absent
+			if early := time.Until(at) - seconds(wait); early > 0 {
+				x.proxy.t.Errorf("the last poll ends %v before the key is freed", early)
+			}
+			linger(x.request.Context(), time.Until(at))
+			free()
+		}
+		pass(x)
+	}
 }
 
 // The proxy plays a server that does not know the header.
@@ -66,6 +102,7 @@ func waitTooLong(s *stage) {
 
 	d := s.run("hold semaphore=door max_wait=60")
 	d.done("wait_too_long")
+	d.do("hold semaphore=door max_wait=60 queue=false", "unavailable")
 	s.next(create, page(http.StatusTooManyRequests, `{"code":"wait_too_long","detail":"long"}`,
 		"Content-Type", "application/problem+json", "Retry-After", "17"))
 	d.do("hold semaphore=other max_wait=60", "wait_too_long error_retry_after=17")

@@ -7,6 +7,7 @@ type scenario struct {
 	recipes  bool     // it also applies to the recipes
 	frozen   bool     // the server's clock moves only when the scenario advances it, so a stall costs no waiter its position
 	slow     bool     // it waits for so long that -short leaves it out
+	punctual bool     // it does not apply to a client with a margin
 	settings []string // of the daemon
 }
 
@@ -53,6 +54,7 @@ var scenarios = []scenario{
 	{name: "close", play: closeWaits},
 
 	{name: "server-ends-wait", play: serverEndsWait},
+	{name: "punctual-holds", play: punctualHolds, punctual: true},
 	{name: "ignored-leave", play: ignoredLeave},
 	{name: "lost-leave", play: lostLeave},
 	{name: "wait-too-long", play: waitTooLong},

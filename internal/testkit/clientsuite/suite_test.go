@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -66,6 +67,9 @@ func testClient(t *testing.T, program string, c client) {
 		if c.recipe && !s.recipes {
 			continue
 		}
+		if c.margin && s.punctual {
+			continue
+		}
 		if s.slow && !slow.Enabled() {
 			continue
 		}
@@ -97,16 +101,17 @@ func TestRulesAndScenariosMatch(t *testing.T) {
 	for _, s := range scenarios {
 		names = append(names, s.name)
 	}
-	for _, line := range timelines {
+	for _, line := range slices.Concat(timelines, marginTimelines, deadlineTimelines) {
 		names = append(names, line.name)
 	}
 	for _, name := range names {
 		if !named[name] {
 			t.Errorf("no rule names the scenario or timeline %s", name)
 		}
-		delete(named, name)
 	}
 	for name := range named {
-		t.Errorf("there is no scenario or timeline %s", name)
+		if !slices.Contains(names, name) {
+			t.Errorf("there is no scenario or timeline %s", name)
+		}
 	}
 }

@@ -115,10 +115,28 @@ func departure(name string, deadline float64, waits ...float64) timeline {
 	}}
 }
 
+// punctual returns a timeline in which the key is freed after a share of the deadline, during the last of these polls.
+// The grant takes 0.1 s to arrive, which may be after the deadline.
+func punctual(name string, share, deadline float64, waits ...float64) timeline {
+	const roundTrip = 0.1
+	last := waits[len(waits)-1]
+	polls := slices.Repeat([]reply{queued(1, 1)}, len(waits)-1)
+	polls = append(polls, granted(last-(1-share)*deadline+roundTrip, 900))
+	r := replies{create: polls[:1], poll: append(polls[1:], notFound)}
+	return timeline{name, script{Queue: true, Deadline: deadline, Replies: r}, func(h history) {
+		h.expectWaits(create, waits[0])
+		h.expectWaits(poll, waits[1:]...)
+		h.expect("the block", h.first(blockBegan), exactly(share*deadline+roundTrip))
+	}}
+}
+
 // olderServer keeps a waiter after its last poll, and grants just before its deadline.
 var olderServer = script{Queue: true, Deadline: 3, Replies: replies{
 	create: {queued(1, 1)}, poll: {queued(1, 1), queued(0.75, 1), granted(0.2, 900)},
 }}
+
+// nearlyExpired is a block that ends 0.3 s before a lease that cannot be renewed.
+var nearlyExpired = script{Block: 8.7, Replies: replies{create: {granted(0, 9)}, renew: {silent}, release: {silent}}}
 
 // shortPermit is a long block under a lease of 3 s, which arrives after 0.9 s of a poll.
 var shortPermit = script{Queue: true, Block: 4, Replies: replies{
@@ -202,6 +220,9 @@ var timelines = []timeline{
 	{"renewal-timeout", script{Block: 8, Replies: replies{create: {granted(0, 9)}, renew: {silent, granted(0, 9)}}}, func(h history) {
 		h.expectGaps(renew, thenPause(3))
 	}},
+	{"early-loss", nearlyExpired, func(h history) {
+		h.expect("the return", h.first(holdReturned), span{8.1, 8.7}) // a hold that is not lost would wait for its release
+	}},
 	lost("loss-in-silence", silent),
 	lost("loss-in-outage", outage),
 	lost("loss-by-removal", notFound),
@@ -212,29 +233,47 @@ var timelines = []timeline{
 	overdue("overdue-creation", replies{create: {silent}}),
 	overdue("overdue-poll", replies{create: {queued(1, 1)}, poll: {silent}}),
 	overdue("overdue-release", replies{}),
-	departure("leave-times", 3, 1, 1, 0.75),
-	departure("short-leave", 0.5, 0.45),
-	departure("stretched-leave", 1.25, 1.125),
-	{"grant-after-leave", olderServer, func(h history) {
-		h.expect("the block", h.first(blockBegan), exactly(2.95))
-	}},
 	{"close-time", script{Replies: replies{release: {outage}}}, func(h history) {
 		h.expect("the return", h.first(holdReturned), exactly(15))
 		h.expect("closing", h.first(clientClosed), polled(15+5))
 	}},
 }
 
+// marginTimelines apply to a client with a margin.
+var marginTimelines = []timeline{
+	departure("leave-times", 3, 1, 1, 0.75),
+	departure("short-leave", 0.5, 0.45),
+	departure("stretched-leave", 1.25, 1.125),
+	{"grant-after-leave", olderServer, func(h history) {
+		h.expect("the block", h.first(blockBegan), exactly(2.95))
+	}},
+}
+
+// deadlineTimelines apply to the other clients.
+var deadlineTimelines = []timeline{
+	departure("leave-times", 2.5, 1, 1, 0.5),
+	departure("short-leave", 0.5, 0.5),
+	departure("stretched-leave", 1.2, 1.2),
+	punctual("punctual-90", 0.9, 2.2, 1, 1.2),
+	punctual("punctual-95", 0.95, 0.5, 0.5),
+	punctual("punctual-99", 0.99, 2.5, 1, 1, 0.5),
+}
+
 func testTimelines(t *testing.T, c client, build string) {
+	lines := slices.Concat(timelines, deadlineTimelines)
+	if c.margin {
+		lines = slices.Concat(timelines, marginTimelines)
+	}
 	var scripts []script
-	for _, line := range timelines {
+	for _, line := range lines {
 		s := line.script
 		s.Replies = maps.Clone(usualReplies)
 		maps.Copy(s.Replies, line.script.Replies)
 		scripts = append(scripts, s)
 	}
 	for i, events := range simulate(t, c, build, scripts) {
-		t.Run(timelines[i].name, func(t *testing.T) {
-			timelines[i].check(history{t, events})
+		t.Run(lines[i].name, func(t *testing.T) {
+			lines[i].check(history{t, events})
 			if t.Failed() {
 				t.Logf("the first events: %+v", events[:min(len(events), 20)])
 			}

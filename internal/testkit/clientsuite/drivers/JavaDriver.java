@@ -178,7 +178,10 @@ public final class JavaDriver {
     private static Request request(Map<String, String> options) {
         Request request = options.containsKey("semaphore")
                 ? Request.semaphore(options.get("semaphore"))
-                : Request.keys(keys(options)).queue(options.containsKey("queue"));
+                : Request.keys(keys(options)).queue(false);
+        if (options.containsKey("queue")) {
+            request = request.queue(Boolean.parseBoolean(options.get("queue")));
+        }
         request = seconds(options, "idle").map(request::idle).orElse(request);
         request = seconds(options, "claim").map(request::claim).orElse(request);
         request = seconds(options, "max_wait").map(request::maxWait).orElse(request);
