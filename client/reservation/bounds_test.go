@@ -2,7 +2,6 @@ package reservation
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -42,6 +41,20 @@ func TestHoldReturnsUnderAContextThatOutlivesItsDeadline(t *testing.T) {
 		derived, stop := context.WithCancel(detached{parent})
 		defer stop()
 		is(t, context.DeadlineExceeded, scripted(t, freedAfter(4*time.Second)).Hold(derived, permit(0), noWork))
+	})
+	synctest.Test(t, func(t *testing.T) {
+		parent, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		derived, stop := context.WithCancel(detached{parent})
+		defer stop()
+		queued := freedAfter(time.Hour)
+		freezing := scripted(t, func(r *http.Request) (int, string) {
+			if r.Method == http.MethodPut {
+				return queued(r)
+			}
+			return 0, ""
+		})
+		is(t, context.DeadlineExceeded, freezing.Hold(derived, permit(0), noWork))
 	})
 	synctest.Test(t, func(t *testing.T) {
 		parent, cancel := context.WithTimeout(t.Context(), 3*time.Second)
@@ -92,11 +105,14 @@ func canceledAfter(t *testing.T, d time.Duration) context.Context {
 
 func TestAWaiterWhoCancelsLeavesAMemberWithASilentHandshake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := behindSilentHandshakes(t, make(chan string, 1)) // one dial
+		c := behindSilentHandshakes(t, make(chan string, 2)) // two dials
 		r := create(t, scripted(t, freedAfter(time.Hour)), "a", permit(0))
 		r.client = c
-		if err := r.Wait(canceledAfter(t, time.Second/2), nil); !errors.Is(err, context.Canceled) || c.current.Load() != 1 {
-			t.Errorf("got %v and %d moves, want a cancellation and one move", err, c.current.Load())
+		for moves := range uint64(2) {
+			is(t, context.Canceled, r.Wait(canceledAfter(t, time.Second/2), nil))
+			if got := c.current.Load(); got != moves {
+				t.Errorf("%d moves, want %d", got, moves)
+			}
 		}
 	})
 }
@@ -111,7 +127,28 @@ func TestAHoldThatIsCanceledLeavesAFrozenMember(t *testing.T) {
 			}
 			return healthy(r)
 		})
-		is(t, context.Canceled, c.Hold(canceledAfter(t, time.Second/2), permit(0), noWork))
+		for range 2 {
+			is(t, context.Canceled, c.Hold(canceledAfter(t, time.Second/2), permit(0), noWork))
+		}
 		must(t, c.Hold(canceledAfter(t, time.Second/2), permit(0), noWork))
+	})
+}
+
+func TestAHoldThatIsCanceledStaysWithASlowMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		queued := freedAfter(time.Hour)
+		c := scripted(t, func(r *http.Request) (int, string) {
+			sleep(r.Context(), releaseGrace+2*maxSilence)
+			if r.Context().Err() != nil {
+				return 0, ""
+			}
+			return queued(r)
+		})
+		for range 10 {
+			is(t, context.Canceled, c.Hold(canceledAfter(t, time.Second/2), permit(0), noWork))
+		}
+		if moves := c.current.Load(); moves > 0 {
+			t.Errorf("the client has moved %d times", moves)
+		}
 	})
 }

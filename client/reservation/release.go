@@ -42,7 +42,7 @@ func (r *Reservation) releaseLost(ctx context.Context) { r.startRelease(ctx) }
 
 // releaseUntil ends the reservation, and waits for one call or until waiting ends.
 func (r *Reservation) releaseUntil(waiting context.Context) error {
-	index, began := r.client.current.Load(), time.Now()
+	index := r.client.current.Load()
 	first, started := r.startRelease(waiting)
 	if !started {
 		return r.delete(waiting)
@@ -51,7 +51,7 @@ func (r *Reservation) releaseUntil(waiting context.Context) error {
 	case err := <-first:
 		return err
 	case <-waiting.Done():
-		r.client.leaveIfSilent(index, began)
+		r.client.leaveIfSilent(index, time.Now()) // the DELETE goes on, and may yet be answered
 		return errReleasePending
 	}
 }
