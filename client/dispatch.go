@@ -110,6 +110,7 @@ func (b *Broker) runAlarms(limit int) (n int) {
 // takeFailed forgets up to limit failed acquires, lists those with a caller in woken, and returns how many it took. mu is held.
 func (b *Broker) takeFailed(limit int) (n int) {
 	d := &b.dispatcher
+	now := b.now()
 	for ; n < limit; n++ {
 		r, _ := d.failed.ends()
 		if r == nil {
@@ -120,6 +121,7 @@ func (b *Broker) takeFailed(limit int) (n int) {
 		if r.phase == disowned {
 			b.endDisowned(r)
 		} else {
+			b.overloads.countFailure(r, now)
 			d.woken = append(d.woken, r)
 		}
 	}

@@ -53,7 +53,7 @@ func (o *overloads) affect(r *request, now instant) bool {
 }
 
 // shorten makes r leave the queue before the deadline of its context, if a key of r is overloaded.
-// A call is checked when it begins, so that the server learns of its shorter wait, and again when it would have to leave.
+// A call is checked when it begins, so that a server can learn of its shorter wait, and again when it would have to leave.
 func (o *overloads) shorten(r *request, now instant) {
 	if r.endsWithContext() && now < r.patience && o.affect(r, now) {
 		r.leaveAt = min(r.leaveAt, r.earlyLeave())
@@ -66,9 +66,10 @@ func (r *request) earlyLeave() instant {
 	return r.patience - min(minMargin, (r.patience-r.start)/maxLeadShare)
 }
 
-// countTimeout counts the timeout of r. A shortened call might have been in time, so it can prolong an overload, but not start one.
-func (o *overloads) countTimeout(r *request, now instant) {
-	if !r.shortened || o.affect(r, now) {
+// countFailure counts r if it has timed out. A shortened call might have been in time, so it can prolong an overload, but not start one.
+func (o *overloads) countFailure(r *request, now instant) {
+	timedOut := r.wait > 0 && errors.Is(r.err, ErrTimeout)
+	if timedOut && (!r.shortened || o.affect(r, now)) {
 		o.add(r.keyList(), timeoutWeight, now)
 	}
 }

@@ -67,16 +67,18 @@ func TestPunctualWorkersHaveNoTimeout(t *testing.T) {
 }
 
 func TestLeavingEarlyDoesNotOutlastItsCause(t *testing.T) {
-	onSimulatedBroker(t, func(t *testing.T, broker *client.Broker) {
-		stuck, err := broker.Acquire(t.Context(), "row", client.Work(0))
-		if err != nil {
-			t.Fatal(err)
-		}
-		time.AfterFunc(1500*time.Millisecond, func() { _ = stuck.Close() })
-		if n := takeTurns(broker, 195, 5*time.Millisecond, 5*time.Second); n != 0 {
-			t.Errorf("%d timeouts of punctual workers, long after one slow holder", n)
-		}
-	})
+	for workers, work := range map[int]time.Duration{96: 10 * time.Millisecond, 99: 10 * time.Millisecond, 195: 5 * time.Millisecond} {
+		onSimulatedBroker(t, func(t *testing.T, broker *client.Broker) {
+			stuck, err := broker.Acquire(t.Context(), "row", client.Work(0))
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.AfterFunc(1500*time.Millisecond, func() { _ = stuck.Close() })
+			if n := takeTurns(broker, workers, work, 5*time.Second); n != 0 {
+				t.Errorf("%d timeouts of %d punctual workers, long after one slow holder", n, workers)
+			}
+		})
+	}
 }
 
 func TestTimeoutsCostOtherKeysNoGrant(t *testing.T) {

@@ -107,6 +107,24 @@ func TestALateGrantCountsOnlyIfItsContextRunsOutBeforeTheRelease(t *testing.T) {
 	}
 }
 
+func TestAnOverloadThatHasPassedShortensNoWaiter(t *testing.T) {
+	placed(t, "a:1", timedLeader+"on acquire always: queued", func(s *stage) {
+		s.ready()
+		ctx, cancel := context.WithTimeout(background, 10*time.Second)
+		defer cancel()
+		call := s.start(ctx, "k", Wait(time.Minute), Progress(func(Position) {}))
+		s.pass(time.Second / 2)
+		s.overload("k")
+		s.pass(9400 * time.Millisecond)
+		s.mu.Lock()
+		if s.canceling > 0 {
+			s.Error("the waiter has left early")
+		}
+		s.mu.Unlock()
+		<-call
+	})
+}
+
 // overload has the broker act as if many calls for the key had just timed out.
 func (s *stage) overload(key string) {
 	s.mu.Lock()

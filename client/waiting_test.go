@@ -71,21 +71,33 @@ func TestCancellationBurst(t *testing.T) {
 	}
 }
 
-func TestAFrozenServerDelaysACrowdOnlyUntilItsSilenceLimit(t *testing.T) {
-	for callers, want := range map[int]time.Duration{acquireWindow: time.Second + callOffLimit, 4 * acquireWindow: silenceLimit} {
+func TestAFrozenServerHardlyDelaysACrowd(t *testing.T) {
+	for _, c := range []struct {
+		callers             int
+		patience, wait, end time.Duration
+	}{
+		{acquireWindow, time.Second, time.Minute, time.Second + callOffLimit},
+		{4 * acquireWindow, time.Second, time.Minute, time.Second + burstSilence},
+		{4 * acquireWindow, time.Minute, 3 * time.Second, 3 * time.Second},
+	} {
 		placed(t, "a:1", timedLeader+"on acquire always: queued", func(s *stage) {
 			s.ready()
-			ctx, cancel := context.WithTimeout(background, time.Second)
+			ctx, cancel := context.WithTimeout(background, c.patience)
 			defer cancel()
-			calls := s.crowd(ctx, callers)
-			s.pass(time.Second / 2)
+			var calls []<-chan outcome
+			for range c.callers {
+				calls = append(calls, s.start(ctx, "k", Wait(c.wait)))
+			}
+			s.pass(950 * time.Millisecond)
+			s.start(background, "other") // its reply is the server's last
+			s.pass(time.Millisecond)
 			s.do("forget")
 			s.do("on acquire always: silence")
 			for _, call := range calls {
 				o := <-call
 				s.is(o.err, ErrIndeterminate)
-				if o.took != want {
-					s.Fatalf("one of %d callers returned after %v, want %v", callers, o.took, want)
+				if o.took != c.end {
+					s.Fatalf("%+v: returned after %v", c, o.took)
 				}
 			}
 		})
