@@ -32,4 +32,8 @@ func TestTheLeaseFollowsATimeoutThatAProgramSets(t *testing.T) {
 	if s.LeaderLease() != time.Second {
 		t.Errorf("lease %v, want 1s", s.LeaderLease())
 	}
+	own := Settings{Election: 300 * time.Millisecond}
+	if own.LeaderLease() != own.Election {
+		t.Errorf("lease %v, want %v", own.LeaderLease(), own.Election)
+	}
 }
