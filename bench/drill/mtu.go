@@ -16,9 +16,9 @@ const shapeMTU = "mtu"
 
 const (
 	// replacedWithin is the goal, in election timeouts, for replacing a leader whose entries are lost.
-	replacedWithin = 30
+	replacedWithin = 20
 	// noticedWithin is how many election timeouts a member may take to name the fault.
-	noticedWithin = 150
+	noticedWithin = 100
 	// rushKeys is the number of acquires in a rush. Their keys fill many packets.
 	rushKeys = 128
 )
