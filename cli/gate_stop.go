@@ -12,6 +12,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/pause"
 )
 
 const (
@@ -60,10 +62,7 @@ func (w *World) runGateProcess(ctx context.Context, f *gateFlags) error {
 		close(leaving)
 		if f.stopDelay > 0 && ctx.Err() == nil {
 			f.config.Log.Info("stopping after a delay", "delay", f.stopDelay)
-			select {
-			case <-ctx.Done():
-			case <-time.After(f.stopDelay):
-			}
+			pause.For(f.stopDelay, ctx.Done())
 		}
 	}()
 	if err := w.runGate(ctx, f); ctx.Err() == nil {

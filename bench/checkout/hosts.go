@@ -12,33 +12,21 @@ import (
 )
 
 // disks are simulated disks of the model. They have no delay until slowDown, so that servers start quickly.
-type disks struct{ mounted []*disk.Disk }
+type disks struct{ mounted disk.Set }
 
 // mount puts dir, which must not exist, on a new disk.
 func (d *disks) mount(programs, dir string) error {
-	mounted, err := disk.New(filepath.Join(programs, "simdisk"), dir)
-	if err != nil {
-		return err
-	}
-	d.mounted = append(d.mounted, mounted)
-	return nil
+	return d.mounted.Add(filepath.Join(programs, "simdisk"), dir)
 }
 
 func (d *disks) slowDown() error {
-	for _, mounted := range d.mounted {
-		if err := mounted.SetSpeed(disk.Speed{Latency: modelSlowdown * modelDiskWrite}); err != nil {
-			return err
-		}
-	}
-	return nil
+	return d.mounted.Each(func(one *disk.Disk) error { return one.SetSpeed(disk.Speed{Latency: modelSlowdown * modelDiskWrite}) })
 }
 
 // close must follow the end of the servers.
 func (d *disks) close() {
-	for _, mounted := range d.mounted {
-		if err := mounted.Close(); err != nil {
-			fmt.Fprintln(os.Stderr, "checkout:", err)
-		}
+	if err := d.mounted.Each((*disk.Disk).Close); err != nil {
+		fmt.Fprintln(os.Stderr, "checkout:", err)
 	}
 }
 

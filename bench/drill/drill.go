@@ -92,7 +92,7 @@ type drill struct {
 
 	adminToken string // with reservations or a slow fault
 
-	disks  []*disk.Disk  // of a power cut, by place
+	disks  disk.Set      // of a power cut, by place
 	dying  []*fleet.Node // killed, but perhaps stuck in a write to a frozen disk
 	cycled atomic.Uint64 // keys that cycleNewKeys has used
 
@@ -160,7 +160,7 @@ func run(s *settings, out io.Writer) (ok bool, err error) {
 	if d.fleet != nil {
 		d.fleet.Kill()
 	}
-	d.result.fail(d.eachDisk((*disk.Disk).Close))
+	d.result.fail(d.disks.Each((*disk.Disk).Close))
 	if d.site != nil {
 		d.result.fail(d.site.Close())
 	}

@@ -364,10 +364,8 @@ func (c *memberChange) end(old *fleet.Node) error {
 		return nil
 	}
 	if c.victim == "" && c.rnd.IntN(4) == 0 {
-		for end := time.Now().Add(removedWithin); !old.Removed(); time.Sleep(20 * time.Millisecond) {
-			if time.Now().After(end) {
-				return c.broken(fmt.Errorf("slot %d is out, and does not know it after %v", old.Slot, removedWithin))
-			}
+		if !eventually(removedWithin, old.Removed) {
+			return c.broken(fmt.Errorf("slot %d is out, and does not know it after %v", old.Slot, removedWithin))
 		}
 	}
 	c.pause(0, 300*time.Millisecond)

@@ -98,20 +98,20 @@ func duringWrite(d *drill, c *cut) (verify func() error, err error) {
 // cutPower returns when all nodes have ended and their disks are mounted again.
 func (d *drill) cutPower(first *fleet.Node) error {
 	err := d.disks[first.Place].Cut()
-	err = errors.Join(err, d.eachDisk((*disk.Disk).Cut))
+	err = errors.Join(err, d.disks.Each((*disk.Disk).Cut))
 	for _, n := range d.fleet.Nodes {
 		if n.Running() {
 			err = errors.Join(err, n.Signal(syscall.SIGKILL))
 		}
 	}
 	// No process returns from its write now, so the writes can complete.
-	err = errors.Join(err, d.eachDisk((*disk.Disk).Drain))
+	err = errors.Join(err, d.disks.Each((*disk.Disk).Drain))
 	d.fleet.Kill()
 	d.result.failures = append(d.result.failures, d.fleet.Ended()...)
 	if err != nil {
 		return err
 	}
-	return d.eachDisk(func(one *disk.Disk) error { return one.Restore(d.rnd.Uint64()) })
+	return d.disks.Each(func(one *disk.Disk) error { return one.Restore(d.rnd.Uint64()) })
 }
 
 func (d *drill) recoverFromCut(c *cut, from time.Duration, verify func() error) error {
@@ -144,25 +144,16 @@ func (d *drill) recoverFromCut(c *cut, from time.Duration, verify func() error) 
 // mountDisks puts each node's data directory on a simulated disk.
 func (d *drill) mountDisks() error {
 	for _, n := range d.fleet.Nodes {
-		one, err := disk.New(d.simdisk, n.DataDir())
-		if err != nil {
+		if err := d.disks.Add(d.simdisk, n.DataDir()); err != nil {
 			return err
 		}
-		d.disks = append(d.disks, one)
 	}
 	return nil
 }
 
-func (d *drill) eachDisk(do func(*disk.Disk) error) (err error) {
-	for _, one := range d.disks {
-		err = errors.Join(err, do(one))
-	}
-	return err
-}
-
 func (d *drill) noteTornWrites() {
 	var all disk.Counts
-	err := d.eachDisk(func(one *disk.Disk) error {
+	err := d.disks.Each(func(one *disk.Disk) error {
 		counts, err := one.Counts()
 		all.Lost += counts.Lost
 		all.Torn += counts.Torn

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/bench/internal/disk"
+	"github.com/ticketing-go/ticketing/internal/pause"
 )
 
 // duringRecovery is the value of -during with which power-cut plays the drill recover.
@@ -30,7 +31,7 @@ func (d *drill) recoverThroughCrash(ctx context.Context, source string) (wasWhol
 	if err := d.fleet.StartEmpty(); err != nil {
 		return false, err
 	}
-	if err := d.eachDisk(func(one *disk.Disk) error { return one.SetSpeed(disk.Speed{Latency: minWitnessLatency}) }); err != nil {
+	if err := d.disks.Each(func(one *disk.Disk) error { return one.SetSpeed(disk.Speed{Latency: minWitnessLatency}) }); err != nil {
 		return false, err
 	}
 	coordinator := d.anyMember()
@@ -79,9 +80,7 @@ func (d *drill) awaitMilestone(coordinator *fleet.Node, ended <-chan struct{}) {
 	}
 	reached := milestones[d.rnd.IntN(len(milestones))]
 	for !reached() {
-		select {
-		case <-time.After(milestonePoll):
-		case <-ended:
+		if !pause.For(milestonePoll, ended) {
 			return
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/load"
 	"github.com/ticketing-go/ticketing/internal/crowd"
+	"github.com/ticketing-go/ticketing/internal/pause"
 )
 
 const (
@@ -184,12 +185,10 @@ func (o *opening) sleepUntil(ctx context.Context, at time.Duration) error {
 }
 
 func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
+	if !pause.For(d, ctx.Done()) {
 		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
 	}
+	return nil
 }
 
 // phaseOf returns the phase of a request that was sent at that time and ends now. The caller holds mu.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/load"
+	"github.com/ticketing-go/ticketing/internal/pause"
 )
 
 // operatorRounds is into how many the length of a run is cut. Each round is a second then, in which the page asks for its list once: were
@@ -170,10 +171,7 @@ func (e eye) look(ctx context.Context, admin string) error {
 		if err := read(ctx, "http://"+admin+path); err != nil && ctx.Err() == nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(e.pause):
-		}
+		pause.For(e.pause, ctx.Done())
 	}
 	return nil
 }

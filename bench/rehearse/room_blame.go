@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/internal/crowd"
+	"github.com/ticketing-go/ticketing/internal/pause"
 )
 
 const (
@@ -113,7 +114,7 @@ func stallsOf(ctx context.Context, start time.Time, every time.Duration, check f
 	fastest := firstCheck // leaves out the round trip to a distant gate
 	for ctx.Err() == nil {
 		began := time.Since(start)
-		pause(ctx, every)
+		pause.For(every, ctx.Done())
 		err := check()
 		ended := time.Since(start)
 		took := ended - began - every

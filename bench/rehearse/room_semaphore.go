@@ -17,6 +17,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/admin/answer"
 	"github.com/ticketing-go/ticketing/internal/crowd"
+	"github.com/ticketing-go/ticketing/internal/pause"
 )
 
 const (
@@ -140,7 +141,7 @@ func (d *roomDrill) createSemaphore(ctx context.Context, name string) error {
 
 // guard returns ErrInUse as soon as another semaphore has a buyer, or an error if it cannot tell for outageLimit, or when ctx ends.
 func (d *roomDrill) guard(ctx context.Context, own string) error {
-	for seen := time.Now(); pause(ctx, guardEvery); {
+	for seen := time.Now(); pause.For(guardEvery, ctx.Done()); {
 		var list answer.Semaphores
 		if _, err := d.askAdmin(ctx, http.MethodGet, "/semaphores", nil, &list); err != nil {
 			if time.Since(seen) > outageLimit {
@@ -200,19 +201,9 @@ func release(ctx context.Context, api *crowd.API, buyer int) error {
 		if err != nil || reply.State == crowd.Gone {
 			return err
 		}
-		if time.Since(start) > outageLimit || !pause(ctx, retryPause) {
+		if time.Since(start) > outageLimit || !pause.For(retryPause, ctx.Done()) {
 			return errors.New(reply.Problem)
 		}
-	}
-}
-
-// pause waits that long, and reports false if ctx ended first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }
 
@@ -220,7 +211,7 @@ func pause(ctx context.Context, d time.Duration) bool {
 func (d *roomDrill) admin(ctx context.Context, method, path string, body any) (int, error) {
 	for start := time.Now(); ; {
 		status, err := d.askAdmin(ctx, method, path, body, nil)
-		if !isOutage(status) || time.Since(start) > outageLimit || !pause(ctx, retryPause) {
+		if !isOutage(status) || time.Since(start) > outageLimit || !pause.For(retryPause, ctx.Done()) {
 			return status, err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/internal/gate/gatedir"
+	"github.com/ticketing-go/ticketing/internal/pause"
 )
 
 const (
@@ -77,10 +78,8 @@ func (r *seasonReport) awaitGate(ctx context.Context, address string, deadline t
 		if err != nil || r.compareWith(metrics) == "" || time.Now().After(deadline) {
 			return metrics, err
 		}
-		select {
-		case <-ctx.Done():
+		if !pause.For(gatePoll, ctx.Done()) {
 			return nil, ctx.Err()
-		case <-time.After(gatePoll):
 		}
 	}
 }

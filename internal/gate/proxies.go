@@ -2,6 +2,7 @@ package gate
 
 import (
 	"fmt"
+	"maps"
 	"net/http/httputil"
 	"net/netip"
 	"slices"
@@ -68,11 +69,7 @@ func (q *request) clientNetwork() netip.Prefix {
 func (t trustedProxies) describeClient(p *httputil.ProxyRequest) {
 	trusted := t.has(parseHop(p.In.RemoteAddr))
 	if !trusted {
-		for name := range p.Out.Header {
-			if describesPeer(name) {
-				delete(p.Out.Header, name)
-			}
-		}
+		maps.DeleteFunc(p.Out.Header, func(name string, _ []string) bool { return describesPeer(name) })
 	}
 	p.SetXForwarded()
 	if trusted {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/internal/gate/queue"
+	"github.com/ticketing-go/ticketing/internal/pause"
 )
 
 const (
@@ -41,10 +42,7 @@ func (s *season) serveNearSwitch(w http.ResponseWriter, r *http.Request) bool {
 			near.ServeHTTP(w, r)
 			return true
 		case named == row.Name && pollInquiries[r.URL.RawQuery] == queue.LongPoll: // a page paces only its short polls
-			select {
-			case <-r.Context().Done():
-			case <-time.After(reloadPause):
-			}
+			pause.For(reloadPause, r.Context().Done())
 			s.off.ServeHTTP(w, r)
 			return true
 		}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/pause"
 	"github.com/ticketing-go/ticketing/penalty"
 )
 
@@ -115,10 +116,7 @@ func (a *API) penalize(from netip.Addr) *problem {
 		return errManyWrongTokens
 	}
 	defer a.penalized.release()
-	select {
-	case <-time.After(delay):
-	case <-a.serving.Done():
-	}
+	pause.For(delay, a.serving.Done())
 	return errWrongToken
 }
 

@@ -17,8 +17,9 @@ var errLinked = errors.New("it is a link to another file")
 // owner is the user and the group of a file. The zero value is root.
 type owner struct{ user, group int }
 
-func ownerOfPath(path string) (owner, error) {
-	info, err := os.Stat(path)
+func ownerOfPath(path string) (owner, error) { return ownerFromStat(os.Stat(path)) }
+
+func ownerFromStat(info fs.FileInfo, err error) (owner, error) {
 	if err != nil {
 		return owner{}, err
 	}
@@ -49,14 +50,7 @@ func statOwner(dir string) (fs.FileInfo, error) {
 }
 
 // formerOwner returns the user of the service whose data directory or backup dir is.
-func formerOwner(dir string) (owner, error) {
-	info, err := statOwner(dir)
-	if err != nil {
-		return owner{}, err
-	}
-	user, group := ownerOf(info)
-	return owner{user, group}, nil
-}
+func formerOwner(dir string) (owner, error) { return ownerFromStat(statOwner(dir)) }
 
 // take makes o the owner of the directory at path, but not of its entries. It does nothing unless root runs the command.
 func (o owner) take(path string, errs io.Writer) {

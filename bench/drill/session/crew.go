@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/history"
+	"github.com/ticketing-go/ticketing/internal/pause"
 )
 
 // Place is where a member of the service takes clients.
@@ -138,19 +139,7 @@ func (c *Crew) Stop() {
 }
 
 // sleep returns false when the crew is to stop.
-func (c *Crew) sleep(d time.Duration) bool { return sleep(d, c.stop) }
-
-// sleep returns false when stop is closed.
-func sleep(d time.Duration, stop <-chan struct{}) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-stop:
-		return false
-	case <-t.C:
-		return true
-	}
-}
+func (c *Crew) sleep(d time.Duration) bool { return pause.For(d, c.stop) }
 
 // scout keeps a session with a place that asks for nothing: it hears who leads.
 func (c *Crew) scout(i int) {
@@ -248,7 +237,7 @@ func (c *Crew) metronome(t *seat) {
 		}
 		return call.Op.Outcome
 	}
-	for sleep(beat/4, c.quiet) {
+	for pause.For(beat/4, c.quiet) {
 		s := t.session()
 		if s == nil {
 			continue
@@ -413,10 +402,8 @@ func (c *Crew) probe(i int, stop <-chan struct{}) (at time.Duration, ok bool) {
 		}
 	}()
 	for {
-		select {
-		case <-stop:
+		if !pause.For(5*time.Millisecond, stop) {
 			return 0, false
-		case <-time.After(5 * time.Millisecond):
 		}
 		if s == nil {
 			p := c.route.Places[i]

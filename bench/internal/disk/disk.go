@@ -171,3 +171,24 @@ func (d *Disk) Close() error {
 	d.server = nil
 	return err
 }
+
+// Set is the disks of several servers, in the order of Add.
+type Set []*Disk
+
+// Add appends a disk from New.
+func (s *Set) Add(simdisk, link string) error {
+	d, err := New(simdisk, link)
+	if err != nil {
+		return err
+	}
+	*s = append(*s, d)
+	return nil
+}
+
+// Each calls do for every disk, also after a failure, and joins the errors.
+func (s Set) Each(do func(*Disk) error) (err error) {
+	for _, d := range s {
+		err = errors.Join(err, do(d))
+	}
+	return err
+}

@@ -66,13 +66,13 @@ const (
 
 func freeze(length time.Duration) func(*Site, Cluster) error {
 	return func(s *Site, _ Cluster) error {
-		err := s.eachDisk((*disk.Disk).Freeze)
+		err := s.disks.Each((*disk.Disk).Freeze)
 		if s.WhileFrozen != nil && err == nil {
 			err = s.WhileFrozen(length)
 		} else {
 			time.Sleep(length)
 		}
-		return errors.Join(err, s.eachDisk((*disk.Disk).Drain))
+		return errors.Join(err, s.disks.Each((*disk.Disk).Drain))
 	}
 }
 
@@ -109,8 +109,8 @@ func losePacketsWithoutAFollower(s *Site, c Cluster) error {
 
 // slowSync delays the device's flushes. A sync takes one, or two if it commits the file system's journal.
 func slowSync(s *Site, c Cluster) error {
-	s.cure = func() error { return s.eachDisk((*disk.Disk).Drain) }
-	err := s.eachDisk(func(d *disk.Disk) error { return d.SetSpeed(disk.Speed{Flush: 100 * time.Millisecond}) })
+	s.cure = func() error { return s.disks.Each((*disk.Disk).Drain) }
+	err := s.disks.Each(func(d *disk.Disk) error { return d.SetSpeed(disk.Speed{Flush: 100 * time.Millisecond}) })
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ type Site struct {
 	names      *nameServer
 	resolvConf string // the file that members see as /etc/resolv.conf
 	simdisk    string // the program
-	disks      []*disk.Disk
+	disks      disk.Set
 	cure       func() error // ends the present fault; nil without one
 }
 
@@ -60,14 +60,7 @@ func (s *Site) Prefix(member int) []string {
 }
 
 // Mount puts a member's data directory, which must not exist, on a new simulated disk.
-func (s *Site) Mount(dir string) error {
-	d, err := disk.New(s.simdisk, dir)
-	if err != nil {
-		return err
-	}
-	s.disks = append(s.disks, d)
-	return nil
-}
+func (s *Site) Mount(dir string) error { return s.disks.Add(s.simdisk, dir) }
 
 // Thaw lets one frozen disk resume. Disks are numbered in the order of Mount.
 func (s *Site) Thaw(member int) error { return s.disks[member].Drain() }
@@ -84,12 +77,5 @@ func (s *Site) Heal() error {
 
 // Close discards the disks and stops the name server. The members must have ended.
 func (s *Site) Close() error {
-	return errors.Join(s.Heal(), s.eachDisk((*disk.Disk).Close), s.names.close(), s.lab.Close())
-}
-
-func (s *Site) eachDisk(do func(*disk.Disk) error) (err error) {
-	for _, d := range s.disks {
-		err = errors.Join(err, do(d))
-	}
-	return err
+	return errors.Join(s.Heal(), s.disks.Each((*disk.Disk).Close), s.names.close(), s.lab.Close())
 }

@@ -4,6 +4,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/pause"
 )
 
 // A throttled member runs for cpuQuota in each cpuPeriod, which is the period of Linux's CPU limits.
@@ -16,14 +18,7 @@ const (
 // quota would hardly affect a lightly loaded member. The members' periods are staggered, as on separate machines.
 func throttle(c Cluster, members int) (end func()) {
 	stop := make(chan struct{})
-	wait := func(until time.Time) bool {
-		select {
-		case <-stop:
-			return false
-		case <-time.After(time.Until(until)):
-			return true
-		}
-	}
+	wait := func(until time.Time) bool { return pause.For(time.Until(until), stop) }
 	began := time.Now()
 	var throttling sync.WaitGroup
 	for member := range members {

@@ -38,18 +38,6 @@ func cutMethods(source string) (methods []string, rest string) {
 	return strings.Split(prefix[1], "|"), source[len(prefix[0]):]
 }
 
-func compileOpen(flag string, sources []string) (openList, error) {
-	var list openList
-	for _, source := range sources {
-		p, err := compileOpenPattern(flag, source)
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, p)
-	}
-	return list, nil
-}
-
 func compileOpenPattern(flag, source string) (p openPattern, err error) {
 	methods, rest := cutMethods(source)
 	for _, method := range methods {

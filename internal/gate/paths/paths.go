@@ -48,12 +48,12 @@ func Compile(opts Options) (*Rules, error) {
 	}
 	p := &Rules{area: opts.Area}
 	var openErr, presetErr, exceptErr, protectErr, doneErr error
-	p.open, openErr = compileOpen("--open", opts.Open)
-	p.presetOpen, presetErr = compileOpen("--preset", preset.open)
-	p.presetExcept, exceptErr = compilePatterns("--preset", preset.except...)
+	p.open, openErr = compileAll(compileOpenPattern, "--open", opts.Open...)
+	p.presetOpen, presetErr = compileAll(compileOpenPattern, "--preset", preset.open...)
+	p.presetExcept, exceptErr = compileAll(compilePattern, "--preset", preset.except...)
 	p.protect, protectErr = compileProtect(protectedSources(opts))
 	if opts.Done != "" {
-		p.done, doneErr = compilePatterns("--done", opts.Done)
+		p.done, doneErr = compileAll(compilePattern, "--done", opts.Done)
 	}
 	return p, errors.Join(openErr, presetErr, exceptErr, protectErr, doneErr)
 }

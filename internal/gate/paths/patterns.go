@@ -16,10 +16,10 @@ type pattern struct {
 
 type patterns []pattern
 
-func compilePatterns(flag string, sources ...string) (patterns, error) {
-	var list patterns
+func compileAll[P any](compile func(flag, source string) (P, error), flag string, sources ...string) ([]P, error) {
+	var list []P
 	for _, source := range sources {
-		p, err := compilePattern(flag, source)
+		p, err := compile(flag, source)
 		if err != nil {
 			return nil, err
 		}
@@ -55,12 +55,12 @@ func compilePattern(flag, source string) (pattern, error) {
 // compileProtect matches each pattern in any letter case too, because Express, ASP.NET and others route /Tickets like /tickets. The
 // pattern as written stays in the list, since ignoring case narrows a class such as [^a-z].
 func compileProtect(sources []string) (patterns, error) {
-	list, err := compilePatterns("--protect", sources...)
+	list, err := compileAll(compilePattern, "--protect", sources...)
 	if err != nil {
 		return nil, err
 	}
 	for _, source := range sources {
-		anyCase, err := compilePatterns("--protect", "(?i)"+source)
+		anyCase, err := compileAll(compilePattern, "--protect", "(?i)"+source)
 		if err != nil {
 			return nil, err
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/client/reservation"
+	"github.com/ticketing-go/ticketing/internal/pause"
 )
 
 // freshNotices is how many waiters per WatchInterval read the semaphore themselves. In a small room a change therefore shows in the
@@ -119,10 +120,7 @@ func (q *Queue) AwaitQuiet(ctx context.Context, patience time.Duration) bool {
 		case time.Until(deadline) < guestInterval:
 			return false
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(guestInterval):
-		}
+		pause.For(guestInterval, ctx.Done())
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/client/reservation"
 	"github.com/ticketing-go/ticketing/internal/gate/gatedir"
+	"github.com/ticketing-go/ticketing/internal/pause"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -101,7 +102,7 @@ func noSemaphoreError(name string) error {
 }
 
 func (s *Supervisor) prepareLater(ctx context.Context) {
-	for pause(ctx, retryInterval) {
+	for pause.For(retryInterval, ctx.Done()) {
 		err := s.prepare(ctx)
 		switch {
 		case err == nil:
@@ -189,7 +190,7 @@ func (s *Supervisor) readSale(ctx context.Context) (reservation.Sale, error) {
 		return sale, err
 	}
 	for errors.Is(err, reservation.ErrUnknownSemaphore) {
-		if !pause(ctx, retryInterval) {
+		if !pause.For(retryInterval, ctx.Done()) {
 			return sale, fmt.Errorf("%w: the member at --admin does not know the semaphore %q yet", reservation.ErrIndeterminate, name)
 		}
 		sale, err = s.admin.Semaphore(ctx, name)

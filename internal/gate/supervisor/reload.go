@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/internal/input"
+	"github.com/ticketing-go/ticketing/internal/pause"
 )
 
 // filePoll is how often the token files and the CA file are read.
@@ -35,7 +36,7 @@ func (s *Supervisor) watch(ctx context.Context, path string, reload reloader) {
 		return
 	}
 	previous, isPending := "", true
-	for pause(ctx, filePoll) {
+	for pause.For(filePoll, ctx.Done()) {
 		content, _ := os.ReadFile(path) // reload meets any error again
 		switch {
 		case string(content) != previous:

@@ -17,6 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/pause"
 	"github.com/ticketing-go/ticketing/settings/authority"
 )
 
@@ -99,7 +100,7 @@ func TestDelayedRejectionIsToldFromAnOutage(t *testing.T) {
 			go func() { // ends with its response, or the test
 				defer far.Close()
 				_, _ = http.ReadRequest(bufio.NewReader(far))
-				pause(t.Context(), 8*time.Second)
+				pause.For(8*time.Second, t.Context().Done())
 				_, _ = io.WriteString(far, reply.Load().(string))
 			}()
 			return near, nil

@@ -21,6 +21,7 @@ import (
 	"github.com/ticketing-go/ticketing/internal/child"
 	"github.com/ticketing-go/ticketing/internal/gate/gatedir"
 	"github.com/ticketing-go/ticketing/internal/input"
+	"github.com/ticketing-go/ticketing/internal/pause"
 )
 
 const (
@@ -344,7 +345,7 @@ func (s *Supervisor) tendOwn(ctx context.Context) {
 		case <-s.own.process.Exited():
 		}
 		s.cfg.Log.Error("ticketingd has exited; restarting it", "error", s.own.failure())
-		if !pause(ctx, retryInterval) {
+		if !pause.For(retryInterval, ctx.Done()) {
 			return
 		}
 		if err := s.launchOwn(ctx); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/internal/adminclient"
 	"github.com/ticketing-go/ticketing/internal/input"
+	"github.com/ticketing-go/ticketing/internal/pause"
 	"github.com/ticketing-go/ticketing/settings"
 )
 
@@ -86,7 +87,7 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 // explainFailures probes the server while requests fail, until ctx ends. The gate's calls give up
 // before a delayed rejection arrives, so they cannot tell it from an outage.
 func (t *transport) explainFailures(ctx context.Context) {
-	for pause(ctx, retryInterval) {
+	for pause.For(retryInterval, ctx.Done()) {
 		failed := t.unanswered.Swap(nil)
 		if failed != nil {
 			t.probe(ctx, failed)

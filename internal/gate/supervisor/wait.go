@@ -3,6 +3,8 @@ package supervisor
 import (
 	"context"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/pause"
 )
 
 const (
@@ -16,18 +18,8 @@ func AwaitPredecessor(ctx context.Context, try func() bool) {
 	ctx, cancel := context.WithTimeout(ctx, predecessorPatience)
 	defer cancel()
 	for !try() {
-		if !pause(ctx, predecessorPoll) {
+		if !pause.For(predecessorPoll, ctx.Done()) {
 			return
 		}
-	}
-}
-
-// pause waits for d, and reports false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }
