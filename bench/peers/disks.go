@@ -24,7 +24,7 @@ var slowSpeed = disk.Speed{Latency: 700 * time.Microsecond, BytesPerSecond: 125e
 // slowDisks gives each node of a peer a simulated disk. Its zero value leaves the nodes on the machine's file system.
 type slowDisks struct {
 	simdisk string // the program
-	mounted []*disk.Disk
+	mounted disk.Set
 }
 
 // slowDisksBeside uses the program that scripts/peers has put beside the server.
@@ -47,12 +47,10 @@ func (s *slowDisks) mount(dir string) error {
 	if !s.inUse() {
 		return nil
 	}
-	d, err := disk.New(s.simdisk, dir)
-	if err != nil {
+	if err := s.mounted.Add(s.simdisk, dir); err != nil {
 		return err
 	}
-	s.mounted = append(s.mounted, d)
-	return d.SetSpeed(slowSpeed)
+	return s.mounted[len(s.mounted)-1].SetSpeed(slowSpeed)
 }
 
 // nodeDir creates the empty data directory of a node in parent.
@@ -65,10 +63,8 @@ func (s *slowDisks) nodeDir(parent string, node int) (string, error) {
 }
 
 func (s *slowDisks) close() {
-	for _, d := range s.mounted {
-		if err := d.Close(); err != nil {
-			fmt.Fprintln(os.Stderr, "peers:", err)
-		}
+	if err := s.mounted.Each((*disk.Disk).Close); err != nil {
+		fmt.Fprintln(os.Stderr, "peers:", err)
 	}
 	s.mounted = nil
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"net/http"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -23,10 +24,8 @@ var (
 // mayBeChallenge reports whether a successful response could be a bot challenge in place of the
 // shop's page. It errs toward yes, as for the empty shell of a single-page application.
 func (r *response) mayBeChallenge() bool {
-	for _, name := range challengeHeaders {
-		if r.header.Get(name) != "" {
-			return true
-		}
+	if slices.ContainsFunc(challengeHeaders, func(name string) bool { return r.header.Get(name) != "" }) {
+		return true
 	}
 	age, _ := strconv.Atoi(r.header.Get("Age")) // 0 unless it comes from a cache
 	links := link.FindAllIndex(r.body, maxChallengeLinks+1)
