@@ -5,4 +5,8 @@ import os
 from django.core.wsgi import get_wsgi_application
 
 os.environ.setdefault("DJANGO_SETTINGS_MODULE", "shop.settings")
-application = get_wsgi_application()
+shop = get_wsgi_application()
+
+from .overload import refuse_late_checkouts  # noqa: E402 - its models need the setup above
+
+application = refuse_late_checkouts(shop)
