@@ -11,6 +11,8 @@ import com.sun.net.httpserver.HttpsServer;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
 import java.nio.file.Path;
 import java.security.KeyStore;
 import java.time.Duration;
@@ -18,6 +20,8 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.Phaser;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
@@ -137,5 +141,21 @@ class LeavingCallerTest {
             Waits.until(() -> creations.get() > 0);
             lock.cancel(true);
         });
+    }
+
+    /** A listener whose backlog is full drops further connection attempts, as a vanished host does. */
+    @Test
+    void interruptedLocksLeaveAnAddressThatNeverConnects() throws IOException {
+        try (ServerSocket full = new ServerSocket(0, 1, InetAddress.getLoopbackAddress());
+                Socket first = new Socket(full.getInetAddress(), full.getLocalPort());
+                Socket second = new Socket(first.getInetAddress(), first.getPort());
+                Ticketing ticketing = Ticketing.at("127.0.0.1:" + second.getPort() + ",127.0.0.1:" + server.getAddress().getPort()).tls(tls).build()) {
+            Waits.until(() -> {
+                Future<Hold> lock = Waits.inThread(() -> ticketing.lock("a", Waits.PATIENCE));
+                assertThatThrownBy(() -> lock.get(300, TimeUnit.MILLISECONDS)).isInstanceOf(TimeoutException.class);
+                lock.cancel(true);
+                return creations.get() > 0;
+            });
+        }
     }
 }
