@@ -59,11 +59,11 @@ class ReservationRetriesTest < Minitest::Test
     gate = Queue.new
     made = client(serve(WAITING, [404, {code: "not_found", ended: "released"}, gate], :success))
     call = in_thread { assert_raises(Ticketing::Timeout) { made.hold(id: "a", keys: "k", queue: true, wait: 20) { flunk } } }
-    assert_equal ["PUT /a", "POST /a/wait?serial=7&wait=19.75"], Array.new(2) { @requests.pop }
-    clock.advance(19.75)
+    assert_equal ["PUT /a", "POST /a/wait?serial=7&wait=20.0"], Array.new(2) { @requests.pop }
+    clock.advance(19.95)
     gate.close
     wait_until("pause") { call.backtrace_locations.first.base_label == "sleep" }
-    clock.advance(0.25)
+    clock.advance(0.05)
     assert_instance_of Ticketing::Timeout, call.value
     made.close
     assert_empty @requests

@@ -7,8 +7,6 @@
 class VirtualClock < ThreadGroup
   TICK_SECONDS = 0.02
 
-  attr_reader :now
-
   def initialize
     super
     @now = 1000.0
@@ -17,6 +15,9 @@ class VirtualClock < ThreadGroup
     @ticker = Thread.new { loop { tick } } # until #leave
     add(Thread.current)
   end
+
+  # After #leave it follows real time, so that a thread which a failed test has left behind reaches its deadlines.
+  def now = @left_at ? @now + Process.clock_gettime(Process::CLOCK_MONOTONIC) - @left_at : @now
 
   def run(rate = 1) = @lock.synchronize { @rate = rate }
   def stop = run(0)
@@ -30,6 +31,7 @@ class VirtualClock < ThreadGroup
   def leave
     ThreadGroup::Default.add(Thread.current)
     @ticker.kill.join
+    @left_at = Process.clock_gettime(Process::CLOCK_MONOTONIC)
   end
 
   def tick
