@@ -55,6 +55,7 @@ func TestHoldReturnsUnderAContextThatOutlivesItsDeadline(t *testing.T) {
 			return 0, ""
 		})
 		is(t, context.DeadlineExceeded, freezing.Hold(derived, permit(0), noWork))
+		is(t, ErrIndeterminate, failure(freezing.Get(derived, "a")))
 	})
 	synctest.Test(t, func(t *testing.T) {
 		parent, cancel := context.WithTimeout(t.Context(), 3*time.Second)
