@@ -73,6 +73,10 @@ func TestDrillStartsBesideAFrozenMember(t *testing.T) {
 	if err := follower.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
+	// Until all its threads have stopped, it can still complete a handshake.
+	if _, err := syscall.Wait4(follower.PID(), nil, syscall.WUNTRACED, nil); err != nil {
+		t.Fatal(err)
+	}
 	o := sale(t)
 	o.Stage.Target, o.Buyers, o.Die = target, 100, 0
 	said, out := drillAloud(t, o)
