@@ -2,7 +2,7 @@
 
 require_relative "support"
 
-# The options +wait+ and +max_wait+ with the real server.
+# The options +wait+ and +max_wait+, and the end of a lease, with the real server.
 class ReservationLimitsTest < Minitest::Test
   parallelize_me!
 
@@ -39,6 +39,27 @@ class ReservationLimitsTest < Minitest::Test
     buy.call
     buyer = in_thread { loop(&buy) }
     wait_until("pause") { buyer.status == "sleep" }
+  end
+
+  def test_only_a_hold_is_lost_before_its_lease_ends
+    clock.stop
+    losses = Queue.new
+    cart = client.create(keys: "cart", lease: 600)
+    assert_raises(Ticketing::Lost) do
+      client.hold(keys: "a", lease: 600) do |held|
+        held.on_lost { losses << _1 }
+        daemon.stop(:KILL)
+        clock.advance(598.9)
+        refute_predicate held, :lost?
+        clock.advance(0.2)
+        assert_predicate held, :lost?
+        wait_until("loss") { !losses.empty? }
+      ensure
+        clock.run(20) # ends the release of a hold that is not lost
+      end
+    end
+    assert_match(/expires in 0.9 s/, losses.pop.message)
+    refute_predicate cart, :lost?
   end
 
   def test_max_wait_needs_a_semaphore_and_a_valid_time

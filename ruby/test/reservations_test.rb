@@ -119,27 +119,6 @@ class ReservationsTest < Minitest::Test
     end
   end
 
-  def test_only_a_hold_is_lost_before_its_lease_ends
-    clock.stop
-    losses = Queue.new
-    cart = client.create(keys: "cart", lease: 600)
-    assert_raises(Ticketing::Lost) do
-      client.hold(keys: "a", lease: 600) do |held|
-        held.on_lost { losses << _1 }
-        daemon.stop(:KILL)
-        clock.advance(598.9)
-        refute_predicate held, :lost?
-        clock.advance(0.2)
-        assert_predicate held, :lost?
-        wait_until("loss") { !losses.empty? }
-      ensure
-        clock.run(20) # ends the release of a hold that is not lost
-      end
-    end
-    assert_match(/expires in 0.9 s/, losses.pop.message)
-    refute_predicate cart, :lost?
-  end
-
   def test_hold_releases_on_cancellation
     client.create(keys: "a", lease: 600)
     queued = Queue.new

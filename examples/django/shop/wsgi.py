@@ -7,6 +7,6 @@ from django.core.wsgi import get_wsgi_application
 os.environ.setdefault("DJANGO_SETTINGS_MODULE", "shop.settings")
 shop = get_wsgi_application()
 
-from .overload import refuse_late_checkouts  # noqa: E402 - its models need the setup above
+from .overload import refuse_late_checkouts  # its models need the setup above
 
 application = refuse_late_checkouts(shop)

@@ -22,6 +22,12 @@ module Ticketing
     # The PollBackoff of a waiter's poll, or nil. Its pause may outlast the client's timeout.
     attr_accessor :backoff
 
+    # How long a waiter with these times can afford to be without a response.
+    def self.slack(times)
+      times = Reservation::DEFAULT_TIMES.merge(times)
+      [RESPONSE_SECONDS, times[:claim_seconds] / 2.0, times[:idle_seconds] / 4.0].min
+    end
+
     # [expects]  the fields that mark a success as Ticketing's; without any, only 204 does
     # [wait]     the long poll of the first attempt; retries have none
     # [leave]    whether the server ends the reservation if that long poll runs out
