@@ -146,10 +146,11 @@ class LeavingCallerTest {
     /** A listener whose backlog is full drops further connection attempts, as a vanished host does. */
     @Test
     void interruptedLocksLeaveAnAddressThatNeverConnects() throws IOException {
+        String healthy = "127.0.0.1:" + server.getAddress().getPort();
         try (ServerSocket full = new ServerSocket(0, 1, InetAddress.getLoopbackAddress());
                 Socket first = new Socket(full.getInetAddress(), full.getLocalPort());
                 Socket second = new Socket(first.getInetAddress(), first.getPort());
-                Ticketing ticketing = Ticketing.at("127.0.0.1:" + second.getPort() + ",127.0.0.1:" + server.getAddress().getPort()).tls(tls).build()) {
+                Ticketing ticketing = Ticketing.at("127.0.0.1:" + second.getPort() + "," + healthy).tls(tls).build()) {
             Waits.until(() -> {
                 Future<Hold> lock = Waits.inThread(() -> ticketing.lock("a", Waits.PATIENCE));
                 assertThatThrownBy(() -> lock.get(300, TimeUnit.MILLISECONDS)).isInstanceOf(TimeoutException.class);
