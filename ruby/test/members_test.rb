@@ -53,6 +53,19 @@ class MembersTest < Minitest::Test
     assert_equal [1, 0], [heir.events("release").size, former.events("connect").size]
   end
 
+  def test_a_leader_that_is_named_during_a_failing_attempt_is_dialed_again_at_once
+    clock.stop
+    leader = member.say("on connect: silence")
+    follower = server("hello flags=0")
+    made = broker([leader.address, follower.address], ready: false)
+    sessions_of(made, 1)
+    leader.event("connect")
+    follower.say("now notice #{leader.address}")
+    wait_until("the notice") { exchange_of(made).members.discovery.hint }
+    leader.say("now cut")
+    assert_equal [follower.address, leader.address], sessions_of(made, 2).map(&:address)
+  end
+
   def test_a_restricted_broker_dials_no_member
     heir = member
     leader = leader_of(heir.address)
