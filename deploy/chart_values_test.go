@@ -61,6 +61,9 @@ func TestChartJobsInheritOnlyHarmlessAnnotations(t *testing.T) {
 		{"linkerd.io/inject", "disabled", "disabled"},
 		{"sidecar.istio.io/inject", `"false"`, `"false"`},
 	} {
+		if testing.Short() && c.key != "linkerd.io/inject" {
+			continue
+		}
 		path := "metadata annotations " + c.key
 		values := fmt.Sprintf("podAnnotations: {%s: %s}", c.key, c.value)
 		pods := renderAll(t, values).pods()

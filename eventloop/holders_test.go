@@ -73,6 +73,9 @@ func TestHolderDoesNotWaitForOtherConnections(t *testing.T) {
 	holderRequests := map[string][]byte{"release": release(1, "held"), "renewal": renewal(1, "held")}
 	over(t, func(t *testing.T, start func(func(*Config, *fakeHost)) *rig) {
 		for what, request := range holderRequests {
+			if testing.Short() && what == "renewal" {
+				continue
+			}
 			r := start(silentHost(1))
 			bursts := slices.Repeat([][]byte{slices.Repeat(acquire(1, "a-key-with-a-long-name-that-fills-the-first-records"), depth)}, connections)
 			bursts[connections/2] = slices.Concat(bursts[0], request)

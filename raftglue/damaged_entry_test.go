@@ -144,6 +144,9 @@ func TestADamagedMemberCatchesUpOrFails(t *testing.T) {
 	for role := range damageScenes {
 		for _, tail := range []uint64{0, 2} {
 			for back := range sceneEntries + tail {
+				if testing.Short() && (tail == 0 || back > tail) { // keeps the uncommitted entries and the last applied one
+					continue
+				}
 				t.Run(fmt.Sprintf("%s/tail %d/entry last-%d", role, tail, back), func(t *testing.T) {
 					t.Parallel()
 					playDamageScene(t, role, tail, back)

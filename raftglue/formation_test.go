@@ -362,7 +362,7 @@ func TestEveryInterleavingFormsOneClusterOrNone(t *testing.T) {
 		{"init, abandon, two restarts", fresh(2, coordinator{at: 0}, coordinator{at: 2, abandons: true}), true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if n := len(c.s.coords); (n > 2 || n > 1 && c.forget) && !*everyOrder {
+			if n := len(c.s.coords); (n > 2 || n > 1 && (c.forget || testing.Short())) && !*everyOrder {
 				formed := walk(t, c.s, c.forget)
 				t.Logf("%d states with a cluster", formed)
 				return

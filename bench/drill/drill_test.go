@@ -73,9 +73,7 @@ func TestDrillsCatch(t *testing.T) {
 		"fifo": history.OutOfOrder, "silent": history.Silent,
 	} {
 		t.Run(fault, func(t *testing.T) {
-			if fault != "double-grant" {
-				slow.Test(t)
-			}
+			slow.Test(t)
 			t.Parallel()
 			ok, out := tryOut(t, "calm", 100, fault, func(s *settings) { s.expected = rule })
 			if !ok {

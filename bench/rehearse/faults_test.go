@@ -50,6 +50,9 @@ func freezeWithWaiters(t *testing.T, n *fleet.Node) {
 func TestDrillFollowsAFrozenLeader(t *testing.T) {
 	for _, given := range []string{"all members", "one follower"} {
 		t.Run(given, func(t *testing.T) {
+			if given == "all members" {
+				slow.TestOrRace(t)
+			}
 			target, leader, follower := threeNodes(t)
 			if given == "one follower" {
 				target.Addr, target.Others = follower.Addr, nil

@@ -38,6 +38,9 @@ func TestRecipes(t *testing.T) {
 		{"php", "reserve.php", "php --ri curl"},
 	} {
 		t.Run(recipe.file, func(t *testing.T) {
+			if recipe.interpreter == "java" {
+				slow.Test(t)
+			}
 			t.Parallel()
 			if exec.Command("sh", "-c", recipe.probe).Run() != nil {
 				t.Skipf("not installed: %q fails", recipe.probe)

@@ -129,6 +129,9 @@ func TestRecoveryGivesThePlaceBack(t *testing.T) {
 	for kind, start := range roomKinds {
 		for door, goWrong := range wrongDoors {
 			for way, arrive := range arrivals {
+				if testing.Short() && door != "open" && way != "page load" {
+					continue
+				}
 				t.Run(kind+"/"+door+"/"+way, func(t *testing.T) {
 					m := newMishap(t)
 					waiters := start(m)

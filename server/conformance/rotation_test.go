@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // statusWith returns the status of a GET with a token. Its host name is one for which even loopback needs the token.
@@ -31,6 +33,7 @@ func statusWith(t *testing.T, url, token string) int {
 
 // TestRotationAsInTheManual follows the steps of "Rotation" with clients that are forgotten, and then restarts the node.
 func TestRotationAsInTheManual(t *testing.T) {
+	slow.TestOrRace(t)
 	t.Parallel()
 	const (
 		mark, marked      = " # retired", "retired=1"

@@ -37,7 +37,7 @@ var scenarios = []scenario{
 	{name: "ended-in-creation", play: endedInCreation},
 	{name: "dead-waiters", play: deadWaiters, recipes: true, frozen: true},
 	{name: "low-lease-limit", play: lowLeaseLimit, settings: []string{"MAX_RESERVATION_LEASE=2"}},
-	{name: "long-outage", play: longOutage, recipes: true},
+	{name: "long-outage", play: longOutage, recipes: true, slow: true},
 
 	{name: "plain", play: plain},
 	{name: "failing-block", play: failingBlock},
@@ -64,7 +64,7 @@ var scenarios = []scenario{
 	{name: "ended", play: ended},
 	{name: "removed-waiter", play: removedWaiter, recipes: true},
 	{name: "lost-at-release", play: lostAtRelease},
-	{name: "expired-after-block", play: expiredAfterBlock},
+	{name: "expired-after-block", play: expiredAfterBlock, slow: true},
 	{name: "change", play: change},
 	{name: "stale-token", play: staleToken},
 	{name: "long-ids", play: longIDs},
