@@ -66,6 +66,15 @@ class MembersTest < Minitest::Test
     assert_equal [follower.address, leader.address], sessions_of(made, 2).map(&:address)
   end
 
+  def test_a_link_pauses_if_a_middleware_rejects_its_connection_to_the_leader
+    clock.stop
+    leader = member
+    rejecting = Module.new { def connect(_) = super.tap { raise "rejected" } }
+    made = broker([leader.address, server(DIE).address], ready: false, middlewares: [rejecting])
+    wait_until("resting links") { exchange_of(made).members.links.all? { _1.instance_variable_get(:@rests_until).to_f > clock.now } }
+    assert_equal 1, leader.events("connect").size
+  end
+
   def test_a_restricted_broker_dials_no_member
     heir = member
     leader = leader_of(heir.address)
