@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 func renewal(token uint64, key string) []byte {
@@ -73,7 +74,7 @@ func TestHolderDoesNotWaitForOtherConnections(t *testing.T) {
 	holderRequests := map[string][]byte{"release": release(1, "held"), "renewal": renewal(1, "held")}
 	over(t, func(t *testing.T, start func(func(*Config, *fakeHost)) *rig) {
 		for what, request := range holderRequests {
-			if testing.Short() && what == "renewal" {
+			if slow.Sampled() && what == "renewal" {
 				continue
 			}
 			r := start(silentHost(1))

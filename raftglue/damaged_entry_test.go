@@ -14,6 +14,8 @@ import (
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/segment"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 func (w *world) require(errs ...error) {
@@ -144,7 +146,7 @@ func TestADamagedMemberCatchesUpOrFails(t *testing.T) {
 	for role := range damageScenes {
 		for _, tail := range []uint64{0, 2} {
 			for back := range sceneEntries + tail {
-				if testing.Short() && (tail == 0 || back > tail) { // keeps the uncommitted entries and the last applied one
+				if slow.Sampled() && (tail == 0 || back > tail) { // keeps the uncommitted entries and the last applied one
 					continue
 				}
 				t.Run(fmt.Sprintf("%s/tail %d/entry last-%d", role, tail, back), func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/ticketing-go/ticketing/client/reservation"
 	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
 	"github.com/ticketing-go/ticketing/internal/gate/queue"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // mishap is a site whose gates can be connected to a wrong state, and then to the right one again.
@@ -129,7 +130,7 @@ func TestRecoveryGivesThePlaceBack(t *testing.T) {
 	for kind, start := range roomKinds {
 		for door, goWrong := range wrongDoors {
 			for way, arrive := range arrivals {
-				if testing.Short() && door != "open" && way != "page load" {
+				if slow.Sampled() && door != "open" && way != "page load" {
 					continue
 				}
 				t.Run(kind+"/"+door+"/"+way, func(t *testing.T) {

@@ -15,6 +15,9 @@ func Enabled() bool {
 	return os.Getenv(variable) == "1" && !testing.Short()
 }
 
+// Sampled reports whether a test may play only some of its cases: with -short, except in CI's step race.
+func Sampled() bool { return testing.Short() && os.Getenv(variable) != "race" }
+
 // TestOrRace is Test for a test that must also run in CI's step race, which otherwise runs only short tests.
 func TestOrRace(t testing.TB) {
 	t.Helper()
