@@ -124,7 +124,7 @@ class DaemonTest < Minitest::Test
   end
 
   def test_a_child_does_not_keep_a_connection_that_was_being_made
-    server = TCPServer.new("127.0.0.1", 0)
+    server = own_listener
     parent = IO.popen(["ruby", "-I", File.expand_path("../lib", __dir__), "-r", "ticketing", "-e", <<~'RUBY', server.local_address.inspect_sockaddr], "r+")
       Ticketing::TicketBroker.new(ARGV[0])
       $stdin.gets
@@ -142,7 +142,7 @@ class DaemonTest < Minitest::Test
   ensure
     Process.kill(:KILL, parent.pid) if parent # else it forks when its input ends, and both stay
     Process.kill(:KILL, child) if child&.positive?
-    [half_made, server].compact.each(&:close)
+    half_made&.close
   end
 
   # As classic Sinatra and minitest/autorun have it. A child forked there has its own end.

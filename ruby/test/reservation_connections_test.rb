@@ -10,10 +10,12 @@ class ReservationConnectionsTest < Minitest::Test
   WAITERS = 24
 
   def setup
-    certificates = keep(Certificates.new)
+    listener = own_listener
+    certificates = keep(Certificates.new("IP:#{listener.local_address.ip_address}"))
     daemon = keep(Programs::Daemon.new(HTTP_BIND: "127.0.0.1:0", **certificates.settings))
     @accepted = []
-    @client = keep(Ticketing::ReservationClient.new(relay(daemon.listener("http")), tls: certificates.authority, logger: Said.new))
+    address = relay(listener, daemon.listener("http"))
+    @client = keep(Ticketing::ReservationClient.new(address, tls: certificates.authority, logger: Said.new))
     @client.create(keys: "taken", lease: 900)
   end
 
@@ -73,8 +75,7 @@ class ReservationConnectionsTest < Minitest::Test
   end
 
   # Returns the address of a relay to +target+. Its threads end with their connections, or with the test.
-  def relay(target)
-    listener = keep(TCPServer.new("127.0.0.1", 0))
+  def relay(listener, target)
     in_thread do
       loop do
         near = keep(listener.accept)

@@ -18,7 +18,7 @@ class ReservationRetriesTest < Minitest::Test
   # Serves one response per connection, and returns the address. :drop closes the connection, and :hang keeps it open.
   # :success is the success that fits the request, for calls whose real timeout is short enough to add attempts under load.
   def serve(*responses)
-    listener = keep(TCPServer.new("127.0.0.1", 0))
+    listener = own_listener
     in_thread { responses.each { |response| respond(keep(listener.accept), *response) } }
     listener.local_address.inspect_sockaddr
   end
@@ -94,7 +94,7 @@ class ReservationRetriesTest < Minitest::Test
   end
 
   def test_a_response_that_is_cut_in_its_header_is_retried
-    listener = keep(TCPServer.new("127.0.0.1", 0))
+    listener = own_listener
     in_thread do
       ["HTTP/1.", "HTTP/1.1 200 OK\r\nDate: Mon"].each do |fragment|
         socket = keep(listener.accept)

@@ -800,7 +800,7 @@ class NameTest < Minitest::Test
   end
 
   def test_03_an_address_that_never_answers_leaves_time_for_the_next
-    server = keep(TCPServer.new("127.0.0.1", 0))
+    server = own_listener
     addresses = [silent, silent, server.local_address]
     clock.run(10)
     Addrinfo.stub(:getaddrinfo, addresses) { open("name:1", 60) }
@@ -808,7 +808,7 @@ class NameTest < Minitest::Test
   end
 
   def test_03_falls_back_to_ipv4_without_ipv6_sockets
-    server = keep(TCPServer.new("127.0.0.1", 0))
+    server = own_listener
     sockets = {Socket::PF_INET => Socket.new(:INET, :STREAM)}
     Addrinfo.stub(:getaddrinfo, [Addrinfo.tcp("::1", server.addr[1]), server.local_address]) do
       Socket.stub(:new, ->(family, _) { sockets[family] || raise(Errno::EAFNOSUPPORT) }) { open("name:1", 30) }

@@ -12,6 +12,7 @@ require "timeout"
 require "json"
 require "net/http"
 require "open3"
+require "securerandom"
 require "tmpdir"
 require_relative "virtual_clock"
 
@@ -30,6 +31,14 @@ module Programs
       Minitest.after_run { FileUtils.remove_entry(dir) }
       system("go", "build", "-o", "#{dir}/", *PACKAGES, chdir: ROOT) || abort("the programs for the tests could not be built")
     end
+  end
+
+  # Returns a loopback address for one scripted server. On 127.0.0.1 it could get the port of a server that another test has stopped, and
+  # with it the connections of that test's clients. Only Linux has the other addresses.
+  def self.own_host
+    return "127.0.0.1" unless RUBY_PLATFORM.include?("linux")
+
+    [127, *Array.new(3) { SecureRandom.rand(2..254) }].join(".")
   end
 
   # A program whose output is read line by line.
@@ -163,7 +172,7 @@ module Programs
   # The server of client/faulty: see there for its scripts.
   class Faulty < Running
     def initialize(token: "", places: false)
-      super("faulty", "-token", token)
+      super("faulty", "-bind", "#{Programs.own_host}:0", "-token", token)
       @writing = Mutex.new
       @written = 0
       say "places on" if places
@@ -256,6 +265,8 @@ class Minitest::Test
       yield
     end)
   end
+
+  def own_listener = keep(TCPServer.new(Programs.own_host, 0))
 
   def exchange_of(broker)
     broker.instance_variable_get(:@exchange)
