@@ -168,4 +168,11 @@ func (l *line) keys(set locktable.KeySet) {
 	l.b = append(l.b, ']')
 }
 
+func (l *line) gap(from, to uint64) {
+	l.begin(Gap, 0)
+	l.number("from", from)
+	l.number("next", to)
+	l.end()
+}
+
 func (l *line) end() { l.b = append(l.b, '}', '\n') }

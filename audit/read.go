@@ -128,7 +128,10 @@ func sameEvent(a, b string) bool {
 }
 
 // span is a stretch of places, both ends included.
-type span struct{ from, to uint64 }
+type span struct {
+	from, to uint64
+	afterGap bool // a file that stops among the ends before from does not close that gap
+}
 
 // covered finds the stretches that a file tells all of.
 func covered(path string) (list []span, err error) {
@@ -142,7 +145,7 @@ func covered(path string) (list []span, err error) {
 	}
 	defer s.file.Close()
 	if first.Next > 0 {
-		list = []span{{2 * first.Next, 2 * first.Next}}
+		list = []span{{from: 2 * first.Next, to: 2 * first.Next}}
 	}
 	for ; !s.done && err == nil; err = s.advance() {
 		at := s.next.place()
@@ -151,9 +154,9 @@ func covered(path string) (list []span, err error) {
 			if n >= 0 {
 				list[n].to = min(list[n].to, 2*s.next.From-1)
 			}
-			list = append(list, span{at + 1, at + 1})
+			list = append(list, span{from: at + 1, to: at + 1, afterGap: true})
 		case n < 0: // the file may begin amid the ends at this position
-			list = append(list, span{at | 1, at | 1})
+			list = append(list, span{from: at | 1, to: at | 1})
 		default:
 			list[n].to = max(at, list[n].to)
 		}
@@ -223,7 +226,7 @@ func join(list []span) (joined []span) {
 		return 0
 	})
 	for _, s := range list {
-		if n := len(joined) - 1; n >= 0 && s.from <= joined[n].to+1 {
+		if n := len(joined) - 1; n >= 0 && (s.from <= joined[n].to || (s.from == joined[n].to+1 && !s.afterGap)) {
 			joined[n].to = max(joined[n].to, s.to)
 			continue
 		}

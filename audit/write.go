@@ -125,24 +125,24 @@ func (l *Log) stop() {
 // gap says in the file that something is missing: grants if to is above from, and maybe ends.
 func (l *Log) gap(from, to uint64) {
 	l.open()
+	l.flush() // a file that this begins needs the previous gapAt
 	if to > from {
 		l.gaps.Add(1)
 	}
-	l.out.begin(Gap, 0)
-	l.out.number("from", from)
-	l.out.number("next", to)
-	l.out.end()
+	l.out.gap(from, to)
 	if to > l.seen.position { // else the ends that are written at this position stay known
 		l.seen = resume{position: to}
 	}
+	l.seen.gapAt = to
 }
 
 // resume is how far the audit of this domain has come: everything below a position is written, and these ends at it.
 type resume struct {
 	position  uint64
-	tokens    map[uint64]bool // nil once something new has come
+	tokens    map[uint64]bool // nil after a new grant; a new end may precede them, if an earlier file has it
 	seq       uint64          // of the last semaphore change at position, if any
 	waiterSeq uint64          // likewise, of the last waiter event
+	gapAt     uint64          // the position of the last gap, at which ends may be missing
 	stopped   bool            // the last line is a Stop
 }
 
@@ -155,9 +155,8 @@ func (l *Log) known(position, token uint64, grant bool) bool {
 	}
 	s.position = position
 	if grant { // ends come before the grant at their position
-		s.position = token + 1
+		s.position, s.tokens = token+1, nil
 	}
-	s.tokens = nil
 	return false
 }
 
@@ -209,6 +208,9 @@ func (l *Log) begin(domain string, goesOnAt uint64) {
 	first.text("domain", []byte(domain))
 	first.number("next", goesOnAt)
 	first.end()
+	if goesOnAt != 0 && goesOnAt == l.seen.gapAt { // otherwise the file would vouch for the ends that the gap has lost
+		first.gap(goesOnAt, goesOnAt)
+	}
 	if _, err := file.Write(first.b); err != nil {
 		l.complain(errors.Join(err, file.Close(), os.Remove(name)))
 		return
@@ -223,7 +225,8 @@ func (l *Log) flush() {
 	}
 	b := l.out.b
 	l.out.b = l.out.b[:0]
-	if l.file == nil || l.size+int64(len(b)) > maxFileBytes {
+	restarts := bytes.HasPrefix(b, []byte(`{"event":"`+Restart)) // it may skip tokens, which only one file can show
+	if l.file == nil || (l.size+int64(len(b)) > maxFileBytes && !restarts) {
 		goesOnAt := uint64(0)
 		if l.file != nil {
 			l.sync()
@@ -233,15 +236,13 @@ func (l *Log) flush() {
 		l.begin(l.domain(), goesOnAt)
 	}
 	if l.missing != 0 && l.file != nil {
-		note := line{}
-		note.begin(Gap, 0)
-		note.number("from", l.missing)
-		if len(b) == 0 { // nothing has happened since
-			note.number("next", l.seen.position)
-		} else {
-			note.number("next", positionOf(b))
+		to := l.seen.position // if nothing has happened since
+		if len(b) > 0 {
+			to = positionOf(b)
 		}
-		note.end()
+		l.seen.gapAt = max(l.seen.gapAt, to)
+		note := line{}
+		note.gap(l.missing, to)
 		b = append(note.b, b...)
 	}
 	err := errNoFile
