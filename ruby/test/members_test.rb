@@ -17,6 +17,7 @@ module NamedMembers
   def member = server.tap { |made| made.say("hello key=#{made.address}") }
   def roster_of(made) = made.instance_variable_get(:@config).roster
   def learned_by(made) = exchange_of(made).then { |exchange| exchange.exclusively { exchange.members.links.map(&:address) } }
+  def resting_links(made) = exchange_of(made).members.links.count { _1.instance_variable_get(:@rests_until).to_f > clock.now }
 
   # Tells the open connections of a change, and waits until the broker knows it.
   def name_members(leader, made, *addresses)
@@ -71,8 +72,26 @@ class MembersTest < Minitest::Test
     leader = member
     rejecting = Module.new { def connect(_) = super.tap { raise "rejected" } }
     made = broker([leader.address, server(DIE).address], ready: false, middlewares: [rejecting])
-    wait_until("resting links") { exchange_of(made).members.links.all? { _1.instance_variable_get(:@rests_until).to_f > clock.now } }
+    wait_until("resting links") { resting_links(made) == 2 }
     assert_equal 1, leader.events("connect").size
+  end
+
+  def test_two_links_to_one_leader_do_not_end_each_others_pause
+    clock.stop
+    leader = member
+    turns = Queue.new([:first])
+    rejecting = Module.new do
+      define_method(:connect) do |address, &dial|
+        turns.pop
+        super(address, &dial)
+        raise "rejected"
+      end
+    end
+    made = broker([leader.address], ready: false, middlewares: [rejecting])
+    wait_until("the first link's pause") { resting_links(made) == 1 }
+    turns.close
+    wait_until("resting links") { resting_links(made) == 2 }
+    assert_equal 2, leader.events("connect").size
   end
 
   def test_a_restricted_broker_dials_no_member
