@@ -5,11 +5,12 @@ import os
 import subprocess
 import sys
 from concurrent.futures import Future
-from contextlib import asynccontextmanager, contextmanager
+from contextlib import asynccontextmanager, closing, contextmanager
 from functools import partial, wraps
 
 import pytest
 from conftest import PATIENCE
+from django.utils.functional import SimpleLazyObject
 
 
 async def coroutine():
@@ -30,6 +31,8 @@ class Job:
 
 
 class Awaitable:
+    """Like `flask.g` or a Tortoise row, it is a finished result although it can be awaited."""
+
     def __await__(self):
         pytest.fail("the body has run")
 
@@ -48,9 +51,6 @@ def test_a_deferred_body_is_rejected_at_once(client, function):
     "function",
     [
         *map(wrapped, (coroutine, async_generator, generator)),
-        lambda: coroutine(),
-        partial(wrapped(coroutine)),
-        Awaitable,
         contextmanager(generator),
         asynccontextmanager(async_generator),
     ],
@@ -62,38 +62,82 @@ def test_one_behind_another_decorator_is_rejected_at_its_call(client, function):
     assert client.lookup("a") == {"a": "free"}
 
 
-def test_a_task_is_rejected_and_never_runs(client):
-    tasks = []
+class Unhashable(type):
+    __hash__ = None
 
-    @client.hold(keys="a")
-    def start():
-        tasks.append(asyncio.create_task(coroutine()))
-        return tasks[0]
 
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize(
+    "result", [Awaitable(), Future(), generator(), async_generator(), (n for n in ()), Unhashable("Row", (), {})()]
+)
+def test_the_result_of_a_plain_function_is_returned(client, caplog, result):
+    assert client.hold(keys="a")(lambda: result)() is result
+    assert not caplog.records
+
+
+@pytest.mark.filterwarnings("error")
+def test_a_returned_task_goes_on(client):
     async def main():
-        with pytest.raises(TypeError, match="would run after the release"):
-            start()
-        await asyncio.wait(tasks)
+        shared = asyncio.create_task(asyncio.sleep(0, 7))
+        assert await client.hold(keys="a")(lambda: shared)() == 7
 
     asyncio.run(main())
-    assert tasks[0].cancelled()
 
 
-@pytest.mark.parametrize("result", [generator(), async_generator(), (n for n in ()), Future()])
-def test_a_lazy_result_that_may_need_no_key_is_returned_with_a_warning(client, result):
-    with pytest.warns(RuntimeWarning, match="runs without keys") as warned:
-        assert client.hold(keys="a")(lambda: result)() is result
-    assert warned[0].filename == __file__
+def test_a_lazy_object_of_django_is_not_evaluated(client):
+    lazy = SimpleLazyObject(lambda: pytest.fail("it was evaluated"))
+
+    async def awaited():
+        return lazy
+
+    for function in lambda: lazy, wrapped(awaited, asyncio.run):
+        assert client.hold(keys="a")(function)() is lazy
 
 
-@pytest.mark.filterwarnings("error::RuntimeWarning")
-def test_a_finished_future_is_a_result(client):
-    async def main():
-        for future in Future(), asyncio.Future():
-            future.set_result(7)
-            assert client.hold(keys="a")(lambda future=future: future)().result() == 7
+async def send_receipt():
+    return "sent"
 
-    asyncio.run(main())
+
+@pytest.mark.parametrize("function", [lambda: send_receipt(), partial(wrapped(send_receipt))])
+def test_the_coroutine_of_another_function_is_returned_with_a_warning(client, function):
+    with pytest.warns(RuntimeWarning, match="send_receipt will run after the release") as warned:
+        receipt = client.hold(keys="a")(function)()
+    assert [warning.filename for warning in warned] == [__file__]
+    assert asyncio.run(receipt) == "sent"
+
+
+@pytest.mark.filterwarnings("error")
+def test_the_warning_is_logged_if_warnings_are_errors(client, caplog):
+    receipt = client.hold(keys="a")(lambda: send_receipt())()
+    assert "send_receipt will run after the release" in caplog.text
+    assert asyncio.run(receipt) == "sent"
+
+
+def test_a_body_that_another_decorator_has_started_is_not_rejected(client):
+    def sell():
+        yield client.lookup("a")["a"]
+
+    async def sell_async():
+        yield client.lookup("a")["a"]
+
+    def advance(body):
+        states.append(next(body))
+        return body
+
+    def advance_async(body):
+        states.append(loop.run_until_complete(anext(body)))
+        return body
+
+    def exhaust(body):
+        states.extend(body)
+        return body
+
+    states = []
+    with closing(asyncio.new_event_loop()) as loop:
+        functions = wrapped(sell, advance), wrapped(sell_async, advance_async), wrapped(sell, exhaust)
+        bodies = [client.hold(keys="a")(function)() for function in functions]
+        loop.run_until_complete(bodies[1].aclose())
+    assert states == ["held"] * 3
 
 
 DJANGO_VIEWS = """
@@ -144,7 +188,6 @@ def test_an_async_view_of_django_is_rejected():
     subprocess.run([sys.executable, "-B", "-c", DJANGO_VIEWS], env=environment, timeout=PATIENCE, check=True)
 
 
-@pytest.mark.filterwarnings("ignore:the hold of")
 def test_a_body_that_runs_during_the_call_is_held(client):
     def yields_states():
         yield from client.lookup("a").values()

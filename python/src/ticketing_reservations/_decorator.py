@@ -1,13 +1,16 @@
-"""Keeps the blocking `hold` from decorating a function whose work would run only after the release."""
+"""Keeps the blocking `hold` from decorating a function whose body would run only after the release."""
 
-import asyncio
 import inspect
 import warnings
 from collections.abc import Callable
-from concurrent.futures import Future
 from contextlib import _GeneratorContextManagerBase
-from functools import wraps
+from functools import partial, wraps
+from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import Any
+
+from ._transport import log
+
+_FRAMES = {CoroutineType: "cr_frame", GeneratorType: "gi_frame", AsyncGeneratorType: "ag_frame"}
 
 
 def _defers_body(function: object) -> bool:
@@ -15,56 +18,58 @@ def _defers_body(function: object) -> bool:
     return any(test(function) or test(type(function).__call__) for test in tests)
 
 
-def _name(function: object) -> str:
-    return getattr(function, "__qualname__", type(function).__qualname__)
+def _dispatches_async_view(function: object) -> bool:
+    """Recognize Django's `as_view()`, and `dispatch` under `method_decorator`. Both return the handler's coroutine."""
+    view = getattr(function, "view_class", None)
+    if isinstance(function, partial) and getattr(function, "__name__", None) == "dispatch":
+        view = getattr(function.func, "__self__", None)
+    return getattr(view, "view_is_async", None) is True
 
 
 def _error(function: object) -> TypeError:
+    name = getattr(function, "__qualname__", type(function).__qualname__)
     return TypeError(
-        f"the blocking hold cannot decorate {_name(function)}, whose work would run after the release; "
+        f"the blocking hold cannot decorate {name}, whose body would run after the release; "
         "use `with client.hold(...)` inside a generator, and AsyncClient's `async with` inside an `async def`"
     )
 
 
-def _pending_code(result: object) -> object:
-    """Return the code that a generator or a `contextmanager` has yet to run."""
-    if isinstance(result, _GeneratorContextManagerBase):
+def _warn(name: str) -> None:
+    """Log the warning if a filter makes it an error, because a caller who retries would repeat the finished work."""
+    advice = "if it needs the keys, use AsyncClient's `async with` inside it"
+    try:
+        warnings.warn(f"{name} will run after the release; {advice}", RuntimeWarning, stacklevel=4)
+    except RuntimeWarning as warning:
+        log.warning("%s", warning)
+
+
+def _is_unstarted(result: Any, body: Any) -> bool:
+    """Tell whether `result` has yet to begin the code `body`. `isinstance` would evaluate Django's lazy objects."""
+    if issubclass(type(result), _GeneratorContextManagerBase):
         result = result.gen
-    if inspect.isasyncgen(result):
-        return result.ag_code
-    return result.gi_code if inspect.isgenerator(result) else None
-
-
-def _check_result(function: Callable[..., Any], result: object) -> None:
-    """Reject an awaitable or the function's own body. Any other lazy result may need no key, so it gets a warning."""
-    if isinstance(result, asyncio.Future | Future) and result.done():
-        return
-    if isinstance(result, asyncio.Future):
-        result.cancel()
-    if inspect.iscoroutine(result):
-        result.close()
-    code = _pending_code(result)
-    is_body = code is not None and code is getattr(inspect.unwrap(function), "__code__", None)
-    if is_body or inspect.isawaitable(result):
-        raise _error(function)
-    if code is not None or isinstance(result, Future):
-        message = f"the hold of {_name(function)} has ended before its {type(result).__name__}, which runs without keys"
-        warnings.warn(message, RuntimeWarning, stacklevel=4)
+    frame = next((getattr(result, name) for kind, name in _FRAMES.items() if type(result) is kind), None)
+    return frame is not None and frame.f_code is body and frame.f_lineno == body.co_firstlineno
 
 
 def checked(function: Callable[..., Any]) -> Callable[..., Any]:
-    """Return a function that does its work when it is called, or raise TypeError.
+    """Return a function that runs its body when it is called, or raise TypeError.
 
-    A plain function may return a coroutine, as Django's `dispatch` does, or run one to its end, as `async_to_sync`
-    does. Only its result shows which.
+    Another decorator may run the body to its end, as `async_to_sync` does. Only its result shows whether it has.
+    Any other result is the caller's, and is returned untouched.
     """
-    if _defers_body(function):
+    if _defers_body(function) or _dispatches_async_view(function):
         raise _error(function)
+    body = getattr(inspect.unwrap(function), "__code__", None)
 
     @wraps(function)
     def call(*arguments: object, **options: object) -> object:
         result = function(*arguments, **options)
-        _check_result(function, result)
+        if _is_unstarted(result, body):
+            if type(result) is CoroutineType:
+                result.close()
+            raise _error(function)
+        if type(result) is CoroutineType:
+            _warn(result.__qualname__)
         return result
 
     return call
