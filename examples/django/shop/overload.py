@@ -8,15 +8,15 @@ from functools import cache
 from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
 from django.template.loader import render_to_string
-from ticketing_reservations import TicketingError
 
-from .carts import ticketing
-
-LATE_SECONDS = 1
+LATE_SECONDS = 10  # of the buyers' patience of 20 s; the rest is for the permit and the order
+EARLY_SECONDS = 1  # how far the proxy's clock may be ahead without a warning
+WARNING_INTERVAL_SECONDS = 60
 STAMP = re.compile(r"(?:t=)?(\d{10})\.?(\d*)")  # a Unix time in seconds, milliseconds or microseconds
 TOO_MANY = "Too many buyers are ahead of you. Reload this page in {} s to try again."
 
 log = logging.getLogger(__name__)
+next_warning = 0.0
 
 
 def refuse_late_checkouts(shop: WSGIApplication) -> WSGIApplication:
@@ -25,7 +25,9 @@ def refuse_late_checkouts(shop: WSGIApplication) -> WSGIApplication:
     headers = {"Content-Type": "text/html; charset=utf-8", "Content-Length": str(len(page)), "Retry-After": "1"}
 
     def application(environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
-        if environ["PATH_INFO"].endswith("/checkout") and is_too_late(seconds_queued(environ)):
+        seconds = seconds_queued(environ) if environ["PATH_INFO"].endswith("/checkout") else 0
+        if seconds > LATE_SECONDS:
+            warn_of_refusal(seconds)
             start_response("503 Service Unavailable", list(headers.items()))
             return [page]
         return shop(environ, start_response)
@@ -33,26 +35,18 @@ def refuse_late_checkouts(shop: WSGIApplication) -> WSGIApplication:
     return application
 
 
-def is_too_late(seconds: float) -> bool:
-    """A checkout that has waited n > 1 seconds for a thread is too late, unless under 1/n of the permits are in use.
-
-    The exception keeps the shop selling if the proxy's clock is behind. One free permit is not enough for it,
-    because a shop with no more threads than permits always has one.
-    """
-    lateness = seconds / LATE_SECONDS
-    if lateness <= 1:
-        return False
-    try:
-        permits = ticketing.semaphore("standing")
-    except TicketingError:  # the checkout reports it
-        return False
-    return permits.inside + permits.waiting >= permits.capacity / lateness
+def warn_of_refusal(seconds: float) -> None:
+    global next_warning
+    if time.monotonic() >= next_warning:
+        next_warning = time.monotonic() + WARNING_INTERVAL_SECONDS
+        advice = "if the shop is not busy, compare its clock with the proxy's"
+        log.warning("refusing checkouts: X-Request-Start is %.1f s old; %s", seconds, advice)
 
 
 def seconds_queued(environ: WSGIEnvironment) -> float:
     stamp = STAMP.fullmatch(environ.get("HTTP_X_REQUEST_START", ""))
     seconds = time.time() - float(".".join(stamp.groups())) if stamp else None
-    if seconds is None or seconds < -LATE_SECONDS:
+    if seconds is None or seconds < -EARLY_SECONDS:
         warn_once()
         return 0
     return seconds
