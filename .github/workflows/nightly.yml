@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 300
     container:
       # The tests install Debian packages, and create network and mount namespaces as root.
-      image: golang:1.26-bookworm
+      image: golang:1.26.8-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v6

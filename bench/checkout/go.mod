@@ -2,6 +2,8 @@ module github.com/ticketing-go/ticketing/bench/checkout
 
 go 1.26.0
 
+toolchain go1.26.8
+
 require (
 	github.com/go-redsync/redsync/v4 v4.18.1
 	github.com/go-sql-driver/mysql v1.11.0

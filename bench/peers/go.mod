@@ -2,6 +2,8 @@ module github.com/ticketing-go/ticketing/bench/peers
 
 go 1.26.0
 
+toolchain go1.26.8
+
 require (
 	github.com/bsm/redislock v0.9.4
 	github.com/go-zookeeper/zk v1.0.4

@@ -2,6 +2,8 @@ module github.com/ticketing-go/ticketing/examples/shop
 
 go 1.26.0
 
+toolchain go1.26.8
+
 replace github.com/ticketing-go/ticketing => ../..
 
 require (
