@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -55,6 +56,7 @@ func TestPackage(t *testing.T) {
 	if err := markdown.CheckLinks(filepath.Join(dir, "extracted/usr/share/doc/ticketing"), ".."); err != nil {
 		t.Errorf("in the Debian package: %v", err)
 	}
+	checkInstalledSize(t, filepath.Join(dir, deb("1.0.0")))
 	checkProxyFiles(t, filepath.Join(dir, "extracted/usr/share/ticketing"))
 	checkNotices(t, filepath.Join(dir, "extracted/usr/share/doc/ticketing/copyright"),
 		filepath.Join(dir, "extracted/usr/bin/ticketingd"), filepath.Join(dir, "extracted/usr/bin/ticketing"))
@@ -114,6 +116,24 @@ func checkProxyFiles(t *testing.T, dir string) {
 	t.Helper()
 	run(t, "diff", "--recursive", "--exclude=e2e", "--exclude=README.md", "gate", filepath.Join(dir, "gate"))
 	run(t, "diff", "woocommerce/ticketing-gate.php", filepath.Join(dir, "woocommerce"))
+}
+
+// checkInstalledSize requires that a package's size follows from its files alone, and so not from the builder's file system.
+func checkInstalledSize(t *testing.T, path string) {
+	t.Helper()
+	const bytesPerKiB = 1024
+	want := 0
+	files := regexp.MustCompile(`(?m)^-\S+ \S+ +(\d+) .* \./usr/`)
+	for _, file := range files.FindAllStringSubmatch(run(t, "dpkg-deb", "--contents", path), -1) {
+		size, err := strconv.Atoi(file[1])
+		if err != nil {
+			t.Fatal(err)
+		}
+		want += (size + bytesPerKiB - 1) / bytesPerKiB
+	}
+	if got := strings.TrimSpace(run(t, "dpkg-deb", "--field", path, "Installed-Size")); got != strconv.Itoa(want) {
+		t.Errorf("Installed-Size is %s, and the files take %d KiB", got, want)
+	}
 }
 
 func deb(version string) string { return "ticketing_" + version + "_" + runtime.GOARCH + ".deb" }
