@@ -15,7 +15,10 @@ import (
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
-const alertsFile = "../deploy/alerts.yml"
+const (
+	alertsFile = "../deploy/alerts.yml"
+	casesFile  = "../deploy/alerts_test.yml"
+)
 
 func text(t *testing.T, path string) string {
 	t.Helper()
@@ -69,7 +72,7 @@ func TestDeployedMetricsExist(t *testing.T) {
 			known[metricPrefix+m.name+suffix] = true
 		}
 	}
-	for _, file := range []string{alertsFile, "../deploy/alerts_test.yml", "../deploy/grafana.json"} {
+	for _, file := range []string{alertsFile, casesFile, "../deploy/grafana.json"} {
 		names := regexp.MustCompile(`\bticketing_[a-z0-9_]+`).FindAllString(text(t, file), -1)
 		for _, name := range names {
 			if !known[name] && !strings.HasPrefix(name, "ticketing_gate_") { // package cli checks those against a running gate
@@ -93,25 +96,57 @@ func promtool(t *testing.T, args ...string) {
 }
 
 func TestAlertsFire(t *testing.T) {
-	cases := "../deploy/alerts_test.yml"
+	files := []string{casesFile}
 	if !slow.Enabled() {
-		cases = withoutLongCases(t, cases)
+		files = splitCases(t)
 	}
-	promtool(t, "test", "rules", cases)
+	promtool(t, append([]string{"test", "rules"}, files...)...)
 }
 
-// withoutLongCases returns the path of a copy of promtool's cases that lacks those which evaluate the rules for ten minutes or more.
-func withoutLongCases(t *testing.T, path string) string {
-	const separator = "\n  - name: "
-	cases := strings.Split(text(t, path), separator)
-	cases = slices.DeleteFunc(cases, regexp.MustCompile(`eval_time: (\d+h|\d\dm)`).MatchString)
-	dir := t.TempDir()
-	for name, content := range map[string]string{"cases.yml": strings.Join(cases, separator), "alerts.yml": text(t, "../deploy/alerts.yml")} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
+func TestTheShortFormNamesEveryAlert(t *testing.T) {
+	var named []string
+	for _, path := range splitCases(t) {
+		named = append(named, regexp.MustCompile(`Ticketing\w+`).FindAllString(text(t, path), -1)...)
+	}
+	for _, a := range alerts(t) {
+		if !slices.Contains(named, a.name) {
+			t.Errorf("%s has no case for %s that ends within an hour", casesFile, a.name)
 		}
 	}
-	return filepath.Join(dir, "cases.yml")
+}
+
+// splitCases writes each of promtool's cases to a file of its own, beside the rules that it can fire, and returns the paths. promtool
+// would otherwise spend most of its time on rules that have no input. Cases that evaluate the rules for hours are left out.
+func splitCases(t *testing.T) (paths []string) {
+	const separator = "\n  - name: "
+	header, rest, _ := strings.Cut(text(t, casesFile), separator)
+	cases := slices.DeleteFunc(strings.Split(rest, separator), regexp.MustCompile(`eval_time: \d+h`).MatchString)
+	for _, c := range cases {
+		dir := t.TempDir()
+		for name, content := range map[string]string{"case.yml": header + separator + c, "alerts.yml": rulesFor(t, c)} {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		paths = append(paths, filepath.Join(dir, "case.yml"))
+	}
+	return paths
+}
+
+// rulesFor returns the file of rules without those that read none of a case's series.
+func rulesFor(t *testing.T, promtoolCase string) string {
+	words := []string{`absent\w*`, "vector"} // these functions need no input
+	for _, series := range regexp.MustCompile(`series: '(\w+)`).FindAllStringSubmatch(promtoolCase, -1) {
+		words = append(words, series[1])
+	}
+	canFire := regexp.MustCompile(`\b(` + strings.Join(words, "|") + `)\b`)
+	rules := regexp.MustCompile(`(?m)^ {6}- alert: .*\n( {8}.*\n)+`)
+	return rules.ReplaceAllStringFunc(text(t, alertsFile), func(rule string) string {
+		if canFire.MatchString(rule) {
+			return rule
+		}
+		return ""
+	})
 }
 
 func TestGrafanaQueries(t *testing.T) {
