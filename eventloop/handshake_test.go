@@ -74,21 +74,22 @@ func TestForm(t *testing.T) {
 	})
 }
 
-// hastenHandshakes backdates the unfinished handshakes, and returns how long after their accept they end. The long form waits in full.
+// hastenHandshakes backdates the unfinished handshakes, and returns how long after their accept they must end. The long form waits in
+// full. It only moves timers that the loop has set, and does not use authTimeout, so that a fault in either still fails the tests.
 func (r *rig) hastenHandshakes() time.Duration {
+	const promised, skipped = 10 * time.Second, 7 * time.Second
 	if slow.Enabled() {
-		return authTimeout
+		return promised
 	}
-	const limit = 3 * time.Second
 	r.e.onLoops(func(l *loop) {
-		for _, p := range l.places {
-			if p.s != nil && (p.s.state == opening || p.s.state == greeted) {
-				p.s.opened -= authTimeout - limit
-				l.wheel.add(p.s, p.s.opened+authTimeout)
+		for _, s := range l.sessions() {
+			if s.state < authenticated && s.tick != 0 {
+				s.opened -= skipped
+				l.wheel.add(s, time.Duration(s.tick)*tickPeriod-skipped)
 			}
 		}
 	})
-	return limit
+	return promised - skipped
 }
 
 // Accept to the end of authentication takes 10 s at most, however the client spends them; then the end, without a byte.

@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ticketing-go/ticketing/codec"
-	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 func renewal(token uint64, key string) []byte {
@@ -74,9 +73,6 @@ func TestHolderDoesNotWaitForOtherConnections(t *testing.T) {
 	holderRequests := map[string][]byte{"release": release(1, "held"), "renewal": renewal(1, "held")}
 	over(t, func(t *testing.T, start func(func(*Config, *fakeHost)) *rig) {
 		for what, request := range holderRequests {
-			if slow.Sampled() && what == "renewal" {
-				continue
-			}
 			r := start(silentHost(1))
 			bursts := slices.Repeat([][]byte{slices.Repeat(acquire(1, "a-key-with-a-long-name-that-fills-the-first-records"), depth)}, connections)
 			bursts[connections/2] = slices.Concat(bursts[0], request)
