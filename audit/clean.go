@@ -8,6 +8,22 @@ import (
 // cleanPeriod is between two looks for files that are too old.
 const cleanPeriod = time.Hour
 
+// rotateIfOld begins a file for a new grant after a tenth of keep, so that the current one can expire. It must begin with a grant,
+// because a start reads only the last file. Under a size limit, trim would delete files that still fit.
+func (l *Log) rotateIfOld(token uint64) {
+	expires := l.keep != 0 && l.limit.bytes.Load() == 0 && !l.begun.IsZero()
+	if !expires || token < l.seen.position || time.Since(l.begun) <= l.keep/10 {
+		return
+	}
+	l.flush()
+	l.sync()
+	old := l.file
+	l.begin(l.domain(), token)
+	if l.file != old { // otherwise no file could be made, and the old one goes on
+		_ = old.Close() // sync has reported any error
+	}
+}
+
 // clean deletes files in which nothing was written for longer than keep, and has the server's log name each. The one that is
 // being written stays, however old it is.
 func (l *Log) clean() {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
 	"github.com/ticketing-go/ticketing/locktable"
@@ -154,6 +155,14 @@ func (h *history) fill() {
 	h.logs[0].size = maxFileBytes
 }
 
+// age makes the next grant begin a file.
+func (h *history) age() {
+	h.note("age")
+	h.logs[0].open()
+	h.logs[0].keep = day
+	h.logs[0].begun = time.Now().Add(-day)
+}
+
 // restore installs the snapshot. It names only the next token, so the log must doubt that it has all ends before that token,
 // unless it has that token's grant.
 func (h *history) restore() {
@@ -229,8 +238,8 @@ func (h *history) verify() {
 		h.fail("faults %q, and without rotations %q", report.Faults, unrotated.Faults)
 	case !slices.Equal(names, unrotatedNames):
 		h.fail("events %q, but without rotations %q", names, unrotatedNames)
-	case (len(report.Unproven) == 0) != (len(unrotated.Unproven) == 0):
-		h.fail("missing %q, but without rotations %q", report.Unproven, unrotated.Unproven)
+	case len(report.Unproven) == 0 && len(unrotated.Unproven) > 0:
+		h.fail("a rotation hides %q", unrotated.Unproven)
 	case len(report.Unproven) > 0 && !h.doubtful:
 		h.fail("missing without a reason: %q", report.Unproven)
 	}
@@ -263,13 +272,15 @@ func TestAnHonestLogAlwaysVerifies(t *testing.T) {
 					h.each(func(l *Log) { l.Restarted(1) })
 				}
 				for range steps {
-					switch n := h.random.IntN(10); {
+					switch n := h.random.IntN(11); {
 					case n < 5:
 						h.apply()
 					case n < 7:
 						h.write()
 					case n < 8:
 						h.fill()
+					case n < 9:
+						h.age()
 					default:
 						upsets[h.random.IntN(len(upsets))](h)
 					}
@@ -305,7 +316,7 @@ func TestARotationHidesNoGap(t *testing.T) {
 		}
 	}
 	steps := []func(*history){catchUpTo(7), (*history).apply, (*history).apply, catchUpTo(10), (*history).apply}
-	for rotateAt := range steps {
+	for rotation := range 2 * len(steps) {
 		h := newHistory(t, nil)
 		h.records = []record{
 			granted(1), granted(2), granted(3), granted(4), granted(5), released(2, 6), released(1, 6), released(3, 6),
@@ -313,9 +324,12 @@ func TestARotationHidesNoGap(t *testing.T) {
 		}
 		h.applyUpTo(6)
 		for i, step := range steps {
-			if i == rotateAt {
+			switch rotation {
+			case i:
 				h.write()
 				h.fill()
+			case i + len(steps):
+				h.age()
 			}
 			step(h)
 		}

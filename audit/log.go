@@ -24,6 +24,7 @@ const (
 	syncPeriod        = time.Second
 	// complainPeriod is between two lines in the server's log about a disk that fails.
 	complainPeriod = time.Minute
+	nameLayout     = "audit-20060102T150405.000000.jsonl" // of a file, by the time at which it was begun
 )
 
 type block [waitingBlockBytes]byte
@@ -70,6 +71,7 @@ type Log struct {
 
 	// The writer's:
 	file    *os.File
+	begun   time.Time // when the file was begun, or that was last tried; zero: unknown
 	size    int64
 	dirty   bool
 	out     line

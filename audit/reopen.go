@@ -4,7 +4,9 @@ import (
 	"errors"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/ticketing-go/ticketing/internal/input"
 )
@@ -33,6 +35,7 @@ func (l *Log) reopen(path, domain string) error {
 		return errors.Join(err, file.Close())
 	}
 	l.file, l.size = file, size
+	l.begun, _ = time.Parse(nameLayout, filepath.Base(path)) // a renamed file has no age
 	return nil
 }
 

@@ -45,6 +45,7 @@ func (l *Log) event(in *reader) {
 		token, micros, waited, serial, replaces := in.number(), in.number(), in.number(), in.number(), in.number()
 		keys, client, id := in.text(), in.text(), in.text()
 		l.forkAt(token, micros)
+		l.rotateIfOld(token)
 		if l.known(token, token, true) {
 			return
 		}
@@ -197,7 +198,8 @@ func isAuditName(name string) bool {
 // begin makes the next file; the first line says what its tokens belong to, and, if it goes on where the last one was full, at
 // which position.
 func (l *Log) begin(domain string, goesOnAt uint64) {
-	name := filepath.Join(l.dir, "audit-"+time.Now().UTC().Format("20060102T150405.000000")+".jsonl")
+	l.begun = time.Now().UTC()
+	name := filepath.Join(l.dir, l.begun.Format(nameLayout))
 	file, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		l.complain(err)
