@@ -1,0 +1,39 @@
+package manual_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/markdown"
+)
+
+// damagedAudit writes the files that 1.16.0 left if it restarted after a rotation among releases.
+const damagedAudit = `
+grant() { echo '{"event":"grant","token":'$1',"keys":["seat-'$1'"]}'; }
+release() { echo '{"event":"release","token":'$1',"next":3,"keys":["seat-'$1'"]}'; }
+{ echo '{"event":"begin","domain":"d"}'; grant 1; grant 2; release 1; } >audit-1.jsonl
+{ echo '{"event":"begin","domain":"d","next":3}'; release 2; release 1; release 2; grant 3; } >audit-2.jsonl
+`
+
+func TestVerifyingACopyOfADamagedAuditLog(t *testing.T) {
+	start := installedPrograms(t)
+	page, err := markdown.Read("UPGRADING.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	i := slices.IndexFunc(page.Blocks, func(b markdown.Block) bool { return has(b, "verify-copy") })
+	if i < 0 {
+		t.Fatal("the procedure is missing")
+	}
+	out := bash(t, isolated, start+damagedAudit+"verify_copy() {\n"+page.Blocks[i].Code+`}
+verify_copy
+if ticketing audit .; then exit 1; fi
+grant 3 >>audit-2.jsonl
+if verify_copy; then exit 1; fi`)
+	for _, want := range []string{"3 grants and 2 ends in 2 files", "token 2 is in audit-2.jsonl twice", "token 3 is in "} {
+		if !strings.Contains(out, want) {
+			t.Errorf("want %q in:\n%s", want, out)
+		}
+	}
+}
