@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/ticketing-go/ticketing/locktable"
 )
@@ -10,13 +11,18 @@ import (
 // maxLabeledSemaphores bounds the semaphores that have their own series in one scrape.
 const maxLabeledSemaphores = 100
 
-// busiest returns the first limit semaphores: stalled ones, then by waiters, permits in use and name. It does not modify all.
+// busiest returns the first limit semaphores: stalled ones, then by waiters and permits in use, then scheduled, open or paused, and
+// closed ones. The nearest opening and the name break ties. It does not modify all.
 func busiest(all []locktable.SemaphoreView, limit int) []locktable.SemaphoreView {
+	stateRank := map[locktable.SemaphoreState]int{locktable.SemaphoreNotOpen: -1, locktable.SemaphoreClosed: 1}
+	now := time.Now()
+	toOpening := func(v *locktable.SemaphoreView) time.Duration { return cmp.Or(v.OpenAt, now).Sub(now).Abs() }
 	ranked := slices.Clone(all)
 	slices.SortFunc(ranked, func(a, b locktable.SemaphoreView) int {
 		switch {
 		case a.Stalled == b.Stalled:
-			return cmp.Or(b.Waiting-a.Waiting, b.Held+b.Offered-a.Held-a.Offered, cmp.Compare(a.Name, b.Name))
+			return cmp.Or(b.Waiting-a.Waiting, b.Held+b.Offered-a.Held-a.Offered,
+				stateRank[a.State]-stateRank[b.State], cmp.Compare(toOpening(&a), toOpening(&b)), cmp.Compare(a.Name, b.Name))
 		case a.Stalled:
 			return -1
 		}

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -54,5 +55,29 @@ func TestSemaphoreSeriesAreBoundedAndIncludeStalledOnes(t *testing.T) {
 	}
 	if !strings.Contains(status, `"stalled_semaphore": "z\""`) {
 		t.Errorf("/status does not name the stalled semaphore: %s", status)
+	}
+}
+
+func TestPastSalesRankAfterThePresentOne(t *testing.T) {
+	const day = 24 * time.Hour
+	now := time.Now()
+	want := []locktable.SemaphoreView{
+		{Name: "z-stalled", Waiting: 1, Stalled: true},
+		{Name: "y-closed-with-waiters", State: locktable.SemaphoreClosed, Waiting: 2},
+		{Name: "x-closed-with-holders", State: locktable.SemaphoreClosed, Held: 1},
+		{Name: "w-opens-soon", State: locktable.SemaphoreNotOpen, OpenAt: now.Add(time.Hour)},
+		{Name: "v-opens-later", State: locktable.SemaphoreNotOpen, OpenAt: now.Add(30 * day)},
+		{Name: "u-checkout"},
+		{Name: "t-paused-today", State: locktable.SemaphorePaused, OpenAt: now.Add(-time.Hour)},
+		{Name: "s-left-open", OpenAt: now.Add(-7 * day)},
+		{Name: "a-closed", State: locktable.SemaphoreClosed},
+		{Name: "b-closed", State: locktable.SemaphoreClosed},
+	}
+	all := slices.Clone(want)
+	slices.Reverse(all)
+	for i, got := range busiest(all, len(all)) {
+		if got.Name != want[i].Name {
+			t.Errorf("rank %d has %s, want %s", i+1, got.Name, want[i].Name)
+		}
 	}
 }
