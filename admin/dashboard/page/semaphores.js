@@ -72,7 +72,7 @@ function showList(rows, total) {
   section.hidden = total < 2 && !filter.value
   const which = listed.length === maxListed ? ', the busiest' : ''
   write(find('header p', section), listed.length < total ? `${listed.length} of ${number(total)}${which}` : '')
-  updateChildren(find('ul', section), [...listed].sort((a, b) => a.name < b.name ? -1 : 1), {
+  updateChildren(find('ul', section), [...listed].sort((a, b) => +(a.state === 'closed') - +(b.state === 'closed') || (a.name < b.name ? -1 : 1)), {
     key: s => s.name,
     create(s) {
       const button = element('button', '', element('b', '', s.name), element('span', 'verdict'), element('span', 'number'))
