@@ -66,10 +66,11 @@ func TestClusterKeepsHoldersFromSnapshotAndLog(t *testing.T) {
 	}
 }
 
+// The release's file is old enough for this version to begin another. Each version reads both.
 func TestAuditLogContinues(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	f := startReleased(t, 1, "AUDIT_DIR="+dir)
+	f := startReleased(t, 1, "AUDIT_DIR="+dir, "AUDIT_DAYS=90")
 	const lease = 5 // seconds; it outlasts a stall, and the older daemons leave a grace period of this length
 	cycle := func(key string) {
 		conn := connect(t, f)
@@ -77,12 +78,21 @@ func TestAuditLogContinues(t *testing.T) {
 		must(t, f.Stop())
 	}
 	cycle("old-seat")
+	files, err := filepath.Glob(filepath.Join(dir, "audit-*.jsonl"))
+	must(t, err)
+	for _, path := range files {
+		must(t, os.Rename(path, filepath.Join(dir, "audit-20200101T000000.000000.jsonl")))
+	}
 	start(t, f, *current)
 	cycle("new-seat")
 
 	want := map[string]int{"new-seat": 2}
 	if strings.Contains(run(t, *released, "ticketingd", "--help"), "audit") { // the first release has no audit log
 		want["old-seat"] = 2
+		read := run(t, *released, "ticketing", "audit", dir)
+		if !strings.Contains(read, " in 2 files") || strings.Count(read, "new-seat") != 2 {
+			t.Errorf("the release reads:\n%s", read)
+		}
 	}
 	events := run(t, *current, "ticketing", "audit", dir)
 	for key, n := range want {
