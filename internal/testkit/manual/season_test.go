@@ -61,6 +61,38 @@ await_page club/jazz/ 'Directory listing'
 ticketing semaphore set jazz --data-dir sale --open-at +48h
 [ "$(browse buyer-2 club/jazz/)" = 429 ]`
 
+// seasonOfYears has 105 small sales, which is more than a calendar or a scrape has room for. It needs the function end_sale.
+// The sales of a round overlap, because the gate takes a second to read each edit.
+const seasonOfYears = `
+sed -i 's/^jazz/#&/' sale/rooms.csv
+for round in {1..5}; do
+  rooms=$(echo past-$round-{1..21})
+  rm buyer-1.jar
+  for room in $rooms; do
+    mkdir "shop/$room"
+    echo "$room,/$room/,,,Past," >>sale/rooms.csv
+    ticketing semaphore set "$room" --data-dir sale --capacity 9 --open-at +1h
+  done
+  for room in $rooms; do
+    await_page "$room/" '"state":"countdown"'
+    ticketing semaphore set "$room" --data-dir sale --open-at now
+  done
+  for room in $rooms; do
+    await_page "$room/" 'Directory listing'
+    ticketing semaphore purge "$room" --data-dir sale --holders --yes
+    end_sale "$room"
+  done
+  sed -i "/^past-$round-/s/,,,/,,2020-01-01 00:00 UTC,/" sale/rooms.csv
+done >/dev/null
+echo 'present,/club/present/,,,Present,' >>sale/rooms.csv
+ticketing semaphore set present --data-dir sale --capacity 9 --rate 2/s --open-at +10m` + mustPassCheck + `
+await_page club/present/ '"state":"countdown"'
+admin() { curl -sf "http://$(grep -Eo '127.0.0.1:[0-9]+' sale/admin-access.json | head -1)$1"; }
+[ "$(admin '/semaphores?prefix=past-' | grep -c '"granted": [1-9]')" = 105 ]
+admin '/semaphores?limit=10' | grep '"present"'
+admin /metrics | grep 'ticketing_semaphore_capacity{semaphore="present"}'
+`
+
 // mustPassCheck also fails on a warning.
 const mustPassCheck = `
 ticketing gate rooms sale/rooms.csv --data-dir sale >report
@@ -86,9 +118,12 @@ func TestSeason(t *testing.T) {
 		if strings.Contains(b.Code, "-06-08 ") {
 			step += seasonPostponement + mustPassCheck
 		}
+		if has(b, "ends") { // the presale is still needed
+			step = "end_sale() {\n" + strings.ReplaceAll(b.Code, "rock-presale", `"$1"`) + "}"
+		}
 		steps = append(steps, step)
 	}
-	out := bash(t, isolated, strings.Join(append(steps, seasonEdits), "\necho '"+separator+"'\n"))
+	out := bash(t, isolated, strings.Join(append(steps, seasonEdits, seasonOfYears), "\necho '"+separator+"'\n"))
 	t.Log(out)
 	compare(t, page.Blocks, strings.Split(out, separator)[1:])
 }
