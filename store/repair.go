@@ -21,6 +21,7 @@ type Integrity struct {
 	dir       *Dir
 	log       *diskWatch
 	segments  *segmentList
+	deletions deletions
 	snapshots *snapshotStore
 	options   Options
 

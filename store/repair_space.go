@@ -88,17 +88,24 @@ func (g *Integrity) TrySnapshot(write func() error) error {
 	if at := g.ranOutOfSpace.Load(); at != nil && time.Since(*at) < quotaPause && !g.hurried.Load() {
 		return fmt.Errorf("the last snapshot has failed: %w", syscall.ENOSPC)
 	}
-	_, logBytes := g.log.size()
-	estimate := max(int64(logBytes), 1)
-	if snapshot, _ := g.snapshots.current(); snapshot != nil {
-		estimate += snapshot.meta.Size
-	}
+	estimate := g.snapshotEstimate()
+	g.deletions.wait()
 	if err := g.checkRoom(g.dir.Path, estimate); err != nil {
 		return err
 	}
 	g.snapshotRoom.Store(estimate)
 	defer g.snapshotRoom.Store(0)
 	return write()
+}
+
+// snapshotEstimate is the most bytes that the next snapshot should take. It is never 0.
+func (g *Integrity) snapshotEstimate() int64 {
+	_, logBytes := g.log.size()
+	estimate := max(int64(logBytes), 1)
+	if snapshot, _ := g.snapshots.current(); snapshot != nil {
+		estimate += snapshot.meta.Size
+	}
+	return estimate
 }
 
 // failSnapshot is told of each snapshot that could not be written.
@@ -113,20 +120,25 @@ func (g *Integrity) failSnapshot(err error) {
 	}
 }
 
-// sparseFallback leaves a new segment of a condemned log unallocated if there is no space for it.
-// That happens after Hurry, under a quota, or if another process has just taken the space.
-type sparseFallback struct {
+// fullDiskFallback allocates a segment again after the pending deletions, if there was no space for it. That happens after Hurry,
+// under a quota, or if another process has just taken the space. If there is still none, a condemned log gets a sparse file.
+type fullDiskFallback struct {
 	types.VFS
 	integrity *Integrity
 }
 
 // Create implements types.VFS.
-func (f sparseFallback) Create(dir, name string, size uint64) (types.WritableFile, error) {
+func (f fullDiskFallback) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	file, err := f.VFS.Create(dir, name, size)
+	if outOfSpace(err) {
+		f.integrity.deletions.wait()
+		_ = f.Delete(dir, name) // the failure may have left no file
+		file, err = f.VFS.Create(dir, name, size)
+	}
 	if !outOfSpace(err) || !f.integrity.LogDamaged() {
 		return file, err
 	}
-	_ = f.Delete(dir, name) // the failure may have left no file
+	_ = f.Delete(dir, name) // likewise
 	file, err = f.VFS.Create(dir, name, 0)
 	if err != nil {
 		return nil, err

@@ -24,7 +24,8 @@ type snapshotStore struct {
 	dir    string
 	report func(error) // is told of damage, once until it is repaired
 
-	missed atomic.Bool // Open has failed; see Integrity.TakeMissed
+	deletions *deletions
+	missed    atomic.Bool // Open has failed; see Integrity.TakeMissed
 
 	finishing sync.Mutex // held while a snapshot is moved into place, and others are removed
 
@@ -35,12 +36,12 @@ type snapshotStore struct {
 }
 
 // openSnapshotStore finds the newest intact snapshot of a data directory.
-func openSnapshotStore(dataDir string, log hclog.Logger, report func(error)) (*snapshotStore, error) {
+func openSnapshotStore(dataDir string, log hclog.Logger, report func(error), deletions *deletions) (*snapshotStore, error) {
 	writer, err := raft.NewFileSnapshotStoreWithLogger(dataDir, math.MaxInt, log)
 	if err != nil {
 		return nil, err
 	}
-	s := &snapshotStore{writer: writer, dir: filepath.Join(dataDir, snapshotsName), report: report}
+	s := &snapshotStore{writer: writer, dir: filepath.Join(dataDir, snapshotsName), report: report, deletions: deletions}
 	stored, err := listSnapshots(s.dir)
 	if err != nil {
 		return nil, err
@@ -176,7 +177,10 @@ func (s *snapshotStore) removeAllBut(keep map[string]bool) {
 	stored, _ := listSnapshots(s.dir) // a failure only wastes space until the next snapshot
 	for _, dir := range stored {
 		if !keep[dir.path] {
+			// While the file is open, its deletion frees no space, and so takes no time.
+			state, _ := os.OpenFile(filepath.Join(dir.path, snapshotStateName), os.O_WRONLY, 0)
 			_ = os.RemoveAll(dir.path) // likewise
+			s.deletions.add(func() *os.File { return state })
 		}
 	}
 }

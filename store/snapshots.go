@@ -1,10 +1,13 @@
 package store
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/ticketing-go/ticketing/internal/diskpace"
 )
 
 // watchedSnapshots are the snapshots on disk. One that cannot be written ends this node's part in the cluster, as an error of the log
@@ -13,6 +16,8 @@ type watchedSnapshots struct {
 	raft.SnapshotStore
 	dir  string // the data directory
 	fail func(error)
+
+	deletions *deletions // a snapshot waits for it, because it may need that space
 }
 
 // unfinishedSuffix ends the name of a snapshot's directory until hashicorp/raft has written all of it.
@@ -27,6 +32,7 @@ func removeUnfinishedSnapshots(dir string) {
 
 // Create is part of raft.SnapshotStore.
 func (s watchedSnapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+	s.deletions.wait()
 	// Each failed Create leaves a directory behind, so check for a free descriptor first.
 	if probe, err := os.Open(os.DevNull); err == nil {
 		probe.Close()
@@ -40,19 +46,23 @@ func (s watchedSnapshots) Create(version raft.SnapshotVersion, index, term uint6
 		}
 		return nil, err
 	}
-	return watchedSink{sink, filepath.Join(s.dir, snapshotsName, sink.ID()+unfinishedSuffix), s.fail}, nil
+	path := filepath.Join(s.dir, snapshotsName, sink.ID()+unfinishedSuffix)
+	return watchedSink{sink, path, s.fail, s.deletions, &diskpace.Writeback{Path: filepath.Join(path, snapshotStateName)}}, nil
 }
 
 // watchedSink is a snapshot that is being written.
 type watchedSink struct {
 	raft.SnapshotSink
-	path string
-	fail func(error)
+	path      string
+	fail      func(error)
+	deletions *deletions
+	writeback *diskpace.Writeback
 }
 
 // Write is part of io.Writer.
 func (s watchedSink) Write(b []byte) (n int, err error) {
-	if n, err = s.SnapshotSink.Write(b); err != nil {
+	s.deletions.wait()
+	if n, err = io.MultiWriter(s.SnapshotSink, s.writeback).Write(b); err != nil {
 		_ = os.RemoveAll(s.path) // Raft's Cancel keeps what it cannot flush, and others may need the space
 		s.fail(err)
 	}

@@ -134,6 +134,7 @@ func TestTheLostSegmentOfAnEmptyLogIsFound(t *testing.T) {
 	files := m.Integrity()
 	m.snapshot(nil)
 	must(t, m.Log.DeleteRange(1, m.last))
+	files.deletions.wait()
 	must(t, os.Remove(withSuffix(files.segments.dir, ".wal")[0]))
 	files.Verify()
 	must(t, files.RepairLog())
