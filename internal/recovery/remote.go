@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/diskpace"
 	"github.com/ticketing-go/ticketing/internal/input"
 	"github.com/ticketing-go/ticketing/internal/storelayout"
 	"github.com/ticketing-go/ticketing/peers"
@@ -176,7 +177,7 @@ func (b *remoteBackup) attempt(ctx context.Context, node string) (*verifiedArchi
 }
 
 func (b *remoteBackup) receive(ctx context.Context, node string, file *os.File) error {
-	buffer := bufio.NewWriterSize(file, blockBytes)
+	buffer := bufio.NewWriterSize(io.MultiWriter(file, &diskpace.Writeback{Path: file.Name()}), blockBytes)
 	compressor, _ := gzip.NewWriterLevel(buffer, gzip.BestSpeed) // the level is valid
 	if err := b.source.download(ctx, node, compressor); err != nil {
 		return err
