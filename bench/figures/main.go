@@ -37,7 +37,7 @@ const place = "figures: written by scripts/bench"
 var ownTables = []string{
 	"growth", "commit", "places", "operator", "http", "reservations", "absent", "batches", "crowd", "gate", "codes", "routes",
 	"costs", "opening", "overload", "tls", "include",
-	"waiters", "waiters-10x", "waiters-return", "leader-kill", "recovery", "backup", "locks",
+	"waiters", "waiters-10x", "waiters-return", "leader-kill", "recovery", "locks", "pauses",
 }
 
 // placeOf returns the place of a part or section, or "" if there is none of that name.
@@ -105,8 +105,8 @@ func main() {
 	flag.StringVar(&c.ceiling, "ceiling", "", "no-op baseline server, `BIN`; built from this tree if not given")
 	flag.IntVar(&c.runs, "runs", 5, "runs of each measurement")
 	flag.IntVar(&c.readBuffer, "read-buffer", 64<<10, "read buffer of the no-op baseline in `bytes`; the default matches ticketingd")
-	flag.StringVar(&c.only, "only", "", "only these `PARTS`, with commas: the tables of BENCHMARKS.md, which are capacity, waiting-room and failover; or "+
-		"loads, 64x1, waiters, waiters-10x, waiters-return, ballast, memory, cluster, commit, growth, http, reservations, absent, batches, crowd, gate, costs, opening, overload, tls, include, codes, routes, leader-kill, locks, recovery, backup, places or operator")
+	flag.StringVar(&c.only, "only", "", "only these `PARTS`, with commas: the tables of BENCHMARKS.md, which are capacity, waiting-room, failover and pauses; or "+
+		"loads, 64x1, waiters, waiters-10x, waiters-return, ballast, memory, cluster, commit, growth, http, reservations, absent, batches, crowd, gate, costs, opening, overload, tls, include, codes, routes, leader-kill, locks, recovery, places or operator")
 	flag.StringVar(&c.proxy, "proxy", "", "in the part overload, only this `PROXY`: nginx, haproxy, caddy or traefik")
 	flag.StringVar(&c.write, "write", "", "put the table between the marks in `FILE`, instead of printing it")
 	waiting := flag.Int("waiting", 0, "waiting buyers in the parts absent, batches, crowd, opening and tls; 0: 1,000,000, but 10,000,000 in crowd, 100,000 in opening and 1,000 in tls")
@@ -188,6 +188,8 @@ func (c *command) show(ctx context.Context, dir, name string) error {
 	switch c.only {
 	case "growth":
 		return c.showGrowth(ctx, started)
+	case "pauses":
+		return c.showPauses(ctx, started)
 	case "opening":
 		return c.showOpening(ctx, started)
 	case "overload":
@@ -244,7 +246,7 @@ func (c *command) build(ctx context.Context, dir string) (err error) {
 			return err
 		}
 	}
-	if c.cli == "" && slices.Contains([]string{"gate", "costs", "opening", "overload", "tls", "include", "codes", "recovery", "backup"}, c.only) {
+	if c.cli == "" && slices.Contains([]string{"gate", "costs", "opening", "overload", "tls", "include", "codes", "recovery"}, c.only) {
 		c.cli, err = daemon.Build(ctx, daemon.CLI, dir)
 		if err != nil {
 			return err
@@ -270,7 +272,7 @@ func (c *command) measure(ctx context.Context, runs int) (*report, error) {
 			run  func(*report, int) error
 		}{{"loads", c.loads}, {"ballast", c.ballast}, {"memory", c.memory}, {"cluster", c.cluster}, {"commit", c.commit}, {"places", c.places}, {"operator", c.operator},
 			{"http", c.httpAPI}, {"reservations", c.reservations}, {"absent", c.absent}, {"batches", c.batches}, {"crowd", c.crowd}, {"gate", c.gate}, {"costs", c.costs}, {"codes", c.codes}, {"routes", c.routes},
-			{"waiters", c.waiters}, {"waiters-10x", c.tenfold}, {"waiters-return", c.waitersReturn}, {"leader-kill", c.leaderKill}, {"locks", c.locks}, {"recovery", c.recovery}, {"backup", c.backup}} {
+			{"waiters", c.waiters}, {"waiters-10x", c.tenfold}, {"waiters-return", c.waitersReturn}, {"leader-kill", c.leaderKill}, {"locks", c.locks}, {"recovery", c.recovery}} {
 			byDefault := c.only == "" && !slices.Contains(ownTables, part.name)
 			asked := only == part.name || byDefault
 			possible := c.old == "" || slices.Contains([]string{"loads", "cluster", "commit", "routes", "gate", "costs", "leader-kill"}, part.name)

@@ -27,7 +27,7 @@ func (f *Fleet) Compact() error {
 	var done []func() bool
 	for _, n := range f.Members {
 		if n.Running() {
-			done = append(done, n.watchCompaction())
+			done = append(done, n.WatchCompaction())
 		}
 	}
 	var err error
@@ -43,9 +43,13 @@ func (f *Fleet) Compact() error {
 	return errors.Join(fmt.Errorf("fleet: the log was not compacted in %v", compactedWithin), err)
 }
 
-// watchCompaction returns a function that reports whether n can no longer bring a stopped member up to date with entries.
-func (n *Node) watchCompaction() func() bool {
-	segments, _ := filepath.Glob(filepath.Join(n.DataDir(), "wal", "*.wal")) // sorted; the pattern is valid
+// WatchCompaction returns a function that reports whether n can no longer bring a stopped member up to date with entries.
+func (n *Node) WatchCompaction() func() bool {
+	dir := n.DataDir()
+	if n.fleet.Options.Nodes == 1 {
+		dir = filepath.Join(dir, "raft")
+	}
+	segments, _ := filepath.Glob(filepath.Join(dir, "wal", "*.wal")) // sorted; the pattern is valid
 	if len(segments) == 0 {
 		// Without a data directory, the member returns empty, so any snapshot will do.
 		return func() bool { return n.SnapshotIndex() > 0 }
