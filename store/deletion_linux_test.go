@@ -7,6 +7,9 @@ import (
 	"path/filepath"
 	"testing"
 	"testing/synctest"
+	"time"
+
+	"github.com/ticketing-go/ticketing/internal/diskpace"
 )
 
 // smallDiskVariable names the mount point in the process that onSmallDisk starts.
@@ -24,30 +27,33 @@ func onSmallDisk(t *testing.T, bytes int, test func(t *testing.T, dir string)) {
 	if out, err := exec.CommandContext(t.Context(), "unshare", append(mounted, "true")...).CombinedOutput(); err != nil {
 		t.Skipf("needs a mount namespace: %v: %s", err, out)
 	}
-	cmd := exec.CommandContext(t.Context(), "unshare", append(mounted, os.Args[0], "-test.run=^"+t.Name()+"$")...)
+	cmd := exec.CommandContext(t.Context(), "unshare", append(mounted, os.Args[0], "-test.timeout=1m", "-test.run=^"+t.Name()+"$")...)
 	cmd.Env = append(os.Environ(), smallDiskVariable+"="+dir)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v: %s", err, out)
 	}
 }
 
-// A member that installs a snapshot allocates two segments, one after the other, while it still has its old one.
-func TestInstallingASnapshotNeedsRoomForTwoSegments(t *testing.T) {
-	const segmentBytes = 16 << 20
-	setSegmentSize(t, segmentBytes)
-	onSmallDisk(t, 2*segmentBytes+2<<20, func(t *testing.T, dir string) {
+const smallSegmentBytes = 4 << 20
+
+// fillDisk leaves room for so many segments, as another process might.
+func (m *runningMember) fillDisk(segments float64) {
+	free, _, err := m.Integrity().freeSpace(m.dir.Path)
+	must(m.t, err)
+	must(m.t, os.WriteFile(m.dir.Path+".filler", make([]byte, free-int64(segments*smallSegmentBytes)), 0o600))
+}
+
+// A member that installs a snapshot allocates two segments, one after the other. The second fits only once the old log is gone.
+func TestInstallingASnapshotWaitsForRoom(t *testing.T) {
+	setSegmentSize(t, smallSegmentBytes)
+	onSmallDisk(t, 8*smallSegmentBytes, func(t *testing.T, dir string) {
 		m, files := withSlowDeletions(t, dir)
 		m.append(10)
 		m.last = 1000
 		m.snapshot(make([]byte, 1<<20))
 		must(t, m.Log.DeleteRange(1, 10))
-		segments := m.Integrity().segments
-		list := segments.stored.Load()
-		files.wantWait(t, func() { m.append(1) }, func() {
-			if segments.stored.Load() != list {
-				t.Error("the list names a segment for which a start after a crash would have no room")
-			}
-		})
+		m.fillDisk(0.5)
+		files.wantWait(t, func() { m.append(1) }, func() {})
 		must(t, m.restart())
 		defer m.stop()
 		if last, err := m.Log.LastIndex(); err != nil || last != 1001 {
@@ -56,31 +62,61 @@ func TestInstallingASnapshotNeedsRoomForTwoSegments(t *testing.T) {
 	})
 }
 
-func TestASnapshotGetsTheRoomOfADeletedSegment(t *testing.T) {
-	const segmentBytes = 16 << 20
-	setSegmentSize(t, segmentBytes)
-	onSmallDisk(t, 2*segmentBytes+2<<20, func(t *testing.T, dir string) {
+// After a crash, a start may allocate a segment before it deletes the old ones.
+func TestAShortDiskLeavesNoDeletionPending(t *testing.T) {
+	setSegmentSize(t, smallSegmentBytes)
+	onSmallDisk(t, 8*smallSegmentBytes, func(t *testing.T, dir string) {
 		m, files := withSlowDeletions(t, dir)
 		defer m.stop()
 		m.append(10)
-		m.snapshot(nil)
-		must(t, m.Log.DeleteRange(1, 10))
-		m.last = 1000
-		files.wantWait(t, func() { m.snapshot(make([]byte, segmentBytes)) }, func() {})
+		must(t, m.Log.DeleteRange(10, 10), storeBatch(m.State, 2, 10, 12)) // in a second segment
+		m.fillDisk(headroomSegments - 0.5)
+		files.wantWait(t, func() { must(t, m.Log.DeleteRange(1, 10)) }, func() {})
 	})
 }
 
 func TestTheLogLeavesRoomForASnapshotWhileADeletionHangs(t *testing.T) {
-	const segmentBytes, stateBytes = 4 << 20, 24 << 20
-	setSegmentSize(t, segmentBytes)
-	onSmallDisk(t, 2*stateBytes+3*segmentBytes, func(t *testing.T, dir string) {
+	setSegmentSize(t, smallSegmentBytes)
+	onSmallDisk(t, 20*smallSegmentBytes, func(t *testing.T, dir string) {
 		m, files := withSlowDeletions(t, dir)
 		defer m.stop()
 		m.append(10)
-		m.snapshot(make([]byte, stateBytes))
-		must(t, m.Log.DeleteRange(1, 10))
-		m.last = 1000 // so the next entry starts a segment, which would fit
-		files.wantWait(t, func() { m.append(1) }, func() {})
-		m.snapshot(make([]byte, stateBytes))
+		m.snapshot(make([]byte, 4*smallSegmentBytes))
+		must(t, m.Log.DeleteRange(10, 10), storeBatch(m.State, 2, 10, 12), m.Log.DeleteRange(1, 10))
+		m.fillDisk(5.5)
+		files.wantWait(t, func() { must(t, m.Log.DeleteRange(12, 12)) }, func() {}) // it starts a segment, which would fit
+	})
+}
+
+// In virtual time, only the pauses between the steps take any.
+func TestOldFilesAreFreedInStepsUnlessSomebodyWaits(t *testing.T) {
+	const bytes = 16 << 20
+	setSegmentSize(t, bytes)
+	onSmallDisk(t, 16*bytes, func(t *testing.T, dir string) {
+		m, files := withSlowDeletions(t, dir)
+		defer m.stop()
+		close(files.release)
+		wantPauses := func(what string, want time.Duration) {
+			began := time.Now()
+			<-m.Integrity().deletions.last.Load().(chan struct{})
+			if got := time.Since(began) / diskpace.StepPause; got != want {
+				t.Errorf("%s: %d pauses, want %d", what, got, want)
+			}
+		}
+		for range 3 {
+			m.append(1)
+			m.snapshot(make([]byte, bytes))
+		}
+		wantPauses("a snapshot", 3)
+		must(t, m.Log.DeleteRange(1, m.last))
+		wantPauses("the older snapshot and a segment", 6)
+
+		m.append(1)
+		must(t, m.Log.DeleteRange(1, m.last))
+		began := time.Now()
+		m.Integrity().deletions.wait()
+		if waited := time.Since(began); waited > diskpace.StepPause {
+			t.Errorf("a wait took %v, want at most one pause", waited)
+		}
 	})
 }

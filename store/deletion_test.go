@@ -109,8 +109,7 @@ func TestAStartDeletesTheSegmentsThatACrashLeft(t *testing.T) {
 		crashed := t.TempDir()
 		files.wantWait(t, m.stop, func() { must(t, os.CopyFS(crashed, os.DirFS(m.dir.Path))) })
 
-		history := &Salvaged{Index: 25, Term: 1}
-		must(t, history.readLog(crashed, func([]byte) error { return nil }))
+		history := readLogAfter(t, crashed, 25, 1)
 		if history.Index != 36 || history.Term != 2 || len(history.Damage) > 0 {
 			t.Errorf("a recovery finds %+v, want entry 36 of term 2", history)
 		}
@@ -124,6 +123,55 @@ func TestAStartDeletesTheSegmentsThatACrashLeft(t *testing.T) {
 			t.Errorf("%d segments are left, want %d", got, want)
 		}
 	})
+}
+
+// readLogAfter returns what a recovery reads from the log in dir, after a snapshot that ends with the given entry.
+func readLogAfter(t *testing.T, dir string, index, term uint64) *Salvaged {
+	history := &Salvaged{Index: index, Term: term}
+	must(t, history.readLog(dir, func([]byte) error { return nil }))
+	return history
+}
+
+// The old log has other entries at the snapshot's index, as that of a deposed leader does.
+func TestNoEntryIsAcknowledgedBesideAReplacedLog(t *testing.T) {
+	setSegmentSize(t, 512)
+	for _, snapshot := range []uint64{40, 45, 100} {
+		synctest.Test(t, func(t *testing.T) {
+			m, files := withSlowDeletions(t, t.TempDir())
+			defer m.stop()
+			m.append(45)
+			must(t, m.Log.DeleteRange(1, 45))
+			files.wantWait(t, func() {
+				must(t, storeBatch(m.State, 2, snapshot+1, snapshot+2))
+				if history := readLogAfter(t, m.dir.Path, snapshot, 2); history.Index != snapshot+2 || len(history.Damage) > 0 {
+					t.Errorf("after snapshot %d, a recovery finds %+v", snapshot, history)
+				}
+			}, func() {})
+		})
+	}
+}
+
+func TestAWaitCoversEveryEarlierDeletion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, files := withSlowDeletions(t, t.TempDir())
+		defer m.stop()
+		m.Integrity().deleteLater(func() { <-files.release })
+		m.Integrity().deleteLater(func() {})
+		files.wantWait(t, m.Integrity().deletions.wait, func() {})
+	})
+}
+
+func TestADeletionNeedsOneDescriptor(t *testing.T) {
+	m := newRunningMember(t)
+	files := m.Integrity().log.files
+	must(t, os.WriteFile(filepath.Join(m.dir.Path, "old"), nil, 0o600))
+	lowest, err := syscall.Dup(0)
+	must(t, err, syscall.Close(lowest))
+	var limit syscall.Rlimit
+	must(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
+	must(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: uint64(lowest) + 1, Max: limit.Max}))
+	err = files.Delete(m.dir.Path, "old")
+	must(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit), err)
 }
 
 func TestAnAllocationUnderAQuotaWaitsForTheDeletions(t *testing.T) {

@@ -3,11 +3,14 @@ package store
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft-wal/types"
+
+	"github.com/ticketing-go/ticketing/internal/diskpace"
 )
 
 // descriptorRetry is the pause between attempts while no file descriptor is available.
@@ -32,7 +35,8 @@ func withDescriptors(op func() error) error {
 // segment rotation.
 type logFiles struct {
 	types.VFS
-	waiting atomic.Int32 // operations that are waiting for a descriptor
+	waiting   atomic.Int32 // operations that are waiting for a descriptor
+	deletions deletions
 
 	// failure is why the log could not change its segments. raft-wal starts the next segment in the background, where it only
 	// logs an error, and then fails each write with "segment is sealed".
@@ -78,7 +82,10 @@ func (f *logFiles) Create(dir, name string, size uint64) (types.WritableFile, er
 
 // Delete implements types.VFS. Only its last step, the directory sync, needs a descriptor.
 func (f *logFiles) Delete(dir, name string) error {
-	return f.retry(f.VFS.Delete(dir, name), func() error { return syncDir(dir) })
+	file := diskpace.Hold(filepath.Join(dir, name))
+	err := f.VFS.Delete(dir, name)
+	diskpace.Free(file, f.deletions.awaited) // first, because the retry may need its descriptor
+	return f.retry(err, func() error { return syncDir(dir) })
 }
 
 // newSegment is a log file whose directory entry may not be durable yet.

@@ -22,8 +22,6 @@ type segmentList struct {
 	acked *ackedMark
 	fail  func(error) error // logFiles.fail
 
-	awaitRoom func() // Integrity.awaitRoom
-
 	stored atomic.Pointer[types.PersistentState] // the list as it was last loaded or committed
 	known  knownValues
 }

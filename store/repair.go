@@ -21,8 +21,8 @@ type Integrity struct {
 	dir       *Dir
 	log       *diskWatch
 	segments  *segmentList
-	deletions deletions
 	snapshots *snapshotStore
+	deletions *deletions
 	options   Options
 
 	found atomic.Uint64

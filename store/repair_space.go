@@ -89,7 +89,6 @@ func (g *Integrity) TrySnapshot(write func() error) error {
 		return fmt.Errorf("the last snapshot has failed: %w", syscall.ENOSPC)
 	}
 	estimate := g.snapshotEstimate()
-	g.deletions.wait()
 	if err := g.checkRoom(g.dir.Path, estimate); err != nil {
 		return err
 	}
@@ -129,10 +128,11 @@ type fullDiskFallback struct {
 
 // Create implements types.VFS.
 func (f fullDiskFallback) Create(dir, name string, size uint64) (types.WritableFile, error) {
+	f.integrity.awaitRoom()
 	file, err := f.VFS.Create(dir, name, size)
 	if outOfSpace(err) {
 		f.integrity.deletions.wait()
-		_ = f.Delete(dir, name) // the failure may have left no file
+		_ = os.Remove(filepath.Join(dir, name)) // the failure may have left no file
 		file, err = f.VFS.Create(dir, name, size)
 	}
 	if !outOfSpace(err) || !f.integrity.LogDamaged() {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/ticketing-go/ticketing/internal/diskpace"
 )
 
 var errNotNewest = errors.New("a newer snapshot has replaced it")
@@ -22,10 +24,9 @@ var errNotNewest = errors.New("a newer snapshot has replaced it")
 type snapshotStore struct {
 	writer *raft.FileSnapshotStore
 	dir    string
-	report func(error) // is told of damage, once until it is repaired
+	owner  *Integrity // is told of damage, once until it is repaired
 
-	deletions *deletions
-	missed    atomic.Bool // Open has failed; see Integrity.TakeMissed
+	missed atomic.Bool // Open has failed; see Integrity.TakeMissed
 
 	finishing sync.Mutex // held while a snapshot is moved into place, and others are removed
 
@@ -36,12 +37,12 @@ type snapshotStore struct {
 }
 
 // openSnapshotStore finds the newest intact snapshot of a data directory.
-func openSnapshotStore(dataDir string, log hclog.Logger, report func(error), deletions *deletions) (*snapshotStore, error) {
+func openSnapshotStore(dataDir string, log hclog.Logger, owner *Integrity) (*snapshotStore, error) {
 	writer, err := raft.NewFileSnapshotStoreWithLogger(dataDir, math.MaxInt, log)
 	if err != nil {
 		return nil, err
 	}
-	s := &snapshotStore{writer: writer, dir: filepath.Join(dataDir, snapshotsName), report: report, deletions: deletions}
+	s := &snapshotStore{writer: writer, dir: filepath.Join(dataDir, snapshotsName), owner: owner}
 	stored, err := listSnapshots(s.dir)
 	if err != nil {
 		return nil, err
@@ -60,7 +61,7 @@ func openSnapshotStore(dataDir string, log hclog.Logger, report func(error), del
 		}
 		if s.skipped == nil {
 			s.skipped = fmt.Errorf("snapshot %s: %w", dir.path, err)
-			report(s.skipped)
+			owner.report(s.skipped)
 		}
 	}
 	return s, nil
@@ -102,7 +103,7 @@ func (s *snapshotStore) noteDamage(snapshot *knownSnapshot, err error) {
 	// A snapshot that has been replaced may have been removed under its reader.
 	if s.newest == snapshot && s.damage == nil {
 		s.damage = err
-		s.report(err)
+		s.owner.report(err)
 	}
 }
 
@@ -136,13 +137,22 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 	if err != nil {
 		return nil, err
 	}
-	return storeSink{sink, sync.OnceValue(func() error { return s.finish(sink) })}, nil
+	writeback := &diskpace.Writeback{Path: filepath.Join(s.dir, sink.ID()+unfinishedSuffix, snapshotStateName)}
+	return storeSink{sink, sync.OnceValue(func() error { return s.finish(sink) }), writeback, s.owner.deletions}, nil
 }
 
 // storeSink is a snapshot that is being written to a snapshotStore.
 type storeSink struct {
 	raft.SnapshotSink
-	finish func() error
+	finish    func() error
+	writeback *diskpace.Writeback
+	deletions *deletions
+}
+
+// Write implements io.Writer. It waits for the deletions, because it may need their space.
+func (s storeSink) Write(b []byte) (int, error) {
+	s.deletions.wait()
+	return io.MultiWriter(s.SnapshotSink, s.writeback).Write(b)
 }
 
 // Close implements raft.SnapshotSink. Raft may call it twice.
@@ -177,10 +187,11 @@ func (s *snapshotStore) removeAllBut(keep map[string]bool) {
 	stored, _ := listSnapshots(s.dir) // a failure only wastes space until the next snapshot
 	for _, dir := range stored {
 		if !keep[dir.path] {
-			// While the file is open, its deletion frees no space, and so takes no time.
-			state, _ := os.OpenFile(filepath.Join(dir.path, snapshotStateName), os.O_WRONLY, 0)
-			_ = os.RemoveAll(dir.path) // likewise
-			s.deletions.add(func() *os.File { return state })
+			path := filepath.Join(dir.path, snapshotStateName)
+			state := diskpace.Hold(path)
+			_ = os.Remove(path)        // unlike RemoveAll, it needs no descriptor
+			_ = os.RemoveAll(dir.path) // a failure only wastes space
+			s.owner.deleteLater(func() { diskpace.Free(state, s.owner.deletions.awaited) })
 		}
 	}
 }

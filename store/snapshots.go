@@ -1,13 +1,10 @@
 package store
 
 import (
-	"io"
 	"os"
 	"path/filepath"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/ticketing-go/ticketing/internal/diskpace"
 )
 
 // watchedSnapshots are the snapshots on disk. One that cannot be written ends this node's part in the cluster, as an error of the log
@@ -16,8 +13,6 @@ type watchedSnapshots struct {
 	raft.SnapshotStore
 	dir  string // the data directory
 	fail func(error)
-
-	deletions *deletions // a snapshot waits for it, because it may need that space
 }
 
 // unfinishedSuffix ends the name of a snapshot's directory until hashicorp/raft has written all of it.
@@ -32,7 +27,6 @@ func removeUnfinishedSnapshots(dir string) {
 
 // Create is part of raft.SnapshotStore.
 func (s watchedSnapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
-	s.deletions.wait()
 	// Each failed Create leaves a directory behind, so check for a free descriptor first.
 	if probe, err := os.Open(os.DevNull); err == nil {
 		probe.Close()
@@ -46,23 +40,19 @@ func (s watchedSnapshots) Create(version raft.SnapshotVersion, index, term uint6
 		}
 		return nil, err
 	}
-	path := filepath.Join(s.dir, snapshotsName, sink.ID()+unfinishedSuffix)
-	return watchedSink{sink, path, s.fail, s.deletions, &diskpace.Writeback{Path: filepath.Join(path, snapshotStateName)}}, nil
+	return watchedSink{sink, filepath.Join(s.dir, snapshotsName, sink.ID()+unfinishedSuffix), s.fail}, nil
 }
 
 // watchedSink is a snapshot that is being written.
 type watchedSink struct {
 	raft.SnapshotSink
-	path      string
-	fail      func(error)
-	deletions *deletions
-	writeback *diskpace.Writeback
+	path string
+	fail func(error)
 }
 
 // Write is part of io.Writer.
 func (s watchedSink) Write(b []byte) (n int, err error) {
-	s.deletions.wait()
-	if n, err = io.MultiWriter(s.SnapshotSink, s.writeback).Write(b); err != nil {
+	if n, err = s.SnapshotSink.Write(b); err != nil {
 		_ = os.RemoveAll(s.path) // Raft's Cancel keeps what it cannot flush, and others may need the space
 		s.fail(err)
 	}

@@ -12,7 +12,6 @@ import (
 
 // CommitState implements types.MetaStore. It frees the unused space of sealed segments before raft-wal allocates the next one.
 func (l *segmentList) CommitState(list types.PersistentState) error {
-	l.awaitRoom()
 	if err := l.storeList(list); err != nil {
 		return l.fail(fmt.Errorf("updating %s: %w", walMetaName, err))
 	}

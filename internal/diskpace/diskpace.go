@@ -33,8 +33,13 @@ func (w *Writeback) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Free closes a deleted file, which may be nil. Until hurry returns true, it first shrinks the file in steps, unless anybody else can
-// still read it.
+// Hold opens a file that is about to be deleted, so that its space stays allocated until [Free]. It returns nil if it cannot.
+func Hold(path string) *os.File {
+	file, _ := os.OpenFile(path, os.O_WRONLY, 0)
+	return file
+}
+
+// Free closes a file from [Hold]. If nobody else can read it any more, Free first shrinks it in steps, until hurry returns true.
 func Free(file *os.File, hurry func() bool) {
 	for size := unsharedSize(file) - stepBytes; size > 0 && !hurry(); size -= stepBytes {
 		_ = file.Truncate(size) // closing frees the rest
