@@ -23,7 +23,7 @@
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
-    <!-- Any fixed time for the entries of the jars makes their bytes reproducible. -->
+    <!-- Any fixed time for the entries of the jars makes their bytes reproducible, given the same JDK and a umask of 022 or 002. -->
     <project.build.outputTimestamp>2027-01-01T00:00:00Z</project.build.outputTimestamp>
     <!-- The jar is compiled against Boot 3. scripts/test-java also runs it on Boot 4. -->
     <spring-boot.version>3.5.16</spring-boot.version>
