@@ -150,7 +150,6 @@ func TestAStalledFollowerCatchesUpAtOnce(t *testing.T) {
 
 // A backup that freezes one disk at a time begins with the leader's, which then cannot store its successor's term.
 func TestAStalledFormerLeaderCatchesUpAtOnce(t *testing.T) {
-	slow.TestOrRace(t)
 	t.Parallel()
 	for _, stall := range []time.Duration{40 * time.Second, 45 * time.Second} {
 		inSlowWorld(t, 3, func(w slowWorld) {
