@@ -415,6 +415,10 @@ func TestStrangersLeaveDescriptors(t *testing.T) {
 	if limit := d.metric(t, "process_open_fds"); limit > 250 {
 		t.Errorf("%v of 256 descriptors are open", limit)
 	}
+	// The pages above would also have been served late, once the strangers had timed out.
+	if d.logged("too many open files") {
+		t.Errorf("the descriptors ran out: %s", d.log.String())
+	}
 }
 
 // No secret in the command line, the log at its most talkative, or an admin page.

@@ -31,6 +31,48 @@ func statusWith(t *testing.T, url, token string) int {
 	return response.StatusCode
 }
 
+// connectWith is dial on wire 3 with the given token.
+func (in *instance) connectWith(t *testing.T, token string) *client {
+	t.Helper()
+	c, err := in.login(t, "3", token)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.listen()
+	return c
+}
+
+// The log names who uses a retired token: an open connection at the reload, a new one, and an HTTP client. All are still served.
+func TestRetiredTokensAreReported(t *testing.T) {
+	t.Parallel()
+	const inUse = "still uses a retired token"
+	file := filepath.Join(t.TempDir(), "tokens")
+	replace(t, file, []byte(goodToken+" shop # retired\n"+otherToken+" till\n"))
+	api := fmt.Sprintf("127.0.0.1:%d", freePort(t, 0))
+	d := spawn(t, "CLIENT_TOKENS_FILE="+file, "HTTP_BIND="+api)
+	awaitReport := func(listener, name string) {
+		t.Helper()
+		eventually(t, answerLimit, "the report of "+name+" on "+listener, func() bool { return d.logged(inUse, "listener="+listener, "name="+name) })
+	}
+
+	shop := d.connectWith(t, goodToken)
+	shop.grant(1, 1, 60, "a")
+	awaitReport("lock", "shop")
+	if status := statusWith(t, "http://"+api+"/v1/reservations/none", goodToken); status != http.StatusNotFound {
+		t.Errorf("the retired token: %d, want 404", status)
+	}
+	awaitReport("http", "shop")
+
+	// The log names each address once, so only one connection may be open at the reload.
+	shop.conn.Close()
+	eventually(t, answerLimit, "no connection", func() bool { return d.metric(t, "ticketing_connections") == 0 })
+	till := d.connectWith(t, otherToken)
+	replace(t, file, []byte(otherToken+" till # retired\n"))
+	d.signal(t, syscall.SIGHUP)
+	awaitReport("lock", "till")
+	till.grant(2, 1, 60, "b")
+}
+
 // TestRotationAsInTheManual follows the steps of "Rotation" with clients that are forgotten, and then restarts the node.
 func TestRotationAsInTheManual(t *testing.T) {
 	slow.TestOrRace(t)
@@ -61,15 +103,6 @@ func TestRotationAsInTheManual(t *testing.T) {
 		t.Helper()
 		eventually(t, answerLimit, strings.Join(words, " "), func() bool { return d.logged(words...) })
 	}
-	connect := func(token string) *client {
-		t.Helper()
-		c, err := d.login(t, "3", token)
-		if err != nil {
-			t.Fatal(err)
-		}
-		c.listen()
-		return c
-	}
 	reload := func(lines ...string) {
 		t.Helper()
 		replace(t, file, []byte(strings.Join(lines, "\n")))
@@ -78,9 +111,9 @@ func TestRotationAsInTheManual(t *testing.T) {
 	}
 
 	// Steps 1 to 3: an idle connection and an HTTP client are found, and both still work.
-	forgotten := connect(former)
+	forgotten := d.connectWith(t, former)
 	reload(former+" shop", successor+" shop")
-	updated := connect(successor)
+	updated := d.connectWith(t, successor)
 	reload(former+" shop"+mark, successor+" shop")
 	awaitLine(marked)
 	awaitLine(inUse, "listener=lock", "address=127.0.0.1", "name=shop")
@@ -103,7 +136,7 @@ func TestRotationAsInTheManual(t *testing.T) {
 		t.Fatalf("an unused token is reported:\n%s", d.log.String())
 	}
 	eventually(t, answerLimit, "the report of a new connection", func() bool {
-		connect(former)
+		d.connectWith(t, former)
 		return count(inUse) == 4
 	})
 
@@ -123,7 +156,7 @@ func TestRotationAsInTheManual(t *testing.T) {
 			statusWith(t, status, former)
 		}
 		statusWith(t, cart, former)
-		connect(successor).grant(1, 1, 60, "c")
+		d.connectWith(t, successor).grant(1, 1, 60, "c")
 		if held := d.metric(t, "ticketing_challenges_held_total"); held != 0 {
 			t.Errorf("%v challenges were held back", held)
 		}
