@@ -107,16 +107,18 @@ func (g *Integrity) snapshotEstimate() int64 {
 	return estimate
 }
 
-// failSnapshot is told of each snapshot that could not be written.
-func (g *Integrity) failSnapshot(err error) {
+// failSnapshot returns err. A snapshot that cannot be written fails the node, whose log would grow without end or never catch up.
+func (g *Integrity) failSnapshot(err error) error {
 	optional := g.snapshotRoom.Load() != 0
 	switch {
+	case err == nil, outOfDescriptors(err): // a shortage only fails the attempt
 	case optional && outOfSpace(err):
 		g.ranOutOfSpace.Store(new(time.Now()))
 	case optional && errors.Is(err, os.ErrPermission): // the files that are open still work
 	default:
 		g.options.Fail(err)
 	}
+	return err
 }
 
 // fullDiskFallback allocates a segment again after the pending deletions, if there was no space for it. That happens after Hurry,

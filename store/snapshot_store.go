@@ -22,7 +22,7 @@ var errNotNewest = errors.New("a newer snapshot has replaced it")
 // intact. The library's store does nothing but write: it would list, send and delete snapshots by
 // whatever their meta.json says.
 type snapshotStore struct {
-	writer *raft.FileSnapshotStore
+	writer raft.SnapshotStore
 	dir    string
 	owner  *Integrity // is told of damage, once until it is repaired
 
@@ -129,34 +129,6 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	state, err := snapshot.openState()
 	return new(snapshot.meta.SnapshotMeta), state, err
 }
-
-// Create implements raft.SnapshotStore.
-func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration,
-	membersIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
-	sink, err := s.writer.Create(version, index, term, members, membersIndex, trans)
-	if err != nil {
-		return nil, err
-	}
-	writeback := &diskpace.Writeback{Path: filepath.Join(s.dir, sink.ID()+unfinishedSuffix, snapshotStateName)}
-	return storeSink{sink, sync.OnceValue(func() error { return s.finish(sink) }), writeback, s.owner.deletions}, nil
-}
-
-// storeSink is a snapshot that is being written to a snapshotStore.
-type storeSink struct {
-	raft.SnapshotSink
-	finish    func() error
-	writeback *diskpace.Writeback
-	deletions *deletions
-}
-
-// Write implements io.Writer. It waits for the deletions, because it may need their space.
-func (s storeSink) Write(b []byte) (int, error) {
-	s.deletions.wait()
-	return io.MultiWriter(s.SnapshotSink, s.writeback).Write(b)
-}
-
-// Close implements raft.SnapshotSink. Raft may call it twice.
-func (s storeSink) Close() error { return s.finish() }
 
 // finish makes a snapshot durable, and then removes those that are no longer needed.
 func (s *snapshotStore) finish(sink raft.SnapshotSink) error {

@@ -173,8 +173,8 @@ func TestOnlyAnOptionalSnapshotMayLackSpaceOrPermission(t *testing.T) {
 		m := newRunningMember(t)
 		var failure error
 		m.Integrity().options.Fail = func(err error) { failure = err }
-		snapshots := m.Snapshots.(watchedSnapshots)
-		snapshots.SnapshotStore = refusedSnapshots{cause: cause}
+		snapshots := m.Integrity().snapshots
+		snapshots.writer = refusedSnapshots{cause: cause}
 		write := func() error {
 			_, err := snapshots.Create(raft.SnapshotVersionMax, 1, 1, raft.Configuration{}, 1, nil)
 			return err

@@ -20,12 +20,9 @@ func (l *segmentList) CommitState(list types.PersistentState) error {
 	return nil
 }
 
-// keptSegments hides the segment files from wal.Open, which would delete those that its list omits. If that list is damaged, a
-// recovery needs them.
-type keptSegments struct{ types.SegmentFiler }
-
-// List implements types.SegmentFiler.
-func (keptSegments) List() (map[uint64]uint64, error) { return nil, nil }
+// List implements types.SegmentFiler. It hides the segment files from wal.Open, which would delete those that its list omits. If that
+// list is damaged, a recovery needs them.
+func (sealingFiler) List() (map[uint64]uint64, error) { return nil, nil }
 
 // tidy deletes the segments that the list omits, and trims the sealed ones. It must run after the log has been verified, and
 // before it is written to.
