@@ -119,6 +119,7 @@ func TestHandshakeTimeout(t *testing.T) {
 		until(t, "both connections", authTimeout, func() bool { return r.e.Stats().Connections == 2 })
 		limit := r.hastenHandshakes()
 		for _, c := range []*client{silent, dripping} {
+			_ = c.SetReadDeadline(time.Now().Add(limit + authTimeout))
 			_, err := c.in.ReadByte()
 			if err == nil {
 				t.Errorf("a byte came")
