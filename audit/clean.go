@@ -12,7 +12,8 @@ const cleanPeriod = time.Hour
 // because a start reads only the last file. Under a size limit, trim would delete files that still fit.
 func (l *Log) rotateIfOld(token uint64) {
 	expires := l.keep != 0 && l.limit.bytes.Load() == 0 && !l.begun.IsZero()
-	if !expires || token < l.seen.position || time.Since(l.begun) <= l.keep/10 {
+	inSequence := token == l.seen.position && token >= l.resumedAt // only one file can show that tokens were skipped, or fell
+	if !expires || !inSequence || time.Since(l.begun) <= l.keep/10 {
 		return
 	}
 	l.flush()

@@ -111,3 +111,44 @@ func TestAnOldFileGoesOnIfNoOtherCanBeMade(t *testing.T) {
 		}
 	})
 }
+
+func TestRotationByAgeHidesNoFault(t *testing.T) {
+	start := func(dir string) *Log {
+		l := &Log{dir: dir, room: maxWaitingBytes, domain: func() string { return "c" }, log: slog.New(slog.DiscardHandler)}
+		l.waiters.room = maxWaiterBytes
+		return l
+	}
+	grantInOldFile := func(l *Log, token uint64) {
+		l.write()
+		l.open()
+		l.keep, l.begun = day, time.Now().Add(-day)
+		grant(token, "k")(l)
+		l.write()
+	}
+	for name, play := range map[string]func(dir string){
+		"skipped tokens": func(dir string) {
+			l := start(dir)
+			grantInOldFile(l, 1)
+			grantInOldFile(l, 5)
+		},
+		"a reverted token file": func(dir string) {
+			for i, token := range []uint64{1, 1001, 2001, 1001} {
+				l := start(dir)
+				l.Restarted(locktable.Token(token))
+				if i != 1 { // so no token is granted twice
+					grantInOldFile(l, token)
+					end(token, token+1, locktable.ByRelease, "k")(l)
+				}
+				l.write()
+				l.stop()
+			}
+		},
+	} {
+		dir := t.TempDir()
+		play(dir)
+		report, err := Read(Files(dir), Filter{}, func(*Event) error { return nil })
+		if err != nil || len(report.Faults) == 0 {
+			t.Errorf("%s: no fault in %+v, %v", name, report, err)
+		}
+	}
+}

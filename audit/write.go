@@ -106,7 +106,7 @@ func (l *Log) event(in *reader) {
 		if l.seen.position > 0 && !l.seen.stopped { // it was killed, with lines that it had not written yet
 			l.gap(l.seen.position, next)
 		}
-		l.seen, l.alone = resume{position: next}, true
+		l.seen, l.alone = resume{position: next, gapAt: l.seen.gapAt}, true
 		out.begin(Restart, 0)
 		out.number("next", next)
 	}

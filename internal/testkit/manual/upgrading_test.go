@@ -27,6 +27,7 @@ func TestVerifyingACopyOfADamagedAuditLog(t *testing.T) {
 		t.Fatal("the procedure is missing")
 	}
 	out := bash(t, isolated, start+damagedAudit+"verify_copy() {\n"+page.Blocks[i].Code+`}
+printf '{"event":"gra' >>audit-1.jsonl
 verify_copy
 if ticketing audit .; then exit 1; fi
 grant 3 >>audit-2.jsonl
