@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -119,4 +120,17 @@ func TestOldFilesAreFreedInStepsUnlessSomebodyWaits(t *testing.T) {
 			t.Errorf("a wait took %v, want at most one pause", waited)
 		}
 	})
+}
+
+func TestADeletionNeedsOneDescriptor(t *testing.T) {
+	m := newRunningMember(t)
+	files := m.Integrity().log.files
+	must(t, os.WriteFile(filepath.Join(m.dir.Path, "old"), nil, 0o600))
+	lowest, err := syscall.Dup(0)
+	must(t, err, syscall.Close(lowest))
+	var limit syscall.Rlimit
+	must(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
+	must(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: uint64(lowest) + 1, Max: limit.Max}))
+	err = files.Delete(m.dir.Path, "old")
+	must(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit), err)
 }

@@ -161,19 +161,6 @@ func TestAWaitCoversEveryEarlierDeletion(t *testing.T) {
 	})
 }
 
-func TestADeletionNeedsOneDescriptor(t *testing.T) {
-	m := newRunningMember(t)
-	files := m.Integrity().log.files
-	must(t, os.WriteFile(filepath.Join(m.dir.Path, "old"), nil, 0o600))
-	lowest, err := syscall.Dup(0)
-	must(t, err, syscall.Close(lowest))
-	var limit syscall.Rlimit
-	must(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
-	must(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: uint64(lowest) + 1, Max: limit.Max}))
-	err = files.Delete(m.dir.Path, "old")
-	must(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit), err)
-}
-
 func TestAnAllocationUnderAQuotaWaitsForTheDeletions(t *testing.T) {
 	setSegmentSize(t, 512)
 	synctest.Test(t, func(t *testing.T) {

@@ -254,6 +254,7 @@ func (g *Integrity) removeCondemned(verified *knownSnapshot) error {
 	first, err := g.log.FirstIndex()
 	if err == nil && end > 0 {
 		err = g.log.deleteRange(first, end)
+		g.deletions.wait() // a backup would stop at the damaged file
 	}
 	if err == nil {
 		g.firstSound.Store(0)

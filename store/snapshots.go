@@ -23,6 +23,7 @@ func removeUnfinishedSnapshots(dir string) {
 
 // Create is part of raft.SnapshotStore.
 func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+	s.owner.deletions.wait()
 	// Each failed Create leaves a directory behind, so check for a free descriptor first.
 	if probe, err := os.Open(os.DevNull); err == nil {
 		probe.Close()
