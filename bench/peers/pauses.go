@@ -128,7 +128,7 @@ func (e *filledEtcd) fill(ctx context.Context, dir string) error {
 		for ; len(puts) < putsPerTransaction; n++ {
 			puts = append(puts, clientv3.OpPut(fmt.Sprintf(storedKeyFormat, n), strings.Repeat("v", storedValueBytes)))
 		}
-		if _, err := e.clients[0].Txn(ctx).Then(puts...).Commit(); err != nil {
+		if _, err := commit(e.clients[0].Txn(ctx).Then(puts...)); err != nil {
 			return err
 		}
 	}
@@ -138,11 +138,22 @@ func (e *filledEtcd) fill(ctx context.Context, dir string) error {
 func (e *filledEtcd) acquire(ctx context.Context, key string) error {
 	free := clientv3.Compare(clientv3.CreateRevision(key), "=", 0)
 	take := clientv3.OpPut(key, "", clientv3.WithLease(e.sessions[0].Lease()))
-	reply, err := e.clients[0].Txn(ctx).If(free).Then(take).Commit()
+	reply, err := commit(e.clients[0].Txn(ctx).If(free).Then(take))
 	if err == nil && !reply.Succeeded {
 		return errTaken
 	}
 	return err
+}
+
+// commit retries while etcd is too far behind with applying its log to take more.
+func commit(txn clientv3.Txn) (*clientv3.TxnResponse, error) {
+	for {
+		reply, err := txn.Commit()
+		if err == nil || !strings.Contains(err.Error(), "too many requests") {
+			return reply, err
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
 }
 
 func (e *filledEtcd) compact(ctx context.Context) error {
