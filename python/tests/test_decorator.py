@@ -166,13 +166,21 @@ class Async(View):
 def on_method(name):
     return lambda view: method_decorator(hold, name=name)(type("Buy", (view,), {})).as_view()
 
+def on_own_dispatch(view):
+    class Buy(view):
+        @hold
+        def dispatch(self, request):
+            return super().dispatch(request)
+
+    return Buy.as_view()
+
 def post_async(url):
     return asyncio.run(AsyncClient().post(url))
 
 urlpatterns = []
 with FakeServer() as fake:
     hold = fake.client.hold(keys="a")
-    for decorate in on_method("dispatch"), on_method("post"), lambda view: hold(view.as_view()):
+    for decorate in on_method("dispatch"), on_method("post"), on_own_dispatch, lambda view: hold(view.as_view()):
         for post in Client().post, post_async:
             urlpatterns[:] = [path("", decorate(Blocking))]
             assert post("/").content == b"held"

@@ -18,11 +18,11 @@ def _defers_body(function: object) -> bool:
     return any(test(function) or test(type(function).__call__) for test in tests)
 
 
-def _dispatches_async_view(function: object) -> bool:
-    """Recognize Django's `as_view()`, and `dispatch` under `method_decorator`. Both return the handler's coroutine."""
+def _dispatches_async_view(function: object, receiver: type | None = None) -> bool:
+    """Recognize Django's `as_view()`, and `dispatch` of a view or `receiver`. They return the handler's coroutine."""
     view = getattr(function, "view_class", None)
-    if isinstance(function, partial) and getattr(function, "__name__", None) == "dispatch":
-        view = getattr(function.func, "__self__", None)
+    if getattr(function, "__name__", None) == "dispatch":
+        view = getattr(function.func, "__self__", None) if isinstance(function, partial) else receiver
     return getattr(view, "view_is_async", None) is True
 
 
@@ -63,6 +63,8 @@ def checked(function: Callable[..., Any]) -> Callable[..., Any]:
 
     @wraps(function)
     def call(*arguments: object, **options: object) -> object:
+        if arguments and _dispatches_async_view(function, type(arguments[0])):
+            raise _error(function)
         result = function(*arguments, **options)
         if _is_unstarted(result, body):
             if type(result) is CoroutineType:
