@@ -366,14 +366,19 @@ def test_ordinary_code_is_undisturbed(sales, sale, fenced):
 @on("sqlite")
 def test_remembered_values_take_little_memory(sales):
     sales.bulk_create(Sale() for _ in range(500))
-    sizes = {}
-    for chosen in "warn", "error":
-        fence.set_outdated(chosen)
+
+    def bytes_per_row():
         gc.collect()
         tracemalloc.start()
         rows = list(sales.all())
-        sizes[chosen] = tracemalloc.get_traced_memory()[0] / len(rows)
+        size = tracemalloc.get_traced_memory()[0] / len(rows)
         tracemalloc.stop()
+        return size
+
+    sizes = {}
+    for chosen in "warn", "error":
+        fence.set_outdated(chosen)
+        sizes[chosen] = min(bytes_per_row() for _ in range(3))  # tracemalloc also counts other threads and caches
     fence.set_outdated(None)
     assert sizes["error"] <= 1.25 * sizes["warn"]
 
