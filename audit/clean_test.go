@@ -79,7 +79,7 @@ func TestWhenAnOldFileEnds(t *testing.T) {
 		{"not within a tenth of its days", 8 * day, 90 * day, 0, grant(2, "b"), 1},
 		{"not at a release", 10 * day, 90 * day, 0, end(1, 2, locktable.ByRelease, "a"), 1},
 		{"not at a replayed grant", 10 * day, 90 * day, 0, grant(1, "a"), 1},
-		{"not if it is kept for good", 10 * day, 0, 0, grant(2, "b"), 1},
+		{"not if it is kept indefinitely", 10 * day, 0, 0, grant(2, "b"), 1},
 		{"not under a size limit", 10 * day, 90 * day, 2 * maxFileBytes, grant(2, "b"), 1},
 	} {
 		dir := t.TempDir()
