@@ -178,7 +178,7 @@ func (s *shell) printed(name string) string {
 }
 
 func TestEveryBlockOfTheManualIsUsed(t *testing.T) {
-	sources, err := exec.Command("sh", "-c", "cat *_test.go ../../internal/testkit/manual/recovery_test.go").Output()
+	sources, err := exec.Command("sh", "-c", "cat *_test.go ../../internal/testkit/manual/*_test.go").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -187,7 +187,8 @@ func TestEveryBlockOfTheManualIsUsed(t *testing.T) {
 			t.Errorf("this block has no name:\n%s", block.Code)
 		}
 		for name := range block.Options {
-			if !strings.Contains(string(sources), fmt.Sprintf("printed(%q)", name)) {
+			use := regexp.MustCompile(`(printed\(|namedBlock\(t, "\w+\.md", )"` + regexp.QuoteMeta(name) + `"\)`)
+			if !use.Match(sources) {
 				t.Errorf("no test uses the block %s", name)
 			}
 		}

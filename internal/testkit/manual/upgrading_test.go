@@ -1,11 +1,8 @@
 package manual_test
 
 import (
-	"slices"
 	"strings"
 	"testing"
-
-	"github.com/ticketing-go/ticketing/internal/testkit/markdown"
 )
 
 // damagedAudit writes the files that 1.16.0 left if it restarted after a rotation among releases.
@@ -18,15 +15,8 @@ release() { echo '{"event":"release","token":'$1',"next":3,"keys":["seat-'$1'"]}
 
 func TestVerifyingACopyOfADamagedAuditLog(t *testing.T) {
 	start := installedPrograms(t)
-	page, err := markdown.Read("UPGRADING.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	i := slices.IndexFunc(page.Blocks, func(b markdown.Block) bool { return has(b, "verify-copy") })
-	if i < 0 {
-		t.Fatal("the procedure is missing")
-	}
-	out := bash(t, isolated, start+damagedAudit+"verify_copy() {\n"+page.Blocks[i].Code+`}
+	verify := namedBlock(t, "UPGRADING.md", "verify-copy")
+	out := bash(t, isolated, start+damagedAudit+"verify_copy() {\n"+verify+`}
 printf '{"event":"gra' >>audit-1.jsonl
 verify_copy
 if ticketing audit .; then exit 1; fi
