@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ticketing-go/ticketing/internal/pause"
 	"github.com/ticketing-go/ticketing/peers"
 	"github.com/ticketing-go/ticketing/store"
 )
@@ -128,9 +129,7 @@ func (n *Node) saveMark(mark store.CommitMark) error {
 
 // awaitChange waits for markPause and then for a change of the mark. It returns false if the node stops first.
 func (n *Node) awaitChange(h *history) bool {
-	select {
-	case <-time.After(markPause):
-	case <-n.stop:
+	if !pause.For(markPause, n.stop) {
 		return false
 	}
 	select {

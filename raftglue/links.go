@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ticketing-go/ticketing/internal/pause"
 	"github.com/ticketing-go/ticketing/peers"
 )
 
@@ -75,13 +76,11 @@ func (n *Node) probeAll(c *consensus, ids []raft.ServerID) (blocked []raft.Serve
 // watchLinks makes a leader resign whose entries do not arrive; Node.Stop ends it.
 func (n *Node) watchLinks(c *consensus) {
 	for {
-		began, pause := time.Now(), n.cfg.Election/2
+		began, delay := time.Now(), n.cfg.Election/2
 		if n.checkFollowerLinks(c) {
-			pause = probeEvery - time.Since(began)
+			delay = probeEvery - time.Since(began)
 		}
-		select {
-		case <-time.After(pause):
-		case <-n.stop:
+		if !pause.For(delay, n.stop) {
 			return
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ticketing-go/ticketing/internal/pause"
 	"github.com/ticketing-go/ticketing/store"
 )
 
@@ -85,13 +86,8 @@ func (n *Node) appliedIndex() uint64 {
 // scrub looks for damage before a restart or another member needs the files; Node.Stop ends it.
 func (n *Node) scrub(files *store.Integrity) {
 	cachedSince := time.Now()
-	pause := scrubPause
-	for {
-		select {
-		case <-time.After(pause):
-		case <-n.stop:
-			return
-		}
+	delay := scrubPause
+	for pause.For(delay, n.stop) {
 		if time.Since(cachedSince) >= scrubDiskPeriod {
 			files.DropCache()
 			cachedSince = time.Now()
@@ -103,7 +99,7 @@ func (n *Node) scrub(files *store.Integrity) {
 		}
 		n.logIfRepaired(files)
 		seconds := float64(files.BytesRead()-before) / scrubBytesPerSecond
-		pause = max(scrubPause, time.Duration(seconds*float64(time.Second)))
+		delay = max(scrubPause, time.Duration(seconds*float64(time.Second)))
 	}
 }
 
@@ -249,9 +245,7 @@ func (n *Node) repairInHaste(ctx context.Context, c *consensus) {
 		if !pending || !files.Repairable() || (attempt >= stopAttempts && !patient) {
 			return
 		}
-		select {
-		case <-time.After(compactEvery):
-		case <-ctx.Done():
+		if !pause.For(compactEvery, ctx.Done()) {
 			return
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/admin/answer"
+	"github.com/ticketing-go/ticketing/internal/pause"
 )
 
 func (w *World) keysCommand() *Command {
@@ -273,10 +274,7 @@ func (w *World) watchCommand() *Command {
 					return err
 				}
 				v.silent(w.Errs, err)
-				select {
-				case <-time.After(watchAgain):
-				case <-ctx.Done():
-				}
+				pause.For(watchAgain, ctx.Done())
 			}
 		}, "watch", "PREFIX")
 }

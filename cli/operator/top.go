@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ticketing-go/ticketing/admin/answer"
+	"github.com/ticketing-go/ticketing/internal/pause"
 )
 
 // topStatus is the leader's /status.
@@ -63,13 +64,8 @@ func (w *World) topCommand() *Command {
 					last, begin = now, time.Now()
 				}
 				_, _ = w.Out.Write(page.Bytes())
-				if !live {
+				if !live || !pause.For(topPeriod, ctx.Done()) {
 					return nil
-				}
-				select {
-				case <-ctx.Done():
-					return nil
-				case <-time.After(topPeriod):
 				}
 			}
 		}, "top")
