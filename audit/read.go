@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -216,15 +217,7 @@ func (c *checker) covers(from, to uint64) bool {
 
 // join puts stretches together that overlap or touch.
 func join(list []span) (joined []span) {
-	slices.SortFunc(list, func(a, b span) int {
-		switch {
-		case a.from < b.from:
-			return -1
-		case a.from > b.from:
-			return 1
-		}
-		return 0
-	})
+	slices.SortFunc(list, func(a, b span) int { return cmp.Compare(a.from, b.from) })
 	for _, s := range list {
 		if n := len(joined) - 1; n >= 0 && (s.from <= joined[n].to || (s.from == joined[n].to+1 && !s.afterGap)) {
 			joined[n].to = max(joined[n].to, s.to)
