@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -46,7 +47,7 @@ func newTokenFile(t *testing.T) (reserved uint64) {
 
 func recoverWith(line string) (said string, err error) {
 	var out strings.Builder
-	err = Run(strings.Fields(line), &out, &out)
+	err = Run(context.Background(), strings.Fields(line), &out, &out)
 	return out.String(), err
 }
 
