@@ -99,7 +99,7 @@ func (src *sources) resolvePath(r *row, g given) (string, error) {
 			"%s: using the literal path %q because it already exists; to use %q, stop the node and move it there", g.from, g.value, path))
 		return g.value, nil
 	}
-	if exists(path) {
+	if input.Exists(path) {
 		return path, nil
 	}
 	if input.IsOff(path) {
@@ -122,20 +122,15 @@ func (r *row) hides(value string) bool {
 }
 
 func literalWins(literal, interpreted string) bool {
-	onlyLiteralExists := exists(literal) && !exists(interpreted)
+	onlyLiteralExists := input.Exists(literal) && !input.Exists(interpreted)
 	return onlyLiteralExists || holdsData(literal)
-}
-
-func exists(path string) bool {
-	_, err := os.Lstat(path)
-	return err == nil
 }
 
 // holdsData reports whether path is anything but absent or an empty directory.
 func holdsData(path string) bool {
 	entries, err := os.ReadDir(path)
 	if err != nil {
-		return exists(path)
+		return input.Exists(path)
 	}
 	return len(entries) > 0
 }

@@ -18,10 +18,11 @@ var (
 // MayBeSecret reports whether path may be a token, key or code that was given in place of its file's name.
 // Any text may be, unless it exists, starts with a directory that does, or has a usual extension.
 func MayBeSecret(path string) bool {
-	return path != "" && !exists(path) && !exists(topDirectory.FindString(path)) && !fileExtension.MatchString(path)
+	return path != "" && !Exists(path) && !Exists(topDirectory.FindString(path)) && !fileExtension.MatchString(path)
 }
 
-func exists(path string) bool {
+// Exists reports whether path names anything, even a dangling link.
+func Exists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil
 }

@@ -65,7 +65,7 @@ func Find(given string) (Dir, error) {
 		return Dir{}, err
 	}
 	d := At(path)
-	if d.Exists() && !exists(d.Server) {
+	if d.Exists() && !input.Exists(d.Server) {
 		d.findSplitServer(given)
 	}
 	return d, nil
@@ -75,7 +75,7 @@ func Find(given string) (Dir, error) {
 func (d Dir) CheckWritable() error {
 	const writeAndSearch = 0o3
 	path := d.Path
-	for !exists(path) && path != filepath.Dir(path) {
+	for !input.Exists(path) && path != filepath.Dir(path) {
 		path = filepath.Dir(path)
 	}
 	if err := syscall.Access(path, writeAndSearch); err != nil {
@@ -88,14 +88,14 @@ func (d Dir) CheckWritable() error {
 func (d Dir) IsSplit() bool { return d.Server != filepath.Join(d.Path, ServerDir) }
 
 // HasServer reports whether the server's directory exists.
-func (d Dir) HasServer() bool { return exists(d.Server) }
+func (d Dir) HasServer() bool { return input.Exists(d.Server) }
 
 // PrepareServer creates the server's directory. From then on, Open does not look for one elsewhere.
 func (d Dir) PrepareServer() error { return os.MkdirAll(d.Server, 0o700) }
 
 // locate keeps an unexpanded name under which a server has state, because the server has always preferred that.
 func locate(given string) (string, error) {
-	if exists(filepath.Join(given, ServerDir)) {
+	if input.Exists(filepath.Join(given, ServerDir)) {
 		return filepath.Abs(given)
 	}
 	return filepath.Abs(input.ExpandHome(given, os.Getenv("HOME")))
@@ -106,7 +106,7 @@ func locate(given string) (string, error) {
 func (d Dir) adoptFiles(given string) error {
 	startedThere := isNewer(filepath.Join(given, StateFile), d.file(StateFile))
 	for _, name := range []string{SecretFile, AdminTokenFile, StateFile} { // the state is last, so that a failure is repeated
-		if exists(d.file(name)) && !startedThere {
+		if input.Exists(d.file(name)) && !startedThere {
 			continue
 		}
 		content, err := os.ReadFile(filepath.Join(given, name))
@@ -152,8 +152,3 @@ func (d *Dir) findSplitServer(given string) {
 }
 
 func (d Dir) file(name string) string { return filepath.Join(d.Path, name) }
-
-func exists(path string) bool {
-	_, err := os.Lstat(path)
-	return err == nil
-}

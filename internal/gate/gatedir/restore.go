@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/ticketing-go/ticketing/internal/input"
 	"github.com/ticketing-go/ticketing/internal/storelayout"
 )
 
@@ -25,7 +26,7 @@ const recoverAdvice = "Move it away, and run `ticketingd recover BACKUP DATA_DIR
 func (d Dir) CheckStart(ownServer bool) error {
 	isBackup, _ := storelayout.IsBackup(d.Server) // the server reports a file that it cannot read
 	switch {
-	case exists(d.file(UnfinishedFile)):
+	case input.Exists(d.file(UnfinishedFile)):
 		return fmt.Errorf("%s: %w. %s", d.Path, ErrUnfinished, recoverAdvice)
 	case !ownServer:
 		return nil
@@ -41,7 +42,9 @@ func (d Dir) CheckStart(ownServer bool) error {
 }
 
 // Exists reports whether a gate has left its own files in d.
-func (d Dir) Exists() bool { return exists(d.file(StateFile)) || exists(d.file(SecretFile)) }
+func (d Dir) Exists() bool {
+	return input.Exists(d.file(StateFile)) || input.Exists(d.file(SecretFile))
+}
 
 // UsesCluster reports whether the gate was last started with --ticketing.
 func (d Dir) UsesCluster() bool {
@@ -52,7 +55,7 @@ func (d Dir) UsesCluster() bool {
 
 // FinishSecretCheck makes the next start an ordinary one, which accepts any secret.
 func (d Dir) FinishSecretCheck() error {
-	if !exists(d.file(CheckSecretFile)) { // on a read-only file system, Remove would fail even so
+	if !input.Exists(d.file(CheckSecretFile)) { // on a read-only file system, Remove would fail even so
 		return nil
 	}
 	if err := os.Remove(d.file(CheckSecretFile)); !errors.Is(err, fs.ErrNotExist) {

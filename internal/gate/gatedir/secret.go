@@ -55,7 +55,7 @@ func (d Dir) LacksSecret() bool {
 // uses that of d. The error is ErrOtherSecret if the waiters' tickets would become invalid, and ErrUnknownSecret, which is only a
 // warning, if they might. CheckSecret changes nothing, and must precede EnsureSecret.
 func (d Dir) CheckSecret(given string) error {
-	isAsked := exists(d.file(CheckSecretFile))
+	isAsked := input.Exists(d.file(CheckSecretFile))
 	if !isAsked && (d.Exists() || !storelayout.IsRecovered(d.Server)) {
 		return nil
 	}
@@ -77,7 +77,7 @@ func (d Dir) CheckSecret(given string) error {
 }
 
 func (d Dir) checkStoredSecret(fingerprint string) error {
-	if !exists(d.file(SecretFile)) {
+	if !input.Exists(d.file(SecretFile)) {
 		return d.otherSecret()
 	}
 	stored, _, err := input.ReadToken(d.file(SecretFile))

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/ticketing-go/ticketing/internal/input"
 )
 
 // State is what a gate remembers of its last start. The zero value stands for an unknown one.
@@ -57,7 +59,7 @@ func (d Dir) WriteState(state State) error {
 // EnsureSecret returns the path of the named file, and puts a random secret there unless it exists.
 func (d Dir) EnsureSecret(name string) (path string, err error) {
 	path = d.file(name)
-	if exists(path) {
+	if input.Exists(path) {
 		return path, nil
 	}
 	return path, createOnce(path, []byte(rand.Text()+"\n"))
