@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/admin"
+	"github.com/ticketing-go/ticketing/internal/pause"
 )
 
 const (
@@ -40,15 +41,8 @@ func (s *Server) watchDisks() {
 }
 
 func (d *diskWatch) run(stop <-chan struct{}) {
-	tick := time.NewTicker(diskPoll)
-	defer tick.Stop()
-	for {
-		select {
-		case <-stop:
-			return
-		case <-tick.C:
-			d.measure()
-		}
+	for pause.For(diskPoll, stop) {
+		d.measure()
 	}
 }
 

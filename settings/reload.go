@@ -3,7 +3,8 @@ package settings
 import (
 	"log/slog"
 	"os"
-	"time"
+
+	"github.com/ticketing-go/ticketing/internal/pause"
 )
 
 // statTokenFiles ignores pipes and devices, which cannot be read twice.
@@ -20,15 +21,8 @@ func (s *Settings) statTokenFiles() (files stamp) {
 // file is not read while it is being written. It follows symbolic links, as Kubernetes Secret volumes require, and returns when
 // stop is closed.
 func (s *Settings) WatchTokenFiles(stop <-chan struct{}, changed func()) {
-	tick := time.NewTicker(certificatePoll)
-	defer tick.Stop()
 	loaded, previous := s.tokenFiles, s.tokenFiles
-	for {
-		select {
-		case <-stop:
-			return
-		case <-tick.C:
-		}
+	for pause.For(certificatePoll, stop) {
 		current := s.statTokenFiles()
 		if current.equal(previous) && !current.equal(loaded) {
 			loaded = current
