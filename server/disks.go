@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/admin"
+	"github.com/ticketing-go/ticketing/internal/fsblock"
 	"github.com/ticketing-go/ticketing/internal/pause"
 )
 
@@ -52,7 +53,7 @@ func (d *diskWatch) measure() {
 		d.latest.Store(nil)
 		return
 	}
-	block := blockBytes(&fs)
+	block := fsblock.Bytes(&fs)
 	available := uint64(max(fs.Bavail, 0)) //nolint:unconvert // signed on FreeBSD, and negative once root's reserve is in use
 	d.record(time.Now(), admin.Disk{Setting: d.setting, Free: available * block, Size: fs.Blocks * block})
 }

@@ -11,6 +11,8 @@ import (
 
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/types"
+
+	"github.com/ticketing-go/ticketing/internal/fsblock"
 )
 
 // spareBytes is the free space that a repair leaves for the node's other writes.
@@ -43,7 +45,7 @@ func (g *Integrity) freeSpace(dir string) (bytes, inodes int64, err error) {
 	if err := syscall.Statfs(dir, &system); err != nil {
 		return 0, 0, fmt.Errorf("%s: %w", dir, err)
 	}
-	bytes = freeOrUnlimited(float64(system.Bavail)*blockBytes(&system), system.Blocks != 0)
+	bytes = freeOrUnlimited(float64(system.Bavail)*float64(fsblock.Bytes(&system)), system.Blocks != 0)
 	inodes = freeOrUnlimited(float64(system.Ffree), system.Files != 0)
 	return bytes, inodes, nil
 }
