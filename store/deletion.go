@@ -2,12 +2,16 @@ package store
 
 import (
 	"sync/atomic"
+	"time"
 
 	wal "github.com/hashicorp/raft-wal"
 )
 
 // headroomSegments must fit beside pending deletions: a new one, and those that may fill during the next snapshot.
 const headroomSegments = 3
+
+// deletionWarning is how long a deletion may take before it is logged. Freeing 10 GB in steps takes about half of that.
+const deletionWarning = time.Minute
 
 // deletions is the queue of files whose space is being freed. The zero value is ready for use.
 type deletions struct {
@@ -35,6 +39,8 @@ func (g *Integrity) deleteLater(deletion func()) {
 		if queued {
 			<-previous
 		}
+		late := time.AfterFunc(deletionWarning, func() { g.options.Log.Warn("an old file's deletion hangs; snapshots wait for it") })
+		defer late.Stop()
 		deletion()
 	}()
 	g.awaitRoom()

@@ -134,3 +134,35 @@ func TestADeletionNeedsOneDescriptor(t *testing.T) {
 	err = files.Delete(m.dir.Path, "old")
 	must(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit), err)
 }
+
+// The list names a segment before it exists, so after a crash in that state, a start must allocate it before it may delete any.
+func TestASegmentIsAllocatedBeforeTheLogWaitsForRoom(t *testing.T) {
+	setSegmentSize(t, smallSegmentBytes)
+	onSmallDisk(t, 12*smallSegmentBytes, func(t *testing.T, dir string) {
+		m, files := withSlowDeletions(t, dir)
+		defer m.stop()
+		m.append(10)
+		must(t, m.Log.DeleteRange(10, 10), storeBatch(m.State, 2, 10, 12), m.Log.DeleteRange(1, 10))
+		m.fillDisk(1.5)
+		before := len(m.segments())
+		files.wantWait(t, func() { must(t, m.Log.DeleteRange(12, 12)) }, func() {
+			if got := len(m.segments()); got != before+1 {
+				t.Errorf("%d segments during the wait, want %d", got, before+1)
+			}
+		})
+	})
+}
+
+func TestAStartFreesOldSegmentsWithoutPauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newRunningMember(t)
+		m.append(3)
+		left := filepath.Join(m.dir.Path, walName, "00000000000000000001-00000000000000f0.wal")
+		must(t, os.WriteFile(left, nil, 0o600), os.Truncate(left, 64<<20))
+		began := time.Now()
+		must(t, m.restart())
+		if took := time.Since(began); took > 0 || exists(left) {
+			t.Errorf("the start paused for %v, and left the segment: %v", took, exists(left))
+		}
+	})
+}

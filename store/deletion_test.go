@@ -4,12 +4,15 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/types"
 )
@@ -205,4 +208,39 @@ func TestADeletedSnapshotStaysWholeForItsReader(t *testing.T) {
 		t.Errorf("read %d bytes, %v; want %d", read, err, stateBytes)
 	}
 	must(t, reader.Close())
+}
+
+// Its descriptor could be the last one, which a segment's deletion needs to sync the directory.
+func TestNoOldSnapshotIsHeldBehindAnotherDeletion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, files := withSlowDeletions(t, t.TempDir())
+		defer m.stop()
+		m.append(1)
+		older := m.snapshot(nil)
+		m.append(1)
+		m.snapshot(nil)
+		m.Integrity().deleteLater(func() { <-files.release })
+		files.wantWait(t, m.Integrity().snapshots.removeOlder, func() {
+			if !exists(older) {
+				t.Error("the snapshot's deletion has begun")
+			}
+		})
+	})
+}
+
+func TestOnlyADeletionThatHangsIsLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, _ := withSlowDeletions(t, t.TempDir())
+		defer m.stop()
+		var logged strings.Builder
+		m.Integrity().options.Log = hclog.New(&hclog.LoggerOptions{Output: &logged})
+		for warnings, takes := range []time.Duration{deletionWarning - time.Second, time.Hour} {
+			m.Integrity().deleteLater(func() { time.Sleep(takes) })
+			time.Sleep(2 * time.Hour)
+			synctest.Wait()
+			if got := strings.Count(logged.String(), "deletion hangs"); got != warnings {
+				t.Errorf("%d warnings after a deletion of %v, want %d", got, takes, warnings)
+			}
+		}
+	})
 }
