@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/pause"
 	"github.com/ticketing-go/ticketing/settings"
 )
 
@@ -77,12 +78,6 @@ func (b *unread) put(w io.Writer, direct *slog.Logger, line []byte) {
 
 func (b *unread) end() bool {
 	close(b.quit)
-	late := time.NewTimer(logTimeout)
-	defer late.Stop()
-	select {
-	case <-b.done:
-		return true
-	case <-late.C:
-		return false
-	}
+	timedOut := pause.For(logTimeout, b.done)
+	return !timedOut
 }
