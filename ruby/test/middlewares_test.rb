@@ -54,6 +54,22 @@ class MiddlewaresTest < Minitest::Test
     broker(@address).acquire("key", 20, 30, 0)
   end
 
+  def test_a_broker_connects_again_after_a_script_error_in_a_middleware
+    [LoadError, NotImplementedError].each do |kind|
+      failures = Queue.new([kind] * 2).close
+      failing = Module.new do
+        define_method(:connect) do |address, &dial|
+          failure = failures.pop
+          raise failure if failure
+
+          super(address, &dial)
+        end
+      end
+      made = broker(@address, middlewares: [failing])
+      assert_equal :released, made.acquire("key", 5, 30, 0).release
+    end
+  end
+
   def test_events_of_active_support
     begin
       require "active_support"
