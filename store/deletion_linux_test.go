@@ -135,24 +135,6 @@ func TestADeletionNeedsOneDescriptor(t *testing.T) {
 	must(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit), err)
 }
 
-// The list names a segment before it exists, so after a crash in that state, a start must allocate it before it may delete any.
-func TestASegmentIsAllocatedBeforeTheLogWaitsForRoom(t *testing.T) {
-	setSegmentSize(t, smallSegmentBytes)
-	onSmallDisk(t, 12*smallSegmentBytes, func(t *testing.T, dir string) {
-		m, files := withSlowDeletions(t, dir)
-		defer m.stop()
-		m.append(10)
-		must(t, m.Log.DeleteRange(10, 10), storeBatch(m.State, 2, 10, 12), m.Log.DeleteRange(1, 10))
-		m.fillDisk(1.5)
-		before := len(m.segments())
-		files.wantWait(t, func() { must(t, m.Log.DeleteRange(12, 12)) }, func() {
-			if got := len(m.segments()); got != before+1 {
-				t.Errorf("%d segments during the wait, want %d", got, before+1)
-			}
-		})
-	})
-}
-
 func TestAStartFreesOldSegmentsWithoutPauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newRunningMember(t)

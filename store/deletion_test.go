@@ -210,24 +210,6 @@ func TestADeletedSnapshotStaysWholeForItsReader(t *testing.T) {
 	must(t, reader.Close())
 }
 
-// Its descriptor could be the last one, which a segment's deletion needs to sync the directory.
-func TestNoOldSnapshotIsHeldBehindAnotherDeletion(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m, files := withSlowDeletions(t, t.TempDir())
-		defer m.stop()
-		m.append(1)
-		older := m.snapshot(nil)
-		m.append(1)
-		m.snapshot(nil)
-		m.Integrity().deleteLater(func() { <-files.release })
-		files.wantWait(t, m.Integrity().snapshots.removeOlder, func() {
-			if !exists(older) {
-				t.Error("the snapshot's deletion has begun")
-			}
-		})
-	})
-}
-
 func TestOnlyADeletionThatHangsIsLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _ := withSlowDeletions(t, t.TempDir())

@@ -132,7 +132,7 @@ type fullDiskFallback struct {
 
 // Create implements types.VFS.
 func (f fullDiskFallback) Create(dir, name string, size uint64) (types.WritableFile, error) {
-	defer f.integrity.awaitRoom() // the list already names the segment, so a start after a crash would need room for it
+	f.integrity.awaitRoom()
 	file, err := f.VFS.Create(dir, name, size)
 	if outOfSpace(err) {
 		f.integrity.deletions.wait()

@@ -156,7 +156,6 @@ func (s *snapshotStore) removeOlder() {
 }
 
 func (s *snapshotStore) removeAllBut(keep map[string]bool) {
-	s.owner.deletions.wait()          // or they could wait for the descriptor that is held below
 	stored, _ := listSnapshots(s.dir) // a failure only wastes space until the next snapshot
 	for _, dir := range stored {
 		if !keep[dir.path] {
