@@ -27,7 +27,7 @@ func TestInvalidArguments(t *testing.T) {
 		{"old", "new", "--first-token", "5", "--grace", "-1"},
 		{"old", "new", "--first-token", "5", "--grace", "86401"},
 	} {
-		if err := Run(t.Context(), args, io.Discard, io.Discard); !errors.Is(err, ErrUsage) {
+		if err := Run(args, io.Discard, io.Discard); !errors.Is(err, ErrUsage) {
 			t.Errorf("%q: got %v, want %v", args, err, ErrUsage)
 		}
 	}
@@ -73,7 +73,7 @@ func TestDirectoriesWithoutAState(t *testing.T) {
 			}
 		}
 		var out bytes.Buffer
-		err := Run(t.Context(), []string{dir, target}, &out, &out)
+		err := Run([]string{dir, target}, &out, &out)
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") || out.Len() > 0 {
 			t.Errorf("got %v and %q, want one line with %q", err, &out, want)
 		}

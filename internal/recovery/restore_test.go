@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -47,7 +46,7 @@ func newTokenFile(t *testing.T) (reserved uint64) {
 
 func recoverWith(line string) (said string, err error) {
 	var out strings.Builder
-	err = Run(context.Background(), strings.Fields(line), &out, &out)
+	err = Run(strings.Fields(line), &out, &out)
 	return out.String(), err
 }
 
