@@ -139,7 +139,7 @@ func (d drill) run(ctx context.Context, bin string, size sizes) (told string, er
 	}()
 	exclude := late.Include(p.PID)
 	defer exclude()
-	before, err := p.UsageNow()
+	before, err := baseline(p)
 	if err != nil {
 		return "", err
 	}

@@ -181,6 +181,8 @@ func TestNothingIsLeftBehind(t *testing.T) {
 		}
 		return d.metric(t, "go_goroutines"), float64(len(entries))
 	}
+	d.signal(t, syscall.SIGHUP) // it is handled only once the start has created all its goroutines
+	eventually(t, answerLimit, "the reload", func() bool { return strings.Contains(d.log.String(), "client tokens reloaded") })
 	d.dial(t, "v1").conn.Close()
 	goroutines, files := count()
 	var all sync.WaitGroup
