@@ -10,7 +10,7 @@ import (
 // headroomSegments must fit beside pending deletions: a new one, and those that may fill during the next snapshot.
 const headroomSegments = 3
 
-// deletionWarning is how long a deletion may take before it is logged. Freeing 10 GB in steps takes about half of that.
+// deletionWarning is how long a deletion may take before Options.Slow is called. Freeing 10 GB in steps takes about half of that.
 const deletionWarning = time.Minute
 
 // deletions is the queue of files whose space is being freed. The zero value is ready for use.
@@ -39,8 +39,9 @@ func (g *Integrity) deleteLater(deletion func()) {
 		if queued {
 			<-previous
 		}
-		late := time.AfterFunc(deletionWarning, func() { g.options.Log.Warn("an old file's deletion hangs; snapshots wait for it") })
-		defer late.Stop()
+		if slow := g.options.Slow; slow != nil {
+			defer time.AfterFunc(deletionWarning, slow).Stop()
+		}
 		deletion()
 	}()
 	g.awaitRoom()

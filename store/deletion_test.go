@@ -4,7 +4,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -12,7 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/types"
 )
@@ -210,17 +208,17 @@ func TestADeletedSnapshotStaysWholeForItsReader(t *testing.T) {
 	must(t, reader.Close())
 }
 
-func TestOnlyADeletionThatHangsIsLogged(t *testing.T) {
+func TestOnlyADeletionThatHangsIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _ := withSlowDeletions(t, t.TempDir())
 		defer m.stop()
-		var logged strings.Builder
-		m.Integrity().options.Log = hclog.New(&hclog.LoggerOptions{Output: &logged})
+		var calls atomic.Int32
+		m.Integrity().options.Slow = func() { calls.Add(1) }
 		for warnings, takes := range []time.Duration{deletionWarning - time.Second, time.Hour} {
 			m.Integrity().deleteLater(func() { time.Sleep(takes) })
 			time.Sleep(2 * time.Hour)
 			synctest.Wait()
-			if got := strings.Count(logged.String(), "deletion hangs"); got != warnings {
+			if got := int(calls.Load()); got != warnings {
 				t.Errorf("%d warnings after a deletion of %v, want %d", got, takes, warnings)
 			}
 		}
