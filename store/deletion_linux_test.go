@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -145,6 +146,29 @@ func TestAStartFreesOldSegmentsWithoutPauses(t *testing.T) {
 		must(t, m.restart())
 		if took := time.Since(began); took > 0 || exists(left) {
 			t.Errorf("the start paused for %v, and left the segment: %v", took, exists(left))
+		}
+	})
+}
+
+// A crash during a rotation leaves a listed segment without a file, which the start must allocate.
+func TestAStartOnAFullDiskAsksForSpace(t *testing.T) {
+	setSegmentSize(t, smallSegmentBytes)
+	onSmallDisk(t, 8*smallSegmentBytes, func(t *testing.T, dir string) {
+		m, files := withSlowDeletions(t, dir)
+		close(files.release)
+		m.append(10)
+		must(t, m.Log.DeleteRange(10, 10)) // it starts a segment
+		m.stop()
+		must(t, os.Remove(m.segments()[1]))
+		m.fillDisk(0.5)
+		err := m.open(dir)
+		if err == nil || !strings.HasSuffix(err.Error(), "free some space on its disk, and restart") {
+			t.Fatalf("the start says %v, want it to ask for space", err)
+		}
+		must(t, os.Remove(dir+".filler"), m.open(dir))
+		defer m.stop()
+		if last, err := m.Log.LastIndex(); err != nil || last != 9 {
+			t.Errorf("the log ends at %d, %v; want 9", last, err)
 		}
 	})
 }
