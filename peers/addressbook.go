@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/pause"
 )
 
 const (
@@ -56,10 +58,7 @@ func (b *addressBook) find(ctx context.Context, address string) ([]string, error
 		b.suggest(address, addresses)
 		return addresses, nil
 	}
-	select {
-	case <-l.ended:
-	case <-time.After(recallAfter - time.Since(l.began)):
-	}
+	pause.For(recallAfter-time.Since(l.began), l.ended)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.entries[address].addresses, nil

@@ -78,6 +78,5 @@ func (b *unread) put(w io.Writer, direct *slog.Logger, line []byte) {
 
 func (b *unread) end() bool {
 	close(b.quit)
-	timedOut := pause.For(logTimeout, b.done)
-	return !timedOut
+	return !pause.For(logTimeout, b.done)
 }

@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"strings"
@@ -30,9 +31,7 @@ func (x *exchange) leadsBackInside(response *http.Response) bool {
 	if err != nil || !x.isOwnHost(target) {
 		return false
 	}
-	if target.Path == "" {
-		target.Path = "/"
-	}
+	target.Path = cmp.Or(target.Path, "/")
 	_, open := x.entrance.paths.Opening(http.MethodGet, target)
 	return !open && !x.entrance.paths.IsDone(target)
 }
