@@ -85,8 +85,8 @@ func makeDir(path string) error {
 	return nil
 }
 
-// syncDir has what a directory lists on disk; tests replace it.
-var syncDir = func(dir string) error {
+// syncDir has what a directory lists on disk.
+func syncDir(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {
 		return err

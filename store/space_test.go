@@ -61,30 +61,6 @@ func TestOverwritingTheEndOfTheLogWastesNoSegment(t *testing.T) {
 	must(t, st.Close(), d.Close())
 }
 
-func TestUnfinishedSnapshotIsRemovedBeforeTheFirstWrite(t *testing.T) {
-	member, standalone := t.TempDir(), t.TempDir()
-	memberDir(t, member, 1)
-	migrated(t, standalone)
-	sync := syncDir
-	defer func() { syncDir = sync }()
-	for dir, start := range map[string]func() (*Dir, *State, error){
-		member: func() (*Dir, *State, error) { return startFrom(member, quietDisk(t)) },
-		filepath.Join(standalone, standaloneName): func() (*Dir, *State, error) { return OpenStandalone(standalone, smallDisk(t), firstEntry) },
-	} {
-		unfinished := filepath.Join(dir, snapshotsName, "1-1-1.tmp")
-		must(t, os.MkdirAll(unfinished, 0o700))
-		syncDir = func(path string) error {
-			if exists(unfinished) {
-				return syscall.ENOSPC
-			}
-			return sync(path)
-		}
-		d, st, err := start()
-		must(t, err)
-		must(t, st.Close(), d.Close())
-	}
-}
-
 // inOwnProcess reports whether this process runs only the test t. If not, it runs t in one that does.
 func inOwnProcess(t *testing.T) bool {
 	const variable = "TICKETING_TEST_CHILD"

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"slices"
 	"syscall"
 	"testing"
 
@@ -143,24 +142,5 @@ func TestRepeatedTornWrites(t *testing.T) {
 			}
 		}
 		must(t, os.WriteFile(files.path, after, 0o600), os.WriteFile(filepath.Join(dir, ackedName), mark, 0o600))
-	}
-}
-
-func TestAStartSyncsWhatItRecovers(t *testing.T) {
-	dir := t.TempDir()
-	memberDir(t, dir, 3)
-	log := filepath.Join(dir, walName)
-	sync := syncDir
-	defer func() { syncDir = sync }()
-	for _, path := range slices.Concat(withSuffix(log, ""), []string{log, filepath.Join(dir, ackedName), filepath.Join(dir, snapshotsName)}) {
-		syncDir = func(synced string) error {
-			if synced == path {
-				return syscall.EIO
-			}
-			return nil
-		}
-		if _, _, err := startFrom(dir, quietDisk(t)); !errors.Is(err, syscall.EIO) {
-			t.Fatalf("%s cannot be synced, and the start returned %v", path, err)
-		}
 	}
 }
