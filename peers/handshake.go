@@ -77,7 +77,7 @@ var (
 	ErrOtherCluster     = errors.New("the node at that address is not in this cluster")
 	ErrOtherIncarnation = errors.New("another node responds at that address: the member has restarted, or its name is stale")
 	ErrStartsFell       = errors.New("the start count fell: a data directory was restored from a backup and has forgotten " +
-		"votes; empty the directory, and the node comes back as a new member")
+		"votes; if the other members have a quorum, move it away to rejoin as a new member, and otherwise see docs/RECOVERY.md")
 	ErrUnconfirmed = errors.New("the peer does not find this process at the member's address, as with a stale name")
 	errTooMany     = errors.New("the node has too many peer connections")
 	errNoPeer      = errors.New("the remote end is not a Ticketing peer")

@@ -2,7 +2,6 @@ package raftglue
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -37,7 +36,7 @@ func StartStandalone(cfg Config) (*Node, error) {
 	n.assume(&dir.ID)
 	if err := n.startConsensus(st, nil); err != nil {
 		n.closeDir(st)
-		return nil, fmt.Errorf("DATA_DIR %s: %w", cfg.DataDir, err)
+		return nil, &store.DirError{Dir: cfg.DataDir, Err: err}
 	}
 	return n, nil
 }

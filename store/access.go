@@ -2,7 +2,6 @@ package store
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -15,11 +14,8 @@ var nodeEntries = []string{
 	lockName, identityName, peersName, singleName, recoveredName, refusedName, ackedName, walName, snapshotsName, standaloneName,
 }
 
-// checkAccess returns an error that says how to give this process access to the node's files in dir, or nil if it has that.
-//
-// It must precede any advice to recover or to move the directory away. The error of a failed start cannot tell: an inaccessible file
-// looks like a missing one, and the libraries do not wrap their errors.
-func checkAccess(dir string) error {
+// deniedPath returns the first of the node's files in dir to which this process lacks access, or "".
+func deniedPath(dir string) string {
 	denied := ""
 	visit := func(name string, _ fs.DirEntry, _ error) error {
 		path := filepath.Join(dir, name)
@@ -37,11 +33,7 @@ func checkAccess(dir string) error {
 			_ = fs.WalkDir(os.DirFS(dir), name, visit) // visit returns no error
 		}
 	}
-	if denied == "" {
-		return nil
-	}
-	return fmt.Errorf("DATA_DIR %s: %s: %w: the node runs as user %d, who must own the directory and all its files (chown -R), "+
-		"be able to read and write them (chmod -R u+rwX), and to enter the directories above it", dir, denied, fs.ErrPermission, os.Getuid())
+	return denied
 }
 
 func isDenied(path string) bool {
@@ -50,12 +42,4 @@ func isDenied(path string) bool {
 		mode |= unix.X_OK
 	}
 	return errors.Is(unix.Access(path, mode), unix.EACCES)
-}
-
-// cannotOpen describes the failure to open a file of the data directory.
-func cannotOpen(dir string, cause error) error {
-	if err := checkAccess(dir); err != nil {
-		return err
-	}
-	return fmt.Errorf("DATA_DIR: %w", cause)
 }

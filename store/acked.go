@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"os"
 	"path/filepath"
 )
@@ -50,7 +51,10 @@ func openAckedMark(dir string) (*ackedMark, error) {
 		return nil, err
 	}
 	var b [ackedSizeBytes + 1]byte
-	n, _ := f.ReadAt(b[:], 0)
+	n, err := f.ReadAt(b[:], 0)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, errors.Join(err, f.Close())
+	}
 	index, intact := decodeAcked(b[:n])
 	if !intact {
 		f.Close()

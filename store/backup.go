@@ -2,7 +2,6 @@ package store
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -56,17 +55,12 @@ func MarkBackup(dir string) (path string, err error) {
 func checkNotBackup(dir string) error {
 	isBackup, err := storelayout.IsBackup(dir)
 	if err != nil {
-		return cannotOpen(dir, err)
+		return &DirError{dir, err}
 	}
-	if !isBackup {
-		return nil
+	if isBackup {
+		return &DirError{dir, errBackup}
 	}
-	advice := "Move it away, and restore it with `ticketingd recover BACKUP DATA_DIR` (docs/RECOVERY.md)"
-	if exists(dir, identityName) {
-		advice = "If its cluster still has a quorum, move it away and restart, to rejoin as a new member. " +
-			"Otherwise restore it with `ticketingd recover` (docs/RECOVERY.md)"
-	}
-	return fmt.Errorf("DATA_DIR %s: %w. %s", dir, errBackup, advice)
+	return nil
 }
 
 // NoteRemoved records that the member was removed from its cluster, for [Source.Removed]. Any goroutine may call it.

@@ -31,7 +31,7 @@ func readJSON(dir, name string, v any) error {
 		return err
 	}
 	if err := json.Unmarshal(b, v); err != nil {
-		return fmt.Errorf("%s: %w", name, err)
+		return fmt.Errorf("%s: %w: %w", name, errMalformed, err)
 	}
 	return nil
 }

@@ -45,11 +45,14 @@ func (l *segmentList) Load(dir string) (types.PersistentState, error) {
 // loadChecked keeps a damaged file from bbolt, which would crash on it. A missing file is created.
 func (l *segmentList) loadChecked(dir string) (types.PersistentState, error) {
 	content, err := os.ReadFile(filepath.Join(dir, walMetaName))
-	if err == nil {
-		err = checkBolt(content)
+	if errors.Is(err, fs.ErrNotExist) {
+		return l.BoltMetaDB.Load(dir)
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err != nil {
 		return types.PersistentState{}, err
+	}
+	if err := checkBolt(content); err != nil {
+		return types.PersistentState{}, fmt.Errorf("%w: %w", errSpoilt, err)
 	}
 	return l.BoltMetaDB.Load(dir)
 }

@@ -33,8 +33,8 @@ func (d Dir) CheckStart(ownServer bool) error {
 	case isBackup:
 		return fmt.Errorf("%s: %w, so its queue is outdated and its door may be open. %s", d.Path, ErrBackup, recoverAdvice)
 	case storelayout.HoldsState(d.Path) && !storelayout.HoldsState(d.Server):
-		return fmt.Errorf("%s: %w, so the gate would open its door with an empty queue. %s. For a new gate, name another directory",
-			d.Path, ErrServerOnly, recoverAdvice)
+		return fmt.Errorf("%s: %w, so the gate would open its door with an empty queue. If a node uses it, keep it, "+
+			"and name another directory for the gate. Otherwise: %s", d.Path, ErrServerOnly, recoverAdvice)
 	case At(d.Server).Exists() && !storelayout.HoldsState(d.Server):
 		return fmt.Errorf("%s: %w, so the gate would open its door with an empty queue. %s", d.Path, ErrNested, recoverAdvice)
 	}
