@@ -94,9 +94,11 @@ type losingConn struct {
 	armed *atomic.Bool
 }
 
+// Other requests have an encoding without names.
+func encodesHeartbeat(p []byte) bool { return bytes.Contains(p, []byte("PrevLogEntry")) }
+
 func (c losingConn) Write(p []byte) (int, error) {
-	isHeartbeat := bytes.Contains(p, []byte("PrevLogEntry")) // other requests have an encoding without names
-	if isHeartbeat && c.armed.Swap(false) {
+	if encodesHeartbeat(p) && c.armed.Swap(false) {
 		wait(3 * retransmission)
 	}
 	return c.Conn.Write(p)
@@ -119,6 +121,58 @@ func TestALateEntryAndALostHeartbeatCostNoElection(t *testing.T) {
 		w.untilGrant(time.Second)
 		wait(time.Second)
 		w.mustLast(l)
+	})
+}
+
+// heartbeatStaller makes one heartbeat hang for longer than anything else delays a stop.
+type heartbeatStaller struct {
+	peers.Network
+	armed, hanging *atomic.Bool
+}
+
+func (s heartbeatStaller) Dial(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := s.Network.Dial(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	return stallingConn{conn, s}, nil
+}
+
+type stallingConn struct {
+	net.Conn
+	staller heartbeatStaller
+}
+
+func (c stallingConn) Write(p []byte) (int, error) {
+	if encodesHeartbeat(p) && c.staller.armed.Swap(false) {
+		c.staller.hanging.Store(true)
+		wait(10 * time.Second)
+		c.staller.hanging.Store(false)
+	}
+	return c.Conn.Write(p)
+}
+
+// Raft's own heartbeat is lost, so the leader sends an extra one. That is still under way when the leader stops.
+func TestAnExtraHeartbeatEndsWithItsNode(t *testing.T) {
+	var lose, stall, hanging atomic.Bool
+	edit := func(slot int, c *Config) {
+		withDefaults(slot, c)
+		c.net = heartbeatLoser{heartbeatStaller{c.net, &stall, &hanging}, &lose}
+	}
+	inEditedSlowWorld(t, 3, edit, func(w slowWorld) {
+		l := w.leadership()
+		w.kill((l.slotNow() + 1) % 3)
+		wait(time.Second)
+		w.setSync(retransmission)
+		lose.Store(true)
+		w.within(defaultElection, "a heartbeat is lost", func() bool { return !lose.Load() })
+		stall.Store(true)
+		l.Propose([]byte("late"), func() {})
+		w.within(2*retransmission, "the extra heartbeat hangs", hanging.Load)
+		w.kill(l.slotNow())
+		if hanging.Load() {
+			w.t.Error("the node has stopped, but its heartbeat has not")
+		}
 	})
 }
 
