@@ -807,6 +807,24 @@ class NameTest < Minitest::Test
     assert server.wait_readable(30), "connected to the last"
   end
 
+  def test_03_goes_on_where_a_repeated_connect_hides_a_refusal
+    server = own_listener
+    closed = keep(Socket.new(:INET, :STREAM))
+    closed.bind(Addrinfo.tcp("127.0.0.1", 0))
+    refused = Socket.new(:INET, :STREAM)
+    refused.define_singleton_method(:connect_nonblock) do |info, **options|
+      next 0 if @tried
+
+      @tried = true
+      super(info, **options)
+    end
+    sockets = [refused, Socket.new(:INET, :STREAM)]
+    Addrinfo.stub(:getaddrinfo, [closed.local_address, server.local_address]) do
+      Socket.stub(:new, ->(*) { sockets.shift }) { open("name:1", 30) }
+    end
+    assert server.wait_readable(30), "connected to the second"
+  end
+
   def test_03_falls_back_to_ipv4_without_ipv6_sockets
     server = own_listener
     sockets = {Socket::PF_INET => Socket.new(:INET, :STREAM)}
