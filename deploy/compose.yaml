@@ -1,6 +1,7 @@
 # A three-node cluster on one host, for evaluation and tests:
 #
-#   mkdir -p secrets && openssl rand -base64 24 >secrets/client-tokens && openssl rand -base64 24 >secrets/peer-token
+#   mkdir -p secrets && openssl rand -base64 24 >secrets/client-tokens && openssl rand -base64 24 >secrets/peer-token && \
+#     chmod -R a+rX secrets
 #   docker compose -f deploy/compose.yaml up --build
 #
 # The directory and its files must be readable by the container user, 65532. Podman needs podman-compose 1.5 for host networking.
@@ -13,7 +14,7 @@
 #
 # This adds a waiting room on 127.0.0.1:8080, in front of the shop at SHOP:
 #
-#   openssl rand -base64 24 >secrets/gate-secret && export ADMIN_TOKEN=$(openssl rand -base64 24)
+#   openssl rand -base64 24 >secrets/gate-secret && chmod a+r secrets/gate-secret && export ADMIN_TOKEN=$(openssl rand -base64 24)
 #   SHOP=http://127.0.0.1:8345 RATE=5/s docker compose -f deploy/compose.yaml --profile gate up --build
 #
 # The gate sees only its own two files, so restart it after you replace one. This stops everything, with or without a gate:

@@ -48,7 +48,7 @@ func TestPackage(t *testing.T) {
 	t.Setenv("DPKG_DEB_COMPRESSOR_LEVEL", "0") // the default level takes half a minute for each package
 	dir := t.TempDir()
 	elsewhere := filepath.Join(dir, "elsewhere")
-	run(t, "git", "clone", "-q", "..", elsewhere)
+	run(t, "sh", "-c", `umask 077 && git clone -q .. "$0"`, elsewhere)
 	release(t, "..", "1.0.0", dir)
 	buildByInstallPage(t, dir) // the version of the source
 	tryArchive(t, filepath.Join(dir, "ticketing_1.0.0_linux_"+runtime.GOARCH))
@@ -143,7 +143,7 @@ func clean(t *testing.T) bool { return run(t, "git", "-C", "..", "status", "--po
 
 func release(t *testing.T, folder, version, out string) {
 	t.Helper()
-	cmd := exec.Command(filepath.Join(folder, "scripts/release"), version, out)
+	cmd := exec.Command("sh", "-c", `umask 077 && exec "$@"`, "sh", filepath.Join(folder, "scripts/release"), version, out)
 	cmd.Env = append(os.Environ(), "TARGETS=linux/"+runtime.GOARCH)
 	if said, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("scripts/release %s: %v\n%s", version, err, said)

@@ -46,9 +46,13 @@ func newDocker(t *testing.T) *shell {
 	t.Helper()
 	s := newShell(t)
 	buildImages.run(s,
-		`export DOCKER_BUILDKIT=0 context=$PWD/context; cd "$repository"`,
+		`export DOCKER_BUILDKIT=0 context=$PWD/context`,
+		// The image must work even if only the owner can read the clone, as under umask 077.
+		`mkdir clone && tar -C "$repository" -c --exclude ./.git --exclude ./java --mode go-rwx . | tar -C clone -x`,
+		`cd clone`,
 		s.printed("build"),
 		`docker tag $image ticketing`,
+		`cd "$repository"`,
 		`CGO_ENABLED=0 GOOS=linux go build -ldflags=-s -o "$context/" ./deploy/e2e/customers`,
 		`tar -C "$context" -c customers | docker import --change 'ENTRYPOINT ["/customers"]' - `+customersImage)
 	return s
@@ -166,13 +170,13 @@ func testCompose(t *testing.T) {
 	down := printed("docker compose -f deploy/compose.yaml --profile gate down")
 	s.atEnd("compose logs --tail 30", "compose down --volumes")
 
-	s.run(printed("mkdir"), printed("docker compose -f deploy/compose.yaml up")+" --detach")
+	s.run("umask 077", printed("mkdir"), printed("docker compose -f deploy/compose.yaml up")+" --detach")
 	s.checkGrant(lock)
-	s.run("openssl rand -hex 16 >secrets/new", "mv secrets/new secrets/client-tokens")
+	s.run("openssl rand -hex 16 >secrets/new", "chmod a+r secrets/new", "mv secrets/new secrets/client-tokens")
 	s.checkGrant(lock)
 	s.run(down)
 
-	s.run(printed("openssl"), printed("SHOP=")+" --detach", enterLocalGate)
+	s.run("umask 077", printed("openssl"), printed("SHOP=")+" --detach", enterLocalGate)
 	s.checkGrant(lock)
 	s.recoverCompose()
 	s.checkGrant(lock)

@@ -1,7 +1,9 @@
 import re
 import shutil
+import stat
 import subprocess
 import sys
+import zipfile
 
 import pytest
 from conftest import ROOT, Node
@@ -15,9 +17,12 @@ def test_readme_example_runs_outside_the_checkout(source, program, tmp_path):
     def run(*command, cwd=repository):
         return subprocess.check_output(command, cwd=cwd, text=True)
 
+    run("chmod", "-R", "go-rwx", ".")  # as under umask 077
     if source == "wheel":
         run(sys.executable, "-m", "build", "--no-isolation", "python")  # builds the wheel from the sdist
         [package] = repository.glob("python/dist/*.whl")
+        with zipfile.ZipFile(package) as wheel:
+            assert [file.filename for file in wheel.filelist if not (file.external_attr >> 16) & stat.S_IROTH] == []
     else:
         run("git", "init", "-q")
         run("git", "add", ".")
