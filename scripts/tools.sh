@@ -6,6 +6,8 @@ tools=${TICKETING_TOOLS:-${TMPDIR:-/tmp}/ticketing-tools}
 
 # With -trimpath, all clones of the repository and the unpacked releases share one build cache.
 [[ ${GOFLAGS-} == *-trimpath* ]] || GOFLAGS="$(go env GOFLAGS 2>/dev/null || true) -trimpath"
+# Git refuses to describe another user's clone, such as one that is mounted into a container, and the build would fail.
+GOFLAGS+=' -buildvcs=false'
 export GOFLAGS
 
 # Unlike a plain `go test`, the scripts run the slow tests, unless they pass -short.

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/testenv"
 	"github.com/ticketing-go/ticketing/settings"
 )
 
@@ -35,6 +36,7 @@ func TestMain(m *testing.M) {
 		_, _ = os.Stdin.Read(make([]byte, 1))
 		os.Exit(0)
 	}
+	testenv.Clear()
 	os.Exit(m.Run())
 }
 

@@ -21,6 +21,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/testenv"
 )
 
 // The test binary plays three parts: the tests, the drill itself, and a node of a service that drills can be tried on.
@@ -31,6 +33,7 @@ func TestMain(m *testing.M) {
 	case "drill":
 		main()
 	default:
+		testenv.Clear()
 		os.Exit(m.Run())
 	}
 }

@@ -25,6 +25,7 @@ func (f *Fleet) RecoverInto(ctx context.Context, source string, n *Node, flags .
 		}
 	}
 	cmd := exec.CommandContext(ctx, f.Bin, append([]string{"recover", source, n.DataDir()}, flags...)...)
+	cmd.Env = []string{"TMPDIR=" + f.Dir}
 	return runRecovery(cmd)
 }
 

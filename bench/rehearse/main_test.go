@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/testkit/testenv"
 )
 
 // builds has a function for each program's package, which builds it once for all tests.
@@ -21,6 +22,7 @@ func TestMain(m *testing.M) {
 	for _, pkg := range []string{daemon.Product, daemon.CLI, daemon.Ceiling} {
 		builds[pkg] = sync.OnceValues(func() (string, error) { return daemon.Build(context.Background(), pkg, dir) })
 	}
+	testenv.Clear()
 	m.Run()
 }
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/late"
+	"github.com/ticketing-go/ticketing/internal/testkit/testenv"
 )
 
 // TestMain lets the test binary stand in for the daemon.
@@ -23,6 +24,7 @@ func TestMain(m *testing.M) {
 		os.Exit(run(os.Args[1:], os.Environ(), os.Stdout, os.Stderr))
 	}
 	go late.Watch() // ends with the process
+	testenv.Clear()
 	os.Exit(m.Run())
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/client/reservation"
+	"github.com/ticketing-go/ticketing/internal/testkit/testenv"
 )
 
 const patience = 3 * time.Minute
@@ -32,6 +33,7 @@ func TestMain(m *testing.M) {
 	}
 	defer os.RemoveAll(dir)
 	daemonProgram = sync.OnceValues(func() (string, error) { return buildDaemon(context.Background(), dir) })
+	testenv.Clear()
 	m.Run()
 }
 

@@ -19,6 +19,12 @@ PATIENCE = 60
 TOKEN = new_id()
 ADMIN_TOKEN = new_id()
 
+# Neither the client nor the programs may take a setting from the caller's shell.
+for name in (ROOT / "internal/testkit/testenv/variables.txt").read_text().split():
+    for spelling in name, f"TICKETING_{name}":
+        os.environ.pop(spelling, None)
+        os.environ.pop(spelling.lower(), None)
+
 
 def dead_address(port=0):
     """Return an address that refuses connections. No other program can take it until the tests end."""
@@ -106,7 +112,7 @@ def program(tmp_path_factory):
     if built := os.environ.get("TICKETINGD"):
         return built
     path = tmp_path_factory.mktemp("bin") / "ticketingd"
-    subprocess.run(["go", "build", "-o", path, "./cmd/ticketingd"], cwd=ROOT, check=True)
+    subprocess.run(["go", "build", "-buildvcs=false", "-o", path, "./cmd/ticketingd"], cwd=ROOT, check=True)
     return path
 
 

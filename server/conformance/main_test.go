@@ -18,6 +18,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/late"
+	"github.com/ticketing-go/ticketing/internal/testkit/testenv"
 	"github.com/ticketing-go/ticketing/server"
 	"github.com/ticketing-go/ticketing/settings"
 )
@@ -34,6 +35,7 @@ func TestMain(m *testing.M) {
 		}
 	}
 	go late.Watch() // ends with the process
+	testenv.Clear()
 	code := m.Run()
 	for _, in := range shared.all {
 		in.srv.Stop()

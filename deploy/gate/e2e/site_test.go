@@ -22,6 +22,7 @@ import (
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/internal/launch"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
+	"github.com/ticketing-go/ticketing/internal/testkit/testenv"
 )
 
 const (
@@ -40,6 +41,7 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	defer func() { _ = os.RemoveAll(buildDir) }()
+	testenv.Clear()
 	m.Run()
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/client/reservation"
 	"github.com/ticketing-go/ticketing/internal/gate/gatedir"
+	"github.com/ticketing-go/ticketing/internal/testkit/testenv"
 )
 
 // buildServer must run within a test: the test cache does not notice the prebuilt program if TestMain looks for it.
@@ -27,6 +28,7 @@ func TestMain(m *testing.M) {
 	}
 	defer os.RemoveAll(dir)
 	buildServer = sync.OnceValues(func() (string, error) { return daemon.Build(context.Background(), daemon.Product, dir) })
+	testenv.Clear()
 	m.Run()
 }
 

@@ -5,6 +5,8 @@ import (
 	"log"
 	"os"
 	"testing"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/testenv"
 )
 
 // testdata is the path of this package's data from the repository's root, where the tests' scripts start.
@@ -15,5 +17,6 @@ func TestMain(m *testing.M) {
 	if err := os.Chdir("../../../docs"); err != nil {
 		log.Fatal(err)
 	}
+	testenv.Clear()
 	m.Run()
 }

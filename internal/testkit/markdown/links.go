@@ -8,7 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strings"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/testenv"
 )
 
 // sourceURL matches the part of a URL that stands for the root of the repository.
@@ -23,7 +24,7 @@ func CheckLinks(root, repository string) error {
 		switch {
 		case err != nil:
 			return err
-		case entry.IsDir() && name != "." && (strings.HasPrefix(entry.Name(), ".") || entry.Name() == "node_modules"):
+		case entry.IsDir() && name != "." && testenv.IsForeign(filepath.Join(root, name)):
 			return fs.SkipDir
 		case !entry.Type().IsRegular() || filepath.Ext(name) != ".md":
 			return nil

@@ -27,8 +27,10 @@ class ShopTest {
     @Timeout(value = 10, unit = TimeUnit.MINUTES)
     void eachSeatIsSoldOnceThroughALeaderKillAndAFrozenHolder() throws Exception {
         jdbc.execute("CREATE TABLE sales (seat int, buyer text)");
-        try (Child cluster = new Child(new ProcessBuilder(
-                Child.program("cluster"), "--server", Child.program("ticketingd"), "--cli", Child.program("ticketing"), "--json"))) {
+        ProcessBuilder startCluster = new ProcessBuilder(
+                Child.program("cluster"), "--server", Child.program("ticketingd"), "--cli", Child.program("ticketing"), "--json");
+        startCluster.environment().keySet().retainAll(List.of("PATH", "TMPDIR"));
+        try (Child cluster = new Child(startCluster)) {
             Fields nodes = Fields.parse(cluster.awaitLine("identity_fingerprint")).orElseThrow();
             try (Child frozen = startInstance(nodes); Child other = startInstance(nodes)) {
                 frozen.awaitLine("confirmed");

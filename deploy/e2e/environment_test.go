@@ -1,0 +1,12 @@
+package e2e
+
+import (
+	"testing"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/testenv"
+)
+
+func TestMain(m *testing.M) {
+	testenv.Clear()
+	m.Run()
+}

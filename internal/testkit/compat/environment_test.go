@@ -1,0 +1,14 @@
+//go:build compat
+
+package compat
+
+import (
+	"testing"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/testenv"
+)
+
+func TestMain(m *testing.M) {
+	testenv.Clear()
+	m.Run()
+}
