@@ -5,7 +5,7 @@
 #   verdict                 prints 'N passed, N failed, N skipped' over all, and fails if one failed
 #
 # A command passes with exit code 0, and with 77 it is skipped, with what it said as the reason. Where the last line of a
-# command is 'N passed, N failed, N skipped' itself, those are added up instead.
+# command is 'N passed, N failed, N skipped' itself, those are added up instead, and three zeros are a failure.
 # shellcheck shell=bash
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
@@ -39,6 +39,9 @@ count() {
     p=$(($2 == 0)) s=$(($2 == 77)) f=$(($2 != 0 && $2 != 77))
   elif [ "$2" -ne 0 ] && [ "$f" -eq 0 ]; then
     f=1 # it failed without saying so
+  elif [ $((p + f + s)) -eq 0 ]; then
+    echo "FAIL: $1 has found no test to run" | tee -a "$4"
+    f=1
   fi
   passed=$((passed + p)) failed=$((failed + f)) skipped=$((skipped + s))
   local word=ok

@@ -7,6 +7,7 @@
 #   spawn COMMAND...            starts a worker in the background
 #   after NAME,... COMMAND...   runs a command once those steps have ended
 #   leave_out COMMAND...        runs a command that defines steps, which the summary then names as not run
+#   expect_one_of NAME...       makes the summary fail unless a test has passed in one of these steps or lanes
 #   summary                     prints the seconds of each step and lane, what was skipped or failed, and the totals; fails if a step failed
 #
 # To add a suite, add a `step` to scripts/test, and name its tools with `needs NAME PROBE:PACKAGE...`. If a package has a service, also add
@@ -92,6 +93,15 @@ keep_steps() {
     ! contains "$wanted" "$name" || kept+=" $name"
   done
   steps=$kept
+}
+
+expect_one_of() {
+  local name lane wanted=''
+  for name; do
+    lane=$(steps_of "$name")
+    wanted+=" ${lane:-$name}"
+  done
+  xargs <<<"$wanted" >>"$all_steps/expected"
 }
 
 leave_out() {
@@ -225,7 +235,27 @@ summary() {
   for name in $steps; do recall_skip "$name"; done
   for name in $failures; do recall_failure "$name"; done
   recall_left_out
+  check_expected
   verdict
+}
+
+# check_expected counts a failure for each call of expect_one_of whose steps were all skipped.
+check_expected() {
+  local names
+  [ -e "$all_steps/expected" ] || return 0
+  while read -r names; do
+    # shellcheck disable=SC2086 # one word for each step
+    all_skipped $names || continue
+    echo "FAIL  nothing ran in: $names"
+    failed=$((failed + 1))
+  done <"$all_steps/expected"
+}
+
+all_skipped() {
+  local name
+  for name; do
+    grep -qs '^0 0 ' "$all_steps/step-$name/result" || return
+  done
 }
 
 # lane_totals reads the rows of the steps, and prints one for each lane: from the start of its first step to the end of its last.

@@ -22,6 +22,13 @@ func TestHungDisk(t *testing.T) {
 	if err != nil {
 		t.Skip("needs strace, which makes fsync hang")
 	}
+	if _, err := os.Stat("/proc/self"); err != nil {
+		t.Skip("needs /proc")
+	}
+	scope, _ := os.ReadFile("/proc/sys/kernel/yama/ptrace_scope")
+	if len(scope) > 0 && scope[0] != '0' && os.Geteuid() != 0 {
+		t.Skip("this system lets only root trace a running process")
+	}
 	d := spawn(t, "DATA_DIR="+t.TempDir(), "GRACE=0")
 	c := d.dial(t, "v1")
 	c.grant(1, 1, 10, "kept")
