@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/ticketing-go/ticketing/internal/testkit/ondisk"
@@ -70,5 +71,21 @@ func onMember(step func(*runningMember) error) func(t *testing.T, dir string) fu
 		m := &runningMember{State: st, t: t, dir: d}
 		t.Cleanup(m.stop)
 		return func() error { return step(m) }
+	}
+}
+
+func TestAnInterruptedSyncIsRepeated(t *testing.T) {
+	file, err := systemFiles().Create(t.TempDir(), "segment", 4096)
+	must(t, err, file.Sync())
+	syncs := 0
+	must(t, ondisk.Intercept(t, file.Sync, func(string) syscall.Errno {
+		syncs++
+		if syncs == 1 {
+			return syscall.EINTR
+		}
+		return 0
+	}), file.Close())
+	if syncs != 2 {
+		t.Errorf("%d syncs, want 2", syncs)
 	}
 }
