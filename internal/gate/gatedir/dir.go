@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/ticketing-go/ticketing/internal/durable"
 	"github.com/ticketing-go/ticketing/internal/input"
 	"github.com/ticketing-go/ticketing/internal/storelayout"
 )
@@ -91,7 +92,7 @@ func (d Dir) IsSplit() bool { return d.Server != filepath.Join(d.Path, ServerDir
 func (d Dir) HasServer() bool { return input.Exists(d.Server) }
 
 // PrepareServer creates the server's directory. From then on, Open does not look for one elsewhere.
-func (d Dir) PrepareServer() error { return os.MkdirAll(d.Server, 0o700) }
+func (d Dir) PrepareServer() error { return durable.MakeDir(d.Server, 0o700) }
 
 // locate keeps an unexpanded name under which a server has state, because the server has always preferred that.
 func locate(given string) (string, error) {
@@ -132,7 +133,10 @@ func (d Dir) setAside(name string, content []byte) error {
 	if errors.Is(err, fs.ErrNotExist) || (err == nil && bytes.Equal(own, content)) {
 		return nil
 	}
-	return os.Rename(d.file(name), d.file(name+replacedSuffix))
+	if err := os.Rename(d.file(name), d.file(name+replacedSuffix)); err != nil {
+		return err
+	}
+	return durable.SyncDir(d.Path)
 }
 
 // isNewer reports whether both files exist, and a was written after b.

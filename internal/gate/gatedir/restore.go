@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/ticketing-go/ticketing/internal/durable"
 	"github.com/ticketing-go/ticketing/internal/input"
 	"github.com/ticketing-go/ticketing/internal/storelayout"
 )
@@ -58,8 +59,8 @@ func (d Dir) FinishSecretCheck() error {
 	if !input.Exists(d.file(CheckSecretFile)) { // on a read-only file system, Remove would fail even so
 		return nil
 	}
-	if err := os.Remove(d.file(CheckSecretFile)); !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(d.file(CheckSecretFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return nil
+	return durable.SyncDir(d.Path)
 }
