@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/ticketing-go/ticketing/internal/durable"
 	"github.com/ticketing-go/ticketing/internal/storelayout"
 )
 
@@ -70,7 +71,7 @@ func createDir(path string) error {
 		return err
 	}
 	parent := filepath.Dir(filepath.Clean(path))
-	if err := os.MkdirAll(parent, 0o755); err != nil {
+	if err := durable.MakeDir(parent, 0o755); err != nil {
 		return err
 	}
 	if err := os.Mkdir(path, 0o700); err != nil {

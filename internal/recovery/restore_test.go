@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/internal/gate/gatedir"
+	"github.com/ticketing-go/ticketing/internal/testkit/ondisk"
 	"github.com/ticketing-go/ticketing/store"
 )
 
@@ -186,9 +187,9 @@ func TestNoGateStartsFromAnInterruptedRecovery(t *testing.T) {
 	newGate(t)
 	mustRecover(t, "gate whole")
 	whole, steps := ownFiles(t, "whole"), 0
-	onSync(t, func(string) error {
+	must(t, ondisk.Intercept(t, recovering(t, "gate", "new"), func(string) syscall.Errno {
 		if _, err := os.Stat("new"); err != nil {
-			return nil
+			return 0
 		}
 		steps++
 		isEmpty := len(contents(t, "new")) == 1
@@ -196,9 +197,8 @@ func TestNoGateStartsFromAnInterruptedRecovery(t *testing.T) {
 		if !isEmpty && !isRefused && !maps.Equal(ownFiles(t, "new"), whole) {
 			t.Errorf("a gate would start with %q", ownFiles(t, "new"))
 		}
-		return nil
-	})
-	mustRecover(t, "gate new")
+		return 0
+	}))
 	if steps < len(whole) {
 		t.Errorf("only %d syncs for %d files", steps, len(whole))
 	}
