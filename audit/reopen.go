@@ -14,7 +14,7 @@ import (
 // reopen continues the log after the last event of a file, dropping what a crash left behind that event. A file that another
 // program has reformatted is left untouched, and the log continues in a new one.
 func (l *Log) reopen(path, domain string) error {
-	file, err := os.OpenFile(path, os.O_RDWR, 0o600)
+	file, err := os.OpenFile(path, os.O_RDWR|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
@@ -30,11 +30,11 @@ func (l *Log) reopen(path, domain string) error {
 		l.begin(domain, seen.position)
 		return nil
 	}
-	_, err = file.Seek(size, io.SeekStart)
-	if err = errors.Join(err, file.Truncate(size)); err != nil {
+	if err := file.Truncate(size); err != nil {
 		return errors.Join(err, file.Close())
 	}
-	l.file, l.size = file, size
+	// A killed process may have left its last lines unsynced, and a replay does not write them again.
+	l.use(file, size)
 	l.begun, _ = time.Parse(nameLayout, filepath.Base(path)) // a renamed file has no age
 	return nil
 }
