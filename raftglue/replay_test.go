@@ -155,6 +155,11 @@ func TestReplayEndsWithATruncatedLog(t *testing.T) {
 		w.isolate(slot)
 		for range 20 {
 			deposed.Propose([]byte("uncommitted"), func() {})
+			wait(time.Millisecond)
+		}
+		// A leader writes only the entries that it has sent, and this one gets no further than its first request.
+		if err := deposed.consensus.Load().own.syncAll(); err != nil {
+			t.Fatal(err)
 		}
 		wait(5 * time.Second)
 		w.restartPaused(slot)()
