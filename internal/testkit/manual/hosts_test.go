@@ -21,17 +21,7 @@ var runbookCommand = regexp.MustCompile(`^(ticketing|curl|du|systemctl|journalct
 // TestGuideThenRunbook follows "Three hosts, step by step" on hosts in network namespaces, and then runs every command of the
 // runbook on one of them, and last turns TLS on. Commands and configuration come from the pages. testdata/hosts.sh stands in for machines and systemd.
 func TestGuideThenRunbook(t *testing.T) {
-	slow.Test(t) // builds the programs and runs a cluster
-	probe := slices.Concat(isolated[1:], []string{"ip", "link", "add", "probe", "type", "veth"})
-	if out, err := exec.CommandContext(t.Context(), isolated[0], probe...).CombinedOutput(); err != nil {
-		t.Skipf("needs Linux namespaces and ip: %v: %s", err, out)
-	}
-	dir := t.TempDir()
-	for _, program := range []string{daemon.Product, daemon.CLI} {
-		if _, err := daemon.Build(t.Context(), program, dir); err != nil {
-			t.Fatal(err)
-		}
-	}
+	dir := programsForHosts(t)
 	s := scenario{t: t, dir: dir}
 	s.add("PATH=%s:$PATH; source %shosts.sh", dir, testdata)
 	s.followGuide(snippets(t, "OPERATIONS.md"))
@@ -49,6 +39,29 @@ func TestGuideThenRunbook(t *testing.T) {
 		}
 	}
 	t.Log(out)
+}
+
+// needHosts skips a test unless slow tests are enabled, and testdata/hosts.sh can run.
+func needHosts(t *testing.T) {
+	t.Helper()
+	slow.Test(t) // builds the programs and runs clusters
+	probe := slices.Concat(isolated[1:], []string{"ip", "link", "add", "probe", "type", "veth"})
+	if out, err := exec.CommandContext(t.Context(), isolated[0], probe...).CombinedOutput(); err != nil {
+		t.Skipf("needs Linux namespaces and ip: %v: %s", err, out)
+	}
+}
+
+// programsForHosts is needHosts, which also builds the programs and returns their directory.
+func programsForHosts(t *testing.T) string {
+	t.Helper()
+	needHosts(t)
+	dir := t.TempDir()
+	for _, program := range []string{daemon.Product, daemon.CLI} {
+		if _, err := daemon.Build(t.Context(), program, dir); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
 }
 
 func snippets(t *testing.T, path string) []markdown.Snippet {
@@ -79,6 +92,35 @@ func (s *scenario) file(text string) string {
 	}
 	return path
 }
+
+// configure writes the guide's configuration on a host, for nodes on these hosts. A single node gets PERSIST=all.
+func (s *scenario) configure(host int, nodes []int) {
+	config := blocksOf(s.t, "OPERATIONS.md")["Three hosts, step by step"][1]
+	config = strings.ReplaceAll(config, "10.0.0.1", fmt.Sprint("10.0.0.", host))
+	if len(nodes) == 1 {
+		config = regexp.MustCompile(`(?m)^(cluster|peer_token_file) .*\n`).ReplaceAllString(config, "") + "persist = all\n"
+	}
+	var members []string
+	for _, node := range nodes {
+		members = append(members, fmt.Sprintf("10.0.0.%d:5225", node))
+	}
+	config = regexp.MustCompile(`(?m)^cluster .*`).ReplaceAllString(config, "cluster = "+strings.Join(members, ","))
+	s.add("on %d cp %s /etc/ticketing/ticketing.conf", host, s.file(config))
+}
+
+// inline returns the inline code with this beginning in a section of a page.
+func (s *scenario) inline(path, heading, beginning string) string {
+	for _, snippet := range snippets(s.t, path) {
+		if snippet.Inline && snippet.Heading == heading && strings.HasPrefix(snippet.Code, beginning) {
+			return snippet.Code
+		}
+	}
+	s.t.Fatalf("%q in %s has no `%s`", heading, path, beginning)
+	return ""
+}
+
+// words returns the numbers of hosts as the arguments of a command.
+func words(hosts []int) string { return strings.Trim(fmt.Sprint(hosts), "[]") }
 
 func (s *scenario) followGuide(all []markdown.Snippet) {
 	var blocks []string

@@ -2,31 +2,17 @@ package manual_test
 
 import (
 	"os"
-	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/internal/testkit/markdown"
-	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // TestRecoveryProcedures runs the code blocks of RECOVERY.md, each in a new shell, on the hosts of
 // testdata/hosts.sh. deploy/e2e runs those for Compose, and checks that no block is left out.
 func TestRecoveryProcedures(t *testing.T) {
-	slow.Test(t) // builds the programs and runs clusters
-	probe := slices.Concat(isolated[1:], []string{"ip", "link", "add", "probe", "type", "veth"})
-	if out, err := exec.CommandContext(t.Context(), isolated[0], probe...).CombinedOutput(); err != nil {
-		t.Skipf("needs Linux namespaces and ip: %v: %s", err, out)
-	}
-	bin := t.TempDir()
-	for _, program := range []string{daemon.Product, daemon.CLI} {
-		if _, err := daemon.Build(t.Context(), program, bin); err != nil {
-			t.Fatal(err)
-		}
-	}
+	bin := programsForHosts(t)
 	for name, follow := range map[string]func(*scenario){
 		"hosts":           (*scenario).recoverHosts,
 		"second attempt":  (*scenario).startOver,
@@ -159,12 +145,10 @@ func (s *scenario) startOver() {
 // with a copy taken under load.
 func (s *scenario) recoverStandalone() {
 	guide := blocksOf(s.t, "OPERATIONS.md")["Three hosts, step by step"]
-	config := regexp.MustCompile(`(?m)^(cluster|peer_token_file) .*\n`).ReplaceAllString(guide[1], "")
-	config = strings.ReplaceAll(config, "10.0.0.1", "10.0.0.3") + "persist = all\n"
 	stop, restore, start := s.printed("node-stop"), s.printed("node-restore"), s.printed("cluster-start")
 	s.runOn(1, guide[0])
 	s.add("copy_secrets")
-	s.add("on 3 cp %s /etc/ticketing/ticketing.conf", s.file(config))
+	s.configure(3, []int{3})
 	s.runOn(3, start)
 	s.add("add_service_user 3; await operate semaphore set door --capacity 0")
 	s.add("await run 3 %s", s.file(s.printed("node-backup")))

@@ -49,9 +49,11 @@ systemctl() {
     echo $! >daemon.pid
     ;;
   stop)
+    [ -e daemon.pid ] || return 0
     kill "$(cat daemon.pid)"
-    await has_exited "$(cat daemon.pid)"
+    await has_exited "$(cat daemon.pid)" && rm daemon.pid
     ;;
+  disable) ;;
   restart)
     systemctl stop "$2"
     systemctl start "$2"

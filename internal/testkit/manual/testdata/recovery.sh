@@ -68,12 +68,17 @@ knows_cart() { TICKETING_ADMIN_TOKEN=$admin_token ticketing reservation show car
 # responds PATTERN METHOD ID [BODY] checks the response to a request. Await it, because an election may intervene.
 responds() { request "${@:2}" | grep "$1"; }
 
-# check_queue expects the buyers in their order, and the seat free but not granted, because a grace period is running.
-check_queue() {
+# check_places expects the buyers in their order.
+check_places() {
   local place
   for place in "${!buyers[@]}"; do
     await responds "\"ahead\":${place}[,}]" GET "${buyers[place]}"
   done
+}
+
+# check_queue also expects the seat free but not granted, because a grace period is running.
+check_queue() {
+  check_places
   await responds not_found GET cart
   await responds grace PUT rival "$seat"
 }
