@@ -34,11 +34,13 @@ class Buyer:
     On the provider's page, they return AT_PROVIDER or DECLINED.
     """
 
-    def __init__(self, address, patience):
+    def __init__(self, address, patience, tls=None):
         self.address = address
+        self.origin = f"https://{address}" if tls else f"http://{address}"
         self.patience = patience
         self.cookies = urllib.request.HTTPCookieProcessor()
-        self.browser = urllib.request.build_opener(urllib.request.ProxyHandler({}), self.cookies)
+        https = urllib.request.HTTPSHandler(context=tls)
+        self.browser = urllib.request.build_opener(urllib.request.ProxyHandler({}), https, self.cookies)
         self.page = ""  # the seat map
         self.last_page = ""  # of an order or the provider
         self.csrf_token = None
@@ -130,8 +132,10 @@ class Buyer:
 
     def request(self, path, fields=None, trap=None):
         """Return the outcome, the last page and its URL."""
-        body = None if fields is None else urlencode([("csrfmiddlewaretoken", self.csrf_token), *fields]).encode()
-        request = urllib.request.Request(urljoin(f"http://{self.address}", path), body)
+        request = urllib.request.Request(urljoin(self.origin, path))
+        if fields is not None:
+            request.data = self.encode(fields)
+            request.add_unredirected_header("Origin", self.origin)
         if trap:
             request.add_unredirected_header("Trap", trap.encode())
         try:
@@ -146,6 +150,9 @@ class Buyer:
             return DECLINED if "was declined" in page else AT_PROVIDER, page, response.url
         state = re.search(r"Your order is (\w+)", page)
         return state[1] if state else "ok", page, response.url
+
+    def encode(self, fields):
+        return urlencode([("csrfmiddlewaretoken", self.csrf_token), *fields]).encode()
 
     def open(self, request):
         try:

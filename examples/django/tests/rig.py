@@ -35,6 +35,7 @@ LONG = bool(os.environ.get("LONG"))
 PATIENCE_SECONDS = 60
 POOL_SIZE = 6
 PERMITS = 4  # fewer than the pool has connections
+CHECKOUTS = 32  # that HAProxy passes on at a time
 SEATS = [f"gala-A{number}" for number in range(300 if LONG else 40)]
 SEAT_CENTS = 6000
 TIER_CENTS = {"gala-balcony": 2000, "gala-floor": 3000}
@@ -174,6 +175,17 @@ class Shop:
         self.threads.shutdown()
         self.threads = ThreadPoolExecutor(64)
 
+    @contextmanager
+    def running(self, address, *command):
+        """Run a proxy that listens on this address."""
+        process = self.spawn(*command)
+        try:
+            eventually(f"{command[0]} listens", lambda: process.poll() is not None or is_listening(address))
+            assert process.poll() is None, self.log.read_text()
+            yield
+        finally:
+            kill(process)
+
     def spawn(self, *command):
         with self.log.open("a") as log:
             streams = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log}
@@ -232,9 +244,9 @@ class Shop:
     def start(self, call, *arguments, **options):
         return self.threads.submit(call, *arguments, **options)
 
-    def buyer(self, *seats):
-        """Return a new buyer who has these seats in a cart."""
-        buyer = Buyer(self.address, PATIENCE_SECONDS)
+    def buyer(self, *seats, through=None):
+        """Return a new buyer who has these seats in a cart. `through` is the address of a proxy."""
+        buyer = Buyer(through or self.address, PATIENCE_SECONDS)
         self.buyers.append(buyer)
         assert buyer.look() == "ok"
         buyer.patience = self.patience
@@ -333,6 +345,11 @@ def run_settle(environment, log):
     sys.argv = ["manage.py", "settle"]
     os.dup2(os.open(log, os.O_WRONLY | os.O_APPEND), 2)
     runpy.run_module("traced", run_name="__main__")
+
+
+def proxy_file(file, server, address):
+    """Return a configuration of the example for a proxy at `address`, in front of `server`."""
+    return file.read_text().replace("127.0.0.1:8000", server).replace("127.0.0.1:8001", address)
 
 
 def copy_project(directory):

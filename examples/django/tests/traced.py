@@ -81,6 +81,8 @@ def deliver(order_id, **_):
 def application(environ, start_response):
     current.trap = json.loads(environ.get("HTTP_TRAP", "null"))
     may_use_replica.value = environ["PATH_INFO"] == "/"
+    if current.trap and current.trap["at"] == "before the request":  # a step only for traps that name it
+        step("before the request", RuntimeError)
     return wsgi.application(environ, start_response)
 
 
