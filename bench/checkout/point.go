@@ -94,9 +94,7 @@ func curveTable(title string, curves []curve) string {
 		"refused / failed, %", "answer, ms: median / p99", "overtaken, %", "carts lost",
 	}
 	var text strings.Builder
-	row := func(cells ...string) { fmt.Fprintf(&text, "| %s |\n", strings.Join(cells, " | ")) }
-	row(heads...)
-	row(slices.Repeat([]string{"---"}, len(heads))...)
+	writeHeads(&text, heads...)
 	for _, c := range curves {
 		name := fmt.Sprintf("%s (peak: %.0f)", c.name, paper.Median(c.peaks))
 		for _, p := range c.points {
@@ -104,7 +102,7 @@ func curveTable(title string, curves []curve) string {
 			if c.method.Lock == job.Recipe {
 				cartsLost = strconv.Itoa(p.cartsLost)
 			}
-			row(
+			writeRow(&text,
 				name,
 				fmt.Sprint(p.multiple),
 				fmt.Sprintf("%.0f", paper.Median(p.offered)),

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -34,18 +33,9 @@ func (t *turn) runCrowd(ctx context.Context) (report job.Report, err error) {
 	return report, errors.Join(err, cartErr)
 }
 
-// schedule returns the arrivals of a Poisson process, in seconds.
-func schedule(crowd job.Crowd, seconds float64) (arrivals []float64) {
-	random := rand.New(rand.NewPCG(crowd.Seed, 0))
-	for due := random.ExpFloat64() / crowd.Rate; due < seconds; due += random.ExpFloat64() / crowd.Rate {
-		arrivals = append(arrivals, due)
-	}
-	return arrivals
-}
-
 // receive starts each buyer on schedule, and returns when all have an answer. A buyer who starts late has less time left to wait.
 func (t *turn) receive(ctx context.Context, order func(waiting context.Context) (job.Order, error)) (job.Report, error) {
-	arrivals := schedule(t.Crowd, t.Seconds)
+	arrivals := t.Crowd.Schedule(t.Seconds)
 	visits := make([]job.Visit, len(arrivals))
 	orders := make([]job.Order, len(arrivals))
 	failures := make([]error, len(arrivals))

@@ -16,11 +16,11 @@ import (
 )
 
 func TestScheduleIsASeededPoissonProcess(t *testing.T) {
-	arrivals := schedule(job.Crowd{Rate: 1000, Seed: 1}, 10)
-	if !slices.Equal(arrivals, schedule(job.Crowd{Rate: 1000, Seed: 1}, 10)) {
+	arrivals := job.Crowd{Rate: 1000, Seed: 1}.Schedule(10)
+	if !slices.Equal(arrivals, job.Crowd{Rate: 1000, Seed: 1}.Schedule(10)) {
 		t.Error("one seed gave two schedules")
 	}
-	if slices.Equal(arrivals, schedule(job.Crowd{Rate: 1000, Seed: 2}, 10)) {
+	if slices.Equal(arrivals, job.Crowd{Rate: 1000, Seed: 2}.Schedule(10)) {
 		t.Error("two seeds gave one schedule")
 	}
 	longGaps := 0
@@ -47,7 +47,7 @@ func TestBuyersWaitForNobodyAndGiveUpOnSchedule(t *testing.T) {
 			<-waiting.Done()
 			return job.Order{}, waiting.Err()
 		})
-		if want := len(schedule(stuck.Crowd, 1)); err != nil || len(report.Visits) != want || len(report.Orders) != 0 {
+		if want := len(stuck.Crowd.Schedule(1)); err != nil || len(report.Visits) != want || len(report.Orders) != 0 {
 			t.Fatalf("got %d visits, %d orders and %v, want %d visits", len(report.Visits), len(report.Orders), err, want)
 		}
 		for _, v := range report.Visits {
@@ -68,7 +68,7 @@ func TestAnOrderIsAskedForWhenItsBuyerIsDue(t *testing.T) {
 		for _, order := range report.Orders {
 			asked = append(asked, order.Asked)
 		}
-		if want := schedule(late.Crowd, 1); err != nil || !slices.Equal(asked, want) {
+		if want := late.Crowd.Schedule(1); err != nil || !slices.Equal(asked, want) {
 			t.Errorf("got %v and %v, want %v", asked, err, want)
 		}
 	})
