@@ -112,6 +112,9 @@ func settingNames() []string {
 
 // unknownKey quotes the key only if it looks like a name: a token file passed by mistake must not be echoed.
 func unknownKey(key, name string) string {
+	if r := meantSetting(name); r != nil {
+		return fmt.Sprintf("unknown setting %q; did you mean %s? It takes %s", key, r.key(), plain(r.allowed))
+	}
 	if similar := input.Suggest(name, append(settingNames(), upstreamNames...)); similar != "" {
 		return fmt.Sprintf("unknown setting %q; did you mean %s?", key, strings.ToLower(similar))
 	}
