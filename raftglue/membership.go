@@ -449,6 +449,8 @@ func (n *Node) callBack(j *peers.Member) error {
 	return nil
 }
 
+const adviceResize = "Starting a node does not enlarge a cluster: for that, see docs/OPERATIONS.md#change-the-number-of-nodes"
+
 // slotFor decides which slot a joiner takes: the one of its address in the table, the one that the operator gave to its
 // address, or one that nobody has.
 func slotFor(table []peers.Member, j peers.Member, listed, size int, replacing map[int]string) (int, error) {
@@ -479,8 +481,12 @@ func slotFor(table []peers.Member, j peers.Member, listed, size int, replacing m
 		}
 		taken = taken || m.Slot == j.Slot
 	}
-	if taken || listed != size || j.Slot < 0 || j.Slot >= size {
-		return 0, fmt.Errorf("%s is not a member: assign it a slot with `ticketing members replace SLOT %s`", j.Client, j.Client)
+	if listed != size || j.Slot < 0 || j.Slot >= size {
+		return 0, fmt.Errorf("%s is not a member: its CLUSTER lists %d nodes, but the cluster has %d slots. %s", j.Client, listed, size, adviceResize)
+	}
+	if taken {
+		return 0, fmt.Errorf("%s is not a member, and its slot is taken. %s. Only if this node is to replace the member in slot %d, "+
+			"which removes that member, run `ticketing members replace %[3]d %[1]s`", j.Client, adviceResize, j.Slot)
 	}
 	return j.Slot, nil
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrNoLeader says that no leader is known, or that it is this node.
-var ErrNoLeader = errors.New("no leader is known")
+var ErrNoLeader = errors.New("no leader is known; `ticketing status` says why")
 
 // visitLook is how often who waits for a leader's answer looks whether that one still leads.
 const visitLook = time.Second
