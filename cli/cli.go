@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/ticketing-go/ticketing/cli/operator"
 	"github.com/ticketing-go/ticketing/internal/flaghelp"
@@ -125,7 +124,7 @@ func (w *World) root(forced bool) *cobra.Command {
 			return exit{nil, exitUsage}
 		},
 	}
-	root.SuggestionsMinimumDistance = 2                 // letters that may be wrong
+	root.SuggestionsMinimumDistance = maxTypos
 	root.SetVersionTemplate("{{.Name}} {{.Version}}\n") // as ticketingd has it
 	root.SetFlagErrorFunc(flagErrors(nil))
 	flaghelp.Install(root)
@@ -141,59 +140,6 @@ func (w *World) root(forced bool) *cobra.Command {
 	root.AddCommand(w.initCommand(), w.membersCommand(), w.graceCommand())
 	root.AddCommand(w.drillCommand(), w.benchCommand())
 	return root
-}
-
-// unknown is for what is no command, and suggests one.
-func unknown(c *cobra.Command, args []string) error {
-	if len(args) == 0 {
-		return nil
-	}
-	if like := c.SuggestionsFor(args[0]); len(like) > 0 {
-		return usage("unknown command %q: did you mean %s?", args[0], strings.Join(like, " or "))
-	}
-	return usage("unknown command %q: see %s --help", args[0], c.CommandPath())
-}
-
-// flagErrors explains the flag errors of the command line args.
-func flagErrors(args []string) func(*cobra.Command, error) error {
-	return func(c *cobra.Command, err error) error { return unknownFlag(c, err, args) }
-}
-
-// unknownFlag is for what is no flag, and suggests one.
-func unknownFlag(c *cobra.Command, err error, args []string) error {
-	var no *pflag.NotExistError
-	if !errors.As(err, &no) {
-		return err
-	}
-	if words := c.Flags().Args(); c.HasSubCommands() && len(words) > 0 { // the flag is one of the command that was meant
-		return unknown(c, words)
-	}
-	name, given := no.GetSpecifiedName(), "--"+no.GetSpecifiedName()
-	if short := no.GetSpecifiedShortnames(); short != "" { // -wait, which would be five short ones
-		given = asTyped(short, args)
-		name = given[1:]
-	} else if slices.Contains(args, "-"+name) { // operator.Normalize has added a dash
-		given = "-" + name
-	}
-	known := &cobra.Command{SuggestionsMinimumDistance: 2}
-	c.Flags().VisitAll(func(f *pflag.Flag) {
-		known.AddCommand(&cobra.Command{Use: f.Name, Run: func(*cobra.Command, []string) {}})
-	})
-	if like := known.SuggestionsFor(name); len(like) > 0 {
-		return usage("unknown flag %s: did you mean --%s?", given, strings.Join(like, " or --"))
-	}
-	return usage("unknown flag %s: see %s --help", given, c.CommandPath())
-}
-
-// asTyped returns the word with one dash that ends in rest. Package pflag has taken the v of -version for a flag of its own.
-func asTyped(rest string, args []string) string {
-	for _, word := range args {
-		oneDash := strings.HasPrefix(word, "-") && !strings.HasPrefix(word, "--")
-		if oneDash && strings.HasSuffix(word, rest) {
-			return word
-		}
-	}
-	return "-" + rest
 }
 
 // Tree is the tree of commands, for documentation.

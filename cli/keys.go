@@ -197,6 +197,21 @@ type outcome struct {
 	CommandExitCode *int `json:"command_exit_code,omitempty"`
 }
 
+// isTaken reports whether a server has responded to an acquire that the key is not free.
+func isTaken(e *client.Error) bool {
+	return errors.Is(e.Kind, client.ErrTimeout) && e.Addr != "" && e.Cause == nil
+}
+
+// takenError words the timeout of an acquire that did not wait.
+type takenError struct{ timeout *client.Error }
+
+func (e takenError) Unwrap() error { return e.timeout }
+
+func (e takenError) Error() string {
+	return fmt.Sprintf("acquire %q: the key is held by another client, or others are waiting for it; to wait too, use --wait SECONDS",
+		e.timeout.Key)
+}
+
 // conclude gives an error of the client its exit code, and prints o where JSON is wanted, which then says everything.
 func (w *World) conclude(f *keyFlags, o outcome, err error) error {
 	if f.tokenless && errors.Is(err, client.ErrAuthFailed) {
@@ -205,6 +220,9 @@ func (w *World) conclude(f *keyFlags, o outcome, err error) error {
 			why = f.tokenFile + " is empty"
 		}
 		err = fmt.Errorf("%w; %s", err, why)
+	}
+	if failed, ok := errors.AsType[*client.Error](err); ok && f.wait == 0 && isTaken(failed) {
+		err = takenError{failed}
 	}
 	if err != nil {
 		e := exit{err, exitBad}

@@ -27,7 +27,8 @@ COMMAND's environment has TICKETING_FENCING_TOKEN (valid for every key), TICKETI
 spaces) and TICKETING_KEY (the first of them), but not the client token. Pass the fencing token to the protected resource,
 which must reject stale tokens.
 
-The lease is renewed while COMMAND runs. With --lease, or if the server cannot renew leases, COMMAND must finish within --work.
+The lease is renewed while COMMAND runs. With --lease, or if the server cannot renew leases, COMMAND must finish before the
+lease expires. --work does not limit COMMAND: it is how much of the lease must be left for COMMAND to start.
 
 COMMAND and its children get SIGTERM when the lease is about to expire and SIGKILL before it does, even if this program is
 killed or suspended. They get SIGKILL as soon as a server is found to have lost the lock. Processes that COMMAND leaves
@@ -63,7 +64,14 @@ func (w *World) lockCommand() *cobra.Command {
 	}
 	f.add(w, c)
 	f.addTimes(c)
+	c.SetHelpFunc(helpWithUsageFirst)
 	return c
+}
+
+// helpWithUsageFirst prints the usage, examples and flags after the first paragraph of the description.
+func helpWithUsageFirst(c *cobra.Command, _ []string) {
+	summary, details, _ := strings.Cut(c.Long, "\n\n")
+	fmt.Fprintf(c.OutOrStdout(), "%s\n\n%s\n%s\n", summary, c.UsageString(), details)
 }
 
 func (w *World) lock(ctx context.Context, f *keyFlags, keys, command []string) error {

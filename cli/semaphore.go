@@ -9,6 +9,9 @@ import (
 // subcommandSynonyms are words that people try in place of a subcommand.
 var subcommandSynonyms = map[string][]string{
 	"semaphore set":       {"create", "add", "new", "update"},
+	"semaphore list":      {"ls"},
+	"reservation list":    {"ls"},
+	"semaphore pause":     {"stop"},
 	"semaphore resume":    {"open", "unpause"},
 	"semaphore show":      {"get", "status"},
 	"semaphore delete":    {"remove", "rm"},
@@ -37,7 +40,7 @@ func (w *World) reservationCommand() *cobra.Command {
 func (w *World) operatorGroup(group *cobra.Command, commands []*operator.Command) *cobra.Command {
 	group.GroupID = "sale"
 	group.Args = unknown
-	group.SuggestionsMinimumDistance = 2
+	group.SuggestionsMinimumDistance = maxTypos
 	group.RunE = func(c *cobra.Command, _ []string) error { return exit{c.Help(), exitUsage} }
 	for _, c := range commands {
 		sub := c.Cobra(w.operators())

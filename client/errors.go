@@ -95,6 +95,8 @@ func (e *Error) Error() string {
 	}
 	if e.Cause != nil {
 		s += ": " + strings.ReplaceAll(e.Cause.Error(), "\n", "; ") // between errors that were joined
+	} else if e.Op == "acquire" && e.Addr != "" && errors.Is(e.Kind, ErrTimeout) {
+		s += ": the server responded, but the key did not become free"
 	}
 	return s
 }

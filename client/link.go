@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/input"
 )
 
 const (
@@ -30,7 +31,13 @@ const (
 )
 
 // errNoGreeting is why there is no connection though somebody listens.
-var errNoGreeting = errors.New("no greeting yet; check the port and the TLS setting (the server also delays a host after failed logins)")
+var errNoGreeting = errors.New("no greeting yet; " + checkPort + ", and check the TLS setting (the server also delays a host after failed logins)")
+
+// errClosedUngreeted names several causes, because a node's other ports also wait in silence and then close.
+var errClosedUngreeted = errors.New("the server closed the connection without a greeting; " + checkPort +
+	"; if it is, the server requires TLS, is at its connection limit, or is shutting down")
+
+const checkPort = "check that this is the " + input.ClientPortName + ", not the admin, peer or HTTP API port"
 
 // keepAlive has the kernel find out about a dead peer within half a minute.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 3}
@@ -143,7 +150,7 @@ func (b *Broker) logIn(conn net.Conn) (early []byte, err error) {
 		n, err := conn.Read(buf[len(buf):cap(buf)])
 		if buf = buf[:len(buf)+n]; n == 0 && err != nil {
 			if errors.Is(err, io.EOF) {
-				err = errors.New("the server closed the connection: it is at its connection limit, is shutting down, or requires TLS")
+				err = errClosedUngreeted
 			}
 			return nil, err
 		}

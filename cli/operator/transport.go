@@ -5,14 +5,17 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 
 	"github.com/ticketing-go/ticketing/internal/adminclient"
+	"github.com/ticketing-go/ticketing/internal/input"
 	"github.com/ticketing-go/ticketing/settings"
 )
 
@@ -50,6 +53,16 @@ func (c *requestFirst) Close() error {
 	return c.Conn.Close()
 }
 
+// useAdminPort is the advice for an address that may be another port of a node.
+const useAdminPort = "pass --admin HOST:PORT with the " + input.AdminPortName
+
+// isHTTPAPI recognizes the responses of the HTTP API for reservations to a request for the admin API.
+func isHTTPAPI(response *http.Response, body []byte) bool {
+	var problem struct{ Code string }
+	isProblem := response.Header.Get("Content-Type") == "application/problem+json" && json.Unmarshal(body, &problem) == nil
+	return isProblem && slices.Contains([]string{"unknown_route", "unauthorized", "unknown_host"}, problem.Code)
+}
+
 // do sends a request, and explains a response that is not HTTP.
 func (p *pages) do(r *http.Request) (*http.Response, error) {
 	resp, err := p.client.Do(r)
@@ -60,7 +73,10 @@ func (p *pages) do(r *http.Request) (*http.Response, error) {
 	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
 	notHTTP := err != nil && strings.Contains(err.Error(), "malformed HTTP") // net/http has no error value for this
 	if notHTTP || (notTLS && !adminclient.IsPlainAnswer(err)) {
-		return nil, fmt.Errorf("%s is not an admin listener and may be a client port; pass --admin HOST:PORT (port 5280 by default)", r.URL.Host)
+		return nil, fmt.Errorf("%s is not an admin listener and may be a client port; %s", r.URL.Host, useAdminPort)
+	}
+	if r.URL.Path == "/healthz" && outcomeUnknown(err) {
+		return nil, fmt.Errorf("%w; the node is shutting down, or this is its peer port or a client port with TLS; %s", err, useAdminPort)
 	}
 	return resp, err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptrace"
@@ -12,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 )
 
 // lockGreeting matches what net/http makes of the greeting of a lock port. It has no error values for that. The last form means that
@@ -82,6 +84,7 @@ type misses struct {
 	flag    string  // the server's flag for the listener
 	first   []*miss // of each address; the deadline may cut a later attempt short
 	reached bool    // some attempt may have
+	hungUp  bool    // one of those was closed without a response, as at a peer port
 }
 
 func (ms *misses) add(address string, err error) {
@@ -91,6 +94,7 @@ func (ms *misses) add(address string, err error) {
 	case known >= 0 && ms.first[known].lockPort && timedOut(err): // a lock port delays its greeting after repeated failures
 	case !missed:
 		ms.reached = true
+		ms.hungUp = ms.hungUp || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
 	case known < 0:
 		ms.first = append(ms.first, m)
 	case m.lockPort:
@@ -101,6 +105,10 @@ func (ms *misses) add(address string, err error) {
 // explain gives the error of the call a message that begins with the address to correct, if there is one.
 func (ms *misses) explain(err error) error {
 	foundLockPort := slices.ContainsFunc(ms.first, func(m *miss) bool { return m.lockPort })
+	if ms.hungUp && !foundLockPort {
+		advice := "; if the connection is always closed, check that ticketingd runs with " + ms.flag + " on this address"
+		return &explainedError{message: err.Error() + advice, err: err}
+	}
 	if ms.reached && !foundLockPort {
 		return err
 	}

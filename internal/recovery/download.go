@@ -15,6 +15,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/client"
 	"github.com/ticketing-go/ticketing/internal/adminclient"
+	"github.com/ticketing-go/ticketing/internal/input"
 	"github.com/ticketing-go/ticketing/settings"
 )
 
@@ -102,7 +103,7 @@ func (d *downloader) baseURL(ctx context.Context, node string) (string, error) {
 	}
 	base, err := find(ctx, node, d.transport.RoundTrip)
 	if err != nil {
-		return "", fmt.Errorf("no admin listener responds: %w", err)
+		return "", fmt.Errorf("no admin listener responds: %w; check that the node runs, and that --from has its %s", err, input.AdminPortName)
 	}
 	return base, nil
 }
