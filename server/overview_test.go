@@ -19,6 +19,16 @@ func TestOverviewIgnoresWaitsCausedByReservations(t *testing.T) {
 	}
 }
 
+func TestARenewingHolderDoesNotHideAStuckOne(t *testing.T) {
+	var o overview
+	o.see(&locktable.KeyView{Key: []byte("job"), Token: 1, Held: time.Hour, Waiters: 1, Renewing: true})
+	o.see(&locktable.KeyView{Key: []byte("seat"), Token: 2, Held: time.Minute, Waiters: 1})
+	job, seat := admin.KeyTime{Key: "job", Time: time.Hour, Renewing: true}, admin.KeyTime{Key: "seat", Time: time.Minute}
+	if o.longestHold != job || o.longestUnrenewed != seat {
+		t.Errorf("longest hold %v, longest unrenewed hold %v", o.longestHold, o.longestUnrenewed)
+	}
+}
+
 func TestOverviewVisitsOnlyQueuesAndMissesNone(t *testing.T) {
 	const keys, queues = 10 * queuesPerLook, 3 * queuesPerLook
 	limits := locktable.Limits{MaxKeys: 2 * keys, MaxWaiters: 10, MaxTotalWaiters: keys}

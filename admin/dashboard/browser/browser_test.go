@@ -74,7 +74,7 @@ func (p *page) fits() {
 		p.t.Errorf("the page is %d px wider than the window", wide)
 	}
 	var cut []string
-	p.Eval(`[...document.querySelectorAll('#state, #clock, .figures dd:first-of-type, td.token, td.waiters, td.holder')]
+	p.Eval(`[...document.querySelectorAll('#state, #clock, .figures dd:first-of-type, td.token, td.waiters, td.holder, td.held, td.lease')]
 		.filter(e => e.offsetParent && e.scrollWidth > e.clientWidth + 1).map(e => e.id + e.className + ': ' + e.innerText)`, &cut)
 	if len(cut) > 0 {
 		p.t.Errorf("cut off: %q", cut)

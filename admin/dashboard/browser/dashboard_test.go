@@ -111,7 +111,7 @@ func TestStuckKey(t *testing.T) {
 	p.Text("#trouble", "^Stuck: "+stuckKey+" held \\d+.* by "+clients[0])
 	p.Text("#keys tr:first-child", stuckKey)
 	p.Await("document.querySelectorAll('#keys tr').length === 20")
-	p.Text("#all-counts", "queued [1-9]")
+	p.Text("#all-counts", "with a queue [1-9]")
 	p.fits()
 	p.Shoot("light")
 
@@ -214,18 +214,18 @@ func TestManyKeys(t *testing.T) {
 		}
 	}
 	p := openPage(t, "http://"+f.Nodes[0].Admin+"/")
-	p.Text("#all-counts", "held\\s50\\D000.*more not shown")
+	p.Text("#all-counts", "held, no queue\\s50\\D000.*more not shown")
 
 	reserve(t, f.Nodes[0], "cart", `{"keys":["seat-0"],"queue":true}`, http.StatusAccepted)
-	p.Text("#all-counts", "queued\\s1\\s")
+	p.Text("#all-counts", "with a queue\\s1\\s")
 	for n := range 50 { // more than the table of keys lists
 		if _, err := c.Write(frames.AppendAcquire(nil, leaseLong, leaseLong, uint64(held+n), fmt.Sprint("seat-", n))); err != nil {
 			t.Fatal(err)
 		}
 	}
-	p.Text("#all-counts", "queued at least\\s50\\s")
+	p.Text("#all-counts", "with a queue, at least\\s50\\s")
 	p.Load("http://" + f.Nodes[0].Admin + "/")
-	p.Text("#all-counts", "queued at least\\s50\\s")
+	p.Text("#all-counts", "with a queue, at least\\s50\\s")
 	p.Text("#held", "80\\D000")
 	p.Shoot("many")
 }
@@ -306,7 +306,7 @@ func TestHiddenTab(t *testing.T) {
 	turn(false)
 	streams(2)
 	hang(t, f.Nodes[0].Addr)
-	p.Text("#all-counts", "held\\s1")
+	p.Text("#all-counts", "held, no queue\\s1")
 }
 
 // The page of a member that follows shows another leader within seconds after the first was killed, and goes on with the numbers.

@@ -206,7 +206,7 @@ func TestResetAfterARehearsal(t *testing.T) {
 
 	reserve(t, node, "cart", `{"keys":["seat#1"],"lease_seconds":600}`, http.StatusOK)
 	p.Text("#keys", "^seat#1")
-	p.Text("#all-counts", `free 0\s+held 1\s`)
+	p.Text("#all-counts", `free 0\s+held, no queue 1\s`)
 }
 
 func TestTheWaitOfAnOpeningIsExplained(t *testing.T) {

@@ -2,7 +2,7 @@
 import {listReservations} from './api-sale.js'
 import {etaOf, openBuyer, positionOf, stateOf} from './buyer.js'
 import {find, findAll, messageOf} from './dom.js'
-import {duration, element, number, write} from './format.js'
+import {clientName, duration, element, number, write} from './format.js'
 import {relative} from './times.js'
 
 /**
@@ -19,6 +19,7 @@ const note = find('#buyers-note')
 const tabs = findAll('[data-part]', section)
 
 let semaphore = ''
+let away = 0 // waiters of that semaphore
 let part = 'waiting'
 let cursors = [part] // of the pages up to the one shown
 let next = ''
@@ -28,7 +29,7 @@ let loading = false
 
 /** @type {(s: Semaphore) => void} */
 export function showBuyers(s) {
-  const away = s.away ?? 0
+  away = s.away ?? 0
   /** @type {Record<string, number>} */
   const counts = {waiting: s.waiting - away, inside: s.held + s.offered, away}
   for (const tab of tabs) write(find('b', tab), number(counts[tab.dataset.part ?? '']))
@@ -55,6 +56,14 @@ function partOf(r) {
   return r.away ? 'away' : 'waiting'
 }
 
+/** @type {() => string} */
+function emptyNote() {
+  const nobody = cursors.length > 1 ? 'Nobody else' : 'Nobody'
+  if (part !== 'waiting' || !away) return `${nobody} is ${part}.`
+  const waiters = away === 1 ? '1 waiting buyer is' : `${number(away)} waiting buyers are`
+  return `${nobody} is in line. ${waiters} listed under Away.`
+}
+
 async function load() {
   requests++
   const request = requests
@@ -65,7 +74,7 @@ async function load() {
     const listed = page.reservations.filter(r => partOf(r) === part) // a page runs on into the next part
     next = listed.length === pageSize ? page.next ?? '' : ''
     showRows(listed)
-    write(note, listed.length ? '' : `Nobody${cursors.length > 1 ? ' else' : ''} is ${part}.`)
+    write(note, listed.length ? '' : emptyNote())
   } catch (error) {
     if (request !== requests) return
     next = ''
@@ -92,7 +101,7 @@ function showRows(listed) {
     button.title = r.id
     row.onclick = () => openBuyer(r.id)
     const seconds = r.expires_in_seconds ?? etaOf(r)
-    const texts = [r.client, stateOf(r), positionOf(r), r.last_request ? relative(r.last_request) : '', seconds ? duration(Math.ceil(seconds)) : '']
+    const texts = [clientName(r.client), stateOf(r), positionOf(r), r.last_request ? relative(r.last_request) : '', seconds ? duration(Math.ceil(seconds)) : '']
     texts.forEach((text, column) => write(row.cells[column + 1], text))
   })
   write(find('#buyers-time'), part === 'inside' ? 'Time left' : 'Wait left')

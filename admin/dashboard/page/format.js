@@ -21,6 +21,9 @@ export const duration = seconds => parts(seconds).map(([figure, unit]) => figure
 // onScale is a duration that is short enough for a scale.
 export const onScale = seconds => seconds === 0 ? '0' : seconds < 60 ? `${+seconds.toFixed(3)}${thin}s` : duration(seconds).replace(/ 0.+$/, '')
 
+// clientName spells out the - by which the API means a client whose token has no name.
+export const clientName = name => !name || name === '-' ? 'unnamed' : name
+
 const two = n => `${n}`.padStart(2, '0')
 
 export function clock(t, withSeconds = false) {

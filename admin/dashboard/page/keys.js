@@ -1,7 +1,7 @@
 // The table of the hottest keys: asks once a second, keeps the order of rows for a while after somebody touched them, and
 // can be walked with the arrow keys.
 import {keys} from './api.js'
-import {duration, element, number, write} from './format.js'
+import {clientName, duration, element, number, write} from './format.js'
 import {isStuck, waiting} from './health.js'
 import {markQueues} from './map.js'
 import {openKey} from './panel.js'
@@ -98,7 +98,7 @@ function fill(row, entry, most) {
   const [, waiters, waitBar, holder, address, held, leaseBar, lease, token] = row.cells
   write(waiters, number(waiting(entry)))
   waitBar.firstChild.style.width = `${100 * waiting(entry) / most}%`
-  write(holder, free ? 'free' : entry.holder ?? '-')
+  write(holder, free ? 'free' : clientName(entry.holder))
   write(address, free ? '' : entry.reserved ? `reservation ${entry.reservation_id ?? ''}` : entry.address?.replace(/:\d+$/, '') ?? 'disconnected') // its connection: a holder that died looks like that
   address.title = entry.reservation_id ?? ''
   write(held, free ? '' : duration(entry.held_seconds))

@@ -117,7 +117,7 @@ function paint() {
   const tally = [0, 0, 0]
   for (const key of shownKeys()) tally[levelOf(key)]++
   const incomplete = partial || (keys.size >= most && !free.size)
-  counts.replaceChildren(...['free', 'held', unlisted ? 'queued at least' : 'queued'].flatMap((name, i) =>
+  counts.replaceChildren(...['free', 'held, no queue', unlisted ? 'with a queue, at least' : 'with a queue'].flatMap((name, i) =>
     [element('span', `level-${i}`, `${name} `, element('b', '', number(tally[i]))), ' ']), incomplete ? 'more not shown' : '')
   if (!order.length) return
   const {columns, gap, title, groupWidth, size, each, rows} = plan(width, height, em)

@@ -1,9 +1,10 @@
 // The dashboard: listens to /live, and shows what it says in strip, numbers, charts and events. Sale, keys, panel and map have
 // modules of their own.
+import {ask} from './api.js'
 import {Chart} from './chart.js'
 import {connectControls} from './controls.js'
 import {clock, duration, element, number, onScale, parts, rate, write, writeParts} from './format.js'
-import {judge, setStuckAfter, stuckAfter, sum, trouble, waiting} from './health.js'
+import {judge, setStuckAfter, stuckHold, sum, trouble, waiting} from './health.js'
 import {followKeys} from './keys.js'
 import {followMap} from './map.js'
 import {openKey} from './panel.js'
@@ -43,6 +44,7 @@ function listen() {
     if (news.begin) {
       live.rows = []
       setStuckAfter(news.stuck_after ?? Infinity)
+      showVersion()
     }
     live.node = news.node ?? live.node
     live.reason = news.reason ?? ''
@@ -55,6 +57,15 @@ function listen() {
   // A browser tries again by itself after a lost connection, but not after an answer other than 200.
   mine.onerror = () => {
     if (mine.readyState === EventSource.CLOSED) setTimeout(() => { if (source === mine) listen() }, 2000)
+  }
+}
+
+// showVersion runs for each connection, because the node may have been upgraded since the last.
+async function showVersion() {
+  try {
+    write($('version'), `Ticketing ${JSON.parse(await ask('status')).version}`)
+  } catch {
+    write($('version'), '')
   }
 }
 
@@ -117,10 +128,11 @@ function showStrip() {
   const text = worst?.text.join('') ?? ''
   if (chip.textContent !== text) chip.replaceChildren(...(worst?.text ?? []).map((part, i) => i % 2 ? element('b', '', part) : part))
   chip.dataset.key = worst?.key ?? ''
+  chip.classList.toggle('calm', Boolean(worst?.calm))
   chip.disabled = !worst?.key
   const word = health.word.replace(/ \d.*/, '')
   document.title = `${word}${waiting(live.rows.at(-1)) ? ` ${number(waiting(live.rows.at(-1)))}` : ''} – ${live.node || 'Ticketing'}`
-  const news = `${word}${worst?.key ? `, stuck: ${worst.key}` : ''}`
+  const news = `${word}${worst?.key && !worst.calm ? `, stuck: ${worst.key}` : ''}`
   if (news !== announced) write($('announced'), announced = news)
   if (live.rows.length) write($('clock'), clock(live.rows.at(-1).t, true))
 }
@@ -158,14 +170,15 @@ function showNumbers() {
   write($('grants-note'), `${rate(sum(minute, 'grants') / minute.length)} over 1 min`)
   const oldest = row.oldest_wait
   writeParts($('oldest'), oldest ? parts(oldest.seconds) : [['–', '']])
-  $('oldest').classList.toggle('alert', Boolean(row.longest_hold?.seconds >= stuckAfter && row.longest_hold.key === oldest?.key))
+  $('oldest').classList.toggle('alert', Boolean(oldest && stuckHold(row)?.key === oldest.key))
   write($('oldest-note'), oldest ? `for ${oldest.key}` : 'none')
   const waited = live.rows.findLast(r => r.wait_p50 !== undefined && r.t > row.t - 60)
   writeParts($('wait'), waited ? parts(waited.wait_p50) : [['–', '']])
   write($('wait-note'), waited ? `p99 ${duration(waited.wait_p99)}` : 'no recent samples')
   writeParts($('held'), [[number(row.held ?? 0), '']])
   const hold = live.rows.findLast(r => r.hold_p50 !== undefined && r.t > row.t - 60)
-  write($('held-note'), hold ? `p50 hold ${duration(hold.hold_p50)}` : '')
+  const notes = [row.semaphores && 'with permits', hold && `p50 hold ${duration(hold.hold_p50)}`]
+  write($('held-note'), notes.filter(Boolean).join('; '))
   const expired = sum(minute, 'expiries'), ended = sum(minute, 'releases') + expired
   const share = ended ? 100 * expired / ended : 0
   writeParts($('expired'), ended ? [[share === 0 ? '0' : share < 10 ? Math.max(0.1, share).toFixed(1) : share.toFixed(0), '%']] : [['–', '']])
