@@ -97,7 +97,7 @@ func (r relay) Write(b []byte) (int, error) {
 	return r.Conn.Write(b)
 }
 
-// TestAHandshakeChangedOnItsWay: whatever byte of it is another, who reads it gives up; and to one who has not proved that
+// TestAHandshakeChangedOnItsWay: whatever bit of it is another, who reads it gives up; and to one who has not proved that
 // it is a peer the dialer says nothing about itself.
 func TestAHandshakeChangedOnItsWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -105,7 +105,7 @@ func TestAHandshakeChangedOnItsWay(t *testing.T) {
 		changed := func(message, at int) (said int, derr, aerr error) {
 			edit := func(m int, b []byte) {
 				if m == message {
-					b[at] ^= 1
+					b[at/8] ^= 1 << (at % 8)
 				}
 			}
 			c, s := net.Pipe()
@@ -124,13 +124,13 @@ func TestAHandshakeChangedOnItsWay(t *testing.T) {
 		}
 		sizes := []int{len(handshakeMagic) + nonceBytes, nonceBytes + macBytes, len(p.append(nil)) + macBytes, verdictBytes + macBytes}
 		for message, size := range sizes {
-			for at := range size {
+			for at := range 8 * size {
 				said, derr, aerr := changed(message, at)
 				if derr == nil || message < 3 && aerr == nil {
-					t.Errorf("byte %d of message %d is another: the dialer says %v, the acceptor %v", at, message, derr, aerr)
+					t.Errorf("bit %d of message %d is another: the dialer says %v, the acceptor %v", at, message, derr, aerr)
 				}
 				if message == 1 && said != 2 {
-					t.Errorf("byte %d of message 1 is another: %d messages were said, want 2", at, said)
+					t.Errorf("bit %d of message 1 is another: %d messages were said, want 2", at, said)
 				}
 			}
 		}
