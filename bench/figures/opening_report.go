@@ -212,11 +212,7 @@ func tableRows(rows []openingRow) string {
 	var b strings.Builder
 	b.WriteString("| --- | --- | --- |\n")
 	for _, row := range rows {
-		figure := row.figure
-		if row.failed {
-			figure += " (**failed**)"
-		}
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", figure, row.left, row.right)
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", row.figure, row.left, row.right)
 	}
 	return b.String()
 }

@@ -84,8 +84,8 @@ func (o *overloadReport) table() string {
 	b.WriteString("| --- | --- | --- | --- | --- | --- |\n")
 	for _, r := range o.rushes {
 		name := r.name()
-		if shortfall := r.shortfall(); shortfall != "" {
-			name += " (**" + shortfall + "**)"
+		if r.lag > maxCrowdLag {
+			name += " (invalid: the generator fell behind)"
 		}
 		fmt.Fprintf(&b, "| %s | %d of %d | %s | %d of %d | %.0f | %.2f |\n",
 			name, r.failed, r.paying.TotalCount(), grouped(int(r.p99().Milliseconds())), r.admitted, r.ideal, r.placed, r.proxyCores)

@@ -36,6 +36,14 @@ func TestOnlyBoundsAreShrunk(t *testing.T) {
 	}
 }
 
+// isFailure reports whether err is the one failure that ends in want. An empty want stands for none.
+func isFailure(err error, want string) bool {
+	if err == nil || want == "" {
+		return err == nil && want == ""
+	}
+	return strings.HasSuffix(err.Error(), want) && !strings.Contains(err.Error(), "\n")
+}
+
 func TestEachCheckOfARushCanFail(t *testing.T) {
 	for want, spoil := range map[string]func(*rush){
 		"":                          func(*rush) {},
@@ -48,8 +56,11 @@ func TestEachCheckOfARushCanFail(t *testing.T) {
 		r.admitted, r.ideal = 23, 25
 		spoil(r)
 		report := overloadReport{rushes: []*rush{r}}
-		if err := report.failedChecks(); (err == nil) != (want == "") || !strings.Contains(report.table(), want) {
-			t.Errorf("want %q, got %v and\n%s", want, err, report.table())
+		if err := report.failedChecks(); !isFailure(err, want) {
+			t.Errorf("want %q, got %v", want, err)
+		}
+		if marked := strings.Contains(report.table(), "invalid"); marked != (r.lag > 0) {
+			t.Errorf("%q: only a run whose generator fell behind is invalid, got\n%s", want, report.table())
 		}
 	}
 }
@@ -62,17 +73,23 @@ func TestEachCheckOfAnOpeningWithTLSCanFail(t *testing.T) {
 		}
 		return o
 	}
-	for want, spoil := range map[string]func(*tlsOpening){
-		"waits | 0.200 | 1.000 |":       func(*tlsOpening) {},
-		"waits (**failed**) | 0.300":    func(o *tlsOpening) { o.readings[periods].proxyCPU += time.Second / 10 },
-		"buyer (**failed**) | 2.00":     func(o *tlsOpening) { o.drills[0].Connections *= 2 },
-		"not pass (**failed**) | 1 | 0": func(o *tlsOpening) { o.drills[0].Passed = false },
+	for _, c := range []struct {
+		row, failure string
+		spoil        func(*tlsOpening)
+	}{
+		{"waits | 0.200 | 1.000 |", "", func(*tlsOpening) {}},
+		{"waits | 0.300", "while the crowd waits", func(o *tlsOpening) { o.readings[periods].proxyCPU += time.Second / 10 }},
+		{"buyer | 2.00", "handshakes per buyer", func(o *tlsOpening) { o.drills[0].Connections *= 2 }},
+		{"not pass | 1 | 0", "did not pass", func(o *tlsOpening) { o.drills[0].Passed = false }},
 	} {
 		kept := using(time.Second / 5)
-		spoil(kept)
-		table := tableRows(tlsRows(kept, using(time.Second)))
-		if !strings.Contains(table, want) || strings.Count(table, "**") != strings.Count(want, "**") {
-			t.Errorf("want only %q in\n%s", want, table)
+		c.spoil(kept)
+		rows := tlsRows(kept, using(time.Second))
+		if table := tableRows(rows); !strings.Contains(table, c.row) {
+			t.Errorf("want %q in\n%s", c.row, table)
+		}
+		if err := failedChecks(rows); !isFailure(err, c.failure) {
+			t.Errorf("want %q, got %v", c.failure, err)
 		}
 	}
 }

@@ -43,7 +43,6 @@ func TestEachGroupHasOneTicketing(t *testing.T) {
 	want := []string{
 		"Ticketing … ZooKeeper",
 		"Ticketing, 3 nodes … etcd, 3 nodes",
-		"Ticketing, 3 nodes, `DATA_DIR` … Ticketing, 3 nodes, `DATA_DIR`",
 		"Ticketing, HTTP … Ticketing, HTTP",
 		"Ticketing, 3 nodes, HTTP … Ticketing, 3 nodes, HTTP",
 	}
