@@ -74,6 +74,22 @@ func TestAFileIsOnDiskBeforeTheNextBegins(t *testing.T) {
 	})
 }
 
+func TestAFileIsOnDiskBeforeItIsGivenUp(t *testing.T) {
+	ondisk.Trace(t, func(disk *ondisk.Disk) {
+		l := openKeeping(t, disk.Root)
+		grant(1, "a")(l)
+		l.write()
+		readOnly, err := os.Open(l.file.Name())
+		must(t, err, l.file.Close())
+		l.file = readOnly
+		disk.Step("a write that fails, and cannot be undone", func() error {
+			grant(2, "b")(l)
+			l.write()
+			return nil
+		})
+	})
+}
+
 // A snapshot may follow the replay, and then no start could write those lines again.
 func TestAStartSyncsWhatAKilledProcessLeft(t *testing.T) {
 	ondisk.Trace(t, func(disk *ondisk.Disk) {
