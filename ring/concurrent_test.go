@@ -6,9 +6,6 @@ import (
 	"testing"
 )
 
-// racingRounds is enough to meet a window of a few instructions, if two goroutines get a core each.
-const racingRounds = 2_000_000
-
 // keepCalling calls f on another goroutine until the test ends.
 func keepCalling(t *testing.T, f func()) {
 	var ended atomic.Bool
