@@ -234,7 +234,7 @@ func TestASegmentsNameIsSyncedOnceDescriptorsAreBack(t *testing.T) {
 				return err
 			}
 		}
-		files := &logFiles{VFS: systemFiles()}
+		files := &logFiles{VFS: systemFiles(), deletions: &deletions{}}
 		file, err := files.Create(disk.Root, "segment", 4096)
 		must(t, err)
 		disk.Step("the first sync", starved(file.Sync))

@@ -16,7 +16,7 @@ import (
 func TestZerosNeverCoverEntriesOrExtendTheSegment(t *testing.T) {
 	const size = 4 << 20
 	dir := t.TempDir()
-	files := &logFiles{VFS: systemFiles()}
+	files := &logFiles{VFS: systemFiles(), deletions: &deletions{}}
 	file, err := files.Create(dir, "segment", size)
 	must(t, err)
 	rnd := rand.New(rand.NewPCG(1, 2))
