@@ -25,7 +25,7 @@ choose_source() {
     term=$(sed -n 's/^term: *//p' "$lab/report")
     index=$(sed -n 's/^index: *//p' "$lab/report")
     echo "${term:?} ${index:?} $host"
-  done >"$lab/sources"
+  done >"${lab:?}/sources"
   source_host=$(sort -k1,1n -k2,2n "$lab/sources" | tail -n 1 | cut -d ' ' -f 3)
 }
 
