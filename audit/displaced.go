@@ -9,13 +9,13 @@ import (
 )
 
 // displaced reports whether another program has moved, deleted, replaced or truncated the current
-// file. If so, it prepares for a new one, which will begin with the lines next.
-func (l *Log) displaced(next []byte) bool {
+// file. If so, it prepares for a new one, which will begin at the position next.
+func (l *Log) displaced(next uint64) bool {
 	ours, err := l.file.Stat()
 	switch {
 	case err == nil && ours.Size() < l.size:
 		// No copy need have the last lines, and a reader could not tell if they were all ends.
-		l.miss(positionOf(next))
+		l.miss(max(next, 1))
 		l.log.Warn("another program has truncated the current audit file; recording a gap, and starting a new file", "file", l.file.Name())
 	case l.renamed():
 		l.log.Warn("another program has moved or deleted the current audit file; starting a new one", "file", l.file.Name())

@@ -53,7 +53,7 @@ func TestAFileIsOnDiskBeforeTheNextBegins(t *testing.T) {
 			grant(token, "a")(l)
 		}
 		for name, rotate := range map[string]func(){
-			"a full file":    func() { l.size = maxFileBytes },
+			"a full file":    func() { l.maxSize = 0 },
 			"an old file":    func() { l.begun = time.Now().Add(-30 * day) },
 			"a moved file":   func() { must(t, os.Rename(l.file.Name(), l.file.Name()+".1")) },
 			"a token reused": func() { l.written, token = writtenGrants{grants: []writtenGrant{{token: token}}}, token-1 },
@@ -110,7 +110,7 @@ func TestAFailedSyncIsRecordedAsAGap(t *testing.T) {
 		grant(1, "a")(l)
 		l.write()
 		l.sync()
-		l.size = maxFileBytes
+		l.maxSize = 0
 		for token := range uint64(2) {
 			grant(token+2, keyOf(token))(l)
 			l.write()

@@ -73,6 +73,9 @@ func (w *World) readAudit(paths []string, want audit.Filter, asJSON bool) error 
 		return err
 	}
 	fmt.Fprintf(w.Errs, "%d grants and %d ends in %d files\n", report.Grants, report.Ends, report.Files)
+	for _, token := range report.BeginsAt {
+		fmt.Fprintf(w.Errs, "note: these files begin at token %d; the earlier ones have expired, or were moved or deleted\n", token)
+	}
 	for _, u := range slices.Concat(report.Unproven, report.Truncated) {
 		fmt.Fprintln(w.Errs, "missing:", u)
 	}
