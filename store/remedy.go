@@ -35,6 +35,14 @@ func (e *DirError) Is(target error) bool {
 	return target == fs.ErrPermission && deniedPath(e.Dir) != ""
 }
 
+// cannotWrite describes a failed write to dir. Only a full disk has a known remedy.
+func cannotWrite(dir string, cause error) error {
+	if outOfSpace(cause) {
+		return &DirError{dir, cause}
+	}
+	return fmt.Errorf("DATA_DIR: %w", cause)
+}
+
 // Remedies for a directory that is intact, or may be.
 const (
 	grantAccess = "the node runs as user %d, who must own the directory and all its files (chown -R), " +
@@ -49,7 +57,7 @@ const (
 	unsetCluster = "to stay standalone, remove CLUSTER. To grow into a cluster, keep the directory and follow " + resizeManual +
 		": without `ticketingd recover` or `ticketing init --first-token auto`, a cluster repeats this node's tokens. " +
 		"Only if no client has ever used this node, move the directory away to start as a new member"
-	restoreAddress = "keep the directory, and start the node at that address. " +
+	restoreAddress = "keep the directory, and start the node at that address, unless that member is still running. " +
 		`To move it, add a new member as in "Change members" in docs/OPERATIONS.md. ` +
 		"To move all members at once, use `ticketingd recover` (docs/RECOVERY.md)"
 	keepDirectory = "keep the directory, which may be intact. Correct the cause, and restart " +
@@ -58,12 +66,13 @@ const (
 	resizeManual = `"Change the number of nodes" in docs/OPERATIONS.md`
 )
 
-// Remedies for a directory that no node can use again. A standalone node starts at token 1 in an
-// empty directory, and a service manager may restart it at any moment. Its remedies therefore stop
+// Remedies for a directory that no node can use again. A node without CLUSTER starts at token 1 in an
+// empty directory, and a service manager may restart it at any moment. The remedies therefore stop
 // the service or change the settings before they move the directory.
 const (
-	rejoin = "if the other members have a quorum, move the directory away, and restart with the same CLUSTER as theirs " +
-		"to rejoin as a new member. Otherwise keep it, and recover the cluster with `ticketingd recover` (docs/RECOVERY.md)"
+	rejoin = "if the other members have a quorum, first make sure that CLUSTER is set as on them. " +
+		"Then move the directory away, and restart to rejoin as a new member. " +
+		"Otherwise keep it, and recover the cluster with `ticketingd recover` (docs/RECOVERY.md)"
 	restoreBackup = "stop the service, move the directory away, and restore it with " +
 		"`ticketingd recover BACKUP DATA_DIR --first-token auto --grace SECONDS` (docs/RECOVERY.md)"
 	recoverAgain = "stop the service, move the directory away, and run `ticketingd recover` again"

@@ -102,3 +102,23 @@ func TestAMembersFilesBelowAStandaloneNodeAreDamage(t *testing.T) {
 	must(t, edit(filepath.Join(dir, standaloneName, identityName), standaloneClient, self))
 	wantRemedy(t, "another address", CheckStandalone(dir), recoverQueue)
 }
+
+func TestAMemberWithoutItsIdentityIsNoNewStandaloneNode(t *testing.T) {
+	dir := t.TempDir()
+	memberDir(t, dir, 3)
+	must(t, os.Remove(filepath.Join(dir, identityName)))
+	_, err := OpenTokenFile(dir, 1)
+	wantRemedy(t, "a start without CLUSTER", err, setCluster)
+}
+
+func TestAStandaloneNodeNamesItsMissingLog(t *testing.T) {
+	dir := t.TempDir()
+	migrated(t, dir)
+	head := filepath.Join(standaloneName, walName, walMetaName)
+	must(t, os.Remove(filepath.Join(dir, head)))
+	err := CheckStandalone(dir)
+	wantRemedy(t, "a missing log", err, recoverQueue)
+	if !errors.Is(err, os.ErrNotExist) || !strings.Contains(err.Error(), head) {
+		t.Errorf("got %v, want os.ErrNotExist for %s", err, head)
+	}
+}

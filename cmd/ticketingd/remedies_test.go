@@ -199,7 +199,8 @@ func followMemberBackup(s *site) {
 }
 
 func rejoin(s *site, advice *advice) {
-	advice.says("if the other members have a quorum, move the directory away, and restart with the same CLUSTER")
+	// The settings come first, because a service manager may restart the node right after the move.
+	advice.says("if the other members have a quorum, first make sure that CLUSTER is set as on them. Then move the directory away")
 	s.moveAway(1)
 	s.start(1)
 }

@@ -17,7 +17,8 @@ var (
 	errNoChoice       = errors.New("name the backup that you want")
 	errOnlyGates      = errors.New("it has only backups of gates: name one of them")
 	errQueueInCluster = errors.New("this gate keeps its queue in a cluster: name a backup of one of the members")
-	errOnlyTokens     = fmt.Errorf("%w: only PERSIST=all stores the queue. To continue the tokens, run `ticketingd recover BACKUP %s`",
+	errOnlyTokens     = fmt.Errorf("%w: only PERSIST=all stores the queue. To continue the tokens, run `ticketingd recover BACKUP %s` "+
+		"for a standalone node, or `ticketing init "+standaloneFlags+"` for a new cluster",
 		store.ErrNoState, kindTokens.restoreFlags())
 )
 
