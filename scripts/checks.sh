@@ -37,9 +37,13 @@ watch() {
 count() {
   if ! read -r p f s < <(tail -n 1 "$4" | sed -nE 's/^([0-9]+) passed, ([0-9]+) failed, ([0-9]+) skipped$/\1 \2 \3/p'); then
     p=$(($2 == 0)) s=$(($2 == 77)) f=$(($2 != 0 && $2 != 77))
+    if [ "$p" -eq 1 ] && go_found_no_test "$4"; then
+      p=0
+    fi
   elif [ "$2" -ne 0 ] && [ "$f" -eq 0 ]; then
     f=1 # it failed without saying so
-  elif [ $((p + f + s)) -eq 0 ]; then
+  fi
+  if [ $((p + f + s)) -eq 0 ]; then
     echo "FAIL: $1 has found no test to run" | tee -a "$4"
     f=1
   fi
@@ -49,6 +53,11 @@ count() {
   [ "$f" -eq 0 ] || word=FAIL
   printf '%-5s %s: %d passed, %d failed, %d skipped, %d s\n' "$word" "$1" "$p" "$f" "$s" "$((SECONDS - $3))"
   [ "$f" -eq 0 ]
+}
+
+# go_found_no_test FILE succeeds if the file has the output of go test, and no package had a test to run.
+go_found_no_test() {
+  awk '/^ok +\t/ { if (/\[no tests to run\]/) empty++; else ran++ } END { exit !(empty && !ran) }' "$1"
 }
 
 verdict() {

@@ -22,6 +22,8 @@ func TestEveryStepCounts(t *testing.T) {
 		{"a failure in the background", `step idle a false; step main b after a true`, "1 passed, 1 failed, 0 skipped"},
 		{"its own totals", `step main a echo "5 passed, 0 failed, 2 skipped"`, "5 passed, 0 failed, 2 skipped"},
 		{"an exit code against its totals", `step main a eval 'echo "5 passed, 0 failed, 0 skipped"; exit 1'`, "5 passed, 1 failed, 0 skipped"},
+		{"no test at all", `step main a echo "0 passed, 0 failed, 0 skipped"`, "0 passed, 1 failed, 0 skipped"},
+		{"go test without a match", `step main a printf 'ok  \tp\t0.1s [no tests to run]\n'`, "0 passed, 1 failed, 0 skipped"},
 		{"a lane without a worker", `step typo a true`, "0 passed, 1 failed, 0 skipped"},
 		{"an unknown prerequisite", `step main a after typo true`, "0 passed, 1 failed, 0 skipped"},
 		{"after its prerequisite", `step main a after b test -e "$scratch/b"; step idle b mkdir "$scratch/b"`, "2 passed, 0 failed, 0 skipped"},
