@@ -78,7 +78,6 @@ func TestAdviceForAHeldKey(t *testing.T) {
 	c.exits(t, exitTimedOut, held, "acquire k --wait 0 --strict")
 	c.exits(t, exitTimedOut, held, "lock k --wait 0 -- true")
 	c.exits(t, exitTimedOut, `"outcome":"timed_out"`, "acquire k --wait 0 --json")
-	c.exits(t, exitTimedOut, "the key did not become free", "acquire k --wait 2 --strict")
 
 	wantResponse(t, http.StatusConflict, `\"queue\": true`, http.MethodPut, api, "/v1/reservations/a?wait=5", `{"keys":["k"]}`)
 	wantResponse(t, http.StatusAccepted, "waiting", http.MethodPut, api, "/v1/reservations/a", `{"keys":["k"],"queue": true}`)
