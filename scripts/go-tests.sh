@@ -3,7 +3,7 @@
 
 has_gotestsum= # set by the step that has installed it
 
-# tests PACKAGES FLAG... runs Go tests, and counts each test and subtest. It fails if the packages and flags select no test.
+# tests PACKAGES FLAG... runs Go tests, and counts each test and subtest. Flags that the tests define must follow -args.
 tests() {
   local list=$1
   shift
@@ -41,7 +41,7 @@ tests_with_go() {
   local list=$1
   shift
   # shellcheck disable=SC2086 # one word for each package
-  go test -v -vet=off -timeout 20m "$@" $list | awk '
+  go test -v -vet=off -timeout 20m $list "$@" | awk '
     /^ *--- PASS: / { passed++; next }
     /^ *--- SKIP: / { skipped++; next }
     /^ *--- FAIL: / { failed++ }
