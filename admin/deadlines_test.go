@@ -2,6 +2,7 @@ package admin
 
 import (
 	"crypto/tls"
+	"errors"
 	"io"
 	"log/slog"
 	"net"
@@ -84,7 +85,7 @@ func TestAClientThatDoesNotReadIsDropped(t *testing.T) {
 				conn := overPipe(t, way)
 				io.WriteString(conn, "GET "+path+" HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer "+adminToken+"\r\n\r\n")
 				time.Sleep(writeTime + time.Second)
-				if n, err := conn.Read(make([]byte, 1)); err != io.EOF {
+				if n, err := conn.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 					t.Errorf("%s, %s: read %d bytes, %v", way, path, n, err)
 				}
 			})
