@@ -187,7 +187,7 @@ func TestEveryBlockOfTheManualIsUsed(t *testing.T) {
 			t.Errorf("this block has no name:\n%s", block.Code)
 		}
 		for name := range block.Options {
-			use := regexp.MustCompile(`(printed\(|namedBlock\(t, "\w+\.md", )"` + regexp.QuoteMeta(name) + `"\)`)
+			use := regexp.MustCompile(`(printed\(|namedBlock\(t, "[\w-]+\.md", )"` + regexp.QuoteMeta(name) + `"\)`)
 			if !use.Match(sources) {
 				t.Errorf("no test uses the block %s", name)
 			}
