@@ -6,7 +6,7 @@ import (
 )
 
 // FailEachSync runs a step once for each of its syncs, with EIO as that sync's result, and fails the
-// test if the step succeeds nevertheless. prepare returns the step anew for each run. The limits of
+// test if the step succeeds nevertheless. prepare returns a fresh step for each run. The limits of
 // [Intercept] apply.
 func FailEachSync(t *testing.T, prepare func() (step func() error)) {
 	t.Helper()
