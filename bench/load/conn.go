@@ -91,11 +91,27 @@ func connect(ctx context.Context, t Target, addr string) (*conn, error) {
 	if err := greet(speak); err != nil {
 		return nil, fmt.Errorf("%s: %w", addr, err)
 	}
-	if c.file, err = stream.(*net.TCPConn).File(); err != nil {
+	if c.file, err = duplicate(stream.(*net.TCPConn)); err != nil {
 		return nil, err
 	}
 	c.fd, socket.Conn = int(c.file.Fd()), nil
 	return c, unix.SetNonblock(c.fd, true)
+}
+
+// duplicate returns a blocking descriptor of stream. Unlike that of stream.File, it is unknown to Go's own
+// poller, which would wake a second thread for every reply.
+func duplicate(stream *net.TCPConn) (*os.File, error) {
+	polled, err := stream.File()
+	if err != nil {
+		return nil, err
+	}
+	defer polled.Close()
+	// Fd makes the socket blocking, and os.NewFile polls only nonblocking ones.
+	fd, err := unix.FcntlInt(polled.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		return nil, os.NewSyscallError("fcntl", err)
+	}
+	return os.NewFile(uintptr(fd), polled.Name()), nil
 }
 
 // login answers the challenge. A right answer is not acknowledged.
