@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"strconv"
 	"time"
@@ -149,11 +148,20 @@ func (r *redis) handOvers(waiters int, d time.Duration) (load.Result, error) {
 
 // command appends a command in Redis's protocol.
 func command(dst []byte, words ...string) []byte {
-	dst = fmt.Appendf(dst, "*%d\r\n", len(words))
+	dst = appendLength(dst, '*', len(words))
 	for _, w := range words {
-		dst = fmt.Appendf(dst, "$%d\r\n%s\r\n", len(w), w)
+		dst = appendLength(dst, '$', len(w))
+		dst = append(dst, w...)
+		dst = append(dst, "\r\n"...)
 	}
 	return dst
+}
+
+// appendLength avoids package fmt, whose time would count as part of Redis's waits.
+func appendLength(dst []byte, kind byte, length int) []byte {
+	dst = append(dst, kind)
+	dst = strconv.AppendInt(dst, int64(length), 10)
+	return append(dst, "\r\n"...)
 }
 
 var errTaken = errors.New("an uncontended key was already held, or was lost")
