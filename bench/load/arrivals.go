@@ -34,13 +34,13 @@ type Arrivals struct {
 // ArrivalResult is a Result with the delays of the generator itself.
 type ArrivalResult struct {
 	Result
-	// DelayP50 and DelayP99 are the microseconds from when an acquire was due until it was sent.
-	// They are part of the waits.
+	// DelayP50 and DelayP99 are the microseconds from when an acquire was due, and had an idle
+	// connection, until it was sent. They are part of the waits.
 	DelayP50, DelayP99 float64
 }
 
 // Behind reports whether the generator's delay was over half of the wait, at the median or at p99.
-// The waits then say more about the generator, or its lack of connections, than about the server.
+// The waits then say more about the generator than about the server.
 func (r ArrivalResult) Behind() bool {
 	return r.DelayP50 > r.AcquireP50/2 || r.DelayP99 > r.AcquireP99/2
 }
@@ -119,6 +119,7 @@ type openLoop struct {
 	idle     []*conn
 	busy     int
 	progress time.Duration // when a request was last sent or answered
+	freed    time.Duration // when a connection last became idle while no other was
 	window   Window
 	delays   *hdrhistogram.Histogram
 	result   Result
@@ -153,7 +154,7 @@ func (l *openLoop) play(plan []arrival) error {
 		}
 		if next.measured {
 			l.result.Arrivals++
-			Note(l.delays, l.now()-next.due)
+			Note(l.delays, l.now()-max(next.due, l.freed))
 		}
 		if err := l.acquire(l.takeIdle(), next); err != nil {
 			return err
@@ -246,6 +247,9 @@ func (l *openLoop) advance(c *conn, reply LockReply) {
 	if reply.Outcome == LockReleased {
 		lock.awaits = NoOutcome
 		l.busy--
+		if len(l.idle) == 0 {
+			l.freed = l.at
+		}
 		l.idle = append(l.idle, c)
 		return
 	}

@@ -145,16 +145,28 @@ func TestArrivalsDoNotWaitForEarlierGrants(t *testing.T) {
 	}
 }
 
-// All locks are due within a microsecond, and take turns on one connection. So the median one spends
-// nearly all of its wait unsent, however fast the machine is.
+// All locks are due within a microsecond, and take turns on one connection. So each waits for all
+// earlier ones, however fast the machine is, and that is not the generator's fault.
 func TestAWaitCountsFromWhenItWasDue(t *testing.T) {
 	a := Arrivals{Dialect: lineDialect{}, Rate: 500_000_000, Conns: 1, Measure: time.Microsecond}
 	r, err := a.Run(serveLines(t, verb))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !r.Behind() || r.AcquireP50 < r.DelayP50 {
+	if r.Behind() || r.AcquireP50 < 10*r.DelayP50 {
 		t.Errorf("behind: %v, with a median wait of %v µs and a delay of %v µs", r.Behind(), r.AcquireP50, r.DelayP50)
+	}
+}
+
+// All locks are due within a microsecond, and no generator sends that fast.
+func TestTheGeneratorReportsItsDelay(t *testing.T) {
+	a := Arrivals{Dialect: lineDialect{}, Rate: 20_000_000, Conns: 64, Measure: time.Microsecond}
+	r, err := a.Run(serveLines(t, verb))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.DelayP50 < 1 || r.DelayP99 > r.AcquireP99 {
+		t.Errorf("delays of %v and %v µs, for a p99 wait of %v µs", r.DelayP50, r.DelayP99, r.AcquireP99)
 	}
 }
 
