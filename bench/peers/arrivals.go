@@ -15,6 +15,9 @@ import (
 
 const placeOfArrivals = "arrivals: written by scripts/peers"
 
+// arrivalWarmUp outlasts the 5 s after which Redis shrinks the buffers of a new connection.
+const arrivalWarmUp = 6 * time.Second
+
 // arrivalRow is one load, with the services that take it. Ticketing is the first.
 type arrivalRow struct {
 	rate, conns int
@@ -51,9 +54,9 @@ func arrivalRows(server, programs string) []*arrivalRow {
 
 // arrivalTable compares the waits for locks that arrive at random.
 type arrivalTable struct {
-	rows             []*arrivalRow
-	length, idleWait time.Duration
-	disturbed        int // measurements that began on a busy machine
+	rows                   []*arrivalRow
+	warm, length, idleWait time.Duration
+	disturbed              int // measurements that began on a busy machine
 }
 
 // run measures the table, and prints it or writes it to its place in file.
@@ -87,7 +90,7 @@ func (t *arrivalTable) measureRow(ctx context.Context, row *arrivalRow, run int)
 	if run%2 == 1 {
 		order = slices.Backward(row.sides)
 	}
-	arrivals := load.Arrivals{Rate: row.rate, Conns: row.conns, Seed: uint64(run), Warm: t.length / 5, Measure: t.length}
+	arrivals := load.Arrivals{Rate: row.rate, Conns: row.conns, Seed: uint64(run), Warm: t.warm, Measure: t.length}
 	for i, side := range order {
 		r, err := t.measure(ctx, side, arrivals)
 		if err != nil {
