@@ -49,7 +49,7 @@ func TestPackage(t *testing.T) {
 	dir := t.TempDir()
 	elsewhere := filepath.Join(dir, "elsewhere")
 	run(t, "sh", "-c", `umask 077 && git clone -q .. "$0"`, elsewhere)
-	release(t, "..", "1.0.0", dir)
+	release(t, sourceOfRelease(t), "1.0.0", dir)
 	buildByInstallPage(t, dir) // the version of the source
 	tryArchive(t, filepath.Join(dir, "ticketing_1.0.0_linux_"+runtime.GOARCH))
 	run(t, "dpkg-deb", "--extract", filepath.Join(dir, deb("1.0.0")), filepath.Join(dir, "extracted"))
@@ -140,6 +140,18 @@ func deb(version string) string { return "ticketing_" + version + "_" + runtime.
 
 // clean says whether the working folder is as its commit: only then a clone holds the same.
 func clean(t *testing.T) bool { return run(t, "git", "-C", "..", "status", "--porcelain") == "" }
+
+// sourceOfRelease returns this checkout, or a clone of it if it is a clean worktree, in which Go would record no commit.
+func sourceOfRelease(t *testing.T) string {
+	t.Helper()
+	git, err := os.Stat("../.git")
+	if err != nil || git.IsDir() || !clean(t) {
+		return ".."
+	}
+	clone := t.TempDir()
+	run(t, "git", "clone", "-q", "..", clone)
+	return clone
+}
 
 func release(t *testing.T, folder, version, out string) {
 	t.Helper()
