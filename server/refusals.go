@@ -22,7 +22,7 @@ const (
 // limitSettings has the setting that raises the limit behind a reason.
 var limitSettings = map[string]string{
 	"keys": "MAX_KEYS", "waiters": "MAX_TOTAL_WAITERS", "key_waiters": "MAX_WAITERS", "resumable_waiters": "MAX_RESUMABLE_WAITERS",
-	"reservations": "MAX_RESERVATIONS",
+	"reservations": "MAX_RESERVATIONS", "over_limit": "MAX_CONNECTIONS",
 }
 
 // refusals compares the server's counters with what the log was told. One goroutine calls it.

@@ -31,8 +31,10 @@ func TestRefusalsAreCounted(t *testing.T) {
 	if told != 4 || lines() < 13 || lines() > 17 {
 		t.Errorf("%d lines in 8 s and %d in 10 min, want 4 and about 15", told, lines())
 	}
-	if !strings.Contains(out.String(), "reason=keys count=3 setting=MAX_KEYS\n") {
-		t.Errorf("the log does not name the setting: %s", out.String())
+	for _, want := range []string{"reason=keys count=3 setting=MAX_KEYS\n", "reason=over_limit count=1 setting=MAX_CONNECTIONS\n"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("the log lacks %q: %s", want, out.String())
+		}
 	}
 	out.Reset()
 	busy[0].count++
