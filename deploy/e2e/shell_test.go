@@ -155,7 +155,7 @@ func (s *shell) checkGrant(lock string) {
 
 func manualBlocks(t *testing.T) (blocks []markdown.Block) {
 	t.Helper()
-	for _, name := range []string{"KUBERNETES.md", "RECOVERY.md", "OLDER-RELEASES.md"} {
+	for _, name := range []string{"KUBERNETES.md", "RECOVERY.md", "../CHANGELOG.md"} {
 		page, err := markdown.Read(filepath.Join(repository, "docs", name))
 		if err != nil {
 			t.Fatal(err)
@@ -187,7 +187,7 @@ func TestEveryBlockOfTheManualIsUsed(t *testing.T) {
 			t.Errorf("this block has no name:\n%s", block.Code)
 		}
 		for name := range block.Options {
-			use := regexp.MustCompile(`(printed\(|namedBlock\(t, "[\w-]+\.md", )"` + regexp.QuoteMeta(name) + `"\)`)
+			use := regexp.MustCompile(`(printed\(|namedBlock\(t, "[\w./-]+\.md", )"` + regexp.QuoteMeta(name) + `"\)`)
 			if !use.Match(sources) {
 				t.Errorf("no test uses the block %s", name)
 			}

@@ -15,7 +15,7 @@ release() { echo '{"event":"release","token":'$1',"next":3,"keys":["seat-'$1'"]}
 
 func TestVerifyingACopyOfADamagedAuditLog(t *testing.T) {
 	start := installedPrograms(t)
-	verify := namedBlock(t, "OLDER-RELEASES.md", "verify-copy")
+	verify := namedBlock(t, "../CHANGELOG.md", "verify-copy")
 	out := bash(t, isolated, start+damagedAudit+"verify_copy() {\n"+verify+`}
 printf '{"event":"gra' >>audit-1.jsonl
 verify_copy
