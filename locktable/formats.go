@@ -2,6 +2,22 @@ package locktable
 
 import "strings"
 
+// Five values that a leader uses are each called the format:
+//
+//  1. The writable format, writableFormat, is the newest that every member reads. No newer entry may be proposed. It can fall again
+//     if a member is rolled back, but never below the format that the log has reached.
+//  2. The rules' format, rulesFormat, is the writable format, but at most FormatBuyers, because FormatMessages adds no rule.
+//  3. The epoch's format, salesEpoch.format, is the one by whose rules this leader decides requests for reservations and semaphores.
+//     It follows the rules' format, but never falls below the used format.
+//  4. An entry's format, saleEntry.format, is what a member must read to apply that entry. It is normally the epoch's format. An
+//     entry that controls a semaphore needs only FormatReservations, unless it purges the semaphore or carries a message.
+//  5. The used format, salesEpoch.formatUsed, is the newest that an entry of this epoch has needed, but at most FormatBuyers. Such an
+//     entry may still be in flight, so the leader cannot return to older rules although the log has not reached the format yet.
+//
+// A record is written in the newest format that one of its entries needs, and at least in Table.Version. Applying it raises the log's
+// format, rep.version, which never falls. Only that value is replicated, so it alone decides how entries are applied and how
+// snapshots are written. "Adding a stored field" in DESIGN.md says how to add a format.
+
 // The formats of log records and snapshots. A table reads all of them, and never writes one older than its log contains.
 const (
 	// FormatBase has grants, releases and leases.
