@@ -71,4 +71,18 @@ var scenarios = []scenario{
 	{name: "semaphores", play: semaphores},
 	{name: "fields", play: fields},
 	{name: "old-server", play: oldServer},
+
+	{name: "late-replies", play: lateReplies},
+	{name: "no-lease", play: noLease, slow: true},
+	{name: "late-renewal", play: lateRenewal, slow: true},
+	{name: "late-first-reply", play: lateFirstReply, slow: true},
+	{name: "late-second-poll", play: lateSecondPoll, slow: true},
+	{name: "suspended-holder", play: suspendedHolder, slow: true},
+	{name: "expired-cart", play: expiredCart},
+
+	{name: "every-redirect", play: everyRedirect},
+	{name: "similar-pages", play: similarPages},
+	{name: "similar-endings", play: similarEndings},
+	{name: "reused-id", play: reusedID},
+	{name: "last-release", play: lastRelease, slow: true},
 }

@@ -229,7 +229,7 @@ public final class JavaDriver {
                 "ahead=" + current.ahead().orElse(-1),
                 "eta_seconds=" + current.eta().map(Duration::toSeconds).orElse(-1L),
                 "poll_after_seconds=" + current.pollAfter().toSeconds(),
-                "expires_in_seconds=" + current.remaining().toSeconds(),
+                "expires_in_seconds=" + current.remaining().toMillis() / 1000.0,
                 "blocked=" + current.blocked().orElse(""),
                 "open_at=" + current.openAt().map(Instant::toString).orElse(""));
     }
