@@ -116,6 +116,7 @@ func checkProxyFiles(t *testing.T, dir string) {
 	t.Helper()
 	run(t, "diff", "--recursive", "--exclude=e2e", "--exclude=README.md", "gate", filepath.Join(dir, "gate"))
 	run(t, "diff", "woocommerce/ticketing-gate.php", filepath.Join(dir, "woocommerce"))
+	run(t, "diff", "haproxy.cfg", dir)
 }
 
 // checkInstalledSize requires that a package's size follows from its files alone, and so not from the builder's file system.
