@@ -41,10 +41,8 @@ var isolated = []string{"unshare", "--map-root-user", "--net", "--pid", "--fork"
 //	go file=NAME   save it
 //	text           the previous block must print these lines in order; … matches anything within a line
 func TestTutorials(t *testing.T) {
-	slow.Test(t) // builds the programs and the example shop
-	if out, err := exec.CommandContext(t.Context(), isolated[0], slices.Concat(isolated[1:], []string{"true"})...).CombinedOutput(); err != nil {
-		t.Skipf("needs Linux namespaces: %v: %s", err, out)
-	}
+	slow.Test(t) // builds the programs
+	needsNamespaces(t)
 	for _, path := range []string{"../README.md", "GETTING-STARTED.md"} {
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			page, err := markdown.Read(path)
@@ -64,13 +62,19 @@ func TestTutorials(t *testing.T) {
 	}
 }
 
+// needsNamespaces skips a test on a system that cannot run an isolated command.
+func needsNamespaces(t *testing.T) {
+	t.Helper()
+	if out, err := exec.CommandContext(t.Context(), isolated[0], slices.Concat(isolated[1:], []string{"true"})...).CombinedOutput(); err != nil {
+		t.Skipf("needs Linux namespaces: %v: %s", err, out)
+	}
+}
+
 // installedPrograms returns the start of an isolated script that has both programs on its PATH, and runs in an empty directory.
 func installedPrograms(t *testing.T) string {
 	t.Helper()
 	slow.Test(t) // builds the programs
-	if out, err := exec.CommandContext(t.Context(), isolated[0], slices.Concat(isolated[1:], []string{"true"})...).CombinedOutput(); err != nil {
-		t.Skipf("needs Linux namespaces: %v: %s", err, out)
-	}
+	needsNamespaces(t)
 	programs := t.TempDir()
 	for _, pkg := range []string{daemon.Product, daemon.CLI} {
 		if _, err := daemon.Build(t.Context(), pkg, programs); err != nil {
@@ -88,7 +92,7 @@ func has(b markdown.Block, option string) bool {
 // download fetches the modules that the blocks need.
 func download(t *testing.T, blocks []markdown.Block) {
 	t.Helper()
-	steps := []string{"go mod download", "go -C examples/shop mod download", `repo=$PWD; cd "$(mktemp -d)"`}
+	steps := []string{"go mod download", `repo=$PWD; cd "$(mktemp -d)"`}
 	for _, b := range blocks {
 		if has(b, "file") || has(b, "downloads") {
 			steps = append(steps, commands(t, b))
