@@ -64,8 +64,8 @@ service:
 resources:
   requests: {cpu: "2", memory: 2Gi}
   limits: {memory: 2Gi}
-# Serves the HTTP API at NAME-http:5290. It is also on if there are gates. Its requests carry the
-# client token, so use TLS unless the pod network is encrypted.
+# Serves the HTTP API on port 5290 of each member, and at NAME-http:5290. It is also on if there are
+# gates. Its requests carry the client token, so use TLS unless the pod network is encrypted.
 http: false
 # The members' settings, from docs/CONFIGURATION.md.
 env:

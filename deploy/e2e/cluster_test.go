@@ -108,8 +108,19 @@ func (c cluster) awaitRunning() {
 func (c cluster) underLoad(name string, disrupt func(), flags ...string) {
 	c.t.Helper()
 	c.checkLock()
-	load := c.command(c.t.Context(), fmt.Sprintf("exec kubectl exec -i shop -- /customers load -members %s -above %d %s 2>&1",
-		c.addresses(), c.token, strings.Join(flags, " ")))
+	arguments := fmt.Sprintf("load -members %s -above %d %s", c.addresses(), c.token, strings.Join(flags, " "))
+	c.besideCustomers(name, arguments, func() {
+		disrupt()
+		c.awaitRollout()
+	})
+	c.checkLock()
+}
+
+// besideCustomers runs a disruption once `customers` with these arguments reports that it is
+// running, and fails if that command does.
+func (c cluster) besideCustomers(name, arguments string, disrupt func()) {
+	c.t.Helper()
+	load := c.command(c.t.Context(), "exec kubectl exec -i shop -- /customers "+arguments+" 2>&1")
 	stdin, err := load.StdinPipe()
 	if err != nil {
 		c.t.Fatal(err)
@@ -128,7 +139,6 @@ func (c cluster) underLoad(name string, disrupt func(), flags ...string) {
 	}
 
 	disrupt()
-	c.awaitRollout()
 
 	_ = stdin.Close()
 	report, _ := io.ReadAll(output)
@@ -136,5 +146,4 @@ func (c cluster) underLoad(name string, disrupt func(), flags ...string) {
 	if err := load.Wait(); err != nil {
 		c.t.Fatalf("%s: %v", name, err)
 	}
-	c.checkLock()
 }

@@ -17,7 +17,8 @@
 //	TICKETING_TEST_HELM3        the path of Helm 3
 //	TICKETING_TEST_TRAEFIK      the path of Traefik for Linux
 //
-// One copies /usr/bin/php and its libraries into an image, so it needs Linux.
+// One copies /usr/bin/php and its libraries into an image, so it needs Linux. Another
+// signals a member's process, so it needs root and nodes that share this machine's kernel.
 //
 // Name only engines that you can throw away. The tests replace the images' tags, and the engine
 // pulls the Go image. Those named TestScenario need three nodes, which they cordon.

@@ -79,11 +79,19 @@ needs no permission to list.
 {{- end }}
 {{- end }}
 
-{{/* The members' addresses. It takes `root` and `port`, and needs ticketing.clusterEnv. */}}
+{{/*
+The members' addresses. It takes `root` and `port`, and either takes their `namespace` or needs
+ticketing.clusterEnv.
+*/}}
 {{- define "ticketing.addresses" -}}
+{{- $name := include "ticketing.name" .root }}
+{{- $domain := "$(POD_DOMAIN)" }}
+{{- if .namespace }}
+{{- $domain = printf "%s.%s.svc.%s" $name .namespace .root.Values.clusterDomain }}
+{{- end }}
 {{- $addresses := list }}
 {{- range $slot := until (int .root.Values.members) }}
-{{- $addresses = append $addresses (printf "%s-%d.$(POD_DOMAIN):%d" (include "ticketing.name" $.root) $slot $.port) }}
+{{- $addresses = append $addresses (printf "%s-%d.%s:%d" $name $slot $domain $.port) }}
 {{- end }}
 {{- join "," $addresses }}
 {{- end }}

@@ -7,6 +7,7 @@
 //	customers get URL HEADER      sends one request with a header, and accepts any status
 //	customers orders URL CODE     orders as a buyer and as staff, and sends a webhook; see sendOrders
 //	customers load FLAG...        takes locks and buys until standard input ends; see load
+//	customers holds FLAG...       waits for keys over the HTTP API, and counts lost places; see holds
 //
 // It exits with 1 if a check fails.
 package main
@@ -57,8 +58,10 @@ func run(args []string) error {
 		return sendOrders(args[1], args[2])
 	case len(args) >= 1 && args[0] == "load":
 		return load(args[1:])
+	case len(args) >= 1 && args[0] == "holds":
+		return holds(args[1:])
 	}
-	return errors.New("usage: customers shop | enter URL [COOKIE] | join URL | get URL HEADER | orders URL CODE | load FLAG")
+	return errors.New("usage: customers shop | enter URL [COOKIE] | join URL | get URL HEADER | orders URL CODE | load FLAG | holds FLAG")
 }
 
 func get(url, header string) error {
