@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // leanHost grants every acquire. One goroutine decides, as in the server, with a queue each way for each loop.
@@ -206,7 +207,7 @@ func TestNoKickIsLost(t *testing.T) {
 	buf := make([]byte, 1+8+8+2)
 	for i := range scaled(10000) {
 		for _, c := range cs {
-			_ = c.SetDeadline(time.Now().Add(10 * time.Second))
+			_ = c.SetDeadline(time.Now().Add(realtime.Hang))
 			c.send(acquire(uint64(i), "k"))
 		}
 		for j, c := range cs {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/late"
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // Who leads is told to all, and to those that come while another leads.
@@ -85,7 +86,7 @@ func TestFinish(t *testing.T) {
 		if err := soon(t, "the end of Finish", finished); err != nil {
 			t.Errorf("Finish: %v", err)
 		}
-		if d := time.Since(begin); !late.Kept(begin, d, 2*time.Second) {
+		if d := time.Since(begin); !late.Kept(begin, d, realtime.Limit(2*time.Second)) {
 			t.Errorf("Finish took %v", d)
 		}
 		select {
@@ -155,7 +156,7 @@ func TestDone(t *testing.T) {
 	}
 	select {
 	case <-e.Done():
-	case <-time.After(5 * time.Second * busy):
+	case <-time.After(realtime.Hang):
 		t.Fatal("Done is not closed")
 	}
 	if !errors.Is(e.Err(), ErrEnded) {
@@ -208,7 +209,7 @@ func TestRefusalIsFlushed(t *testing.T) {
 	c.send(acquire(1, "k"))
 	select {
 	case <-flushed:
-	case <-time.After(5 * time.Second * busy):
+	case <-time.After(realtime.Hang):
 		t.Fatal("no Flush after a refusal")
 	}
 	r.h.set(func() { r.h.noRoom = false })

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // A request that arrives behind other connections' bursts waits for their shares only, and the bursts are still served in order.
@@ -30,7 +32,7 @@ func TestBurstsDoNotStarveOthers(t *testing.T) {
 		}
 		_, _ = clients[flooders].Write(acquire(1, "light"))
 		for _, s := range l.sessions() {
-			_, _ = unix.Poll([]unix.PollFd{{Fd: int32(s.c.Fd()), Events: unix.POLLIN}}, 10_000)
+			_, _ = unix.Poll([]unix.PollFd{{Fd: int32(s.c.Fd()), Events: unix.POLLIN}}, int(realtime.Hang.Milliseconds()))
 		}
 	})
 	<-sent

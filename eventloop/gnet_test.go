@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/panjf2000/gnet/v2"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // These tests show what gnet does that this package must not rely on, or must guard against. One that fails after an
@@ -37,7 +39,7 @@ func soon[T any](t *testing.T, what string, from <-chan T) (v T) {
 	t.Helper()
 	select {
 	case v = <-from:
-	case <-time.After(5 * time.Second * busy):
+	case <-time.After(realtime.Hang):
 		t.Fatalf("timed out: %s", what)
 	}
 	return v
@@ -55,7 +57,7 @@ func TestGnetWritesToTheNextClient(t *testing.T) {
 	go func() { ended <- gnet.Run(r, "tcp://"+addr, options...) }() // ends with Stop
 	engine := soon(t, "the engine", r.engine)
 	defer func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), realtime.Hang)
 		defer cancel()
 		_ = engine.Stop(ctx)
 		<-ended
@@ -85,7 +87,7 @@ func TestGnetWritesToTheNextClient(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = second.SetReadDeadline(time.Now().Add(5 * time.Second))
+	_ = second.SetReadDeadline(time.Now().Add(realtime.Hang))
 	buf := make([]byte, 16)
 	if n, _ := second.Read(buf); string(buf[:n]) != "not yours" {
 		t.Errorf("the second client read %q: gnet guards against it now", buf[:n])

@@ -2,14 +2,17 @@ package eventloop
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"net"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/penalty"
 )
@@ -116,13 +119,13 @@ func TestHandshakeTimeout(t *testing.T) {
 				}
 			}
 		}()
-		until(t, "both connections", authTimeout, func() bool { return r.e.Stats().Connections == 2 })
+		until(t, "both connections", authTimeout, func() bool { return r.e.Stats().Accepted == 2 })
 		limit := r.hastenHandshakes()
 		for _, c := range []*client{silent, dripping} {
-			_ = c.SetReadDeadline(time.Now().Add(limit + authTimeout))
+			_ = c.SetReadDeadline(time.Now().Add(limit + realtime.Hang))
 			_, err := c.in.ReadByte()
-			if err == nil {
-				t.Errorf("a byte came")
+			if err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+				t.Errorf("a byte came, or no end (%v)", err)
 			}
 			between(t, "end", begin, limit, limit+500*time.Millisecond)
 		}
@@ -181,6 +184,9 @@ func TestHeldBack(t *testing.T) {
 			want = penalty.First << (i - 11)
 		}
 		between(t, "challenge", begin, want, want+500*time.Millisecond)
+		if held := r.e.Stats().Held; held != uint64(max(0, i-10)) {
+			t.Errorf("%d of %d challenges were held back", held, i+1)
+		}
 		c.send(c.digest("wrong"))
 		c.wantFrame("Eauth_failed")
 		c.Close()
@@ -199,6 +205,9 @@ func TestHeldBack(t *testing.T) {
 	oc := wrap(t, conn)
 	oc.line()
 	between(t, "challenge of another address", begin, 0, 500*time.Millisecond)
+	if held := r.e.Stats().Held; held != 3 {
+		t.Errorf("%d challenges were held back, want 3 and none of another address", held)
+	}
 }
 
 var shortToken = []byte("fifteen letters")

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 func renewal(token uint64, key string) []byte {
@@ -46,7 +47,7 @@ func (r *rig) sendAtOnce(bursts [][]byte) {
 		held.Done()
 		<-sent
 		for _, s := range l.sessions() {
-			_, _ = unix.Poll([]unix.PollFd{{Fd: int32(s.c.Fd()), Events: unix.POLLIN}}, 10_000)
+			_, _ = unix.Poll([]unix.PollFd{{Fd: int32(s.c.Fd()), Events: unix.POLLIN}}, int(realtime.Hang.Milliseconds()))
 		}
 	})
 	held.Wait()

@@ -17,6 +17,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // event is what a fake Host was told.
@@ -222,7 +223,7 @@ func start(t testing.TB, change func(*Config, *fakeHost)) *rig {
 		if t.Failed() {
 			t.Logf("counted: %+v", e.Stats())
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second*busy)
+		ctx, cancel := context.WithTimeout(context.Background(), realtime.Hang)
 		defer cancel()
 		if err := e.Finish(ctx); err != nil {
 			t.Errorf("Finish: %v", err)
@@ -258,7 +259,7 @@ type client struct {
 
 func (r *rig) raw() *client {
 	r.t.Helper()
-	c, err := net.DialTimeout("tcp", r.addr, 5*time.Second)
+	c, err := net.DialTimeout("tcp", r.addr, realtime.Hang)
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -270,7 +271,7 @@ func (r *rig) raw() *client {
 
 func wrap(t testing.TB, c net.Conn) *client {
 	t.Cleanup(func() { c.Close() })
-	_ = c.SetDeadline(time.Now().Add(30 * time.Second * busy))
+	_ = c.SetDeadline(time.Now().Add(realtime.Hang))
 	return &client{c, t, bufio.NewReader(c)}
 }
 
@@ -377,20 +378,17 @@ func release(token uint64, key string) []byte {
 	return append(append(b, key...), '\n')
 }
 
-// busy is by how much a machine may be slower than the limits of until say, which no bound of the product hangs on.
-const busy = 12
-
-// until polls a condition.
+// until polls a condition. It fails only at a hang: realtime.Hang after the limit, which is enough for an idle machine.
 func until(t testing.TB, what string, limit time.Duration, ok func() bool) {
 	t.Helper()
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
-	for end := time.Now().Add(limit * busy); ; {
+	for end := time.Now().Add(limit + realtime.Hang); ; {
 		if ok() {
 			return
 		}
 		if time.Now().After(end) {
-			t.Fatalf("not within %v: %s", limit*busy, what)
+			t.Fatalf("not within %v: %s", limit+realtime.Hang, what)
 		}
 		<-tick.C
 	}

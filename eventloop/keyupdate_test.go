@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // outgoing writes a client's records of TLS 1.3 from the end of its handshake on: package tls sends no key updates.
@@ -75,7 +77,7 @@ func TestTLSKeyUpdateFlood(t *testing.T) {
 	}
 	defer raw.Close()
 	_ = raw.(*net.TCPConn).SetReadBuffer(4 << 10) // or it takes megabytes
-	_ = raw.SetDeadline(time.Now().Add(30 * time.Second * busy))
+	_ = raw.SetDeadline(time.Now().Add(realtime.Hang))
 	var log bytes.Buffer
 	cfg := clientConfig.Clone()
 	cfg.MinVersion, cfg.KeyLogWriter = tls.VersionTLS13, &log

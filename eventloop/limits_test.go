@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 var (
@@ -28,7 +29,7 @@ var (
 
 // from dials from a loopback address of its own.
 func from(addr string, i int) (net.Conn, error) {
-	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(1+i%250))}, Timeout: 5 * time.Second}
+	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(1+i%250))}, Timeout: realtime.Hang}
 	return d.Dial("tcp", addr)
 }
 
@@ -89,7 +90,7 @@ func TestEviction(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Cleanup(func() { c.Close() })
-			_ = c.SetDeadline(time.Now().Add(10 * time.Second))
+			_ = c.SetDeadline(time.Now().Add(realtime.Hang))
 			return c
 		}
 		var served []*client
@@ -117,7 +118,7 @@ func TestEviction(t *testing.T) {
 			})
 			r.settled()
 		}
-		age(-5 * time.Second)
+		age(-realtime.Hang)
 		if n, err := io.Copy(io.Discard, dial()); n != 0 {
 			t.Errorf("a newcomer within the second got %d bytes (%v)", n, err)
 		}
@@ -162,7 +163,8 @@ func TestDrippers(t *testing.T) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	var wg sync.WaitGroup
-	for at := range 7 {
+	// If bytes renewed the time of a frame, this one would be completed and granted.
+	for at := 0; at < len(frame) && r.e.Stats().FrameFaults["bad_request"] < uint64(n); at++ {
 		for _, d := range ds {
 			if at == 0 {
 				d.first = time.Now()
@@ -211,7 +213,7 @@ func TestResets(t *testing.T) {
 		_ = c.(*net.TCPConn).SetLinger(0)
 		c.Close()
 		if i%100 == 0 {
-			_ = honest.SetDeadline(time.Now().Add(10 * time.Second))
+			_ = honest.SetDeadline(time.Now().Add(realtime.Hang))
 			honest.send(acquire(uint64(i), "honest"))
 			honest.granted(uint64(i), "honest")
 		}

@@ -2,12 +2,15 @@ package eventloop
 
 import (
 	"crypto/tls"
+	"errors"
 	"io"
 	"net"
+	"os"
 	"testing"
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/late"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // One connection too many is let to its TLS handshake and then closed without a byte, so that its client sees a full server
@@ -23,21 +26,29 @@ func TestTurnedAwayAfterTheHandshake(t *testing.T) {
 			c.send(acquire(uint64(i), "k"))
 			c.granted(uint64(i), "k")
 		}
-		for i := range 3 {
+		turnedAway := 0
+		until(t, "three handshakes within their time limit", turnTimeout, func() bool {
+			dialed := time.Now()
 			raw, err := net.Dial("tcp", r.addr)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer raw.Close()
-			_ = raw.SetDeadline(time.Now().Add(10 * time.Second))
+			_ = raw.SetDeadline(time.Now().Add(realtime.Hang))
 			c := tls.Client(raw, r.tls)
-			if err := c.Handshake(); err != nil {
-				t.Fatalf("connection %d too many: handshake: %v", i, err)
+			var got []byte
+			if err = c.Handshake(); err == nil {
+				got, err = io.ReadAll(c)
 			}
-			if b, err := io.ReadAll(c); len(b) != 0 || err != nil {
-				t.Fatalf("connection %d too many: got %q (%v), want a silent close", i, b, err)
+			if err != nil && time.Since(dialed) >= turnTimeout { // the server need not wait for so slow a client
+				return false
 			}
-		}
+			if len(got) != 0 || err != nil {
+				t.Fatalf("a connection too many got %q (%v), want a handshake and a silent close", got, err)
+			}
+			turnedAway++
+			return turnedAway == 3
+		})
 		var silent []net.Conn
 		for range 4 * maxTurned {
 			c, err := net.Dial("tcp", r.addr)
@@ -49,12 +60,12 @@ func TestTurnedAwayAfterTheHandshake(t *testing.T) {
 		}
 		begin := time.Now()
 		for i, c := range silent {
-			_ = c.SetDeadline(begin.Add(10 * time.Second))
-			if b, err := io.ReadAll(c); len(b) != 0 {
+			_ = c.SetDeadline(begin.Add(realtime.Hang))
+			if b, err := io.ReadAll(c); len(b) != 0 || errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Fatalf("silent connection %d got %q (%v)", i, b, err)
 			}
 		}
-		if took := time.Since(begin); !late.Kept(begin, took, turnTimeout+2*time.Second) {
+		if took := time.Since(begin); !late.Kept(begin, took, realtime.Limit(turnTimeout+2*time.Second)) {
 			t.Errorf("silent connections too many were closed after %v, want at most %v", took, turnTimeout)
 		}
 		until(t, "the places to be given back", 5*time.Second, func() bool { return r.e.Stats().Connections == 2 })

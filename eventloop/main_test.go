@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/late"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
@@ -49,7 +50,7 @@ func rawSocket() (int, error) {
 func leaked() string {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
-	for end := time.Now().Add(5 * time.Second * busy); ; <-tick.C {
+	for end := time.Now().Add(realtime.Hang); ; <-tick.C {
 		var left []string
 		buf := make([]byte, 4<<20)
 		for _, g := range strings.Split(string(buf[:runtime.Stack(buf, true)]), "\n\n") {

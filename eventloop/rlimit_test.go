@@ -10,18 +10,18 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // Clients who wait at the door of a server that starts do not lower the cap on connections.
 func TestTheCapOfAStartUnderLoad(t *testing.T) {
 	t.Parallel()
 	most := func(clients int) string {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // or a child that hangs would be waited for
+		ctx, cancel := context.WithTimeout(t.Context(), realtime.Hang) // or a child that hangs would be waited for
 		defer cancel()
 		cmd := exec.CommandContext(ctx, os.Args[0])
 		addr := freePort(t, "127.0.0.1")

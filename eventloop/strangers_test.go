@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // Clients of another wire are told of once a minute and address.
@@ -112,7 +113,7 @@ func TestStrangersWhoTakeTheirTime(t *testing.T) {
 		if who != "1 0.1" {
 			t.Errorf("told %q, want one of 0.1 at port 1", who)
 		}
-	case <-time.After(5 * time.Second * busy):
+	case <-time.After(realtime.Hang):
 		t.Error("nobody was told")
 	}
 }

@@ -3,8 +3,10 @@ package eventloop
 import (
 	"bytes"
 	"crypto/tls"
+	"errors"
 	"io"
 	"net"
+	"os"
 	"os/exec"
 	"strings"
 	"sync"
@@ -12,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/late"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // secureRig serves over TLS.
@@ -167,7 +170,20 @@ func TestTLSStalledHandshakes(t *testing.T) {
 		}
 		stalled = append(stalled, c)
 	}
-	until(t, "all to stall", 5*time.Second, func() bool { return r.e.Stats().Connections == n+1 })
+	until(t, "all to stall", 5*time.Second, func() bool { return r.e.Stats().Accepted == n+1 })
+	postpone := func(by time.Duration) {
+		r.e.onLoops(func(l *loop) {
+			for _, s := range l.sessions() {
+				if s.state < authenticated {
+					s.opened += by
+					l.wheel.add(s, s.opened+authTimeout)
+				}
+			}
+		})
+		r.settled()
+	}
+	// No stalled handshake ends before the honest clients have been served.
+	postpone(realtime.Hang)
 	for range 20 {
 		before := time.Now()
 		c := r.dial()
@@ -176,15 +192,18 @@ func TestTLSStalledHandshakes(t *testing.T) {
 		c.Close()
 		served.send(acquire(3, "k"))
 		served.granted(3, "k")
-		if d := time.Since(before); !late.Kept(before, d, time.Second) {
+		if d := time.Since(before); !late.Kept(before, d, realtime.Limit(time.Second)) {
 			t.Errorf("an honest client took %v", d)
 		}
 	}
+	postpone(-realtime.Hang)
 	limit := max(r.hastenHandshakes(), time.Since(begin))
 	for _, c := range stalled {
-		_ = c.SetReadDeadline(begin.Add(2 * authTimeout))
-		_, _ = io.Copy(io.Discard, c)
-		if d := time.Since(begin); !late.Kept(begin, d, limit+time.Second) {
+		_ = c.SetReadDeadline(time.Now().Add(realtime.Hang))
+		if _, err := io.Copy(io.Discard, c); errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Fatal("a stalled handshake does not end")
+		}
+		if d := time.Since(begin); !late.Kept(begin, d, realtime.Limit(limit+time.Second)) {
 			t.Fatalf("a stalled handshake ended after %v", d)
 		}
 	}
@@ -198,7 +217,7 @@ func TestTLSFlood(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(10 * time.Second))
+	_ = c.SetDeadline(time.Now().Add(realtime.Hang))
 	record := append([]byte{22, 3, 1, 0x40, 0}, make([]byte, 1<<14)...)
 	for err == nil {
 		_, err = c.Write(record)
