@@ -2,10 +2,10 @@
 # shellcheck shell=bash
 
 # Tests that measure real processes against the wall clock get one retry. Each is "PACKAGE TEST", with its reason.
+# The short form runs none of them.
 # At most eight: the limit is ten, and WallClock::TESTS in ruby/test/support.rb has two.
 wall_clock_tests=(
-  "server/conformance TestALongWriteIsNoOverload"  # the protocol's 5 s frame timeout runs while one long write is delivered
-  "server/conformance TestGrantsThatNobodyCanRead" # stops a real daemon, which must reply within 10 s of resuming
+  "server/conformance TestALongWriteIsNoOverload" # the protocol's 5 s frame timeout runs while one long write is delivered
 )
 
 # retry_wall_clock OUTPUT EVENTS FLAGS... succeeds if every failed test is listed above and passes its retry. OUTPUT is what gotestsum

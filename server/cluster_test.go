@@ -15,11 +15,12 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/settings"
 )
 
 // clusterLimit is how long a cluster of three may take to form, to elect or to lose its leader on a busy machine.
-const clusterLimit = 60 * time.Second
+const clusterLimit = realtime.Hang
 
 // await polls until ok holds, or fails the test with what.
 func await(t *testing.T, what string, ok func() bool) {
@@ -211,7 +212,7 @@ func (c *talker) send(b []byte) {
 
 func (c *talker) acquire(id uint64, key string) {
 	c.t.Helper()
-	c.send(c.wire.AppendAcquire(nil, id, 1, 60, []byte(key)))
+	c.send(c.wire.AppendAcquire(nil, id, 1, 250, []byte(key)))
 }
 
 // reply is the next one that answers something, without its key, or the end of the stream.

@@ -10,12 +10,13 @@ import (
 
 	"github.com/ticketing-go/ticketing/codec"
 	"github.com/ticketing-go/ticketing/eventloop"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
 // wakeLimit is how long a test waits for what has to come: only a lost wake-up takes that long.
-const wakeLimit = 20 * time.Second
+const wakeLimit = realtime.Hang
 
 // desk is a decider with its host and simulated loops in the place of gnet's.
 type desk struct {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/locktable"
 	"github.com/ticketing-go/ticketing/settings"
 )
@@ -75,7 +76,7 @@ func (v *valve) commitOne(s *Server) (did bool) {
 // shows reads metrics from the admin page, by their names without the prefix.
 func shows(t *testing.T, s *Server, names ...string) (values []float64) {
 	t.Helper()
-	reader := http.Client{Timeout: 10 * time.Second}
+	reader := http.Client{Timeout: realtime.Hang}
 	defer reader.CloseIdleConnections()
 	resp, err := reader.Get("http://" + s.admin.Addr() + "/metrics")
 	if err != nil {

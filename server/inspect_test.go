@@ -11,11 +11,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/ticketing-go/ticketing/admin/answer"
 	"github.com/ticketing-go/ticketing/audit"
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/locktable"
 	"github.com/ticketing-go/ticketing/settings"
 )
@@ -25,7 +25,7 @@ const adminToken = "an-operators-token"
 // adminOf asks a node's admin pages.
 func adminOf(t *testing.T, s *Server, method, path string, v any, body ...string) (status int) {
 	t.Helper()
-	client := http.Client{Timeout: 10 * time.Second}
+	client := http.Client{Timeout: realtime.Hang}
 	defer client.CloseIdleConnections()
 	req, err := http.NewRequest(method, "http://"+s.admin.Addr()+path, strings.NewReader(strings.Join(body, "")))
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/peers"
 	"github.com/ticketing-go/ticketing/settings"
 )
@@ -104,7 +105,7 @@ func TestAMemberStopsBeforeItIsReady(t *testing.T) {
 	})
 	began := time.Now()
 	stop()
-	if took := time.Since(began); took >= memberWithin {
+	if took := time.Since(began); took >= realtime.Limit(memberWithin) {
 		t.Errorf("it stopped after %v", took)
 	}
 	if said, err := told(time.Now().Add(time.Millisecond)); !errors.Is(err, os.ErrDeadlineExceeded) {

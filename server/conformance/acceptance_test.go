@@ -31,7 +31,7 @@ func TestRequestBehindABadFrameHasNoEffect(t *testing.T) {
 			c.want(failed(w, 0, "bad_op"))
 		}
 		c.wantEnd()
-		in.dial(t, "v1").grant(2, 0, 30, w)
+		in.dial(t, "v1").grant(2, 0, 200, w)
 	}
 }
 
@@ -88,38 +88,38 @@ var acceptance = []suite{
 			a < quiet 6
 			a sync`},
 		{"keys are case-sensitive", `
-			a > A 1 9 9 k
+			a > A 1 200 200 k
 			a < A 1 $a k
-			a > A 2 9 9 K
+			a > A 2 200 200 K
 			a < A 2 $b K`},
 		{"a lease expires without a waiter", `
 			v = v1
-			a > A 1 9 1 k
+			a > A 1 200 1 k
 			a < A 1 $a k
 			a < quiet 1.5
-			v > A 2 0 9 k
+			v > A 2 0 200 k
 			v < A 2 $v k
 			a > R 3 $a k
 			a < N 3 $a k`},
 		{"the expiry of a released lease spares the next holder", `
-			a > A 1 9 3 k
+			a > A 1 200 3 k
 			a < A 1 $a k
 			a > R 2 $a k
 			a < R 2 $a k
-			a > A 3 9 30 k
+			a > A 3 200 200 k
 			a < A 3 $b k
 			a < quiet 3.5
 			a > R 4 $b k
 			a < R 4 $b k`},
 		{"a reset removes the connection's waiters", `
-			a > A 1 9 30 k
+			a > A 1 200 200 k
 			a < A 1 $a k
-			b > A 2 20 30 k
+			b > A 2 200 200 k
 			b sync
-			c > A 3 20 30 k
+			c > A 3 200 200 k
 			c sync
 			b > rst
-			a sync
+			waiters k 1
 			a > R 4 $a k
 			a < R 4 $a k
 			c < A 3 $c k`},
@@ -133,7 +133,7 @@ var acceptance = []suite{
 			a < E bad_request in 4.5 5.5
 			a < end`},
 		{"owners span the whole range", `
-			a > A 0 0 9 k
+			a > A 0 0 200 k
 			a < A 0 $a k
 			a > A 0xffffffffffffffff 0 9 l
 			a < A 0xffffffffffffffff $b l`},
@@ -143,11 +143,11 @@ var acceptance = []suite{
 			a > A 1 255 250 k
 			a < A 1 $a k`},
 		{"a repeated ID is another acquire", `
-			a > A 7 0 30 k
+			a > A 7 0 200 k
 			a < A 7 $a k
-			a > A 7 20 30 k
+			a > A 7 200 200 k
 			clock
-			a > A 7 1 30 k
+			a > A 7 1 200 k
 			a < T 7 k in 0.9 1.1
 			a > R 7 $a k
 			a < { R 7 $a k ; A 7 $b k }
@@ -156,7 +156,7 @@ var acceptance = []suite{
 	}},
 	{[]string{"3"}, []scene{
 		{"a single lock is not released as part of a set", `
-			a > A 1 0 9 k
+			a > A 1 0 200 k
 			a < A 1 $a
 			a > G 2 $a k l
 			a < E 2 6
@@ -168,21 +168,21 @@ var acceptance = []suite{
 			a > A 1 65535 65535 k
 			a < A 1 $a k`},
 		{"a lease is not truncated to one byte", `
-			a > A 1 9 257 k
+			a > A 1 200 257 k
 			a < A 1 $a k
 			clock
-			b > A 2 2 9 k
+			b > A 2 2 200 k
 			b < T 2 k in 2 2.1`},
 	}},
 	{[]string{"0.3"}, []scene{
 		{"a waiter keeps its position when its later copy disconnects", `
-			a > A 1 9 30 k
+			a > A 1 200 200 k
 			a < A 1 $a k
-			b > A 7 0 30 k
+			b > A 7 0 200 k
 			b sync
-			c > A 8 0 30 k
+			c > A 8 0 200 k
 			c sync
-			d > A 7 0 30 k
+			d > A 7 0 200 k
 			d sync
 			d > cut
 			a sync

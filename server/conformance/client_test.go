@@ -12,10 +12,11 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // answerLimit is how long a test waits for what must come at once. It is below the 30 s of a lease that must not run out.
-const answerLimit = 25 * time.Second
+const answerLimit = realtime.Hang
 
 // fewFrames is more than a dialogue leaves unread. Thousands of clients connect, so larger backlogs would cost gigabytes.
 const fewFrames = 256

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
@@ -26,7 +27,7 @@ type fleet struct {
 const peerOffset = 1
 
 // formLimit is how long a fleet may take to form or to elect on a machine that has other work.
-const formLimit = 60 * time.Second
+const formLimit = realtime.Hang
 
 func newFleet(t testing.TB, given ...string) *fleet {
 	t.Helper()
@@ -153,11 +154,11 @@ func TestFollowersAndHandOver(t *testing.T) {
 			t.Errorf("hello of slot %d: mode %d, slot %d", follower, c.hello.Mode, c.hello.Slot)
 		}
 		l := f.nodes[leader].dial(t, w) // no L there
-		held[w] = l.grant(1, 10, 60, "held"+w)
+		held[w] = l.grant(1, 200, 200, "held"+w)
 	}
 	waiter := f.nodes[leader].dial(t, "v1")
-	waiter.send(waiter.wire.AppendAcquire(nil, 9, 60, 9, []byte("held3")))
-	waiter.grant(10, 1, 60, "sync")
+	waiter.send(waiter.wire.AppendAcquire(nil, 9, 200, 200, []byte("held3")))
+	waiter.grant(10, 200, 200, "sync")
 	f.nodes[leader].signal(t, syscall.SIGTERM)
 	waiter.want(refused("v1", 'B', 9, "held3"))
 	last := waiter.next()
@@ -187,7 +188,7 @@ func TestFollowersAndHandOver(t *testing.T) {
 		} else {
 			c.release(2, held[w], "held"+w)
 		}
-		if got := c.grant(3, 1, 9, "held"+w); got <= held[w] {
+		if got := c.grant(3, 200, 200, "held"+w); got <= held[w] {
 			t.Errorf("wire %s: token %d after %d", w, got, held[w])
 		}
 	}

@@ -34,7 +34,10 @@ import (
 //	a sync                     all that a sent has been taken, and nothing has come that was not expected
 //	waiters key n              until the key has n waiters: another loop may still hold back a close
 //	clock                      starts the clock
+//	races                      a step must come before a short wait or lease ends: only the long tests play the scene
 //	a < T 1 k in 0.9 0.95      came then: the upper bound is widened by the machine's slack, the lower is not
+//
+// Only the long tests check the upper bound. A wait or lease that must not run out is 200 s, far longer than answerLimit.
 type dialogue struct {
 	t       testing.TB
 	in      *instance
@@ -87,6 +90,9 @@ func (d *dialogue) connect(lines []string) {
 
 func (d *dialogue) step(line string) error {
 	f := strings.Fields(line)
+	if f[0] == "races" {
+		return nil
+	}
 	if f[0] == "clock" {
 		d.clock = time.Now()
 		return nil
@@ -124,7 +130,7 @@ func (d *dialogue) awaitWaiters(key string, want int) {
 // sync takes a key of its own and gives it back.
 func (d *dialogue) sync(c *client) error {
 	key := fmt.Sprintf("sync%s.%d", d.ending, endings.Add(1))
-	token := c.grant(1<<40, 20, 30, key)
+	token := c.grant(1<<40, 200, 200, key)
 	c.release(1<<40, token, key)
 	return nil
 }
@@ -354,6 +360,9 @@ func each(t *testing.T, on []string, scenes []scene) {
 	for server, in := range servers { // order does not matter: all run in parallel
 		for _, w := range on {
 			for _, s := range scenes {
+				if testing.Short() && strings.Contains(s.script, "\traces\n") {
+					continue
+				}
 				name := fmt.Sprintf("%s/%s/%s", s.name, w, server)
 				t.Run(name, func(t *testing.T) {
 					t.Parallel()

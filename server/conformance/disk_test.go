@@ -31,7 +31,7 @@ func TestHungDisk(t *testing.T) {
 	}
 	d := spawn(t, "DATA_DIR="+t.TempDir(), "GRACE=0")
 	c := d.dial(t, "v1")
-	c.grant(1, 1, 10, "kept")
+	c.grant(1, 200, 200, "kept")
 	hang := exec.Command(strace, "-f", "-qq", "-o", "/dev/null", "-e", "trace=fsync", "-e", "inject=fsync:delay_enter=120000000",
 		"-p", strconv.Itoa(d.cmd.Process.Pid))
 	if err := hang.Start(); err != nil {
@@ -42,9 +42,9 @@ func TestHungDisk(t *testing.T) {
 		_ = hang.Wait()
 	})
 	eventually(t, answerLimit, "strace has every thread", d.traced)
-	c.grant(2, 1, 10, "too")
-	c.send(c.wire.AppendAcquire(nil, 3, 1, 250, []byte("longer")))
-	c.send(c.wire.AppendAcquire(nil, 4, 0, 10, []byte("kept")))
+	c.grant(2, 200, 200, "too")
+	c.send(c.wire.AppendAcquire(nil, 3, 200, 250, []byte("longer")))
+	c.send(c.wire.AppendAcquire(nil, 4, 0, 200, []byte("kept")))
 	c.want(refused("v1", 'T', 4, "kept"))
 	eventually(t, answerLimit, "/readyz says why", func() bool {
 		code, text := d.page("/readyz")

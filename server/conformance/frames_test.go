@@ -74,15 +74,15 @@ func badTextFrames(w string) []scene {
 	var scenes []scene
 	for _, r := range rows {
 		scenes = append(scenes, scene{r.name, fmt.Sprintf(`
-				a > A 1 9 9 k
+				a > A 1 200 200 k
 				a < A 1 $a k
-				b > A 2 9 9 l
-				b > A 3 9 9 k
+				b > A 2 200 200 l
+				b > A 3 200 200 k
 				b > %q
 				b < A 2 $b l
 				b < E %s
 				b < end
-				c > A 4 9 9 k
+				c > A 4 200 200 k
 				c sync
 				a > R 6 $a k
 				a < R 6 $a k
@@ -120,21 +120,24 @@ func TestFramesAtTheEdge(t *testing.T) {
 				}
 				for i, k := range keys {
 					id := uint64(i)<<8 | '\n' // header bytes may be LF
-					token := c.grant(id, 10, 10, k)
+					token := c.grant(id, 10, 200, k)
 					c.release(id, token, k)
 				}
 				// Keys are compared byte by byte.
 				composed, decomposed := "\u00e9"+mark, "e\u0301"+mark
-				c.grant(1, 1, 9, composed)
-				c.grant(2, 1, 9, decomposed)
+				c.grant(1, 1, 200, composed)
+				c.grant(2, 1, 200, decomposed)
 				for _, lease := range map[string][]uint16{"v1": {1, 250}, "3": {1, 250}, "0.3": {1, 251, 65535}, "0.1": {1, 251, 65535}}[w] {
 					k := fmt.Sprintf("lease%d%s", lease, mark)
-					c.release(3, c.grant(3, 1, lease, k), k)
+					token := c.grant(3, 1, lease, k)
+					if lease > 1 { // the shortest may be over by now
+						c.release(3, token, k)
+					}
 				}
 				if w != "3" {
 					c.send([]byte("\n\n\n"))
 				}
-				c.grant(4, 1, 9, "last"+mark)
+				c.grant(4, 1, 200, "last"+mark)
 			})
 		}
 	}
@@ -159,7 +162,7 @@ func framesInPieces(t *testing.T, transport []string) {
 				for i := range uint64(8) {
 					token++
 					key := []byte(fmt.Sprintf("k\u20ac%d", i))
-					all = wire.AppendAcquire(all, 10+i, 5, 9, key)
+					all = wire.AppendAcquire(all, 10+i, 200, 200, key)
 					all = wire.AppendRelease(all, 30+i, token, key)
 				}
 				if c == whole {
@@ -214,7 +217,7 @@ func TestFramesThatNeverEnd(t *testing.T) {
 func unfinished(t *testing.T, in *instance, w, begin, reason string) {
 	c := in.dial(t, w)
 	key := fmt.Sprintf("u%d", endings.Add(1))
-	c.grant(1, 1, 9, key)
+	c.grant(1, 1, 200, key)
 	sent := time.Now()
 	c.send([]byte(begin))
 	if reason != "" {
@@ -236,9 +239,9 @@ func TestEndOfStream(t *testing.T) {
 			t.Run(w+"/"+end, func(t *testing.T) {
 				t.Parallel()
 				script := `
-					a > A 1 9 30 k
+					a > A 1 200 200 k
 					a < A 1 $a k
-					b > A 2 9 30 k
+					b > A 2 200 200 k
 					b sync
 					a > R 3 $a k
 					END

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/late"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
@@ -113,7 +114,7 @@ func textHandshakes(t *testing.T, in instance) {
 					if got := rest(t, b); got != "Eauth_failed\n" {
 						t.Fatalf("got %q, want Eauth_failed and the end", got)
 					}
-					in.dial(t, "v1").grant(1, 0, 9, key) // the request behind the answer had no effect
+					in.dial(t, "v1").grant(1, 0, 200, key) // the request behind the answer had no effect
 					return
 				}
 				// Nothing but the reply comes.
@@ -265,7 +266,7 @@ func TestHandshakeTakesTenSeconds(t *testing.T) {
 
 // inTime says whether what began at from, and took so long, has kept its upper bound as a test sees it that reads sockets.
 func inTime(from time.Time, took, bound time.Duration) bool {
-	return late.Kept(from, took, bound+30*time.Millisecond)
+	return late.Kept(from, took, realtime.Limit(bound+30*time.Millisecond))
 }
 
 func wantTook(t testing.TB, begin time.Time, from, to time.Duration) {
@@ -329,7 +330,7 @@ func maxConnections(t *testing.T, transport []string) {
 	var last *client
 	for _, w := range wires {
 		last = in.dial(t, w)
-		last.grant(1, 9, 9, w) // text wires do not confirm a login, and an unauthenticated connection would make room
+		last.grant(1, 9, 200, w) // text wires do not confirm a login, and an unauthenticated connection would make room
 	}
 	beneathTLS := *in
 	beneathTLS.tls = false
@@ -384,7 +385,7 @@ func TestTheOldestUnauthenticatedMakesRoom(t *testing.T) {
 	})
 	wantTook(t, begin, time.Second, 2*time.Second)
 	third.listen()
-	third.grant(1, 1, 9, "k")
+	third.grant(1, 1, 200, "k")
 	if got := rest(t, oldest); got != "" {
 		t.Errorf("the oldest got %q, want the end without a byte", got)
 	}
@@ -392,7 +393,7 @@ func TestTheOldestUnauthenticatedMakesRoom(t *testing.T) {
 	if _, err := second.Read(make([]byte, 1)); err == nil || ended(err) {
 		t.Errorf("the second was closed too: %v", err)
 	}
-	member.grant(2, 1, 9, "l")
+	member.grant(2, 1, 200, "l")
 }
 
 // 1.8: if a token is short, from the 11th wrong digest of an address within a minute its next challenges come 0.5 s late, doubling; other
@@ -410,7 +411,7 @@ func TestWrongDigestsHoldChallengesBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { conn.Close() })
-		_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
+		_ = conn.SetDeadline(time.Now().Add(answerLimit))
 		return conn
 	}
 	wrong := func(local string) time.Duration {

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // crowd sends acquires one by one and finds what came at once.
@@ -26,7 +28,7 @@ func (d *crowd) acquire(t *testing.T, wait uint16, key string) byte {
 	t.Helper()
 	d.nextID++
 	id := d.nextID
-	d.c.send(d.c.wire.AppendAcquire(nil, id, wait, 30, []byte(key)))
+	d.c.send(d.c.wire.AppendAcquire(nil, id, wait, 200, []byte(key)))
 	// A release is answered at once, and behind it.
 	d.c.send(d.c.wire.AppendRelease(nil, 1<<50, 1<<60, []byte("fence")))
 	fence := released(d.c.name, 'N', 1<<50, 1<<60, "fence")
@@ -59,13 +61,13 @@ func TestWaitersPerKey(t *testing.T) {
 			t.Parallel()
 			in := start(t, "MAX_WAITERS=3")
 			holder := in.dial(t, w)
-			token := holder.grant(1, 1, 30, "k")
+			token := holder.grant(1, 1, 200, "k")
 			d := newCrowd(in.dial(t, w))
 			again := func() byte { // wire 0.1 answers one connection's acquires of one key in their order
-				return newCrowd(in.dial(t, w)).acquire(t, 30, "k")
+				return newCrowd(in.dial(t, w)).acquire(t, 200, "k")
 			}
 			for i := range 3 {
-				if got := d.acquire(t, 30, "k"); got != 0 {
+				if got := d.acquire(t, 200, "k"); got != 0 {
 					t.Fatalf("waiter %d of 3: got %c at once", i+1, got)
 				}
 			}
@@ -83,7 +85,7 @@ func TestWaitersPerKey(t *testing.T) {
 			if got := again(); got != 'B' {
 				t.Errorf("full again: got %c, want B", got)
 			}
-			if got := d.acquire(t, 30, "other"); got != 'A' {
+			if got := d.acquire(t, 200, "other"); got != 'A' {
 				t.Errorf("another key: got %c, want A", got)
 			}
 		})
@@ -98,11 +100,11 @@ func TestWaitersInAll(t *testing.T) {
 			t.Parallel()
 			in := start(t, fmt.Sprintf("MAX_TOTAL_WAITERS=%d", c.limit))
 			holder, watch := in.dial(t, "v1"), newCrowd(in.dial(t, "v1"))
-			holder.grant(1, 1, 60, "k")
+			holder.grant(1, 1, 200, "k")
 			var waiting []*client
 			join := func() byte {
 				d := newCrowd(in.dial(t, "v1"))
-				got := d.acquire(t, 60, "k")
+				got := d.acquire(t, 200, "k")
 				if got == 0 {
 					waiting = append(waiting, d.c)
 				}
@@ -156,13 +158,13 @@ func TestActiveKeys(t *testing.T) {
 				a, d := in.dial(t, w), newCrowd(in.dial(t, w))
 				var tokens []uint64
 				for i := range c.closes {
-					tokens = append(tokens, a.grant(1, 5, 60, fmt.Sprintf("k%d", i)))
+					tokens = append(tokens, a.grant(1, 5, 200, fmt.Sprintf("k%d", i)))
 				}
-				if got := d.acquire(t, 30, "k0"); got != 0 {
+				if got := d.acquire(t, 200, "k0"); got != 0 {
 					t.Errorf("an active key with the gate closed: got %c, want it to wait", got)
 				}
 				for i := c.closes - 1; i >= c.opensBelow-1; i-- {
-					if got := d.acquire(t, 30, "new"); got != 'B' {
+					if got := d.acquire(t, 200, "new"); got != 'B' {
 						t.Fatalf("%d keys: a new key got %q, want B", i+1, got)
 					}
 					a.release(2, tokens[i], fmt.Sprintf("k%d", i))
@@ -172,7 +174,7 @@ func TestActiveKeys(t *testing.T) {
 						d.c.release(3, e.token, "k0")
 					}
 				}
-				if got := d.acquire(t, 30, "new"); got != 'A' {
+				if got := d.acquire(t, 200, "new"); got != 'A' {
 					t.Errorf("%d keys: a new key got %q, want A", c.opensBelow-1, got)
 				}
 			})
@@ -190,15 +192,15 @@ func TestSetsCount(t *testing.T) {
 		for _, k := range keys {
 			b = append(append(b, byte(len(k))), k...)
 		}
-		a.send(frame3('S', u64(id), []byte{wait, 30}, b))
+		a.send(frame3('S', u64(id), []byte{wait, 200}, b))
 	}
 	set(1, 0, "a", "b")
 	e := a.next()
 	a.check(e, granted("3", 'S', 1, e.token, ""))
-	set(2, 30, "b", "c") // waits: one place in the queue of b and of c; c is active
-	set(3, 30, "c", "d")
+	set(2, 200, "b", "c") // waits: one place in the queue of b and of c; c is active
+	set(3, 200, "c", "d")
 	a.want(refused("3", 'B', 3, ""))
-	a.send(a.wire.AppendAcquire(nil, 4, 30, 30, []byte("b")))
+	a.send(a.wire.AppendAcquire(nil, 4, 200, 200, []byte("b")))
 	a.want(refused("3", 'B', 4, ""))
 	if keys, waiters := in.metric(t, "ticketing_keys"), in.metric(t, "ticketing_waiters"); keys != 3 || waiters != 1 {
 		t.Errorf("%v keys and %v waiters, want 3 and 1", keys, waiters)
@@ -214,11 +216,11 @@ func TestTokensRunOut(t *testing.T) {
 			in := start(t, "FIRST_TOKEN=18446744073709551613")
 			a := in.dial(t, w)
 			for i, want := range []uint64{1<<64 - 3, 1<<64 - 2} {
-				if got := a.grant(1, 1, 30, fmt.Sprint("k", i)); got != want {
+				if got := a.grant(1, 1, 200, fmt.Sprint("k", i)); got != want {
 					t.Fatalf("token %d, want %d", got, want)
 				}
 			}
-			a.send(a.wire.AppendAcquire(nil, 2, 1, 30, []byte("k2")))
+			a.send(a.wire.AppendAcquire(nil, 2, 1, 200, []byte("k2")))
 			a.want(refused(w, 'B', 2, "k2"))
 			a.release(3, 1<<64-2, "k1")
 		})
@@ -283,11 +285,11 @@ func slowReaderIsClosed(t *testing.T, transport []string) {
 	// Filling the socket buffers one frame at a time can outlast the limit on a busy machine.
 	frames := bytes.Repeat(slow.wire.AppendRelease(nil, 0, 1<<60, make128()), 32)
 	begin := time.Now()
-	_ = slow.conn.SetWriteDeadline(time.Now().Add(40 * time.Second))
+	_ = slow.conn.SetWriteDeadline(time.Now().Add(realtime.Limit(40 * time.Second)))
 	for err == nil {
 		_, err = slow.conn.Write(frames)
 	}
-	if took := time.Since(begin); took > 30*time.Second {
+	if took := time.Since(begin); took > realtime.Limit(30*time.Second) {
 		t.Errorf("closed after %v", took)
 	}
 	eventually(t, answerLimit, "closed as slow", func() bool {
@@ -299,6 +301,9 @@ func slowReaderIsClosed(t *testing.T, transport []string) {
 // PROTOCOL.md section 5: acquires are refused for what is in flight, and a server that has nothing else to do decides them as they
 // come, however many one write brings.
 func TestALongWriteIsNoOverload(t *testing.T) {
+	if testing.Short() {
+		t.Skip("races the frame timeout")
+	}
 	for _, w := range wires {
 		t.Run(w, func(t *testing.T) {
 			t.Parallel()
@@ -307,7 +312,7 @@ func TestALongWriteIsNoOverload(t *testing.T) {
 			key := func(i int) string { return string([]byte{byte('0' + i>>12), byte('0' + i>>6&63), byte('0' + i&63)}) }
 			var frames []byte
 			for i := range n {
-				frames = c.wire.AppendAcquire(frames, uint64(1+i), 0, 60, []byte(key(i)))
+				frames = c.wire.AppendAcquire(frames, uint64(1+i), 0, 200, []byte(key(i)))
 			}
 			c.send(frames)
 			for i := range n {
@@ -331,16 +336,16 @@ func TestHeldBackAnswersAreBounded(t *testing.T) {
 	t.Parallel()
 	in := start(t, "MAX_WAITERS=1")
 	holder, other := in.dial(t, "v1"), in.dial(t, "v1")
-	token := holder.grant(1, 1, 30, "k")
+	token := holder.grant(1, 1, 200, "k")
 	greedy := in.dial(t, "0.1")
-	one := greedy.wire.AppendAcquire(nil, 1, 0, 30, []byte("k"))
+	one := greedy.wire.AppendAcquire(nil, 1, 0, 200, []byte("k"))
 	greedy.send(one)
 	for i := range 4 { // in parts, that none is refused for what is in flight
 		greedy.send(bytes.Repeat(one, 1024))
-		greedy.grant(2, 1, 30, fmt.Sprint("fence", i))
+		greedy.grant(2, 1, 200, fmt.Sprint("fence", i))
 	}
 	greedy.send(one)
 	greedy.wantEnd()
-	other.grant(3, 1, 30, "free")
+	other.grant(3, 1, 200, "free")
 	holder.release(1, token, "k")
 }

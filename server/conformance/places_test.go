@@ -13,18 +13,18 @@ func TestPlaces(t *testing.T) {
 
 var placesScenes = []scene{
 	{"a join of a free key is an acquire", `
-			a > J 1 5 9 3 0 k
+			a > J 1 200 200 3 0 k
 			a < G 1 $a 3 k
 			a > R 1 $a k
 			a < R 1 $a k`},
 	{"who joins is told his place, and goes on in the order of places", `
-			a > A 1 9 30 k
+			a > A 1 200 200 k
 			a < A 1 $a k
-			b > J 2 30 30 0 0 k
+			b > J 2 200 200 0 0 k
 			b < Q 2 $b 0 k
-			c > A 3 30 30 k
+			c > A 3 200 200 k
 			c sync
-			d > J 4 30 30 0 0 k
+			d > J 4 200 200 0 0 k
 			d < Q 4 $d 2 k
 			a > R 1 $a k
 			a < R 1 $a k
@@ -36,45 +36,45 @@ var placesScenes = []scene{
 			c < R 3 $y k
 			d < G 4 $z 0 k`},
 	{"a lost connection costs nobody his place", `
-			a > A 1 9 30 k
+			a > A 1 200 200 k
 			a < A 1 $a k
-			b > J 2 30 30 0 0 k
+			b > J 2 200 200 0 0 k
 			b < Q 2 $b 0 k
-			c > J 3 30 30 0 0 k
+			c > J 3 200 200 0 0 k
 			c < Q 3 $c 1 k
 			b > fin
 			b < end
 			waiters k 1
-			d > J 4 30 30 0 0 k
+			d > J 4 200 200 0 0 k
 			d < Q 4 $d 1 k
-			e > J 2 30 30 2 $b k
+			e > J 2 200 200 2 $b k
 			e < Q 2 $b 0 k
 			a > R 1 $a k
 			a < R 1 $a k
 			e < G 2 $x 2 k`},
 	{"sent again it is the same acquire", `
-			a > A 1 9 30 k
+			a > A 1 200 200 k
 			a < A 1 $a k
-			b > J 2 30 30 0 0 k
+			b > J 2 200 200 0 0 k
 			b < Q 2 $b 0 k
-			b > J 2 30 30 4 $b k
+			b > J 2 200 200 4 $b k
 			b < Q 2 $b 0 k
-			c > J 2 30 30 5 $b k
+			c > J 2 200 200 5 $b k
 			c < Q 2 $b 0 k
 			a > R 1 $a k
 			a < R 1 $a k
 			b < G 2 $x 5 k          # one answer for each connection, with the highest age
 			c < G 2 $x 5 k
-			c > J 2 30 30 9 $b k
+			c > J 2 200 200 9 $b k
 			c < G 2 $x 5 k          # who holds gets his grant again, with the age of then
 			c > R 2 $x k
 			c < R 2 $x k
 			b > R 2 $x k
 			b < N 2 $x k`},
 	{"called off", `
-			a > A 1 9 30 k
+			a > A 1 200 200 k
 			a < A 1 $a k
-			b > J 2 30 30 0 0 k
+			b > J 2 200 200 0 0 k
 			b < Q 2 $b 0 k
 			b > J 2 0 0 0 0 k
 			b < T 2 k
@@ -82,19 +82,29 @@ var placesScenes = []scene{
 			a < R 1 $a k
 			b > J 2 0 0 0 0 k       # unknown, and the key is free: it takes nothing
 			b < T 2 k
-			c > J 3 0 9 0 0 k
+			c > J 3 0 200 0 0 k
 			c < G 3 $c 0 k
 			c > J 3 0 0 0 0 k       # who holds hears so, and releases
 			c < G 3 $c 0 k`},
 	{"one attempt", `
-			a > A 1 9 30 k
+			a > A 1 200 200 k
 			a < A 1 $a k
-			b > J 2 0 9 0 0 k
+			b > J 2 0 200 0 0 k
 			b < T 2 k`},
+	{"only the holder extends", `
+		a > A 1 200 200 k
+		a < A 1 $a k
+		a > X $a 250 k
+		a < X $a k
+		a > R 1 $a k
+		a < R 1 $a k
+		a > X $a 250 k
+		a < N 1 $a k`},
 	{"a lease begins anew", `
-			a > A 1 9 5 k
+			races
+			a > A 1 200 5 k
 			a < A 1 $a k
-			b > J 2 30 30 0 0 k
+			b > J 2 200 200 0 0 k
 			b < Q 2 $b 0 k
 			clock
 			a > X $a 6 k
@@ -103,22 +113,24 @@ var placesScenes = []scene{
 			a > X $a 6 k
 			a < N 1 $a k`},
 	{"a lease never ends sooner for it", `
+			races
 			a sync
 			clock
-			a > A 1 9 5 k
+			a > A 1 200 5 k
 			a < A 1 $a k
-			b > J 2 30 30 0 0 k
+			b > J 2 200 200 0 0 k
 			b < Q 2 $b 0 k
 			a > X $a 1 k
 			a < X $a k
 			b < G 2 $x 0 k in 5 5.06`},
 	{"a wait that is sent again counts from then", `
-			a > A 1 9 30 k
+			races
+			a > A 1 200 200 k
 			a < A 1 $a k
-			b > J 2 4 30 0 0 k
+			b > J 2 4 200 0 0 k
 			b < Q 2 $b 0 k
 			clock
-			b > J 2 6 30 0 $b k
+			b > J 2 6 200 0 $b k
 			b < Q 2 $b 0 k
 			b < T 2 k in 5.9 5.96`},
 	{"the checks are v1's", `
@@ -140,13 +152,13 @@ func TestPlacesAmongOtherWires(t *testing.T) {
 		each(t, []string{w}, []scene{{"one queue", `
 			j = v1
 			k = v1
-			a > A 1 9 30 k
+			a > A 1 200 200 k
 			a < A 1 $a k
-			j > J 2 30 30 0 0 k
+			j > J 2 200 200 0 0 k
 			j < Q 2 $j 0 k
-			b > A 3 30 30 k
+			b > A 3 200 200 k
 			b sync
-			k > J 4 30 30 0 $j k     # shows a place that somebody else has: believed
+			k > J 4 200 200 0 $j k     # shows a place that somebody else has: believed
 			k < Q 4 $j 1 k
 			a > R 1 $a k
 			a < R 1 $a k
@@ -164,13 +176,13 @@ func TestPlacesAmongOtherWires(t *testing.T) {
 func TestPlacesPassFullQueues(t *testing.T) {
 	t.Parallel()
 	play(t, start(t, "MAX_WAITERS=1", "MAX_TOTAL_WAITERS=1"), "v1", `
-		a > A 1 9 30 k
+		a > A 1 200 200 k
 		a < A 1 $a k
-		b > J 2 30 30 0 0 k
+		b > J 2 200 200 0 0 k
 		b < Q 2 $b 0 k
-		c > J 3 30 30 0 0 k
+		c > J 3 200 200 0 0 k
 		c < B 3 k
-		c > J 3 30 30 0 $b k
+		c > J 3 200 200 0 $b k
 		c < Q 3 $b 1 k`)
 }
 
@@ -180,7 +192,7 @@ func TestWithoutExtensions(t *testing.T) {
 	in := start(t, "EXTENSIONS=off")
 	for _, op := range []string{"J", "X"} {
 		play(t, in, "v1", `
-			a > A 1 9 9 k
+			a > A 1 200 200 k
 			a < A 1 $a k
 			a > "`+op+`"
 			a < E bad_op
@@ -202,6 +214,6 @@ func TestPlacesOutliveARestart(t *testing.T) {
 	join(late, 2, now-1_000_000, 0)
 	join(early, 1, now-2_000_000, 0)
 	join(late, 2, now-1_000_000, 1)
-	plain.send(plain.wire.AppendAcquire(nil, 3, 60, 9, []byte("k")))
+	plain.send(plain.wire.AppendAcquire(nil, 3, 200, 200, []byte("k")))
 	plain.want(refused("v1", 'B', 3, "k"))
 }

@@ -65,7 +65,7 @@ func (c *child) begin(t testing.TB, environ []string) {
 		_ = cmd.Process.Kill() // gone already, as a rule
 		<-done
 	})
-	eventually(t, 30*time.Second, "the daemon answers", func() bool {
+	eventually(t, answerLimit, "the daemon answers", func() bool {
 		code, _ := c.page("/healthz")
 		select {
 		case <-done:
@@ -170,8 +170,8 @@ func TestStartErrors(t *testing.T) {
 			if strings.HasPrefix(c.given[0], "LOG_LEVEL") {
 				cmd.Env = environ
 			}
-			timer := time.AfterFunc(20*time.Second, func() { _ = cmd.Process.Kill() }) // it started: the code tells
-			_ = cmd.Run()                                                              // as the code does
+			timer := time.AfterFunc(answerLimit, func() { _ = cmd.Process.Kill() }) // it started: the code tells
+			_ = cmd.Run()                                                           // as the code does
 			timer.Stop()
 			line := errs.String()
 			if cmd.ProcessState.ExitCode() != c.code || strings.Count(line, "\n") != 1 || out.Len() > 0 || strings.Contains(line, "hunter2") {
@@ -230,9 +230,9 @@ func TestTermination(t *testing.T) {
 				holders, waiters := map[string]*client{}, map[string]*client{}
 				for _, w := range wires {
 					holders[w], waiters[w] = d.dial(t, w), d.dial(t, w)
-					holders[w].grant(1, 1, 30, "k"+w)
-					waiters[w].send(waiters[w].wire.AppendAcquire(nil, 2, 30, 30, []byte("k"+w)))
-					waiters[w].grant(3, 1, 30, "l"+w) // behind the one that waits
+					holders[w].grant(1, 1, 200, "k"+w)
+					waiters[w].send(waiters[w].wire.AppendAcquire(nil, 2, 200, 200, []byte("k"+w)))
+					waiters[w].grant(3, 1, 200, "l"+w) // behind the one that waits
 				}
 				deaf, err := d.login(t, "v1", "")
 				if err != nil {
@@ -283,17 +283,17 @@ func TestTerminationTellsWaitersInOrder(t *testing.T) {
 	waiters := map[string]*client{}
 	for _, w := range wires {
 		c := d.dial(t, w)
-		c.grant(1, 1, 30, "k"+w)
-		c.grant(1, 1, 30, "l"+w)
+		c.grant(1, 1, 200, "k"+w)
+		c.grant(1, 1, 200, "l"+w)
 		for id, key := range []string{2: "k", 3: "l", 4: "k"} {
 			if key != "" {
-				c.send(c.wire.AppendAcquire(nil, uint64(id), 30, 30, []byte(key+w)))
+				c.send(c.wire.AppendAcquire(nil, uint64(id), 200, 200, []byte(key+w)))
 			}
 		}
 		if w == "0.1" {
-			c.send(c.wire.AppendAcquire(nil, 5, 30, 30, []byte("k"+w))) // a T, held back
+			c.send(c.wire.AppendAcquire(nil, 5, 200, 200, []byte("k"+w))) // a T, held back
 		}
-		c.grant(6, 1, 30, "m"+w) // behind those that wait
+		c.grant(6, 1, 200, "m"+w) // behind those that wait
 		waiters[w] = c
 	}
 	d.signal(t, syscall.SIGTERM)

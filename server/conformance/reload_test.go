@@ -212,7 +212,7 @@ func TestNothingIsLeftBehind(t *testing.T) {
 		})
 	}
 	all.Wait()
-	eventually(t, 20*time.Second, "keys, waiters and connections gone", func() bool {
+	eventually(t, answerLimit, "keys, waiters and connections gone", func() bool {
 		return d.metric(t, "ticketing_keys") == 0 && d.metric(t, "ticketing_waiters") == 0 && d.metric(t, "ticketing_connections") == 0
 	})
 	eventually(t, answerLimit, "goroutines and descriptors back", func() bool {

@@ -82,25 +82,25 @@ func TestLargestKeySet(t *testing.T) {
 	c.send(timedFrame(2, 0, 0, keys[15]))
 	c.want(refused("v1", 'T', 2, keys[15]))
 	c.release(0, token, keys[0])
-	c.release(0, c.grant(3, 0, 60, keys[15]), keys[15])
+	c.release(0, c.grant(3, 0, 200, keys[15]), keys[15])
 }
 
 func TestResumableBudget(t *testing.T) {
 	t.Parallel()
 	play(t, start(t, "MAX_WAITERS=1", "MAX_TOTAL_WAITERS=1", "MAX_RESUMABLE_WAITERS=2"), "v1", `
-		a > A 1 9 200 k
+		a > A 1 200 200 k
 		a < A 1 $a k
-		b > J 2 200 30 0 0 k
+		b > J 2 200 200 0 0 k
 		b < Q 2 $b 0 k
-		b > J 3 200 30 0 0 k
+		b > J 3 200 200 0 0 k
 		b < Q 3 $c 1 k
-		b > J 4 200 30 0 0 k
+		b > J 4 200 200 0 0 k
 		b < B 4 k
-		b > J 4 200 30 0 $b k
+		b > J 4 200 200 0 $b k
 		b < B 4 k
-		a > A 5 9 200 other
+		a > A 5 200 200 other
 		a < A 5 $d other
-		a > A 6 200 30 other
+		a > A 6 200 200 other
 		a > R 5 $d other
 		a < R 5 $d other
 		a < A 6 $e other`)

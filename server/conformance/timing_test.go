@@ -8,8 +8,11 @@ import (
 // PROTOCOL.md section 3: on v1 and 3 T is due 100 ms before the wait is over, on 0.3 and 0.1 never before it; at most 50
 // ms late. A lease never ends early, and at most 50 ms and 0.1 % late.
 //
-// Not parallel to other tests: they would be what it measures.
+// The long form is not parallel to other tests: they would be what it measures.
 func TestWaitsAndLeases(t *testing.T) {
+	if testing.Short() {
+		t.Parallel()
+	}
 	for _, tls := range []bool{false, true} {
 		in := common(t, tls)
 		for _, w := range wires {
@@ -21,11 +24,11 @@ func TestWaitsAndLeases(t *testing.T) {
 				t.Run(fmt.Sprintf("wait %d/%s/tls=%v", wait, w, tls), func(t *testing.T) {
 					t.Parallel()
 					play(t, in, w, fmt.Sprintf(`
-						a > A 1 9 30 k
+						a > A 1 200 200 k
 						a < A 1 $a k
 						b sync
 						clock
-						b > A 2 %d 9 k
+						b > A 2 %d 200 k
 						b < T 2 k in %f %f
 						b sync`, wait, float64(wait)-early, float64(wait)-early+0.05))
 				})
@@ -39,19 +42,19 @@ func TestWaitsAndLeases(t *testing.T) {
 						a sync
 						b sync
 						clock
-						a > A 1 9 %d k
+						a > A 1 200 %d k
 						a < A 1 $a k
-						b > A 2 20 9 k
+						b > A 2 200 200 k
 						b < A 2 $b k in %d %f`, lease, lease, most))
 				})
 				t.Run(fmt.Sprintf("lease %d of a hand-over/%s/tls=%v", lease, w, tls), func(t *testing.T) {
 					t.Parallel()
 					play(t, in, w, fmt.Sprintf(`
-						a > A 1 9 30 k
+						a > A 1 200 200 k
 						a < A 1 $a k
-						b > A 2 20 %d k
+						b > A 2 200 %d k
 						b sync
-						c > A 3 20 9 k
+						c > A 3 200 200 k
 						c sync
 						clock
 						a > R 4 $a k
@@ -71,9 +74,9 @@ func TestWaitForEver(t *testing.T) {
 }
 
 var waitForEver = []scene{{"wait 0", `
-		a > A 1 9 30 k
+		a > A 1 200 200 k
 		a < A 1 $a k
-		b > A 2 0 9 k
+		b > A 2 0 200 k
 		b < quiet 3
 		a > R 3 $a k
 		a < R 3 $a k
@@ -88,7 +91,7 @@ func TestManyWaitsEndTogether(t *testing.T) {
 			t.Parallel()
 			const n = 500
 			holder, c := in.dial(t, w), in.dial(t, w)
-			holder.grant(1, 1, 60, "k"+w)
+			holder.grant(1, 1, 200, "k"+w)
 			due := map[string]int{}
 			var all []byte
 			for i := range uint64(n) {

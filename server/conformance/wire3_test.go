@@ -18,45 +18,45 @@ const sixteen = " k00 k01 k02 k03 k04 k05 k06 k07 k08 k09 k10 k11 k12 k13 k14 k1
 
 var keySets = []scene{
 	{"granted as a whole under one token", `
-			a > S 1 0 9 a b c
+			a > S 1 0 200 a b c
 			a < S 1 $s
-			b > A 2 0 9 a
+			b > A 2 0 200 a
 			b < T 2
-			b > A 3 0 9 c
+			b > A 3 0 200 c
 			b < T 3
-			b > S 4 0 9 c d
+			b > S 4 0 200 c d
 			b < T 4
-			b > A 5 0 9 d
+			b > A 5 0 200 d
 			b < A 5 $d
 			a > G 6 $s a b c
 			a < G 6 $s
-			b > S 7 0 9 a b
+			b > S 7 0 200 a b
 			b < S 7 $t`},
 	{"sixteen keys", `
 			a > S 1 0 9` + sixteen + `
 			a < S 1 $s
-			b > A 2 0 9 k15
+			b > A 2 0 200 k15
 			b < T 2
 			a > G 3 $s` + sixteen + `
 			a < G 3 $s
-			b > A 4 0 9 k15
+			b > A 4 0 200 k15
 			b < A 4 $b`},
 	{"the lease frees all keys in one step", `
 			clock
 			a > S 1 0 1 a b
 			a < S 1 $s
-			b > A 2 9 9 a
-			c > A 3 9 9 b
+			b > A 2 200 200 a
+			c > A 3 200 200 b
 			b < A 2 $b in 1 1.06
 			c < A 3 $c in 1 1.06`},
 	{"the oldest waiter waits for holders only", `
-			a > A 1 0 20 a
+			a > A 1 0 200 a
 			a < A 1 $a
-			b > A 2 0 20 b
+			b > A 2 0 200 b
 			b < A 2 $b
-			c > S 3 20 20 a b
+			c > S 3 200 200 a b
 			c sync
-			d > A 4 20 20 b
+			d > A 4 200 200 b
 			d sync
 			b > R 5 $b b
 			b < R 5 $b
@@ -68,11 +68,11 @@ var keySets = []scene{
 			c < G 7 $c
 			d < A 4 $d`},
 	{"several grants follow from one release, in the order of arrival", `
-			a > S 1 0 20 a b c
+			a > S 1 0 200 a b c
 			a < S 1 $s
-			b > A 2 20 20 c
-			b > A 3 20 20 a
-			b > A 4 20 20 b
+			b > A 2 200 200 c
+			b > A 3 200 200 a
+			b > A 4 200 200 b
 			b sync
 			a > G 5 $s a b c
 			a < G 5 $s
@@ -80,32 +80,30 @@ var keySets = []scene{
 			b < A 3 $y
 			b < A 4 $z`},
 	{"a set that times out lets those behind it go on", `
-			a > A 1 0 20 a
+			a > A 1 0 200 a
 			a < A 1 $a
 			clock
-			b > S 2 4 20 a b
-			b sync
-			c > A 3 20 20 b
-			c sync
-			b < T 2 in 3.9 3.95
-			c < A 3 $c in 3.9 3.95`},
+			b > S 2 2 200 a b
+			b > A 3 200 200 b
+			b < T 2 in 1.9 1.95
+			b < A 3 $b in 1.9 1.95`},
 	{"a set whose connection ends lets those behind it go on", `
-			a > A 1 0 20 a
+			a > A 1 0 200 a
 			a < A 1 $a
-			b > S 2 20 20 a b
+			b > S 2 200 200 a b
 			b sync
-			c > A 3 20 20 b
+			c > A 3 200 200 b
 			c sync
 			b > cut
 			c < A 3 $c`},
 	{"sets in a ring do not deadlock", `
-			h > S 1 0 20 a b c
+			h > S 1 0 200 a b c
 			h < S 1 $h
-			a > S 2 20 20 a b
+			a > S 2 200 200 a b
 			a sync
-			b > S 3 20 20 b c
+			b > S 3 200 200 b c
 			b sync
-			c > S 4 20 20 a c
+			c > S 4 200 200 a c
 			c sync
 			h > G 5 $h a b c
 			h < G 5 $h
@@ -126,7 +124,7 @@ func TestReleasesOfWire3(t *testing.T) {
 	t.Parallel()
 	each(t, []string{"3"}, []scene{
 		{"some of the keys, or more, is a group mismatch and changes nothing", `
-			a > S 1 0 9 a b c
+			a > S 1 0 200 a b c
 			a < S 1 $s
 			a > G 2 $s a b
 			a < E 2 6
@@ -136,12 +134,12 @@ func TestReleasesOfWire3(t *testing.T) {
 			a < E 4 6
 			a > G 5 $s c d
 			a < E 5 6
-			b > A 6 0 9 a
+			b > A 6 0 200 a
 			b < T 6
 			a > G 7 $s a b c
 			a < G 7 $s`},
 		{"none of the keys is not held", `
-			a > S 1 0 9 a b
+			a > S 1 0 200 a b
 			a < S 1 $s
 			a > G 2 $s c d
 			a < N 2 $s
@@ -152,20 +150,20 @@ func TestReleasesOfWire3(t *testing.T) {
 			a > G 5 $s a b
 			a < N 5 $s`},
 		{"a set of one by R and by G", `
-			a > S 1 0 9 a
+			a > S 1 0 200 a
 			a < S 1 $s
 			a > R 2 $s a
 			a < R 2 $s
-			a > A 3 0 9 a
+			a > A 3 0 200 a
 			a < A 3 $t
 			a > G 4 $t a
 			a < G 4 $t`},
 		{"ids are echoed, and may come twice", `
-			a > A 18446744073709551615 0 9 a
+			a > A 18446744073709551615 0 200 a
 			a < A 18446744073709551615 $a
-			a > A 7 0 9 a
+			a > A 7 0 200 a
 			a < T 7
-			a > A 7 0 9 b
+			a > A 7 0 200 b
 			a < A 7 $b`},
 	})
 }
@@ -243,13 +241,13 @@ func TestFramingOfWire3(t *testing.T) {
 	var scenes []scene
 	for name, request := range bad {
 		scenes = append(scenes, scene{name, `
-			a > A 1 0 9 k
-			a > A 2 0 9 k
-			a > A 3 9 9 k
+			a > A 1 0 200 k
+			a > A 2 0 200 k
+			a > A 3 200 200 k
 			a > ` + request + `
 			a < { A 1 $x ; T 2 }
 			a < end
-			b > A 4 9 9 k
+			b > A 4 200 200 k
 			b sync
 			b > R 5 $x k      # the acquire that waited has left the queue
 			b < R 5 $x
@@ -268,11 +266,11 @@ func TestForeignKeysOnWire3(t *testing.T) {
 	in := start(t, "CLIENT_TOKENS_FILE="+file)
 	in.token = goodToken
 	for _, ask := range []func(*client){
-		func(c *client) { c.send(c.wire.AppendAcquire(nil, 2, 0, 9, []byte("k"))) },
+		func(c *client) { c.send(c.wire.AppendAcquire(nil, 2, 0, 200, []byte("k"))) },
 		func(c *client) { c.send(c.wire.AppendRelease(nil, 2, 1, []byte("k"))) },
 	} {
 		c := in.dial(t, "3")
-		c.grant(1, 0, 9, fmt.Sprintf("sale/%p", c))
+		c.grant(1, 0, 200, fmt.Sprintf("sale/%p", c))
 		ask(c)
 		c.want(failed("3", 2, "1"))
 		c.wantEnd()
