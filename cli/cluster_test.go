@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/peers"
 	"github.com/ticketing-go/ticketing/raftglue"
 )
@@ -107,7 +108,7 @@ func startMember(t *testing.T, members []string, slot int) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), realtime.Hang)
 		defer cancel()
 		if err := n.Stop(ctx); err != nil {
 			t.Error(err)

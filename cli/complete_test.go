@@ -19,6 +19,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/client"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // Shells are offered the flags of every command, and keys that are held now.
@@ -90,7 +91,7 @@ func TestCompletion(t *testing.T) {
 // uninterrupted repeats a completion until its timeout of 1 s cannot have cut it short.
 func uninterrupted(t *testing.T, complete func()) {
 	t.Helper()
-	eventually(t, "a completion within its timeout", time.Minute, func() bool {
+	eventually(t, "a completion within its timeout", realtime.Hang, func() bool {
 		began := time.Now()
 		complete()
 		return time.Since(began) < time.Second
@@ -116,7 +117,7 @@ printf '%s\n' "${COMPREPLY[@]}"`
 	for line, want := range map[string]string{"ticketing key sta": "stage", "ticketing keys --pre": "--prefix", "ticketing stat": "status"} {
 		var got string
 		// An empty result may be the timeout of completion, which starting the shell hides from a stopwatch.
-		eventually(t, "a completion of "+line, time.Minute, func() bool {
+		eventually(t, "a completion of "+line, realtime.Hang, func() bool {
 			cmd := exec.Command("bash", append([]string{"-c", script, "bash"}, strings.Fields(line)...)...)
 			cmd.Env = append(os.Environ(), asProgram+"=1", exitPromptly, "SELF="+self, "ADMIN_BIND="+admin)
 			out, err := cmd.Output()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/internal/gate/gatedir"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 const configIsValid = "configuration is valid"
@@ -177,7 +178,7 @@ func TestGateNotifiesSystemdOnceItServes(t *testing.T) {
 	expect := func(want string) {
 		t.Helper()
 		message := make([]byte, 100)
-		_ = systemd.SetReadDeadline(time.Now().Add(time.Minute))
+		_ = systemd.SetReadDeadline(time.Now().Add(realtime.Hang))
 		n, _, err := systemd.ReadFrom(message)
 		if got := string(message[:n]); got != want {
 			t.Fatalf("got %q and %v, want %q", got, err, want)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 func TestGateNamesTheSourceOfARejectedToken(t *testing.T) {
@@ -36,7 +37,7 @@ func TestGateFollowsARotationOfItsToken(t *testing.T) {
 	buyer := g.join()
 
 	p.write("client-tokens", next)
-	eventually(t, "the node rejects the old token", time.Minute, func() bool {
+	eventually(t, "the node rejects the old token", realtime.Hang, func() bool {
 		return p.get(p.ports.HTTP(), "/v1/semaphores/door", podClientToken) == http.StatusUnauthorized
 	})
 	eventually(t, "the gate names the cause", 2*time.Minute, func() bool {
@@ -64,7 +65,7 @@ func TestOwnServerFollowsARotationOfTheAdminToken(t *testing.T) {
 	}
 	files.write("token", next)
 	g.awaitLog("file reloaded")
-	eventually(t, "the old token fails", time.Minute, func() bool { return !pauses(gateAdminToken, "--admin", g.printed("dashboard")) })
-	eventually(t, "the new token works", time.Minute, func() bool { return pauses(next, "--admin", g.printed("dashboard")) })
-	eventually(t, "the directory has it", time.Minute, func() bool { return pauses("", "--data-dir", files.path("data")) })
+	eventually(t, "the old token fails", realtime.Hang, func() bool { return !pauses(gateAdminToken, "--admin", g.printed("dashboard")) })
+	eventually(t, "the new token works", realtime.Hang, func() bool { return pauses(next, "--admin", g.printed("dashboard")) })
+	eventually(t, "the directory has it", realtime.Hang, func() bool { return pauses("", "--data-dir", files.path("data")) })
 }

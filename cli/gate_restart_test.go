@@ -21,6 +21,7 @@ import (
 	"github.com/ticketing-go/ticketing/client/reservation"
 	"github.com/ticketing-go/ticketing/internal/gate/gatedir"
 	"github.com/ticketing-go/ticketing/internal/gate/supervisor"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 func ownServerArgs(t *testing.T) string {
@@ -43,7 +44,7 @@ func (g gateProcess) sale() (sale reservation.Sale) {
 		g.t.Fatal(err)
 	}
 	defer admin.Close()
-	eventually(g.t, "the server has the semaphore", time.Minute, func() bool {
+	eventually(g.t, "the server has the semaphore", realtime.Hang, func() bool {
 		sale, err = admin.Semaphore(g.t.Context(), "door")
 		return err == nil
 	})
@@ -62,7 +63,7 @@ func (g gateProcess) crashServer() {
 	const restarting = "ticketingd has exited"
 	before := strings.Count(g.Log(), restarting)
 	syscall.Kill(g.serverPID(), syscall.SIGKILL)
-	eventually(g.t, "the gate notices the crash", time.Minute, func() bool { return strings.Count(g.Log(), restarting) > before })
+	eventually(g.t, "the gate notices the crash", realtime.Hang, func() bool { return strings.Count(g.Log(), restarting) > before })
 }
 
 func needLinux(t *testing.T) {
@@ -143,7 +144,7 @@ func TestLaggingMemberDoesNotResetASale(t *testing.T) {
 	at := freeNodePorts(t, 1)[0]
 	lockServer(t, at, "HTTP_BIND="+daemon.Loopback(at.HTTP()), "ADMIN_TOKEN="+gateAdminToken)
 	operator, admin := console{"TICKETING_ADMIN_TOKEN": gateAdminToken}, daemon.Loopback(at.Admin)
-	eventually(t, "the sale is scheduled", time.Minute, func() bool {
+	eventually(t, "the sale is scheduled", realtime.Hang, func() bool {
 		code, _, _ := operator.run(strings.Fields("semaphore set door --capacity 7 --open-at +1h --admin " + admin)...)
 		return code == exitGood
 	})
@@ -207,7 +208,7 @@ func TestServerThatLostItsStateAdmitsNobody(t *testing.T) {
 	waiting := g.join()
 	g.crashServer()
 	awaitPlace(t, waiting, "paused")
-	eventually(t, "the capacity is back", time.Minute, func() bool { return g.sale().Capacity == supervisor.DefaultCapacity })
+	eventually(t, "the capacity is back", realtime.Hang, func() bool { return g.sale().Capacity == supervisor.DefaultCapacity })
 	if admitted := g.sale().Funnel.Admitted; admitted != 0 {
 		t.Errorf("%d were admitted", admitted)
 	}
@@ -246,7 +247,7 @@ func TestSuccessorServesWhileAPaymentFinishes(t *testing.T) {
 	<-arrived
 
 	old.Signal(os.Interrupt)
-	eventually(t, "the main process has exited", time.Minute, func() bool { return !runs(old.PID) })
+	eventually(t, "the main process has exited", realtime.Hang, func() bool { return !runs(old.PID) })
 	successor := startGate(t, args)
 	wantPage(t, buyer.Visit("/"), "Shop")
 	successor.enter()
@@ -291,7 +292,7 @@ func TestGateServesDuringItsStopDelay(t *testing.T) {
 	wantPage(t, buyer.Visit("/"), "Shop")
 	wantPage(t, g.enter().Visit("/"), "Shop")
 	g.Signal(syscall.SIGTERM)
-	eventually(t, "a second signal has ended the gate", time.Minute, func() bool { return !g.Alive() })
+	eventually(t, "a second signal has ended the gate", realtime.Hang, func() bool { return !g.Alive() })
 }
 
 // systemd does not restart after exitUsage, which is also the exit code of a Go program that crashes.

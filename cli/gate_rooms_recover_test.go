@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 func TestEveryRoomKeepsItsWaitersThroughARecovery(t *testing.T) {
@@ -19,7 +20,7 @@ func TestEveryRoomKeepsItsWaitersThroughARecovery(t *testing.T) {
 	}
 	await := func(b *gatetest.Browser, room, state string) (p gatetest.Place) {
 		t.Helper()
-		eventually(t, "the buyer is "+state+" in "+room, time.Minute, func() bool {
+		eventually(t, "the buyer is "+state+" in "+room, realtime.Hang, func() bool {
 			p = b.Visit("/" + room + "/").Place()
 			return p.State == state
 		})
@@ -52,7 +53,7 @@ func TestEveryRoomKeepsItsWaitersThroughARecovery(t *testing.T) {
 	console{}.exits(t, exitGood, "rock", "semaphore set rock --capacity 1 --data-dir "+dir)
 	console{}.exits(t, exitGood, "rock", "semaphore resume rock --data-dir "+dir)
 	await(bob, "rock", "waiting")
-	eventually(t, "the first buyer enters", time.Minute, func() bool { return !ann.Visit("/rock/").FromGate() })
+	eventually(t, "the first buyer enters", realtime.Hang, func() bool { return !ann.Visit("/rock/").FromGate() })
 	await(bob, "jazz", "paused")
 	g.stop()
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 func writeCalendar(t *testing.T, rows ...string) string {
@@ -108,7 +110,7 @@ func TestGateRoomsPrintsCuresThatWork(t *testing.T) {
 	if _, _, said := (console{}).run(strings.Fields("semaphore show door" + dir)...); !strings.Contains(said, "no such semaphore") || strings.Contains(said, "--data-dir") {
 		t.Errorf("a missing semaphore: %s", said)
 	}
-	eventually(t, "a cure has opened nothing early", time.Minute, func() bool { return g.browser("").Visit("/jazz/").Place().State == "countdown" })
+	eventually(t, "a cure has opened nothing early", realtime.Hang, func() bool { return g.browser("").Visit("/jazz/").Place().State == "countdown" })
 
 	edit := func(rows ...string) (code int, report string) {
 		t.Helper()

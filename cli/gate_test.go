@@ -19,6 +19,7 @@ import (
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
 	"github.com/ticketing-go/ticketing/internal/launch"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 const (
@@ -64,7 +65,7 @@ func (g gateProcess) printed(name string) string { return launch.Printed(g.Proce
 
 func (g gateProcess) awaitLog(text string) {
 	g.t.Helper()
-	eventually(g.t, "the gate says: "+text, time.Minute, func() bool { return strings.Contains(g.Log(), text) })
+	eventually(g.t, "the gate says: "+text, realtime.Hang, func() bool { return strings.Contains(g.Log(), text) })
 }
 
 // operate runs a command against the gate's own server, with the printed token.
@@ -81,7 +82,7 @@ func (g gateProcess) browser(cookie string) *gatetest.Browser {
 // join returns a buyer who has a place or a permit. A loaded machine may cause an outage first.
 func (g gateProcess) join() *gatetest.Browser {
 	b := g.browser("")
-	eventually(g.t, "the buyer has joined", time.Minute, func() bool {
+	eventually(g.t, "the buyer has joined", realtime.Hang, func() bool {
 		state := b.Visit("/").Place().State
 		return state != "outage" && state != "full"
 	})
@@ -97,7 +98,7 @@ func (g gateProcess) enter() *gatetest.Browser {
 
 func (g gateProcess) awaitNoServer() {
 	dashboard := strings.Trim(strings.TrimPrefix(g.printed("dashboard"), "http:"), "/")
-	eventually(g.t, "the gate's server is gone", time.Minute, func() bool {
+	eventually(g.t, "the gate's server is gone", realtime.Hang, func() bool {
 		conn, err := net.Dial("tcp", dashboard)
 		if err == nil {
 			conn.Close()
@@ -122,7 +123,7 @@ func (g gateProcess) serverPID() int {
 
 func awaitPlace(t *testing.T, b *gatetest.Browser, state string) (p gatetest.Place) {
 	t.Helper()
-	eventually(t, "the buyer is "+state, time.Minute, func() bool {
+	eventually(t, "the buyer is "+state, realtime.Hang, func() bool {
 		p = b.Poll()
 		return p.State == state
 	})
@@ -183,7 +184,7 @@ func TestKilledGateLosesNothing(t *testing.T) {
 		t.Errorf("the secret's file: %v, %v", info, err)
 	}
 	g.Kill()
-	eventually(t, "the server's last thread has released the data directory", time.Minute, func() bool {
+	eventually(t, "the server's last thread has released the data directory", realtime.Hang, func() bool {
 		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", server))
 		return len(threads) <= 1 && !runs(server)
 	})
@@ -231,7 +232,7 @@ func TestCheckoutSurvivesTheLeaderAndAGate(t *testing.T) {
 	wantPage(t, buyer.Navigate("POST", "/cart"), "Checkout")
 
 	var leader *fleet.Node
-	eventually(t, "there is a leader", time.Minute, func() bool {
+	eventually(t, "there is a leader", realtime.Hang, func() bool {
 		leader = cluster.Leader()
 		return leader != nil
 	})
@@ -242,7 +243,7 @@ func TestCheckoutSurvivesTheLeaderAndAGate(t *testing.T) {
 		t.Fatalf("the order got %d, and the shop has %d", r.Status, len(shop.Orders()))
 	}
 	for i, b := range queue {
-		eventually(t, fmt.Sprint("waiter ", i, " has its place"), time.Minute, func() bool {
+		eventually(t, fmt.Sprint("waiter ", i, " has its place"), realtime.Hang, func() bool {
 			p := b.Poll()
 			if p.Ended != "" {
 				t.Fatalf("waiter %d has lost its place: %+v", i, p)

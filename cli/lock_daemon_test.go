@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 func freeNodePorts(t *testing.T, n int) []daemon.Ports {
@@ -47,11 +47,11 @@ func (c console) exits(t *testing.T, want int, says, args string) {
 func TestRestartKillsTheOldCommandAndSparesTheNewHolder(t *testing.T) {
 	at, started := freeNodePorts(t, 1)[0], filepath.Join(t.TempDir(), "started")
 	p, c := lockServer(t, at)
-	old, out := c.program(t, "lock", "k", "--", "sh", "-c", `touch "$0"; sleep 30`, started)
+	old, out := c.program(t, "lock", "k", "--", "sh", "-c", `touch "$0"; sleep 600`, started)
 	if err := old.Start(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the command starts", time.Minute, func() bool { _, err := os.Stat(started); return err == nil })
+	eventually(t, "the command starts", realtime.Hang, func() bool { _, err := os.Stat(started); return err == nil })
 	p.Kill()
 	lockServer(t, at)
 	c.exits(t, exitGood, "1\n", "acquire k")
@@ -79,7 +79,7 @@ func TestPortsOfOtherProtocolVersionsAreRejected(t *testing.T) {
 
 func TestGracePeriodIsNamed(t *testing.T) {
 	_, c := lockServer(t, freeNodePorts(t, 1)[0], "GRACE=200")
-	eventually(t, "the daemon listens", time.Minute, func() bool { // --wait 0 does not outlast a slow start
+	eventually(t, "the daemon listens", realtime.Hang, func() bool { // --wait 0 does not outlast a slow start
 		conn, err := net.Dial("tcp", c["TICKETING_ADDR"])
 		if err != nil {
 			return false

@@ -7,9 +7,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/settings"
 )
@@ -44,7 +44,7 @@ func wantResponse(t *testing.T, status int, says, method, address, path, body st
 // awaitReadiness waits until the node's /readyz has the text, and returns all of it.
 func awaitReadiness(t *testing.T, at daemon.Ports, says string) (text string) {
 	t.Helper()
-	eventually(t, "/readyz says "+says, time.Minute, func() bool {
+	eventually(t, "/readyz says "+says, realtime.Hang, func() bool {
 		_, text = call(t, http.MethodGet, daemon.Loopback(at.Admin), "/readyz", "")
 		return strings.Contains(text, says)
 	})

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/client/faulty"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // A key whose token cannot be printed is given back: nobody else could.
@@ -66,7 +67,7 @@ func TestInterrupt(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	defer time.AfterFunc(20*time.Second, func() { cmd.Process.Kill() }).Stop()
+	defer time.AfterFunc(realtime.Hang, func() { cmd.Process.Kill() }).Stop()
 	asks := bufio.NewReader(says)
 	if line, err := asks.ReadString('\n'); err != nil || !strings.Contains(line, "held by web") {
 		t.Fatalf("%q, %v", line, err)
@@ -88,7 +89,7 @@ func TestInterrupt(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	defer time.AfterFunc(20*time.Second, func() { cmd.Process.Kill() }).Stop()
+	defer time.AfterFunc(realtime.Hang, func() { cmd.Process.Kill() }).Stop()
 	file, err := os.OpenFile(endless, os.O_WRONLY, 0) // waits until it is being read
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/peers"
 	"github.com/ticketing-go/ticketing/settings/authority"
 )
@@ -47,7 +48,7 @@ func startPod(t *testing.T) *pod {
 		t.Fatal(err)
 	}
 	t.Cleanup(node.Kill)
-	eventually(t, "the node is ready", time.Minute, func() bool { return p.get(p.ports.Admin, "/readyz", gateAdminToken) == http.StatusOK })
+	eventually(t, "the node is ready", realtime.Hang, func() bool { return p.get(p.ports.Admin, "/readyz", gateAdminToken) == http.StatusOK })
 	return p
 }
 
@@ -130,7 +131,7 @@ func TestMetricsTokenIsReloaded(t *testing.T) {
 		t.Fatalf("the first token gets %d", status)
 	}
 	p.write("metrics-token", "the-next-metrics-token")
-	eventually(t, "the first token is rejected", time.Minute, func() bool { return scrape(podMetricsToken) == http.StatusUnauthorized })
+	eventually(t, "the first token is rejected", realtime.Hang, func() bool { return scrape(podMetricsToken) == http.StatusUnauthorized })
 	if status := scrape("the-next-metrics-token"); status != http.StatusOK {
 		t.Errorf("the next token gets %d", status)
 	}

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ticketing-go/ticketing/client/faulty"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // terminal is a pseudo-terminal from its user's side.
@@ -51,7 +52,7 @@ func onTerminal(t *testing.T, cmd *exec.Cmd) *terminal {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	if err := user.SetDeadline(time.Now().Add(30 * time.Second)); err != nil {
+	if err := user.SetDeadline(time.Now().Add(realtime.Hang)); err != nil {
 		t.Fatal(err)
 	}
 	return &terminal{T: t, user: user, pid: cmd.Process.Pid}
@@ -174,7 +175,7 @@ func (t *terminal) expectStop() {
 	t.Helper()
 	t.expect("pid ")
 	pid := t.expect(".")
-	eventually(t.T, "the command asks", 20*time.Second, func() bool {
+	eventually(t.T, "the command asks", realtime.Hang, func() bool {
 		stat, _ := os.ReadFile("/proc/" + pid + "/stat")
 		return strings.Contains(string(stat), ") T ")
 	})
@@ -196,7 +197,7 @@ func TestTerminalThatIsGone(t *testing.T) {
 	user := inShell(t, `set -m; trap "" HUP; "$0" "$@" & read a`, "sh", "-c", `echo "pid $$."; read b; touch "$0"`, file)
 	user.expectStop()
 	user.user.Close()
-	eventually(t, "the command goes on", 20*time.Second, func() bool { _, err := os.Stat(file); return err == nil })
+	eventually(t, "the command goes on", realtime.Hang, func() bool { _, err := os.Stat(file); return err == nil })
 }
 
 // A pager beside ticketing lock reads its keys while the command runs, also if that has asked for a password before.
@@ -233,12 +234,12 @@ func TestTerminalAfterCtrlZ(t *testing.T) {
 // Ctrl-C ends a shell script that takes a key again and again, whether the command has the terminal or not.
 func TestInterruptEndsALoop(t *testing.T) {
 	for _, options := range []string{"", "set -m; "} { // with -m the shell learns of it by how ticketing lock ends
-		for _, command := range []string{`echo "begins."; exec sleep 60`, `read a </dev/tty; echo "begins."; read b </dev/tty`} {
+		for _, command := range []string{`echo "begins."; exec sleep 600`, `read a </dev/tty; echo "begins."; read b </dev/tty`} {
 			user := inShell(t, options+`while :; do "$0" "$@"; done`, "sh", "-c", command)
 			user.types("one\n")
 			user.expect("begins.")
 			user.types("\x03")
-			eventually(t, "the end of the script", 20*time.Second, func() bool { return !runs(user.pid) })
+			eventually(t, "the end of the script", realtime.Hang, func() bool { return !runs(user.pid) })
 		}
 	}
 }
@@ -267,6 +268,9 @@ func TestTerminalWithinAnotherLock(t *testing.T) {
 
 // In the background of a shell that runs under a lock, a lock goes on while its command waits for the terminal.
 func TestTerminalWithinAnotherLockInTheBackground(t *testing.T) {
+	if testing.Short() {
+		t.Skip("each renewal races a real lease")
+	}
 	user := inShellWith(t, server(t, "places on"), `"$0" lock outer -- sh -c 'set -m
 		env TICKETING_CLIENT_TOKEN="$1" "$0" lock inner --wait 0 --work 1 -- sh -c "echo pid \$\$.; read b; echo command \$b." &
 		read a; echo "shell $a."; fg' "$0" "$4"`, secret)
@@ -299,14 +303,14 @@ func TestTerminalThatTheShellHasTakenBack(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the end of the lock", 20*time.Second, func() bool { return !runs(lock) })
+	eventually(t, "the end of the lock", realtime.Hang, func() bool { return !runs(lock) })
 	user.types("two\n")
 	user.expect("shell two.")
 }
 
 // The terminal comes back from a job of a command that was killed with it.
 func TestTerminalComesBackFromAJob(t *testing.T) {
-	user := inShell(t, `"$0" lock k --wait 0 --work 1 --lease 3 -- sh -c 'trap "" TERM; set -m; sleep 60; sleep 60'; echo "code $?."; read a; echo "read $a."`)
+	user := inShell(t, `"$0" lock k --wait 0 --work 1 --lease 3 -- sh -c 'trap "" TERM; set -m; sleep 600; sleep 600'; echo "code $?."; read a; echo "read $a."`)
 	user.expect("code " + strconv.Itoa(exitLost) + ".")
 	user.types("one\n")
 	user.expect("read one.")

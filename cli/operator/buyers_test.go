@@ -15,6 +15,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/admin/answer"
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 const (
@@ -68,7 +69,7 @@ func (s *sale) run(command string, code int, want ...string) string {
 // request calls the client API, and looks for a text in the response. It retries through an election.
 func (s *sale) request(method, id, body, want string) {
 	s.t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; <-time.After(20 * time.Millisecond) {
+	for deadline := time.Now().Add(realtime.Hang); ; <-time.After(20 * time.Millisecond) {
 		r, err := http.NewRequestWithContext(s.t.Context(), method, "http://"+s.api+"/v1/reservations/"+url.PathEscape(id), strings.NewReader(body))
 		if err != nil {
 			s.t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/bench/frames"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // startCluster starts three members whose admin pages are where CLUSTER says. It returns that list.
@@ -39,7 +40,7 @@ func TestAnOperatorOfACluster(t *testing.T) {
 	for leader == nil { // it may be late to say so
 		leader = f.Leader()
 	}
-	c, err := frames.Open(leader.Addr, "", []byte(f.Token), 20*time.Second)
+	c, err := frames.Open(leader.Addr, "", []byte(f.Token), realtime.Hang)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,12 +50,12 @@ func TestAnOperatorOfACluster(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got, err := c.Next(20 * time.Second); err != nil || got.Token != 1 {
+	if got, err := c.Next(realtime.Hang); err != nil || got.Token != 1 {
 		t.Fatalf("%+v, %v; want token 1", got, err)
 	}
 	for _, n := range f.Members {
 		env := console{"ADMIN_BIND": n.Admin}
-		for end := time.Now().Add(20 * time.Second); !strings.Contains(env.must(t, "", "top", exitGood), "waiting: 1, keys held: 1"); <-time.After(20 * time.Millisecond) {
+		for end := time.Now().Add(realtime.Hang); !strings.Contains(env.must(t, "", "top", exitGood), "waiting: 1, keys held: 1"); <-time.After(20 * time.Millisecond) {
 			if time.Now().After(end) {
 				t.Fatalf("top at slot %d does not show who waits", n.Slot)
 			}

@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/fleet"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // eventually repeats a command until it succeeds, because a loaded machine can outlast the command's own retries.
 func (s *sale) eventually(command, want string) {
 	s.t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; <-time.After(50 * time.Millisecond) {
+	for deadline := time.Now().Add(realtime.Hang); ; <-time.After(50 * time.Millisecond) {
 		code, out, errs := s.env.ask("", strings.Fields(command)...)
 		if code == exitGood && strings.Contains(strings.Join(strings.Fields(out), " "), want) {
 			return

@@ -20,6 +20,7 @@ import (
 	"github.com/ticketing-go/ticketing/admin/answer"
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/frames"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // console is a command line with an environment of its own.
@@ -85,12 +86,12 @@ func startDaemon(t *testing.T) (env console, addr string) {
 // hold takes seat-4711 as checkout, and leaves.
 func hold(t *testing.T, addr string) {
 	t.Helper()
-	c, err := frames.Open(addr, "", []byte("the-first-client-token"), 5*time.Second)
+	c, err := frames.Open(addr, "", []byte("the-first-client-token"), realtime.Hang)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if token, err := c.AcquireKey([]byte("seat-4711"), 200, 5*time.Second); err != nil || token != 1 {
+	if token, err := c.AcquireKey([]byte("seat-4711"), 200, realtime.Hang); err != nil || token != 1 {
 		t.Fatalf("token %d, %v; want 1", token, err)
 	}
 }
@@ -118,15 +119,15 @@ func TestAStuckKeyIsFreed(t *testing.T) {
 	env, addr := startDaemon(t)
 	env.must(t, "", "keys", exitGood, "no active keys")
 	hold(t, addr)
-	second, err := frames.Open(addr, "", []byte("the-second-client-token"), 5*time.Second)
+	second, err := frames.Open(addr, "", []byte("the-second-client-token"), realtime.Hang)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer second.Close()
-	if _, err := second.Write(frames.AppendAcquire(nil, 60, 60, 7, []byte("seat-4711"))); err != nil {
+	if _, err := second.Write(frames.AppendAcquire(nil, 200, 200, 7, []byte("seat-4711"))); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(20 * time.Second); !strings.Contains(env.must(t, "", "keys", exitGood), "        1  "); <-time.After(20 * time.Millisecond) {
+	for deadline := time.Now().Add(realtime.Hang); !strings.Contains(env.must(t, "", "keys", exitGood), "        1  "); <-time.After(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("nobody waits")
 		}
@@ -141,7 +142,7 @@ func TestAStuckKeyIsFreed(t *testing.T) {
 	env.must(t, "seat-4712\n", force4711, exitBad, "nothing was changed")
 	env.must(t, "", force4711, exitBad, "nothing was changed")
 	env.must(t, "seat-4711\n", force4711, exitGood, "held by checkout (disconnected)", "released: seat-4711, token 1")
-	if got, err := second.Next(5 * time.Second); err != nil || got.Op != frames.Granted || got.Token != 2 {
+	if got, err := second.Next(realtime.Hang); err != nil || got.Op != frames.Granted || got.Token != 2 {
 		t.Errorf("who waited gets %+v, %v; want token 2", got, err)
 	}
 	env.must(t, "", force4711+" --yes --token 1", exitBad, "nothing was changed")
@@ -150,7 +151,7 @@ func TestAStuckKeyIsFreed(t *testing.T) {
 	if err := json.Unmarshal([]byte(env.must(t, "", "key seat-4711 --json", exitGood)), &k); err != nil || k.Holder != "resale" || k.Token != 2 {
 		t.Errorf("key --json: %+v, %v", k, err)
 	}
-	for deadline := time.Now().Add(20 * time.Second); !strings.Contains(env.must(t, "", "audit --key seat-4711 "+env["AUDIT_DIR"], exitGood), "forced"); <-time.After(100 * time.Millisecond) {
+	for deadline := time.Now().Add(realtime.Hang); !strings.Contains(env.must(t, "", "audit --key seat-4711 "+env["AUDIT_DIR"], exitGood), "forced"); <-time.After(100 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("the audit does not tell of the release by force")
 		}
@@ -160,7 +161,7 @@ func TestAStuckKeyIsFreed(t *testing.T) {
 
 	env.must(t, "", "keys --json --sort held --limit 5 --prefix seat", exitGood, `"key": "seat-4711"`)
 	for _, key := range []string{".", "..", "a/../b", "%2E", "?key=x", "release"} {
-		token, err := second.AcquireKey([]byte(key), 200, 5*time.Second)
+		token, err := second.AcquireKey([]byte(key), 200, realtime.Hang)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -242,7 +243,7 @@ func TestWatch(t *testing.T) {
 	env, addr := startDaemon(t)
 	env["TICKETING_ADMIN_TOKEN"] = "the-admin-token-of-it"
 	hold(t, addr)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), realtime.Hang)
 	defer cancel()
 	out, in := io.Pipe()
 	watched := make(chan int, 1) // its exit code
@@ -275,7 +276,7 @@ func TestAWatchGoesOn(t *testing.T) {
 	streams <- "event: snapshot\ndata: {\"number\":1,\"keys\":[{\"key\":\"a\",\"state\":\"held\"}]}\n\nevent: change\ndata: {\"number\":2,\"keys\":[{\"key\":\"b\",\"state\":\"held\"}]}\n\n"
 	streams <- ""
 	streams <- "event: snapshot\ndata: {\"number\":3,\"keys\":[{\"key\":\"b\",\"state\":\"held\"}]}\n\n"
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), realtime.Hang)
 	defer cancel()
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/watch" {

@@ -24,6 +24,7 @@ import (
 	"github.com/ticketing-go/ticketing/internal/gate"
 	"github.com/ticketing-go/ticketing/internal/gate/calendar"
 	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 func noError(t *testing.T, err error) {
@@ -433,7 +434,7 @@ func TestTheCheckAsksTheGate(t *testing.T) {
 	want(ask(first, 0, v.metrics), "follows another text")
 
 	rejected := save("rock,/product/rock/")
-	for end := time.Now().Add(time.Minute); !strings.Contains(ask(rejected, gatePoll, v.metrics), "has rejected its file"); {
+	for end := time.Now().Add(realtime.Hang); !strings.Contains(ask(rejected, gatePoll, v.metrics), "has rejected its file"); {
 		if len(rejected.Problems) == 0 || time.Now().After(end) {
 			t.Fatalf("the gate has rejected the file, but the check finds %+v", rejected.findings)
 		}

@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 func TestBackupExitCodes(t *testing.T) {
@@ -40,7 +42,7 @@ func TestSignalEndsABackupAndLeavesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	poll := time.Tick(time.Millisecond)
-	for deadline := time.Now().Add(time.Minute); isEmpty() && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(realtime.Hang); isEmpty() && time.Now().Before(deadline); {
 		<-poll
 	}
 	err = errors.Join(cmd.Process.Signal(syscall.SIGTERM), cmd.Wait())
@@ -65,7 +67,7 @@ func TestSignalEndsARecoveryAndLeavesNothing(t *testing.T) {
 			return found
 		}
 		poll := time.Tick(time.Millisecond)
-		for deadline := time.Now().Add(time.Minute); unpacked() == nil && time.Now().Before(deadline); {
+		for deadline := time.Now().Add(realtime.Hang); unpacked() == nil && time.Now().Before(deadline); {
 			<-poll
 		}
 		err = errors.Join(cmd.Process.Signal(signal), cmd.Wait())

@@ -5,6 +5,8 @@ import (
 	"runtime/debug"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 func TestGCPercent(t *testing.T) {
@@ -21,7 +23,7 @@ func TestCollectorFollowsTheHeapUnlessGOGCIsSet(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(limit))
 	awaitPercent := func(want int) {
 		t.Helper()
-		for deadline := time.Now().Add(time.Minute); currentGCPercent() != want; runtime.GC() {
+		for deadline := time.Now().Add(realtime.Hang); currentGCPercent() != want; runtime.GC() {
 			if time.Now().After(deadline) {
 				t.Fatalf("GOGC is %d, want %d", currentGCPercent(), want)
 			}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/late"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/internal/testkit/testenv"
 )
 
@@ -31,7 +32,7 @@ func TestMain(m *testing.M) {
 // daemon is the command with a clean environment. It is killed after a minute, or with the test: whoever waits for it waits
 // no longer.
 func daemon(t *testing.T, environ []string, args ...string) *exec.Cmd {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), realtime.Hang)
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, os.Args[0], args...)
 	// A process that was built with the race detector sleeps for a second before it exits unless told not to.
@@ -146,7 +147,7 @@ func TestSignals(t *testing.T) {
 		t.Cleanup(late.Include(d.Process.Pid))
 		begin := time.Now()
 		d.signal(t, sig)
-		if err := d.Wait(); err != nil || !late.Kept(begin, time.Since(begin), 5*time.Second) {
+		if err := d.Wait(); err != nil || !late.Kept(begin, time.Since(begin), realtime.Limit(5*time.Second)) {
 			t.Errorf("%v: %v after %v; want exit code 0 within 5 s", sig, err, time.Since(begin))
 		}
 	}

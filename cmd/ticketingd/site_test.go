@@ -14,6 +14,7 @@ import (
 	"time"
 
 	processes "github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/settings"
 )
 
@@ -99,7 +100,7 @@ func (s *site) awaitReady(nodes ...int) { s.await("/readyz", nodes) }
 
 func (s *site) await(route string, nodes []int) {
 	s.t.Helper()
-	deadline := time.After(time.Minute)
+	deadline := time.After(realtime.Hang)
 	for _, node := range nodes {
 		for !s.passes(node, route) {
 			select {
