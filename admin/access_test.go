@@ -13,6 +13,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // Who may read and change, from this machine and from another (docs/ADMIN.md).
@@ -71,7 +73,9 @@ func (a *answered) Write(b []byte) (int, error) { return len(b), nil }
 func (a *answered) WriteHeader(status int)      { a.status = status }
 
 // After ten wrong tokens a minute an address has to wait, even with the right one if that is short; others do not.
-func TestWrongAdminTokensAreHeldBack(t *testing.T) {
+func TestWrongAdminTokensAreHeldBack(t *testing.T) { synctest.Test(t, wrongAdminTokensAreHeldBack) }
+
+func wrongAdminTokensAreHeldBack(t *testing.T) {
 	const adminToken = "fifteen letters"
 	a, at := newAccess([]byte(adminToken), nil), &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}
 	try := func(from, token string) int {
@@ -173,7 +177,7 @@ func TestARequestWithoutItsBody(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(readTime - time.Second))
+	_ = c.SetDeadline(time.Now().Add(realtime.Limit(readTime - time.Second)))
 	_, _ = io.WriteString(c, "GET /healthz HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\n") // the deadline tells
 	if resp, err := http.ReadResponse(bufio.NewReader(c), nil); err != nil || resp.StatusCode != http.StatusOK {
 		t.Errorf("%+v, %v", resp, err)

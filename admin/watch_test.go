@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/admin/answer"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
@@ -28,7 +29,7 @@ type watcher struct {
 
 func watchKeys(t *testing.T, url string) *watcher {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), realtime.Hang)
 	t.Cleanup(cancel)
 	req, err := http.NewRequestWithContext(ctx, "GET", url, nil)
 	if err != nil {
@@ -176,7 +177,7 @@ func TestSlowWatchers(t *testing.T) {
 		}
 		defer c.Close()
 		fmt.Fprint(c, "GET /watch HTTP/1.1\r\nHost: localhost\r\n\r\n")
-		_ = c.SetReadDeadline(time.Now().Add(10 * time.Second))
+		_ = c.SetReadDeadline(time.Now().Add(realtime.Hang))
 		status, err := bufio.NewReaderSize(c, 16).ReadString('\n')
 		if err != nil {
 			t.Fatal(err)
@@ -216,7 +217,7 @@ func TestNobodyWatches(t *testing.T) {
 		cancel()
 		resp.Body.Close()
 		tick := time.NewTicker(5 * time.Millisecond)
-		for end := time.Now().Add(20 * time.Second); noted() && time.Now().Before(end); {
+		for end := time.Now().Add(realtime.Hang); noted() && time.Now().Before(end); {
 			<-tick.C
 		}
 		tick.Stop()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // grantAll is a server that grants and releases whatever it is asked, and allocates nothing for it.
@@ -87,7 +88,7 @@ func openQuietly(tb testing.TB, addr string, opts ...Option) *Broker {
 func TestAllocations(t *testing.T) {
 	b := openQuietly(t, grantAll(t))
 	pair := func() {
-		ticket, err := b.Acquire(background, "seat-12", Wait(5*time.Second), Lease(30*time.Second), Work(time.Second))
+		ticket, err := b.Acquire(background, "seat-12", Wait(realtime.Hang), Lease(250*time.Second), Work(time.Second))
 		if err != nil {
 			t.Fatal(err)
 		}

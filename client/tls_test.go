@@ -14,6 +14,7 @@ import (
 	"github.com/lni/goutils/leaktest"
 
 	"github.com/ticketing-go/ticketing/client/faulty"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/settings/authority"
 )
 
@@ -59,7 +60,7 @@ func TestTLS(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			ctx, cancel := context.WithTimeout(background, 5*time.Second)
+			ctx, cancel := context.WithTimeout(background, realtime.Hang)
 			defer cancel()
 			if !c.good {
 				if ctx, cancel = context.WithTimeout(background, 200*time.Millisecond); b.WaitReady(ctx) == nil {

@@ -7,7 +7,8 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // onUnverified is called when a server's certificate is rejected.
@@ -28,7 +29,7 @@ func TestEveryModeOfTrustRejectsAnotherServer(t *testing.T) {
 		"another name": {strings.Replace(addr, "127.0.0.1", "localhost", 1), own},
 	} {
 		t.Run(name, func(t *testing.T) {
-			ctx, reject := context.WithTimeout(t.Context(), time.Minute)
+			ctx, reject := context.WithTimeout(t.Context(), realtime.Hang)
 			defer reject()
 			b, err := Open(c.addr, TLS(c.mode), Observe(onUnverified(reject)), Logger(slog.New(slog.DiscardHandler)))
 			if err != nil {

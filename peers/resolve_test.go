@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/internal/testkit/testdns"
 )
 
@@ -38,11 +39,11 @@ func TestALostAnswerOfANameServer(t *testing.T) {
 	defer func() { cancel(); <-first }()
 	select {
 	case <-lost:
-	case <-time.After(30 * time.Second):
+	case <-time.After(realtime.Hang):
 		t.Fatal("the name server was not asked four times")
 	}
 	began := time.Now()
-	later, done := context.WithTimeout(t.Context(), 4*time.Second) // Go asks again after 5 s
+	later, done := context.WithTimeout(t.Context(), realtime.Limit(4*time.Second)) // Go asks again after 5 s
 	defer done()
 	conn, err := tcp{}.Dial(later, address)
 	if err != nil {

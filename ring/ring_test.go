@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 func TestValuesComeOutInTheOrderTheyWentIn(t *testing.T) {
@@ -85,7 +87,7 @@ func TestNoWakeUpIsLost(t *testing.T) {
 			}
 		}
 	}()
-	const limit = 30 * time.Second // of one sleep
+	const limit = realtime.Hang // of one sleep
 	late := time.NewTimer(limit)
 	for want := 0; want < values; {
 		s := r.Next()

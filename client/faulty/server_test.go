@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/lni/goutils/leaktest"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 const acquire = "A\x05\x1e\x00\x00\x00\x00\x00\x00\x00\x4dseat-12\n"
@@ -39,7 +41,7 @@ func play(t *testing.T, script, send string) (got string, seen []Event) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(5 * time.Second))
+	c.SetDeadline(time.Now().Add(realtime.Hang))
 	challenge := make([]byte, len("sha256 AAAAAAAA\n"))
 	if _, err := io.ReadFull(c, challenge); err != nil {
 		t.Fatal(err)
