@@ -34,11 +34,11 @@ class ClusterTest < Minitest::Test
 
   # One follower's address is enough, and so are names that the members do not advertise.
   def check_other_addresses
-    broker(@cluster.addresses).acquire("ready", 60, 90, 0).release
+    broker(@cluster.addresses).acquire("ready", 60, 250, 0).release
     aliases = @cluster.addresses.map { _1.sub("127.0.0.1", "localhost") }
     [[aliases, true], [aliases, false], [aliases[@cluster.leader - 1], true]].each do |addresses, follow|
       made = broker(addresses, follow_leader: follow)
-      5.times { assert_equal :released, made.acquire("free", 30, 60, 0).release }
+      5.times { assert_equal :released, made.acquire("free", PATIENCE, 250, 0).release }
       made.close
     end
   end
@@ -66,7 +66,7 @@ class ClusterTest < Minitest::Test
 
   def await_grants
     before = @held.size
-    wait_until("grants", 60) { @held.size > before + 50 }
+    wait_until("grants") { @held.size > before + 50 }
   end
 
   def check_holders

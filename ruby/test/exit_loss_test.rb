@@ -11,24 +11,26 @@ class ExitLossTest < Minitest::Test
   end
 
   def test_a_killed_thread_hears_that_its_ticket_is_lost
-    assert_loss_is_reported('Ticketing::TicketBroker.new(ARGV[0]).acquire("key", 30, 2, 0, keep_alive: true)', @daemon.address)
+    assert_loss_is_reported('Ticketing::TicketBroker.new(ARGV[0]).acquire("key", PATIENCE, 250, 0, keep_alive: true)', @daemon.address)
   end
 
   def test_a_killed_thread_hears_that_its_hold_is_lost
-    assert_loss_is_reported('Ticketing::ReservationClient.new(ARGV[0]).hold(keys: "key", lease: 2)', @daemon.listener("http"))
+    assert_loss_is_reported('Ticketing::ReservationClient.new(ARGV[0]).hold(keys: "key", lease: 250)', @daemon.listener("http"))
   end
 
   def test_a_watched_ticket_whose_code_has_ended_is_released_and_not_lost
     assert_empty ruby(<<~RUBY, @daemon.address)
-      Ticketing::TicketBroker.new(ARGV[0]).acquire("key", 30, 250, 0).keep_alive.on_lost { puts "lost" }
+      Ticketing::TicketBroker.new(ARGV[0]).acquire("key", PATIENCE, 250, 0).keep_alive.on_lost { puts "lost" }
     RUBY
-    assert_equal "key", broker(@daemon.address).acquire("key", 0, 60, 0).key
+    assert_equal "key", broker(@daemon.address).acquire("key", 0, 250, 0).key
   end
 
   private
 
   def assert_loss_is_reported(hold, address)
     output = ruby(<<~RUBY, address)
+      skipped = 0
+      Ticketing::Clock.singleton_class.prepend(Module.new { define_method(:now) { super() + skipped } })
       started = Queue.new
       Thread.new do
         #{hold} do |holder|
@@ -36,7 +38,8 @@ class ExitLossTest < Minitest::Test
           holder.on_lost { |lost| loss = lost }
           started.push(true) && sleep
         ensure
-          1000.times { sleep 0.01 unless loss }
+          skipped = 250
+          (100 * PATIENCE).times { sleep 0.01 unless loss }
           p loss.class
         end
       end

@@ -10,9 +10,9 @@ class ExitTest < Minitest::Test
   # Asks for a key without waiting, on a broker of its own.
   PRELUDE = <<~RUBY
     $stdout.sync = true
-    broker = Ticketing::TicketBroker.new(ARGV[0]).wait_ready(30)
+    broker = Ticketing::TicketBroker.new(ARGV[0]).wait_ready(PATIENCE)
     def state(key)
-      Ticketing::TicketBroker.new(ARGV[0]).acquire(key, 0, 60, 0) { "free" }
+      Ticketing::TicketBroker.new(ARGV[0]).acquire(key, 0, 250, 0) { "free" }
     rescue Ticketing::Timeout
       "held"
     end
@@ -26,7 +26,7 @@ class ExitTest < Minitest::Test
 
   def assert_free(*keys)
     made = broker(@daemon.address)
-    keys.each { |key| assert_equal key, made.acquire(key, 0, 60, 0).key }
+    keys.each { |key| assert_equal key, made.acquire(key, 0, 250, 0).key }
   end
 
   def test_handlers_of_any_age_find_the_keys_held_and_the_broker_open
@@ -40,11 +40,11 @@ class ExitTest < Minitest::Test
         job.join
       end
       job = Thread.new do
-        broker.acquire("block", 30, 250, 0) { inside.push(true) && go_on.pop }
-        puts broker.acquire("next", 30, 250, 0).key
+        broker.acquire("block", PATIENCE, 250, 0) { inside.push(true) && go_on.pop }
+        puts broker.acquire("next", PATIENCE, 250, 0).key
       end
       inside.pop
-      broker.acquire("ticket", 30, 250, 0)
+      broker.acquire("ticket", PATIENCE, 250, 0)
       at_exit { puts state("ticket") }
     RUBY
     assert_free "block", "next", "ticket"
@@ -52,7 +52,7 @@ class ExitTest < Minitest::Test
 
   def test_a_ticket_stays_held_while_a_killed_thread_runs
     assert_equal "held\n", program(<<~RUBY)
-      ticket = broker.acquire("key", 30, 250, 0)
+      ticket = broker.acquire("key", PATIENCE, 250, 0)
       started = Queue.new
       Thread.new do
         started.push(true) && sleep
@@ -68,10 +68,10 @@ class ExitTest < Minitest::Test
 
   def test_a_child_releases_its_own_keys_only
     assert_equal "held\nfree\nheld\n", program(<<~RUBY)
-      broker.acquire("parent", 30, 250, 0)
+      broker.acquire("parent", PATIENCE, 250, 0)
       child = fork do
         at_exit { puts state("child") }
-        broker.acquire("child", 30, 250, 0)
+        broker.acquire("child", PATIENCE, 250, 0)
       end
       Process.wait(child)
       puts state("child"), state("parent")
@@ -81,7 +81,7 @@ class ExitTest < Minitest::Test
 
   def test_a_connection_that_is_made_during_the_exit_carries_the_release
     server = keep(Programs::Faulty.new(places: true)).say("on release x3: cut")
-    program('broker.acquire("key", 30, 250, 0)', server.address)
+    program('broker.acquire("key", PATIENCE, 250, 0)', server.address)
     assert_equal "key", server.event("release", 4)["key"]
   end
 
@@ -101,11 +101,11 @@ class ExitTest < Minitest::Test
           super
         end
       end
-      broker = Ticketing::TicketBroker.new(ARGV[0], logger: Hooks, middlewares: [Hooks]).wait_ready(30)
+      broker = Ticketing::TicketBroker.new(ARGV[0], logger: Hooks, middlewares: [Hooks]).wait_ready(PATIENCE)
       exchange = broker.instance_variable_get(:@exchange)
       exchange.warn("for a link's thread to log")
       exchange.members.links.each(&:ring)
-      STARTED.each_value { |threads| p !threads.pop.kill.join(10).nil? }
+      STARTED.each_value { |threads| p !threads.pop.kill.join(PATIENCE).nil? }
       $stdout.flush
       exit!(0) # a failure must not hang
     RUBY
@@ -113,7 +113,7 @@ class ExitTest < Minitest::Test
 
   def test_a_link_that_the_exit_finds_in_a_middleware_carries_the_release
     program(<<~RUBY)
-      broker.acquire("key", 30, 250, 0)
+      broker.acquire("key", PATIENCE, 250, 0)
       exchange = broker.instance_variable_get(:@exchange)
       Thread.pass until exchange.members.sessions.size == 2
       INSIDE = Queue.new
@@ -130,7 +130,7 @@ class ExitTest < Minitest::Test
 
   def test_a_program_that_kills_every_thread_keeps_its_keys_and_can_end
     assert_equal "held\n", program(<<~RUBY)
-      broker.acquire("key", 30, 250, 0)
+      broker.acquire("key", PATIENCE, 250, 0)
       (Thread.list - [Thread.current]).each { |thread| thread.kill.join }
       puts state("key")
     RUBY
@@ -152,7 +152,7 @@ class ExitTest < Minitest::Test
 
   def test_closed_brokers_are_collected
     assert_operator program(<<~RUBY).to_i, :<, 10
-      30.times { Ticketing::TicketBroker.new(ARGV[0]).tap { |made| made.acquire("key", 30, 60, 0) }.close }
+      30.times { Ticketing::TicketBroker.new(ARGV[0]).tap { |made| made.acquire("key", PATIENCE, 250, 0) }.close }
       GC.start
       puts ObjectSpace.each_object(Ticketing::Exchange).count
     RUBY

@@ -67,10 +67,10 @@ module Fencing
       waiter = nil
       @seats.transaction do
         guard(holder(2, %w[m]))
-        assert elsewhere { guard(holder(3, keys - %w[m])) }.join(30)
+        assert elsewhere { guard(holder(3, keys - %w[m])) }.join(PATIENCE)
         waiter = elsewhere { guard(holder(4, keys.reverse)) }
         wait_until("the first two keys are locked") { locked?("B") && locked?("a") }
-        assert elsewhere { guard(holder(3, %w[z é])) }.join(30)
+        assert elsewhere { guard(holder(3, %w[z é])) }.join(PATIENCE)
       end
       waiter.join
     end

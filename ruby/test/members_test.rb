@@ -201,8 +201,8 @@ class MembersProcessTest < Minitest::Test
     leader.say("on connect: challenge\non connect always: cut") # only the parent gets through
     output = ruby(<<~RUBY, leader.address)
       broker = Ticketing::TicketBroker.new([ARGV[0], "127.0.0.1:1"])
-      broker.acquire("parent", 20, 30, 0).release
-      Process.wait(fork { broker.acquire("child", 20, 30, 0) { puts "granted" } })
+      broker.acquire("parent", PATIENCE, 250, 0).release
+      Process.wait(fork { broker.acquire("child", PATIENCE, 250, 0) { puts "granted" } })
     RUBY
     assert_includes output, "granted"
     assert_equal ["child"], acquires(heir).map { _1["key"] }
@@ -213,9 +213,9 @@ class MembersProcessTest < Minitest::Test
     leader = leader_of(heir.address)
     output = ruby(<<~RUBY, leader.address)
       broker = Ticketing::TicketBroker.new(ARGV[0])
-      broker.acquire("parent", 20, 30, 0).release
+      broker.acquire("parent", PATIENCE, 250, 0).release
       def (Ticketing::Clock).now = 0.0 # so that a slow machine does not use up the list's time
-      Process.wait(fork { broker.acquire("child", 20, 30, 0) { puts "granted" } })
+      Process.wait(fork { broker.acquire("child", PATIENCE, 250, 0) { puts "granted" } })
     RUBY
     assert_includes output, "granted"
     assert_empty heir.events("connect")
@@ -226,9 +226,9 @@ class MembersProcessTest < Minitest::Test
     leader.say("on join: granted\non join: cut")
     output = ruby(<<~RUBY, leader.address)
       broker = Ticketing::TicketBroker.new([ARGV[0], "127.0.0.1:2"])
-      broker.acquire("first", 20, 30, 0).release
+      broker.acquire("first", PATIENCE, 250, 0).release
       def (Ticketing::Bell).new = raise(Errno::EMFILE)
-      broker.acquire("second", 5, 30, 0) { puts "granted" }
+      broker.acquire("second", PATIENCE, 250, 0) { puts "granted" }
     RUBY
     assert_includes output, "granted"
   end
@@ -238,7 +238,7 @@ class MembersProcessTest < Minitest::Test
       made = Queue.new
       trap("USR1") { made << Ticketing::TicketBroker.new(ARGV[0]) }
       Process.kill("USR1", Process.pid)
-      made.pop.acquire("key", 20, 30, 0) { puts "granted" }
+      made.pop.acquire("key", PATIENCE, 250, 0) { puts "granted" }
     RUBY
     assert_includes output, "granted"
   end

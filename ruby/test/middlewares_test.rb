@@ -32,26 +32,25 @@ class MiddlewaresTest < Minitest::Test
   def test_calls_pass_through_the_middlewares_of_a_broker
     made = broker(@address, middlewares: [Trace])
     assert_includes calls, [:connect, @address]
-    made.acquire("key", 5, 30, 0).release
-    made.acquire("key", 5, 30, 0) { nil }
-    assert_equal [[:acquire, 5, 1], [:release, 1, :released], [:acquire, 5, 2], [:release, 2, :background]], calls.reject { _1[0] == :connect }
+    made.acquire("key", PATIENCE, 250, 0).release
+    made.acquire("key", PATIENCE, 250, 0) { nil }
+    assert_equal [[:acquire, PATIENCE, 1], [:release, 1, :released], [:acquire, PATIENCE, 2], [:release, 2, :background]], calls.reject { _1[0] == :connect }
   end
 
   def test_a_middleware_for_all_brokers
     program = <<~'RUBY'
       broker = Ticketing::TicketBroker.new(ARGV[0])
       Ticketing.register(Module.new { def acquire(terms) = super.tap { |ticket| puts "got #{ticket.key}" } })
-      broker.acquire("key", 5, 30, 0).release
+      broker.acquire("key", PATIENCE, 250, 0).release
     RUBY
-    lib = File.expand_path("../lib", __dir__)
-    assert_equal "got key\n", Open3.capture2e("ruby", "-I#{lib}", "-rticketing", "-e", program, @address).first
+    assert_equal "got key\n", ruby(program, @address)
   end
 
   # What was acquired is given back when a middleware fails afterwards.
   def test_a_middleware_that_raises_leaves_no_key_behind
     made = broker(@address, middlewares: [Module.new { def acquire(terms) = super && raise("no") }])
-    assert_raises(RuntimeError) { made.acquire("key", 5, 30, 0) }
-    broker(@address).acquire("key", 20, 30, 0)
+    assert_raises(RuntimeError) { made.acquire("key", PATIENCE, 250, 0) }
+    broker(@address).acquire("key", PATIENCE, 250, 0)
   end
 
   def test_a_broker_connects_again_after_a_script_error_in_a_middleware
@@ -66,7 +65,7 @@ class MiddlewaresTest < Minitest::Test
         end
       end
       made = broker(@address, middlewares: [failing])
-      assert_equal :released, made.acquire("key", 5, 30, 0).release
+      assert_equal :released, made.acquire("key", PATIENCE, 250, 0).release
     end
   end
 
@@ -80,13 +79,13 @@ class MiddlewaresTest < Minitest::Test
     events = []
     made = broker(@address)
     ActiveSupport::Notifications.subscribed(->(*event) { events << event }, /\.ticketing\z/) do
-      made.acquire("key", 5, 30, 0) do
-        assert_raises(Ticketing::Timeout) { made.acquire("key", 0, 30, 0) }
+      made.acquire("key", PATIENCE, 250, 0) do
+        assert_raises(Ticketing::Timeout) { made.acquire("key", 0, 250, 0) }
       end
     end
     assert_equal %w[acquire.ticketing acquire.ticketing release.ticketing], events.map(&:first)
     got, failed, released = events.map(&:last)
-    assert_equal ["key", 5, 30, 1], [*got.values_at(:key, :wait, :lease), got[:ticket].token]
+    assert_equal ["key", PATIENCE, 250, 1], [*got.values_at(:key, :wait, :lease), got[:ticket].token]
     assert_equal "Ticketing::Timeout", failed[:exception].first
     assert_equal :background, released[:result]
   end

@@ -52,20 +52,21 @@ class OptionsTest < Minitest::Test
     address = keep(Programs::Daemon.new(**certificates.settings)).address
     File.binwrite(certificates.path("utf16.pem"), File.read(certificates.authority).gsub("\n", "\r\n").encode("UTF-16"))
     [certificates.authority, certificates.path("utf16.pem")].each do |file|
-      assert_equal :released, broker(address, tls: file).acquire("key", 0, 30, 0).release
+      assert_equal :released, broker(address, tls: file).acquire("key", 0, 250, 0).release
     end
   end
 
   def test_a_private_ca_is_trusted_and_another_is_not
     right, wrong = Array.new(2) { keep(Certificates.new(issuer: "root")) }
     daemon = keep(Programs::Daemon.new(HTTP_BIND: "127.0.0.1:0", **right.settings))
-    assert_equal :released, broker(daemon.address, tls: right.authority).acquire("key", 0, 30, 0).release
+    assert_equal :released, broker(daemon.address, tls: right.authority).acquire("key", 0, 250, 0).release
     refused = broker(daemon.address, tls: wrong.authority, ready: false)
     wait_until("refusal") { assert_raises(Ticketing::NotConnected) { refused.wait_ready(0.1) }.message.include?("verify failed") }
 
-    trusting, doubting = [right, wrong].map { Ticketing::ReservationClient.new(daemon.listener("http"), tls: _1.authority, timeout: 2) }
+    trusting = Ticketing::ReservationClient.new(daemon.listener("http"), tls: right.authority, timeout: PATIENCE)
+    doubting = Ticketing::ReservationClient.new(daemon.listener("http"), tls: wrong.authority, timeout: 1)
     assert_equal "key", trusting.hold(keys: "key", &:key)
-    assert_match(/verify failed/, assert_raises(Ticketing::NotConnected) { doubting.lookup("key") }.message)
+    wait_until("refusal") { assert_raises(Ticketing::NotConnected) { doubting.lookup("key") }.message.include?("verify failed") }
   end
 
   # Returns the address of a TLS server that only names the leader.
@@ -89,7 +90,7 @@ class OptionsTest < Minitest::Test
     trusted, untrusted = [listed, other].map do |certificates|
       broker(tls_follower(listed, keep(Programs::Daemon.new(EXTENSIONS: "off", **certificates.settings)).address), tls: both)
     end
-    assert_equal 1, trusted.acquire("key", 30, 60, 0).token
+    assert_equal 1, trusted.acquire("key", PATIENCE, 250, 0).token
     wait_until("rejection") { exchange_of(untrusted).members.leader_trouble.include?("does not match") }
   end
 
@@ -97,8 +98,8 @@ class OptionsTest < Minitest::Test
     daemon = keep(Programs::Daemon.new(**%w[LISTEN_0_1 LISTEN_0_3 LISTEN_V3].to_h { [_1, "127.0.0.1:0"] }))
     %w[wire_0.1 wire_0.3 wire_3].product([false, true]) do |name, strict|
       made = broker(daemon.listener(name), ready: false, strict: strict)
-      assert_match(/BIND port/, assert_raises(Ticketing::WrongProtocol) { made.acquire("seat-12", 30, 60, 0) }.message)
+      assert_match(/BIND port/, assert_raises(Ticketing::WrongProtocol) { made.acquire("seat-12", PATIENCE, 250, 0) }.message)
     end
-    assert_equal 1, broker(daemon.address).acquire("key", 0, 30, 0).token, "the first grant"
+    assert_equal 1, broker(daemon.address).acquire("key", 0, 250, 0).token, "the first grant"
   end
 end

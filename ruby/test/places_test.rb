@@ -35,9 +35,9 @@ class PlacesTest < Minitest::Test
   def test_a_wait_goes_on_after_a_lost_connection_at_its_place
     address = keep(Programs::Daemon.new).address
     first, second = Array.new(2) { broker(address) }
-    ticket = first.acquire("seat", 0, 60, 0)
-    early = queue(second, "seat", 20, 30)
-    late = queue(first, "seat", 20, 30)
+    ticket = first.acquire("seat", 0, 250, 0)
+    early = queue(second, "seat", 250, 250)
+    late = queue(first, "seat", 250, 250)
     cut(second)
     ticket.release
     got = early.value
@@ -56,12 +56,12 @@ class PlacesTest < Minitest::Test
 
   def test_who_is_interrupted_leaves_the_queue
     made = start
-    ticket = made.acquire("seat", 0, 60, 0)
-    waiting = queue(made, "seat", 60, 60)
+    ticket = made.acquire("seat", 0, 250, 0)
+    waiting = queue(made, "seat", 250, 250)
     waiting.raise(Interrupt)
     assert_raises(Interrupt) { waiting.value }
     ticket.release
-    assert_equal "seat", made.acquire("seat", 20, 30, 0).key, "the lease of who left was 60 s"
+    assert_equal "seat", made.acquire("seat", PATIENCE, 250, 0).key, "the lease of who left was 250 s"
   end
 
   def test_a_lease_that_begins_anew_while_the_work_runs
@@ -112,15 +112,15 @@ class PlacesTest < Minitest::Test
   def test_a_queue_outlives_its_leader
     cluster = keep(Programs::Cluster.new)
     made = broker(cluster.addresses)
-    ticket = made.acquire("seat", 30, 120, 0)
+    ticket = made.acquire("seat", PATIENCE, 250, 0)
     order = Queue.new
     calls = Array.new(5) do |n|
-      queue(made, "seat", 120, 20).tap do |call|
+      queue(made, "seat", 250, 250).tap do |call|
         keep(Thread.new { call.value.then { |got| order << n && got.release } })
       end
     end
     cluster.kill_leader
-    made.acquire("other", 60, 30, 0) # another node leads
+    made.acquire("other", PATIENCE, 250, 0) # another node leads
     wait_until("return of the waiters") { cluster.waiters("seat") == 5 }
     assert_equal :released, ticket.release
     calls.each(&:value)

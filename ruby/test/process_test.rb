@@ -14,18 +14,18 @@ class ProcessTest < Minitest::Test
 
   def assert_free(keys)
     made = broker(@daemon.address)
-    keys.each { |key| assert_equal key, made.acquire(key, 20, 60, 0).key }
+    keys.each { |key| assert_equal key, made.acquire(key, PATIENCE, 250, 0).key }
   end
 
   def test_a_block_frees_its_key_before_a_hard_exit
-    program('("a".."j").each { |key| Process.wait(fork { broker.acquire(key, 30, 250, 0) { sleep 0.01 }; exit!(0) }) }')
+    program('("a".."j").each { |key| Process.wait(fork { broker.acquire(key, PATIENCE, 250, 0) { sleep 0.01 }; exit!(0) }) }')
     assert_free "a".."j"
   end
 
   def test_a_signal_handler_can_renew_release_and_close
     assert_equal ":released\n", program(<<~RUBY)
       $stdout.sync = true
-      a, b, = %w[a b c].map { |key| broker.acquire(key, 30, 250, 0).keep_alive }
+      a, b, = %w[a b c].map { |key| broker.acquire(key, PATIENCE, 250, 0).keep_alive }
       trap("TERM") { p a.renew.release; b.close; broker.close; exit!(0) }
       Process.kill(:TERM, Process.pid)
       sleep
@@ -43,10 +43,10 @@ class ProcessTest < Minitest::Test
         def io_wait(*) = nil
         def fiber_interrupt(*) = nil
       end
-      broker.acquire("a", 30, 250, 0)
+      broker.acquire("a", PATIENCE, 250, 0)
       Fiber.set_scheduler(Stopper.new)
       fiber = Fiber.new do
-        broker.acquire("a", 30, 250, 0)
+        broker.acquire("a", PATIENCE, 250, 0)
       rescue Interrupt
         puts "stopped"
       end
@@ -57,7 +57,7 @@ class ProcessTest < Minitest::Test
 
   def test_a_signal_inside_the_library_does_not_deadlock
     assert_equal ":background\n:released\n", program(<<~RUBY)
-      ticket = broker.acquire("a", 30, 250, 0)
+      ticket = broker.acquire("a", PATIENCE, 250, 0)
       trap("TERM") { p ticket.release }
       broker.instance_variable_get(:@exchange).exclusively { Process.kill(:TERM, Process.pid) }
       p ticket.release
@@ -65,14 +65,14 @@ class ProcessTest < Minitest::Test
   end
 
   def test_utf8_keys_in_the_c_locale
-    assert_equal "2\n", program("p broker.acquire(ARGV[0], 30, 60, 0).key.size", "좌석", env: {"LC_ALL" => "C"})
+    assert_equal "2\n", program("p broker.acquire(ARGV[0], PATIENCE, 250, 0).key.size", "좌석", env: {"LC_ALL" => "C"})
   end
 
   def test_an_old_ticket_cannot_touch_the_same_token_after_a_restart
     old = broker(@daemon.address).acquire("seat", 0, 250, 0)
     @daemon.stop
     keep(Programs::Daemon.new(BIND: @daemon.address))
-    current = broker(@daemon.address).acquire("seat", 30, 250, 0)
+    current = broker(@daemon.address).acquire("seat", PATIENCE, 250, 0)
     assert_equal old.token, current.token
     wait_until("loss") { old.lost? }
     assert_raises(Ticketing::Lost) { old.renew }

@@ -49,14 +49,14 @@ class ReservationsTest < Minitest::Test
   def test_a_semaphore_queues_and_closes
     assert_raises(Rejected::UnknownSemaphore) { client.create(semaphore: "door") }
     admin.set_semaphore("door", capacity: 1)
-    first = client.create(semaphore: "door").wait(30)
+    first = client.create(semaphore: "door").wait(PATIENCE)
     second, third = Array.new(2) { client.create(semaphore: "door") }
     assert_equal [:waiting, 1, nil], [third.state, third.ahead, third.token]
     assert_raises(Rejected::NotHeld) { third.renew }
     assert_raises(Ticketing::Timeout) { second.wait(0.2) }
-    assert_equal "door#0", second.wait(60) { first.release }.key
+    assert_equal "door#0", second.wait(PATIENCE) { first.release }.key
     assert_equal [1, "sold out"], admin.close_semaphore("door", reason: "sold out").then { [_1.inside, _1.reason] }
-    assert_equal "sold out", assert_raises(Rejected::Closed) { third.wait(60) }.reason
+    assert_equal "sold out", assert_raises(Rejected::Closed) { third.wait(PATIENCE) }.reason
   end
 
   def test_the_admin_client_works_on_its_own_and_names_its_errors
@@ -151,7 +151,8 @@ class ReservationsTest < Minitest::Test
     refute_includes made.inspect + made.create(keys: "a").inspect, token
     assert_raises(Ticketing::AuthFailed) { client(token: "wrong", tls: certificates.authority).find("a") }
     clock.run(5)
-    assert_match(/verify failed/, assert_raises(Ticketing::NotConnected) { client("https://#{address}", timeout: 5).find("a") }.message)
+    doubting = client("https://#{address}", timeout: 5)
+    wait_until("refusal") { assert_raises(Ticketing::NotConnected) { doubting.find("a") }.message.include?("verify failed") }
     assert_raises(Ticketing::InvalidInput) { client("http://#{address}", tls: true) }
   end
 

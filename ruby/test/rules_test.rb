@@ -804,7 +804,7 @@ class NameTest < Minitest::Test
     addresses = [silent, silent, server.local_address]
     clock.run(10)
     Addrinfo.stub(:getaddrinfo, addresses) { open("name:1", 60) }
-    assert server.wait_readable(30), "connected to the last"
+    assert server.wait_readable(PATIENCE), "connected to the last"
   end
 
   def test_03_goes_on_where_a_repeated_connect_hides_a_refusal
@@ -822,7 +822,7 @@ class NameTest < Minitest::Test
     Addrinfo.stub(:getaddrinfo, [closed.local_address, server.local_address]) do
       Socket.stub(:new, ->(*) { sockets.shift }) { open("name:1", 30) }
     end
-    assert server.wait_readable(30), "connected to the second"
+    assert server.wait_readable(PATIENCE), "connected to the second"
   end
 
   def test_03_falls_back_to_ipv4_without_ipv6_sockets
@@ -831,7 +831,7 @@ class NameTest < Minitest::Test
     Addrinfo.stub(:getaddrinfo, [Addrinfo.tcp("::1", server.addr[1]), server.local_address]) do
       Socket.stub(:new, ->(family, _) { sockets[family] || raise(Errno::EAFNOSUPPORT) }) { open("name:1", 30) }
     end
-    assert server.wait_readable(30)
+    assert server.wait_readable(PATIENCE)
   end
 end
 

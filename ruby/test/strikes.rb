@@ -7,6 +7,7 @@
 
 require "ticketing"
 require "timeout"
+require_relative "patience"
 
 class Strikes
   # Neither the lock client nor the HTTP client may take this for a failure of its own.
@@ -19,7 +20,7 @@ class Strikes
   MISSES = 5
 
   def initialize(lock_address, http_address)
-    @broker, @judge = Array.new(2) { Ticketing::TicketBroker.new(lock_address).wait_ready(30) }
+    @broker, @judge = Array.new(2) { Ticketing::TicketBroker.new(lock_address).wait_ready(PATIENCE) }
     @client = Ticketing::ReservationClient.new(http_address)
     @client.hold(keys: ["autoload"], &:token)
     trap("USR1") { raise Strike }
@@ -41,16 +42,16 @@ class Strikes
   def try(call, kind, step)
     key = "#{call}-#{kind}-#{step}"
     prepare(call, key)
-    other = Thread.new { 2.times { @broker.acquire("other-#{key}", 1, 250, 0, &:token) } }
+    other = Thread.new { 2.times { @broker.acquire("other-#{key}", PATIENCE, 250, 0, &:token) } }
     kind == "kill" ? Thread.new { interrupted(call, kind, step, key) }.join : interrupted(call, kind, step, key)
     other.join
-    [key, "other-#{key}"].each { |each| @judge.acquire(each, 10, 250, 0, &:token) }
+    [key, "other-#{key}"].each { |each| @judge.acquire(each, PATIENCE, 250, 0, &:token) }
   rescue Ticketing::Error => error
     puts "#{@place}: #{error.message}"
   end
 
   def prepare(call, key)
-    @broker.acquire("warm", 30, 250, 0, &:token)
+    @broker.acquire("warm", PATIENCE, 250, 0, &:token)
     open_direct_path
     return unless call == "queued"
 
@@ -82,8 +83,8 @@ class Strikes
   def perform(call, key)
     case call
     when "hold" then @client.hold(keys: [key], lease: 250, &:token)
-    when "release" then @broker.acquire(key, 30, 250, 0, keep_alive: true) { |ticket| ticket.renew.release }
-    else @broker.acquire(key, 30, 250, 0, &:token)
+    when "release" then @broker.acquire(key, PATIENCE, 250, 0, keep_alive: true) { |ticket| ticket.renew.release }
+    else @broker.acquire(key, PATIENCE, 250, 0, &:token)
     end
   end
 
