@@ -25,6 +25,7 @@ var rules = []rule{
 	{"purity", impurities},
 	{"names", bannedNames},
 	{"no sleep in tests", sleepsInTests},
+	{"no bound on real time", boundsInShortTests},
 	{"goroutines end", goWithoutEnd},
 }
 

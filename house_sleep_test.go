@@ -28,15 +28,11 @@ var permittedSleeps = map[string]string{
 // sleepsInTests reports time.Sleep and a bare <-time.After, except in files that use virtual time,
 // between two rounds of a polling loop, and in the functions of permittedSleeps.
 func sleepsInTests(s *source) (bad []string) {
-	isSynctest := func(i *ast.ImportSpec) bool { return i.Path.Value == `"testing/synctest"` }
-	if !s.isTest() || slices.ContainsFunc(s.tree.Imports, isSynctest) {
+	if !s.isTest() || s.usesVirtualTime() {
 		return nil
 	}
 	for _, decl := range s.tree.Decls {
-		name := s.dir()
-		if f, ok := decl.(*ast.FuncDecl); ok {
-			name += "." + f.Name.Name
-		}
+		name := s.nameOf(decl)
 		if permittedSleeps[name] != "" {
 			continue
 		}
@@ -45,6 +41,18 @@ func sleepsInTests(s *source) (bad []string) {
 		}
 	}
 	return bad
+}
+
+func (s *source) usesVirtualTime() bool {
+	return slices.ContainsFunc(s.tree.Imports, func(i *ast.ImportSpec) bool { return i.Path.Value == `"testing/synctest"` })
+}
+
+// nameOf returns the name under which the lists of exceptions know a declaration.
+func (s *source) nameOf(decl ast.Decl) string {
+	if f, ok := decl.(*ast.FuncDecl); ok {
+		return s.dir() + "." + f.Name.Name
+	}
+	return s.dir()
 }
 
 func sleepsIn(decl ast.Decl) (sleeps []ast.Node) {

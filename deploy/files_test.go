@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // decodeAll returns each YAML document of a text.
@@ -37,7 +39,7 @@ func write(t *testing.T, path, content string) {
 
 func await(t *testing.T, what string, condition func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !condition(); <-time.After(20 * time.Millisecond) {
+	for deadline := time.Now().Add(realtime.Hang); !condition(); <-time.After(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("not within a minute: " + what)
 		}

@@ -15,13 +15,14 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/peers"
 	"github.com/ticketing-go/ticketing/settings/authority"
 )
 
 // socketLimit is how long a world on sockets may take for anything: only what never comes takes that long.
-const socketLimit = 60 * time.Second
+const socketLimit = realtime.Hang
 
 // socketWorld is a world on loopback sockets.
 func socketWorld(t *testing.T, edit func(slot int, c *Config)) *world {
@@ -265,7 +266,7 @@ func TestStopEnds(t *testing.T) {
 	w.form()
 	w.within(socketLimit, "all ready", w.allReady)
 	for slot, p := range w.procs {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), socketLimit)
 		if err := p.Stop(ctx); err != nil {
 			t.Errorf("slot %d: %v", slot, err)
 		}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/settings/authority"
 )
 
@@ -66,17 +67,17 @@ func handshake(server, client *tls.Config) (string, error) {
 			return
 		}
 		defer c.Close()
-		if err = c.SetDeadline(time.Now().Add(5 * time.Second)); err == nil {
+		if err = c.SetDeadline(time.Now().Add(realtime.Hang)); err == nil {
 			_, err = tls.Server(c, server).Write([]byte("."))
 		}
 		done <- err
 	}()
-	c, err := net.DialTimeout("tcp", ln.Addr().String(), 5*time.Second)
+	c, err := net.DialTimeout("tcp", ln.Addr().String(), realtime.Hang)
 	if err != nil {
 		return "", err
 	}
 	defer c.Close()
-	if err := c.SetDeadline(time.Now().Add(5 * time.Second)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(realtime.Hang)); err != nil {
 		return "", err
 	}
 	cl := tls.Client(c, client)

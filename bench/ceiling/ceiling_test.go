@@ -9,11 +9,12 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/frames"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 const (
 	token = "a client token of the test"
-	limit = 5 * time.Second
+	limit = realtime.Hang
 )
 
 func start(t *testing.T, o Options) (addr string) {

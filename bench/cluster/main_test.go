@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 type shown struct {
@@ -95,7 +96,7 @@ func (p *program) next(within time.Duration) (s shown) {
 // end ends the program by SIGTERM, or else by force.
 func (p *program) end() error {
 	_ = p.cmd.Process.Signal(syscall.SIGTERM)
-	late := time.AfterFunc(30*time.Second, func() { _ = p.cmd.Process.Kill() })
+	late := time.AfterFunc(realtime.Hang, func() { _ = p.cmd.Process.Kill() })
 	defer late.Stop()
 	return p.cmd.Wait()
 }
@@ -128,7 +129,7 @@ func TestPrintedCommands(t *testing.T) {
 					t.Fatalf("no line begins with %q", c.name)
 				}
 				command, found = strings.CutPrefix(line, c.name)
-			case <-time.After(time.Minute):
+			case <-time.After(realtime.Hang):
 				t.Fatalf("no line begins with %q", c.name)
 			}
 		}
@@ -143,7 +144,7 @@ func TestPrintedCommands(t *testing.T) {
 	}
 }
 
-var pages = &http.Client{Timeout: 10 * time.Second}
+var pages = &http.Client{Timeout: realtime.Hang}
 
 func ready(t *testing.T, admin string) bool {
 	resp, err := pages.Get("http://" + admin + "/readyz")
@@ -156,7 +157,7 @@ func ready(t *testing.T, admin string) bool {
 
 func until(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(30 * time.Second); !ok(); <-time.After(20 * time.Millisecond) {
+	for end := time.Now().Add(realtime.Hang); !ok(); <-time.After(20 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("still not: " + what)
 		}
@@ -166,14 +167,14 @@ func until(t *testing.T, what string, ok func() bool) {
 func TestDialogue(t *testing.T) {
 	bin, data := build(t), filepath.Join(t.TempDir(), "data")
 	p := start(t, bin, "--data", data)
-	first := p.next(60 * time.Second)
+	first := p.next(realtime.Hang)
 	if len(first.Clients["v1"]) != 3 || len(first.Admin) != 3 || len(first.PIDs) != 3 || len(first.Fingerprint) != 64 {
 		t.Fatalf("shows %+v", first)
 	}
 	syscall.Kill(first.PIDs[1], syscall.SIGKILL)
 	until(t, "slot 1 is dead", func() bool { return syscall.Kill(first.PIDs[1], 0) == syscall.ESRCH })
 	fmt.Fprintln(p.in, "restart 1")
-	second := p.next(60 * time.Second)
+	second := p.next(realtime.Hang)
 	if second.PIDs[1] == first.PIDs[1] || second.PIDs[0] != first.PIDs[0] || second.Admin[1] != first.Admin[1] {
 		t.Errorf("after a restart %+v, before %+v", second, first)
 	}
@@ -181,7 +182,7 @@ func TestDialogue(t *testing.T) {
 	// A node that lives is killed first; nonsense changes nothing.
 	fmt.Fprintln(p.in, "restart 7")
 	fmt.Fprintln(p.in, "restart 2")
-	third := p.next(60 * time.Second)
+	third := p.next(realtime.Hang)
 	if third.PIDs[2] == second.PIDs[2] {
 		t.Errorf("slot 2 was not restarted: %+v", third)
 	}
@@ -189,12 +190,12 @@ func TestDialogue(t *testing.T) {
 	p.stop(third)
 	// With the same data the same cluster goes on.
 	p = start(t, bin, "--data", data, "--supervise", "0.1")
-	again := p.next(60 * time.Second)
+	again := p.next(realtime.Hang)
 	if again.Fingerprint != first.Fingerprint || again.Clients["v1"][0] != first.Clients["v1"][0] {
 		t.Errorf("started again: %+v, before %+v", again, first)
 	}
 	syscall.Kill(again.PIDs[0], syscall.SIGKILL)
-	last := p.next(60 * time.Second)
+	last := p.next(realtime.Hang)
 	if last.PIDs[0] == again.PIDs[0] {
 		t.Errorf("a supervised node was not started again: %+v", last)
 	}

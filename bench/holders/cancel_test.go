@@ -10,6 +10,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/client"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
@@ -60,7 +61,7 @@ func TestMassCancellationIsDefinite(t *testing.T) {
 
 func awaitWaiters(t *testing.T, server *daemon.Process, want int) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; <-time.After(20 * time.Millisecond) {
+	for deadline := time.Now().Add(realtime.Hang); ; <-time.After(20 * time.Millisecond) {
 		m, err := server.Metrics()
 		if err == nil && int(m[daemon.MetricWaiters]) == want {
 			return

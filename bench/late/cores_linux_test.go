@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // sleeps says whether the process is the program sleep, and sleeps.
@@ -24,14 +25,14 @@ func sleeps(pid int) bool {
 
 // A process that sleeps does not wait for a core.
 func TestWhoSleepsWaitsForNoCore(t *testing.T) {
-	cmd := exec.Command("sleep", "60")
+	cmd := exec.Command("sleep", "600")
 	cmd.SysProcAttr = daemon.DieWithUs()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	defer func() { cmd.Process.Kill(); cmd.Wait() }()
 	pid := cmd.Process.Pid
-	for end := time.Now().Add(20 * time.Second); !sleeps(pid); <-time.After(time.Millisecond) { // on its way there it needs a core
+	for end := time.Now().Add(realtime.Hang); !sleeps(pid); <-time.After(time.Millisecond) { // on its way there it needs a core
 		if time.Now().After(end) {
 			t.Fatal("sleep does not sleep")
 		}

@@ -26,6 +26,7 @@ import (
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/history"
 	"github.com/ticketing-go/ticketing/internal/child"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 const testToken = "a client token of the test"
@@ -58,7 +59,7 @@ func startCeiling(t *testing.T, o ceiling.Options) Target {
 		}
 	})
 	target := Target{Addr: addr, Token: []byte(testToken), CPU: CPUOf(os.Getpid())}
-	for deadline := time.Now().Add(5 * time.Second); ; {
+	for deadline := time.Now().Add(realtime.Hang); ; {
 		p, err := Connect(target, 1)
 		if err == nil {
 			p.Close()
@@ -82,7 +83,7 @@ func TestVisits(t *testing.T) {
 		l.Warm, l.Measure = 20*time.Millisecond, 100*time.Millisecond
 		tooFewArrivals := func(r Result) bool { return float64(r.Arrivals) < l.Rate*l.Measure.Seconds()/2 }
 		r, err := l.Run(target)
-		for ; err == nil && (r.Replies < 100 || r.Unsent > 0 || tooFewArrivals(r)) && l.Measure < 5*time.Second; r, err = l.Run(target) {
+		for ; err == nil && (r.Replies < 100 || r.Unsent > 0 || tooFewArrivals(r)) && l.Measure < realtime.Hang; r, err = l.Run(target) {
 			l.Measure *= 4 // this process may have stood still meanwhile
 		}
 		if err != nil || r.Void != "" || r.Replies < 100 || r.AcquireP50 <= 0 || r.AcquireP50 > r.AcquireP99 || r.RoundTripP50 <= 0 {
@@ -97,7 +98,11 @@ func TestVisits(t *testing.T) {
 // Arrivals beyond what the places can take are counted, and make a run void.
 func TestMoreThanCanBeSent(t *testing.T) {
 	l := Visits{Conns: 1, Depth: 1, KeyBytes: 24, Wait: 1, Lease: 1, Hold: 20 * time.Millisecond, Rate: 5000, Measure: 300 * time.Millisecond}
-	r, err := l.Run(startCeiling(t, ceiling.Options{Loops: 2}))
+	target := startCeiling(t, ceiling.Options{Loops: 2})
+	r, err := l.Run(target)
+	for ; err == nil && r.Grants < 10 && l.Measure < realtime.Hang; r, err = l.Run(target) {
+		l.Measure *= 4 // the machine is busy
+	}
 	if err != nil || r.Unsent < 100 || !strings.Contains(r.Void, "could not be sent") {
 		t.Errorf("%d of %d arrivals unsent, void %q, %v", r.Unsent, r.Arrivals, r.Void, err)
 	}
@@ -199,7 +204,11 @@ func TestStallAtTheEnd(t *testing.T) {
 // A server that gives a key to two at once is found out by the load itself.
 func TestSharedKeysAreChecked(t *testing.T) {
 	l := Visits{Conns: 4, Depth: 4, Keys: 1, KeyBytes: 24, Wait: 1, Lease: 10, Hold: time.Millisecond, Measure: 300 * time.Millisecond}
-	r, err := l.Run(startCeiling(t, ceiling.Options{Loops: 2})) // which has no locks
+	target := startCeiling(t, ceiling.Options{Loops: 2}) // which has no locks
+	r, err := l.Run(target)
+	for ; err == nil && r.Grants < 100 && l.Measure < realtime.Hang; r, err = l.Run(target) {
+		l.Measure *= 4 // the machine is busy
+	}
 	if err != nil || len(r.Violations) == 0 {
 		t.Errorf("%d grants of one key to 16 places: violations %v, %v", r.Grants, r.Violations, err)
 	}
@@ -211,7 +220,7 @@ func TestHotKeys(t *testing.T) {
 	l := HotKeys{Keys: 1, Waiters: waiters, KeyBytes: 24, Measure: 100 * time.Millisecond}
 	target := startCeiling(t, ceiling.Options{Loops: 1, Relay: true})
 	r, err := l.Run(target)
-	for ; err == nil && r.HandOvers < 10*waiters && l.Measure < 5*time.Second; r, err = l.Run(target) {
+	for ; err == nil && r.HandOvers < 10*waiters && l.Measure < realtime.Hang; r, err = l.Run(target) {
 		l.Measure *= 4 // this process may have stood still meanwhile
 	}
 	if err != nil || r.HandOvers < 10*waiters || r.Void != "" || len(r.Violations) > 0 {
@@ -353,7 +362,7 @@ func TestForgottenRequest(t *testing.T) {
 	c.Play(player)
 	c.At(0, 0)
 	c.At(0, 1)
-	for end := time.Now().Add(time.Minute); len(player.lost) == 0 && time.Now().Before(end); {
+	for end := time.Now().Add(realtime.Hang); len(player.lost) == 0 && time.Now().Before(end); {
 		if err := c.Step(10 * time.Millisecond); err != nil {
 			t.Fatal(err)
 		}
@@ -379,7 +388,7 @@ func TestStoodStill(t *testing.T) {
 	player := &asks{Crowd: c}
 	c.Play(player)
 	c.At(0, 0)
-	for end := time.Now().Add(time.Minute); c.UnderWay() == 0 && time.Now().Before(end); {
+	for end := time.Now().Add(realtime.Hang); c.UnderWay() == 0 && time.Now().Before(end); {
 		if err := c.Step(0); err != nil {
 			t.Fatal(err)
 		}
@@ -393,7 +402,7 @@ func TestStoodStill(t *testing.T) {
 
 // Holders that die hold up nobody but those who wait for them, and not the end of the run.
 func TestHoldersDie(t *testing.T) {
-	l := Visits{Conns: 2, Depth: 4, Keys: 2, KeyBytes: 24, Wait: 60, Lease: 60, Die: 0.5, Measure: 200 * time.Millisecond}
+	l := Visits{Conns: 2, Depth: 4, Keys: 2, KeyBytes: 24, Wait: 250, Lease: 250, Die: 0.5, Measure: 200 * time.Millisecond}
 	p, err := daemon.StartProduct(daemon.Options{Bin: product(t)})
 	if err != nil {
 		t.Fatal(err)
@@ -401,7 +410,10 @@ func TestHoldersDie(t *testing.T) {
 	defer p.Stop()
 	began := time.Now()
 	r, err := l.Run(Target{Addr: p.Addr})
-	if err != nil || r.Died == 0 || len(r.Violations) > 0 || time.Since(began) > stallTimeout {
+	for ; err == nil && r.Grants == 0 && r.Died == 0 && l.Measure < realtime.Hang; r, err = l.Run(Target{Addr: p.Addr}) {
+		l.Measure *= 4 // the machine is busy
+	}
+	if err != nil || r.Died == 0 || len(r.Violations) > 0 || time.Since(began) > realtime.Limit(stallTimeout) {
 		t.Errorf("%d died, violations %v, %v after %v", r.Died, r.Violations, err, time.Since(began))
 	}
 }
@@ -427,7 +439,7 @@ func TestTLS(t *testing.T) {
 	target.TLS.RootCAs.AddCert(known.Certificate())
 	l := OwnKeys(3, 300, 128, 50*time.Millisecond, 500*time.Millisecond)
 	r, err := l.Run(target)
-	for ; err == nil && r.Grants < 300 && l.Measure < 10*time.Second; r, err = l.Run(target) {
+	for ; err == nil && r.Grants < 300 && l.Measure < realtime.Hang; r, err = l.Run(target) {
 		l.Measure *= 4 // the machine is busy
 	}
 	if err != nil || r.Void != "" || r.Grants < 300 {
@@ -492,7 +504,7 @@ func TestTalk(t *testing.T) {
 	}
 	defer talk.Close()
 	r, err := talk.Run(CPUOf(os.Getpid()), 0, 300*time.Millisecond)
-	for end := time.Now().Add(time.Minute); err == nil && slices.Contains(e.heard, 0) && time.Now().Before(end); {
+	for end := time.Now().Add(realtime.Hang); err == nil && slices.Contains(e.heard, 0) && time.Now().Before(end); {
 		err = talk.talk(10 * time.Millisecond) // replies may come after the window, and still count
 		r.Grants = talk.result.Grants
 	}

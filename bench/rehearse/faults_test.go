@@ -17,6 +17,7 @@ import (
 	"github.com/ticketing-go/ticketing/bench/frames"
 	"github.com/ticketing-go/ticketing/bench/history"
 	"github.com/ticketing-go/ticketing/bench/load"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
@@ -93,6 +94,7 @@ func TestDrillStartsBesideADeadMember(t *testing.T) {
 	follower.Kill()
 	o := sale(t)
 	o.Stage.Target, o.Buyers, o.Over, o.Die, o.Hold = target, 800, 0, 0, 5*time.Millisecond
+	o.Lease = realtime.Hang
 	o.Admin = follower.Admin
 	if _, err := Drill(t.Context(), o); !errors.Is(err, ErrOptions) {
 		t.Errorf("without any metrics: %v", err)

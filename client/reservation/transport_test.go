@@ -7,8 +7,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 func TestNoHTTP2(t *testing.T) {
@@ -26,8 +29,13 @@ func TestTimeoutDiscardsIdleConnections(t *testing.T) {
 	var arrived sync.WaitGroup
 	arrived.Add(pooled)
 	var used sync.Map
+	var silenced atomic.Int32
+	short, expire := context.WithCancel(t.Context())
+	defer expire()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, again := used.LoadOrStore(r.RemoteAddr, true); again { // each connection goes silent after one request
+			silenced.Add(1)
+			time.AfterFunc(100*time.Millisecond, expire)
 			<-r.Context().Done()
 			return
 		}
@@ -45,10 +53,24 @@ func TestTimeoutDiscardsIdleConnections(t *testing.T) {
 	}
 	callers.Wait()
 
-	short, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-	defer cancel()
-	is(t, context.DeadlineExceeded, failure(c.Get(short, "a")))
-	long, cancel := context.WithTimeout(t.Context(), attemptTimeout)
+	is(t, context.DeadlineExceeded, failure(c.Get(expiring{short}, "a")))
+	long, cancel := context.WithTimeout(t.Context(), realtime.Limit(attemptTimeout))
 	defer cancel()
 	must(t, failure(c.Get(long, "a")))
+	if n := silenced.Load(); n != 1 {
+		t.Errorf("%d requests went to silent connections, want 1", n)
+	}
 }
+
+// expiring is a context whose deadline passes when the test cancels it.
+type expiring struct{ context.Context }
+
+func (c expiring) Err() error {
+	if c.Context.Err() != nil {
+		return context.DeadlineExceeded
+	}
+	return nil
+}
+
+// Value hides the embedded context, from which derived contexts would otherwise take their error.
+func (expiring) Value(any) any { return nil }

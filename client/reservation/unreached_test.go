@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -18,34 +19,31 @@ func dialing(dial func(context.Context) (net.Conn, error)) http.RoundTripper {
 }
 
 // greeting connects to a port that speaks first.
-func greeting(t *testing.T, text string) func(context.Context) (net.Conn, error) {
-	server := httptest.NewUnstartedServer(nil)
-	t.Cleanup(server.Close)
-	server.Config.ConnState = func(conn net.Conn, state http.ConnState) {
-		if state == http.StateNew {
-			io.WriteString(conn, text)
-		}
+func greeting(text string) func(context.Context) (net.Conn, error) {
+	return func(context.Context) (net.Conn, error) {
+		near, far := net.Pipe()
+		go io.WriteString(far, text) // ends with the pipe
+		go io.Copy(io.Discard, far)  // ends with the pipe
+		return near, nil
 	}
-	server.Start()
-	return func(context.Context) (net.Conn, error) { return net.Dial("tcp", server.Listener.Addr().String()) }
 }
 
 func TestUnreachedAddressComesFirst(t *testing.T) {
-	t.Parallel()
-	for cause, dial := range map[string]func(context.Context) (net.Conn, error){
+	for cause, dial := range map[string]func(test context.Context) (net.Conn, error){
 		"lookup tickets: no such host": func(context.Context) (net.Conn, error) {
 			return nil, &net.DNSError{Name: "tickets", Err: "no such host"}
 		},
-		"timed out while connecting": func(context.Context) (net.Conn, error) {
-			<-t.Context().Done()
+		"timed out while connecting": func(test context.Context) (net.Conn, error) {
+			<-test.Done()
 			return nil, net.ErrClosed
 		},
-		"the port speaks the lock protocol, not HTTP": greeting(t, "sha256 q83v-A_B\n"),
+		"the port speaks the lock protocol, not HTTP": greeting("sha256 q83v-A_B\n"),
 	} {
 		for _, coalesce := range []bool{false, true} {
-			t.Run(cause, func(t *testing.T) {
-				t.Parallel()
-				c := connect(t, "tickets:5290", Options{Transport: dialing(dial), Coalesce: coalesce})
+			synctest.Test(t, func(t *testing.T) {
+				t.Cleanup(func() { time.Sleep(time.Second) }) // until the closed client's goroutines have ended
+				transport := dialing(func(context.Context) (net.Conn, error) { return dial(t.Context()) })
+				c := connect(t, "tickets:5290", Options{Transport: transport, Coalesce: coalesce})
 				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 				defer cancel()
 				err := c.Ref("a", "1").Poll(ctx)

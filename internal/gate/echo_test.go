@@ -13,6 +13,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/internal/gate/echo"
 	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 const (
@@ -65,7 +66,7 @@ func TestEchoAnswersEveryoneButStaffAlike(t *testing.T) {
 			t.Errorf("got %+v, want %+v", got, without)
 		}
 	}
-	equal(t, "a stranger is delayed", time.Since(began) >= echo.MaxDelay, false)
+	equal(t, "a stranger is delayed", time.Since(began) >= realtime.Limit(echo.MaxDelay), false)
 	want(t, g.browser().Send("POST", echoURI), 405, "Allow: GET")
 	g.site.wantRoom(0, 0)
 	g.site.wantShopUntouched()

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 type rawConn struct {
@@ -28,7 +29,7 @@ func (g *testGate) dial(text string) *rawConn {
 	conn, err := net.Dial("tcp", strings.TrimPrefix(g.url, "http://"))
 	must(t, err)
 	t.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(time.Minute))
+	conn.SetDeadline(time.Now().Add(realtime.Hang))
 	io.WriteString(conn, strings.ReplaceAll(text, "\n", "\r\n"))
 	return &rawConn{conn, t, bufio.NewReader(conn)}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/ticketing-go/ticketing/client/clienttest"
 	"github.com/ticketing-go/ticketing/client/reservation"
 	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 const (
@@ -102,7 +103,7 @@ func (s *site) gate(changes ...func(*Config)) *testGate {
 	s.t.Helper()
 	cfg := Config{
 		Shop: s.shopURL, Semaphore: "door", Secrets: []string{secret}, Open: []string{gatetest.Open}, Done: gatetest.Done,
-		Now: s.server.Now, Log: slog.New(slog.NewTextHandler(&s.log, nil)), timeouts: timeouts{call: time.Minute, hold: time.Minute},
+		Now: s.server.Now, Log: slog.New(slog.NewTextHandler(&s.log, nil)), timeouts: timeouts{call: realtime.Hang, hold: realtime.Hang},
 	}
 	for _, change := range changes {
 		change(&cfg)
@@ -245,7 +246,7 @@ func want(t testing.TB, r gatetest.Response, status int, parts ...string) {
 
 func eventually(t *testing.T, what string, condition func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !condition(); <-time.After(5 * time.Millisecond) {
+	for deadline := time.Now().Add(realtime.Hang); !condition(); <-time.After(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("timed out waiting until", what)
 		}

@@ -12,10 +12,12 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // patience bounds every wait for something that must happen.
-const patience = time.Minute
+const patience = realtime.Hang
 
 // client sends requests as curl -d does.
 type client struct {

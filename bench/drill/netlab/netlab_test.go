@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // reaches says whether a connection attempt from one node to another is answered: nobody listens, so a refusal is the
@@ -46,7 +48,7 @@ func TestCutsAndHeals(t *testing.T) {
 					t.Errorf("%s: node %d reaches node %d: got %v, want %v", what, from, to, got, want)
 				}
 			}
-			for end := time.Now().Add(5 * time.Second); !reaches(l, 0, 1, true) && time.Now().Before(end); {
+			for end := time.Now().Add(realtime.Hang); !reaches(l, 0, 1, true) && time.Now().Before(end); {
 			}
 			expect("whole", 0, 1, true)
 			if err := l.Cut([][2]int{{0, 1}}); err != nil {

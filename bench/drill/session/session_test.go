@@ -11,6 +11,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/history"
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 // script is a server that says what a test tells it to.
@@ -44,9 +45,9 @@ func open(t *testing.T, d *Dialer) (*script, *Session) {
 	if d.Hints == nil {
 		d.Hints = func(string) {}
 	}
-	d.Patience = 5 * time.Second
+	d.Patience = realtime.Hang
 	if d.Overdue == 0 {
-		d.Overdue = 5 * time.Second
+		d.Overdue = time.Hour
 	}
 	x, err := d.Dial(l.Addr().String(), 3)
 	if err != nil {
@@ -64,7 +65,7 @@ func open(t *testing.T, d *Dialer) (*script, *Session) {
 func (s *script) expect(n int) []byte {
 	s.t.Helper()
 	b := make([]byte, n)
-	s.conn.SetReadDeadline(time.Now().Add(5 * time.Second))
+	s.conn.SetReadDeadline(time.Now().Add(realtime.Hang))
 	for got := 0; got < n; {
 		m, err := s.conn.Read(b[got:])
 		if err != nil {
@@ -91,7 +92,7 @@ func ended(t *testing.T, c *Call, want history.Outcome) history.Op {
 	t.Helper()
 	select {
 	case <-c.Done:
-	case <-time.After(5 * time.Second):
+	case <-time.After(realtime.Hang):
 		t.Fatalf("no outcome, want %v", want)
 	}
 	if c.Op.Outcome != want {
@@ -105,7 +106,7 @@ func gone(t *testing.T, x *Session) {
 	t.Helper()
 	select {
 	case <-x.Gone():
-	case <-time.After(5 * time.Second):
+	case <-time.After(realtime.Hang):
 		t.Fatal("the session goes on")
 	}
 }
@@ -219,7 +220,7 @@ func TestProbeShowsQueued(t *testing.T) {
 	s.say(codec.Reply{Kind: codec.NotHeld, Token: 1, Key: noop})
 	select {
 	case <-c.Queued:
-	case <-time.After(5 * time.Second):
+	case <-time.After(realtime.Hang):
 		t.Fatal("not known to be queued after the answer to what was sent behind it")
 	}
 	s.say(codec.Reply{Kind: codec.Granted, ID: c.Op.Owner, Token: 1, Key: []byte("a")})
@@ -238,7 +239,10 @@ func readLine(s *script) ([]byte, error) {
 
 func TestOverdue(t *testing.T) {
 	_, x := open(t, &Dialer{Settle: time.Hour, Overdue: 20 * time.Millisecond})
-	long := acquire(t, x, "a")
+	long, err := x.Acquire("a", 250*time.Second, time.Second, false)
+	if err != nil {
+		t.Fatal(err)
+	}
 	short, err := x.Release("b", 9)
 	if err != nil {
 		t.Fatal(err)
@@ -290,7 +294,7 @@ func TestSeatStays(t *testing.T) {
 		}()
 		route.Places = append(route.Places, Place{Addr: l.Addr().String(), Node: func() int32 { return 1 }})
 	}
-	d := &Dialer{Log: history.NewRecorder(0), Hints: route.Told, Patience: 5 * time.Second, Overdue: 5 * time.Second}
+	d := &Dialer{Log: history.NewRecorder(0), Hints: route.Told, Patience: realtime.Hang, Overdue: time.Hour}
 	x := &seat{crew: &Crew{route: route, dialer: d}, dialer: d}
 	defer x.close()
 	first := x.session()
@@ -331,9 +335,9 @@ func TestStopWaits(t *testing.T) {
 		}
 	}()
 	route := &Route{Places: []Place{{Addr: l.Addr().String(), Node: func() int32 { return 1 }}}}
-	d := &Dialer{Log: history.NewRecorder(0), Hints: route.Told, Patience: 5 * time.Second, Overdue: 5 * time.Second}
+	d := &Dialer{Log: history.NewRecorder(0), Hints: route.Told, Patience: realtime.Hang, Overdue: time.Hour}
 	c := NewCrew(route, d, Load{Prefix: "k", Keys: 4, Seats: 1, Workers: 4, Pause: 5 * time.Millisecond})
-	for end := time.Now().Add(20 * time.Second); d.Log.Len() < 20 && time.Now().Before(end); {
+	for end := time.Now().Add(realtime.Hang); d.Log.Len() < 20 && time.Now().Before(end); {
 		<-time.After(time.Millisecond)
 	}
 	c.Stop()

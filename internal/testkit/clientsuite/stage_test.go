@@ -10,11 +10,12 @@ import (
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/client/clienttest"
 	"github.com/ticketing-go/ticketing/client/reservation"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 const (
 	// patience bounds each step. It is no rule's limit, and far below the leases that a leak would have to wait out.
-	patience = 40 * time.Second
+	patience = realtime.Hang
 	// seat is one of the keys that the recipes ask for.
 	seat = "seat-12"
 	// holdSeat is the command that corresponds to a recipe.
