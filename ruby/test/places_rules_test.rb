@@ -186,6 +186,17 @@ class PlacesRulesTest < RulesTest
     assert_operator ticket.remaining - ticket.spare, :>, 1.2, "kept for the end of the work; of the first lease 0.75 s at most"
   end
 
+  def test_14_a_renewed_lease_is_counted_from_the_send
+    server = server("on extend: hold")
+    ticket = connected(server).acquire("key", 5, 30, 0)
+    clock.advance(10)
+    call = in_thread { ticket.renew }
+    server.event("extend")
+    clock.advance(1.5)
+    server.say("answer extended")
+    assert_in_delta 28.5, call.value.remaining
+  end
+
   def test_18_interrupted_after_the_send_that_connection_ends
     server = server("on join first: hold")
     made = broker(server.address)
