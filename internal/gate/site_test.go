@@ -103,7 +103,8 @@ func (s *site) gate(changes ...func(*Config)) *testGate {
 	s.t.Helper()
 	cfg := Config{
 		Shop: s.shopURL, Semaphore: "door", Secrets: []string{secret}, Open: []string{gatetest.Open}, Done: gatetest.Done,
-		Now: s.server.Now, Log: slog.New(slog.NewTextHandler(&s.log, nil)), timeouts: timeouts{call: realtime.Hang, hold: realtime.Hang},
+		Now: s.server.Now, Log: slog.New(slog.NewTextHandler(&s.log, nil)),
+		timeouts: timeouts{call: realtime.Hang, hold: realtime.Hang, firstCheck: realtime.Hang},
 	}
 	for _, change := range changes {
 		change(&cfg)

@@ -155,7 +155,7 @@ func restartAfterRemoval(t *testing.T) (restarted *testGate, removed, inside *ga
 	s.pause()
 	s.advance(queue.RenewInterval)
 
-	restarted = s.gate(func(c *Config) { c.timeouts.firstCheck = time.Minute })
+	restarted = s.gate()
 	return restarted, removed, inside
 }
 
@@ -274,7 +274,8 @@ func TestSilentServerDelaysNoAdmittedBuyer(t *testing.T) {
 
 	// Neither the renewal nor the release gets a response.
 	want(t, b.Visit("/checkout"), 200)
-	equal(t, "a write passes at a gate that starts now", passes(s.gate().as(b)), true)
+	started := s.gate(func(c *Config) { c.timeouts.firstCheck = 0 }) // the default
+	equal(t, "a write passes at a gate that starts now", passes(started.as(b)), true)
 	want(t, b.Navigate("POST", "/order"), 200, "Thank you")
 
 	impatient := s.gate(func(c *Config) { c.timeouts.call = 10 * time.Millisecond }).as(waiting)
