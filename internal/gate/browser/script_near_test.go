@@ -1,0 +1,56 @@
+package browser
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/ticketing-go/ticketing/internal/gate/script"
+	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
+	"github.com/ticketing-go/ticketing/internal/testkit/webdriver"
+)
+
+// TestScriptSendsItsTicketToNoSimilarOrigin calls the script's own checks, and so requests none of the URLs.
+func TestScriptSendsItsTicketToNoSimilarOrigin(t *testing.T) {
+	t.Parallel()
+	const end = "})();\n"
+	exposed := strings.TrimSuffix(string(script.Source), end) + "window.checks = {isAtGate, isForShop, survivesRedirect};\n" + end
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/.gate/gate.js" {
+			w.Header().Set("Content-Type", "text/javascript; charset=utf-8")
+			io.WriteString(w, exposed)
+			return
+		}
+		io.WriteString(w, `<!doctype html><link rel="icon" href="data:,"><script src="/.gate/gate.js"></script>`)
+	}))
+	t.Cleanup(server.Close)
+	origin := strings.Replace(server.URL, "127.0.0.1", "shop.test", 1)
+	page := webdriver.Open(t, origin)
+	holds := func(format string, args ...any) (result bool) {
+		page.Eval(fmt.Sprintf("(() => { try { return "+format+"; } catch { return false; } })()", args...), &result)
+		return result
+	}
+
+	// The browser's parser says where a URL leads.
+	for _, other := range append(seeds.Near(origin), origin) {
+		const misjudges = `(url => [checks.isAtGate(url.href), checks.isForShop(url), checks.survivesRedirect("Authorization", {url: location.href}, {url: url.href})]
+			.some(passes => passes !== (url.origin === location.origin)))(new URL(%q, location.href))`
+		if holds(misjudges, other+"/cart") {
+			t.Errorf("%s/cart is misjudged", other)
+		}
+	}
+	for url, want := range map[string]bool{
+		origin + "/cart": true, strings.Replace(origin, "//", "//user:password@", 1) + "/cart": true,
+		"http://other.test/@" + strings.TrimPrefix(origin, "http://") + "/cart": false,
+	} {
+		if holds("checks.isAtGate(%q)", url) != want {
+			t.Errorf("%s is at the gate: %t", url, !want)
+		}
+	}
+	seeds.OnlyWithPrefix(t, "a route of the gate", ".gate/", func(path string) bool {
+		return !holds("checks.isForShop(%q)", origin+"/"+path)
+	})
+}
