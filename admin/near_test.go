@@ -5,9 +5,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"strings"
 	"testing"
 
 	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
+	"github.com/ticketing-go/ticketing/locktable"
 )
 
 // permitsAfter changes a GET of /keys, and asks a new node, at which no address has a penalty.
@@ -109,5 +111,26 @@ func TestAForcedReleaseNamesExactlyItsKey(t *testing.T) {
 
 func TestKeysAreFilteredByTheExactPrefix(t *testing.T) {
 	matches := keyFilter{prefix: "sale/"}.matcher(nil)
+	seeds.OnlyWithPrefix(t, "the key", "sale/", func(key string) bool { return matches([]byte(key)) })
+}
+
+// oneSemaphore lists only shop/door.
+type oneSemaphore struct{ Semaphores }
+
+func (oneSemaphore) List() []locktable.SemaphoreView {
+	return []locktable.SemaphoreView{{Name: "shop/door"}}
+}
+
+func TestSemaphoresAndTheirPermitsAreFilteredExactly(t *testing.T) {
+	const name = "shop/door"
+	seeds.Agree(t, "the prefix", name, func(prefix string) bool {
+		w := httptest.NewRecorder()
+		(&pages{semaphores: oneSemaphore{}}).listSemaphores(w, httptest.NewRequest(http.MethodGet, "/semaphores?prefix="+url.QueryEscape(prefix), nil))
+		return strings.Contains(w.Body.String(), name)
+	}, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+
+	matches := keyFilter{withoutPermits: true}.matcher(oneSemaphore{})
+	seeds.Only(t, "a permit", name+"#1", func(key string) bool { return !matches([]byte(key)) }, name+"#10")
+	matches = keyFilter{prefix: "sale/", withoutPermits: true}.matcher(oneSemaphore{})
 	seeds.OnlyWithPrefix(t, "the key", "sale/", func(key string) bool { return matches([]byte(key)) })
 }

@@ -268,3 +268,32 @@ func TestOnlyTheKeysOfPermitsAreWithheld(t *testing.T) {
 		return key != "" && n.told(holderSession, locktable.Granted) == nil
 	}, "door#1", "door#2", "door#120")
 }
+
+func TestAnOperatorNamesAGrantOnlyByItsExactKeyAndToken(t *testing.T) {
+	n := newNamedTable()
+	n.Acquire(n.now, new(shopsAcquire(0)))
+	token := n.told(holderSession, locktable.Granted).Token
+	seeds.Only(t, "the key", "seat-1", func(key string) bool { return n.HeldWith([]byte(key), token) != nil })
+	for _, other := range []locktable.Token{0, token - 1, token + 1, token + 1<<32} {
+		if n.HeldWith([]byte("seat-1"), other) != nil {
+			t.Errorf("token %d passes for %d", other, token)
+		}
+	}
+}
+
+func TestTheEndOfASimilarSessionRemovesNoWaiter(t *testing.T) {
+	for _, ended := range []locktable.Session{session(0, 1, 2), session(0, 1, 1), session(0, 2, 2)} {
+		n := newNamedTable()
+		blocker := locktable.Release{Session: session(0, 3, 1), Token: n.NextToken(), Keys: keySet("seat-1")}
+		n.Acquire(n.now, &locktable.Acquire{Session: blocker.Session, Keys: blocker.Keys, Lease: time.Minute})
+		n.flush()
+		waiter := shopsAcquire(0)
+		waiter.Session = session(0, 1, 2)
+		n.Acquire(n.now, &waiter)
+		n.Leave(n.now, ended, false)
+		n.Release(n.now, &blocker)
+		if granted := n.told(waiter.Session, locktable.Granted) != nil; granted == (ended == waiter.Session) {
+			t.Errorf("after the end of session %x: granted %t", ended, granted)
+		}
+	}
+}

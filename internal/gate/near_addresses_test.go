@@ -106,3 +106,10 @@ func TestAGuestsResultPassesOnceForItsExactPageAndNetwork(t *testing.T) {
 	equal(t, "just in time", passes("GET", page, address, resultTimeout-1), true)
 	equal(t, "too late", passes("GET", page, address, resultTimeout), false)
 }
+
+func TestAnySimilarAddressAtNginxIsAnotherBuyers(t *testing.T) {
+	const buyer = "192.0.2.10"
+	seeds.Only(t, "the address", buyer, func(taken string) bool {
+		return !isMisaddressed(incoming("GET", "/", "", realIPHeader+": "+buyer), &http.Response{Header: http.Header{misaddressedHeader: {taken}}})
+	}, "")
+}

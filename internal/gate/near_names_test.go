@@ -204,3 +204,38 @@ func TestNoRequestInheritsFromAnotherOnItsConnection(t *testing.T) {
 		}
 	}
 }
+
+// A season sends a route of the gate that names no room to a keeper that refuses nobody.
+func TestNoPathLikeTheGatesOwnGetsAroundARoom(t *testing.T) {
+	v := newVenue(t, rockRow, jazzRow)
+	g := v.gate()
+	for _, uri := range []string{
+		"/club/rock/.gate/x", "/club/rock/.gate/check", "/club/rock/?/.gate/", "/.gatex/../club/rock/", "/.Gate/../club/rock/",
+		"/x.gate/../club/rock/", "/.gate/../club/rock/",
+	} {
+		proxied := g.respond(incoming("GET", uri, "", navigate, roomHeader+": none"))
+		checked := g.respond(incoming("GET", checkRoute, "", navigate, roomHeader+": none", "X-Forwarded-Method: GET", "X-Forwarded-Uri: "+uri))
+		if proxied.Code == http.StatusOK || checked.Code == http.StatusOK {
+			t.Errorf("%s: got %d, and %d in a check", uri, proxied.Code, checked.Code)
+		}
+	}
+}
+
+func TestExactlyTheDirectivesOfSharedCachesAreDropped(t *testing.T) {
+	for _, directive := range []string{"public", "s-maxage"} {
+		seeds.OnlyInAnyCase(t, "the directive", directive, func(name string) bool {
+			return privateControl([]string{"max-age=1", "no-transform, " + name + "=1"}, false) == "private, max-age=1, no-transform"
+		}, "")
+	}
+}
+
+func TestOnlyARedirectToTheExactURLIsALoop(t *testing.T) {
+	x := &exchange{request: &request{
+		entrance: &entrance{common: &common{shop: &shop{local: true, scheme: "http"}}},
+		method:   http.MethodGet,
+		r:        fromAddress("127.0.0.1", incoming("GET", "/event", "", "X-Forwarded-Proto: https")),
+	}}
+	seeds.Only(t, "the target", "https://"+ownHost+"/event", func(location string) bool {
+		return x.redirectsToItself(&http.Response{StatusCode: http.StatusFound, Header: http.Header{"Location": {location}}})
+	})
+}

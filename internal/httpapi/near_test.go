@@ -111,3 +111,29 @@ func TestNoRouteTakesASimilarPrefix(t *testing.T) {
 		})
 	}
 }
+
+// The plain routes and batches compare names themselves, without the mux.
+// Square brackets mark the name that is varied, and angle brackets stand for those of JSON.
+func TestNoSimilarRouteOrNameReachesTheLeader(t *testing.T) {
+	backend := &journal{}
+	a := startAPI(t, backend.execute)
+	ofOtherSemaphores := map[string][]string{"load": {"/load", "x/load", "/x/load"}} // a name may have slashes
+	for _, spelling := range []string{
+		"POST /v1/reservations/a/[wait]", "POST /v1/reservations/a/[renew]", "POST /[v1]/reservations/a/wait",
+		"DELETE /v1/[reservations]/a", "[DELETE] /v1/reservations/a", "DELETE /v1/reservations/a?[serial]=5",
+		"POST /v1/reservations/a/wait?[wait]=0", `[PUT] /v1/reservations/a {"keys":<"k">}`, `PUT /v1/reservations/a {"[keys]":<"k">}`,
+		`PUT /v1/reservations/a {"keys":<"k">,"[lease_seconds]":5}`, "POST /v1/semaphores/door/[load] " + someLoad,
+		`POST /v1/batch <{"op":"[delete]","id":"a"}>`, `POST /v1/batch <{"op":"delete","id":"a","[serial]":"5"}>`,
+	} {
+		before, rest, _ := strings.Cut(spelling, "[")
+		valid, after, _ := strings.Cut(rest, "]")
+		seeds.Only(t, spelling, valid, func(text string) bool {
+			method, rest, _ := strings.Cut(strings.NewReplacer("<", "[", ">", "]").Replace(before+text+after), " ")
+			target, body, _ := strings.Cut(rest, " ")
+			r := httptest.NewRequest(http.MethodGet, "http://localhost"+strings.ReplaceAll(target, "#", "%23"), strings.NewReader(body))
+			r.Method = method
+			a.serve(httptest.NewRecorder(), r)
+			return len(backend.take()) > 0
+		}, ofOtherSemaphores[valid]...)
+	}
+}

@@ -20,7 +20,8 @@ function near(string $valid): array
 $similarEntries = [
     ...near('staff'), ...near('guest'), ...near('off'), '0',
     'x' . ADMITTED, "open\n" . ADMITTED, ucfirst(ADMITTED), ADMITTED . ', open', ADMITTED . ' x', ADMITTED . '/',
-    'admitted;visit=' . VISIT, 'admitted; visits=' . VISIT, 'admitted; visit=;', 'admitted; visit=' . str_repeat('1', 65),
+    'admitted;visit=' . VISIT, 'admitted; visits=' . VISIT, 'admitted; visit=;',
+    'admitted; visit=' . str_repeat('1', 65),
 ];
 test('an entry that almost matches gives no turn', $similarEntries, function (string $entry): void {
     foreach (['classic', 'block'] as $checkout) {

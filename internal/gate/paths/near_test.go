@@ -97,3 +97,30 @@ func TestNoSimilarPathIsOpenInAPreset(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOverrideOfTheMethodIsFoundInEachPosition(t *testing.T) {
+	rules := rulesWith(t, Options{Open: []string{`GET /feed$`}})
+	for name, closes := range map[string]bool{
+		"_method": true, "_METHOD": true, "%5Fmethod": true, ".method": true, "+_method": true, "_method[]": true,
+		"method": false, "_methods": false, "payment_method": false, "a=_method": false,
+	} {
+		for _, query := range []string{name + "=POST", "a=1&" + name + "=POST", "a=1&" + name + "=POST&b=%"} {
+			if rules.opensTarget("GET", "/feed?"+query) == closes {
+				t.Errorf("%s: open %t", query, closes)
+			}
+		}
+	}
+}
+
+func TestAnEncodedSlashOpensNothingInEitherCase(t *testing.T) {
+	rules := rulesWith(t, Options{Open: []string{`/static/`}})
+	for target, want := range map[string]bool{"/static%2Fa": false, "/static%2fa": false, "/static/a%2Fb": true, "/static/a%2fb": true} {
+		u, err := url.ParseRequestURI(target)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, open := rules.Opening("GET", u); open != want {
+			t.Errorf("%s: open %t", target, open)
+		}
+	}
+}
