@@ -16,8 +16,14 @@ import (
 // TestScriptSendsItsTicketToNoSimilarOrigin calls the script's own checks, and so requests none of the URLs.
 func TestScriptSendsItsTicketToNoSimilarOrigin(t *testing.T) {
 	t.Parallel()
+
+	// The gate's origin has no port, so that a longer host or a port can follow it.
+	const origin = "http://shop.test"
+	const start = `Object.defineProperty(document.currentScript, "src", {value: "` + origin + `/.gate/gate.js"});
+		window.fetch = () => new Promise(() => {});
+	`
 	const end = "})();\n"
-	exposed := strings.TrimSuffix(string(script.Source), end) + "window.checks = {isAtGate, isForShop, survivesRedirect};\n" + end
+	exposed := start + strings.TrimSuffix(string(script.Source), end) + "window.checks = {isAtGate, isForShop, survivesRedirect};\n" + end
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/.gate/gate.js" {
 			w.Header().Set("Content-Type", "text/javascript; charset=utf-8")
@@ -27,8 +33,7 @@ func TestScriptSendsItsTicketToNoSimilarOrigin(t *testing.T) {
 		io.WriteString(w, `<!doctype html><link rel="icon" href="data:,"><script src="/.gate/gate.js"></script>`)
 	}))
 	t.Cleanup(server.Close)
-	origin := strings.Replace(server.URL, "127.0.0.1", "shop.test", 1)
-	page := webdriver.Open(t, origin)
+	page := webdriver.Open(t, server.URL)
 	holds := func(format string, args ...any) (result bool) {
 		page.Eval(fmt.Sprintf("(() => { try { return "+format+"; } catch { return false; } })()", args...), &result)
 		return result
@@ -36,9 +41,10 @@ func TestScriptSendsItsTicketToNoSimilarOrigin(t *testing.T) {
 
 	// The browser's parser says where a URL leads.
 	for _, other := range append(seeds.Near(origin), origin) {
-		const misjudges = `(url => [checks.isAtGate(url.href), checks.isForShop(url), checks.survivesRedirect("Authorization", {url: location.href}, {url: url.href})]
-			.some(passes => passes !== (url.origin === location.origin)))(new URL(%q, location.href))`
-		if holds(misjudges, other+"/cart") {
+		const misjudges = `((url, gate) => [
+			checks.isAtGate(url.href), checks.isForShop(url), checks.survivesRedirect("Authorization", {url: gate}, {url: url.href}),
+		].some(passes => passes !== (url.origin === gate)))(new URL(%q, location.href), %q)`
+		if holds(misjudges, other+"/cart", origin) {
 			t.Errorf("%s/cart is misjudged", other)
 		}
 	}
