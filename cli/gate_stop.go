@@ -30,8 +30,9 @@ const (
 // stopSignals leave out SIGHUP, which log rotation and a closing terminal send.
 var stopSignals = heeded(os.Interrupt, syscall.SIGTERM)
 
-// runGateProcess runs a gate until a signal stops it.
-func (w *World) runGateProcess(ctx context.Context, f *gateFlags) error {
+// runGateProcess runs a gate until a signal stops it. A worker outlives this process, so it gets the
+// output of direct, which is not queued.
+func (w *World) runGateProcess(ctx context.Context, f *gateFlags, direct *World) error {
 	debug.SetTraceback("crash")        // a panic's own exit code is exitUsage, after which systemd does not restart
 	hangups := make(chan os.Signal, 1) // repeats need no second message
 	signal.Notify(hangups, syscall.SIGHUP)
@@ -40,7 +41,7 @@ func (w *World) runGateProcess(ctx context.Context, f *gateFlags) error {
 	signal.Notify(stops, stopSignals...)
 	defer signal.Stop(stops)
 	if f.handover && !f.worker {
-		return w.runWorker(f, stops)
+		return direct.runWorker(f, stops)
 	}
 
 	dismissed := make(chan struct{})

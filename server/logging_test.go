@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/logqueue"
 	"github.com/ticketing-go/ticketing/settings"
 )
 
@@ -43,15 +44,15 @@ func logNeverWaits(t *testing.T) {
 	default:
 		t.Error("the first line is not written")
 	}
-	for range logBacklog + 3 {
+	for range logqueue.Backlog + 3 {
 		log.Info("more")
 	}
 	close(w.let)
 	if !end() {
 		t.Fatal("the lines are not written")
 	}
-	if got := strings.Count(w.String(), "msg=more"); got != logBacklog || !strings.Contains(w.String(), "lines=3") {
-		t.Errorf("%d lines, want %d and a word about 3: %.300s", got, logBacklog, w.String())
+	if got := strings.Count(w.String(), "msg=more"); got != logqueue.Backlog || !strings.Contains(w.String(), "lines=3") {
+		t.Errorf("%d lines, want %d and a word about 3: %.300s", got, logqueue.Backlog, w.String())
 	}
 }
 
@@ -70,7 +71,7 @@ func endOfLogDoesNotWait(t *testing.T) {
 	if end() {
 		t.Error("end says that the line is written")
 	}
-	if took := time.Since(begin); took != logTimeout {
-		t.Errorf("end took %v, want %v", took, logTimeout)
+	if took := time.Since(begin); took != logqueue.EndTimeout {
+		t.Errorf("end took %v, want %v", took, logqueue.EndTimeout)
 	}
 }
