@@ -4,17 +4,20 @@ import (
 	"errors"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/ticketing-go/ticketing/internal/input"
 )
 
 // reopen continues the log after the last event of a file, dropping what a crash left behind that event. A file that another
-// program has reformatted is left untouched, and the log continues in a new one.
+// program has renamed or reformatted is left untouched, and the log continues in a new one.
 func (l *Log) reopen(path, domain string) error {
-	file, err := os.OpenFile(path, os.O_RDWR|os.O_APPEND, 0o600)
+	begun, hasOwnName := timeInName(path)
+	access := os.O_RDONLY
+	if hasOwnName {
+		access = os.O_RDWR | os.O_APPEND
+	}
+	file, err := os.OpenFile(path, access, 0o600)
 	if err != nil {
 		return err
 	}
@@ -25,7 +28,7 @@ func (l *Log) reopen(path, domain string) error {
 	l.seen, l.resumedAt = seen, seen.position
 	// Any added or re-encoded byte moves the last event away from where the log wrote it.
 	found := make([]byte, len(last))
-	if _, err := file.ReadAt(found, size-int64(len(last))); err != nil || string(found) != last {
+	if _, err := file.ReadAt(found, size-int64(len(last))); err != nil || string(found) != last || !hasOwnName {
 		_ = file.Close()
 		l.begin(domain, seen.position)
 		return nil
@@ -35,7 +38,7 @@ func (l *Log) reopen(path, domain string) error {
 	}
 	// A killed process may have left its last lines unsynced, and a replay does not write them again.
 	l.use(file, size)
-	l.begun, _ = time.Parse(nameLayout, filepath.Base(path)) // a renamed file has no age
+	l.begun = begun
 	return nil
 }
 
@@ -65,6 +68,9 @@ func replay(s *scanner, written *writtenGrants) (seen resume, size int64, last s
 			seen = resume{position: at + 1, tokens: map[uint64]bool{}}
 		} else {
 			seen.tokens[e.Token] = true
+		}
+		if e.Event == Gap {
+			seen.gapAt = at
 		}
 		seen.seq = max(seen.seq, e.Seq)
 		seen.waiterSeq = max(seen.waiterSeq, e.WaiterSeq)

@@ -1,0 +1,118 @@
+package audit
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ticketing-go/ticketing/locktable"
+)
+
+// archiving is a node whose operator renames its current audit file.
+type archiving struct {
+	t        *testing.T
+	dir      string
+	replays  bool // as a member does; a node with PERSIST=tokens skips tokens instead
+	log      *Log
+	history  []func(locktable.Witness)
+	next     uint64
+	grants   int
+	archives map[string][]byte
+}
+
+func (a *archiving) start() {
+	var err error
+	a.log, err = Open(a.dir, 0, func() string { return "cluster c" }, slog.New(slog.DiscardHandler))
+	must(a.t, err)
+	if !a.replays {
+		a.next += 1000
+		a.log.Restarted(locktable.Token(a.next))
+		return
+	}
+	for _, event := range a.history {
+		event(a.log)
+	}
+}
+
+func (a *archiving) sell() {
+	for _, event := range []func(locktable.Witness){grant(a.next, "seat"), end(a.next, a.next+1, locktable.ByRelease, "seat")} {
+		event(a.log)
+		a.history = append(a.history, event)
+	}
+	a.next++
+	a.grants++
+	must(a.t, a.log.Sync(a.t.Context()))
+}
+
+func (a *archiving) stop() { must(a.t, a.log.Close(a.t.Context())) }
+
+// rename renames the newest file that has the log's own name.
+func (a *archiving) rename(name string) {
+	own := slices.DeleteFunc(Files(a.dir), func(path string) bool { return a.archives[path] != nil })
+	path := filepath.Join(a.dir, name)
+	must(a.t, os.Rename(own[len(own)-1], path))
+	content, err := os.ReadFile(path)
+	must(a.t, err)
+	a.archives[path] = content
+}
+
+func TestARestartLeavesRenamedFilesAlone(t *testing.T) {
+	// These names sort before and after the log's own, and against their order in time.
+	for _, names := range [][2]string{{"audit-sale2.jsonl", "audit-sale1.jsonl"}, {"audit-0002.jsonl", "audit-0001.jsonl"}} {
+		for _, steps := range []string{"rename sell stop", "rename stop", "stop rename"} {
+			for _, replays := range []bool{false, true} {
+				a := &archiving{t: t, dir: t.TempDir(), replays: replays, next: 1, archives: map[string][]byte{}}
+				for _, name := range names {
+					a.start()
+					a.sell()
+					do := map[string]func(){"sell": a.sell, "stop": a.stop, "rename": func() { a.rename(name) }}
+					for step := range strings.FieldsSeq(steps) {
+						do[step]()
+					}
+				}
+				a.start()
+				a.sell()
+				a.stop()
+				a.wantWhole(fmt.Sprintf("%s as %s, replays %v", steps, names, replays))
+			}
+		}
+	}
+}
+
+func (a *archiving) wantWhole(what string) {
+	for path, content := range a.archives {
+		if found, _ := os.ReadFile(path); !bytes.Equal(found, content) {
+			a.t.Errorf("%s: %s has changed", what, filepath.Base(path))
+		}
+	}
+	report, _ := check(a.t, Filter{}, a.dir)
+	if len(report.Faults) > 0 || len(report.Unproven) > 0 || len(report.BeginsAt) > 0 {
+		a.t.Errorf("%s: %+v", what, report)
+	}
+	written := 0
+	for _, path := range Files(a.dir) {
+		content, err := os.ReadFile(path)
+		must(a.t, err)
+		written += bytes.Count(content, []byte(`"event":"grant"`))
+	}
+	if written != a.grants {
+		a.t.Errorf("%s: %d grants are written, want %d", what, written, a.grants)
+	}
+}
+
+func TestACopyOfAnOlderFileIsNotTheLatest(t *testing.T) {
+	dir := t.TempDir()
+	own, copied := filepath.Join(dir, time.Now().Format(nameLayout)), filepath.Join(dir, "audit-sale1.jsonl")
+	must(t, os.WriteFile(own, []byte(`{"event":"begin","domain":"d","next":9}`+"\n"), 0o600))
+	must(t, os.WriteFile(copied, []byte(`{"event":"begin","domain":"d","next":5}`+"\n"), 0o600))
+	must(t, os.Chtimes(copied, time.Time{}, time.Now().Add(time.Hour)))
+	if latest := latestFile(dir, "d"); latest != own {
+		t.Errorf("the latest file is %s", latest)
+	}
+}
