@@ -121,7 +121,7 @@ func remedyForDamage(dir string) string {
 	switch {
 	case exists(dir, standaloneName) && !exists(dir, identityName):
 		return recoverQueue
-	case exists(dir, singleName):
+	case exists(dir, singleName), hasMark(dir, standaloneMark):
 		return replaceTokenFile
 	}
 	return rejoin
@@ -130,7 +130,7 @@ func remedyForDamage(dir string) string {
 // damages are the causes which prove that a directory has lost some of its state.
 var damages = []error{
 	fs.ErrNotExist, errMalformed, errChecksum, errRefused,
-	errStateMissing, errStateForeign, errStateNoName, errPeersMissing,
+	errStateMissing, errStateForeign, errStateNoName, errIdentityLost, errPeersMissing,
 	errMarkMissing, errMarkSpoilt, errLogCut, errSpoilt, errSnapshotMissing,
 	types.ErrCorrupt,
 	raft.ErrLogNotFound, // Raft finds a gap between the snapshot and the log

@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 
 	"github.com/ticketing-go/ticketing/peers"
@@ -17,6 +18,9 @@ func (t *TokenFile) Repair() (damage, err error) {
 		return nil, nil
 	}
 	doubt := t.verifyLock()
+	if errors.Is(doubt, fs.ErrNotExist) { // a directory that was only emptied is still the node's own
+		doubt = t.known.verify()
+	}
 	if doubt == nil {
 		doubt = t.checkOverwrite()
 	}
@@ -58,7 +62,8 @@ func (t *TokenFile) checkOverwrite() error {
 		return err
 	}
 	foreign := found.Sequence != t.now.Sequence && found.Sequence != peers.ClusterID{}
-	if err == nil && (foreign || found.Starts > t.now.Starts || found.Reserved > t.now.Reserved) {
+	ahead := found.Starts > t.now.Starts || (found.Reserved > t.now.Reserved && !found.failsChecksum())
+	if err == nil && (foreign || ahead) {
 		return fmt.Errorf("%s: %w", filepath.Join(t.dir, singleName), errReplaced)
 	}
 	return nil
