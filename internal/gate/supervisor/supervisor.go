@@ -87,6 +87,9 @@ type Supervisor struct {
 	dir   *gatedir.Dir // nil without Config.DataDir
 	state gatedir.State
 
+	wasUsed   bool // dir had files of an earlier start, or this one has started its server
+	lostQueue bool // dir had lost the state of the gate's own server
+
 	apiTransport, adminTransport *transport
 	trust                        atomic.Pointer[tls.Config]
 	reloaded                     chan struct{} // has room for one signal, which covers any later reload
@@ -141,10 +144,7 @@ func (s *Supervisor) openDir() error {
 	if dir.IsSplit() {
 		s.cfg.Warnf("--data-dir: an earlier release left the queue in %q, and it stays there; back up that directory too", dir.Server)
 	}
-	if s.state.Flags.OwnServer && !dir.HasServer() {
-		s.cfg.Warnf("--data-dir: %q is gone, so the queue and the controls are lost, and the door starts again from the flags; "+
-			"if you have a backup, stop the gate and follow docs/RECOVERY.md", dir.Server)
-	}
+	s.wasUsed, s.lostQueue = dir.WasUsed(), dir.HasLostQueue()
 	return dir.PrepareServer()
 }
 
@@ -307,14 +307,33 @@ func (s *Supervisor) startOwn(ctx context.Context) (err error) {
 		err = s.launchOwn(ctx)
 		return !errors.Is(err, child.ErrExited)
 	})
-	if err == nil {
-		s.publishAccess()
+	if err != nil {
+		return err
 	}
-	return err
+	s.wasUsed = true
+	s.publishAccess()
+	return s.replaceLostQueue(ctx)
+}
+
+// replaceLostQueue keeps the door shut if the server has started without its state, because the
+// buyers who were admitted no longer count toward the capacity.
+func (s *Supervisor) replaceLostQueue(ctx context.Context) error {
+	if !s.lostQueue {
+		return nil
+	}
+	s.cfg.Warnf("--data-dir: the state in %q is gone, so the queue and the controls are lost, and nobody is admitted; "+
+		"if you have a backup, stop the gate and follow docs/RECOVERY.md", s.dir.Server)
+	if err := s.recreatePaused(ctx); err != nil {
+		return s.controlsError(err)
+	}
+	return nil
 }
 
 func (s *Supervisor) launchOwn(ctx context.Context) error {
 	args, env := s.adminTokenSetting()
+	if s.dir != nil && s.wasUsed && !s.dir.HasServerState() {
+		env = append(env, "FIRST_TOKEN=auto") // an earlier server may have issued tokens
+	}
 	return s.own.start(ctx, args, env, s.Client, s.cfg.ServerLog)
 }
 
