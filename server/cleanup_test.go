@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -38,7 +39,7 @@ type cleanupSite struct {
 	highest uint64 // token before the cleanup
 
 	// followed counts the remedies. One that begins with an empty directory is followed only once,
-	// because its result does not depend on what was left.
+	// because its result does not depend on what was left. So is the recovery of each distinct state.
 	followed map[string]int
 }
 
@@ -187,10 +188,27 @@ func (s *cleanupSite) wantSafe(after string) {
 	}
 }
 
+// tryStart starts the first node as cheaply as it can be refused. A member opens its directory only
+// after its listeners, so that step runs first here.
+func (s *cleanupSite) tryStart() error {
+	if slices.Contains(s.env, s.cluster()) {
+		dir, err := store.Open(s.dir(0), daemon.Loopback(s.ports[0]), 0)
+		if err != nil {
+			return err
+		}
+		_, err = dir.Peers()
+		s.must(dir.Close())
+		if err != nil {
+			return err
+		}
+	}
+	return s.launch(0, false)
+}
+
 // refusal starts the first node twice, as a service manager would, and returns its error, or "" once it runs.
 func (s *cleanupSite) refusal(after string) string {
 	s.t.Helper()
-	first := s.launch(0, false) // the HTTP API would take most of a refusal's time
+	first := s.tryStart()
 	if first == nil {
 		s.stop()
 		s.must(s.start(0))
@@ -199,7 +217,7 @@ func (s *cleanupSite) refusal(after string) string {
 	if _, isRefusal := errors.AsType[*store.DirError](first); !isRefusal {
 		s.t.Fatalf("%s: no remedy: %v", after, first)
 	}
-	if second := s.launch(0, false); second == nil {
+	if second := s.tryStart(); second == nil {
 		s.t.Fatalf("%s: the second start succeeds after: %v", after, first)
 	}
 	return first.Error()
@@ -211,10 +229,19 @@ func (s *cleanupSite) moveAway(node int) string {
 	return moved
 }
 
+// recoverable returns the line with the last index that a recovery would keep, or "" if it would fail.
+func (s *cleanupSite) recoverable() string {
+	var report strings.Builder
+	if err := recovery.Run([]string{s.dir(0)}, &report, io.Discard); err != nil {
+		return ""
+	}
+	return regexp.MustCompile(`index: +\d+`).FindString(report.String())
+}
+
 // recoverNode is "Recover a standalone node" in docs/RECOVERY.md, which may omit --strict.
-func (s *cleanupSite) recoverNode() error {
+func (s *cleanupSite) recoverNode() {
 	grace := fmt.Sprint(seatLease.Seconds())
-	return recovery.Run([]string{s.moveAway(0), s.dir(0), "--first-token", "auto", "--grace", grace}, io.Discard, io.Discard)
+	s.must(recovery.Run([]string{s.moveAway(0), s.dir(0), "--first-token", "auto", "--grace", grace}, io.Discard, io.Discard))
 }
 
 // isFirst counts a remedy, and reports whether it is new.
@@ -239,8 +266,11 @@ func (s *cleanupSite) restartStandalone(after string) {
 			s.env = nil
 		case strings.HasSuffix(advice, "set PERSIST=all"):
 			s.env = []string{"PERSIST=all"}
-		case strings.Contains(advice, "stop the service and use `ticketingd recover`") && s.recoverNode() == nil:
-			s.followed["recover"]++
+		case strings.Contains(advice, "stop the service and use `ticketingd recover`") && s.recoverable() != "":
+			if !s.isFirst("recover to " + s.recoverable()) {
+				return
+			}
+			s.recoverNode()
 			s.env = []string{"PERSIST=all"} // as that command says
 		case strings.HasSuffix(advice, raise):
 			if !s.isFirst(fmt.Sprint("raise the tokens with ", s.env)) {
@@ -325,7 +355,9 @@ func TestCleanupOfAStandaloneLog(t *testing.T) {
 		s.fillSegments(2)
 		s.stop()
 		kept.Write(t, older, cleanup.Deletion{})
-		s.tryEachDeletion(s.image(0, everyLog+"first-segment older-snapshots meta.json state.bin"), persistAll)
+		image := s.image(0, everyLog+"first-segment older-snapshots meta.json state.bin")
+		image.Merge("sealed-segments", "first-segment", "middle-segments")
+		s.tryEachDeletion(image, persistAll)
 	})
 }
 
