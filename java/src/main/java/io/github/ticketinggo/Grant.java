@@ -117,6 +117,7 @@ final class Grant {
     }
 
     void onLost(Consumer<LeaseLostException> listener) {
+        noticeExpiry();
         Loss known;
         synchronized (this) {
             known = loss;
