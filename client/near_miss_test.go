@@ -160,3 +160,25 @@ func TestCertificateOfASimilarHostIsRejected(t *testing.T) {
 		}, front.option)
 	}
 }
+
+// Only a server that is not listed may show the certificate of the first listed host.
+func TestListedServerNeedsACertificateOfItsOwn(t *testing.T) {
+	front := &tlsFront{hosts: []string{"lock.example.com"}}
+	stageIt(t, "lock.example.com:1,lock2.example.com:1", "", true, func(s *stage) {
+		time.Sleep(time.Second)
+		if len(s.saw("lock.example.com:1", "login")) == 0 || len(s.saw("lock2.example.com:1", "login")) > 0 {
+			s.Errorf("the second server saw %+v", s.saw("lock2.example.com:1", "connect", "login"))
+		}
+	}, front.option)
+}
+
+func TestForbiddenKeySparesSimilarOnes(t *testing.T) {
+	stageIt(t, "a:1", "on acquire seat-12 always: error bad_key", true, func(s *stage) {
+		s.ready()
+		_, err := s.acquire("seat-12")
+		s.is(err, ErrForbidden)
+		for _, key := range similarKeys {
+			s.hold(key)
+		}
+	})
+}

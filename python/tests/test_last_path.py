@@ -6,13 +6,15 @@ import re
 import ssl
 import subprocess
 import sys
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 
 import pytest
 from conftest import PATIENCE, ROOT, certificate, eventually
 from scripted import BODY, Caller, Scripted, reply
 
 import ticketing_reservations as tr
+from ticketing_reservations import _cleanup
+from ticketing_reservations._connections import run
 
 SIMILAR_HOSTS = "DNS:xlocalhost,DNS:localhost.test,DNS:a.localhost,DNS:localhos,IP:127.0.0.10"
 CLOSE = b"Connection: close"
@@ -98,6 +100,19 @@ def test_the_exit_verifies_the_server(certificates, kind, stranger):
         eventually(lambda: len(handshakes) >= 4 or program.poll() is not None)
     assert len(handshakes) > 1
     assert [request.split()[0] for request in server.requests] == [b"PUT"]
+
+
+def test_a_background_worker_lends_no_client_the_trust_of_another(certificates):
+    files, authority = certificates
+    with Scripted(tls=server_context(files["impostor"])) as server, closing(_cleanup._Pools()) as pools:
+
+        def read(trusted):
+            handle = tr.Client(f"localhost:{server.port}", tls=trusted).ref("a")
+            run(handle._read(), lambda: pools.of(handle._servers))
+
+        read(files["impostor"]["TLS_CERT"])
+        with pytest.raises(tr.TLSError):
+            read(authority)
 
 
 @pytest.mark.parametrize("host", ["localhost", "127.0.0.1"])

@@ -90,6 +90,12 @@ class LastPathTest < Minitest::Test
     assert_empty @server.requests
   end
 
+  # Only a server that is not listed may show the certificate of the first listed host.
+  def test_a_listed_server_needs_a_certificate_of_its_own
+    made = broker(["localhost:#{@server.port}", @server.address], ready: false, tls: @certificates.authority)
+    wait_until("rejection") { exchange_of(made).members.links.last.trouble.include?("does not match") }
+  end
+
   def test_the_exit_of_a_broker_logs_in_and_releases_each_grant_by_its_own_token
     server = keep(Programs::Faulty.new(places: true, token: "secret")).say("on release x2: cut")
     ruby(<<~RUBY, server.address)

@@ -119,7 +119,7 @@ class SimilarRepliesTest < Minitest::Test
   end
 
   def reconnect(broker)
-    clock.run(20)
+    clock.run(5)
     sessions_of(broker)
     clock.stop
   end
@@ -130,6 +130,13 @@ class SimilarRepliesTest < Minitest::Test
     server.event("release")
     assert_equal [8], server.events("release").map { _1["token"] }
     refute_predicate ticket, :lost?
+  end
+
+  def test_a_forbidden_key_spares_similar_ones
+    made = connected(server("on join seat-12 always: error bad_key"))
+    assert_raises(Ticketing::Forbidden) { made.acquire("seat-12", 60, 200, 0) }
+    reconnect(made)
+    assert_equal KEYS, KEYS.map { made.acquire(_1, 60, 200, 0).key }
   end
 
   def test_the_direct_path_takes_only_its_own_reply

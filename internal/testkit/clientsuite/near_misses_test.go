@@ -109,3 +109,28 @@ func lastRelease(s *stage) {
 		}
 	}
 }
+
+func similarStatuses(s *stage) {
+	d := s.open(s.url)
+	d.do("create cart keys=a lease=900", "ok")
+	for status, unanswered := range map[int]bool{407: false, 408: true, 409: false, 499: false, 500: true, 501: true, 599: true} {
+		s.next(renew, page(status, "<html>Error</html>"))
+		d.send("renew")
+		if retried := d.expect("done")[0] == "ok"; retried != unanswered {
+			s.t.Errorf("the client retried after %d: %t", status, retried)
+		}
+	}
+}
+
+// A client may repeat a refusal without a request, but only for the same semaphore.
+func similarSemaphores(s *stage) {
+	d := s.open(s.url)
+	for _, name := range []string{"door-1", "door-123", "Door-12", "oor-12"} {
+		s.heal()
+		s.always(create, page(http.StatusTooManyRequests, `{"code":"wait_too_long","detail":"long"}`,
+			"Content-Type", "application/problem+json", "Retry-After", "17"))
+		d.do("hold semaphore=door-12 max_wait=60", "wait_too_long")
+		s.heal()
+		d.do("hold semaphore="+name+" max_wait=60", "unknown_semaphore")
+	}
+}

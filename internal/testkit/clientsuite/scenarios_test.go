@@ -83,6 +83,8 @@ var scenarios = []scenario{
 	{name: "every-redirect", play: everyRedirect},
 	{name: "similar-pages", play: similarPages},
 	{name: "similar-endings", play: similarEndings},
+	{name: "similar-statuses", play: similarStatuses},
+	{name: "similar-semaphores", play: similarSemaphores},
 	{name: "reused-id", play: reusedID},
 	{name: "last-release", play: lastRelease, slow: true},
 }
