@@ -24,6 +24,9 @@ type Seat struct {
 	Buyer *string
 }
 
+// fencedTx hides the pool from GORM. Given a plain *sql.Tx, Connection and DB would hand out connections without the fence.
+type fencedTx struct{ *sql.Tx }
+
 func fenced(ctx context.Context, db *gorm.DB, holder fence.Holder, work func(*gorm.DB) error) error {
 	pool, err := db.DB()
 	if err != nil {
@@ -31,7 +34,7 @@ func fenced(ctx context.Context, db *gorm.DB, holder fence.Holder, work func(*go
 	}
 	return fence.PostgreSQL.Transact(ctx, pool, nil, holder, func(tx *sql.Tx) error {
 		session := db.Session(&gorm.Session{Context: ctx, NewDB: true}) // Context gives it a Statement of its own
-		session.Statement.ConnPool = tx
+		session.Statement.ConnPool = fencedTx{tx}
 		return work(session)
 	})
 }

@@ -31,6 +31,9 @@ import (
 
 const recipesDir = "../../../examples/recipes"
 
+// gormForMySQL makes the changes that the page prescribes.
+var gormForMySQL = strings.NewReplacer("postgres", "mysql", "fence.PostgreSQL", "fence.MySQL")
+
 // recipe is one program of the recipes, set up for one database.
 type recipe struct {
 	sell   []string // the command of the program
@@ -43,7 +46,12 @@ type recipe struct {
 func TestRecipes(t *testing.T) {
 	page, err := markdown.Read(filepath.Join(recipesDir, "README.md"))
 	must(t, err)
-	programs := slices.DeleteFunc(page.Blocks, func(b markdown.Block) bool { return b.Language == "sh" })
+	programs := slices.DeleteFunc(page.Blocks, func(b markdown.Block) bool {
+		return !strings.Contains(b.Code, `"./fence.mjs"`) && !strings.Contains(b.Code, `'/fence.php'`)
+	})
+	if len(programs) != 2 {
+		t.Fatalf("the page has %d programs that load a fence, want one for Node.js and one for PHP", len(programs))
+	}
 	gorm, err := os.ReadFile(filepath.Join(recipesDir, "gorm.go"))
 	must(t, err)
 	programs = append(programs, markdown.Block{Language: "go", Code: string(gorm)})
@@ -108,7 +116,7 @@ func installRecipe(t *testing.T, block markdown.Block, d *fence.Dialect) recipe 
 		return recipe{sell: []string{"php", save("sell.php", block.Code)}, fenced: []string{"php", "testdata/fenced.php"}}
 	}
 	if d == fence.MySQL {
-		block.Code = strings.NewReplacer("postgres", "mysql", "fence.PostgreSQL", "fence.MySQL").Replace(block.Code)
+		block.Code = gormForMySQL.Replace(block.Code)
 	}
 	output(t, "go", "build", "-o", filepath.Join(dir, "sell"), save("sell.go", block.Code))
 	return recipe{sell: []string{filepath.Join(dir, "sell")}}

@@ -1,0 +1,215 @@
+<?php
+
+// The scenarios for Laravel. See frameworks_test.go.
+
+declare(strict_types=1);
+
+namespace Shop;
+
+use Closure;
+use Illuminate\Database\Capsule\Manager;
+use Illuminate\Database\Connection;
+use Illuminate\Database\DatabaseTransactionsManager;
+use Illuminate\Database\Eloquent\Model;
+use Illuminate\Database\Events\TransactionCommitted;
+use Illuminate\Database\Events\TransactionRolledBack;
+use Illuminate\Events\Dispatcher;
+use PDO;
+use RuntimeException;
+use Ticketing\Holder;
+
+use function Ticketing\transact;
+
+require 'Illuminate/Database/autoload.php';
+require 'Illuminate/Events/autoload.php';
+require __DIR__ . '/driver.php';
+
+final class Seat extends Model
+{
+    public $timestamps = false;
+    protected $keyType = 'string';
+}
+
+function boot(): Manager
+{
+    $source = database();
+    $config = [...$source, 'database' => $source['dbname'], 'username' => $source['user'], 'password' => ''];
+    $laravel = new Manager();
+    $laravel->addConnection($config);
+    $laravel->addConnection($config, 'named');
+    $laravel->addConnection([...$config, 'read' => ['sticky' => false], 'write' => ['sticky' => false]], 'split');
+    $laravel->addConnection([...$config, 'options' => [PDO::ATTR_PERSISTENT => true]], 'persistent');
+    $laravel->setEventDispatcher(new Dispatcher($laravel->getContainer()));
+    if (!in_array(SCENARIO, ['commit listener', 'fence in a listener'], true)) {
+        $laravel->getContainer()->instance('db.transactions', new DatabaseTransactionsManager());
+    }
+    if (SCENARIO !== 'PDO without Eloquent') {
+        $laravel->bootEloquent();
+    }
+    return $laravel;
+}
+
+function order(Connection $db): void
+{
+    $db->table('sales')->insert(['seat' => SEAT, 'buyer' => 1]);
+}
+
+/** Returns work that captures no connection. It stalls on $fenced, or else on the connection of the model. */
+function sale(?string $name = null, ?PDO $fenced = null): Closure
+{
+    return static function () use ($name, $fenced): void {
+        $seat = $fenced === null ? Seat::on($name)->lockForUpdate()->find(SEAT) : Seat::on($name)->find(SEAT);
+        stall($fenced ?? $seat->getConnection()->getPdo());
+        $seat->buyer = 1;
+        $seat->save();
+    };
+}
+
+/** Returns work that stalls, calls $fail, ignores its exception, and writes in every way that it can. */
+function goingOn(Connection $db, Closure $fail): Closure
+{
+    return function () use ($db, $fail): void {
+        ignoring($fail);
+        ignoring(fn () => order($db));
+        ignoring(fn () => order($db));
+        ignoring(fn () => $db->transaction(fn () => order($db), 3));
+    };
+}
+
+function orderTwice(Connection $db): void
+{
+    order($db);
+    $db->transaction(fn () => order($db));
+}
+
+/** @return array{PDO|Connection, Closure} the arguments for the fence */
+function scenario(Manager $laravel, Connection $db): array
+{
+    $stallAndOrder = function () use ($db): void {
+        stall($db->getPdo());
+        order($db);
+    };
+    switch (SCENARIO) {
+        case 'connection':
+        case 'named':
+        case 'split':
+        case 'persistent':
+            return [$db, sale($db->getName())];
+        case 'split::write':
+            return [$laravel->getConnection(SCENARIO), sale(SCENARIO)];
+        case 'PDO':
+        case 'PDO of named':
+        case 'PDO of split':
+            return [$db->getPdo(), sale($db->getName())];
+        case 'PDO without Eloquent':
+            return [$db->getPdo(), $stallAndOrder];
+        case 'read PDO of split':
+            return [$db->getReadPdo(), sale('split')];
+        case 'replaced PDO':
+            $replaced = $db->getPdo();
+            $db->reconnect();
+            return [$replaced, sale(null, $replaced)];
+        case 'caught':
+            return [$db, goingOn($db, $stallAndOrder)];
+        case 'caught in nested attempts':
+            return [$db, goingOn($db, fn () => $db->transaction($stallAndOrder, 3))];
+        case 'reconnect':
+            return [$db, goingOn($db, function () use ($db): void {
+                stall($db->getPdo());
+                $db->reconnect();
+            })];
+        case 'early rollback':
+            return [$db, function () use ($db): void {
+                $db->rollBack();
+                order($db);
+            }];
+        case 'rollback statement':
+            return [$db, function () use ($db): void {
+                $db->afterCommit(fn () => order($db));
+                $db->getPdo()->exec('ROLLBACK');
+            }];
+        case 'open nested transaction':
+            return [$db, function () use ($db): void {
+                $db->beginTransaction();
+                order($db);
+            }];
+        case 'open transaction':
+            $db->beginTransaction();
+            return [$db, fn () => order($db)];
+        case 'own PDO':
+            $own = new PDO(getenv('DATABASE_DSN'));
+            return [$own, function () use ($own): string {
+                $own->prepare('INSERT INTO sales VALUES (?, 1)')->execute([Seat::find(SEAT)->id]);
+                return 'sold';
+            }];
+        case 'disconnected':
+            $db->disconnect();
+            return [$db, fn () => order($db)];
+        case 'nested':
+            return [$db, function () use ($db): string {
+                $db->transaction(fn () => order($db));
+                ignoring(fn () => $db->transaction(function () use ($db): void {
+                    order($db);
+                    throw new RuntimeException('declined');
+                }));
+                return 'sold';
+            }];
+        case 'afterCommit':
+            return [$db, fn () => $db->afterCommit(fn () => orderTwice($db))];
+        case 'nested afterCommit with PDO':
+            $callback = function () use ($db): void {
+                $db->getPdo()->prepare('INSERT INTO sales VALUES (?, 1)')->execute([SEAT]);
+                $db->transaction(fn () => order($db));
+            };
+            return [$db, fn () => $db->transaction(fn () => $db->afterCommit($callback))];
+        case 'failing afterCommit':
+            return [$db, fn () => $db->afterCommit(function () use ($db): void {
+                order($db);
+                throw new RuntimeException('no mail');
+            })];
+        case 'fence in a listener':
+            $events = $laravel->getEventDispatcher();
+            $events->listen(TransactionCommitted::class, function () use ($db, $events): void {
+                $events->forget(TransactionCommitted::class);
+                transact($db, new Holder([SEAT], 1, microtime(true) + 600, ''), fn () => order($db));
+            });
+            return [$db, fn () => order($db)];
+        case 'commit listener':
+        case 'rollback listener':
+            $commits = SCENARIO === 'commit listener';
+            $event = $commits ? TransactionCommitted::class : TransactionRolledBack::class;
+            $events = $laravel->getEventDispatcher();
+            $events->listen($event, function () use ($db, $events, $event): void {
+                $events->forget($event);
+                orderTwice($db);
+            });
+            return [$db, function () use ($db, $commits): void {
+                order($db);
+                if (!$commits) {
+                    throw new RuntimeException('declined');
+                }
+            }];
+    }
+    throw new RuntimeException('no such scenario');
+}
+
+// This is a function, so that no global variable leads the fence to the connection.
+function main(): void
+{
+    $laravel = boot();
+    preg_match('/named|split|persistent/', SCENARIO, $name);
+    $db = $laravel->getConnection($name[0] ?? 'default');
+    [$connection, $work] = scenario($laravel, $db);
+    report($connection, 1, LEASE_SECONDS, $work);
+    if (SCENARIO === 'open transaction') {
+        $db->rollBack();
+    }
+    report($db, 3, 600, function () use ($db): void {
+        $db->table('sales')->insert(['seat' => SEAT, 'buyer' => 3]);
+    });
+    if (settings($db->getPdo()) != settings(new PDO(getenv('DATABASE_DSN')))) {
+        echo "the settings have changed\n";
+    }
+}
+
+main();
