@@ -25,25 +25,11 @@ func renderNotes(t *testing.T, values string) string {
 }
 
 // A client that has only the Service cannot leave a frozen member.
-func TestChartGivesGatesEveryMember(t *testing.T) {
-	all := renderAll(t, "{members: 5, clusterDomain: example.net}")
-	want := "--ticketing=" + memberAddresses(5, "$(MEMBERS_NAMESPACE).svc.example.net", 5290) + ",ticketing-http:5290"
-	for _, name := range []string{"Deployment/ticketing-gate", "Deployment/ticketing-gate-reserved"} {
-		args, _ := at(all[name], "spec template spec containers 0 args").([]any)
-		if !slices.Contains(args, any(want)) {
-			t.Errorf("%s has %q, and not %s", name, args, want)
-		}
-		all.expect(t, name, "spec template spec containers 0 env 0",
-			"{name: MEMBERS_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}")
-	}
-	all.expect(t, "Service/ticketing", "spec ports -1 port", "5290")
-}
-
 func TestChartNotesListEveryMember(t *testing.T) {
-	locks := memberAddresses(3, "shop.svc.cluster.local", 5225)
-	api := memberAddresses(3, "shop.svc.cluster.local", 5290)
+	locks := memberAddresses(5, "shop.svc.example.net", 5225)
+	api := memberAddresses(5, "shop.svc.example.net", 5290)
 	for values, servesAPI := range map[string]bool{"http: false": false, "http: true": true, "gate: {replicas: 1}": true} {
-		words := strings.Fields(renderNotes(t, values))
+		words := strings.Fields(renderNotes(t, "members: 5\nclusterDomain: example.net\n"+values))
 		if !slices.Contains(words, locks) || slices.Contains(words, api) != servesAPI {
 			t.Errorf("with %s, the notes are: %s", values, words)
 		}

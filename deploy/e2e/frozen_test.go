@@ -18,24 +18,30 @@ func (c cluster) freeze(pod string) (thaw func()) {
 	return func() { c.run(`! grep -qszx "POD_NAMESPACE=$id" /proc/` + pid + `/environ || kill -CONT ` + pid) }
 }
 
-// The Service has no endpoints here, so only the members' names can serve the gates and the holds.
-// The holds' times outlast any delay of a busy machine.
-func TestScenarioFrozenMember(t *testing.T) {
+// The gates use the Service, and their waiters may be silent until it has dropped the member.
+func TestScenarioFrozenMemberBehindGates(t *testing.T) {
 	c := newCluster(t)
-	c.install()
-	addresses := c.find(c.run(c.printed("addresses")), `^ +(\S+:5290)$`)
-	c.run(`kubectl patch service ticketing-http --patch '{"spec": {"selector": {"app": "none"}}}'`,
-		"kubectl rollout restart deployment ticketing-gate")
-	c.awaitRollout()
-	c.run(customers + "enter " + gateURL)
+	c.install("antiAffinity: false")
+	c.underLoad("a member frozen", func() {
+		thaw := c.freeze("ticketing-0")
+		c.run("kubectl wait pod ticketing-0 --for condition=Ready=false --timeout 5m")
+		thaw()
+	})
+}
 
-	// Clients start at the first address.
+// The Service has no endpoints here, so only the members' names can serve the holds. Their times
+// outlast any delay of a busy machine.
+func TestScenarioFrozenMemberWithHolds(t *testing.T) {
+	c := newCluster(t)
+	c.install("antiAffinity: false")
+	addresses := c.find(c.run(c.printed("addresses")), `^ +(\S+:5290)$`)
+	c.run(`kubectl patch service ticketing-http --patch '{"spec": {"selector": {"app": "none"}}}'`)
+
+	// A client starts at its first address.
 	var thaw func()
 	c.besideCustomers("the first member frozen", "holds -silence 2m -addresses "+addresses, func() {
 		thaw = c.freeze("ticketing-0")
-		c.run(customers + "enter " + gateURL)
 	})
 	thaw()
-	c.awaitRollout()
 	c.checkLock()
 }

@@ -29,11 +29,11 @@ spec:
     - {name: peers, port: 6225, appProtocol: tcp}
     # Backups use this port, and Istio gives mutual TLS only to the ports of a Service.
     - {name: admin, port: 5280, appProtocol: tcp}
-    # Gates and other clients of the HTTP API name the members, so that they can leave a silent one.
+    # Clients of the HTTP API name the members, so that they can leave a silent one.
     - {name: http, port: 5290, appProtocol: tcp}
 ---
 # Every ready member serves the HTTP API, by forwarding to the leader. A frozen member stays in this
-# Service for over 10 s, so clients that queue use the members' names instead.
+# Service for over 10 s, so clients with holds use the members' names instead.
 apiVersion: v1
 kind: Service
 metadata:

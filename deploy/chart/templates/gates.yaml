@@ -76,8 +76,7 @@ spec:
             - --listen=:8080
             - --metrics=:5380
             - --stop-delay={{ $gate.stopDelaySeconds }}s
-            # The Service comes last, for a certificate that names nothing else.
-            - --ticketing={{ include "ticketing.addresses" (dict "root" $ "port" 5290 "namespace" "$(MEMBERS_NAMESPACE)") }},{{ $cluster }}-http:5290
+            - --ticketing={{ $cluster }}-http:5290
             - --client-token-file=/secrets/client-token
             - --secret-file=/secrets/gate-secret
             {{- range $gate.args }}
@@ -91,7 +90,6 @@ spec:
           readinessProbe: {httpGet: {path: /readyz, port: metrics}, periodSeconds: 2, timeoutSeconds: 15, failureThreshold: 2}
           livenessProbe: {httpGet: {path: /healthz, port: metrics}, periodSeconds: 10, timeoutSeconds: 15, failureThreshold: 6}
           env:
-            - {name: MEMBERS_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             {{- include "ticketing.env" $gate.env | trim | nindent 12 }}
             {{- if $.Values.tls.secretName }}
             - {name: TICKETING_TLS, value: /tls/ca.crt}
