@@ -1,0 +1,128 @@
+// Runs the case of hold_test.go that its argument names.
+import { performance } from "node:perf_hooks";
+import { argv, env } from "node:process";
+import { setTimeout as sleep } from "node:timers/promises";
+import { createCart, findCart, hold } from "../hold.mjs";
+
+const node = env.TICKETING_URL;
+const seat = ["seat-12"];
+
+async function state() {
+  const headers = { "Content-Type": "application/json" };
+  const response = await fetch(`${node}/v1/keys/lookup`, { method: "POST", headers, body: JSON.stringify({ keys: seat }) });
+  return Object(await response.json()).keys[seat[0]];
+}
+
+async function awaitFreeSeat() {
+  while ((await state()) !== "free") await sleep(50);
+}
+
+/** @param {Promise<unknown>} call */
+async function failure(call) {
+  return Object(await call.then(() => new Error("it succeeded"), (error) => error));
+}
+
+/** @param {number} seconds */
+function stall(seconds) {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000 * seconds);
+}
+
+/** @type {Record<string, () => Promise<unknown>>} */
+const cases = {
+  // These are the calls of release 1.18.0.
+  async "existing calls"() {
+    const result = await hold(["seat-13", "seat-12"], 60, async ({ keys, token, remaining, renew }) => {
+      await renew(900);
+      console.log(keys.join(), typeof token, remaining() > 60);
+      const giveUp = () => {
+        throw new Error("gave up");
+      };
+      console.log((await failure(hold(seat, 60, async () => {}, giveUp))).message);
+      return "sold";
+    });
+    console.log(result);
+    console.log((await failure(hold([], 60, async () => {}))).message.slice(0, 9));
+  },
+
+  async "work beyond the lease"() {
+    await hold(seat, 6, async (holder) => {
+      await sleep(7000);
+      console.log(await state(), holder.lost.aborted);
+    });
+  },
+
+  async stall() {
+    const result = await hold(seat, 3, async (holder) => {
+      stall(3.1);
+      console.log(holder.remaining());
+      await awaitFreeSeat();
+      await sleep(0);
+      console.log(holder.lost.reason.code);
+      return "sold";
+    });
+    console.log(result);
+  },
+
+  async "stuck work"() {
+    await hold(seat, 3, awaitFreeSeat, { maxRenewSeconds: 2 });
+    console.log("expired");
+  },
+
+  // Nothing but the renewals could keep this process alive.
+  async "abandoned work"() {
+    await new Promise((started) => {
+      hold(["seat-13"], 60, () => new Promise(() => started(undefined)));
+    });
+    console.log("started");
+  },
+
+  async clocks() {
+    const wall = Date.now;
+    const monotonic = performance.now.bind(performance);
+    const cart = await createCart("cart", seat, 600);
+    Date.now = () => wall() - 3_600_000;
+    Object.defineProperty(performance, "now", { value: () => monotonic() + 200_000 });
+    console.log("set back", cart.remaining() <= 400);
+    await cart.release();
+
+    await hold(seat, 600, async (holder) => {
+      Date.now = wall;
+      console.log("suspended", holder.remaining());
+      while (!holder.lost.aborted) await sleep(50);
+    });
+  },
+
+  async "large tokens"() {
+    const cart = await findCart("cart");
+    await cart.renew(60);
+    console.log(String(cart.token), cart.keys.join());
+  },
+
+  async "unknown change"() {
+    const cart = await createCart("cart", seat, 600);
+    console.log((await failure(cart.change(["seat-13"]))).code, cart.remaining());
+    await cart.renew(600);
+    console.log(cart.keys.join(), cart.remaining() > 0);
+  },
+
+  async errors() {
+    const cart = await createCart("cart", seat, 599.5);
+    const taken = await failure(createCart("other", ["seat-11", "seat-12"], 600));
+    console.log(taken.code, taken.problem.keys.join());
+    for (const waitSeconds of [0, 0.3, -1, NaN]) console.log((await failure(hold(seat, 60, () => {}, { waitSeconds }))).code);
+    console.log((await failure(hold({ semaphore: "none" }, 60, () => {}))).code);
+    console.log(await cart.release(), cart.remaining());
+    const gone = await failure(findCart("cart"));
+    console.log(gone.code, gone.problem.ended);
+    env.TICKETING_CLIENT_TOKEN = "secret\r\nX-Other: 1";
+    console.log((await failure(hold(seat, 60, () => {}))).message);
+  },
+
+  async "frozen member"() {
+    env.TICKETING_URL = ` ${env.FROZEN_URL}/ , ${node}/,`;
+    for (let round = 0; round < 5; round++) await hold(seat, 60, () => {});
+    console.log("sold");
+  },
+};
+
+await cases[argv[2]]();

@@ -1,0 +1,215 @@
+<?php
+
+// Runs the case of hold_test.go that its argument names.
+
+declare(strict_types=1);
+
+namespace Ticketing;
+
+use Fiber;
+use RuntimeException;
+
+require __DIR__ . '/../hold.php';
+
+const SEAT = ['seat-12'];
+
+// The recipe finds the next three functions in its own namespace, before those of PHP.
+function microtime(bool $asFloat): float
+{
+    return \microtime($asFloat) + ($GLOBALS['wallStep'] ?? 0);
+}
+
+function hrtime(bool $asNumber): int
+{
+    return \hrtime($asNumber) + 1_000_000_000 * ($GLOBALS['monotonicStep'] ?? 0);
+}
+
+function register_shutdown_function(callable $function): void
+{
+    $GLOBALS['shutdownFunctions'] = ($GLOBALS['shutdownFunctions'] ?? 0) + 1;
+    \register_shutdown_function($function);
+}
+
+function state(): string
+{
+    return attempt('POST', getenv('TICKETING_URL') . '/v1/keys/lookup', 60_000, ['keys' => SEAT])[2]['keys'][SEAT[0]];
+}
+
+function say(mixed ...$values): void
+{
+    echo implode(' ', array_map(fn ($value) => is_bool($value) ? json_encode($value) : $value, $values)), "\n";
+}
+
+function failure(callable $call): RuntimeException
+{
+    try {
+        $call();
+    } catch (RuntimeException $error) {
+        return $error;
+    }
+    exit("it succeeded\n");
+}
+
+/** Ends the script inside a hold. */
+function ending(callable $end): void
+{
+    hold(SEAT, 600, function () use ($end): void {
+        say(state());
+        $end();
+    });
+    say('returned');
+}
+
+function nested(int $depth): void
+{
+    hold(["seat-2$depth"], 600, fn () => $depth > 1 ? nested($depth - 1) : exit("held\n"));
+}
+
+$cases = [
+    // These are the calls of release 1.18.0.
+    'existing calls' => function (): void {
+        $work = function (Holder $holder): string {
+            $holder->renew(seconds: 900);
+            say(implode(',', $holder->keys), gettype($holder->token), $holder->remaining() > 60);
+            $giveUp = fn () => throw new RuntimeException('gave up');
+            say(failure(fn () => hold(SEAT, 60, fn () => 0, $giveUp))->getMessage());
+            return 'sold';
+        };
+        say(hold(keys: ['seat-13', 'seat-12'], leaseSeconds: 60, work: $work, onWait: null));
+        say(substr(failure(fn () => hold([], 60, $work))->getMessage(), 0, 9));
+
+        $url = getenv('TICKETING_URL') . '/v1/reservations/cart';
+        $cart = call('PUT', $url, ['keys' => SEAT, 'lease_seconds' => 60]);
+        $holder = new Holder(SEAT, (int) $cart['token'], $cart['expires'], "$url/renew?serial={$cart['serial']}");
+        say($holder->remaining() > 0 && $holder->remaining() <= 60);
+        $holder->renew(900);
+        say($holder->remaining() > 60, call('POST', "$url/wait?serial={$cart['serial']}")['state']);
+        call('DELETE', $url);
+    },
+
+    'stall' => function (): void {
+        say(hold(SEAT, 3, function (Holder $holder): string {
+            while (state() !== 'free') {
+                usleep(50_000);
+            }
+            say($holder->remaining());
+            say(failure(fn () => $holder->renew(3))->reason);
+            return 'sold';
+        }));
+    },
+
+    'exit' => fn () => ending(fn () => exit()),
+    'fatal error' => fn () => ending(fn () => eval('class Twice {} class Twice {}')),
+    'memory limit' => fn () => ending(function (): void {
+        ini_set('memory_limit', '8M');
+        for ($list = null;; $list = [$list, random_bytes(100)]) {
+            $GLOBALS['kept'] = $list;
+        }
+    }),
+    'time limit' => fn () => ending(function (): void {
+        set_time_limit(1);
+        while (true) {
+            random_bytes(1);
+        }
+    }),
+    'exit in an earlier shutdown function' => function (): void {
+        \register_shutdown_function(fn () => exit());
+        ending(fn () => exit());
+    },
+    'hold in a shutdown function' => fn () => \register_shutdown_function(fn () => ending(fn () => exit())),
+    'work in a shutdown function' => fn () => ending(function (): void {
+        \register_shutdown_function(fn () => say(state()));
+        exit();
+    }),
+    'exit in the queue' => function (): void {
+        createCart('cart', ['seat-13'], 600);
+        hold(['seat-12', 'seat-13'], 600, fn () => 0, fn () => exit(state() . "\n"));
+    },
+    'exit in a fiber' => fn () => (new Fiber(fn () => ending(fn () => exit())))->start(),
+    'suspended fiber' => function (): void {
+        $GLOBALS['fiber'] = new Fiber(fn () => ending(function (): void {
+            try {
+                Fiber::suspend();
+            } finally {
+                say(state());
+            }
+        }));
+        $GLOBALS['fiber']->start();
+    },
+    'forked children' => function (): void {
+        hold(SEAT, 600, function (): void {
+            foreach (['exit', 'return'] as $ending) {
+                $child = pcntl_fork();
+                if ($child === 0) {
+                    $ending === 'exit' && exit();
+                    return;
+                }
+                pcntl_waitpid($child, $status);
+                say(state());
+            }
+        });
+    },
+    'exit in silence' => fn () => nested(8),
+
+    'worker' => function (): void {
+        $used = [];
+        foreach ([20, 200] as $holds) {
+            for ($i = 0; $i < $holds; $i++) {
+                hold(SEAT, 60, fn () => 0);
+            }
+            $used[] = memory_get_usage();
+        }
+        say($GLOBALS['shutdownFunctions'], $used[1] - $used[0] < 2000);
+    },
+
+    'clocks' => function (): void {
+        $cart = createCart('cart', SEAT, 600);
+        $GLOBALS['wallStep'] = -3600;
+        $GLOBALS['monotonicStep'] = 200;
+        say('set back', $cart->remaining() <= 400);
+        $cart->release();
+
+        hold(SEAT, 600, function (Holder $holder): void {
+            $GLOBALS['wallStep'] = 0;
+            say('suspended', $holder->remaining());
+        });
+    },
+
+    'large tokens' => function (): void {
+        $cart = findCart('cart');
+        $cart->renew(60);
+        say($cart->token, implode(',', $cart->keys));
+    },
+
+    'unknown change' => function (): void {
+        $cart = createCart('cart', SEAT, 600);
+        say(failure(fn () => $cart->change(['seat-13']))->reason, $cart->remaining());
+        $cart->renew(600);
+        say(implode(',', $cart->keys), $cart->remaining() > 0);
+    },
+
+    'errors' => function (): void {
+        $cart = createCart('cart', SEAT, 599.5);
+        $taken = failure(fn () => createCart('other', ['seat-11', 'seat-12'], 600));
+        say($taken->reason, implode(',', $taken->problem['keys']));
+        foreach ([0, 0.3, -1, NAN] as $seconds) {
+            say(failure(fn () => hold(SEAT, 60, fn () => 0, waitSeconds: $seconds))->reason);
+        }
+        say(failure(fn () => hold(['semaphore' => 'none'], 60, fn () => 0))->reason);
+        say($cart->release(), $cart->remaining());
+        $gone = failure(fn () => findCart('cart'));
+        say($gone->reason, $gone->problem['ended']);
+        $_ENV['TICKETING_CLIENT_TOKEN'] = "secret\r\nX-Other: 1";
+        say(failure(fn () => hold(SEAT, 60, fn () => 0))->getMessage());
+    },
+
+    'frozen member' => function (): void {
+        putenv('TICKETING_URL= ' . getenv('FROZEN_URL') . '/ , ' . getenv('TICKETING_URL') . '/,');
+        for ($round = 0; $round < 5; $round++) {
+            hold(SEAT, 60, fn () => 0);
+        }
+        say('sold');
+    },
+];
+
+$cases[$argv[1]]();

@@ -1,0 +1,27 @@
+// A strict TypeScript program. Each expected error shows that a type is not `any`.
+import { createCart, findCart, hold, TicketingError } from "./hold.mjs";
+import type { Cart, Holder, HoldOptions } from "./hold.mjs";
+
+const options: HoldOptions = { waitSeconds: 10, signal: AbortSignal.timeout(20_000) };
+const token: bigint = await hold(["seat-12"], 30, async (holder) => holder.token, options);
+const lost: boolean = await hold({ semaphore: "checkout" }, 30, (holder) => holder.lost.aborted);
+await hold(["seat-12"] as const, 30, (holder: Holder) => holder.renew(60), () => console.log(token, lost));
+
+try {
+  const cart: Cart = await createCart("cart", ["seat-12"], 600);
+  await cart.change(["seat-13"]);
+  const ended: string | undefined = await (await findCart("cart")).release();
+  console.log(ended);
+} catch (error) {
+  if (!(error instanceof TicketingError)) throw error;
+  const code: string = error.code;
+  const taken: string[] | undefined = error.problem.keys;
+  console.log(code, taken);
+}
+
+// @ts-expect-error A token is not a number.
+await hold(["seat-12"], 30, (holder): number => holder.token);
+// @ts-expect-error There is no such option.
+await hold(["seat-12"], 30, () => {}, { timeout: 10 });
+// @ts-expect-error Keys are a list.
+await hold("seat-12", 30, () => {});
