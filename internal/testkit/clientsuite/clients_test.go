@@ -1,5 +1,7 @@
 package clientsuite
 
+import "slices"
+
 // client is a program under test. Its fields are shell commands that run in the repository's root.
 type client struct {
 	name     string
@@ -7,8 +9,12 @@ type client struct {
 	build    string // runs once; $BUILD is a directory for its output
 	run      string
 	simulate string // plays the timelines, if the client has a simulator
-	recipe   bool
-	margin   bool // its holds leave the queue before their deadline (H32)
+	recipe   bool   // it is its own driver
+	margin   bool   // its holds leave the queue before their deadline (H32)
+	// leavesOut names the scenarios of the rules that a recipe with a driver does not follow.
+	leavesOut []string
+	// findsOnlyCarts says that `get` rejects a reservation that is not held.
+	findsOnlyCarts bool
 }
 
 // python returns the client whose driver takes the given argument. Each has a virtual environment of its own, because they are
@@ -34,6 +40,24 @@ const (
 		echo open localhost:1 | ` + java + ` -XX:ArchiveClassesAtExit="$BUILD/classes.jsa" JavaDriver`
 )
 
+// The recipes' README lists the rules behind these scenarios. None of them concerns two holders, a waiter's place or the count of a lease.
+var (
+	beyondRecipes = []string{
+		"unreachable", "lock-port", "missing-tls", "lost-then-unreachable", // H28
+		"low-lease-limit",       // H12
+		"close", "last-release", // H18
+		"silent-member",                       // H31
+		"wait-too-long", "similar-semaphores", // H33
+		"semaphores", "fields", // H23, H24
+		"old-server", // H25
+	}
+	beyondNode = []string{"similar-statuses"} // fetch reports a 407 as a connection error, which is retried
+	beyondPHP  = []string{
+		"late-creation", "release-outage", // H16 and H18 need a background
+		"server-ends-wait", // it expects a connection to be reused
+	}
+)
+
 var clients = []client{
 	{name: "go", build: `go build -o "$BUILD" ./internal/testkit/clientsuite/drivers/godriver`, run: `"$BUILD/godriver"`, margin: true},
 	{
@@ -44,9 +68,15 @@ var clients = []client{
 	python("asyncio"),
 	{name: "java", build: javaBuild, run: java + ` -XX:SharedArchiveFile="$BUILD/classes.jsa" JavaDriver`},
 
+	{
+		name: "recipe-node", probe: "command -v node", findsOnlyCarts: true,
+		run: "node internal/testkit/clientsuite/drivers/node_driver.mjs", leavesOut: slices.Concat(beyondRecipes, beyondNode),
+	},
+	{
+		name: "recipe-php", probe: "php --ri curl", findsOnlyCarts: true,
+		run: "php -d error_reporting=-1 -d display_errors=1 internal/testkit/clientsuite/drivers/php_driver.php", leavesOut: slices.Concat(beyondRecipes, beyondPHP),
+	},
 	{name: "recipe-curl", recipe: true, probe: "command -v curl && command -v jq", run: "bash examples/recipes/reserve.sh"},
-	{name: "recipe-node", recipe: true, probe: "command -v node", run: "node examples/recipes/reserve.mjs"},
-	{name: "recipe-php", recipe: true, probe: "php --ri curl", run: "php examples/recipes/reserve.php"},
 	{
 		name: "recipe-java", recipe: true, probe: "command -v javac",
 		build: `javac -d "$BUILD" examples/recipes/Reserve.java`, run: `java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$BUILD" Reserve`,

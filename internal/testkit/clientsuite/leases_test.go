@@ -79,8 +79,13 @@ func noLease(s *stage) {
 			s.t.Errorf("%s ended as %s and left %.3f s, want at most %g s", command, outcome, left, most)
 		}
 	}
-	expect(reservationPage("waiting", 900), "get cart", "ok", 0)
-	expect(reservationPage("offered", 900), "get cart", "ok", 0)
+	notHeld := "ok"
+	if s.client.findsOnlyCarts {
+		expect(reservationPage("held", 0), "get cart", "ok", 0)
+		notHeld = "error"
+	}
+	expect(reservationPage("waiting", 900), "get cart", notHeld, 0)
+	expect(reservationPage("offered", 900), "get cart", notHeld, 0)
 	expect(reservationPage("held", 100), "renew lease=900", "ok", 100)
 	expect(problemPage(http.StatusConflict, "unavailable"), "change keys=b", "unavailable", 100)
 	expect(badGateway, "renew lease=900", "indeterminate", 100)

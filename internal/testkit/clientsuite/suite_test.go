@@ -67,6 +67,9 @@ func testClient(t *testing.T, program string, c client) {
 		if c.recipe && !s.recipes {
 			continue
 		}
+		if slices.Contains(c.leavesOut, s.name) {
+			continue
+		}
 		if c.margin && s.punctual {
 			continue
 		}
@@ -77,7 +80,9 @@ func testClient(t *testing.T, program string, c client) {
 			t.Run(s.name, func(t *testing.T) { s.play(newStage(t, program, build, c, s)) })
 		})
 	}
-	testDirect(t, program, build, c)
+	if c.leavesOut == nil {
+		testDirect(t, program, build, c)
+	}
 	running.Wait()
 }
 
