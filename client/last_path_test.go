@@ -19,7 +19,7 @@ func TestCloseReleasesExactlyItsOwnGrants(t *testing.T) {
 		s.hold("seat-1")
 		logins := len(s.saw("a:1", "login"))
 		s.do("on release x2: cut")
-		s.is(s.Broker.Close())
+		s.is(s.Close())
 		if got, want := s.released("a:1"), []string{"1 seat-1", "3 seat-123", "4 seat-1"}; !slices.Equal(got, want) {
 			s.Errorf("released %q, want %q", got, want)
 		}
@@ -39,7 +39,7 @@ func TestCloseSendsNoTokenToAnotherSequence(t *testing.T) {
 			s.do(successor)
 			s.do("now cut")
 			synctest.Wait()
-			_ = s.Broker.Close() // it fails unless the new server has reported the loss
+			_ = s.Close() // it fails unless the new server has reported the loss
 			if got := s.released("a:1"); len(got) > 0 {
 				s.Errorf("after %q, Close released %q", successor, got)
 			}
@@ -70,7 +70,7 @@ func TestCloseVerifiesTheServer(t *testing.T) {
 				}
 				s.do("now cut")
 				synctest.Wait()
-				s.is(s.Broker.Close(), c.want...)
+				s.is(s.Close(), c.want...)
 				loggedIn := len(s.saw("lock.example.com:1", "login")) > logins
 				if loggedIn != (c.want == nil) {
 					s.Errorf("Close logged in: %t", loggedIn)

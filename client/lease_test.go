@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -196,7 +197,7 @@ func TestFailedRenewalAddsNoLease(t *testing.T) {
 func TestEachReportNoticesASuspend(t *testing.T) {
 	reports := map[string]func(*Ticket) bool{
 		"Remaining": func(ticket *Ticket) bool { return ticket.Remaining() == 0 },
-		"Context":   func(ticket *Ticket) bool { return context.Cause(ticket.Context()) == ErrLost },
+		"Context":   func(ticket *Ticket) bool { return errors.Is(context.Cause(ticket.Context()), ErrLost) },
 	}
 	for name, isLost := range reports {
 		for _, opts := range [][]AcquireOption{nil, {KeepAlive()}} {
@@ -253,7 +254,7 @@ func TestTicketThatWasGivenUpHasNoLease(t *testing.T) {
 		"Release":      func(_ *stage, ticket *Ticket) { _ = ticket.Release(background) },
 		"Close":        func(_ *stage, ticket *Ticket) { _ = ticket.Close() },
 		"Leave":        func(_ *stage, ticket *Ticket) { ticket.Leave() },
-		"Broker.Close": func(s *stage, _ *Ticket) { _ = s.Broker.Close() },
+		"Broker.Close": func(s *stage, _ *Ticket) { _ = s.Close() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			onWires(t, wires, "on release always: hold", func(s *stage, acquire func(...AcquireOption) (*Ticket, error)) {

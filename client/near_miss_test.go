@@ -33,9 +33,9 @@ func TestSimilarReplyAnswersNoAcquire(t *testing.T) {
 		for _, option := range similarFields("owner", owner) {
 			script := fmt.Sprintf("on acquire: %s %s; delay 1s; cut\non acquire: granted token=5", reply, option)
 			onWires(t, wires[:3], script, func(s *stage, acquire func(...AcquireOption) (*Ticket, error)) {
-				s.Broker.mu.Lock()
+				s.mu.Lock()
 				s.owner = owner - 1
-				s.Broker.mu.Unlock()
+				s.mu.Unlock()
 				ticket, err := acquire()
 				s.doubt(err)
 				if ticket != nil && ticket.Token() != 5 {

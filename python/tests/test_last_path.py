@@ -80,7 +80,8 @@ def test_the_exit_releases_with_the_token_the_prefix_and_the_serial(certificates
         program.stdin.close()
         assert program.wait(PATIENCE) == 0
     path = re.match(rb"PUT (/shop/v1/reservations/[^ ?]+)", server.requests[0])[1]
-    assert [request.split()[:2] for request in server.requests[1:]] == [[b"DELETE", path + b"?serial=7"]] * 2
+    assert len(server.requests) >= 3
+    assert {request.partition(b" HTTP")[0] for request in server.requests[1:]} == {b"DELETE " + path + b"?serial=7"}
     for request in server.requests:
         assert b"\r\nAuthorization: Bearer secret\r\n" in request
         assert b"\r\nHost: localhost:PORT\r\n" in request

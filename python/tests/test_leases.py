@@ -111,24 +111,30 @@ def test_a_hold_counts_its_lease_from_the_send(call, late, way):
 
 
 def test_a_late_automatic_renewal(late, suspend, frequent_renewals):
-    with Scripted(held(LEASE / 2), late(held()), SILENT_RELEASE) as server:
-        with pytest.raises(tr.LeaseLostError), tr.Client(server.address).hold(keys="a") as reservation:
-            eventually(lambda: reservation.remaining > LEASE / 2)
-            assert_left(reservation, LEASE - DELAY)
-            suspend(LEASE - DELAY)
-            assert reservation.lost.is_set()
+    with (
+        Scripted(held(LEASE / 2), late(held()), SILENT_RELEASE) as server,
+        tr.Client(server.address) as client,
+        pytest.raises(tr.LeaseLostError),
+        client.hold(keys="a") as reservation,
+    ):
+        eventually(lambda: reservation.remaining > LEASE / 2)
+        assert_left(reservation, LEASE - DELAY)
+        suspend(LEASE - DELAY)
+        assert reservation.lost.is_set()
 
 
 def test_a_late_automatic_renewal_under_asyncio(late, suspend, frequent_renewals):
     async def work(address):
-        async with tr.AsyncClient(address) as client, client.hold(keys="a") as reservation:
-            await asyncio.to_thread(eventually, lambda: reservation.remaining > LEASE / 2)
-            assert_left(reservation, LEASE - DELAY)
-            suspend(LEASE - DELAY)
-            await asyncio.sleep(PATIENCE)
-            pytest.fail("the block was not canceled")
+        async with tr.AsyncClient(address) as client:
+            with pytest.raises(tr.LeaseLostError):
+                async with client.hold(keys="a") as reservation:
+                    await asyncio.to_thread(eventually, lambda: reservation.remaining > LEASE / 2)
+                    assert_left(reservation, LEASE - DELAY)
+                    suspend(LEASE - DELAY)
+                    await asyncio.sleep(PATIENCE)
+                    pytest.fail("the block was not canceled")
 
-    with Scripted(held(LEASE / 2), late(held()), SILENT_RELEASE) as server, pytest.raises(tr.LeaseLostError):
+    with Scripted(held(LEASE / 2), late(held()), SILENT_RELEASE) as server:
         asyncio.run(work(server.address))
 
 

@@ -139,7 +139,7 @@ class SimilarRepliesTest < Minitest::Test
     assert_equal KEYS, KEYS.map { made.acquire(_1, 60, 200, 0).key }
   end
 
-  def test_the_direct_path_takes_only_its_own_reply
+  def test_the_direct_path_takes_only_its_own_grant
     made = connected(server("hello capabilities=3"))
     exchange = exchange_of(made)
     hello = sessions_of(made).first.hello
@@ -150,12 +150,18 @@ class SimilarRepliesTest < Minitest::Test
     take = ->(difference) { exchange.exclusively { call.take(right.merge(difference).values.pack("aQ>Q>Na*a*"), hello) } }
     differences.each { |difference| assert_nil take.call(difference), difference }
     assert take.call({})
+  end
 
-    ticket = made.acquire("other", 5, 30, 0)
-    release = Ticketing::DirectRelease.new(exchange.returns, ticket, call.owner, call.grant)
-    frame = release.frame(sessions_of(made).first, clock.now)
+  def test_the_direct_path_takes_only_its_own_confirmation
+    made = connected(server("hello capabilities=3\non join: granted token=#{TOKEN}"))
+    session = sessions_of(made).first
+    hello = session.hello
+    ticket = made.acquire("seat-12", 5, 30, 0)
+    release = Ticketing::DirectRelease.new(exchange_of(made).returns, ticket, 1, ticket.instance_variable_get(:@grant))
+    frame = release.frame(session, clock.now)
     others = [frame.chop, frame.sub("R", "N"), Ticketing::Frames.release(TOKEN + 1, "seat-12")]
     (others + KEYS.map { Ticketing::Frames.release(TOKEN, _1) }).each { |bytes| assert_nil release.take(bytes, hello), bytes }
+    assert(exchange_of(made).exclusively { release.take(frame, hello) })
   end
 
   def test_a_session_is_not_named_by_a_similar_address

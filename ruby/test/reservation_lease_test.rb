@@ -15,7 +15,7 @@ class ReservationLeaseTest < Minitest::Test
   # Returns a client with two addresses of one server, so that its first retry needs no pause.
   def client(&respond)
     servers = Array.new(2) { keep(ScriptedHttp.new { |request| request.verb == "DELETE" ? 204 : respond.call(request) }) }
-    Ticketing::ReservationClient.new(servers.map(&:address), logger: Said.new)
+    keep(Ticketing::ReservationClient.new(servers.map(&:address), logger: Said.new))
   end
 
   def late(response)
