@@ -188,19 +188,28 @@ func (s *cleanupSite) wantSafe(after string) {
 	}
 }
 
-// tryStart starts the first node as cheaply as it can be refused. A member opens its directory only
-// after its listeners, so that step runs first here.
+// tryStart starts the first node. Building a server takes most of a refusal's time, so where a check
+// predicts a refusal, only the store's part of the start runs, with the same effects on the directory.
 func (s *cleanupSite) tryStart() error {
-	if slices.Contains(s.env, s.cluster()) {
-		dir, err := store.Open(s.dir(0), daemon.Loopback(s.ports[0]), 0)
+	path, self := s.dir(0), daemon.Loopback(s.ports[0])
+	switch {
+	case slices.Contains(s.env, s.cluster()) && store.Check(path, self) != nil:
+		dir, err := store.Open(path, self, 0)
 		if err != nil {
 			return err
 		}
-		_, err = dir.Peers()
-		s.must(dir.Close())
-		if err != nil {
+		defer func() { s.must(dir.Close()) }()
+		if _, err := dir.Peers(); err != nil {
 			return err
 		}
+		_, err = dir.Recover(store.Options{})
+		return err
+	case slices.Contains(s.env, "PERSIST=all") && store.CheckStandalone(path) != nil:
+		_, _, err := store.OpenStandalone(path, store.Options{}, nil)
+		return err
+	case !s.storesHolders() && store.Check(path, "") != nil:
+		_, err := store.OpenTokenFile(path, 1)
+		return err
 	}
 	return s.launch(0, false)
 }
