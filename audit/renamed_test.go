@@ -116,3 +116,13 @@ func TestACopyOfAnOlderFileIsNotTheLatest(t *testing.T) {
 		t.Errorf("the latest file is %s", latest)
 	}
 }
+
+// Without the gap, the new file would vouch for the ends that were lost at its first position.
+func TestAGapAtTheEndOfARenamedFileIsRepeated(t *testing.T) {
+	dir := t.TempDir()
+	write(t, dir, grant(1, "a"), restored(5))
+	must(t, os.Rename(Files(dir)[0], filepath.Join(dir, "audit-sale1.jsonl")))
+	if all := write(t, dir, grant(5, "a")); strings.Count(all, `"event":"gap"`) != 2 {
+		t.Errorf("want a gap in both files:\n%s", all)
+	}
+}
