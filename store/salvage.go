@@ -66,7 +66,7 @@ func (s *Source) identify() error {
 	missing := errors.Is(err, fs.ErrNotExist)
 	switch {
 	case missing && exists(s.root, singleName):
-		return fmt.Errorf("%w: only PERSIST=all stores the queue", ErrNoState)
+		return fmt.Errorf("%w: %s", ErrNoState, whyNoLog(s.root))
 	case missing:
 		return fmt.Errorf("%w: it has no %s", ErrNoState, identityName)
 	case s.ID.Version > recoveredVersion:
@@ -81,6 +81,18 @@ func (s *Source) identify() error {
 		return fmt.Errorf("%w: its node never joined a cluster", ErrNoState)
 	}
 	return nil
+}
+
+// whyNoLog explains a directory that has single.json, but no identity.
+func whyNoLog(dir string) string {
+	tokens := &TokenFile{dir: dir}
+	if refusal, refused := errors.AsType[*DirError](tokens.readAnyVersion()); refused {
+		return refusal.Err.Error()
+	}
+	if tokens.now.Version == logVersion {
+		return fmt.Sprintf("it has no %s/%s (docs/RECOVERY.md)", standaloneName, identityName)
+	}
+	return "only PERSIST=all stores the queue"
 }
 
 // excludeNodes takes a shared lock, which needs no write access.

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -67,6 +68,17 @@ func TestTokenFilesWithAndWithoutAChecksumOpen(t *testing.T) {
 		must(t, os.WriteFile(filepath.Join(dir, singleName), []byte(content), 0o600))
 		if reserved, lease, err := ReadTokenFile(dir); reserved != 3145731 || lease != time.Minute {
 			t.Errorf("%s has token %d and a lease of %v: %v", content, reserved, lease, err)
+		}
+	}
+}
+
+func TestARecoveryNamesTheFileThatIsAtFault(t *testing.T) {
+	tokens, log := openLeasedTokens(t).dir, t.TempDir()
+	migrated(t, log)
+	must(t, edit(filepath.Join(tokens, singleName), `"reserved":1`, `"reserved":3`), os.Remove(filepath.Join(log, standaloneName, identityName)))
+	for dir, want := range map[string]string{tokens: "single.json: malformed: its checksum", log: "it has no raft/identity.json"} {
+		if _, err := OpenSource(dir); !errors.Is(err, ErrNoState) || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
 		}
 	}
 }

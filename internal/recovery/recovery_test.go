@@ -56,7 +56,8 @@ func FuzzParse(f *testing.F) {
 func TestDirectoriesWithoutAState(t *testing.T) {
 	for want, files := range map[string]map[string]string{
 		"it has no identity.json": {"notes.txt": ""},
-		"only PERSIST=all":        {"single.json": `{"version": 1}`},
+		"only PERSIST=all":        {"single.json": `{"version": 1, "starts": 1}`},
+		"single.json: malformed":  {"single.json": `{"version": 1}`},
 		"server: it holds no":     {"server/single.json": `{"version": 2}`},
 		"never joined":            {"identity.json": `{"version": 1}`},
 		"newer version":           {"identity.json": `{"version": 3, "formed": "yes"}`},
