@@ -20,9 +20,7 @@ func Last(dir, key string, most int) (ends []Event, since string, err error) {
 	quoted := line{}
 	quoted.quote([]byte(key))
 	b := &lookBack{key: key, quoted: quoted.b, most: most, left: lookBackBytes}
-	files := Files(dir)
-	slices.Reverse(files)
-	for _, path := range files {
+	for _, path := range slices.Backward(filesByAge(dir)) {
 		if err := b.file(path); err != nil && !os.IsNotExist(err) { // it may just have been deleted
 			return nil, "", err
 		}

@@ -3,6 +3,7 @@ package audit
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 )
 
@@ -46,6 +47,21 @@ func (c candidate) follows(other candidate) bool {
 		return c.modified.After(other.modified)
 	}
 	return c.begins > other.begins && !c.modified.Before(other.modified)
+}
+
+// filesByAge is Files, but places a renamed file by its last write, which precedes the next file.
+func filesByAge(dir string) []string {
+	files := Files(dir)
+	times := map[string]time.Time{}
+	for _, path := range files {
+		if begun, hasOwnName := timeInName(path); hasOwnName {
+			times[path] = begun
+		} else if info, err := os.Stat(path); err == nil {
+			times[path] = info.ModTime()
+		}
+	}
+	slices.SortStableFunc(files, func(a, b string) int { return times[a].Compare(times[b]) })
+	return files
 }
 
 // timeInName returns when a file was begun, if it has the name that the log gave it.

@@ -126,3 +126,25 @@ func TestAGapAtTheEndOfARenamedFileIsRepeated(t *testing.T) {
 		t.Errorf("want a gap in both files:\n%s", all)
 	}
 }
+
+func TestLastOrdersARenamedFileByItsAge(t *testing.T) {
+	for _, name := range []string{"audit-sale1.jsonl", "audit-0001.jsonl"} {
+		dir, now := t.TempDir(), time.Now().UTC()
+		for token := range 3 {
+			written := now.Add(time.Duration(token-3) * time.Hour)
+			path := filepath.Join(dir, written.Format(nameLayout))
+			if token == 1 {
+				path = filepath.Join(dir, name)
+			}
+			source := t.TempDir()
+			write(t, source, grant(uint64(token+1), "seat"), end(uint64(token+1), uint64(token+2), locktable.ByRelease, "seat"))
+			must(t, os.Rename(Files(source)[0], path))
+			must(t, os.Chtimes(path, time.Time{}, written))
+		}
+		ends, _, err := Last(dir, "seat", 3)
+		must(t, err)
+		if len(ends) != 3 || ends[0].Token != 3 || ends[1].Token != 2 {
+			t.Errorf("beside %s, the last ends are %+v", name, ends)
+		}
+	}
+}
