@@ -167,6 +167,7 @@ func TestGateOutlivesTheReaderOfItsOutput(t *testing.T) {
 }
 
 func TestGateCatchesUpWithAReaderThatReturns(t *testing.T) {
+	slow.TestOrRace(t)
 	t.Parallel()
 	g := newPipedGate(t, "")
 	reader, writer := fullPipe(t)
@@ -229,4 +230,29 @@ func TestGateThatFailsKeepsItsExitCodeAndLastLine(t *testing.T) {
 			t.Errorf("the gate has printed %q: %v", text, err)
 		}
 	})
+}
+
+// This is the short form of the tests above, without a process.
+func TestQueuedOutputDoesNotWaitForItsReader(t *testing.T) {
+	t.Parallel()
+	reader, writer := fullPipe(t)
+	if err := reader.SetReadDeadline(time.Now().Add(pipedGateTimeout)); err != nil {
+		t.Fatal(err)
+	}
+	err := (&World{Out: writer, Errs: writer}).withQueuedOutput(func(queued *World) error {
+		queued.warnf("nobody reads this yet")
+		queued.printAddress("room", "nor this")
+		lines := bufio.NewScanner(reader)
+		for _, want := range []string{"nobody reads this yet", "nor this"} {
+			for !strings.Contains(lines.Text(), want) {
+				if !lines.Scan() {
+					return fmt.Errorf("no line with %q: %w", want, lines.Err())
+				}
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		t.Error(err)
+	}
 }

@@ -327,7 +327,11 @@ func TestCleanupOfATokenFile(t *testing.T) {
 	buyer := talkTo(t, s.nodes[0], codec.ClientV1, s.nodes[0].settings.Bind)
 	buyer.send(buyer.wire.AppendAcquire(nil, 1, 1, leaseSeconds, []byte("seat")))
 	s.highest = buyer.want(codec.Granted, 1)
-	s.tryEachDeletion(s.image(0, "lock single.json"), nil, []string{"PERSIST=all"}, s.clusterEnv())
+	modes := [][]string{nil, {"PERSIST=all"}, s.clusterEnv()}
+	if slow.Sampled() {
+		modes = modes[:1]
+	}
+	s.tryEachDeletion(s.image(0, "lock single.json"), modes...)
 }
 
 func TestCleanupOfAStandaloneLog(t *testing.T) {
