@@ -29,6 +29,8 @@ const (
 	UnfinishedFile = "recovery-unfinished"
 	// CheckSecretFile exists from a recovery until the first start that succeeds. Deleting it permits another secret.
 	CheckSecretFile = "check-secret"
+	// QueueLostFile exists from the loss of the server's state until the gate has paused its new door.
+	QueueLostFile = "queue-lost"
 )
 
 // replacedSuffix marks a file that Open has replaced with that of a later start.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ticketing-go/ticketing/internal/durable"
 	"github.com/ticketing-go/ticketing/internal/input"
 	"github.com/ticketing-go/ticketing/internal/storelayout"
 )
@@ -15,17 +16,44 @@ func (d Dir) HasServerState() bool { return storelayout.HoldsState(d.Server) }
 // WasUsed reports whether d has any file of an earlier start, which need not have succeeded.
 func (d Dir) WasUsed() bool {
 	exists := func(name string) bool { return input.Exists(d.file(name)) }
-	return slices.ContainsFunc([]string{SecretFile, AdminTokenFile, StateFile, AccessFile, PlacesFile}, exists) || d.hasAuditFile()
+	names := []string{SecretFile, AdminTokenFile, StateFile, AccessFile, PlacesFile, QueueLostFile}
+	return slices.ContainsFunc(names, exists) || d.hasAuditFile()
 }
 
-// HasLostQueue reports whether the gate's last start had a server of its own, whose state is gone.
+// NoteLostQueue creates QueueLostFile if the state of the gate's own server is gone. It must precede
+// the start of a server, whose new state hides the loss.
+func (d Dir) NoteLostQueue() error {
+	if !d.hasLostQueue() {
+		return nil
+	}
+	return createOnce(d.file(QueueLostFile), nil)
+}
+
+// HasNotedLostQueue reports whether QueueLostFile exists.
+func (d Dir) HasNotedLostQueue() bool { return input.Exists(d.file(QueueLostFile)) }
+
+// ForgetLostQueue removes QueueLostFile, which must exist.
+func (d Dir) ForgetLostQueue() error {
+	if err := os.Remove(d.file(QueueLostFile)); err != nil {
+		return err
+	}
+	return durable.SyncDir(d.Path)
+}
+
+// hasLostQueue reports whether the gate's last start had a server of its own, whose state is gone.
 // The secrets are no evidence, because they precede the server, and an operator may supply them.
-func (d Dir) HasLostQueue() bool {
+func (d Dir) hasLostQueue() bool {
 	if d.HasServerState() || d.UsesCluster() {
 		return false
 	}
 	state, _ := d.ReadState() // a damaged state is no evidence
-	return state.Flags.OwnServer || input.Exists(d.file(AccessFile)) || d.hasAuditFile()
+	return state.Flags.OwnServer || input.Exists(d.file(AccessFile)) || d.hasAuditFile() || d.hasPlaces()
+}
+
+// hasPlaces is false for the empty file that a first start writes before it has a server.
+func (d Dir) hasPlaces() bool {
+	info, err := os.Stat(d.file(PlacesFile))
+	return err == nil && info.Size() > 0
 }
 
 func (d Dir) hasAuditFile() bool {

@@ -34,7 +34,7 @@ func newUsedGate(t *testing.T) *usedGate {
 	must(t, err)
 	s.Stop()
 	must(t, os.WriteFile(filepath.Join(cfg.DataDir, gatedir.AccessFile), access, 0o600))
-	must(t, os.WriteFile(s.PlacesFile(), nil, 0o600))
+	must(t, os.WriteFile(s.PlacesFile(), []byte("a waiter\n"), 0o600))
 
 	// The tests of package server delete each subset of the server's own files.
 	g.image = cleanup.Read(t, cfg.DataDir)
@@ -83,9 +83,9 @@ func TestCleanupOfAGate(t *testing.T) {
 				refused++
 				return
 			}
-			// A new gate may be given its secrets, and one that has used a cluster has counted places.
+			// A new gate may be given its secrets.
 			left := slices.DeleteFunc(g.image.Kinds(), func(kind string) bool {
-				return slices.Contains(append([]string{gatedir.SecretFile, gatedir.AdminTokenFile, gatedir.PlacesFile}, deletion.Kinds...), kind)
+				return slices.Contains(append([]string{gatedir.SecretFile, gatedir.AdminTokenFile}, deletion.Kinds...), kind)
 			})
 			g.wantSafe(t, len(left) == 0)
 		})
@@ -133,6 +133,7 @@ func TestRemediesOfAGatesServer(t *testing.T) {
 }
 
 func TestAServerThatRestartsWithoutItsStateContinuesTheTokens(t *testing.T) {
+	slow.TestOrRace(t)
 	t.Parallel()
 	cfg, _ := testConfig(t, t.TempDir())
 	s := start(t, cfg)
@@ -151,4 +152,83 @@ func TestAServerThatRestartsWithoutItsStateContinuesTheTokens(t *testing.T) {
 	if first != 1 || next.Token() <= first {
 		t.Errorf("token %d follows token %d", next.Token(), first)
 	}
+}
+
+// interruptStart ends a start after its server has run, and before it has paused the door.
+func (g *usedGate) interruptStart(t *testing.T, meanwhile func(*Supervisor)) {
+	s, err := New(t.Context(), g.cfg)
+	must(t, err)
+	defer s.Close()
+	defer s.Stop()
+	must(t, errors.Join(s.own.find(t.Context(), g.cfg.Program), s.own.useDirectory(s.dir)))
+	must(t, s.launchOwn(t.Context()))
+	meanwhile(s)
+}
+
+func TestAnInterruptedStartDoesNotForgetALostQueue(t *testing.T) {
+	t.Parallel()
+	g := newUsedGate(t)
+	must(t, os.RemoveAll(gatedir.At(g.cfg.DataDir).Server))
+	g.interruptStart(t, func(*Supervisor) {})
+	g.wantSafe(t, false)
+}
+
+func TestTheStartsAfterALostQueue(t *testing.T) {
+	slow.Test(t)
+	lose := func(t *testing.T) *usedGate {
+		t.Parallel()
+		g := newUsedGate(t)
+		dir := gatedir.At(g.cfg.DataDir)
+		must(t, errors.Join(os.RemoveAll(dir.Server), os.RemoveAll(dir.Audit)))
+		must(t, errors.Join(os.Remove(filepath.Join(dir.Path, gatedir.StateFile)), os.Remove(filepath.Join(dir.Path, gatedir.AccessFile))))
+		return g
+	}
+	t.Run("only the places are left", func(t *testing.T) { lose(t).wantSafe(t, false) })
+	t.Run("a failed first start has left no place", func(t *testing.T) {
+		g := lose(t)
+		must(t, os.Truncate(filepath.Join(g.cfg.DataDir, gatedir.PlacesFile), 0))
+		if state := start(t, g.cfg).sale(t).State; state != reservation.SemaphoreOpen {
+			t.Errorf("the door is %s", state)
+		}
+	})
+	t.Run("a flag is invalid", func(t *testing.T) {
+		g := lose(t)
+		invalid := g.cfg
+		invalid.Controls.Rate = "invalid"
+		s, err := New(t.Context(), invalid)
+		must(t, err)
+		err = s.Start(t.Context())
+		s.Stop()
+		s.Close()
+		if !errors.As(err, new(UsageError)) {
+			t.Fatalf("the start returns %v", err)
+		}
+		g.wantSafe(t, false)
+	})
+	t.Run("the door is half made", func(t *testing.T) {
+		g := lose(t)
+		g.interruptStart(t, func(s *Supervisor) { must(t, s.schedule(t.Context(), reservation.Controls{Capacity: new(0)})) })
+		g.wantSafe(t, false)
+	})
+	t.Run("the operator has resumed the door", func(t *testing.T) {
+		g := lose(t)
+		s := start(t, g.cfg)
+		must(t, s.admin.ResumeSemaphore(t.Context(), g.cfg.Semaphore))
+		must(t, s.admin.SetSemaphore(t.Context(), g.cfg.Semaphore, reservation.Controls{Capacity: new(0)}))
+		s.Stop()
+		if sale := start(t, g.cfg).sale(t); sale.State != reservation.SemaphoreOpen || sale.Capacity != 0 {
+			t.Errorf("the door is %s, with a capacity of %d", sale.State, sale.Capacity)
+		}
+	})
+	t.Run("the operator has put the state back", func(t *testing.T) {
+		t.Parallel()
+		g := newUsedGate(t)
+		server, kept := gatedir.At(g.cfg.DataDir).Server, filepath.Join(t.TempDir(), "kept")
+		must(t, os.Rename(server, kept))
+		g.interruptStart(t, func(*Supervisor) {})
+		must(t, errors.Join(os.RemoveAll(server), os.Rename(kept, server)))
+		if state := start(t, g.cfg).sale(t).State; state != reservation.SemaphoreOpen {
+			t.Errorf("the door is %s", state)
+		}
+	})
 }

@@ -262,10 +262,39 @@ func (s *Supervisor) recreatePaused(ctx context.Context) error {
 	if s.cfg.Rooms { // a room without its semaphore admits nobody
 		return nil
 	}
-	name, controls := s.cfg.Semaphore, s.cfg.Controls
-	if _, err := s.admin.Semaphore(ctx, name); !errors.Is(err, reservation.ErrUnknownSemaphore) {
+	if _, err := s.admin.Semaphore(ctx, s.cfg.Semaphore); !errors.Is(err, reservation.ErrUnknownSemaphore) {
 		return err
 	}
+	return s.createPaused(ctx)
+}
+
+// replaceLostQueue keeps the door shut if a server has started without its state, because the buyers
+// who were admitted no longer count toward the capacity. It also finishes an interrupted attempt.
+func (s *Supervisor) replaceLostQueue(ctx context.Context) error {
+	if s.dir == nil || !s.dir.HasNotedLostQueue() {
+		return nil
+	}
+	sale, err := s.admin.Semaphore(ctx, s.cfg.Semaphore)
+	if err != nil && !errors.Is(err, reservation.ErrUnknownSemaphore) {
+		return s.controlsError(err)
+	}
+	// With a capacity, either createPaused has finished, or an operator has put the state back.
+	if sale.Capacity > 0 {
+		return s.dir.ForgetLostQueue()
+	}
+	s.cfg.Warnf("--data-dir: the state in %q is gone, so the queue and the controls are lost, and nobody is admitted; "+
+		"if you have a backup, stop the gate and follow docs/RECOVERY.md", s.dir.Server)
+	if !s.cfg.Rooms {
+		if err := s.createPaused(ctx); err != nil {
+			return s.controlsError(err)
+		}
+	}
+	return s.dir.ForgetLostQueue()
+}
+
+// createPaused sets the capacity last, so that nobody is admitted before the pause.
+func (s *Supervisor) createPaused(ctx context.Context) error {
+	name, controls := s.cfg.Semaphore, s.cfg.Controls
 	capacity := cmp.Or(controls.Capacity, new(DefaultCapacity))
 	controls.Capacity = new(0)
 	if err := s.schedule(ctx, controls); err != nil {

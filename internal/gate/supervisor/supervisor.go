@@ -87,8 +87,7 @@ type Supervisor struct {
 	dir   *gatedir.Dir // nil without Config.DataDir
 	state gatedir.State
 
-	wasUsed   bool // dir had files of an earlier start, or this one has started its server
-	lostQueue bool // dir had lost the state of the gate's own server
+	wasUsed bool // dir had files of an earlier start, or this one has started its server
 
 	apiTransport, adminTransport *transport
 	trust                        atomic.Pointer[tls.Config]
@@ -144,7 +143,10 @@ func (s *Supervisor) openDir() error {
 	if dir.IsSplit() {
 		s.cfg.Warnf("--data-dir: an earlier release left the queue in %q, and it stays there; back up that directory too", dir.Server)
 	}
-	s.wasUsed, s.lostQueue = dir.WasUsed(), dir.HasLostQueue()
+	s.wasUsed = dir.WasUsed()
+	if err := dir.NoteLostQueue(); err != nil {
+		return err
+	}
 	return dir.PrepareServer()
 }
 
@@ -315,20 +317,6 @@ func (s *Supervisor) startOwn(ctx context.Context) (err error) {
 	return s.replaceLostQueue(ctx)
 }
 
-// replaceLostQueue keeps the door shut if the server has started without its state, because the
-// buyers who were admitted no longer count toward the capacity.
-func (s *Supervisor) replaceLostQueue(ctx context.Context) error {
-	if !s.lostQueue {
-		return nil
-	}
-	s.cfg.Warnf("--data-dir: the state in %q is gone, so the queue and the controls are lost, and nobody is admitted; "+
-		"if you have a backup, stop the gate and follow docs/RECOVERY.md", s.dir.Server)
-	if err := s.recreatePaused(ctx); err != nil {
-		return s.controlsError(err)
-	}
-	return nil
-}
-
 func (s *Supervisor) launchOwn(ctx context.Context) error {
 	args, env := s.adminTokenSetting()
 	if s.dir != nil && s.wasUsed && !s.dir.HasServerState() {
@@ -367,10 +355,13 @@ func (s *Supervisor) tendOwn(ctx context.Context) {
 		if !pause.For(retryInterval, ctx.Done()) {
 			return
 		}
+		if s.dir != nil {
+			_ = s.dir.NoteLostQueue() // without the file, recreatePaused still pauses the door
+		}
 		if err := s.launchOwn(ctx); err != nil {
 			continue
 		}
-		if err := s.recreatePaused(ctx); err != nil && ctx.Err() == nil {
+		if err := errors.Join(s.replaceLostQueue(ctx), s.recreatePaused(ctx)); err != nil && ctx.Err() == nil {
 			s.cfg.Log.Error("the room is not ready", "error", err)
 		}
 	}
