@@ -56,6 +56,9 @@ var laravelScenarios = []scenario{
 	{"PDO of named", killed, lostOrFailed, 0},
 	{"PDO of split", killed, lostOrFailed, 0},
 	{"PDO without Eloquent", killed, lostOrFailed, 0},
+	{"PDO of the facade", killed, lostOrFailed, 0},
+	{"PDO of the container", killed, lostOrFailed, 0},
+	{"PDO of the global Capsule", killed, lostOrFailed, 0},
 	{"caught", killed, lost, 0},
 	{"reconnect", killed, lost, 0},
 	{"read PDO of split", noStall, showsTheCalls, 0},
@@ -65,6 +68,8 @@ var laravelScenarios = []scenario{
 	{"rollback statement", noStall, lost, 0},
 	{"open nested transaction", noStall, lost, 0},
 	{"own PDO", noStall, "committed sold", 1},
+	{"own PDO beside much data", noStall, "committed sold", 1},
+	{"own PDO after the lease", noStall, "committed sold", 2},
 	{"disconnected", noStall, "committed", 1},
 	{"nested", noStall, "committed sold", 1},
 	{"afterCommit", noStall, "committed", 2},
@@ -88,6 +93,7 @@ var doctrineScenarios = []scenario{
 	{"static variable", noStall, "committed", 1},
 	{"flush with PDO", noStall, "committed", 1},
 	{"own PDO", noStall, "committed", 1},
+	{"own PDO beside much data", noStall, "committed sold", 1},
 	{"exception", noStall, "failed: declined", 0},
 	{"open nested transaction", noStall, lost, 0},
 }
@@ -169,6 +175,13 @@ func (r recipe) testNodeLibraries(t *testing.T) {
 		}
 	}
 	r.runScenarios(t, []string{"node", "testdata/frameworks/libraries.mjs"}, scenarios)
+
+	t.Run("random statements", func(t *testing.T) {
+		got, err := start(t, r.command(t, []string{"node", "testdata/frameworks/statements.mjs"}))()
+		if got != "ok" || err != nil {
+			t.Errorf("got %q and %v", got, err)
+		}
+	})
 }
 
 func buildGormScenarios(t *testing.T, d *fence.Dialect) []string {

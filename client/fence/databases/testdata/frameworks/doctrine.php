@@ -32,6 +32,11 @@ class Seat
     public static Connection $db;
 }
 
+final class Unused
+{
+    public static int $value = \NeverLoaded::VALUE;
+}
+
 function connect(): Connection
 {
     $source = database();
@@ -110,6 +115,7 @@ function scenario(EntityManager $entities, Connection $db): array
         'own PDO' => [$own = new PDO(getenv('DATABASE_DSN')), function () use ($own, $entities): void {
             $own->prepare('INSERT INTO sales VALUES (?, 1)')->execute([$entities->find(Seat::class, SEAT)->id]);
         }],
+        'own PDO beside much data' => ownPdoBesideMuchData(),
         'exception' => [$entities, function () use ($entities, $sell): void {
             $sell();
             $entities->flush();

@@ -37,6 +37,35 @@ function ignoring(Closure $call): void
     }
 }
 
+function unused(): int
+{
+    static $value = NeverLoaded::VALUE;
+    return $value;
+}
+
+/**
+ * The search for a connection's owner must neither copy the program's data nor run its code.
+ *
+ * @return array{PDO, Closure} the arguments for the fence
+ */
+function ownPdoBesideMuchData(): array
+{
+    ini_set('memory_limit', '64M');
+    spl_autoload_register(fn (string $name) => $name === 'NeverLoaded' ? exit("an autoloader ran\n") : null);
+    $shared = array_fill(0, 300, array_fill(0, 300, array_fill(0, 300, [1])));
+    $cyclic = [];
+    $cyclic = [&$cyclic, &$cyclic, &$cyclic, &$cyclic, &$cyclic];
+    $chain = null;
+    for ($i = 0; $i < 2000; $i++) {
+        $chain = (object) ['next' => $chain];
+    }
+    $own = new PDO(getenv('DATABASE_DSN'));
+    return [$own, function () use ($own, $shared, $cyclic, $chain): string {
+        $own->prepare('INSERT INTO sales VALUES (?, 1)')->execute([SEAT]);
+        return 'sold';
+    }];
+}
+
 /** @return list<mixed> */
 function settings(PDO $pdo): array
 {
@@ -48,7 +77,7 @@ function settings(PDO $pdo): array
 
 function report(mixed $connection, int $token, float $seconds, callable $work): void
 {
-    $holder = new Ticketing\Holder([SEAT], $token, microtime(true) + $seconds, '');
+    $holder = $GLOBALS['holder'] = new Ticketing\Holder([SEAT], $token, microtime(true) + $seconds, '');
     try {
         $result = Ticketing\transact($connection, $holder, $work);
         echo 'committed', $result === null ? '' : " $result", "\n";

@@ -7,6 +7,7 @@ declare(strict_types=1);
 namespace Shop;
 
 use Closure;
+use Illuminate\Container\Container;
 use Illuminate\Database\Capsule\Manager;
 use Illuminate\Database\Connection;
 use Illuminate\Database\DatabaseTransactionsManager;
@@ -14,7 +15,9 @@ use Illuminate\Database\Eloquent\Model;
 use Illuminate\Database\Events\TransactionCommitted;
 use Illuminate\Database\Events\TransactionRolledBack;
 use Illuminate\Events\Dispatcher;
+use Illuminate\Support\Facades\DB;
 use PDO;
+use ReflectionProperty;
 use RuntimeException;
 use Ticketing\Holder;
 
@@ -43,9 +46,14 @@ function boot(): Manager
     if (!in_array(SCENARIO, ['commit listener', 'fence in a listener'], true)) {
         $laravel->getContainer()->instance('db.transactions', new DatabaseTransactionsManager());
     }
-    if (SCENARIO !== 'PDO without Eloquent') {
-        $laravel->bootEloquent();
-    }
+    $laravel->getContainer()->instance('db', $laravel->getDatabaseManager());
+    match (SCENARIO) {
+        'PDO without Eloquent' => null,
+        'PDO of the facade' => DB::setFacadeApplication($laravel->getContainer()),
+        'PDO of the container' => Container::setInstance($laravel->getContainer()),
+        'PDO of the global Capsule' => $laravel->setAsGlobal(),
+        default => $laravel->bootEloquent(),
+    };
     return $laravel;
 }
 
@@ -76,6 +84,45 @@ function goingOn(Connection $db, Closure $fail): Closure
     };
 }
 
+/** Returns work that captures no connection, and finds it as the scenario says. */
+function orderThroughStatics(): Closure
+{
+    return static function (): void {
+        $db = match (SCENARIO) {
+            'PDO of the facade' => DB::connection(),
+            'PDO of the container' => Container::getInstance()->make('db')->connection(),
+            'PDO of the global Capsule' => Manager::connection(),
+        };
+        stall($db->getPdo());
+        order($db);
+    };
+}
+
+/** Returns work that outlasts its lease in a live transaction, and uses Eloquent while its own connection is busy. */
+function lateWork(PDO $own): Closure
+{
+    return function () use ($own): string {
+        (new ReflectionProperty(Holder::class, 'seconds'))->setValue($GLOBALS['holder'], 0.0);
+        $own->prepare('INSERT INTO sales VALUES (?, 1)')->execute([SEAT]);
+        if (database()['driver'] === 'mysql') {
+            $own->prepare('UPDATE seats SET buyer = LAST_INSERT_ID(1) WHERE id = ?')->execute([SEAT]);
+            Seat::find(SEAT);
+            $id = $own->lastInsertId();
+            $own->setAttribute(PDO::MYSQL_ATTR_USE_BUFFERED_QUERY, false);
+            foreach ($own->query('SELECT 1 UNION SELECT 2') as $row) {
+                Seat::find(SEAT);
+            }
+            return $id === '1' ? 'sold' : 'without an ID';
+        }
+        $own->exec('SAVEPOINT attempt');
+        ignoring(fn () => $own->exec('SELECT 1 / 0'));
+        Seat::find(SEAT);
+        $own->exec('ROLLBACK TO SAVEPOINT attempt');
+        $own->prepare('UPDATE seats SET buyer = 1 WHERE id = ?')->execute([SEAT]);
+        return 'sold';
+    };
+}
+
 function orderTwice(Connection $db): void
 {
     order($db);
@@ -103,6 +150,10 @@ function scenario(Manager $laravel, Connection $db): array
             return [$db->getPdo(), sale($db->getName())];
         case 'PDO without Eloquent':
             return [$db->getPdo(), $stallAndOrder];
+        case 'PDO of the facade':
+        case 'PDO of the container':
+        case 'PDO of the global Capsule':
+            return [$db->getPdo(), orderThroughStatics()];
         case 'read PDO of split':
             return [$db->getReadPdo(), sale('split')];
         case 'replaced PDO':
@@ -142,6 +193,11 @@ function scenario(Manager $laravel, Connection $db): array
                 $own->prepare('INSERT INTO sales VALUES (?, 1)')->execute([Seat::find(SEAT)->id]);
                 return 'sold';
             }];
+        case 'own PDO beside much data':
+            return ownPdoBesideMuchData();
+        case 'own PDO after the lease':
+            $own = new PDO(getenv('DATABASE_DSN'));
+            return [$own, lateWork($own)];
         case 'disconnected':
             $db->disconnect();
             return [$db, fn () => order($db)];
