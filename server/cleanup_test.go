@@ -321,17 +321,14 @@ func (s *cleanupSite) tryEachDeletion(image *cleanup.Image, settings ...[]string
 }
 
 func TestCleanupOfATokenFile(t *testing.T) {
+	slow.TestOrRace(t)
 	s := newCleanupSite(t)
 	s.must(s.start(0))
 	const leaseSeconds = 250
 	buyer := talkTo(t, s.nodes[0], codec.ClientV1, s.nodes[0].settings.Bind)
 	buyer.send(buyer.wire.AppendAcquire(nil, 1, 1, leaseSeconds, []byte("seat")))
 	s.highest = buyer.want(codec.Granted, 1)
-	modes := [][]string{nil, {"PERSIST=all"}, s.clusterEnv()}
-	if slow.Sampled() {
-		modes = modes[:1]
-	}
-	s.tryEachDeletion(s.image(0, "lock single.json"), modes...)
+	s.tryEachDeletion(s.image(0, "lock single.json"), nil, []string{"PERSIST=all"}, s.clusterEnv())
 }
 
 func TestCleanupOfAStandaloneLog(t *testing.T) {
