@@ -32,6 +32,7 @@ class Seat
     public static Connection $db;
 }
 
+// phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasses -- the fence must not initialize this class
 final class Unused
 {
     public static int $value = \NeverLoaded::VALUE;
