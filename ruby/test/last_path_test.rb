@@ -20,8 +20,8 @@ class LastPathTest < Minitest::Test
 
   def setup
     @certificates = keep(Certificates.new("DNS:localhost", issuer: "root"))
-    @failures = []
-    @server = keep(ScriptedHttp.new("127.0.0.1") { |request| request.verb == "DELETE" ? @failures.shift || 204 : ScriptedHttp.held(900) })
+    @refusals = []
+    @server = keep(ScriptedHttp.new("127.0.0.1") { |request| request.verb == "DELETE" ? @refusals.shift || 204 : ScriptedHttp.held(900) })
     @server.present(@certificates)
     @url = "https://localhost:#{@server.port}/shop"
   end
@@ -58,7 +58,7 @@ class LastPathTest < Minitest::Test
   {"a_ca_file" => false, "the_system_roots" => true}.each do |trust, as_system_root|
     # The first release fails, so the second comes from the cleanup.
     define_method(:"test_the_exit_releases_with_the_token_the_prefix_and_the_serial_under_#{trust}") do
-      @failures << 403
+      @refusals << 403
       exit_after(@certificates.authority, as_system_root: as_system_root)
       created = @server.requests.first.target[%r{\A/shop/v1/reservations/[\w-]+}]
       assert_equal [["DELETE", "#{created}?serial=7", "Bearer secret"]], releases.map(&:to_a).uniq
