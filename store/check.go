@@ -33,7 +33,21 @@ func Check(path, client string) error {
 
 // checkUnlocked returns ErrDirInUse if a process has locked the directory.
 func checkUnlocked(path string) error {
-	lock, err := os.Open(filepath.Join(path, lockName))
+	return errors.Join(checkFileUnlocked(path, lockName), checkLogUnlocked(path))
+}
+
+// checkLogUnlocked finds a running node whose lock file has been deleted, by the lock that bbolt holds
+// on its log. Without this check, a start would rewrite the identity, and then wait for that lock forever.
+func checkLogUnlocked(path string) error {
+	if exists(path, lockName) {
+		return nil
+	}
+	meta := filepath.Join(walName, walMetaName)
+	return errors.Join(checkFileUnlocked(path, meta), checkFileUnlocked(path, filepath.Join(standaloneName, meta)))
+}
+
+func checkFileUnlocked(path, name string) error {
+	lock, err := os.Open(filepath.Join(path, name))
 	if err != nil {
 		return nil // nobody has ever started from it
 	}

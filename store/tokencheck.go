@@ -9,8 +9,8 @@ import (
 	"github.com/ticketing-go/ticketing/peers"
 )
 
-// Repair compares single.json with memory, and returns the damage that it finds. It writes the file
-// again, unless the directory may have been replaced or the file may record tokens that this node
+// Repair verifies single.json and the lock file, and returns the damage that it finds. It writes them
+// again, unless the directory may have been replaced or single.json may record tokens that this node
 // does not know: then err wraps ErrBeyondRepair.
 func (t *TokenFile) Repair() (damage, err error) {
 	file, damage := t.verify()
@@ -18,7 +18,8 @@ func (t *TokenFile) Repair() (damage, err error) {
 		return nil, nil
 	}
 	doubt := t.verifyLock()
-	if errors.Is(doubt, fs.ErrNotExist) { // a directory that was only emptied is still the node's own
+	lockIsLost := errors.Is(doubt, fs.ErrNotExist)
+	if lockIsLost { // a directory that was only emptied is still the node's own
 		doubt = t.known.verify()
 	}
 	if doubt == nil {
@@ -30,17 +31,36 @@ func (t *TokenFile) Repair() (damage, err error) {
 	if doubt != nil || exists(t.dir, refusedName) {
 		return damage, fmt.Errorf("%w: %w", ErrBeyondRepair, errors.Join(damage, doubt))
 	}
-	return damage, file.restore()
+	if lockIsLost {
+		err = t.restoreLock()
+	}
+	return damage, errors.Join(err, file.restore())
 }
 
-// verify returns single.json as it should be, and any damage. A missing lock file is none, because a
-// start does not need it.
+// restoreLock replaces a deleted lock file, without which a second node could start.
+func (t *TokenFile) restoreLock() error {
+	lock, err := t.known.restore(lockName, []byte(standaloneMark))
+	if err != nil {
+		return err
+	}
+	if err := lockFile(lock); err != nil {
+		return errors.Join(fmt.Errorf("%w: %w", ErrBeyondRepair, ErrDirInUse), lock.Close())
+	}
+	_ = t.lock.Close() // no other process can open that file
+	t.lock = lock
+	return nil
+}
+
+// verify returns single.json as it should be, and any damage to it or to the lock file.
 func (t *TokenFile) verify() (startFile, error) {
 	dir := noteDir(t.dir) // before the lock file shows that it is the node's own
 	content, err := encodeJSON(t.now)
 	file := &knownJSON[singleFile]{dir: dir, name: singleName, content: content}
-	if doubt := t.verifyLock(); errors.Is(doubt, errReplaced) {
+	switch doubt := t.verifyLock(); {
+	case errors.Is(doubt, errReplaced):
 		return file, doubt
+	case errors.Is(doubt, fs.ErrNotExist):
+		err = errors.Join(err, doubt)
 	}
 	return file, errors.Join(err, file.verify())
 }
