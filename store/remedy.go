@@ -5,10 +5,13 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/types"
+
+	"github.com/ticketing-go/ticketing/internal/storelayout"
 )
 
 // DirError says that a node cannot start with a data directory. Its message ends with the remedy
@@ -78,6 +81,8 @@ const (
 	recoverAgain = "stop the service, move the directory away, and run `ticketingd recover` again"
 	recoverQueue = "cannot tell which tokens were issued. To keep the queue, stop the service " +
 		"and use `ticketingd recover` (docs/RECOVERY.md). If that fails, " + raiseTokens
+	recoverWithoutIdentity = "cannot tell which tokens were issued. To keep the queue, stop the service " +
+		"and use `ticketingd recover` on a copy, as in " + storelayout.IdentityManual + ". If that fails, " + raiseTokens
 	replaceTokenFile = "cannot tell which tokens were issued, so " + raiseTokens
 
 	raiseTokens = "first set FIRST_TOKEN=auto, and GRACE to the longest lease. Then move the directory away, and restart"
@@ -118,13 +123,22 @@ func remedy(dir string, cause error) string {
 // remedyForDamage depends on what else knows the tokens: a member has its peers, and a standalone
 // node has at most the rest of its log.
 func remedyForDamage(dir string) string {
+	isStandalone := exists(dir, standaloneName) && !exists(dir, identityName)
 	switch {
-	case exists(dir, standaloneName) && !exists(dir, identityName):
+	case isStandalone && hasLostIdentity(dir):
+		return recoverWithoutIdentity
+	case isStandalone:
 		return recoverQueue
 	case exists(dir, singleName), hasMark(dir, standaloneMark):
 		return replaceTokenFile
 	}
 	return rejoin
+}
+
+// hasLostIdentity reports whether a recovery would reject the log of a standalone node for its identity.
+func hasLostIdentity(dir string) bool {
+	source := Source{root: dir, path: filepath.Join(dir, standaloneName)}
+	return errors.Is(source.identify(), storelayout.ErrIdentityLost)
 }
 
 // damages are the causes which prove that a directory has lost some of its state.

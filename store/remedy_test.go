@@ -91,7 +91,11 @@ func TestRemedyForEachFile(t *testing.T) {
 			wantRemedy(t, "an unreadable "+pattern, c.start(dir), keepDirectory)
 
 			must(t, os.Remove(path), os.WriteFile(path, []byte(strings.Repeat("x", 100)), 0o600))
-			wantRemedy(t, "an overwritten "+pattern, c.start(dir), c.forDamage)
+			want := c.forDamage
+			if pattern == "raft/identity.json" {
+				want = recoverWithoutIdentity
+			}
+			wantRemedy(t, "an overwritten "+pattern, c.start(dir), want)
 		}
 	}
 }

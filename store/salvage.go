@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/ticketing-go/ticketing/internal/storelayout"
 )
 
 // Source is the data directory of a stopped node, or a copy of one, opened to recover its state. It is never written to, so it
@@ -65,12 +67,18 @@ func (s *Source) identify() error {
 	err := readJSON(s.path, identityName, &s.ID)
 	missing := errors.Is(err, fs.ErrNotExist)
 	switch {
+	case missing && hasSegments(s.root):
+		return lostIdentityError(identityName)
+	case missing && hasSegments(s.path) && !usesTokenFile(s.root):
+		return lostIdentityError(filepath.Join(standaloneName, identityName))
 	case missing && exists(s.root, singleName):
 		return fmt.Errorf("%w: %s", ErrNoState, whyNoLog(s.root))
 	case missing:
 		return fmt.Errorf("%w: it has no %s", ErrNoState, identityName)
 	case s.ID.Version > recoveredVersion:
 		return fmt.Errorf("%s was written by a newer version: recover with that version", identityName)
+	case errors.Is(err, errMalformed) && hasSegments(s.path):
+		return fmt.Errorf("%w; %w", err, storelayout.ErrIdentityLost)
 	case err != nil:
 		return err
 	case s.ID.Recovered != nil:
@@ -81,6 +89,25 @@ func (s *Source) identify() error {
 		return fmt.Errorf("%w: its node never joined a cluster", ErrNoState)
 	}
 	return nil
+}
+
+// lostIdentityError names the missing identity of a log. It matches ErrNoState, but does not say so,
+// because an operator would then discard the log.
+type lostIdentityError string
+
+func (e lostIdentityError) Error() string {
+	return fmt.Sprintf("it has no %s, but %v", string(e), storelayout.ErrIdentityLost)
+}
+
+func (lostIdentityError) Unwrap() []error { return []error{ErrNoState, storelayout.ErrIdentityLost} }
+
+func hasSegments(dir string) bool { return len(listSegments(filepath.Join(dir, walName))) > 0 }
+
+// usesTokenFile reports whether single.json holds the state, so that any log is that of an interrupted migration.
+func usesTokenFile(dir string) bool {
+	var file singleFile
+	err := readJSON(dir, singleName, &file)
+	return err == nil && file.Version == tokensVersion
 }
 
 // whyNoLog explains a directory that has single.json, but no identity.

@@ -61,6 +61,11 @@ func classify(path string) (kind, error) {
 	case len(entries) == 0:
 		return 0, fmt.Errorf("%s: %w; %s", path, errEmptyDir, sourceAdvice)
 	}
+	for _, dir := range []string{path, gatedir.At(path).Server} {
+		if err := checkLog(dir); errors.Is(err, storelayout.ErrIdentityLost) {
+			return 0, err
+		}
+	}
 	return 0, fmt.Errorf("%s: %w: it has no %s; %s", path, store.ErrNoState, storelayout.Identity, sourceAdvice)
 }
 
