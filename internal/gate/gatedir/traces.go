@@ -2,6 +2,7 @@ package gatedir
 
 import (
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -47,12 +48,22 @@ func (d Dir) hasLostQueue() bool {
 		return false
 	}
 	state, _ := d.ReadState() // a damaged state is no evidence
-	return state.Flags.OwnServer || input.Exists(d.file(AccessFile)) || d.hasAuditFile() || d.hasPlaces()
+	return state.Flags.OwnServer || input.Exists(d.file(AccessFile)) || d.hasAuditFile() || d.hasPlaces() || d.hasServerTraces()
 }
 
 // hasPlaces is false for the empty file that a first start writes before it has a server.
-func (d Dir) hasPlaces() bool {
-	info, err := os.Stat(d.file(PlacesFile))
+func (d Dir) hasPlaces() bool { return hasContent(d.file(PlacesFile)) }
+
+// hasServerTraces reports whether the server's directory has anything that a server writes only once
+// it has state. The log's directory alone does not count, because it may be a mount point.
+func (d Dir) hasServerTraces() bool {
+	entries, _ := os.ReadDir(filepath.Join(d.Server, storelayout.Standalone)) // the server reports a directory that it cannot read
+	isOwn := func(entry os.DirEntry) bool { return entry.Name() != "lost+found" }
+	return slices.ContainsFunc(entries, isOwn) || hasContent(filepath.Join(d.Server, "lock"))
+}
+
+func hasContent(path string) bool {
+	info, err := os.Stat(path)
 	return err == nil && info.Size() > 0
 }
 

@@ -20,7 +20,13 @@ func (s *Supervisor) checkDir(dir gatedir.Dir) error {
 		s.cfg.Warnf("--data-dir: %v", err)
 		return nil
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	if warning := dir.LostSecretWarning(); warning != "" && s.cfg.CookieSecrets == "" && s.cfg.Cluster == "" {
+		s.cfg.Warnf("--data-dir: %s", warning)
+	}
+	return nil
 }
 
 // dirError describes a failure in the data directory, with the cure for a lack of access.
