@@ -18,7 +18,7 @@ type candidate struct {
 func latestFile(dir, domain string) string {
 	var latest candidate
 	var renamed []candidate
-	for _, path := range Files(dir) {
+	for _, path := range append(Files(dir), rotatedFiles(dir)...) {
 		first, err := firstEvent(path)
 		info, statErr := os.Stat(path)
 		if err != nil || statErr != nil || first.Domain != domain {
@@ -38,6 +38,19 @@ func latestFile(dir, domain string) string {
 		}
 	}
 	return latest.path
+}
+
+// rotatedFiles returns the files in dir whose names have been given a suffix, as in audit-*.jsonl.1.
+func rotatedFiles(dir string) []string {
+	var files []string
+	entries, _ := os.ReadDir(dir) // an unreadable directory has no files
+	for _, entry := range entries {
+		hasSuffix, _ := filepath.Match("audit-*.jsonl?*", entry.Name())
+		if hasSuffix && entry.Type().IsRegular() {
+			files = append(files, filepath.Join(dir, entry.Name()))
+		}
+	}
+	return files
 }
 
 // follows requires both signs to agree, because a copy has a new time, and positions fall if a node

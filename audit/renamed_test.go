@@ -148,3 +148,24 @@ func TestLastOrdersARenamedFileByItsAge(t *testing.T) {
 		}
 	}
 }
+
+func TestARestartContinuesAFileThatHasGotASuffix(t *testing.T) {
+	for _, replays := range []bool{false, true} {
+		a := &archiving{t: t, dir: t.TempDir(), replays: replays, next: 1}
+		must(t, os.WriteFile(filepath.Join(a.dir, "audit-0001.jsonl.2.gz"), []byte("\x1f\x8b\x08\x00\n"), 0o600))
+		var paths []string
+		for range 3 {
+			a.start()
+			a.sell()
+			a.stop()
+			current := Files(a.dir)[0]
+			must(t, os.Rename(current, current+".1"))
+			paths = append(paths, current+".1")
+		}
+		report, err := Read(paths, Filter{}, func(*Event) error { return nil })
+		must(t, err)
+		if len(report.Faults) > 0 || len(report.Unproven) > 0 || report.Grants != a.grants {
+			t.Errorf("replays %v: %+v", replays, report)
+		}
+	}
+}
