@@ -108,10 +108,13 @@ class TopologiesTest < Minitest::Test
 
   def idle?(link, sessions)
     session = sessions.find { |candidate| candidate.instance_variable_get(:@link) == link }
-    return !link.instance_variable_get(:@channel).unread? && session.leftovers.all?(&:empty?) if session
+    return quiet?(link.instance_variable_get(:@channel)) && session.leftovers.all?(&:empty?) if session
     return true if link.instance_variable_get(:@rests_until).to_f > clock.now
 
     link.ring
     false
   end
+
+  # A link closes its socket before it reports the session's end, and a closed socket has nothing unread.
+  def quiet?(channel) = !channel.unread? && !channel.instance_variable_get(:@socket).closed?
 end
