@@ -16,6 +16,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/client/faulty"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // terminal is a pseudo-terminal from its user's side.
@@ -310,6 +311,7 @@ func TestTerminalThatTheShellHasTakenBack(t *testing.T) {
 
 // The terminal comes back from a job of a command that was killed with it.
 func TestTerminalComesBackFromAJob(t *testing.T) {
+	slow.TestOrRace(t) // it races a real lease
 	user := inShell(t, `"$0" lock k --wait 0 --work 1 --lease 3 -- sh -c 'trap "" TERM; set -m; sleep 600; sleep 600'; echo "code $?."; read a; echo "read $a."`)
 	user.expect("code " + strconv.Itoa(exitLost) + ".")
 	user.types("one\n")

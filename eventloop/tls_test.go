@@ -212,6 +212,7 @@ func TestTLSStalledHandshakes(t *testing.T) {
 // More than may be kept for a handshake is not kept.
 func TestTLSFlood(t *testing.T) {
 	r := secureRig(t, nil)
+	begin := time.Now()
 	c, err := net.Dial("tcp", r.addr)
 	if err != nil {
 		t.Fatal(err)
@@ -223,6 +224,7 @@ func TestTLSFlood(t *testing.T) {
 		_, err = c.Write(record)
 	}
 	until(t, "the close", 5*time.Second, func() bool { return r.e.Stats().Connections == 0 })
+	between(t, "the close", begin, 0, authTimeout/2)
 }
 
 // Certificates are swapped through the configuration, for new connections only.

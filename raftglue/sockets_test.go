@@ -266,7 +266,7 @@ func TestStopEnds(t *testing.T) {
 	w.form()
 	w.within(socketLimit, "all ready", w.allReady)
 	for slot, p := range w.procs {
-		ctx, cancel := context.WithTimeout(context.Background(), socketLimit)
+		ctx, cancel := context.WithTimeout(context.Background(), realtime.Limit(5*time.Second))
 		if err := p.Stop(ctx); err != nil {
 			t.Errorf("slot %d: %v", slot, err)
 		}

@@ -135,6 +135,6 @@ func TestEachRequestOfAConnectionNoticesThatItsCallerHasLeft(t *testing.T) {
 		must(w.T, err)
 		eventually(w.T, "the poll is parked", func() bool { return a.Stats().ParkedPolls == 1 })
 		must(w.T, c.conn.(interface{ CloseWrite() error }).CloseWrite())
-		eventually(w.T, "the poll has ended", func() bool { return a.Stats().ParkedPolls == 0 })
+		w.awaitDeparture(a, "half-close")
 	})
 }

@@ -86,7 +86,9 @@ class LastPathTest < Minitest::Test
       links = exchange_of(broker(address, ready: false, tls: other.authority)).members.links
       wait_until("rejection by the broker") { links.any? { |link| link.trouble.include?("does not match") } }
       client = Ticketing::ReservationClient.new(address, token: "secret", tls: other.authority, timeout: 0.2)
-      assert_raises(Ticketing::NotConnected) { client.find("a") }
+      wait_until("rejection by the client") do
+        assert_raises(Ticketing::NotConnected) { client.find("a") }.message.match?(/does not match|hostname mismatch/)
+      end
     end
     assert_empty @server.requests
   end
@@ -101,7 +103,7 @@ class LastPathTest < Minitest::Test
     server = keep(Programs::Faulty.new(places: true, token: "secret")).say("on release x2: cut")
     ruby(<<~RUBY, server.address)
       broker = Ticketing::TicketBroker.new(ARGV[0], token: "secret")
-      %w[seat-1 seat-12 seat-1].each { |key| broker.acquire(key, 30, 250, 0) }
+      %w[seat-1 seat-12 seat-1].each { |key| broker.acquire(key, PATIENCE, 250, 0) }
     RUBY
     released = server.events("release").map { _1.values_at("token", "key") }
     assert_equal [[1, "seat-1"], [2, "seat-12"], [3, "seat-1"]], released.uniq.sort
@@ -111,7 +113,7 @@ class LastPathTest < Minitest::Test
   # The server restarts without its state at the first release, so the token may now be another holder's.
   def test_the_exit_of_a_broker_sends_no_token_to_another_sequence
     server = keep(Programs::Faulty.new).say("hello sequence=1 flags=3\non release: hold")
-    program = in_thread { ruby('Ticketing::TicketBroker.new(ARGV[0]).acquire("key", 30, 250, 0)', server.address) }
+    program = in_thread { ruby('Ticketing::TicketBroker.new(ARGV[0]).acquire("key", PATIENCE, 250, 0)', server.address) }
     server.event("release")
     server.say("on release always: hold\nhello sequence=2 flags=3")
     old = server.events("connect").map { _1["conn"] }

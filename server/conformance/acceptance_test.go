@@ -102,6 +102,7 @@ var acceptance = []suite{
 			a > R 3 $a k
 			a < N 3 $a k`},
 		{"the expiry of a released lease spares the next holder", `
+			races
 			a > A 1 200 3 k
 			a < A 1 $a k
 			a > R 2 $a k

@@ -15,7 +15,7 @@ import (
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
-// answerLimit is how long a test waits for what must come at once. It is below the 30 s of a lease that must not run out.
+// answerLimit is how long a test waits for what must come at once. It is below the 200 s of a lease that must not run out.
 const answerLimit = realtime.Hang
 
 // fewFrames is more than a dialogue leaves unread. Thousands of clients connect, so larger backlogs would cost gigabytes.

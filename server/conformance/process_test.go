@@ -359,7 +359,7 @@ func TestFewDescriptors(t *testing.T) {
 		if i%20 == 0 {
 			for _, w := range wires {
 				key := fmt.Sprint("honest", w)
-				honest[w].release(uint64(i+1), honest[w].grant(uint64(i+1), 1, 5, key), key)
+				honest[w].release(uint64(i+1), honest[w].grant(uint64(i+1), 1, 200, key), key)
 			}
 		}
 	}

@@ -33,7 +33,7 @@ var keySets = []scene{
 			b > S 7 0 200 a b
 			b < S 7 $t`},
 	{"sixteen keys", `
-			a > S 1 0 9` + sixteen + `
+			a > S 1 0 200` + sixteen + `
 			a < S 1 $s
 			b > A 2 0 200 k15
 			b < T 2
