@@ -36,9 +36,10 @@ func startGuard() (*guard, error) {
 	return g, g.cmd.Start()
 }
 
-// watch names the group, and how long it may live.
+// watch names the group, and how long it may live. The group is 0 if the command has yet to start.
 func (g *guard) watch(group int, left time.Duration) {
-	fmt.Fprintf(g.pipe, "%d %d\n", group, left.Milliseconds()) // if the guard is gone, only this process ends the command
+	millis := max(left.Milliseconds(), 1)         // "0 0" would dismiss the guard
+	fmt.Fprintf(g.pipe, "%d %d\n", group, millis) // if the guard is gone, only this process ends the command
 }
 
 // dismiss ends the guard. The group has ended before.
@@ -67,7 +68,7 @@ func guardGroup(in io.Reader, mark string) {
 	for {
 		// By the clock on the wall too, which runs on while the machine sleeps; so it looks often.
 		over := make(<-chan time.Time)
-		if now.group != 0 {
+		if now != (order{}) {
 			over = time.After(min(time.Second, max(0, time.Duration(now.millis)*time.Millisecond-longest(since))))
 		}
 		select {
@@ -76,14 +77,14 @@ func guardGroup(in io.Reader, mark string) {
 				(&group{id: now.group, mark: mark}).kill()
 				return
 			}
-			if o.group == 0 {
+			if o == (order{}) {
 				return
 			}
 			now, since = o, time.Now()
 		case <-over:
 			if longest(since) >= time.Duration(now.millis)*time.Millisecond {
 				(&group{id: now.group, mark: mark}).kill()
-				now.group = 0
+				now = order{}
 			}
 		}
 	}

@@ -242,6 +242,8 @@ func (w *World) runHolding(ticket *client.Ticket, guard *guard, signals chan os.
 	cmd := &exec.Cmd{Path: path, Args: command, Stdin: w.In, Stdout: w.Out, Stderr: w.Errs, Env: w.commandEnv(ticket, guard.mark)}
 	signal.Notify(signals, passedOn...)
 	signal.Notify(signals, syscall.SIGTTIN)
+	// This process can be stopped just after the command has started. The guard then finds the command by its mark.
+	guard.watch(0, ticket.Remaining()-kill)
 	group, err := startGroup(cmd, guard.mark)
 	if err != nil {
 		return 0, exit{err, exitCannotRun}

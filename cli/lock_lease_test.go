@@ -20,14 +20,14 @@ import (
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
-// orderLog stands in for the pipe to a guard. It ends the command's input after two orders.
+// orderLog stands in for the pipe to a guard. It ends the command's input after three orders.
 type orderLog struct {
 	bytes.Buffer
 	input io.Closer
 }
 
 func (l *orderLog) Write(order []byte) (int, error) {
-	if l.Len() > 0 {
+	if bytes.Count(l.Bytes(), []byte("\n")) == 2 {
 		l.input.Close()
 	}
 	return l.Buffer.Write(order)
@@ -35,7 +35,7 @@ func (l *orderLog) Write(order []byte) (int, error) {
 
 func (l *orderLog) Close() error { return nil }
 
-// The first order is given as the command starts, and the second at least a second later.
+// The first order precedes the command, the second follows its start, and the third comes at least a second later.
 func TestGuardIsToldNoMoreThanTheLeaseLeaves(t *testing.T) {
 	t.Parallel()
 	const lease, delay, work = 200 * time.Second, 200 * time.Millisecond, time.Second
@@ -67,13 +67,39 @@ func TestGuardIsToldNoMoreThanTheLeaseLeaves(t *testing.T) {
 	}
 
 	_, kill := deadlines(work, lease)
-	for _, most := range []time.Duration{lease - delay - kill, lease - delay - kill - time.Second} {
+	for n, most := range []time.Duration{lease - delay - kill, lease - delay - kill, lease - delay - kill - time.Second} {
 		var group, millis int64
 		_, err := fmt.Fscanln(orders, &group, &millis)
 		if err != nil || millis > most.Milliseconds() {
 			t.Errorf("the guard was given %d ms (%v), want at most %v", millis, err, most)
 		}
+		if started := group != 0; started != (n > 0) {
+			t.Errorf("order %d names group %d", n+1, group)
+		}
 	}
+}
+
+// The pipe stays open and silent, as if ticketing lock had been stopped before it could name the group.
+func TestGuardEndsACommandWhoseGroupItWasNotTold(t *testing.T) {
+	if !isLinux() {
+		t.Skip("only Linux shows the environment of others")
+	}
+	t.Parallel()
+	mark := newMark()
+	cmd := exec.Command("sleep", "600")
+	cmd.Env = []string{markName + "=" + mark}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer cmd.Wait()
+	defer cmd.Process.Kill()
+	eventually(t, "the command has its mark", realtime.Hang, func() bool { return len(marked(mark)) == 1 })
+
+	in, pipe := io.Pipe()
+	defer pipe.Close()
+	go guardGroup(in, mark) // ends with the pipe
+	(&guard{pipe: pipe}).watch(0, 0)
+	eventually(t, "the command has ended", realtime.Hang, func() bool { return !runs(cmd.Process.Pid) })
 }
 
 func TestGuardCountsByEitherClock(t *testing.T) {
