@@ -37,6 +37,10 @@ func TestTheLockOfASecondNodeIsNotReplaced(t *testing.T) {
 	if _, err := first.Repair(); !errors.Is(err, ErrBeyondRepair) {
 		t.Errorf("the check returned %v", err)
 	}
+	// The second node may also start between the check's look at the lock file and its repair.
+	if err := first.restoreLock(); !errors.Is(err, ErrDirInUse) {
+		t.Errorf("the repair returned %v", err)
+	}
 	must(t, second.verifyLock())
 }
 
@@ -50,6 +54,9 @@ func TestARunningLogExcludesASecondNodeWithoutTheLockFile(t *testing.T) {
 		before := contentsOf(t, dir)
 		if err := checkUnlocked(dir); !errors.Is(err, ErrDirInUse) {
 			t.Fatalf("the check returns %v", err)
+		}
+		if _, err := OpenSource(dir); !errors.Is(err, ErrDirInUse) {
+			t.Errorf("a recovery returns %v", err)
 		}
 		for mode, start := range firstStarts(t) {
 			if err := start(dir); !errors.Is(err, ErrDirInUse) {

@@ -126,6 +126,10 @@ func whyNoLog(dir string) string {
 func (s *Source) excludeNodes() error {
 	lock, err := os.Open(filepath.Join(s.root, lockName))
 	if errors.Is(err, fs.ErrNotExist) {
+		// A running node whose lock file has been deleted still has bbolt's lock on its log.
+		lock, err = os.Open(filepath.Join(s.path, walName, walMetaName))
+	}
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {

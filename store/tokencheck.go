@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 
 	"github.com/ticketing-go/ticketing/peers"
@@ -32,23 +33,31 @@ func (t *TokenFile) Repair() (damage, err error) {
 		return damage, fmt.Errorf("%w: %w", ErrBeyondRepair, errors.Join(damage, doubt))
 	}
 	if lockIsLost {
-		err = t.restoreLock()
+		if err := t.restoreLock(); err != nil {
+			return damage, err
+		}
 	}
-	return damage, errors.Join(err, file.restore())
+	return damage, file.restore()
 }
 
-// restoreLock replaces a deleted lock file, without which a second node could start.
+// restoreLock replaces a deleted lock file, without which a second node could start. It takes the
+// lock as a start does, so that only one of the two gets it.
 func (t *TokenFile) restoreLock() error {
-	lock, err := t.known.restore(lockName, []byte(standaloneMark))
+	lock, err := os.OpenFile(filepath.Join(t.dir, lockName), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return err
 	}
-	if err := lockFile(lock); err != nil {
-		return errors.Join(fmt.Errorf("%w: %w", ErrBeyondRepair, ErrDirInUse), lock.Close())
+	doubt := ErrDirInUse
+	if lockFile(lock) == nil {
+		// Another node may have started and ended since the last look.
+		doubt = errors.Join(t.known.verify(), t.checkOverwrite())
+	}
+	if doubt != nil {
+		return errors.Join(fmt.Errorf("%w: %w", ErrBeyondRepair, doubt), lock.Close())
 	}
 	_ = t.lock.Close() // no other process can open that file
 	t.lock = lock
-	return nil
+	return errors.Join(markLock(lock, standaloneMark), syncDir(t.dir))
 }
 
 // verify returns single.json as it should be, and any damage to it or to the lock file.
