@@ -41,6 +41,8 @@ func arrivalRows(server, programs string) []*arrivalRow {
 	secure := []arrivalSide{&oursWithTLS{ours: ours{bin: server, nodes: 1}}, &redisWithTLS{redis: redis{programs: programs, recipe: plain}}}
 	overHTTP := []arrivalSide{&httpLocks{ours{bin: server, nodes: 1}}}
 	durable := []arrivalSide{&ours{bin: server, nodes: 3, durable: true}, newReplicatedRedis(programs, slowDisks{})}
+	disks := slowDisksBeside(server)
+	slow := []arrivalSide{&ours{bin: server, nodes: 3, durable: true, disks: disks}, newReplicatedRedis(programs, disks)}
 	return []*arrivalRow{
 		{rate: easyRate, conns: fewConns, sides: single},
 		{rate: easyRate, conns: manyConns, sides: single},
@@ -49,6 +51,7 @@ func arrivalRows(server, programs string) []*arrivalRow {
 		{rate: easyRate, conns: tlsConns, sides: secure},
 		{rate: easyRate, conns: manyConns, sides: overHTTP},
 		{rate: easyRate, conns: manyConns, sides: durable},
+		{rate: easyRate, conns: manyConns, sides: slow},
 	}
 }
 

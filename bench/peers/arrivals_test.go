@@ -10,10 +10,11 @@ import (
 	"github.com/ticketing-go/ticketing/bench/load"
 )
 
-// Each kind of row runs on real servers, with fewer connections.
+// Each kind of row runs on real servers, with fewer connections. The last row is left out, because its simulated disks need root.
 func TestEverySideGrantsTheSameArrivals(t *testing.T) {
 	programs := programsWith(t, "redis-server")
-	all := &arrivalTable{rows: arrivalRows(builtServer(t), programs)[3:], length: 100 * time.Millisecond}
+	rows := arrivalRows(builtServer(t), programs)
+	all := &arrivalTable{rows: rows[3 : len(rows)-1], length: 100 * time.Millisecond}
 	var want uint64
 	for _, row := range all.rows {
 		row.rate, row.conns = 1000, 8
