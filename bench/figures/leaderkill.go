@@ -13,7 +13,7 @@ import (
 const leaderKillFigure = "leader killed → first grant, ms"
 
 var (
-	leaderKillTime    = &definition{load: "3 nodes", figure: leaderKillFigure, absolute: true}
+	leaderKillTime    = &definition{load: "3 durable nodes, 40 kills", figure: leaderKillFigure, absolute: true}
 	leaderKillPaired  = &definition{load: "3 nodes", figure: leaderKillFigure}
 	leaderKillDurable = &definition{load: "3 nodes, `DATA_DIR`", figure: leaderKillFigure}
 )
@@ -22,9 +22,14 @@ func (c *command) leaderKill(r *report, _ int) error {
 	if c.old != "" {
 		return errors.Join(c.compareOutages(r, leaderKillPaired, false), c.compareOutages(r, leaderKillDurable, true))
 	}
-	millis, err := outageMillis(fleet.Options{Bin: c.server})
-	r.add(leaderKillTime, millis, 0)
-	return err
+	for range c.scale.kills {
+		millis, err := outageMillis(fleet.Options{Bin: c.server, Durable: true})
+		if err != nil {
+			return err
+		}
+		r.add(leaderKillTime, millis, 0)
+	}
+	return nil
 }
 
 // compareOutages adds the median outage of each release, because election timeouts are random.
