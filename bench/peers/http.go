@@ -14,7 +14,9 @@ import (
 
 const (
 	placeOfHTTP = "creations: written by scripts/peers"
-	waitTerms   = `{"semaphore":"door","idle_seconds":3600}`
+	waitFields  = `"semaphore":"door","idle_seconds":3600`
+	waitTerms   = "{" + waitFields + "}"
+	adminToken  = "bench-peers-admin-token"
 )
 
 var errNoLeader = errors.New("no leader")
@@ -43,7 +45,7 @@ func creations() (all []measure) {
 
 func withReservations(o fleet.Options) fleet.Options {
 	o.HTTP, o.Durable = true, true
-	o.Env = append(o.Env, "ADMIN_TOKEN=bench-peers-admin-token", "MAX_RESERVATIONS=4194304")
+	o.Env = append(o.Env, "ADMIN_TOKEN="+adminToken, "MAX_RESERVATIONS=4194304")
 	return o
 }
 

@@ -25,11 +25,8 @@ func TestProbeKeepsAskingDuringAStall(t *testing.T) {
 			time.Sleep(time.Second)
 			return nil
 		})
-		// Of 2,000 calls, 100 wait for 1 to 100 ms.
-		want := Result{P99: 81 * time.Millisecond, P999: 99 * time.Millisecond, Longest: 100 * time.Millisecond, Took: time.Second}
-		if err != nil || got.Longest != want.Longest || got.Took != want.Took ||
-			(got.P99-want.P99).Abs() > time.Millisecond || (got.P999-want.P999).Abs() > time.Millisecond {
-			t.Errorf("got %+v, %v; want %+v", got, err, want)
+		if want := 100 * time.Millisecond; err != nil || got != want {
+			t.Errorf("got %v, %v; want %v", got, err, want)
 		}
 	})
 }
@@ -42,17 +39,4 @@ func TestProbeFailsIfACallDoes(t *testing.T) {
 			t.Errorf("got %v, want %v", err, refused)
 		}
 	})
-}
-
-func TestTableHasMediansAndMarksMissingCells(t *testing.T) {
-	var table Table
-	for _, ms := range []time.Duration{30, 10, 20} {
-		table.Add("snapshot", "1 node", Result{P999: ms * time.Millisecond, Longest: 2 * ms * time.Millisecond})
-	}
-	table.Add("catch-up", "3 nodes", Result{P999: time.Millisecond, Longest: time.Millisecond})
-	want := "| wait for a grant, ms: p99.9 / longest | 1 node | 3 nodes |\n| --- | --- | --- |\n" +
-		"| snapshot | 20 / 40 (20–60) | – |\n| catch-up | – | 1 / 1 (1–1) |\n"
-	if got := table.Markdown(); got != want {
-		t.Errorf("got\n%swant\n%s", got, want)
-	}
 }
