@@ -51,7 +51,9 @@ func TestTable(t *testing.T) {
 		{name: "a", results: map[string]*result{job.PostgreSQL: queued, job.MariaDB: queued}},
 		{name: "b", results: map[string]*result{job.PostgreSQL: polled, job.MariaDB: new(*queued)}},
 	}}
-	const want = `| title | PostgreSQL / MariaDB | orders/s | ÷ first | p99, ms | connections | overtaken, % | unrelated query, ms |
+	const want = `title.
+
+| workload | variant | orders/s | ÷ first | p99, ms | connections | overtaken, % | unrelated query, ms |
 | --- | --- | --- | --- | --- | --- | --- | --- |
 | hot | a | 6 | – | 750 | 1 | 0.0 | 2.0 |
 |  | b | 6 | level (0.50–2.00) / level (1.00–1.00) | 3000 / 750 | 2 / 1 | 0.0 | – / 2.0 |

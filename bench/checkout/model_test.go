@@ -26,7 +26,9 @@ func TestTheModelsTableUndoesTheSlowdown(t *testing.T) {
 		add(0, kind, 0, orders(0.5, 1, 2))
 		add(1, kind, permits, orders(0.5, 2, 4))
 	}
-	const want = `| title | PostgreSQL / MariaDB | permits | orders/s | ÷ first | p99, ms | connections | overtaken, % |
+	const want = `title.
+
+| workload | variant | permits | orders/s | ÷ first | p99, ms | connections | overtaken, % |
 | --- | --- | --- | --- | --- | --- | --- | --- |
 | 32 buyers, conditional UPDATE | pool of 16 | – | 20 | – | 100 | 1 | 0.0 |
 |  | permits by the rule, 3 durable nodes | 5 / 14 | 10 | 0.50 (0.50–0.50) | 200 | 1 | 0.0 |

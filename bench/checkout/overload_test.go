@@ -61,7 +61,9 @@ func twoCurves() []curve {
 }
 
 func TestCurveTable(t *testing.T) {
-	const want = `| title | × capacity | arrivals/s | orders/s | % of own peak | refused / failed, % | answer, ms: median / p99 | overtaken, % | carts lost |
+	const want = `title.
+
+| variant | × capacity | arrivals/s | orders/s | % of own peak | refused / failed, % | answer, ms: median / p99 | overtaken, % | carts lost |
 | --- | --- | --- | --- | --- | --- | --- | --- | --- |
 | recipe, node in memory (peak: 3) | 10 | 2 | 1 | 38 (25–50) | 20 / 20 | 1000 / 2000 | 25.0 | 2 |
 | Redis lock (peak: 3) | 10 | 0 | 0 | 0 (0–0) | 0 / 0 | 0 / 0 | 0.0 | – |

@@ -90,10 +90,11 @@ func diagnose(o outcome) string {
 // curveTable returns Markdown.
 func curveTable(title string, curves []curve) string {
 	heads := []string{
-		title, "× capacity", "arrivals/s", "orders/s", "% of own peak",
+		"variant", "× capacity", "arrivals/s", "orders/s", "% of own peak",
 		"refused / failed, %", "answer, ms: median / p99", "overtaken, %", "carts lost",
 	}
 	var text strings.Builder
+	text.WriteString(title + ".\n\n")
 	writeHeads(&text, heads...)
 	for _, c := range curves {
 		name := fmt.Sprintf("%s (peak: %.0f)", c.name, paper.Median(c.peaks))

@@ -34,12 +34,12 @@ func slowDisksBeside(server string) slowDisks {
 
 func (s *slowDisks) inUse() bool { return s.simdisk != "" }
 
-// suffix ends the name of a peer on these disks.
+// suffix ends the name of a durable peer on these disks.
 func (s *slowDisks) suffix() string {
 	if s.inUse() {
 		return ", slow disks"
 	}
-	return ""
+	return ", fast disk"
 }
 
 // mount puts the directory dir, which must not exist, on a new disk.

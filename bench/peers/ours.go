@@ -33,11 +33,8 @@ func (o *ours) name() string {
 	if o.library {
 		return "Ticketing, Go client"
 	}
-	if o.disks.inUse() {
-		return fmt.Sprintf("Ticketing, %d nodes, slow disks", o.nodes)
-	}
 	if o.durable {
-		return fmt.Sprintf("Ticketing, %d nodes, `DATA_DIR`", o.nodes)
+		return fmt.Sprintf("Ticketing, %d nodes", o.nodes) + o.disks.suffix()
 	}
 	if o.nodes > 1 {
 		return fmt.Sprintf("Ticketing, %d nodes", o.nodes)
