@@ -157,7 +157,7 @@ func TestOnlyTheExactNameAndOwnerMakeACopy(t *testing.T) {
 			behindBlocker(n, second)
 			return isGranted(n, otherSession)
 		},
-		"called off": func(n *namedTable, second *locktable.Acquire) bool {
+		"canceled": func(n *namedTable, second *locktable.Acquire) bool {
 			second.Wait, second.Lease = 0, 0
 			behindBlocker(n, second)
 			return !isGranted(n, holderSession)
