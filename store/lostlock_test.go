@@ -5,6 +5,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 )
 
@@ -26,6 +27,111 @@ func TestADeletedLockIsTakenAndMarkedAgain(t *testing.T) {
 	}
 	must(t, os.Remove(filepath.Join(tokens.dir, singleName)))
 	wantRemedy(t, "only the new lock is left", Check(tokens.dir, ""), replaceTokenFile)
+}
+
+// replaceLock does what `rm lock; touch lock` does.
+func replaceLock(t *testing.T, dir string) {
+	must(t, os.Remove(filepath.Join(dir, lockName)))
+	writeAll(t, dir, map[string]string{lockName: ""})
+}
+
+// withSpareDescriptors runs op while the process can open no file, or only one.
+func withSpareDescriptors(t *testing.T, spare uint64, op func() error) error {
+	var limit syscall.Rlimit
+	must(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
+	next, err := os.Open(t.TempDir())
+	must(t, err)
+	lowered := syscall.Rlimit{Cur: uint64(next.Fd()) + spare, Max: limit.Max}
+	must(t, next.Close())
+	must(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &lowered))
+	defer func() { must(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit)) }()
+	return op()
+}
+
+func TestAReplacedLockIsTakenOnceItIsFree(t *testing.T) {
+	tokens := openLeasedTokens(t)
+	before := contentsOf(t, tokens.dir)
+	replaceLock(t, tokens.dir)
+	must(t, os.Remove(filepath.Join(tokens.dir, singleName)))
+	probe, err := lockDir(tokens.dir)
+	must(t, err)
+	if _, err := tokens.Repair(); err == nil || exists(tokens.dir, singleName) {
+		t.Errorf("while another process has the lock, the check returns %v", err)
+	}
+	must(t, probe.Close())
+
+	damage, err := tokens.Repair()
+	if damage == nil || err != nil || !maps.Equal(before, contentsOf(t, tokens.dir)) {
+		t.Fatalf("the check finds %v, and fails with %v", damage, err)
+	}
+	if _, err := OpenTokenFile(tokens.dir, 1); !errors.Is(err, ErrDirInUse) {
+		t.Errorf("a second start returns %v", err)
+	}
+}
+
+func TestAShortageOnlyPostponesTheRepairOfTheLock(t *testing.T) {
+	tokens := openLeasedTokens(t)
+	must(t, os.Remove(filepath.Join(tokens.dir, lockName)))
+	err := withSpareDescriptors(t, 1, tokens.restoreLock)
+	if !outOfDescriptors(err) || errors.Is(err, ErrBeyondRepair) {
+		t.Errorf("the repair returned %v", err)
+	}
+	_, err = tokens.Repair()
+	must(t, err)
+	must(t, tokens.verifyLock())
+}
+
+func TestAnOlderCopyInTheNodesOwnDirectoryIsBroughtUpToDate(t *testing.T) {
+	tokens := openLeasedTokens(t)
+	old := contentsOf(t, tokens.dir)
+	must(t, tokens.Reserve(2*tokenBlock))
+	current := contentsOf(t, tokens.dir)
+	replaceLock(t, tokens.dir)
+	writeAll(t, tokens.dir, old)
+	must(t, tokens.Shorten(0))
+	if !maps.Equal(old, contentsOf(t, tokens.dir)) {
+		t.Error("the grace period was shortened")
+	}
+	if _, err := tokens.Repair(); err != nil || !maps.Equal(current, contentsOf(t, tokens.dir)) {
+		t.Errorf("the check returned %v, and left %v", err, contentsOf(t, tokens.dir))
+	}
+}
+
+func TestOtherStateInTheNodesOwnDirectoryIsLeftAlone(t *testing.T) {
+	starts := firstStarts(t)
+	for name, fill := range map[string]func(dir string, old map[string]string) error{
+		"another sequence": func(dir string, _ map[string]string) error { return starts["PERSIST=tokens"](dir) },
+		"a member":         func(dir string, _ map[string]string) error { return starts["member"](dir) },
+		"a later start": func(dir string, old map[string]string) error {
+			writeAll(t, dir, old)
+			return starts["PERSIST=tokens"](dir)
+		},
+		"a backup": func(dir string, old map[string]string) error {
+			writeAll(t, dir, old)
+			_, err := MarkBackup(dir)
+			return err
+		},
+		"a recovered state": func(dir string, _ map[string]string) error {
+			source, _ := openSource(t)
+			return source.WriteRecovered(dir, Recovered{}, writeState, readsBack)
+		},
+	} {
+		tokens := openLeasedTokens(t)
+		old := contentsOf(t, tokens.dir)
+		must(t, os.Remove(filepath.Join(tokens.dir, lockName)))
+		must(t, os.Remove(filepath.Join(tokens.dir, singleName)))
+		must(t, fill(tokens.dir, old))
+		before := contentsOf(t, tokens.dir)
+		if _, err := tokens.Repair(); !errors.Is(err, ErrBeyondRepair) {
+			t.Errorf("%s: the check returned %v", name, err)
+		}
+		if !maps.Equal(before, contentsOf(t, tokens.dir)) {
+			t.Errorf("%s: the check has changed the directory", name)
+		}
+		if err := checkUnlocked(tokens.dir); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
 }
 
 func TestTheLockOfASecondNodeIsNotReplaced(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/ticketing-go/ticketing/peers"
 )
@@ -19,9 +20,9 @@ func (t *TokenFile) Repair() (damage, err error) {
 		return nil, nil
 	}
 	doubt := t.verifyLock()
-	lockIsLost := errors.Is(doubt, fs.ErrNotExist)
-	if lockIsLost { // a directory that was only emptied is still the node's own
-		doubt = t.known.verify()
+	lockIsLost := errors.Is(doubt, fs.ErrNotExist) || errors.Is(doubt, errReplaced)
+	if lockIsLost {
+		doubt = t.verifyDir()
 	}
 	if doubt == nil {
 		doubt = t.checkOverwrite()
@@ -40,22 +41,28 @@ func (t *TokenFile) Repair() (damage, err error) {
 	return damage, file.restore()
 }
 
-// restoreLock replaces a deleted lock file, without which a second node could start. It takes the
-// lock as a start does, so that only one of the two gets it.
+// restoreLock takes a new lock file in place of a lost one, without which a second node could start.
+// It takes the lock as a start does, so that only one of the two gets it.
 func (t *TokenFile) restoreLock() error {
 	lock, err := os.OpenFile(filepath.Join(t.dir, lockName), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return err
 	}
-	doubt := ErrDirInUse
-	if lockFile(lock) == nil {
+	doubt := lockFile(lock)
+	if errors.Is(doubt, syscall.EWOULDBLOCK) {
+		doubt = ErrDirInUse
+	}
+	if doubt == nil {
 		// Another node may have started and ended since the last look.
-		doubt = errors.Join(t.known.verify(), t.checkOverwrite())
+		doubt = errors.Join(t.verifyDir(), t.checkOverwrite())
+	}
+	if unreadable(doubt) {
+		return errors.Join(doubt, lock.Close())
 	}
 	if doubt != nil {
 		return errors.Join(fmt.Errorf("%w: %w", ErrBeyondRepair, doubt), lock.Close())
 	}
-	_ = t.lock.Close() // no other process can open that file
+	_ = t.lock.Close() // no start in this directory can open that file
 	t.lock = lock
 	return errors.Join(markLock(lock, standaloneMark), syncDir(t.dir))
 }
@@ -80,6 +87,15 @@ func (t *TokenFile) verifyLock() error {
 		return err
 	}
 	return verifySameFile(filepath.Join(t.dir, lockName), lock)
+}
+
+// verifyDir fails unless a directory that has lost its lock file is still the node's own, as one that
+// was only emptied is. A single.json would spoil the state of a member or a recovery.
+func (t *TokenFile) verifyDir() error {
+	if exists(t.dir, identityName) {
+		return fmt.Errorf("%s: %w", filepath.Join(t.dir, identityName), errReplaced)
+	}
+	return t.known.verify()
 }
 
 // checkOverwrite fails if single.json records tokens of another node or a later start. A lost file or
