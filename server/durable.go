@@ -136,8 +136,10 @@ func (k *kept) write() {
 		var err error
 		select {
 		case <-review.C:
-			k.check.run()
-			err = k.reviewGrace(func() bool { return len(k.wants) > 0 || k.stopped.Load() })
+			err = k.check.run()
+			if err == nil {
+				err = k.reviewGrace(func() bool { return len(k.wants) > 0 || k.stopped.Load() })
+			}
 		case p, open := <-k.wants:
 			if !open {
 				k.finish()
@@ -168,7 +170,7 @@ func (k *kept) store(p promise) error {
 
 // finish stores how long the remaining leases run, and unlocks the directory.
 func (k *kept) finish() {
-	k.check.run()
+	_ = k.check.run() // the node is already stopping
 	// There is no more traffic to provide for. Only the writer may clear recent: a review in progress relies on it.
 	k.withTurn(func() { k.recent = 0 })
 	begun := time.Now()

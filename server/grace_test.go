@@ -36,6 +36,7 @@ func startTokenNode(t *testing.T, dir string) *tokenNode {
 		t.Fatal(err)
 	}
 	n := &tokenNode{t: t, Server: &Server{settings: cfg, log: slog.New(slog.DiscardHandler), host: newHost(1)}}
+	n.failing = make(chan error, 1) // as in a real server, only the first failure counts
 	n.decider = newDecider(n.host, n.limits(), 1)
 	n.decider.table = locktable.New(n.limits(), 1, &n.grantLog)
 	if err := n.beginAlone(); err != nil {

@@ -18,8 +18,9 @@ type tokenCheck struct {
 	pending atomic.Bool
 }
 
-// run verifies and repairs the file. Only the goroutine that writes it may call run.
-func (c *tokenCheck) run() {
+// run verifies and repairs the file, and returns an error only if the node must stop. Only the
+// goroutine that writes the file may call run.
+func (c *tokenCheck) run() error {
 	damage, err := c.file.Repair()
 	known := c.pending.Swap(err != nil)
 	if damage != nil && !known {
@@ -29,6 +30,10 @@ func (c *tokenCheck) run() {
 	if err == nil && (known || damage != nil) {
 		c.log.Info("the data directory is repaired")
 	}
+	if errors.Is(err, store.ErrSuperseded) {
+		return err
+	}
+	return nil
 }
 
 func (c *tokenCheck) logDamage(err error) {

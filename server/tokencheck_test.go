@@ -1,9 +1,14 @@
 package server
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"strings"
+	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/ticketing-go/ticketing/store"
 )
@@ -25,5 +30,99 @@ func TestALostTokenFileIsWrittenAgainBeforeAStop(t *testing.T) {
 	got, _, err := store.ReadTokenFile(dir)
 	if found := k.check.found.Load(); err != nil || got != want || found != 1 {
 		t.Errorf("tokens up to %d are reserved, want %d; damage found %d times: %v", got, want, found, err)
+	}
+}
+
+func removeFiles(t *testing.T, dir string, names ...string) {
+	t.Helper()
+	for _, name := range names {
+		if err := os.Remove(filepath.Join(dir, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func openTokenFile(t *testing.T, dir string) *store.TokenFile {
+	t.Helper()
+	file, err := store.OpenTokenFile(dir, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = file.Close() })
+	return file
+}
+
+// raiseStarts makes single.json look like that of a later start, as one flipped bit can.
+func raiseStarts(t *testing.T, dir string) {
+	t.Helper()
+	path := filepath.Join(dir, "single.json")
+	content, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	raised := strings.Replace(string(content), `"starts":1`, `"starts":3`, 1)
+	if err := os.WriteFile(path, []byte(raised), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// failureAfter runs a node with PERSIST=tokens through two checks that follow change, and returns
+// its failure, if there is one.
+func failureAfter(t *testing.T, change func(t *testing.T, dir string)) (failure error) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		n := startTokenNode(t, dir)
+		defer n.stop()
+		change(t, dir)
+		select {
+		case failure = <-n.failing:
+		case <-time.After(2*graceReview + time.Second):
+		}
+	})
+	return failure
+}
+
+func TestANodeFailsOnceAnotherHasStartedInItsDirectory(t *testing.T) {
+	for name, change := range map[string]func(t *testing.T, dir string){
+		"a later start": func(t *testing.T, dir string) {
+			removeFiles(t, dir, "lock")
+			openTokenFile(t, dir)
+		},
+		"another sequence": func(t *testing.T, dir string) {
+			removeFiles(t, dir, "lock", "single.json")
+			openTokenFile(t, dir)
+		},
+		"a new directory": func(t *testing.T, dir string) {
+			removeFiles(t, dir, "lock", "single.json", ".")
+			openTokenFile(t, dir)
+		},
+	} {
+		if err := failureAfter(t, change); !errors.Is(err, store.ErrSuperseded) {
+			t.Errorf("%s: the node fails with %v", name, err)
+		}
+	}
+}
+
+func TestANodeSurvivesDamageThatShowsNoOtherStart(t *testing.T) {
+	for name, change := range map[string]func(t *testing.T, dir string){
+		"a flipped bit beside its own lock": raiseStarts,
+		"a deleted directory": func(t *testing.T, dir string) {
+			removeFiles(t, dir, "lock", "single.json", ".")
+		},
+		"a probe of a new lock": func(t *testing.T, dir string) {
+			removeFiles(t, dir, "lock")
+			probe, err := os.Create(filepath.Join(dir, "lock"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = probe.Close() })
+			if err := syscall.Flock(int(probe.Fd()), syscall.LOCK_EX); err != nil {
+				t.Fatal(err)
+			}
+		},
+	} {
+		if err := failureAfter(t, change); err != nil {
+			t.Errorf("%s: the node fails with %v", name, err)
+		}
 	}
 }

@@ -11,9 +11,14 @@ import (
 	"github.com/ticketing-go/ticketing/peers"
 )
 
+// ErrSuperseded says that a running node has lost its lock file, and that single.json is now that of
+// another start. The node must stop, because both could grant the same key.
+var ErrSuperseded = errors.New("another node has started in this directory, or its files were copied there: stop every node " +
+	`that uses it, and follow "A file is damaged" in docs/RUNBOOK.md`)
+
 // Repair verifies single.json and the lock file, and returns the damage that it finds. It writes them
 // again, unless the directory may have been replaced or single.json may record tokens that this node
-// does not know: then err wraps ErrBeyondRepair.
+// does not know: then err wraps ErrBeyondRepair, and also ErrSuperseded if the node must stop.
 func (t *TokenFile) Repair() (damage, err error) {
 	file, damage := t.verify()
 	if damage == nil || outOfDescriptors(damage) {
@@ -21,6 +26,10 @@ func (t *TokenFile) Repair() (damage, err error) {
 	}
 	doubt := t.verifyLock()
 	lockIsLost := errors.Is(doubt, fs.ErrNotExist) || errors.Is(doubt, errReplaced)
+	// While the node has its lock file, no other can start, and a different single.json is only damage.
+	if lockIsLost && t.showsOtherStart() {
+		return damage, fmt.Errorf("DATA_DIR %s: %w: %w", t.dir, ErrBeyondRepair, ErrSuperseded)
+	}
 	if lockIsLost {
 		doubt = t.verifyDir()
 	}
@@ -106,10 +115,21 @@ func (t *TokenFile) checkOverwrite() error {
 	if outOfDescriptors(err) {
 		return err
 	}
-	foreign := found.Sequence != t.now.Sequence && found.Sequence != peers.ClusterID{}
-	ahead := found.Starts > t.now.Starts || (found.Reserved > t.now.Reserved && !found.failsChecksum())
-	if err == nil && (foreign || ahead) {
+	ahead := found.Reserved > t.now.Reserved && !found.failsChecksum()
+	if err == nil && (found.supersedes(t.now) || ahead) {
 		return fmt.Errorf("%s: %w", filepath.Join(t.dir, singleName), errReplaced)
 	}
 	return nil
+}
+
+func (t *TokenFile) showsOtherStart() bool {
+	var found singleFile
+	err := readJSON(t.dir, singleName, &found)
+	return err == nil && found.supersedes(t.now)
+}
+
+// supersedes reports whether f is of another token sequence than own, or of a later start.
+func (f singleFile) supersedes(own singleFile) bool {
+	foreign := f.Sequence != own.Sequence && f.Sequence != peers.ClusterID{}
+	return foreign || f.Starts > own.Starts
 }
