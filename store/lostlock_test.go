@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/ticketing-go/ticketing/peers"
 )
 
 func TestADeletedLockIsTakenAndMarkedAgain(t *testing.T) {
@@ -173,4 +175,12 @@ func TestARunningLogExcludesASecondNodeWithoutTheLockFile(t *testing.T) {
 			t.Error("a refused start has changed the directory")
 		}
 	}
+}
+
+func TestTheRecoveryOfATokenFileIgnoresTheWorkingDirectory(t *testing.T) {
+	from := t.TempDir()
+	must(t, firstStarts(t)["PERSIST=tokens"](from))
+	must(t, os.Remove(filepath.Join(from, lockName)))
+	t.Chdir(newRunningMember(t).dir.Path)
+	must(t, RecoverTokenFile(from, t.TempDir(), peers.Terms{FirstToken: 2 * tokenBlock}))
 }
