@@ -33,26 +33,34 @@ func Check(path, client string) error {
 
 // checkUnlocked returns ErrDirInUse if a process has locked the directory.
 func checkUnlocked(path string) error {
-	return errors.Join(checkFileUnlocked(path, lockName), checkLogUnlocked(path))
+	if err := checkFileUnlocked(path, lockName, unix.LOCK_EX); err != nil {
+		return err
+	}
+	return checkLogUnlocked(path)
 }
 
-// checkLogUnlocked finds a running node whose lock file has been deleted, by the lock that bbolt holds
-// on its log. Without this check, a start would rewrite the identity, and then wait for that lock forever.
+// checkLogUnlocked finds a running node whose lock file has been deleted or replaced, by the lock that
+// bbolt holds on its log. Without this check, a start would rewrite the identity, and then wait for
+// that lock forever.
 func checkLogUnlocked(path string) error {
-	if exists(path, lockName) {
-		return nil
+	// Shared probes do not refuse each other. Without a lock file, the probe must also find a
+	// recovery, whose lock on the log is shared.
+	mode := unix.LOCK_SH
+	if !exists(path, lockName) {
+		mode = unix.LOCK_EX
 	}
 	meta := filepath.Join(walName, walMetaName)
-	return errors.Join(checkFileUnlocked(path, meta), checkFileUnlocked(path, filepath.Join(standaloneName, meta)))
+	return errors.Join(checkFileUnlocked(path, meta, mode), checkFileUnlocked(path, filepath.Join(standaloneName, meta), mode))
 }
 
-func checkFileUnlocked(path, name string) error {
+func checkFileUnlocked(path, name string, mode int) error {
 	lock, err := os.Open(filepath.Join(path, name))
 	if err != nil {
 		return nil // nobody has ever started from it
 	}
 	defer lock.Close() // and with it the lock
-	if lockFile(lock) != nil {
+	err = unix.Flock(int(lock.Fd()), mode|unix.LOCK_NB)
+	if err != nil {
 		return fmt.Errorf("DATA_DIR %s: %w", path, ErrDirInUse)
 	}
 	return nil

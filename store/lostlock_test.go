@@ -184,3 +184,60 @@ func TestTheRecoveryOfATokenFileIgnoresTheWorkingDirectory(t *testing.T) {
 	t.Chdir(newRunningMember(t).dir.Path)
 	must(t, RecoverTokenFile(from, t.TempDir(), peers.Terms{FirstToken: 2 * tokenBlock}))
 }
+
+func TestARunningLogExcludesASecondNodeBesideANewLockFile(t *testing.T) {
+	standalone := t.TempDir()
+	d, st, err := OpenStandalone(standalone, smallDisk(t), firstEntry)
+	must(t, err)
+	defer func() { must(t, closed(d, st, nil)) }()
+	for _, dir := range []string{standalone, newRunningMember(t).dir.Path} {
+		want := "DATA_DIR " + dir + ": " + ErrDirInUse.Error()
+		if err := checkUnlocked(dir); err == nil || err.Error() != want {
+			t.Errorf("with both locks held, the check returns %v", err)
+		}
+		replaceLock(t, dir)
+		if err := checkUnlocked(dir); !errors.Is(err, ErrDirInUse) {
+			t.Errorf("the check returns %v", err)
+		}
+		if _, err := OpenSource(dir); !errors.Is(err, ErrDirInUse) {
+			t.Fatalf("a recovery returns %v", err)
+		}
+		before := contentsOf(t, dir)
+		for mode, start := range firstStarts(t) {
+			if err := start(dir); !errors.Is(err, ErrDirInUse) {
+				t.Errorf("%s: the start returns %v", mode, err)
+			}
+		}
+		if !maps.Equal(before, contentsOf(t, dir)) {
+			t.Error("a refused start has changed the directory")
+		}
+	}
+}
+
+func TestAProbeOfTheLogRefusesNobody(t *testing.T) {
+	dir := formerMember(t, overwritten)
+	probe, err := os.Open(filepath.Join(dir, walName, walMetaName))
+	must(t, err)
+	defer func() { must(t, probe.Close()) }()
+	must(t, syscall.Flock(int(probe.Fd()), syscall.LOCK_SH))
+	must(t, checkUnlocked(dir))
+	source, err := OpenSource(dir)
+	must(t, err)
+	must(t, source.Close())
+	node, err := Open(dir, self, 1)
+	must(t, err)
+	must(t, node.Close())
+}
+
+func TestRecoveriesExcludeOnlyNodesWithoutTheLockFile(t *testing.T) {
+	first, dir := openSource(t)
+	must(t, os.Remove(filepath.Join(dir, lockName)))
+	second, err := OpenSource(dir)
+	must(t, err)
+	must(t, second.Close())
+	if _, err := Open(dir, self, 1); !errors.Is(err, ErrDirInUse) {
+		t.Fatalf("a start during a recovery returns %v", err)
+	}
+	must(t, first.Close())
+	must(t, checkUnlocked(dir))
+}

@@ -20,9 +20,9 @@ type Source struct {
 	// ID is the identity of the node that wrote the directory.
 	ID Identity
 
-	root string // as the operator named it
-	path string // of the log and the snapshots
-	lock *os.File
+	root  string // as the operator named it
+	path  string // of the log and the snapshots
+	locks []*os.File
 }
 
 // Salvaged describes the history that Source.Read has found.
@@ -122,13 +122,27 @@ func whyNoLog(dir string) string {
 	return "only PERSIST=all stores the queue"
 }
 
-// excludeNodes takes a shared lock, which needs no write access.
+// excludeNodes locks the lock file and the log. A running node whose lock file has been deleted or
+// replaced still has bbolt's lock on its log.
 func (s *Source) excludeNodes() error {
-	lock, err := os.Open(filepath.Join(s.root, lockName))
-	if errors.Is(err, fs.ErrNotExist) {
-		// A running node whose lock file has been deleted still has bbolt's lock on its log.
-		lock, err = os.Open(filepath.Join(s.path, walName, walMetaName))
+	err := s.share(filepath.Join(s.root, lockName))
+	if err != nil {
+		return err
 	}
+	hasLockFile := len(s.locks) > 0
+	err = s.share(filepath.Join(s.path, walName, walMetaName))
+	if errors.Is(err, ErrDirInUse) {
+		return errors.Join(err, s.Close())
+	}
+	if hasLockFile {
+		return nil // a recovery does not read wal-meta.db, which may therefore be unreadable
+	}
+	return err
+}
+
+// share takes a shared lock on a file, if it exists. That needs no write access.
+func (s *Source) share(path string) error {
+	lock, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -139,7 +153,7 @@ func (s *Source) excludeNodes() error {
 	if errors.Is(err, unix.EWOULDBLOCK) {
 		return errors.Join(fmt.Errorf("%w: stop that node, or name a copy", ErrDirInUse), lock.Close())
 	}
-	s.lock = lock // any other error comes from a file system without locks, on which no node can run
+	s.locks = append(s.locks, lock) // any other error comes from a file system without locks, on which no node can run
 	return nil
 }
 
@@ -161,10 +175,11 @@ func (s *Source) Read(restore func(io.Reader) error, apply func(record []byte) e
 
 // Close lets a node start in the directory again.
 func (s *Source) Close() error {
-	if s.lock == nil {
-		return nil
+	var err error
+	for _, lock := range s.locks {
+		err = errors.Join(err, lock.Close())
 	}
-	return s.lock.Close()
+	return err
 }
 
 // contains reports whether path, which need not exist, is the source directory or lies in it.
