@@ -16,6 +16,8 @@ type tokenCheck struct {
 
 	found   atomic.Uint64
 	pending atomic.Bool
+	// beyondRepair says that the pending damage has been logged as beyond repair.
+	beyondRepair bool
 }
 
 // run verifies and repairs the file, and returns an error only if the node must stop. Only the
@@ -23,11 +25,19 @@ type tokenCheck struct {
 func (c *tokenCheck) run() error {
 	damage, err := c.file.Repair()
 	known := c.pending.Swap(err != nil)
-	if damage != nil && !known {
+	isNew := damage != nil && !known
+	isWorse := errors.Is(err, store.ErrBeyondRepair) && !c.beyondRepair
+	if isNew {
 		c.found.Add(1)
+	}
+	if isWorse {
+		c.beyondRepair = true
+	}
+	if isNew || isWorse {
 		c.logDamage(errors.Join(damage, err))
 	}
 	if err == nil && (known || damage != nil) {
+		c.beyondRepair = false
 		c.log.Info("the data directory is repaired")
 	}
 	if errors.Is(err, store.ErrSuperseded) {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -124,5 +125,31 @@ func TestANodeSurvivesDamageThatShowsNoOtherStart(t *testing.T) {
 		if err := failureAfter(t, change); err != nil {
 			t.Errorf("%s: the node fails with %v", name, err)
 		}
+	}
+}
+
+func TestAPendingRepairThatBecomesImpossibleIsLoggedOnce(t *testing.T) {
+	dir := t.TempDir()
+	var log strings.Builder
+	check := tokenCheck{file: openTokenFile(t, dir), log: slog.New(slog.NewTextHandler(&log, nil))}
+	runTwice := func() {
+		if err := errors.Join(check.run(), check.run()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.Mkdir(filepath.Join(dir, "single.json.new-repair"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	removeFiles(t, dir, "single.json")
+	runTwice()
+	removeFiles(t, dir, "single.json.new-repair", "lock", ".")
+	runTwice()
+	for _, message := range []string{"until it is repaired", "cannot be repaired"} {
+		if count := strings.Count(log.String(), message); count != 1 {
+			t.Errorf("%q is logged %d times:\n%s", message, count, &log)
+		}
+	}
+	if found := check.found.Load(); found != 1 {
+		t.Errorf("damage was found %d times", found)
 	}
 }

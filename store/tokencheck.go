@@ -18,17 +18,26 @@ var ErrSuperseded = errors.New("another node has started in this directory, or i
 
 // Repair verifies single.json and the lock file, and returns the damage that it finds. It writes them
 // again, unless the directory may have been replaced or single.json may record tokens that this node
-// does not know: then err wraps ErrBeyondRepair, and also ErrSuperseded if the node must stop.
+// does not know: then err wraps ErrBeyondRepair, and also ErrSuperseded if the node must stop. If it
+// lacks a file descriptor to verify them, it returns no damage, and the previous call's err.
 func (t *TokenFile) Repair() (damage, err error) {
 	file, damage := t.verify()
-	if damage == nil || outOfDescriptors(damage) {
-		return nil, nil
+	if outOfDescriptors(damage) {
+		return nil, t.repairErr
+	}
+	t.repairErr = t.repair(file, damage)
+	return damage, t.repairErr
+}
+
+func (t *TokenFile) repair(file startFile, damage error) error {
+	if damage == nil {
+		return nil
 	}
 	doubt := t.verifyLock()
 	lockIsLost := errors.Is(doubt, fs.ErrNotExist) || errors.Is(doubt, errReplaced)
 	// While the node has its lock file, no other can start, and a different single.json is only damage.
 	if lockIsLost && t.showsOtherStart() {
-		return damage, fmt.Errorf("DATA_DIR %s: %w: %w", t.dir, ErrBeyondRepair, ErrSuperseded)
+		return fmt.Errorf("DATA_DIR %s: %w: %w", t.dir, ErrBeyondRepair, ErrSuperseded)
 	}
 	if lockIsLost {
 		doubt = t.verifyDir()
@@ -37,17 +46,17 @@ func (t *TokenFile) Repair() (damage, err error) {
 		doubt = t.checkOverwrite()
 	}
 	if unreadable(doubt) {
-		return damage, doubt
+		return doubt
 	}
 	if doubt != nil || exists(t.dir, refusedName) {
-		return damage, fmt.Errorf("%w: %w", ErrBeyondRepair, errors.Join(damage, doubt))
+		return fmt.Errorf("%w: %w", ErrBeyondRepair, errors.Join(damage, doubt))
 	}
 	if lockIsLost {
 		if err := t.restoreLock(); err != nil {
-			return damage, err
+			return err
 		}
 	}
-	return damage, file.restore()
+	return file.restore()
 }
 
 // restoreLock takes a new lock file in place of a lost one, without which a second node could start.

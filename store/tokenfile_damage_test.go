@@ -82,3 +82,22 @@ func TestARecoveryNamesTheFileThatIsAtFault(t *testing.T) {
 		}
 	}
 }
+
+func TestAShortageOfDescriptorsNeitherBeginsNorEndsARepair(t *testing.T) {
+	tokens := openLeasedTokens(t)
+	repair := func() error { return errors.Join(tokens.Repair()) }
+	must(t, withSpareDescriptors(t, 0, repair))
+
+	obstacle := filepath.Join(tokens.dir, singleName+".new-repair")
+	must(t, os.Mkdir(obstacle, 0o700))
+	must(t, os.Remove(filepath.Join(tokens.dir, singleName)))
+	_, pending := tokens.Repair()
+	if err := withSpareDescriptors(t, 0, repair); pending == nil || !errors.Is(err, pending) {
+		t.Errorf("after the failure %v, the check returns %v", pending, err)
+	}
+
+	must(t, os.Remove(obstacle))
+	_, err := tokens.Repair()
+	must(t, err)
+	must(t, withSpareDescriptors(t, 0, repair))
+}
