@@ -136,6 +136,15 @@ func TestOtherStateInTheNodesOwnDirectoryIsLeftAlone(t *testing.T) {
 	}
 }
 
+func TestALockThatCouldNotBeMarkedIsMarkedLater(t *testing.T) {
+	tokens := openLeasedTokens(t)
+	must(t, tokens.lock.Truncate(0)) // as a full disk leaves a new lock file
+	_, err := tokens.Repair()
+	if err != nil || !hasMark(tokens.dir, standaloneMark) {
+		t.Errorf("the check returned %v, and left %v", err, contentsOf(t, tokens.dir))
+	}
+}
+
 func TestTheLockOfASecondNodeIsNotReplaced(t *testing.T) {
 	first := openLeasedTokens(t)
 	must(t, os.Remove(filepath.Join(first.dir, lockName)))

@@ -31,7 +31,7 @@ func (t *TokenFile) Repair() (damage, err error) {
 
 func (t *TokenFile) repair(file startFile, damage error) error {
 	if damage == nil {
-		return nil
+		return markLock(t.lock, standaloneMark) // a full disk may have left a new lock file empty
 	}
 	doubt := t.verifyLock()
 	lockIsLost := errors.Is(doubt, fs.ErrNotExist) || errors.Is(doubt, errReplaced)
