@@ -132,12 +132,20 @@ func AppendJoin[K []byte | string](dst []byte, wait, lease uint8, owner uint64, 
 
 // AppendTimed appends a W frame for one key. lease is in seconds; age and place are 0 when it is sent for the first time.
 func AppendTimed[K []byte | string](dst []byte, wait time.Duration, lease uint8, age time.Duration, owner, place uint64, key K) []byte {
+	return appendSet(dst, wait, lease, age, owner, place, key)
+}
+
+func appendSet[K []byte | string](dst []byte, wait time.Duration, lease uint8, age time.Duration, owner, place uint64, keys ...K) []byte {
 	dst = binary.BigEndian.AppendUint32(append(dst, byte(Timed)), uint32(wait.Milliseconds()))
 	dst = binary.BigEndian.AppendUint32(append(dst, lease), uint32(age.Milliseconds()))
 	dst = binary.BigEndian.AppendUint64(dst, owner)
 	dst = binary.BigEndian.AppendUint64(dst, place)
-	dst = append(dst, 1, byte(len(key)))
-	return append(append(dst, key...), '\n')
+	dst = append(dst, byte(len(keys)))
+	for _, key := range keys {
+		dst = append(dst, byte(len(key)))
+		dst = append(dst, key...)
+	}
+	return append(dst, '\n')
 }
 
 // AppendRenew appends a renewal; lease is in seconds.

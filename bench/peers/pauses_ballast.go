@@ -4,15 +4,28 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 )
 
-// Ballast is other writes, of about 10 MB/s, that go on during a snapshot. Ticketing starts a snapshot only when its log has grown.
+// Ballast is other writes that go on during a snapshot, and add about 10 MB/s to a service's log.
+// Ticketing starts a snapshot only when its log has grown.
 const (
 	ballastEvery      = 10 * time.Millisecond
-	ballastWrites     = 50 // each time
-	ballastWriteBytes = 2048
+	ballastWrites     = 25   // each time
+	ballastWriteBytes = 4096 // of log
 )
+
+// ballastSets returns the keys of Ticketing's writes. Its log names each key twice, in the grant and in the release.
+func ballastSets() [][]string {
+	const keyBytes = 128
+	const keysPerSet = ballastWriteBytes / keyBytes / 2
+	var keys []string
+	for n := range ballastWrites * keysPerSet {
+		keys = append(keys, fmt.Sprintf("%0*d", keyBytes, n))
+	}
+	return slices.Collect(slices.Chunk(keys, keysPerSet))
+}
 
 // heldFor is the lease of all that a scenario stores. It must outlast the measurement, and fit into a frame.
 const heldFor = 240 * time.Second

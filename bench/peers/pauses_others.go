@@ -67,16 +67,7 @@ func (r *pausedRedis) acquire(ctx context.Context, key string) error {
 
 // snapshot first lets a rewrite end that Redis has started by itself.
 func (r *pausedRedis) snapshot(ctx context.Context) error {
-	value := strings.Repeat("v", ballastWriteBytes)
-	write := func() error {
-		_, err := r.client.Pipelined(ctx, func(pipeline goredis.Pipeliner) error {
-			for n := range ballastWrites {
-				pipeline.Set(ctx, fmt.Sprint("ballast-", n), value, time.Second)
-			}
-			return nil
-		})
-		return err
-	}
+	write := func() error { return r.writeBallast(ctx) }
 	rewritten := func() (bool, error) {
 		running, err := r.persistence(ctx, "aof_rewrite_in_progress")
 		return running == 0, err
@@ -88,6 +79,18 @@ func (r *pausedRedis) snapshot(ctx context.Context) error {
 		return err
 	}
 	return underBallast(ctx, write, rewritten)
+}
+
+var ballastValue = strings.Repeat("v", ballastWriteBytes)
+
+func (r *pausedRedis) writeBallast(ctx context.Context) error {
+	_, err := r.client.Pipelined(ctx, func(pipeline goredis.Pipeliner) error {
+		for n := range ballastWrites {
+			pipeline.Set(ctx, fmt.Sprint("ballast-", n), ballastValue, time.Second)
+		}
+		return nil
+	})
+	return err
 }
 
 // peakBytes includes the pages that the child process of the last rewrite did not share.

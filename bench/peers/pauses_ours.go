@@ -2,16 +2,15 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/fleet"
+	"github.com/ticketing-go/ticketing/bench/frames"
 	"github.com/ticketing-go/ticketing/bench/load"
 	"github.com/ticketing-go/ticketing/client"
 )
@@ -19,11 +18,10 @@ import (
 // probeTerms let an acquire outlast a pause, so that it is measured instead of failing.
 var probeTerms = []client.AcquireOption{client.Wait(20 * time.Second), client.Lease(30 * time.Second), client.Work(0)}
 
-// pausedOurs is Ticketing. The probe and the ballast have a client each.
+// pausedOurs is Ticketing.
 type pausedOurs struct {
 	ours
 	earlier bool
-	ballast *client.Broker
 	leader  *fleet.Node
 	term    uint64 // of a cluster's leader
 }
@@ -58,10 +56,6 @@ func (o *pausedOurs) open(ctx context.Context, dir string, s scenario) (err erro
 		return err
 	}
 	o.broker, err = o.connect(ctx)
-	if err != nil {
-		return err
-	}
-	o.ballast, err = o.connect(ctx)
 	return err
 }
 
@@ -97,13 +91,6 @@ func (o *pausedOurs) connect(ctx context.Context) (*client.Broker, error) {
 		return nil, err
 	}
 	return broker, broker.WaitReady(ctx)
-}
-
-func (o *pausedOurs) stop() {
-	if o.ballast != nil {
-		_ = o.ballast.Close()
-	}
-	o.ours.stop()
 }
 
 func (o *pausedOurs) fill(_ context.Context, s scenario) error {
@@ -149,31 +136,15 @@ func (o *pausedOurs) acquire(ctx context.Context, key string) error {
 
 // snapshot adds ballast until the leader has written a snapshot, and has deleted the newest segment of its log.
 func (o *pausedOurs) snapshot(ctx context.Context) error {
-	const keyBytes = 128
-	var sets [ballastWrites][]string
-	for n := range ballastWrites * ballastWriteBytes / keyBytes {
-		set := &sets[n%ballastWrites]
-		*set = append(*set, fmt.Sprintf("%0*d", keyBytes, n))
-	}
-	write := func() error {
-		var failures [ballastWrites]error
-		var all sync.WaitGroup
-		for n, keys := range sets {
-			all.Go(func() { failures[n] = o.cycle(ctx, keys) }) // ends below
-		}
-		all.Wait()
-		return errors.Join(failures[:]...)
-	}
-	compacted := o.leader.WatchCompaction()
-	return underBallast(ctx, write, func() (bool, error) { return compacted(), nil })
-}
-
-func (o *pausedOurs) cycle(ctx context.Context, keys []string) error {
-	ticket, err := o.ballast.AcquireAll(ctx, keys, probeTerms...)
+	conn, err := frames.Open(o.leader.Addr, "", []byte(o.fleet.Token), upWithin)
 	if err != nil {
 		return err
 	}
-	return ticket.Close()
+	defer func() { _ = conn.Close() }()
+	sets := ballastSets()
+	write := func() error { return conn.CycleSets(sets, upWithin) }
+	compacted := o.leader.WatchCompaction()
+	return underBallast(ctx, write, func() (bool, error) { return compacted(), nil })
 }
 
 func (o *pausedOurs) peakBytes() (peak int64, _ error) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ticketing-go/ticketing/bench/frames"
 	"github.com/ticketing-go/ticketing/bench/internal/marks"
 )
 
@@ -38,6 +39,40 @@ func TestBothServicesStoreTheWholeState(t *testing.T) {
 		}
 		ticketing.stop()
 		cache.stop()
+	}
+}
+
+// A service whose log grows faster has more to sync, and takes more snapshots.
+func TestBallastAddsEquallyToBothLogs(t *testing.T) {
+	services := pausedServices(builtServer(t), "", programsWith(t, "redis-server"))
+	cluster, cache := services[1][0].(*pausedOurs), services[0][1].(*pausedRedis)
+	for _, p := range []paused{cluster, cache} {
+		t.Cleanup(p.stop)
+		if err := p.open(t.Context(), t.TempDir(), scenario{durable: true}); err != nil {
+			t.Fatalf("%s: %v", p.name(), err)
+		}
+	}
+	conn, err := frames.Open(cluster.leader.Addr, "", []byte(cluster.fleet.Token), upWithin)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = conn.Close() }()
+	const rounds = 10
+	for range rounds {
+		if err := errors.Join(conn.CycleSets(ballastSets(), upWithin), cache.writeBallast(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+	}
+	metrics, scrapeErr := cluster.leader.Metrics()
+	appended, infoErr := cache.persistence(t.Context(), "aof_current_size")
+	if err := errors.Join(scrapeErr, infoErr); err != nil {
+		t.Fatal(err)
+	}
+	const want = rounds * ballastWrites * ballastWriteBytes
+	for name, bytes := range map[string]float64{"Ticketing": metrics["ticketing_raft_log_bytes"], "Redis": float64(appended)} {
+		if bytes < want || bytes > 1.1*want {
+			t.Errorf("%s's log has %.0f bytes, want about %d", name, bytes, want)
+		}
 	}
 }
 
