@@ -105,3 +105,22 @@ func TestASnapshotFailsIfTheApplyLoopEndsBetweenItsSteps(t *testing.T) {
 		}
 	}
 }
+
+func TestASnapshotGivesUpItsProcessorBetweenItsSteps(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	s := beginSteppedSnapshot(t)
+	turns := 0
+	for ; len(s.result) == 0; runtime.Gosched() {
+		if s.decider.turn.TryLock() {
+			s.decider.round()
+			s.decider.turn.Unlock()
+			turns++
+		}
+	}
+	if err := <-s.result; err != nil {
+		t.Fatal(err)
+	}
+	if turns < leastSteps/2 {
+		t.Errorf("another goroutine ran %d times during a snapshot of at least %d steps", turns, leastSteps)
+	}
+}
