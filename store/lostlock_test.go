@@ -136,6 +136,39 @@ func TestOtherStateInTheNodesOwnDirectoryIsLeftAlone(t *testing.T) {
 	}
 }
 
+// An older copy has counted fewer starts, so only the rest of single.json shows that it was used.
+func TestAStartFromAnOlderCopySupersedesTheNode(t *testing.T) {
+	for name, start := range map[string]func(dir string) error{
+		"with higher tokens": func(dir string) error {
+			file, err := OpenTokenFile(dir, 100*tokenBlock)
+			if err != nil {
+				return err
+			}
+			return file.Close()
+		},
+		"with a log": firstStarts(t)["PERSIST=all"],
+	} {
+		dir := t.TempDir()
+		restart := firstStarts(t)["PERSIST=tokens"]
+		must(t, restart(dir))
+		old := contentsOf(t, dir)
+		must(t, restart(dir))
+		tokens, err := OpenTokenFile(dir, 1)
+		must(t, err)
+		must(t, os.Remove(filepath.Join(dir, lockName)))
+		writeAll(t, dir, old)
+		must(t, start(dir))
+		before := contentsOf(t, dir)
+		if _, err := tokens.Repair(); !errors.Is(err, ErrSuperseded) {
+			t.Errorf("%s: the check returned %v", name, err)
+		}
+		must(t, tokens.Close())
+		if !maps.Equal(before, contentsOf(t, dir)) {
+			t.Errorf("%s: the node has changed the directory", name)
+		}
+	}
+}
+
 func TestALockThatCouldNotBeMarkedIsMarkedLater(t *testing.T) {
 	tokens := openLeasedTokens(t)
 	must(t, tokens.lock.Truncate(0)) // as a full disk leaves a new lock file

@@ -36,7 +36,7 @@ func (t *TokenFile) repair(file startFile, damage error) error {
 	doubt := t.verifyLock()
 	lockIsLost := errors.Is(doubt, fs.ErrNotExist) || errors.Is(doubt, errReplaced)
 	// While the node has its lock file, no other can start, and a different single.json is only damage.
-	if lockIsLost && t.showsOtherStart() {
+	if lockIsLost && errors.Is(t.checkOverwrite(), errReplaced) {
 		return fmt.Errorf("DATA_DIR %s: %w: %w", t.dir, ErrBeyondRepair, ErrSuperseded)
 	}
 	if lockIsLost {
@@ -124,21 +124,16 @@ func (t *TokenFile) checkOverwrite() error {
 	if outOfDescriptors(err) {
 		return err
 	}
-	ahead := found.Reserved > t.now.Reserved && !found.failsChecksum()
-	if err == nil && (found.supersedes(t.now) || ahead) {
+	if err == nil && found.supersedes(t.now) {
 		return fmt.Errorf("%s: %w", filepath.Join(t.dir, singleName), errReplaced)
 	}
 	return nil
 }
 
-func (t *TokenFile) showsOtherStart() bool {
-	var found singleFile
-	err := readJSON(t.dir, singleName, &found)
-	return err == nil && found.supersedes(t.now)
-}
-
-// supersedes reports whether f is of another token sequence than own, or of a later start.
+// supersedes reports whether f is of another token sequence than own, or may know of tokens that own
+// does not: it is of a later start, reserves more, or refers to a log.
 func (f singleFile) supersedes(own singleFile) bool {
 	foreign := f.Sequence != own.Sequence && f.Sequence != peers.ClusterID{}
-	return foreign || f.Starts > own.Starts
+	ahead := f.Reserved > own.Reserved || f.Version > own.Version
+	return foreign || f.Starts > own.Starts || (ahead && !f.failsChecksum())
 }
