@@ -2,10 +2,12 @@ package raftglue
 
 import (
 	"errors"
+	"log/slog"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft-wal/types"
@@ -51,6 +53,8 @@ func TestStandaloneWaitsOutASlowDiskButNotABrokenOne(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		w, disk := newWorld(t, 1), newFaultyDisk()
 		defer w.stopAll()
+		var log lockedLog
+		w.edit = func(_ int, c *Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) }
 		p := w.startStandalone(dir, disk)
 		disk.breakWith(func() error { wait(time.Minute); return nil })
 		if err := p.propose("slow", 30*time.Second); !errors.Is(err, errUnknown) {
@@ -64,6 +68,10 @@ func TestStandaloneWaitsOutASlowDiskButNotABrokenOne(t *testing.T) {
 		p.Propose([]byte("lost"), func() {})
 		if err := <-p.Failed(); !errors.Is(err, syscall.EIO) {
 			t.Errorf("failed with %v", err)
+		}
+		synctest.Wait()
+		if strings.Contains(log.String(), "quorum") {
+			t.Errorf("a standalone node blames a quorum:\n%s", log.String())
 		}
 	})
 }

@@ -72,6 +72,9 @@ func (s *succession) gained() {
 func (s *succession) lost() {
 	s.before = s.node.raftID()
 	s.look()
+	if s.node.standalone {
+		return // it has no quorum to lose, and has logged why it stops
+	}
 	level, reason := slog.LevelWarn, "lost contact with the quorum"
 	if to := s.c.handedTo.Swap(nil); to != nil {
 		level, reason = slog.LevelInfo, "transferred leadership to "+slotOf(*to)
