@@ -37,13 +37,17 @@ func replaceLock(t *testing.T, dir string) {
 	writeAll(t, dir, map[string]string{lockName: ""})
 }
 
+// setLimit sets a field of syscall.Rlimit, which is signed on FreeBSD.
+func setLimit[T int64 | uint64](field *T, value uint64) { *field = T(value) }
+
 // withSpareDescriptors runs op while the process can open no file, or only one.
 func withSpareDescriptors(t *testing.T, spare uint64, op func() error) error {
 	var limit syscall.Rlimit
 	must(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
 	next, err := os.Open(t.TempDir())
 	must(t, err)
-	lowered := syscall.Rlimit{Cur: uint64(next.Fd()) + spare, Max: limit.Max}
+	lowered := limit
+	setLimit(&lowered.Cur, uint64(next.Fd())+spare)
 	must(t, next.Close())
 	must(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &lowered))
 	defer func() { must(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit)) }()
