@@ -212,10 +212,14 @@ func (r recipe) runScenarios(t *testing.T, program []string, scenarios []scenari
 	prepare(t, r.db, r.fence)
 	var waiting sync.WaitGroup
 	for i, s := range scenarios {
+		seat := fmt.Sprint("row-", i)
 		run := func() {
-			t.Run(s.name, func(t *testing.T) { r.runScenario(t, program, s, fmt.Sprint("row-", i)) })
+			t.Run(s.name, func(t *testing.T) { r.runScenario(t, program, s, seat) })
 		}
 		if s.stall == idleLimit {
+			// When new rows of the fence roll back together, InnoDB gives their waiters locks on the same gap, and
+			// they deadlock. Only the scenarios that run one after another may therefore create their rows.
+			must(t, r.fence.Transact(t.Context(), r.db, nil, holder(1, seat), noWork))
 			waiting.Go(run)
 		} else {
 			run()
