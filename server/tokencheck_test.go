@@ -53,6 +53,22 @@ func openTokenFile(t *testing.T, dir string) *store.TokenFile {
 	return file
 }
 
+// startPastTheClaim starts a second node as a release before 1.19.0 does, which ignores the first
+// node's claim on dir. It starts on a copy, and moves the resulting files into dir.
+func startPastTheClaim(t *testing.T, dir string) {
+	t.Helper()
+	other := t.TempDir()
+	if err := os.CopyFS(other, os.DirFS(dir)); err != nil {
+		t.Fatal(err)
+	}
+	openTokenFile(t, other)
+	for _, name := range []string{"lock", "single.json"} {
+		if err := os.Rename(filepath.Join(other, name), filepath.Join(dir, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // raiseStarts makes single.json look like that of a later start, as one flipped bit can.
 func raiseStarts(t *testing.T, dir string) {
 	t.Helper()
@@ -87,11 +103,11 @@ func TestANodeFailsOnceAnotherHasStartedInItsDirectory(t *testing.T) {
 	for name, change := range map[string]func(t *testing.T, dir string){
 		"a later start": func(t *testing.T, dir string) {
 			removeFiles(t, dir, "lock")
-			openTokenFile(t, dir)
+			startPastTheClaim(t, dir)
 		},
 		"another sequence": func(t *testing.T, dir string) {
 			removeFiles(t, dir, "lock", "single.json")
-			openTokenFile(t, dir)
+			startPastTheClaim(t, dir)
 		},
 		"a new directory": func(t *testing.T, dir string) {
 			removeFiles(t, dir, "lock", "single.json", ".")

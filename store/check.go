@@ -33,6 +33,9 @@ func Check(path, client string) error {
 
 // checkUnlocked returns ErrDirInUse if a process has locked the directory.
 func checkUnlocked(path string) error {
+	if err := checkUnclaimed(path); err != nil {
+		return err
+	}
 	if err := checkFileUnlocked(path, lockName, unix.LOCK_EX); err != nil {
 		return err
 	}
@@ -61,7 +64,7 @@ func checkFileUnlocked(path, name string, mode int) error {
 	defer lock.Close() // and with it the lock
 	err = unix.Flock(int(lock.Fd()), mode|unix.LOCK_NB)
 	if err != nil {
-		return fmt.Errorf("DATA_DIR %s: %w", path, ErrDirInUse)
+		return dirInUse(path)
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 
 func TestADeletedLockIsTakenAndMarkedAgain(t *testing.T) {
 	tokens := openLeasedTokens(t)
+	dropClaim(t, tokens.lock)
 	for _, deleted := range [][]string{{lockName}, {lockName, singleName}} {
 		for _, name := range deleted {
 			must(t, os.Remove(filepath.Join(tokens.dir, name)))
@@ -37,6 +38,14 @@ func replaceLock(t *testing.T, dir string) {
 	writeAll(t, dir, map[string]string{lockName: ""})
 }
 
+// dropClaim leaves a running node with the protection that it has beside a release before 1.19.0, or
+// on another system than Linux.
+func dropClaim(t *testing.T, lock *dirLock) {
+	unclaimed, err := os.Open(lock.dir.Name())
+	must(t, err, lock.dir.Close())
+	lock.dir = unclaimed
+}
+
 // setLimit sets a field of syscall.Rlimit, which is signed on FreeBSD.
 func setLimit[T int64 | uint64](field *T, value uint64) { *field = T(value) }
 
@@ -56,6 +65,7 @@ func withSpareDescriptors(t *testing.T, spare uint64, op func() error) error {
 
 func TestAReplacedLockIsTakenOnceItIsFree(t *testing.T) {
 	tokens := openLeasedTokens(t)
+	dropClaim(t, tokens.lock)
 	before := contentsOf(t, tokens.dir)
 	replaceLock(t, tokens.dir)
 	must(t, os.Remove(filepath.Join(tokens.dir, singleName)))
@@ -123,6 +133,7 @@ func TestOtherStateInTheNodesOwnDirectoryIsLeftAlone(t *testing.T) {
 		},
 	} {
 		tokens := openLeasedTokens(t)
+		dropClaim(t, tokens.lock)
 		old := contentsOf(t, tokens.dir)
 		must(t, os.Remove(filepath.Join(tokens.dir, lockName)))
 		must(t, os.Remove(filepath.Join(tokens.dir, singleName)))
@@ -159,6 +170,7 @@ func TestAStartFromAnOlderCopySupersedesTheNode(t *testing.T) {
 		must(t, restart(dir))
 		tokens, err := OpenTokenFile(dir, 1)
 		must(t, err)
+		dropClaim(t, tokens.lock)
 		must(t, os.Remove(filepath.Join(dir, lockName)))
 		writeAll(t, dir, old)
 		must(t, start(dir))
@@ -175,7 +187,7 @@ func TestAStartFromAnOlderCopySupersedesTheNode(t *testing.T) {
 
 func TestALockThatCouldNotBeMarkedIsMarkedLater(t *testing.T) {
 	tokens := openLeasedTokens(t)
-	must(t, tokens.lock.Truncate(0)) // as a full disk leaves a new lock file
+	must(t, tokens.lock.file.Truncate(0)) // as a full disk leaves a new lock file
 	_, err := tokens.Repair()
 	if err != nil || !hasMark(tokens.dir, standaloneMark) {
 		t.Errorf("the check returned %v, and left %v", err, contentsOf(t, tokens.dir))
@@ -184,6 +196,7 @@ func TestALockThatCouldNotBeMarkedIsMarkedLater(t *testing.T) {
 
 func TestTheLockOfASecondNodeIsNotReplaced(t *testing.T) {
 	first := openLeasedTokens(t)
+	dropClaim(t, first.lock)
 	must(t, os.Remove(filepath.Join(first.dir, lockName)))
 	second, err := OpenTokenFile(first.dir, 1)
 	must(t, err)
@@ -203,7 +216,10 @@ func TestARunningLogExcludesASecondNodeWithoutTheLockFile(t *testing.T) {
 	d, st, err := OpenStandalone(standalone, smallDisk(t), firstEntry)
 	must(t, err)
 	defer func() { must(t, closed(d, st, nil)) }()
-	for _, dir := range []string{standalone, newRunningMember(t).dir.Path} {
+	member := newRunningMember(t).dir
+	dropClaim(t, d.lock)
+	dropClaim(t, member.lock)
+	for _, dir := range []string{standalone, member.Path} {
 		must(t, os.Remove(filepath.Join(dir, lockName)))
 		before := contentsOf(t, dir)
 		if err := checkUnlocked(dir); !errors.Is(err, ErrDirInUse) {
@@ -236,7 +252,10 @@ func TestARunningLogExcludesASecondNodeBesideANewLockFile(t *testing.T) {
 	d, st, err := OpenStandalone(standalone, smallDisk(t), firstEntry)
 	must(t, err)
 	defer func() { must(t, closed(d, st, nil)) }()
-	for _, dir := range []string{standalone, newRunningMember(t).dir.Path} {
+	member := newRunningMember(t).dir
+	dropClaim(t, d.lock)
+	dropClaim(t, member.lock)
+	for _, dir := range []string{standalone, member.Path} {
 		want := "DATA_DIR " + dir + ": " + ErrDirInUse.Error()
 		if err := checkUnlocked(dir); err == nil || err.Error() != want {
 			t.Errorf("with both locks held, the check returns %v", err)

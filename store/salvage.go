@@ -122,9 +122,14 @@ func whyNoLog(dir string) string {
 	return "only PERSIST=all stores the queue"
 }
 
+var errSourceInUse = fmt.Errorf("%w: stop that node, or name a copy", ErrDirInUse)
+
 // excludeNodes locks the lock file and the log. A running node whose lock file has been deleted or
-// replaced still has bbolt's lock on its log.
+// replaced still has its claim on the directory, or bbolt's lock on its log.
 func (s *Source) excludeNodes() error {
+	if isClaimed(s.root) {
+		return errSourceInUse
+	}
 	err := s.share(filepath.Join(s.root, lockName))
 	if err != nil {
 		return err
@@ -151,7 +156,7 @@ func (s *Source) share(path string) error {
 	}
 	err = unix.Flock(int(lock.Fd()), unix.LOCK_SH|unix.LOCK_NB)
 	if errors.Is(err, unix.EWOULDBLOCK) {
-		return errors.Join(fmt.Errorf("%w: stop that node, or name a copy", ErrDirInUse), lock.Close())
+		return errors.Join(errSourceInUse, lock.Close())
 	}
 	s.locks = append(s.locks, lock) // any other error comes from a file system without locks, on which no node can run
 	return nil

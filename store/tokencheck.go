@@ -31,7 +31,7 @@ func (t *TokenFile) Repair() (damage, err error) {
 
 func (t *TokenFile) repair(file startFile, damage error) error {
 	if damage == nil {
-		return markLock(t.lock, standaloneMark) // a full disk may have left a new lock file empty
+		return markLock(t.lock.file, standaloneMark) // a full disk may have left a new lock file empty
 	}
 	doubt := t.verifyLock()
 	lockIsLost := errors.Is(doubt, fs.ErrNotExist) || errors.Is(doubt, errReplaced)
@@ -80,8 +80,8 @@ func (t *TokenFile) restoreLock() error {
 	if doubt != nil {
 		return errors.Join(fmt.Errorf("%w: %w", ErrBeyondRepair, doubt), lock.Close())
 	}
-	_ = t.lock.Close() // no start in this directory can open that file
-	t.lock = lock
+	_ = t.lock.file.Close() // no start in this directory can open that file
+	t.lock.file = lock
 	return errors.Join(markLock(lock, standaloneMark), syncDir(t.dir))
 }
 
@@ -100,7 +100,7 @@ func (t *TokenFile) verify() (startFile, error) {
 }
 
 func (t *TokenFile) verifyLock() error {
-	lock, err := t.lock.Stat()
+	lock, err := t.lock.file.Stat()
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,11 @@
+//go:build !linux
+
+package store
+
+import "os"
+
+// Only Linux claims a directory. Other systems rely on the lock file and the lock on the log.
+
+func claim(*os.File) {}
+
+func isClaimed(string) bool { return false }
