@@ -30,6 +30,7 @@ func TestCheckDoesAsAStartWould(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	dropClaim(t, single.lock)
 	if err := Check(fresh, ""); !errors.Is(err, ErrDirInUse) {
 		t.Errorf("beside a running node: %v, want %v", err, ErrDirInUse)
 	}

@@ -15,14 +15,9 @@ func claim(dir *os.File) {
 	_ = unix.FcntlFlock(dir.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_RDLCK})
 }
 
-// isClaimed reports whether the directory at path is known to have a claim.
-func isClaimed(path string) bool {
-	dir, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = dir.Close() }()
+// hasOtherClaim reports whether the directory is known to have a claim that dir does not hold.
+func hasOtherClaim(dir *os.File) bool {
 	conflict := unix.Flock_t{Type: unix.F_WRLCK}
-	err = unix.FcntlFlock(dir.Fd(), unix.F_OFD_GETLK, &conflict)
+	err := unix.FcntlFlock(dir.Fd(), unix.F_OFD_GETLK, &conflict)
 	return err == nil && conflict.Type != unix.F_UNLCK
 }

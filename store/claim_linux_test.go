@@ -72,6 +72,16 @@ func wantExcluded(t *testing.T, dir string) {
 	}
 }
 
+// The first node may start, and lose its lock file, after the second has looked for a claim.
+func TestOnlyOneProcessGetsTheClaim(t *testing.T) {
+	dir := openLeasedTokens(t).dir
+	if _, err := claimDir(dir); !errors.Is(err, ErrDirInUse) {
+		t.Errorf("a second claim returns %v", err)
+	}
+	replaceLock(t, dir)
+	wantExcluded(t, dir)
+}
+
 func TestTheClaimOutlastsARepairOfTheLockAndEndsWithTheNode(t *testing.T) {
 	dir := t.TempDir()
 	tokens, err := OpenTokenFile(dir, 1)

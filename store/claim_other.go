@@ -8,4 +8,4 @@ import "os"
 
 func claim(*os.File) {}
 
-func isClaimed(string) bool { return false }
+func hasOtherClaim(*os.File) bool { return false }

@@ -39,13 +39,27 @@ func lockDir(path string) (*dirLock, error) {
 		return nil, dirInUse(path)
 	}
 	// The claim follows the lock file, or two simultaneous starts could refuse each other.
-	dir, err := os.Open(path)
+	dir, err := claimDir(path)
 	if err != nil {
 		_ = file.Close()
+		return nil, err
+	}
+	return &dirLock{file: file, dir: dir}, nil
+}
+
+// claimDir opens a directory and claims it. Claims do not exclude each other, so it then looks for
+// another: a node may have started, and lost its lock file, since any earlier look.
+func claimDir(path string) (*os.File, error) {
+	dir, err := os.Open(path)
+	if err != nil {
 		return nil, &DirError{path, err}
 	}
 	claim(dir)
-	return &dirLock{file: file, dir: dir}, nil
+	if hasOtherClaim(dir) {
+		_ = dir.Close()
+		return nil, dirInUse(path)
+	}
+	return dir, nil
 }
 
 // Close lets another process into the directory.
@@ -57,6 +71,16 @@ func checkUnclaimed(path string) error {
 		return dirInUse(path)
 	}
 	return nil
+}
+
+// isClaimed reports whether the directory at path is known to have a claim.
+func isClaimed(path string) bool {
+	dir, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = dir.Close() }()
+	return hasOtherClaim(dir)
 }
 
 func dirInUse(path string) error { return fmt.Errorf("DATA_DIR %s: %w", path, ErrDirInUse) }

@@ -230,6 +230,7 @@ func TestSourceAndNodeExcludeEachOther(t *testing.T) {
 	dir := formerMember(t, overwritten)
 	node, err := Open(dir, self, 1)
 	check(t, err)
+	dropClaim(t, node.lock)
 	if _, err := OpenSource(dir); !errors.Is(err, ErrDirInUse) {
 		t.Errorf("reading a running node's directory: %v", err)
 	}
@@ -247,6 +248,7 @@ func TestSourceMayBeTheLogOfAStandaloneNode(t *testing.T) {
 	dir := t.TempDir()
 	d, st, err := OpenStandalone(dir, quietDisk(t), func(_ *Identity, st *State) error { return storeBatch(st, 1, 1, 1) })
 	check(t, err)
+	dropClaim(t, d.lock)
 	for _, path := range []string{dir, d.Path} {
 		if _, err := OpenSource(path); !errors.Is(err, ErrDirInUse) {
 			t.Errorf("%s of a running node: %v", path, err)
