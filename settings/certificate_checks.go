@@ -9,25 +9,6 @@ import (
 	"time"
 )
 
-// CheckPeerCertificate returns why other members are certain to reject this member's certificate now, or nil. It does not check the
-// issuer, because their PEER_TLS_CA may differ from this member's.
-//
-// Deprecated: Use [Settings.CertificateWarnings], which also checks the chain and the clients' certificate.
-func (s *Settings) CheckPeerCertificate() error {
-	files := s.PeerCertificates()
-	if !s.Clustered() || !files.Given() {
-		return nil
-	}
-	id, err := files.load()
-	if err != nil {
-		return err
-	}
-	if fault := files.leafFault(id.pair.Leaf, time.Now()); fault != nil {
-		return fmt.Errorf("PEER_TLS_CERT %s cannot work: %w", files.Cert, fault)
-	}
-	return nil
-}
-
 // CertificateWarnings returns a line for each certificate that clients or other members are likely
 // to reject now. It assumes that all members trust the same CAs.
 func (s *Settings) CertificateWarnings() (warnings []string) {

@@ -118,8 +118,8 @@ func TestUnusablePeerCertificateIsNamedAndNotReloaded(t *testing.T) {
 	} {
 		m := newCertifiedMember(t)
 		certs, log := m.start()
-		if err := m.CheckPeerCertificate(); err != nil || log.String() != "" {
-			t.Fatalf("a good certificate: %v, logged %q", err, log.String())
+		if warnings := m.CertificateWarnings(); len(warnings) > 0 || log.String() != "" {
+			t.Fatalf("a good certificate: %q, logged %q", warnings, log.String())
 		}
 		good := certs.now.Load()
 		m.issue(edit)
@@ -127,8 +127,8 @@ func TestUnusablePeerCertificateIsNamedAndNotReloaded(t *testing.T) {
 		if certs.now.Load() != good || !strings.Contains(log.String(), cause) || strings.Contains(log.String(), "reloaded") {
 			t.Errorf("%s: the reload logged %q", cause, log.String())
 		}
-		if err := m.CheckPeerCertificate(); err == nil || !strings.Contains(err.Error(), cause) {
-			t.Errorf("%s: the check returned %v", cause, err)
+		if warnings := strings.Join(m.CertificateWarnings(), "\n"); !strings.Contains(warnings, cause) {
+			t.Errorf("%s: the check returned %q", cause, warnings)
 		}
 		certs, log = m.start()
 		if !strings.Contains(log.String(), cause) {
@@ -146,8 +146,8 @@ func TestServerAuthSufficesWithoutMutualTLS(t *testing.T) {
 	m := newCertifiedMember(t)
 	m.PeerTLSCA = ""
 	m.issue(onlyFor(x509.ExtKeyUsageServerAuth))
-	if err := m.CheckPeerCertificate(); err != nil {
-		t.Error(err)
+	if warnings := strings.Join(m.CertificateWarnings(), "\n"); strings.Contains(warnings, "clientAuth") {
+		t.Error(warnings)
 	}
 }
 
