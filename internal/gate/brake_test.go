@@ -1,7 +1,6 @@
 package gate
 
 import (
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -58,20 +57,6 @@ func TestAFailingShopIsBrakedAndTakesNoGuests(t *testing.T) {
 	monitor := g.browser()
 	monitor.URL = g.monitoring
 	want(t, monitor.Send("GET", "/metrics"), 200, "ticketing_gate_shop_failures_total 2\n", "ticketing_gate_shop_responses_total 4\n")
-}
-
-func TestAnOlderServerIsReportedOnlyWithSlow(t *testing.T) {
-	s := newSite(t, 1)
-	s.replaceServer(func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(http.StatusMethodNotAllowed)
-		_, _ = io.WriteString(w, `{"code":"method_not_allowed"}`)
-	})
-	plain := s.gate()
-	plain.stop()
-	plain.room.load.Report(t.Context())
-	s.wantLog("--slow", 0)
-	s.gate(withBrake)
-	s.awaitLog("--slow has no effect until the server is upgraded")
 }
 
 func TestSlowIsChecked(t *testing.T) {

@@ -94,8 +94,6 @@ func (l *Reporter) Report(ctx context.Context) {
 
 func (l *Reporter) explainBrake(a reservation.Admission, err error) {
 	switch {
-	case errors.Is(err, errors.ErrUnsupported):
-		l.warnOfBrake("--slow has no effect until the server is upgraded; buyers are admitted at the full rate")
 	case err != nil:
 		l.warnOfBrake("the brake gets no reports from this gate", "error", err)
 	case a.Limit == 0:

@@ -49,7 +49,6 @@ var (
 		"silent-member",                       // H31
 		"wait-too-long", "similar-semaphores", // H33
 		"semaphores", "fields", // H23, H24
-		"old-server", // H25
 	}
 	beyondPHP = []string{
 		"late-creation", "release-outage", // H16 and H18 need a background

@@ -72,26 +72,3 @@ func expiredAfterBlock(s *stage) {
 	s.heal()
 	d.done("ok")
 }
-
-// The proxy imitates a 1.1 server.
-func oldServer(s *stage) {
-	problem := func(status int, code string) fault {
-		return page(status, `{"code":"`+code+`","detail":"old"}`, "Content-Type", "application/problem+json")
-	}
-	s.always(release, afterEffect(page(http.StatusNoContent, "")))
-	s.always(patch, problem(http.StatusMethodNotAllowed, "method_not_allowed"))
-	s.always(read, problem(http.StatusNotFound, "unknown_route"))
-	d := s.run(holdSeat)
-	d.finish("ok")
-	d.do("semaphore door", "unsupported")
-	d.do("create a keys=seat-12 lease=900", "ok")
-	d.do("change keys=seat-13", "unsupported keys=seat-12")
-	d.do("end", "ok ended=")
-
-	d.do("create b keys=seat-12 lease=900", "ok")
-	s.next(renew, problem(http.StatusNotFound, "not_found"))
-	d.do("renew", "not_found ended=")
-	if n := len(s.seen(patch)) + len(s.seen(read)); n != 2 {
-		s.t.Errorf("%d unsupported requests, want 2", n)
-	}
-}

@@ -76,7 +76,6 @@ var scenarios = []scenario{
 	{name: "long-ids", play: longIDs},
 	{name: "semaphores", play: semaphores},
 	{name: "fields", play: fields},
-	{name: "old-server", play: oldServer},
 
 	{name: "late-replies", play: lateReplies},
 	{name: "no-lease", play: noLease, slow: true},

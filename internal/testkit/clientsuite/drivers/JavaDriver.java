@@ -19,7 +19,6 @@ import io.github.ticketinggo.TicketingBuilder;
 import io.github.ticketinggo.TicketingException;
 import io.github.ticketinggo.UnavailableException;
 import io.github.ticketinggo.UnknownSemaphoreException;
-import io.github.ticketinggo.UnsupportedCallException;
 import io.github.ticketinggo.WaitTimeoutException;
 import io.github.ticketinggo.WaitTooLongException;
 import java.io.BufferedReader;
@@ -52,7 +51,6 @@ public final class JavaDriver {
             Map.entry(NotFoundException.class, "not_found"),
             Map.entry(UnknownSemaphoreException.class, "unknown_semaphore"),
             Map.entry(InvalidRequestException.class, "invalid"),
-            Map.entry(UnsupportedCallException.class, "unsupported"),
             Map.entry(IndeterminateException.class, "indeterminate"));
 
     /** The error with which the suite asks a block to fail. */

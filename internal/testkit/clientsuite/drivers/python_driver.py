@@ -26,7 +26,6 @@ OUTCOMES: dict[type[Exception], str] = {
     tr.NotFoundError: "not_found",
     tr.UnknownSemaphoreError: "unknown_semaphore",
     tr.InvalidError: "invalid",
-    tr.UnsupportedError: "unsupported",
     tr.IndeterminateError: "indeterminate",
     tr.TicketingError: "error",
 }

@@ -22,7 +22,6 @@ OUTCOMES = {
   Ticketing::ReservationError::NotFound => "not_found",
   Ticketing::ReservationError::UnknownSemaphore => "unknown_semaphore",
   Ticketing::InvalidInput => "invalid",
-  Ticketing::ReservationError::Unsupported => "unsupported",
   Ticketing::Indeterminate => "indeterminate",
   Ticketing::Error => "error"
 }.freeze

@@ -32,7 +32,6 @@ var outcomes = []struct {
 	{"not_found", reservation.ErrNotFound},
 	{"unknown_semaphore", reservation.ErrUnknownSemaphore},
 	{"invalid", reservation.ErrInvalid},
-	{"unsupported", errors.ErrUnsupported},
 	{"indeterminate", reservation.ErrIndeterminate},
 }
 
