@@ -159,7 +159,7 @@ func (n *Node) heed(peer string, err error) {
 		n.fail(errors.Join(err, n.dir.Refuse(err)))
 	case fell && n.contacts.firstTime(finding{peer: peer, cause: peers.ErrStartsFell}):
 		n.log.Error("a peer has taken a copy of this member for the member; stop the copy, and do not restart this node yet "+
-			"(RUNBOOK.md, \"A copy of a member was started\")", "peer", peer)
+			"(CHANGELOG.md, \"An older member has accepted a copy\")", "peer", peer)
 	case errors.Is(err, peers.ErrUnconfirmed):
 		n.logRejection(peer)
 	}

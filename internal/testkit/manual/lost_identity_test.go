@@ -71,5 +71,5 @@ func (s *scenario) loseIdentityOfGate() {
 	s.add(`rm "$lab/gate.old/server/raft/identity.json"`)
 	s.add("bash %s", s.file(s.fromCopy("$lab/gate.old", "server/raft/identity.json", places.Replace(s.printed("gate-restore")))))
 	s.add("bash %s", s.file(places.Replace(s.printed("gate-start"))))
-	s.add("check_visitors 4 3 2 1 0; visit anna | grep paused; check_gate_token auto")
+	s.add("check_visitors 4 3 2 1 0; visit anna | grep paused; check_gate_token")
 }

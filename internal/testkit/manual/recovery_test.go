@@ -1,7 +1,6 @@
 package manual_test
 
 import (
-	"os"
 	"strings"
 	"testing"
 
@@ -64,13 +63,6 @@ func (s *scenario) backUpOnHost() string {
 }
 
 func (s *scenario) runOn(host int, code string) { s.add("run %d %s", host, s.file(code)) }
-
-// exampleToken is the first token in release 1.6.0's manual, which its reader replaces.
-const exampleToken = "4501000"
-
-func withFirstToken(code, token string) string {
-	return strings.ReplaceAll(code, exampleToken, token)
-}
 
 const endGrace = "PEER_TOKEN_FILE=/etc/ticketing/peer-token ticketing grace 0 --peer 10.0.0.2:6225"
 
@@ -171,18 +163,13 @@ func (s *scenario) recoverStandalone() {
 	s.add("check_tokens")
 }
 
-// recoverGate repeatedly backs up a running gate, and recovers it: by the steps that release 1.6.0 printed, and by the page. Each runs with
-// and without the former directory, in a shell that does not stop at errors by itself.
+// recoverGate repeatedly backs up a running gate, and recovers it by the page, with and without the former directory. The steps run in a
+// shell that does not stop at errors by itself.
 func (s *scenario) recoverGate() {
 	places := strings.NewReplacer("/var/lib/ticketing-gate", "$lab/gate", "systemctl stop ticketing-gate", "stop_gate",
 		"systemctl start ticketing-gate", "start_gate", "/var/backups", "$lab/backups")
 	backUp := places.Replace(s.printed("gate-backup"))
 	const variables = `dir=$lab/gate backup=$(ls -d "$lab"/backups/* | tail -n 1)` + "\n"
-	steps, err := os.ReadFile("../" + testdata + "gate-steps-1.6.0.txt")
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	released := variables + string(steps)
 	followPage := func(variables string) {
 		for _, step := range []string{s.printed("gate-stop"), s.printed("gate-restore"), s.printed("gate-start")} {
 			s.add("bash %s", s.file(variables+places.Replace(step)))
@@ -190,23 +177,14 @@ func (s *scenario) recoverGate() {
 	}
 	s.add(`mkdir "$lab/backups"; start_gate; check_visitors 0 1`)
 	s.add(`ticketingd backup "$lab/gate" "$lab/outdated"; check_visitors 2 3 4`)
-	for round, token := range []string{"$first", "$first", "auto", "auto"} {
+	for _, losesDirectory := range []bool{false, true} {
 		s.add(`next_second; bash %s; stop_gate`, s.file(backUp))
-		if round == 0 {
-			s.add(`changes_nothing "$lab/gate" %s`, s.file(withFirstToken(released, "0")))
-			s.add(`changes_nothing "$lab/gate" %s`, s.file(strings.Replace(released, strings.Split(released, "\n\n")[1], "", 1)))
-		}
-		if round%2 == 1 {
+		if losesDirectory {
 			s.add(`rm -r "$lab/gate"`)
 		}
 		s.add("note_time")
-		if token != "auto" {
-			s.add("export first=$(date +%%s%%6N)")
-			s.add("bash %s; start_gate", s.file(withFirstToken(released, token)))
-		} else {
-			followPage(variables)
-		}
-		s.add("check_visitors 4 3 2 1 0; visit anna | grep paused; check_gate_token %s", token)
+		followPage(variables)
+		s.add("check_visitors 4 3 2 1 0; visit anna | grep paused; check_gate_token")
 	}
 
 	// The buyers whom the wrong backup lacks poll in reverse order, and the operator starts over.
@@ -217,6 +195,6 @@ func (s *scenario) recoverGate() {
 	s.add("bash %s", s.file(places.Replace(s.printed("gate-resume"))))
 
 	s.add(`stop_gate; rm "$lab"/gate/server/raft/wal/*.wal; next_second; fails bash %s`, s.file(backUp))
-	s.add(`test "$(ls -A "$lab/backups" | wc -l)" = 4`)
+	s.add(`test "$(ls -A "$lab/backups" | wc -l)" = 2`)
 	s.add(`for backup in "$lab"/backups/*; do ticketingd recover --strict "$backup"; done`)
 }

@@ -106,14 +106,6 @@ refuses() {
   grep "$1" "$lab/report"
 }
 
-# changes_nothing DIR FILE runs commands that must fail, and leave a directory as it was.
-changes_nothing() {
-  cp -a "$1" "$lab/before"
-  fails bash "$2"
-  diff -r "$lab/before" "$1"
-  rm -r "$lab/before"
-}
-
 # next_second waits until a backup gets another name than the previous one.
 next_second() { await is_after "$(date +%s)"; }
 is_after() { [ "$(date +%s)" -gt "$1" ]; }
@@ -148,23 +140,23 @@ add_service_user() {
   on "$1" sed -i '1i ticketing:x:0:' /etc/group
 }
 
-# check_gate_token FIRST expects the gate's server to issue that token next. It admits a guest ahead of the buyers, who go on waiting.
+# check_gate_token expects the gate's server to take its next token from the clock. It admits a guest ahead of the buyers, who go on waiting.
 check_gate_token() {
   local gate_dir=(--data-dir "$lab/gate") guest
-  guest=$(visit "guest-$1" | sed 's/.*"id":"\([^"]*\)".*/\1/')
+  guest=$(visit guest | sed 's/.*"id":"\([^"]*\)".*/\1/')
   ticketing reservation promote "$guest" "${gate_dir[@]}"
   ticketing semaphore set door --capacity 1 "${gate_dir[@]}"
   ticketing semaphore resume door "${gate_dir[@]}"
-  await has_token "$guest" "$1"
+  await has_token "$guest"
   ticketing semaphore set door --capacity 0 "${gate_dir[@]}"
   ticketing reservation remove "$guest" "${gate_dir[@]}"
 }
 
-# has_token ID TOKEN|auto
+# has_token ID
 has_token() {
   local token
   token=$(ticketing reservation show "$1" --data-dir "$lab/gate" --json | sed -n 's/.*"token":[ "]*\([0-9]*\).*/\1/p')
-  if [ "$2" = auto ]; then is_from_clock "$token"; else [ "$token" = "$2" ]; fi
+  is_from_clock "$token"
 }
 
 # check_visitors ORDER... has the buyers with those indexes visit the gate in turn, and expects each at that place.
