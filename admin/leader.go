@@ -12,12 +12,10 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/ticketing-go/ticketing/admin/dashboard"
-	"github.com/ticketing-go/ticketing/locktable"
 )
 
 // What only the leader knows is asked of it by the member that was asked, over a connection between members: its listener
@@ -54,16 +52,12 @@ func newLeaderProxy(source Source, failures *log.Logger) *leaderProxy {
 				r.Out.Header.Set(askedBy, r.In.RemoteAddr)
 			},
 			ModifyResponse: func(r *http.Response) error {
-				finishOlderList(r, source)
-				return rejectOldLeader(r)
+				r.Header.Del(semaphoresHeader)
+				return nil
 			},
 			ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
 				if errors.As(err, new(*http.MaxBytesError)) {
 					http.Error(w, fmt.Sprintf("the body exceeds %d bytes", maxBodyBytes), http.StatusRequestEntityTooLarge)
-					return
-				}
-				if errors.Is(err, errOldLeader) {
-					http.Error(w, err.Error(), http.StatusServiceUnavailable)
 					return
 				}
 				if !errors.As(err, new(errNotAsked)) && r.Method != http.MethodGet && r.Method != http.MethodHead {
@@ -76,35 +70,11 @@ func newLeaderProxy(source Source, failures *log.Logger) *leaderProxy {
 	}
 }
 
-// A leader names the version of its sale routes in semaphoresHeader. Version 1 has semaphores; 2 adds purge and reservations, and
-// 3 adds reset.
+// Without semaphoresHeader, a follower of 1.19.0 turns the leader's 404 into a 503. Delete it after the next release.
 const (
 	semaphoresHeader  = "Ticketing-Semaphores"
 	saleRoutesVersion = "3"
 )
-
-var errOldLeader = errors.New("the leader runs an older release without this route; finish the upgrade and retry")
-
-// rejectOldLeader keeps the 404 of a release that lacks a route from being mistaken for a missing semaphore or reservation.
-func rejectOldLeader(r *http.Response) error {
-	version := r.Header.Get(semaphoresHeader)
-	r.Header.Del(semaphoresHeader)
-	if r.StatusCode != http.StatusNotFound {
-		return nil
-	}
-	path := r.Request.URL.EscapedPath()
-	aboutSemaphores := strings.HasPrefix(path, "/semaphores")
-	purges := aboutSemaphores && r.Request.Method == http.MethodPost && strings.HasSuffix(path, "/purge")
-	needsVersion3 := aboutSemaphores && r.Request.Method == http.MethodPost && strings.HasSuffix(path, "/reset")
-	needsVersion2 := purges || strings.HasPrefix(path, "/reservations")
-	switch {
-	case version == "" && aboutSemaphores:
-		return errNotAsked{locktable.ErrUpgrading}
-	case needsVersion2 && (version == "" || version == "1"), needsVersion3 && (version == "1" || version == "2"):
-		return errOldLeader
-	}
-	return nil
-}
 
 // errNotAsked marks the error of a request that has not reached the leader.
 type errNotAsked struct{ error }

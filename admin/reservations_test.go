@@ -2,13 +2,10 @@ package admin
 
 import (
 	"context"
-	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"strings"
 	"testing"
 
 	"github.com/ticketing-go/ticketing/locktable"
@@ -76,34 +73,6 @@ func TestOutcomesOfARemoval(t *testing.T) {
 	} {
 		if code, body := serveSale(t, &pageSource{}, &c.table, "POST", "/reservations/bob/remove?serial=2"); code != c.want {
 			t.Errorf("case %d: %d %s, want %d", i, code, body, c.want)
-		}
-	}
-}
-
-// followerOf is a member whose leader listens at an address.
-type followerOf struct {
-	follower
-	leader string
-}
-
-func (f *followerOf) Leader(ctx context.Context) (net.Conn, error) {
-	return new(net.Dialer).DialContext(ctx, "tcp", f.leader)
-}
-
-func TestAnOldLeaderIsNotAMissingReservation(t *testing.T) {
-	for version, want := range map[string]int{"": 503, "1": 503, saleRoutesVersion: 404} {
-		leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			_, _ = io.Copy(io.Discard, r.Body)
-			w.Header().Set(semaphoresHeader, version)
-			http.NotFound(w, r)
-		}))
-		defer leader.Close()
-		for _, request := range []string{"GET /reservations?id=a", "GET /reservations/a", "POST /reservations/a/promote", "POST /semaphores/a/purge", "POST /semaphores/a/reset"} {
-			method, target, _ := strings.Cut(request, " ")
-			code, body := serveSale(t, &followerOf{leader: leader.Listener.Addr().String()}, &twoBobs{}, method, target)
-			if code != want || strings.Contains(body, "finish the upgrade") != (want == 503) {
-				t.Errorf("version %q, %s: %d %s", version, request, code, body)
-			}
 		}
 	}
 }

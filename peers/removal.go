@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 )
 
 // Remove takes the member in a slot out of the cluster. It is RemoveMember without a name.
@@ -33,10 +32,9 @@ type removal struct {
 	member     *MemberStatus // chosen at the first contact with a leader
 	inc        Incarnation   // of member
 	unanswered bool          // a request to remove it had no reply
-	quietUntil time.Time     // until then, that request may still arrive
 }
 
-// attempt asks one peer. Leaders before 1.3.0 ignore the incarnation and empty the slot, so each attempt first checks who is in it.
+// attempt asks one peer.
 func (r *removal) attempt(peer string) (*Reply, error) {
 	// Only a leader answers this, and after a commit, so its member list is not stale.
 	reply, err := r.read(peer, &Question{Op: OpIsMember, Inc: r.inc})
@@ -56,16 +54,9 @@ func (r *removal) attempt(peer string) (*Reply, error) {
 			return reply, err
 		}
 	}
-	inSlot := slices.DeleteFunc(reply.Status.Members, func(m MemberStatus) bool { return m.Slot != r.slot })
-	alone := len(inSlot) == 1 && inSlot[0].Incarnation == r.member.Incarnation
-	if !reply.RemovesByIncarnation && (!alone || time.Now().Before(r.quietUntil)) {
-		text := fmt.Sprintf("slot %d is changing, and the leader's release could remove the wrong member: wait, or upgrade it", r.slot)
-		return nil, &Refused{Text: text, Retry: true}
-	}
 	reply, err = r.admin.ask(peer, &Question{Op: OpRemove, Slot: r.slot, Inc: r.inc}, AdminTimeout)
 	if outcomeUnknown(err) {
 		r.unanswered = true
-		r.quietUntil = time.Now().Add(AskTimeout)
 	}
 	return reply, err
 }

@@ -7,13 +7,12 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/ticketing-go/ticketing/peers/memnet"
 )
 
-// releasedLeader answers as 1.2.0 does: a removal empties the slot, whoever is in it.
-type releasedLeader struct {
+// lossyLeader is a leader whose first reply to a change is lost.
+type lossyLeader struct {
 	port *Port
 
 	mu       sync.Mutex
@@ -25,7 +24,7 @@ type releasedLeader struct {
 var incumbent, successor = Incarnation{1}, Incarnation{2}
 
 // answer loses the reply to the first change. After a removal, the successor joins at once.
-func (l *releasedLeader) answer(q *Question) *Reply {
+func (l *lossyLeader) answer(q *Question) *Reply {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch q.Op {
@@ -50,10 +49,10 @@ func (l *releasedLeader) answer(q *Question) *Reply {
 	return &Reply{}
 }
 
-func startReleasedLeader(t *testing.T, slot ...Incarnation) (*releasedLeader, Admin) {
+func startLossyLeader(t *testing.T, slot ...Incarnation) (*lossyLeader, Admin) {
 	t.Helper()
 	network := memnet.New()
-	l := &releasedLeader{slot: slot}
+	l := &lossyLeader{slot: slot}
 	port, err := Listen(network.Host("leader"), "leader:1", PortConfig{
 		Judge: func(*Preface) Verdict { return Verdict{Code: Welcome} }, Answer: l.answer, Refused: func(net.Addr, Preface, error) {},
 	})
@@ -66,29 +65,18 @@ func startReleasedLeader(t *testing.T, slot ...Incarnation) (*releasedLeader, Ad
 	return l, Admin{Peer: "leader:1", Network: network.Host("operator")}
 }
 
-func TestReleasedLeaderGetsOneRemoval(t *testing.T) {
+func TestRemovalSparesTheSuccessorAfterALostReply(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, admin := startReleasedLeader(t, incumbent)
+		l, admin := startLossyLeader(t, incumbent)
 		if err := admin.Remove(1); err != nil || l.removals != 1 {
 			t.Errorf("%d removals, %v", l.removals, err)
 		}
 	})
 }
 
-func TestReleasedLeaderGetsNoRemovalForASharedSlot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l, admin := startReleasedLeader(t, incumbent, successor)
-		began := time.Now()
-		err := admin.Remove(1)
-		if err == nil || !strings.Contains(err.Error(), "wrong member") || l.removals != 0 || time.Since(began) < AdminTimeout {
-			t.Errorf("%d removals, %v after %v", l.removals, err, time.Since(began))
-		}
-	})
-}
-
 func TestRemovalOfAMemberFromTheWrongSlotFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, admin := startReleasedLeader(t, incumbent)
+		l, admin := startLossyLeader(t, incumbent)
 		_, err := admin.RemoveMember(2, incumbent.String())
 		if err == nil || !strings.Contains(err.Error(), "has slot 1, not 2") {
 			t.Errorf("a member of another slot: %v", err)
@@ -106,7 +94,7 @@ func TestRemovalOfAMemberFromTheWrongSlotFails(t *testing.T) {
 
 func TestShortenGraceSurvivesALostReply(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, admin := startReleasedLeader(t, incumbent)
+		_, admin := startLossyLeader(t, incumbent)
 		if err := admin.ShortenGrace(5); err != nil {
 			t.Errorf("with a lost reply: %v", err)
 		}

@@ -2,7 +2,6 @@ package peers
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -131,20 +130,6 @@ func (s *Status) tokenLines() string {
 		lines += "that token is not final, because no leader has responded\n"
 	}
 	return lines
-}
-
-// inferReplay corrects the status of a leader of release 1.13 or earlier, which reports its replay as a change of members.
-// A leader looks at its members only once it has applied its log.
-func (s *Status) inferReplay() {
-	hasLooked := slices.ContainsFunc(s.Members, func(m MemberStatus) bool { return m.Seen })
-	if s.Role != "leader" || s.Ready || !s.ChangePending || hasLooked {
-		return
-	}
-	s.Replaying = true
-	if s.Reason == ReasonChangePending {
-		s.Reason = ReasonReplaying
-	}
-	s.ChangePending = slices.ContainsFunc(s.Members, func(m MemberStatus) bool { return m.State == "learner" })
 }
 
 // skewWarning is a line about the member's clock, or "" if it agrees with the leader's.

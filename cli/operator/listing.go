@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/url"
 	"os"
-	"slices"
 	"strconv"
 	"time"
 
@@ -46,21 +45,13 @@ func (p *pages) keys(ctx context.Context, prefix, sort string, limit int, progre
 			return answer.Keys{}, fmt.Errorf("%s: incomplete response from the admin API: %w", p.nodes[0], err)
 		}
 		if next.Progress == nil {
-			return withoutPadding(next.Keys, sort), nil
+			return next.Keys, nil
 		}
 		stall.Reset(adminTimeout)
 		if progress != nil {
 			progress(*next.Progress)
 		}
 	}
-}
-
-// withoutPadding removes the keys with which releases up to 1.10.0 fill a list of stuck ones.
-func withoutPadding(list answer.Keys, sort string) answer.Keys {
-	if sort == "stuck" {
-		list.Keys = slices.DeleteFunc(list.Keys, func(k answer.Key) bool { return !k.BlocksWaiters() })
-	}
-	return list
 }
 
 // progressLine shows the progress of a scan on a terminal, and nothing elsewhere.

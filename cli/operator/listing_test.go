@@ -34,8 +34,8 @@ func TestKeysSaysThatAListIsASample(t *testing.T) {
 	}
 }
 
-func TestAKeyWithoutWaitersIsNotStuck(t *testing.T) {
-	s, _ := scriptedNode(t, reply{http.StatusOK, oneKey})
+func TestKeysSaysThatNoneIsStuck(t *testing.T) {
+	s, _ := scriptedNode(t, reply{http.StatusOK, `{"keys":[]}`})
 	if code, out, _ := s.env.ask("", "keys", "--sort", "stuck"); code != exitGood || out != "no held lock has waiters\n" {
 		t.Errorf("exit code %d, output %q", code, out)
 	}

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"sync"
 	"time"
 )
 
@@ -49,26 +48,4 @@ func (r *Result) ofOperation(i int) *Result {
 		return &r.Batch[i]
 	}
 	return r
-}
-
-// executeSingly sends the operations of a batch to a leader that knows no batches, at most OpsPerTurn at a time.
-func (l *link) executeSingly(ctx context.Context, batch *Request) Result {
-	results := make([]Result, len(batch.Batch))
-	giveUp := time.Now().Add(batch.Timeout)
-	sending := make(slots, OpsPerTurn)
-	var running sync.WaitGroup
-	for i, operation := range batch.Batch {
-		sending <- struct{}{}
-		r := *operation
-		r.Timeout = time.Until(giveUp)
-		running.Go(func() { // ends with ctx
-			defer sending.release()
-			results[i] = Result{Outcome: NotLeader}
-			if r.Timeout > 0 {
-				results[i] = l.execute(ctx, &r)
-			}
-		})
-	}
-	running.Wait()
-	return Result{Outcome: Done, Batch: results}
 }

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"reflect"
@@ -49,25 +48,15 @@ func newMember(t testing.TB, execute func(context.Context, *Request) Result) mem
 	return member{a}
 }
 
-// inEveryRole runs test in virtual time on a leader, a follower, and the follower of a leader that knows no batches.
+// inEveryRole runs test in virtual time on a leader and on a follower.
 func inEveryRole(t *testing.T, test func(t *testing.T, start func(func(context.Context, *Request) Result) member)) {
-	for _, role := range []string{"leader", "follower", "old leader"} {
+	for _, role := range []string{"leader", "follower"} {
 		t.Run(role, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				test(t, func(execute func(context.Context, *Request) Result) member {
 					m := newMember(t, execute)
-					switch role {
-					case "follower":
+					if role == "follower" {
 						m.router = newFollower(t, leaderThat(eachOperation(execute))).router
-					case "old leader":
-						old := leaderThat(func(ctx context.Context, r *Request) Result {
-							if r.Op == Batch {
-								t.Error("the old leader received a batch")
-							}
-							r.CallerSeen = nil
-							return execute(ctx, r)
-						})
-						m.router = newFollower(t, func(conn net.Conn, r *http.Request) { old(firstVersionConn{conn}, r) }).router
 					}
 					return m
 				})

@@ -2,12 +2,10 @@ package httpapi
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"io"
 	"net"
 	"net/http"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -129,7 +127,7 @@ func TestLeadersThatDoNotServe(t *testing.T) {
 		outcome Outcome
 		after   time.Duration
 	}{
-		"404 Not Found":           {Upgrading, 0},
+		"404 Not Found":           {Unknown, leaderWait},
 		"503 Service Unavailable": {Unknown, leaderWait},
 		"101 Switching Protocols": {Unknown, leaderWait}, // and then silence
 	} {
@@ -172,34 +170,4 @@ func TestAnOvertakenCreationIsResentOnlyWhileItsCallerWaits(t *testing.T) {
 			}
 		})
 	}
-}
-
-// firstVersionConn hides the version that the leader announces.
-type firstVersionConn struct{ net.Conn }
-
-func (c firstVersionConn) Write(b []byte) (int, error) {
-	return c.Conn.Write(bytes.Replace(b, []byte(versionHeader), bytes.Repeat([]byte("X"), len(versionHeader)), 1))
-}
-
-func TestALeaderOfTheFirstVersionGetsNoAdditions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		leader := leaderThat(func(context.Context, *Request) Result { return Result{Outcome: Held} })
-		current := newFollower(t, leader)
-		old := newFollower(t, func(conn net.Conn, r *http.Request) { leader(firstVersionConn{conn}, r) })
-		for r, want := range map[*Request]Outcome{
-			{Op: Create, ID: strings.Repeat("a", 64)}: Held,
-			{Op: Lookup}: Held,
-			{Op: Create, ID: strings.Repeat("a", 65)}: Upgrading,
-			{Op: Create, ID: "user:42"}:               Upgrading,
-			{Op: Change, ID: "a"}:                     Upgrading,
-			{Op: ReadSemaphore}:                       Upgrading,
-		} {
-			if got := old.execute(t.Context(), r).Outcome; got != want {
-				t.Errorf("%+v: outcome %d from the old leader, want %d", r, got, want)
-			}
-			if got := current.execute(t.Context(), r).Outcome; got != Held {
-				t.Errorf("%+v: outcome %d from the current leader", r, got)
-			}
-		}
-	})
 }

@@ -1,13 +1,9 @@
 package httpapi
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"net"
-	"net/http"
 	"testing"
-	"testing/synctest"
 )
 
 func TestLoadReportsBrakeThroughAnyMember(t *testing.T) {
@@ -42,23 +38,4 @@ func TestLoadReportsNeedTheSemaphoresPrefix(t *testing.T) {
 	c.do("POST /v1/semaphores/shop/door" + report).want(401)
 	c.as("secret").do("POST /v1/semaphores/door" + report).want(403)
 	c.as("secret").do("POST /v1/semaphores/shop/door" + report).want(200)
-}
-
-// batchVersionConn announces the forwarding version that lacks ReportLoad.
-type batchVersionConn struct{ net.Conn }
-
-func (c batchVersionConn) Write(b []byte) (int, error) {
-	return c.Conn.Write(bytes.Replace(b, fmt.Append(nil, versionHeader+": ", version), fmt.Append(nil, versionHeader+": ", batchVersion), 1))
-}
-
-func TestAnOlderLeaderGetsNoLoadReport(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		leader := leaderThat(func(context.Context, *Request) Result { return Result{Outcome: Done} })
-		follower := newFollower(t, func(conn net.Conn, r *http.Request) { leader(batchVersionConn{conn}, r) })
-		for op, want := range map[Op]Outcome{ReadSemaphore: Done, Batch: Done, ReportLoad: Upgrading} {
-			if got := follower.execute(t.Context(), &Request{Op: op}).Outcome; got != want {
-				t.Errorf("operation %d: outcome %d, want %d", op, got, want)
-			}
-		}
-	})
 }

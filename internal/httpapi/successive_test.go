@@ -4,8 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
-	"net/http"
 	"reflect"
 	"slices"
 	"strings"
@@ -142,34 +140,27 @@ func TestNoForwardedCallInheritsFromTheOneBefore(t *testing.T) {
 	})
 }
 
-func TestRetriesAndOlderLeadersKeepTheCallersNameAndPrefixes(t *testing.T) {
-	for _, isOld := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			backend := &journal{}
-			var rejected sync.Map
-			serve := leaderThat(func(ctx context.Context, r *Request) Result {
-				if _, again := rejected.LoadOrStore(r.ID, true); !again {
-					return Result{Outcome: NotLeader}
-				}
-				return backend.execute(ctx, r)
-			})
-			f := newFollower(t, func(conn net.Conn, r *http.Request) {
-				if isOld {
-					conn = firstVersionConn{conn}
-				}
-				serve(conn, r)
-			})
-			var requests []*Request
-			sent := &journal{}
-			for _, id := range []string{"a", "b", "c"} {
-				requests = append(requests, &Request{Op: Delete, ID: id, Client: "shop-" + id, Prefixes: []string{id + "/"}, Serial: 5})
-				sent.execute(t.Context(), requests[len(requests)-1])
+func TestRetriesKeepTheCallersNameAndPrefixes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		backend := &journal{}
+		var rejected sync.Map
+		serve := leaderThat(func(ctx context.Context, r *Request) Result {
+			if _, again := rejected.LoadOrStore(r.ID, true); !again {
+				return Result{Outcome: NotLeader}
 			}
-			f.execute(t.Context(), requests[0])
-			f.executeBatch(t.Context(), requests[1:], time.Now().Add(leaderWait))
-			if got, want := slices.Sorted(slices.Values(backend.take())), sent.take(); !slices.Equal(got, want) {
-				t.Errorf("the leader got %q, want %q", got, want)
-			}
+			return backend.execute(ctx, r)
 		})
-	}
+		f := newFollower(t, serve)
+		var requests []*Request
+		sent := &journal{}
+		for _, id := range []string{"a", "b", "c"} {
+			requests = append(requests, &Request{Op: Delete, ID: id, Client: "shop-" + id, Prefixes: []string{id + "/"}, Serial: 5})
+			sent.execute(t.Context(), requests[len(requests)-1])
+		}
+		f.execute(t.Context(), requests[0])
+		f.executeBatch(t.Context(), requests[1:], time.Now().Add(leaderWait))
+		if got, want := slices.Sorted(slices.Values(backend.take())), sent.take(); !slices.Equal(got, want) {
+			t.Errorf("the leader got %q, want %q", got, want)
+		}
+	})
 }
