@@ -15,12 +15,17 @@ import (
 	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
 )
 
-// Each release recovers the other's backup of a standalone node.
+// This tree recovers the release's backup of a standalone node, and the latest release recovers this tree's.
 func TestBackupOfANode(t *testing.T) {
+	needsAtLeast(t, "1.6.0")
 	t.Parallel()
 	f := startFleet(t, fleet.Options{Nodes: 1, Env: []string{"PERSIST=all"}})
 	first := uint64(firstRecoveredToken)
-	for _, turn := range [][2]string{{*released, *current}, {*current, *released}} {
+	directions := [][2]string{{*released, *current}}
+	if isLatest(t) {
+		directions = append(directions, [2]string{*current, *released})
+	}
+	for _, turn := range directions {
 		backup := filepath.Join(t.TempDir(), "backup")
 		run(t, turn[0], "ticketingd", "backup", f.Members[0].DataDir(), backup)
 		f.Bin = filepath.Join(turn[1], "ticketingd")
@@ -34,8 +39,9 @@ func TestBackupOfANode(t *testing.T) {
 	}
 }
 
-// The release's backup of a gate is recovered whole, and either release serves the result. The release refuses this tree's backup.
+// The release's backup of a gate is recovered whole, and the latest release also serves the result. It refuses this tree's backup.
 func TestBackupOfAGate(t *testing.T) {
+	needsAtLeast(t, "1.6.0")
 	t.Parallel()
 	shop := httptest.NewServer(gatetest.NewShop())
 	defer shop.Close()
@@ -49,7 +55,11 @@ func TestBackupOfAGate(t *testing.T) {
 	run(t, *current, "ticketingd", "backup", dir, backups+"/current")
 	must(t, gate.Stop())
 
-	for _, programs := range []string{*current, *released} {
+	gates := []string{*current}
+	if isLatest(t) {
+		gates = append(gates, *released)
+	}
+	for _, programs := range gates {
 		recovered := t.TempDir()
 		run(t, *current, "ticketingd", "recover", backups+"/released", recovered)
 		gate, b.URL = startGate(t, programs, flagsFor(recovered)...)
@@ -57,6 +67,9 @@ func TestBackupOfAGate(t *testing.T) {
 			t.Errorf("with the gate in %s, the place %s has become %+v", programs, id, place)
 		}
 		must(t, gate.Stop())
+	}
+	if !isLatest(t) {
+		return
 	}
 
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)

@@ -4,7 +4,6 @@ package compat
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"io/fs"
 	"os"
@@ -18,11 +17,6 @@ import (
 	"github.com/ticketing-go/ticketing/bench/frames"
 )
 
-var (
-	released = flag.String("released", "", "directory with the programs of a release")
-	current  = flag.String("current", "", "directory with the programs of this tree")
-)
-
 const (
 	timeout   = 2 * time.Minute
 	longLease = 250 // seconds
@@ -32,7 +26,7 @@ func TestStandaloneTokensKeepGrowing(t *testing.T) {
 	t.Parallel()
 	f := startReleased(t, 1)
 	last := acquire(t, connect(t, f), "seat", 1)
-	for _, programs := range []string{*current, *released, *current} {
+	for _, programs := range turns(t) {
 		f.Kill()
 		start(t, f, programs)
 		token := acquire(t, connect(t, f), "seat", 1)
@@ -66,7 +60,7 @@ func TestClusterKeepsHoldersFromSnapshotAndLog(t *testing.T) {
 	}
 }
 
-// The release's file is old enough for this version to begin another. Each version reads both.
+// The release's file is old enough for this version to begin another. The latest release reads both too.
 func TestAuditLogContinues(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -87,8 +81,10 @@ func TestAuditLogContinues(t *testing.T) {
 	cycle("new-seat")
 
 	want := map[string]int{"new-seat": 2}
-	if strings.Contains(run(t, *released, "ticketingd", "--help"), "audit") { // the first release has no audit log
+	if isAtLeast(t, "1.0.0") { // the first release has no audit log
 		want["old-seat"] = 2
+	}
+	if isLatest(t) {
 		read := run(t, *released, "ticketing", "audit", dir)
 		if !strings.Contains(read, " in 2 files") || strings.Count(read, "new-seat") != 2 {
 			t.Errorf("the release reads:\n%s", read)

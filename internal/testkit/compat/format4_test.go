@@ -12,8 +12,9 @@ import (
 	"github.com/ticketing-go/ticketing/bench/fleet"
 )
 
-// Both releases open the same directories alternately, and each adds what only format 4 can store.
+// The release and this tree each add what only format 4 can store. A release that has messages also begins format 5 in its log.
 func TestFormat4SurvivesUpgradeAndRollback(t *testing.T) {
+	needsAtLeast(t, "1.2.0")
 	t.Parallel()
 	for name, o := range map[string]fleet.Options{
 		"cluster":     {Nodes: 3, HTTP: true, Env: []string{adminToken}},
@@ -26,7 +27,10 @@ func TestFormat4SurvivesUpgradeAndRollback(t *testing.T) {
 			storeFormat4(t, f, doors[0])
 			awaitSnapshots(t, f)
 			storeFormat4(t, f, doors[1])
-			for i, programs := range []string{*current, *released, *current} {
+			if isAtLeast(t, "1.3.0") {
+				control(t, f, http.MethodPatch, doors[1], `{"message": "Standing is sold out"}`)
+			}
+			for i, programs := range turns(t) {
 				want := describeSale(t, f, doors)
 				f.Kill()
 				start(t, f, programs)
@@ -73,7 +77,7 @@ func describeSale(t *testing.T, f *fleet.Fleet, doors []string) (text string) {
 	t.Helper()
 	for _, door := range doors {
 		s := control(t, f, http.MethodGet, door, "")
-		text += fmt.Sprintf("%s: held %d, waiting %d, away %d, %+v\n", door, s.Held, s.Waiting, s.Away, s.Funnel)
+		text += fmt.Sprintf("%s: held %d, waiting %d, away %d, message %q, %+v\n", door, s.Held, s.Waiting, s.Away, s.Message, s.Funnel)
 		for _, id := range []string{"absent", "inside", "ordinary", "promoted", "cart"} {
 			r := inspect(t, f, door+":"+id)
 			ahead, _ := json.Marshal(r.Ahead) // a number or null

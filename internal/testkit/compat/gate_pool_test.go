@@ -33,6 +33,7 @@ func startGatesOfBothReleases(t *testing.T, f *fleet.Fleet) (rooms []string) {
 
 // Each buyer's requests alternate between a released gate and a new one, in a room that does not have the default name.
 func TestGatesOfBothReleasesShareARoom(t *testing.T) {
+	needsLatest(t)
 	t.Parallel()
 	f := startFleet(t, fleet.Options{Nodes: 1, HTTP: true, Env: []string{adminToken, "PERSIST=all"}})
 	control(t, f, http.MethodPatch, "gig", `{"capacity": 1}`)

@@ -20,6 +20,7 @@ type mixedSale struct {
 }
 
 func startMixedSale(t *testing.T) *mixedSale {
+	needsLatest(t)
 	t.Parallel()
 	f := startFleet(t, fleet.Options{Nodes: 1, HTTP: true, Env: []string{adminToken, "PERSIST=all"}})
 	f.Kill()
@@ -136,8 +137,7 @@ func TestGatesOfBothReleasesMeetTwoForgottenTabs(t *testing.T) {
 	}
 	s.expectWaiting(1)
 
-	// A gate before 1.13 does not look for the place under the old ID, and makes another. The browser
-	// keeps only one of the cookies, and either must lead to the same place at both gates.
+	// The browser keeps only one of the cookies, and either must lead to the same place at both gates.
 	s.poll(bob, s.current)
 	s.poll(&bobsTab, s.released)
 	for _, kept := range []*gatetest.Browser{bob, &bobsTab} {

@@ -35,6 +35,7 @@ func awaitPlace(t *testing.T, b *gatetest.Browser, state string) (place gatetest
 
 // Up to 1.3.0, the gate and its server read these names differently, and so used two directories.
 func TestGateFindsASplitDataDir(t *testing.T) {
+	needsAtLeast(t, "1.2.0")
 	shop := httptest.NewServer(gatetest.NewShop())
 	defer shop.Close()
 	for _, name := range []string{"~/gate", "sale #2"} {
@@ -45,7 +46,7 @@ func TestGateFindsASplitDataDir(t *testing.T) {
 		b := &gatetest.Browser{T: t, URL: room}
 		await(t, "a place", func() bool { return b.Visit("/").Place().State != "outage" })
 		id := awaitPlace(t, b, "waiting").ID
-		for _, programs := range []string{*current, *released, *current} {
+		for _, programs := range turns(t) {
 			must(t, gate.Stop())
 			gate, b.URL = startGate(t, programs, flags...)
 			if place := awaitPlace(t, b, "waiting"); place.ID != id || place.Ended != "" {
@@ -56,8 +57,9 @@ func TestGateFindsASplitDataDir(t *testing.T) {
 	}
 }
 
-// Both releases open the same directory alternately. Under each, one buyer joins, and one who joined under the other is admitted.
+// In each turn on the same directory, one buyer joins, and one who joined in the turn before is admitted.
 func TestGateKeepsItsQueueAndCookies(t *testing.T) {
+	needsAtLeast(t, "1.2.0")
 	t.Parallel()
 	shop := httptest.NewServer(gatetest.NewShop())
 	defer shop.Close()
@@ -74,7 +76,7 @@ func TestGateKeepsItsQueueAndCookies(t *testing.T) {
 	join("admitted")
 	join("waiting")
 
-	for _, programs := range []string{*current, *released, *current} {
+	for _, programs := range turns(t) {
 		must(t, gate.Stop())
 		gate, room = startGate(t, programs, flags...)
 		for _, b := range buyers {

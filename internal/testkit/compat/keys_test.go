@@ -21,6 +21,7 @@ const stadium = 80_000
 // Keys that were locked under a raised MAX_KEYS outlive it: in the snapshot and the backup of members with the default limit, of the
 // release and of this tree, and under their leaders.
 func TestBackupsAndLeadersKeepKeysAboveTheirLimit(t *testing.T) {
+	needsLatest(t)
 	t.Parallel()
 	f := startFleet(t, fleet.Options{Nodes: 3})
 	f.Kill()

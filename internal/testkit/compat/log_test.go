@@ -9,6 +9,7 @@ import (
 
 // This tree writes zeros ahead of its log, which a release must take for the log's end, and must overwrite.
 func TestReleasesAlternateOnOneLog(t *testing.T) {
+	needsLatest(t)
 	t.Parallel()
 	f := startReleased(t, 3)
 	held := map[string]uint64{}

@@ -13,6 +13,7 @@ import (
 
 // This tree's command line changes the members under the release's leader, and the release's under this tree's.
 func TestMembersChangeInAMixedCluster(t *testing.T) {
+	needsLatest(t)
 	t.Parallel()
 	f := startFleet(t, fleet.Options{Nodes: 3})
 	oldLeader := awaitLeader(t, f)

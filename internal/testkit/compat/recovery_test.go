@@ -6,7 +6,6 @@ import (
 	"context"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -52,26 +51,10 @@ func expectRecoveredSale(t *testing.T, f *fleet.Fleet) {
 	}
 }
 
-// expectRejection starts the release in the directory of n: as a member with FORM=auto, and as both kinds of standalone node.
-func expectRejection(t *testing.T, n *fleet.Node) {
-	t.Helper()
-	if exec.CommandContext(t.Context(), filepath.Join(*released, "ticketingd"), "recover", "--help").Run() == nil {
-		return // a release that can recover accepts the directory
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), timeout)
-	defer cancel()
-	member := []string{"BIND=" + n.Addr, "CLUSTER=" + n.Addr + "," + n.Admin + "," + n.HTTP, "PEER_BIND=" + n.Peer, "FORM=auto"}
-	for _, env := range [][]string{member, {"BIND=" + n.Addr}, {"BIND=" + n.Addr, "PERSIST=all"}} {
-		old := exec.CommandContext(ctx, filepath.Join(*released, "ticketingd"))
-		old.Env = append(env, "DATA_DIR="+n.DataDir(), "ADMIN_BIND=")
-		if out, err := old.CombinedOutput(); err == nil || !strings.Contains(string(out), "ticketingd: DATA_DIR") {
-			t.Fatalf("with %q, the released daemon did not reject the directory: %v\n%s", env, err, out)
-		}
-	}
-}
-
-// The members that start empty run the release, and so does the command line. In the end all members are rolled back.
-func TestRecoveryWithMembersOfTheRelease(t *testing.T) {
+// The members that start empty run the latest release, and so does the command line. In the end all members are rolled back.
+// After an earlier release, the members run this tree.
+func TestRecoveryOfAClusterOfTheRelease(t *testing.T) {
+	needsAtLeast(t, "1.3.0")
 	t.Parallel()
 	f, survivor := loseReleasedSale(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
@@ -79,9 +62,13 @@ func TestRecoveryWithMembersOfTheRelease(t *testing.T) {
 	holder := f.Members[1]
 	_, err := f.RecoverInto(ctx, survivor, holder)
 	must(t, err)
-	expectRejection(t, holder)
 
-	f.Members[0].Bin = filepath.Join(*released, "ticketingd")
+	programs := *current
+	if isLatest(t) {
+		programs = *released
+	}
+	f.CLI = filepath.Join(programs, "ticketing")
+	f.Members[0].Bin = filepath.Join(programs, "ticketingd")
 	f.Members[2].Bin = f.Members[0].Bin
 	for _, n := range f.Members {
 		must(t, n.Start())
@@ -90,24 +77,25 @@ func TestRecoveryWithMembersOfTheRelease(t *testing.T) {
 		return strings.Contains(f.At(f.Members[0], timeout, "init").Run().Errors, "recovered state")
 	})
 	must(t, holder.Stop())
-	expectRejection(t, holder)
 
 	must(t, f.StartRecovered(ctx, holder, firstRecoveredToken))
 	must(t, holder.Stop())
-	restart(t, f, holder, *released)
+	restart(t, f, holder, programs)
 	expectRecoveredSale(t, f)
 }
 
 func TestRecoveryOfAStandaloneNodeOfTheRelease(t *testing.T) {
+	needsAtLeast(t, "1.3.0")
 	t.Parallel()
 	f, survivor := loseReleasedSale(t, 1, "PERSIST=all")
 	backup := survivor + ".backup"
 	run(t, *current, "ticketingd", "backup", survivor, backup)
 	_, err := f.RecoverInto(t.Context(), backup, f.Members[0], "--first-token", strconv.Itoa(firstRecoveredToken), "--grace", "0")
 	must(t, err)
-	expectRejection(t, f.Members[0])
 	start(t, f, *current)
-	must(t, f.Stop())
-	start(t, f, *released)
+	if isLatest(t) {
+		must(t, f.Stop())
+		start(t, f, *released)
+	}
 	expectRecoveredSale(t, f)
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/ticketing-go/ticketing/bench/fleet"
 )
 
-// additions are requests that need format 4, in an order in which each succeeds once it has begun.
-var additions = []struct {
+// interventions are requests that a mixed cluster must serve, in an order in which each succeeds.
+var interventions = []struct {
 	admin              bool
 	method, path, body string
 }{
@@ -69,7 +69,7 @@ func (s *rollingSale) replace(t *testing.T, n *fleet.Node, programs string) {
 	awaitPurchases(t, s.buyers)
 }
 
-// finish checks the order of the waiters after useAdditions, and the audit log.
+// finish checks the order of the waiters after intervene, and the audit log.
 func (s *rollingSale) finish(t *testing.T) {
 	expectAdmissions(t, s.Fleet, "third", "first", "second")
 	var tokens, dirs []string
@@ -83,33 +83,14 @@ func (s *rollingSale) finish(t *testing.T) {
 	expectAudited(t, tokens, dirs...)
 }
 
-func TestSaleContinuesThroughRollingUpgrade(t *testing.T) {
-	t.Parallel()
-	s := startRollingSale(t)
-	order := s.order(t)
-	for i, n := range order {
-		for _, upgraded := range order[:i] {
-			expectUpgrading(t, s.Fleet, upgraded)
-		}
-		s.replace(t, n, *current)
-	}
-	useAdditions(t, s.Fleet)
-	awaitPurchases(t, s.buyers)
-
-	must(t, order[0].Stop())
-	expectRefusal(t, order[0])
-	restart(t, s.Fleet, order[0], *current)
-	awaitPurchases(t, s.buyers)
-	s.finish(t)
-}
-
-func TestFormat4SaleContinuesThroughUpgradeAndRollback(t *testing.T) {
+func TestSaleContinuesThroughUpgradeAndRollback(t *testing.T) {
+	needsLatest(t)
 	t.Parallel()
 	s := startRollingSale(t)
 	for i, n := range s.order(t) {
 		s.replace(t, n, *current)
 		if i == 0 {
-			useAdditions(t, s.Fleet)
+			intervene(t, s.Fleet)
 		}
 	}
 	for _, n := range s.order(t) {
@@ -134,47 +115,17 @@ func restart(t *testing.T, f *fleet.Fleet, n *fleet.Node, programs string) {
 	must(t, f.Ready(timeout))
 }
 
-// expectUpgrading checks that an upgraded member rejects each addition while another runs the release.
-func expectUpgrading(t *testing.T, f *fleet.Fleet, n *fleet.Node) {
+func intervene(t *testing.T, f *fleet.Fleet) {
 	t.Helper()
-	for _, a := range additions {
-		await(t, "503 upgrading for "+a.path, func() bool {
-			status, text := send(t, f, n, a.admin, a.method, a.path, a.body)
-			if status != http.StatusServiceUnavailable && status != http.StatusBadGateway {
-				t.Fatalf("%s %s in a mixed cluster: %d %s", a.method, a.path, status, text)
-			}
-			if a.admin {
-				return strings.Contains(text, "upgrade")
-			}
-			return strings.Contains(text, `"code":"upgrading"`)
-		})
-	}
-}
-
-func useAdditions(t *testing.T, f *fleet.Fleet) {
-	t.Helper()
-	for _, a := range additions {
+	for _, a := range interventions {
 		await(t, "200 for "+a.path, func() bool {
 			status, text := send(t, f, f.Members[0], a.admin, a.method, a.path, a.body)
 			if !slices.Contains([]int{http.StatusOK, http.StatusServiceUnavailable, http.StatusBadGateway}, status) {
-				t.Fatalf("%s %s after the upgrade: %d %s", a.method, a.path, status, text)
+				t.Fatalf("%s %s in a mixed cluster: %d %s", a.method, a.path, status, text)
 			}
 			return status == http.StatusOK
 		})
 	}
-}
-
-// expectRefusal starts a stopped node with the release, which must say that it cannot read the format, and stops it again.
-func expectRefusal(t *testing.T, n *fleet.Node) {
-	t.Helper()
-	const wholeLog = 1 << 30 // bytes
-	logged := len(n.Log(wholeLog))
-	n.Bin = filepath.Join(*released, "ticketingd")
-	must(t, n.Start())
-	await(t, "the release to name the format", func() bool { return strings.Contains(n.Log(wholeLog)[logged:], "reads up to 3") })
-	await(t, "the release to be out of service", func() bool { return n.Ready() != nil })
-	n.Kill()
-	n.Bin = ""
 }
 
 // expectAdmissions admits the waiters of the semaphore queue one at a time.

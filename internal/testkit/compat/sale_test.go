@@ -29,8 +29,9 @@ func (r reservation) String() string {
 	return fmt.Sprintf("%s, serial %s, token %s", r.State, r.Serial, r.Token)
 }
 
-// Both releases open the same directories in turn. Rollback works until this one changes a reservation, which starts format 4.
-func TestSaleSurvivesUpgradeAndRollback(t *testing.T) {
+// This tree continues a sale in format 3, and adds a later format to its log.
+func TestFormat3SurvivesUpgrade(t *testing.T) {
+	needsExactly(t, "1.1.0")
 	t.Parallel()
 	for name, o := range map[string]fleet.Options{
 		"cluster":     {Nodes: 3, HTTP: true, Env: []string{adminToken}},
@@ -49,32 +50,22 @@ func TestSaleSurvivesUpgradeAndRollback(t *testing.T) {
 			awaitSnapshots(t, f)
 			create("second", buyer)
 
-			switchTo := func(programs string) {
+			restartUpgraded := func() {
 				f.Kill()
-				start(t, f, programs)
+				start(t, f, *current)
 				for id, state := range want {
 					if got := reserve(t, f, http.MethodGet, id, "").String(); got != state {
-						t.Errorf("with the daemon in %s, %s is %s; it was %s", programs, id, got, state)
+						t.Errorf("%s is %s; it was %s", id, got, state)
 					}
 				}
 				door := control(t, f, http.MethodGet, "door", "")
 				if door.Capacity != 1 || door.Rate != "50/s" || door.Held != 1 || door.Waiting != 2 {
-					t.Fatalf("with the daemon in %s, the semaphore is %+v", programs, door)
+					t.Fatalf("the semaphore is %+v", door)
 				}
 			}
-			switchTo(*current)
-			control(t, f, http.MethodPatch, "another-door", `{"capacity": 1}`)
-			switchTo(*released)
-			create("cart-after-rollback", `{"keys": ["c"], "lease_seconds": 600}`)
-			switchTo(*current)
-			create("cart", `{"keys": ["d"], "lease_seconds": 600}`)
-			await(t, "format 4", func() bool {
-				status, _ := send(t, f, f.Members[0], false, http.MethodPut, "/v1/reservations/user:42", `{"keys": ["e"]}`)
-				return status == http.StatusOK
-			})
-			f.Members[0].Kill()
-			expectRefusal(t, f.Members[0])
-			switchTo(*current)
+			restartUpgraded()
+			create("user:42", `{"keys": ["c"], "lease_seconds": 600}`)
+			restartUpgraded()
 
 			reserve(t, f, http.MethodDelete, "inside", "")
 			if first := reserve(t, f, http.MethodPost, "first/wait?wait=20", ""); first.State != "held" {
@@ -88,6 +79,7 @@ func TestSaleSurvivesUpgradeAndRollback(t *testing.T) {
 }
 
 func TestSaleAuditLogContinues(t *testing.T) {
+	needsAtLeast(t, "1.1.0")
 	t.Parallel()
 	dir := t.TempDir()
 	f := startFleet(t, fleet.Options{Nodes: 1, HTTP: true, Env: []string{adminToken, "PERSIST=all", "AUDIT_DIR=" + dir}})

@@ -9,13 +9,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/fleet"
 )
 
 // modes returns the settings for each kind of data directory.
@@ -56,57 +54,55 @@ func startsOn(t *testing.T, dir string, env []string, command ...string) (starte
 	return started, log
 }
 
-// TestTracesOfAKilledFirstStart kills the first start of each version at each of its syncs, and starts the other one.
+// lastWithEmptyLock is the last release whose lock file says nothing about its directory.
+const lastWithEmptyLock = "1.18.0"
+
+// TestTracesOfAKilledFirstStart kills the first start of the release at each of its syncs, and starts this tree.
 func TestTracesOfAKilledFirstStart(t *testing.T) {
+	needsExactly(t, lastWithEmptyLock)
 	t.Parallel()
+	first, second := filepath.Join(*released, "ticketingd"), filepath.Join(*current, "ticketingd")
 	for mode, env := range modes(t) {
-		for _, programs := range [][2]string{{*released, *current}, {*current, *released}} {
-			first, second := filepath.Join(programs[0], "ticketingd"), filepath.Join(programs[1], "ticketingd")
-			syncs := 0
-			for survived := false; !survived; {
-				syncs++
-				dir := filepath.Join(t.TempDir(), "data")
-				inject := fmt.Sprint("--inject=fsync,fdatasync:signal=KILL:when=", syncs)
-				survived, _ = startsOn(t, dir, env, "strace", "--follow-forks", "--output=/dev/null", "--trace=fsync,fdatasync", inject, first)
-				if started, log := startsOn(t, dir, env, second); !started || syncs > 100 {
-					t.Fatalf("%s: after %s was killed at sync %d:\n%s", mode, first, syncs, log)
-				}
-				must(t, os.RemoveAll(dir))
+		syncs := 0
+		for survived := false; !survived; {
+			syncs++
+			dir := filepath.Join(t.TempDir(), "data")
+			inject := fmt.Sprint("--inject=fsync,fdatasync:signal=KILL:when=", syncs)
+			survived, _ = startsOn(t, dir, env, "strace", "--follow-forks", "--output=/dev/null", "--trace=fsync,fdatasync", inject, first)
+			if started, log := startsOn(t, dir, env, second); !started || syncs > 100 {
+				t.Fatalf("%s: after %s was killed at sync %d:\n%s", mode, first, syncs, log)
 			}
-			if syncs == 1 {
-				t.Errorf("%s: %s was never killed", mode, first)
-			}
+			must(t, os.RemoveAll(dir))
+		}
+		if syncs == 1 {
+			t.Errorf("%s: %s was never killed", mode, first)
 		}
 	}
 }
 
-// TestTracesSurviveRollbacks starts both versions in turn, beginning with either. Then only the lock file is left.
-func TestTracesSurviveRollbacks(t *testing.T) {
+// TestTracesSurviveUpgrades opens the release's directory in turns. Then only the lock file is left.
+func TestTracesSurviveUpgrades(t *testing.T) {
+	needsAtLeast(t, lastWithEmptyLock)
 	t.Parallel()
-	for mode, env := range modes(t) {
-		if mode == "member" {
-			continue
+	for _, env := range [][]string{nil, {"PERSIST=all"}} {
+		f := startReleased(t, 1, append(env, "GRACE=0")...)
+		last := acquire(t, connect(t, f), "seat", 1)
+		for i, programs := range turns(t) {
+			f.Kill()
+			start(t, f, programs)
+			token := acquire(t, connect(t, f), fmt.Sprint("seat-", i), 1)
+			if token <= last {
+				t.Fatalf("%q: token %d after %d, with the daemon in %s", env, token, last, programs)
+			}
+			last = token
 		}
-		for _, order := range [][2]string{{*released, *current}, {*current, *released}} {
-			f, err := fleet.New(fleet.Options{Nodes: 1, Dir: t.TempDir(), Durable: true, Env: append([]string{"GRACE=0"}, env[1:]...)})
-			must(t, err)
-			t.Cleanup(f.Kill)
-			var last uint64
-			for i, programs := range slices.Repeat(order[:], 2) {
-				start(t, f, programs)
-				token := acquire(t, connect(t, f), fmt.Sprint("seat-", i), 1)
-				if token <= last {
-					t.Fatalf("%s: token %d after %d, with the daemon in %s", mode, token, last, programs)
-				}
-				last = token
-				f.Kill()
-			}
-			dir := f.Members[0].DataDir()
-			must(t, os.Remove(filepath.Join(dir, "single.json")))
-			must(t, os.RemoveAll(filepath.Join(dir, "raft")))
-			if _, log := startsOn(t, dir, env, filepath.Join(*current, "ticketingd")); !strings.Contains(log, "FIRST_TOKEN=auto") {
-				t.Errorf("%s: a start with only the lock file logs:\n%s", mode, log)
-			}
+		f.Kill()
+		dir := f.Members[0].DataDir()
+		must(t, os.Remove(filepath.Join(dir, "single.json")))
+		must(t, os.RemoveAll(filepath.Join(dir, "raft")))
+		_, log := startsOn(t, dir, append(env, "BIND=127.0.0.1:0"), filepath.Join(*current, "ticketingd"))
+		if !strings.Contains(log, "FIRST_TOKEN=auto") {
+			t.Errorf("%q: a start with only the lock file logs:\n%s", env, log)
 		}
 	}
 }
