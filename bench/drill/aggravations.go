@@ -68,11 +68,7 @@ func (d *drill) whileFrozen(usual time.Duration) error {
 		err = errors.Join(err, d.killFrozen(leader))
 	}
 	time.Sleep(length - untilKill)
-	if leader.Bin == "" {
-		d.rec.Outage(from, d.rec.Now())
-	} else {
-		d.excused = true
-	}
+	d.rec.Outage(from, d.rec.Now())
 	return err
 }
 

@@ -81,7 +81,7 @@ func (b *buyer) purchase(ctx context.Context) uint64 {
 	if b.previous != 0 { // a delayed request of the last purchase
 		b.ask(ctx, b.oneOf(history.Delete, history.Poll, history.Renew), b.previous)
 	}
-	if b.cart.Semaphore == "" && b.upgraded.Load() {
+	if b.cart.Semaphore == "" {
 		b.changeCart(ctx, last)
 	}
 	time.Sleep(upTo(b.rnd, longestStay))
@@ -122,7 +122,7 @@ func (b *buyer) oversleep(serial uint64) {
 }
 
 // sleeps reports whether the buyer is absent for a while in each purchase.
-func (b *buyer) sleeps() bool { return b.number <= sleepers && b.upgraded.Load() }
+func (b *buyer) sleeps() bool { return b.number <= sleepers }
 
 func (b *buyer) oneOf(verbs ...history.Verb) history.Verb { return verbs[b.rnd.IntN(len(verbs))] }
 
@@ -168,7 +168,7 @@ func (b *buyer) ask(ctx context.Context, verb history.Verb, serial uint64) histo
 	}
 	r, err := b.send(ctx, method, node.HTTP+"/v1/reservations/"+b.cart.ID+suffix, b.token, body)
 	q.Return = b.rec.Now()
-	if unsent(err) || b.unsupported(r) {
+	if unsent(err) {
 		return q
 	}
 	if err == nil {

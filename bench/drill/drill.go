@@ -109,9 +109,8 @@ type drill struct {
 	faults  int
 	victims int // of amnesia, over all chapters
 	kills   []kill
-	tenure  history.Window   // in which a leader of this release kept its term under a slow fault; else empty
+	tenure  history.Window   // in which a leader kept its term under a slow fault; else empty
 	spans   []history.Window // each round of a drill with places, from before its fault until all was well again
-	excused bool             // an earlier release has led through a stall
 	steady  bool             // the leader stays all through the chapter: its clients must see no error
 	forgets bool             // a process that is started again has forgotten who holds what, and grants nothing until that is over
 	above   uint64
@@ -249,7 +248,6 @@ func (d *drill) begin() {
 	load := d.load()
 	d.chapter++
 	d.faults, d.kills, d.spans, d.tenure = 0, nil, nil, history.Window{}
-	d.excused = false
 	d.rec = history.NewRecorder(d.above)
 	load.Prefix = fmt.Sprintf("c%d", d.chapter)
 	load.Seed = d.seed + uint64(d.chapter)
@@ -306,9 +304,7 @@ func (d *drill) end() {
 	h.Unstable = append(slices.Clip(h.Unstable), changes...)
 	r := history.Check(h, d.limits())
 	r.CheckTenure(h, d.tenure)
-	if !d.excused {
-		d.result.fromReply += r.CheckFromReply(h, d.limits(), session.Keeps)
-	}
+	d.result.fromReply += r.CheckFromReply(h, d.limits(), session.Keeps)
 	d.above = r.LastToken
 	if !r.OK() {
 		d.result.failures = append(d.result.failures, d.keepHistory(h)...)

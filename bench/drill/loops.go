@@ -19,9 +19,6 @@ func (s *settings) eventLoops() string {
 		}
 	}
 	choices := []string{"1", "2", "8"}
-	if s.before != "" {
-		choices = choices[:2] // up to 1.7.0, more loops refuse acquires under load
-	}
 	kind := fmt.Sprint(s.name, s.shape, s.nodes, s.durable, s.places, s.reservations, s.expected)
 	rnd := rand.New(rand.NewPCG(s.seed, uint64(crc32.ChecksumIEEE([]byte(kind)))))
 	return choices[rnd.IntN(len(choices))]

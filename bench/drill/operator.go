@@ -81,7 +81,7 @@ func (s *sale) intervene(ctx context.Context, rnd *rand.Rand) {
 		node := s.nodes[rnd.IntN(len(s.nodes))]
 		seen := s.lastSeen.Load()
 		switch {
-		case seen == nil || !s.upgraded.Load():
+		case seen == nil:
 		case rnd.IntN(purgeOneIn) == 0:
 			s.purge(ctx, node, rnd.IntN(2) == 0)
 		case rnd.IntN(2) == 0:
@@ -103,7 +103,7 @@ func (s *sale) actOn(ctx context.Context, n *fleet.Node, verb history.Verb, seen
 		Ended history.Cause
 	}
 	switch {
-	case unsent(err) || s.unsupported(r) || r.status == http.StatusServiceUnavailable:
+	case unsent(err) || r.status == http.StatusServiceUnavailable:
 		return
 	case err != nil || r.status == http.StatusBadGateway:
 	case r.status == http.StatusNotFound || r.status == http.StatusConflict:
@@ -121,7 +121,7 @@ func (s *sale) purge(ctx context.Context, n *fleet.Node, holders bool) {
 	r, err := s.send(ctx, http.MethodPost, n.Admin+"/semaphores/"+s.door+"/purge", s.adminToken, object{"holders": holders})
 	p.Return = s.rec.Now()
 	switch {
-	case unsent(err) || s.unsupported(r) || r.status == http.StatusServiceUnavailable:
+	case unsent(err) || r.status == http.StatusServiceUnavailable:
 		return
 	case err != nil || r.status == http.StatusBadGateway:
 	case r.status == http.StatusOK:

@@ -45,8 +45,6 @@ type sale struct {
 	cancel             context.CancelFunc
 	running            sync.WaitGroup
 	closing            atomic.Bool                     // no new purchase starts
-	mixed              bool                            // a node may run an earlier release
-	upgraded           atomic.Bool                     // the cluster serves format 4
 	lastSeen           atomic.Pointer[history.Request] // a recent response to a buyer at the semaphore
 	lastAdmitted       atomic.Uint64                   // a serial
 	admitted, unserved atomic.Int64                    // purchases that got a permit; that the drain cut short
@@ -58,13 +56,12 @@ func (d *drill) startSale(prefix string, seed uint64) *sale {
 	transport := &http.Transport{MaxIdleConnsPerHost: doorBuyers + seatBuyers}
 	s := &sale{
 		door: prefix + "-door", nodes: d.fleet.Nodes, token: d.fleet.Token, adminToken: d.adminToken, rec: d.rec, cancel: cancel,
-		mixed: d.before != "", http: &http.Client{Transport: transport}, tap: &tap{next: transport, rec: d.rec, purchases: map[string]*purchase{}},
+		http: &http.Client{Transport: transport}, tap: &tap{next: transport, rec: d.rec, purchases: map[string]*purchase{}},
 	}
 	if d.crowd > 0 {
 		d.startCrowd(ctx, s, seed)
 		return s
 	}
-	s.upgraded.Store(!s.mixed)
 	s.running.Go(func() { s.operate(ctx, rand.New(rand.NewPCG(seed, 0))) })    // stop ends it
 	s.running.Go(func() { s.intervene(ctx, rand.New(rand.NewPCG(^seed, 0))) }) // stop ends it
 	var balanced *balancer
@@ -111,7 +108,7 @@ func (d *drill) checkServedDirectly() {
 	d.result.notes = append(d.result.notes, fmt.Sprintf("sale: the running nodes served %d of %d requests directly", direct, all))
 	// These sales are cut short, perhaps right after a restart has reset the nodes' counters.
 	cutShort := d.injected() || d.crowd > 0
-	mustCount := !cutShort && slices.ContainsFunc(d.fleet.Nodes, runsThisRelease)
+	mustCount := !cutShort && slices.ContainsFunc(d.fleet.Nodes, (*fleet.Node).Running)
 	switch {
 	case all == 0 && mustCount:
 		d.result.failures = append(d.result.failures, "no node has counted a request of the sale")
@@ -119,8 +116,6 @@ func (d *drill) checkServedDirectly() {
 		d.result.failures = append(d.result.failures, "some requests were not served directly")
 	}
 }
-
-func runsThisRelease(n *fleet.Node) bool { return n.Bin == "" && n.Running() }
 
 // stop lets the buyers finish their purchases, and fails if one is never served.
 func (s *sale) stop() error {
@@ -180,11 +175,6 @@ func (s *sale) send(ctx context.Context, method, target, token string, body obje
 		return r, err
 	}
 	return readResponse(resp)
-}
-
-// unsupported reports whether r can be an earlier release's rejection of a route that it lacks.
-func (s *sale) unsupported(r response) bool {
-	return s.mixed && (r.status == http.StatusMethodNotAllowed || bytes.Contains(r.body, []byte("page not found")))
 }
 
 // unsent reports whether a request failed before it reached a server.

@@ -53,9 +53,6 @@ func (d *drill) moveToSite() error {
 }
 
 // slowDown injects a slow fault. No node may exit, grants must resume while the fault lasts, and waiters must keep their order.
-//
-// An earlier release may not bear the fault. In a mixed cluster its members may therefore exit, or disconnect waiters as the leader, and
-// grants need only resume after the fault.
 func slowDown(d *drill) error {
 	d.settle = -1 // joins are sent again at once
 	// A client that gave up on a slow leader would lose its place by itself.
@@ -96,7 +93,7 @@ func (d *drill) slowChapter() error {
 	err = errors.Join(err, d.revive())
 	d.spans = append(d.spans, history.Window{From: from, To: d.rec.Now()})
 	d.rec.Unstable(from, d.rec.Now()+calmAfter)
-	if before.leader != nil && before.leader.Bin == "" && d.reign() == before {
+	if before.leader != nil && d.reign() == before {
 		d.tenure = history.Window{To: healed}
 	}
 	if d.failover != "" {
@@ -129,7 +126,7 @@ func (d *drill) endure() error {
 	from, won := d.rec.Now(), d.electionsWon()
 	err := d.fault.Inject(d.site, cluster)
 	d.reap()
-	if strings.HasPrefix(d.name, "slow-loss") && d.before == "" {
+	if strings.HasPrefix(d.name, "slow-loss") {
 		d.judgeElections(from, won)
 	}
 	if err == nil && d.failover == failoverDuring && len(d.stopped()) == 0 {
@@ -139,7 +136,7 @@ func (d *drill) endure() error {
 		return err
 	}
 	hasQuorum := len(d.stopped()) <= d.nodes/2
-	if d.before != "" || !hasQuorum {
+	if !hasQuorum {
 		return nil
 	}
 	return d.awaitHandoffs("under the fault")
@@ -180,7 +177,9 @@ func (d *drill) revive() error {
 	// A node that gave up on a frozen disk ends only after the thaw, so each may still spoil one attempt.
 	for range len(d.fleet.Nodes) + 1 {
 		stopped := d.stopped()
-		exits = errors.Join(exits, d.exitsOf(stopped))
+		for _, n := range stopped {
+			exits = errors.Join(exits, n.Ended())
+		}
 		err = d.restart(stopped...)
 		if !errors.Is(err, daemon.ErrExited) {
 			break
@@ -190,20 +189,6 @@ func (d *drill) revive() error {
 		err = d.awaitHandoffs("after the fault")
 	}
 	return errors.Join(exits, err)
-}
-
-// exitsOf returns how the nodes of this release have ended by themselves, and notes that of the others.
-func (d *drill) exitsOf(stopped []*fleet.Node) (exits error) {
-	for _, n := range stopped {
-		switch ended := n.Ended(); {
-		case ended == nil:
-		case n.Bin == "":
-			exits = errors.Join(exits, ended)
-		default:
-			d.result.notes = append(d.result.notes, fmt.Sprintf("a member of the earlier release has exited: %v", ended))
-		}
-	}
-	return exits
 }
 
 // awaitHandoffs waits until the hot key has been granted resumedAfter more times.
@@ -226,7 +211,7 @@ func (d *drill) awaitHandoffs(when string) error {
 }
 
 // judgeSlow adds a chapter's gaps in grants, and the waiters that were overtaken. The checker has reported those that must not be; the
-// others were disconnected by an election or by an earlier release.
+// others were disconnected by an election.
 func (r *result) judgeSlow(d *drill, h *history.History) {
 	var all, hot []time.Duration
 	for _, op := range grantsOf(h) {
@@ -247,7 +232,7 @@ func (r *result) judgeSlow(d *drill, h *history.History) {
 
 // order reports what a drill with a slow fault has seen of the order of waiters.
 func (r *result) order(strict bool) {
-	summary := fmt.Sprintf("order: %d waiters were overtaken; in %d rounds a leader of this release kept its term", r.overtaken, r.tenures)
+	summary := fmt.Sprintf("order: %d waiters were overtaken; in %d rounds a leader kept its term", r.overtaken, r.tenures)
 	if r.overtaken > 0 && strict {
 		r.failures = append(r.failures, summary)
 	} else {

@@ -53,10 +53,8 @@ const (
 
 const batchPath = "/v1/batch"
 
-// batchRejections are the statuses that a correct batch can get as a whole. A release without batches answers 404 or 422.
-var batchRejections = []int{
-	http.StatusNotFound, http.StatusUnprocessableEntity, http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusServiceUnavailable,
-}
+// batchRejections are the statuses that a correct batch can get as a whole.
+var batchRejections = []int{http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusServiceUnavailable}
 
 // verbs names an operation of a batch, or a method and what follows the ID in the path.
 var verbs = map[string]history.Verb{

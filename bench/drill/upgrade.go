@@ -2,34 +2,16 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/fleet"
 )
 
-// turnedAwayWithin is how long a node of the version before may take to say why it is not taken in.
-const turnedAwayWithin = 15 * time.Second
-
-// readsUpTo is what a node says that cannot read what the others write.
-const readsUpTo = "reads up to"
-
-// The newest log formats that a cluster writes under the drill's loads.
-const (
-	formatWithoutReservations = 2
-	formatWithReservations    = 4
-)
-
-// errUpgrade says that a cluster of two versions is not what OPERATIONS.md promises.
-var errUpgrade = errors.New("upgrade")
-
 // upgrade forms a cluster of the version before and replaces one node after the other by this version under load, followers
-// first and the leader last, again and again. In every other round the leader dies before it is upgraded, and another member goes back, which is promised
-// until the last one was upgraded. After that a node of the version before must stay outside and say why, if this version writes
-// what it cannot read. If not, a sale must also survive the rollback of every member.
+// first and the leader last, again and again. In every other round the leader dies before it is upgraded, and another member goes back.
+// At the end of a round, one member goes back to the version before, and under a sale every member does.
 func upgrade(d *drill) error {
 	for i := range d.count {
 		if i > 0 {
@@ -63,13 +45,6 @@ func upgrade(d *drill) error {
 // upgradeAll upgrades the members one by one, and then has one go back to the version before. With behind, the first needs
 // a snapshot; with amid, accidents happen before the last.
 func (d *drill) upgradeAll(behind, amid bool) error {
-	was, err := d.format(0)
-	if err != nil {
-		return err
-	}
-	if d.reservations && was >= formatWithReservations {
-		d.sale.upgraded.Store(true)
-	}
 	for i := range d.nodes - 1 {
 		step := d.upgradeNext
 		if behind && i == 0 {
@@ -89,30 +64,14 @@ func (d *drill) upgradeAll(behind, amid bool) error {
 			return err
 		}
 	}
-	is, err := d.format(1)
-	if err != nil {
+	if !d.reservations {
+		return d.goBack()
+	}
+	if err := d.sale.awaitAdmission(); err != nil {
 		return err
 	}
-	if note := fmt.Sprintf("members read records of version %d, and after an upgrade %d", max(was, 1), is); !slices.Contains(d.result.notes, note) {
-		d.result.notes = append(d.result.notes, note)
-	}
-	if d.reservations {
-		if err := d.sale.awaitAdmission(); err != nil {
-			return err
-		}
-		d.sale.upgraded.Store(true)
-		d.pause(3*time.Second, 4*time.Second) // for sleepers to return
-		is = min(is, formatWithReservations)
-	} else {
-		is = min(is, formatWithoutReservations)
-	}
-	switch {
-	case is > was:
-		return d.staysOutside()
-	case d.reservations:
-		return d.rollBack()
-	}
-	return d.goBack()
+	d.pause(3*time.Second, 4*time.Second) // for sleepers to return
+	return d.rollBack()
 }
 
 // rollBack returns every member to the version before, which must admit buyers after each step.
@@ -126,23 +85,6 @@ func (d *drill) rollBack() error {
 		}
 	}
 	return nil
-}
-
-// format is the newest version of a record that the members read, once all are known to read the same, and at least a number;
-// 0: they do not say.
-func (d *drill) format(least uint8) (reads uint8, err error) {
-	for end := time.Now().Add(readyWithin); ; time.Sleep(20 * time.Millisecond) {
-		t, err := d.fleet.Table()
-		if err == nil && len(t.Members) == d.nodes {
-			reads = t.Members[0].Reads
-			if reads >= least && !slices.ContainsFunc(t.Members, func(s fleet.Seat) bool { return s.Reads != reads }) {
-				return reads, nil
-			}
-		}
-		if time.Now().After(end) {
-			return 0, errors.Join(fmt.Errorf("%w: the members do not agree after %v on what they read: %+v", errStall, readyWithin, t), err)
-		}
-	}
 }
 
 // accidents happen before the last member is upgraded: it leads, and is killed. So this version leads when it comes back as it
@@ -206,37 +148,4 @@ func (d *drill) change(n *fleet.Node, bin string) error {
 	}
 	n.Bin = bin
 	return d.renew(n, leader)
-}
-
-// staysOutside has a follower come back with the version before. It cannot read the log any more, so it must not become ready,
-// and the others must go on.
-func (d *drill) staysOutside() error {
-	leader, err := d.leader()
-	if err != nil {
-		return err
-	}
-	n := d.others(leader)[0]
-	if err := n.Stop(); err != nil {
-		return err
-	}
-	n.Bin = d.before
-	if err := n.Start(); err != nil {
-		return err
-	}
-	// With a data directory it is a member until it comes to the first record that it cannot read.
-	for end := time.Now().Add(turnedAwayWithin); ; time.Sleep(20 * time.Millisecond) {
-		why := errors.Join(n.Ended(), n.Ready())
-		exited := n.Ended() != nil && strings.Contains(n.Log(2000), readsUpTo)
-		refused := why != nil && strings.Contains(why.Error(), readsUpTo)
-		if exited || refused {
-			break
-		}
-		if time.Now().After(end) {
-			d.result.violations++
-			return errors.Join(fmt.Errorf("%w: slot %d came back with the version before; it is ready, or does not say why not", errUpgrade, n.Slot), why)
-		}
-	}
-	n.Kill()
-	n.Bin = ""
-	return d.restart(n)
 }

@@ -97,7 +97,6 @@ type Seat struct {
 	Live    bool   `json:"live"`
 	Applied uint64 `json:"applied_index"`
 	Lag     uint64 `json:"lag_entries"`
-	Reads   uint8  `json:"reads_record_version"` // 0: not known yet
 }
 
 // Table asks the members for their table.
