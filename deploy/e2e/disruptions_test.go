@@ -5,33 +5,17 @@ import (
 	"testing"
 )
 
-// manifestRelease is 1.10.0, the last release whose manifest did not come from the chart.
-const manifestRelease = "de9a2840"
+// editManifest turns on the gates of the manifest, names its image, and lowers its requests.
+const editManifest = `sed -E -e "s|REGISTRY/ticketing:VERSION|$image|" \
+	-e 's|(HTTP_BIND, value:) "off"|\1 "0.0.0.0:5290"|' -e 's|replicas: 0|replicas: 2|' \
+	-e 's|cpu: "[12]"|cpu: 200m|' -e 's/memory: (2Gi|3584Mi)/memory: 1Gi/' \
+	<"$repository/deploy/kubernetes.yaml" >deploy/kubernetes.yaml`
 
-// editManifest turns on the gates of a manifest, names its image, and lowers its requests.
-func editManifest(image string) string {
-	return `sed -E -e "s|REGISTRY/ticketing:VERSION|` + image + `|" \
-		-e 's|(HTTP_BIND, value:) "off"|\1 "0.0.0.0:5290"|' -e 's|replicas: 0|replicas: 2|' \
-		-e 's|cpu: "[12]"|cpu: 200m|' -e 's/memory: (2Gi|3584Mi)/memory: 1Gi/' >deploy/kubernetes.yaml`
-}
-
-func TestScenarioUpgradeFromTheOldManifest(t *testing.T) {
+func TestScenarioWithoutHelm(t *testing.T) {
 	c := newCluster(t)
-	c.run(`git -C "$repository" archive `+manifestRelease+` | DOCKER_BUILDKIT=1 docker build -f deploy/Dockerfile -t ticketing:old -`,
-		loadImage("ticketing:old"),
-		`git -C "$repository" show `+manifestRelease+`:deploy/kubernetes.yaml | `+editManifest("ticketing:old"),
-		"sed -i s,/data/raft,/data/raft-recovered, deploy/kubernetes.yaml",
-		c.printed("secrets"),
-		`kubectl patch secret ticketing --patch '{"data": {"metrics-token": null}}'`,
-		c.printed("apply"))
-	c.await("kubectl exec ticketing-0 -- /ticketing init")
+	c.run(editManifest, c.printed("secrets"), c.printed("apply"), c.printed("bootstrap"))
 	c.await(c.printed("door"))
 	c.awaitRollout()
-
-	// The manual turns off keep-alive for this upgrade, because the old gates cut kept connections.
-	c.underLoad("upgrade from 1.10.0", func() {
-		c.run(editManifest("$image")+` <"$repository/deploy/kubernetes.yaml"`, c.printed("keep-directory"), c.printed("apply"))
-	}, "-keep-alive=false")
 	if images := c.run("kubectl get" + allPods + "-o 'jsonpath={..spec..image}'"); strings.Count(images, imageName()) != 5 {
 		t.Errorf("the pods run %s", images)
 	}

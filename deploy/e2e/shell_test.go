@@ -155,7 +155,7 @@ func (s *shell) checkGrant(lock string) {
 
 func manualBlocks(t *testing.T) (blocks []markdown.Block) {
 	t.Helper()
-	for _, name := range []string{"KUBERNETES.md", "RECOVERY.md", "../CHANGELOG.md"} {
+	for _, name := range []string{"KUBERNETES.md", "RECOVERY.md"} {
 		page, err := markdown.Read(filepath.Join(repository, "docs", name))
 		if err != nil {
 			t.Fatal(err)

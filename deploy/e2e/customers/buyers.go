@@ -89,7 +89,7 @@ type sale struct {
 	err    error
 }
 
-func startSale(gate string, keepAlive bool) (*sale, error) {
+func startSale(gate string) (*sale, error) {
 	page, err := url.Parse(gate)
 	if err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func startSale(gate string, keepAlive bool) (*sale, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &sale{cancel: cancel}
 	for range shoppers {
-		b := newBuyer(gate, &http.Transport{DisableKeepAlives: !keepAlive})
+		b := newBuyer(gate, &http.Transport{})
 		if err := b.enter(); err != nil {
 			cancel()
 			return nil, err

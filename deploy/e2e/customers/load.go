@@ -19,7 +19,6 @@ func load(args []string) error {
 	roots := flags.String("roots", "", "CA certificates in PEM, if the members use TLS")
 	above := flags.Uint64("above", 0, "a fencing token that all grants must exceed")
 	gatesStop := flags.Bool("gates-stop", false, "all gates stop at once, so admitted buyers' requests may fail")
-	keepAlive := flags.Bool("keep-alive", true, "each admitted buyer keeps a connection to a gate")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -28,7 +27,7 @@ func load(args []string) error {
 		return fmt.Errorf("reading the client token: %w", err)
 	}
 
-	s, err := startSale(*gate, *keepAlive)
+	s, err := startSale(*gate)
 	if err != nil {
 		return err
 	}
