@@ -1,11 +1,13 @@
 package raftglue
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -414,9 +416,14 @@ func TestRemovedAtOnce(t *testing.T) {
 
 // remove asks the leader to take a slot's member out, again while it says so, and returns its refusal.
 func (w *world) remove(slot int) (no string) {
+	var inc peers.Incarnation
 	for range 100 {
 		if l := w.leader(); l != nil {
-			r := l.answer(&peers.Question{Op: peers.OpRemove, Slot: slot})
+			members := l.consensus.Load().table()
+			if i := slices.IndexFunc(members, func(m peers.Member) bool { return m.Slot == slot }); i >= 0 {
+				inc = cmp.Or(inc, members[i].Inc)
+			}
+			r := l.answer(&peers.Question{Op: peers.OpRemove, Slot: slot, Inc: inc})
 			if no = r.Error; !r.Retry {
 				return no
 			}

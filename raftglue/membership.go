@@ -33,8 +33,6 @@ type membership struct {
 	// reads is the newest version of a record that all members read; 0: not known. The leader's pings pass it on, so that a
 	// successor knows it for a member that is down.
 	reads atomic.Uint32
-	// removedUnlisted is when a removal that named no incarnation emptied each slot, unless an operator has listed the members since.
-	removedUnlisted [maxSlots]time.Time
 }
 
 // changeLock is a mutex whose waiters let virtual time pass: its holder waits for the network.

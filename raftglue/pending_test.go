@@ -65,7 +65,7 @@ func TestWhileAChangeIsPending(t *testing.T) {
 		commit(t, c.raft.AddNonvoter(serverID(learner), serverAddress(learner), 0, time.Second))
 		knows(true, serverID(learner), slot(0), slot(2), slot(3), slot(4))
 		w.stays(200*time.Millisecond, slot(0), slot(2), slot(3), slot(4))
-		if r := l.answer(&peers.Question{Op: peers.OpRemove, Slot: slot(3)}); !r.Retry || !strings.Contains(r.Error, "pending") {
+		if r := l.answer(&peers.Question{Op: peers.OpRemove, Slot: slot(3), Inc: w.procs[slot(3)].inc}); !r.Retry || !strings.Contains(r.Error, "pending") {
 			t.Errorf("remove: %q, again %v; want to be told of the pending change", r.Error, r.Retry)
 		}
 		knows(true, w.procs[slot(3)].raftID(), slot(0))

@@ -3,13 +3,11 @@ package raftglue
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/ticketing-go/ticketing/peers"
 )
 
-// answerRemove takes at most one member out of a slot: the incarnation that q names, or else the one that has been there longest.
-// It succeeds if that member is already gone.
+// answerRemove takes the incarnation that q names out of a slot. It succeeds if that member is already gone.
 func (n *Node) answerRemove(q *peers.Question) *peers.Reply {
 	c, no := n.leading()
 	if no != nil {
@@ -18,19 +16,17 @@ func (n *Node) answerRemove(q *peers.Question) *peers.Reply {
 	if size := n.now.Load().size; q.Slot < 0 || q.Slot >= size {
 		return &peers.Reply{Error: fmt.Sprintf("slot %d is empty: this cluster has slots 0..%d", q.Slot, size-1)}
 	}
-	ms := &n.membership
-	ms.changing.Lock()
-	defer ms.changing.Unlock()
-	named := q.Inc != peers.Incarnation{}
-	if !named && ms.isRetry(q.Slot) {
-		return &peers.Reply{}
+	if q.Inc == (peers.Incarnation{}) {
+		return &peers.Reply{Error: "the removal names no incarnation: upgrade the command `ticketing`; nothing was changed"}
 	}
+	n.membership.changing.Lock()
+	defer n.membership.changing.Unlock()
 	pending := &peers.Reply{Error: "a membership change is pending: retry", Retry: true}
 	v, err := n.probe(c)
 	if err != nil {
 		return pending
 	}
-	i := slices.IndexFunc(v.seats, func(s seat) bool { return s.Slot == q.Slot && (!named || s.Inc == q.Inc) })
+	i := slices.IndexFunc(v.seats, func(s seat) bool { return s.Slot == q.Slot && s.Inc == q.Inc })
 	if i < 0 {
 		// A deposed leader may not know of the member yet.
 		if n.await(c.raft.Barrier(n.peerTimeout())) != nil {
@@ -41,11 +37,7 @@ func (n *Node) answerRemove(q *peers.Question) *peers.Reply {
 	if !v.agreed() {
 		return pending
 	}
-	reply := n.removeSeat(c, v, v.seats[i])
-	if !named && reply.Error == "" {
-		ms.noteRemoval(q.Slot)
-	}
-	return reply
+	return n.removeSeat(c, v, v.seats[i])
 }
 
 // removeSeat requires membership.changing.
@@ -66,25 +58,4 @@ func (n *Node) removeSeat(c *consensus, v *view, s seat) *peers.Reply {
 	}
 	n.log.Info("membership changed", "change", removeMember.String(), "member", string(id))
 	return &peers.Reply{}
-}
-
-// isRetry reports whether a removal without an incarnation repeats one whose reply was lost. The command lines that send those,
-// before 1.3.0, list the members after a successful removal, and never between two attempts.
-func (ms *membership) isRetry(slot int) bool {
-	ms.mu.Lock()
-	defer ms.mu.Unlock()
-	at := ms.removedUnlisted[slot]
-	return !at.IsZero() && time.Since(at) < replaceLasts
-}
-
-func (ms *membership) noteRemoval(slot int) {
-	ms.mu.Lock()
-	defer ms.mu.Unlock()
-	ms.removedUnlisted[slot] = time.Now()
-}
-
-func (ms *membership) noteListing() {
-	ms.mu.Lock()
-	defer ms.mu.Unlock()
-	clear(ms.removedUnlisted[:])
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -101,30 +102,18 @@ func TestRetriedRemovalSparesTheSuccessor(t *testing.T) {
 	}
 }
 
-// Command lines before 1.3.0 name only the slot. Their retry spares the successor, and their next command does not.
-func TestRemovalWithoutAnIncarnation(t *testing.T) {
+func TestRemovalWithoutAnIncarnationIsRefused(t *testing.T) {
 	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		defer w.stopAll()
 		w.serve()
 		slot := (w.led().slotNow() + 1) % 3
-		if no := w.remove(slot); no != "" {
-			t.Fatal(no)
-		}
-		w.succeed(slot)
-		wait(3 * lagCheckEvery) // followers list the members too
-		if no := w.remove(slot); no != "" {
-			t.Fatalf("retry: %s", no)
+		r := w.led().answer(&peers.Question{Op: peers.OpRemove, Slot: slot})
+		if r.Retry || !strings.Contains(r.Error, "upgrade the command") {
+			t.Errorf("got %+v", r)
 		}
 		w.mustBeMember(slot)
-
-		if _, err := w.operator(w.members).Members(); err != nil {
-			t.Fatal(err)
-		}
-		if no := w.remove(slot); no != "" || len(w.led().consensus.Load().table()) != 2 {
-			t.Errorf("the next command: %q\n%s", no, w.describe())
-		}
 	})
 }
 

@@ -190,7 +190,7 @@ func TestRemovingASlotWithTwoVoters(t *testing.T) {
 		commit(t, c.raft.AddVoter(serverID(m), serverAddress(m), 0, time.Second))
 		var r *peers.Reply
 		w.within(time.Second, "an answer that is not about a pending change", func() bool {
-			r = l.answer(&peers.Question{Op: peers.OpRemove, Slot: slot})
+			r = l.answer(&peers.Question{Op: peers.OpRemove, Slot: slot, Inc: old.inc})
 			return !strings.Contains(r.Error, "pending")
 		})
 		if r.Error != "" {
