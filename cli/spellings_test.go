@@ -10,8 +10,7 @@ import (
 	"testing"
 )
 
-// Every released spelling of an operator's command line sends the same request and has the same exit code.
-func TestReleasedSpellings(t *testing.T) {
+func TestSpellingsOfOperatorCommands(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		precedesChange := r.URL.Path == "/semaphores/door" || r.URL.Path == "/keys/k"
 		if r.Method == http.MethodGet && precedesChange {
@@ -29,34 +28,35 @@ func TestReleasedSpellings(t *testing.T) {
 		says string
 	}{
 		{"semaphore set door --capacity 10 --shuffle", exitBad, set},
-		{"semaphore set door -capacity 010 -shuffle", exitBad, set},
-		{"semaphore set -shuffle=yes -capacity=10 door", exitBad, set},
-		{"semaphore --capacity 10 set -shuffle door --", exitBad, set},
-		{"semaphore close door -reason -json", exitBad, `{"reason":"-json"}`},
+		{"semaphore set door --capacity 010 --shuffle", exitBad, set},
+		{"semaphore set --shuffle=yes --capacity=10 door", exitBad, set},
+		{"semaphore --capacity 10 set --shuffle door --", exitBad, set},
+		{"semaphore close door --reason -json", exitBad, `{"reason":"-json"}`},
 		{"semaphore close door --reason --", exitBad, `{"reason":"--"}`},
 		{"semaphore close door --reason --help", exitBad, `{"reason":"--help"}`},
-		{"reservation show -- -x -client shop", exitBad, "client=shop&id=-x"},
+		{"reservation show -- -x --client shop", exitBad, "client=shop&id=-x"},
 		{"key -- --help", exitBad, "GET /keys/--help"},
 		{"key -", exitBad, "GET /keys/-"},
 		{"key __complete", exitBad, "GET /keys/__complete"},
-		{"release k -force -why gone -yes -token 1,000", exitBad, `POST /keys/k/release {"token":1000,"why":"gone"}`},
+		{"release k --force --why gone --yes --token 1,000", exitBad, `POST /keys/k/release {"token":1000,"why":"gone"}`},
 		{"semaphore close door --reason", exitUsage, "needs an argument"},
-		{"semaphore set door -capacty 1", exitUsage, "did you mean --capacity?"},
-		{"semaphore set door -capacity many", exitUsage, "whole number"},
+		{"semaphore set door --capacty 1", exitUsage, "did you mean --capacity?"},
+		{"semaphore set door --capacity many", exitUsage, "whole number"},
 		{"semaphore set door", exitUsage, "nothing to set"},
 		{"reservation show -x", exitUsage, "put -- before"},
 		{"keys -test.v", exitUsage, "unknown flag"},
 		{"keys ---json", exitUsage, "bad flag syntax"},
 		{"key a b", exitUsage, "ticketing key KEY"},
 		{"key -5", exitUsage, "unknown flag -5"},
-		{"keys -json", exitBad, `{"exit_code":1,`},
+		{"keys -json", exitUsage, "unknown flag -json: did you mean --json?"},
+		{"semaphore set door -capacity 10", exitUsage, "unknown flag -capacity: did you mean --capacity?"},
+		{"semaphore set -capacity=10 door", exitUsage, "did you mean --capacity?"},
+		{"semaphore purge door --yes -holders", exitUsage, "unknown flag -holders: did you mean --holders?"},
+		{"keys -help", exitUsage, "did you mean --help?"},
 		{"keys --json=true", exitBad, `{"exit_code":1,`},
-		{"__complete keys -json -prefix=a --l", exitGood, "--limit"},
-		{"__complete semaphore set door -capacity 5 --sh", exitGood, "--shuffle"},
-		{"keys -h=true", exitGood, "--prefix"},
-		{"keys --help=false", exitGood, "--prefix"},
-		{"keys -help", exitGood, "--prefix"},
-		{"keys --h --nonsense", exitGood, "--prefix"},
+		{"__complete keys --json --prefix=a --l", exitGood, "--limit"},
+		{"__complete semaphore set door --capacity 5 --sh", exitGood, "--shuffle"},
+		{"keys -h --nonsense", exitGood, "--prefix"},
 	} {
 		code, out, errs := console{"ADMIN_BIND": node.URL}.run(strings.Fields(c.line)...)
 		if code != c.code || !strings.Contains(out+errs, c.says) {

@@ -107,9 +107,7 @@ func unknownFlag(c *cobra.Command, err error, args []string) error {
 	name, given := no.GetSpecifiedName(), "--"+no.GetSpecifiedName()
 	if short := no.GetSpecifiedShortnames(); short != "" { // -wait, which would be five short ones
 		given = asTyped(short, args)
-		name = given[1:]
-	} else if slices.Contains(args, "-"+name) { // operator.Normalize has added a dash
-		given = "-" + name
+		name, _, _ = strings.Cut(given[1:], "=")
 	}
 	return usage("unknown flag %s: %s", given, flagAdvice(c, name))
 }

@@ -94,67 +94,48 @@ func (c *Command) execute(ctx context.Context, w *World, args []string) error {
 	flaghelp.Install(command)
 	command.SetOut(w.Out)
 	command.SetErr(w.Errs)
-	command.SetArgs(respell(c.flags, args))
+	command.SetArgs(flagsFirst(c.flags, args))
 	return command.ExecuteContext(ctx)
 }
 
-// Normalize rewrites a command line for root so that the commands of this package accept two more spellings: flags with one dash,
-// and flags after an argument that -- protects. The command lines of other commands are returned unchanged.
+// Normalize rewrites a command line for root so that the commands of this package accept flags after an argument that --
+// protects. The command lines of other commands, and those of shell completion, are returned unchanged.
 func Normalize(root *cobra.Command, args []string) []string {
-	completing := len(args) > 1 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd)
-	line := args
-	if completing {
-		line = args[1 : len(args)-1]
-	}
-	command, rest, err := root.Find(line)
+	command, rest, err := root.Find(args)
 	if err != nil {
 		return args
 	}
 	if _, ours := command.Annotations[operatorAnnotation]; !ours {
 		return args
 	}
-	if completing { // the words must stay in place, and the last one is incomplete
-		return slices.Concat(args[:1], withTwoDashes(command.Flags(), line), args[len(args)-1:])
-	}
 	path := strings.Fields(command.CommandPath())[1:]
-	return append(path, respell(command.Flags(), rest)...)
+	return append(path, flagsFirst(command.Flags(), rest)...)
 }
 
-func withTwoDashes(known *pflag.FlagSet, words []string) []string {
-	words = slices.Clone(words)
-	for i, word := range words {
-		spelled, dashed := strings.CutPrefix(word, "-")
-		name, _, _ := strings.Cut(spelled, "=")
-		if dashed && known.Lookup(name) != nil {
-			words[i] = "-" + word
-		}
-	}
-	return words
-}
-
-// respell returns the flags with two dashes, then --, then the arguments.
-func respell(known *pflag.FlagSet, words []string) []string {
+// flagsFirst returns the flags, then --, then the arguments.
+func flagsFirst(known *pflag.FlagSet, words []string) []string {
 	var flags, args []string
 	for i := 0; i < len(words); i++ {
 		word := words[i]
 		next := words[i+1 : min(i+2, len(words))]
-		name := strings.TrimPrefix(strings.TrimPrefix(word, "-"), "-")
+		name, isLong := strings.CutPrefix(word, "--")
 		f := known.Lookup(name)
-		withoutValue, _, _ := strings.Cut(name, "=")
 		switch {
 		case word == "--":
 			args = append(args, next...)
 			i++
 		case word == "-" || !strings.HasPrefix(word, "-"):
 			args = append(args, word)
-		case withoutValue == "h" || withoutValue == "help":
-			return append(flags, "--help")
-		case f == nil || f.NoOptDefVal != "":
-			flags = append(flags, "--"+name)
+		case word == "-h" || word == "--help":
+			return append(flags, word)
+		case strings.HasPrefix(word, "-test."): // pflag would skip it silently
+			flags = append(flags, "-"+word)
+		case !isLong || f == nil || f.NoOptDefVal != "":
+			flags = append(flags, word)
 		case len(next) == 0:
-			return append(flags, "--"+name) // pflag reports the missing value, and would take -- for it
+			return append(flags, word) // pflag reports the missing value, and would take -- for it
 		default:
-			flags = append(flags, "--"+name+"="+next[0])
+			flags = append(flags, word+"="+next[0])
 			i++
 		}
 	}

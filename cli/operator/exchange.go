@@ -27,8 +27,6 @@ func (p *pages) exchange(ctx context.Context, method, path string, body, result 
 	switch {
 	case statusOf(err) == http.StatusBadRequest:
 		return usage("%v", err)
-	case lacksRoute(err):
-		return fmt.Errorf("%s runs an older release without this command; upgrade it, or pass --admin with an upgraded member", p.nodes[0])
 	case err != nil:
 		return err
 	}
@@ -113,11 +111,4 @@ func outcomeUnknown(err error) bool {
 	closed := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 	reset := errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 	return closed || reset || statusOf(err) == http.StatusBadGateway || statusOf(err) == http.StatusGatewayTimeout
-}
-
-// lacksRoute recognizes the responses of net/http itself to an unknown path or method.
-func lacksRoute(err error) bool {
-	status := statusOf(err)
-	unknownPath := status == http.StatusNotFound && err.Error() == "404 page not found"
-	return unknownPath || status == http.StatusMethodNotAllowed
 }

@@ -105,9 +105,3 @@ func TestPurgeWaitsUntilItIsComplete(t *testing.T) {
 		t.Errorf("requests: %q", got)
 	}
 }
-
-func TestANodeWithoutTheRoutesIsNamed(t *testing.T) {
-	s, _ := scriptedNode(t, reply{404, "404 page not found\n"}, reply{405, "Method Not Allowed\n"})
-	s.run("reservation show a", exitBad, "older release")
-	s.run("semaphore purge door --yes", exitBad, "older release")
-}
