@@ -27,9 +27,8 @@ const (
 )
 
 var (
-	errNoToken = errors.New("--from needs the admin token in ADMIN_TOKEN_FILE or TICKETING_ADMIN_TOKEN")
-	errNoRoute = errors.New("it sends no backups: name the admin listener of a node of release 1.11.0 or later, " +
-		"or run `ticketingd backup DIR DEST` on its host")
+	errNoToken  = errors.New("--from needs the admin token in ADMIN_TOKEN_FILE or TICKETING_ADMIN_TOKEN")
+	errNoRoute  = errors.New("it sends no backups: name the admin listener of a node, or run `ticketingd backup DIR DEST` on its host")
 	errTransfer = errors.New("the transfer failed")
 )
 

@@ -3,12 +3,8 @@ package browser
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
 	"net/url"
-	"sync/atomic"
 	"testing"
-	"time"
 )
 
 // search looks an ID up by keyboard.
@@ -76,41 +72,4 @@ func TestTraceAndMoveBuyers(t *testing.T) {
 	p.fits()
 	p.Shoot("sale-buyer-phone")
 	request(t, node, clients[1], http.MethodPost, url.PathEscape(odd)+"/wait?wait=30", "", http.StatusOK)
-}
-
-// An older leader has neither samples in its rows, nor a funnel, nor the reservation routes. The test plays one.
-func TestMissedOffersUnderAnOlderLeader(t *testing.T) {
-	node := &url.URL{Scheme: "http", Host: start(t, 1).Nodes[0].Admin}
-	var granted, missed, missedPerPoll atomic.Int64
-	mux := http.NewServeMux()
-	mux.Handle("/", httputil.NewSingleHostReverseProxy(node))
-	mux.HandleFunc("/live", func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Type", "text/event-stream")
-		for second := 1000; r.Context().Err() == nil; second++ {
-			fmt.Fprintf(w, "data: "+`{"rows":[{"t":%d,"grants":100,"semaphores":1,"reservations_waiting":5000}]}`+"\n\n", second)
-			if http.NewResponseController(w).Flush() != nil {
-				return
-			}
-			<-time.After(500 * time.Millisecond)
-		}
-	})
-	mux.HandleFunc("/semaphores", func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintf(w, `{"semaphores":[{"name":"door","state":"open","capacity":50,"held":40,"offered":0,"waiting":5000,"granted":%d,"missed_offers":%d}]}`,
-			granted.Add(100), missed.Add(missedPerPoll.Load()))
-	})
-	mux.HandleFunc("/reservations", func(w http.ResponseWriter, _ *http.Request) {
-		http.Error(w, "finish the upgrade", http.StatusServiceUnavailable)
-	})
-	front := httptest.NewServer(mux)
-	t.Cleanup(front.Close)
-
-	p := openPage(t, front.URL)
-	p.Text("#state", "^SELLING$")
-	missedPerPoll.Store(99)
-	p.Text("#state", "^OFFERS MISSED$")
-	p.Text("#why", `^door: [\d\s]+ of [\d\s]+ in the last minute$`)
-	p.Text("#sale-arrivals", "^–$")
-	p.Text("#funnel", "once every member is upgraded")
-	p.Text("#buyers-note", "finish the upgrade")
-	p.keepsFailing("503")
 }

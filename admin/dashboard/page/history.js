@@ -13,7 +13,7 @@
 export const sampleOf = (row, name) => row.samples?.find(sample => sample.name === name)
 
 /**
- * Adds the samples that the leader left out of a row: those of its quieter semaphores, or all of them if it is an older release.
+ * Adds the samples that the leader left out of a row: those of its quieter semaphores.
  * @type {(row: Row, semaphores: Semaphore[]) => void}
  */
 export function addSamples(row, semaphores) {

@@ -43,7 +43,7 @@ function set(key, level) {
 }
 
 /**
- * Marks the queues that /watch omits: those of reservations, and those outside an older leader's sample.
+ * Marks the queues that /watch omits, which are those of reservations.
  * @param {{key: string, waiters: number, reservations_waiting?: number}[]} hottest the keys with the longest queues
  * @param {number} limit how many were asked for
  */

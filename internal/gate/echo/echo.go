@@ -47,7 +47,7 @@ type Reply struct {
 	HasQuery bool   `json:"has_query"`
 	Key      []byte `json:"key,omitempty"`  // empty unless a room is on for the page
 	Seen     *Seen  `json:"seen,omitempty"` // only for staff, who also get their cookie
-	Door     *Door  `json:"door,omitempty"` // only with Seen and ProbeDoor; gates before 1.13.0 send none
+	Door     *Door  `json:"door,omitempty"` // only with Seen and ProbeDoor
 }
 
 // Door is a room's semaphore, as one gate finds it.
@@ -79,8 +79,8 @@ type Seen struct {
 	ForwardAuth  bool   `json:"forward_auth"`
 	LimitsPlaces bool   `json:"limits_places"`
 	PageIsOpen   bool   `json:"page_is_open"`
-	Preset       string `json:"preset"` // empty from gates before 1.13.0
-	Signs        bool   `json:"signs"`  // false from gates before 1.14.0
+	Preset       string `json:"preset"`
+	Signs        bool   `json:"signs"` // for the site check of 1.19.0; delete it after the next release
 	ShopIsPublic bool   `json:"shop_is_public"`
 
 	Host  string `json:"host"`

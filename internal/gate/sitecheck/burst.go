@@ -62,7 +62,7 @@ func judgeRateLimit(burst []*response) verdict {
 	var blocked, lost []*response
 	for _, r := range burst {
 		switch {
-		case r.isEcho(), r.isFromOlderGate():
+		case r.isEcho():
 		case r.isOutage():
 			lost = append(lost, r)
 		default:
@@ -82,7 +82,7 @@ func judgeRateLimit(burst []*response) verdict {
 func (s *site) judgeGates(burst []*response) verdict {
 	for _, r := range burst {
 		switch seen := r.echo.Seen; {
-		case !r.isEcho() && !r.isFromOlderGate(): // judgeRateLimit reports it
+		case !r.isEcho(): // judgeRateLimit reports it
 		case seen == nil:
 			return s.explainRejection(r)
 		case seen.ForeignCookie:

@@ -31,7 +31,7 @@ func (s *site) probeDoor(ctx context.Context, page *url.URL) verdict {
 
 func judgeDoor(door *echo.Door) verdict {
 	if door == nil {
-		return warn("not checked: a gate is older than 1.13.0").advise("Upgrade all gates, or join the queue in a browser.")
+		return warn("not checked: a request for /.gate/ has lost a part of its query").advise(cureQuery)
 	}
 	switch door.Fault {
 	case "":

@@ -15,11 +15,11 @@ const (
 	cureSecret = "Give all gates the same TICKETING_GATE_SECRET and --semaphore."
 	cureCookie = "Pass the cookies that start with ticketing_gate, in both directions (docs/CDN.md)."
 	cureLogin  = "Exempt this machine from the site's login (docs/SITE-CHECK.md#behind-a-login)."
+	cureQuery  = "Pass the query unchanged (docs/CDN.md)."
 	cureRepeat = "Look for the cause in the proxy's log, and repeat the check."
 )
 
 var (
-	olderGate     = fail("a gate is older than 1.12.0, and cannot be checked").advise("Upgrade all gates.")
 	foreignCookie = fail("a gate rejects the cookie that it gets back").advise(cureSecret + " No proxy may change the cookie.")
 	noRoom        = fail("a gate has no room on, and lets everyone pass").
 			advise("Start it without --off and --observe. With --rooms, check a page whose room is on now.")
@@ -42,7 +42,7 @@ func (s *site) checkRoute(ctx context.Context) verdict {
 		case serials[r.echo.Serial]:
 			return fail("a cache stores the responses of /.gate/, so buyers would share places").advise(cureCache)
 		case !r.echo.HasQuery:
-			return fail("requests for /.gate/ lose their query").advise("Pass the query unchanged (docs/CDN.md).")
+			return fail("requests for /.gate/ lose their query").advise(cureQuery)
 		}
 		serials[r.echo.Serial] = true
 	}
@@ -52,8 +52,6 @@ func (s *site) checkRoute(ctx context.Context) verdict {
 func explainMissingEcho(r *response) verdict {
 	v := fail("a request for /.gate/ gets %v instead of a gate's answer", r)
 	switch {
-	case r.isFromOlderGate():
-		return olderGate
 	case r.status == 0:
 		return v.advise("Check the URL and the firewall. For a certificate of your own CA, give --ca.")
 	case r.isRedirect():
@@ -103,8 +101,6 @@ func (s *site) checkCode(ctx context.Context) verdict {
 // explainRejection says why a request with the code has not got the staff's echo.
 func (s *site) explainRejection(r *response) verdict {
 	switch {
-	case r.isFromOlderGate():
-		return olderGate
 	case !r.isEcho():
 		return warn("not checked: a request for /.gate/ gets %v", r).advise(cureRepeat)
 	case r.echo.Key == nil:

@@ -91,10 +91,6 @@ func (r *response) isRedirect() bool { return r.status/100 == 3 }
 
 func (r *response) isEcho() bool { return r.echo.Serial != "" }
 
-func (r *response) isFromOlderGate() bool {
-	return r.status == http.StatusNotFound && r.contains(`"no such route"`)
-}
-
 // isRefusal reports whether r is the gate's intact response to a request that cannot wait.
 func (r *response) isRefusal() bool {
 	return r.status == http.StatusTooManyRequests && json.Valid(r.body) && r.contains(`"refused"`)

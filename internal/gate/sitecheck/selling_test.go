@@ -59,7 +59,7 @@ func TestTheDoorMustWork(t *testing.T) {
 		"scheduled":      {prepare: controls(reservation.Controls{OpenAt: time.Now().Add(time.Hour)})},
 		"election":       {rule: at(probe, once(election))},
 		"no capacity":    {prepare: controls(reservation.Controls{Capacity: new(0)}), warns: "capacity of 0"},
-		"older gates":    {rule: rewrites(probe, ""), warns: "older than 1.13.0"},
+		"cut query":      {rule: rewrites(probe, ""), warns: "part of its query"},
 		"misnamed":       {gates: calendar("room,paths\ndoor,/tickets\njazz,/cart\n"), fails: `no semaphore "jazz"`},
 		"no leader":      {servers: both(refusing(503, "no_leader")), fails: "no leader"},
 		"wrong token":    {servers: both(refusing(401, "unauthorized")), fails: "client token"},

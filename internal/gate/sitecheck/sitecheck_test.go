@@ -153,10 +153,7 @@ func TestFaultyHeadersFail(t *testing.T) {
 }
 
 func TestFaultyGatesFail(t *testing.T) {
-	older := answers(404, `{"detail":"no such route","state":"invalid"}`)
 	runAll(t, map[string]scenario{
-		"older":           {rule: at(echo.Dir, older), fails: "Upgrade"},
-		"one older":       {rule: at(echo.Dir, after(30, older)), fails: "Upgrade"},
 		"off":             {gates: mode(gate.Off), fails: "no room on"},
 		"observing":       {gates: mode(gate.Observe), fails: "no room on"},
 		"one off":         {secondGate: mode(gate.Off), fails: "no room on"},
