@@ -3,7 +3,6 @@ package browser
 import (
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -26,41 +25,12 @@ func TestScriptOrder(t *testing.T) {
 			"an open path during the wait":     openPathDuringWait,
 			"concurrent writes":                concurrentWrites,
 			"a second refusal":                 secondRefusal,
-			"a gate of release 1.3":            gateWithoutPeek,
+			"a peek that fails":                failingPeek,
 		} {
 			t.Run(client+"/"+name, func(t *testing.T) {
 				r := newRoom(t, page)
 				r.queued = true
 				r.openStorefront(source)
-				scenario(r)
-			})
-		}
-	}
-}
-
-// TestScriptOfRelease13 stands for a page that has been open since before an upgrade.
-func TestScriptOfRelease13(t *testing.T) {
-	t.Parallel()
-	page := webdriver.Open(t, "about:blank")
-	script, err := os.ReadFile("testdata/gate-1.3.0.js.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for client, source := range clients {
-		for name, scenario := range map[string]func(*room){"an order": oneOrder, "a confirmation left open": confirmationLeftOpen} {
-			t.Run(client+"/"+name, func(t *testing.T) {
-				r := newRoom(t, page)
-				r.setFront(func(w http.ResponseWriter, req *http.Request, gate http.Handler) {
-					if req.URL.Path == "/.gate/gate.js" {
-						w.Header().Set("Content-Type", "text/javascript")
-						_, _ = w.Write(script)
-						return
-					}
-					gate.ServeHTTP(w, req)
-				})
-				r.queued = true
-				r.openStorefront(source)
-				r.Await(`!("ticketingGate" in window)`)
 				scenario(r)
 			})
 		}
@@ -187,7 +157,7 @@ func secondRefusal(r *room) {
 	r.wantInOrder("1")
 }
 
-func gateWithoutPeek(r *room) {
+func failingPeek(r *room) {
 	r.setFront(func(w http.ResponseWriter, req *http.Request, gate http.Handler) {
 		if req.URL.Path == "/.gate/peek" {
 			req.URL.Path = "/.gate/unknown"

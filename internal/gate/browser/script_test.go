@@ -34,9 +34,8 @@ var clients = map[string]string{
 }
 
 const (
-	dialog = "#ticketing-gate"
-	// position is its part, and in the script of release 1.3 its third child.
-	position = dialog + " > :is([data-part=position], :nth-child(3):not([data-part]))"
+	dialog   = "#ticketing-gate"
+	position = dialog + " > [data-part=position]"
 )
 
 // TestScript calls the shop from a storefront on another site, whose cookies the browser blocks.

@@ -164,7 +164,7 @@ async function prospectFrom(request) {
     if (prospect.admitted) noteAdmission(true);
     return prospect;
   } catch {
-    return {}; // as with a gate before 1.4
+    return {}; // the gate is unreachable, or a proxy has answered in its place
   }
 }
 
