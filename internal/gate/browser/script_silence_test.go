@@ -2,6 +2,7 @@ package browser
 
 import (
 	"fmt"
+	"net/http"
 	"testing"
 	"time"
 
@@ -62,14 +63,21 @@ func (r *room) orderAgain() {
 	r.wantInOrder("again")
 }
 
-// missedClosure makes the admission the first thing that the page hears.
+// missedClosure holds back the page's requests, which makes the admission the first thing that the page hears.
 func missedClosure(r *room) {
 	r.post("/buy", "behind it")
-	r.unreachable.Store(true)
+	woken := make(chan struct{})
+	r.setFront(func(w http.ResponseWriter, req *http.Request, gate http.Handler) {
+		select {
+		case <-woken:
+			gate.ServeHTTP(w, req)
+		case <-req.Context().Done():
+		}
+	})
 	r.sellOut()
 	r.reopen()
 	r.skip(20 * time.Minute)
-	r.unreachable.Store(false)
+	close(woken)
 	r.keepPolling()
 	r.wantResults("429", "429")
 	r.orderAgain()
