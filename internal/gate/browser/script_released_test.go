@@ -13,8 +13,8 @@ import (
 	"github.com/ticketing-go/ticketing/internal/testkit/webdriver"
 )
 
-// releasedPackage is the package that builds gate.js in the latest release, 1.19.0. The path is the one in that commit.
-const releasedPackage = "bd987f73:internal/gate/script"
+// releasedPackage is the Git tree of the package script in the latest release, 1.19.0 (bd987f73). `git rev-parse COMMIT:DIR` prints it.
+const releasedPackage = "d50b427dec9d5bb1c50166c170b991d85e89a609"
 
 const scriptPrinter = `package main
 
@@ -68,7 +68,7 @@ func buildReleasedScript(t *testing.T) []byte {
 	}
 	names := commandOutput(t, "git", "ls-tree", "--full-tree", "--name-only", releasedPackage)
 	for name := range strings.FieldsSeq(string(names)) {
-		write("script/"+name, commandOutput(t, "git", "show", releasedPackage+"/"+name))
+		write("script/"+name, commandOutput(t, "git", "show", releasedPackage+":"+name))
 	}
 	write("go.mod", []byte("module released\n\ngo 1.24\n"))
 	write("main.go", []byte(scriptPrinter))
