@@ -40,8 +40,7 @@ class ReservationConnectionsTest < Minitest::Test
     refute_empty sweeps
     before = @accepted.size
     wait_until("end of the sweeps") do
-      age_idle_connections(32)
-      clock.advance(32)
+      clock.advance(32) if pausing?(sweeps)
       sweeps.empty?
     end
     assert_equal before, @accepted.size
@@ -63,16 +62,13 @@ class ReservationConnectionsTest < Minitest::Test
     others = idle_connections[0...-1] # the next call takes the last
     yield waiters.first
     assert_equal others, idle_connections.first(others.size)
-    assert others.all?(&:started?), "an idle connection was closed"
+    assert others.all?(&:open?), "an idle connection was closed"
   end
 
   def poll_together(waiters) = waiters.map { |waiter| in_thread { waiter.poll(wait: 0.5) } }.each(&:join)
 
-  # Net::HTTP does not use the virtual clock.
-  def age_idle_connections(seconds)
-    last_use = Process.clock_gettime(Process::CLOCK_MONOTONIC) - seconds
-    idle_connections.each { |http| http.instance_variable_set(:@last_communicated, last_use) }
-  end
+  # The clock also ages the connection, so it must not run ahead of the sweeps.
+  def pausing?(sweeps) = sweeps.keys.any? { |job| job.due > Ticketing::Clock.now }
 
   # Returns the address of a relay to +target+. Its threads end with their connections, or with the test.
   def relay(listener, target)

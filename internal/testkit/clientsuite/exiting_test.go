@@ -26,7 +26,7 @@ import (
 )
 
 const (
-	// quietTime makes Ruby's Net::HTTP drop an idle connection, so that the release needs a new one.
+	// quietTime makes the Ruby client drop an idle connection, so that the release needs a new one.
 	quietTime = 2500 * time.Millisecond
 	// recoveryTime outlasts the part of a release that an exception waits for.
 	recoveryTime = time.Second

@@ -9,6 +9,8 @@ module Ticketing
     SYNONYMS = {"false" => "off", "no" => "off", "true" => "system-roots", "on" => "system-roots", "yes" => "system-roots"}.freeze
     CERTIFICATE = /-----BEGIN CERTIFICATE-----.+?-----END CERTIFICATE-----/m
     UNTRUSTED = /certificate verify failed|does not match the server certificate/
+    # A host that must not be sent as the server's name.
+    IP_ADDRESS = /\A[\d.]+\z|:/
     # What to do about an untrusted certificate.
     ADVICE = "pass as tls: the file of the CA that signed the server's certificate, and use a host that it names"
 

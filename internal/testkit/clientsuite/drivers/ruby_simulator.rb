@@ -140,10 +140,9 @@ Ticketing::Clock.singleton_class.prepend(Module.new { def now = VirtualTime.now 
 $stdin.readlines.each do |line|
   child = fork do
     timeline = Timeline.new(JSON.parse(line))
-    Net::HTTP.prepend(Module.new do
-      def start = self
-      def finish = nil
-      define_method(:send_request) { |verb, target, *| timeline.respond(verb, target, read_timeout) }
+    Ticketing::Connection.prepend(Module.new do
+      def prepare(*) = nil
+      define_method(:exchange) { |request, seconds| timeline.respond(*request.split.first(2), seconds) }
     end)
     puts JSON.generate(timeline.play)
     $stdout.flush

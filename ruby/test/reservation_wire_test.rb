@@ -1,0 +1,141 @@
+# frozen_string_literal: true
+
+require_relative "support"
+require_relative "certificates"
+require "ticketing/reservation_client"
+
+# The bytes that the reservation client sends, the forms of response that it reads, and when it reuses a connection.
+class ReservationWireTest < Minitest::Test
+  parallelize_me!
+
+  BODY = '{"keys":{"a":"free"}}'
+  LENGTH = "Content-Length: #{BODY.bytesize}\r\n".freeze
+  PLAIN = "HTTP/1.1 200 OK\r\n#{LENGTH}\r\n#{BODY}".freeze
+  CHUNKS = BODY.chars.map { |char| "1\r\n#{char}\r\n" }.join.freeze
+
+  def setup
+    clock.stop
+    @listener = own_listener
+    @streams = []
+    @requests = []
+  end
+
+  def test_a_request_has_its_prefix_host_token_and_length_in_bytes
+    serve(PLAIN)
+    client("http://#{address}/locks/", token: "geheim-ä").lookup("größe")
+    lines = ["POST /locks/v1/keys/lookup HTTP/1.1", "Host: #{address}", "Content-Type: application/json", "Accept: */*",
+             "Accept-Encoding: identity", "User-Agent: ticketing-ruby/#{Ticketing::VERSION}", "Authorization: Bearer geheim-ä",
+             "Content-Length: 20", "", '{"keys":["größe"]}']
+    assert_equal [lines.join("\r\n").b], @requests
+  end
+
+  {
+    length: [PLAIN, 1],
+    chunks: ["HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n#{CHUNKS}0\r\nTrailer: x\r\n\r\n", 1],
+    interim_responses: ["HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n#{PLAIN}", 1],
+    connection_close: ["HTTP/1.1 200 OK\r\nConnection: close\r\n#{LENGTH}\r\n#{BODY}", 2],
+    old_version: [PLAIN.sub("1.1", "1.0"), 2]
+  }.each do |name, (response, connections)|
+    define_method("test_two_responses_with_#{name}_take_#{connections}_connections") do
+      serve(response)
+      assert_equal [{"a" => :free}] * 2, Array.new(2) { client.lookup("a") }
+      assert_equal [2, connections], [@requests.size, @streams.size]
+    end
+  end
+
+  def test_a_connection_that_the_server_has_closed_gets_no_request
+    assert_replaced_after(&:close)
+  end
+
+  def test_a_response_without_a_request_answers_no_later_one
+    assert_replaced_after { |stream| stream.write(PLAIN.sub("free", "held")) }
+  end
+
+  def test_a_request_is_not_repeated_behind_the_transports_back
+    serve(PLAIN)
+    client.lookup("a")
+    @cut = true
+    call = Ticketing::Call.new("PUT", "/v1/reservations/a", body: {keys: ["a"]}, retries: :none)
+    assert_raises(Ticketing::Indeterminate) { transport.request(call) }
+    assert_predicate call, :in_doubt?
+    assert_equal [2, 1], [@requests.size, @streams.size]
+  end
+
+  def test_a_failure_to_reopen_a_connection_leaves_no_doubt
+    acceptor = serve(PLAIN)
+    client.lookup("a")
+    acceptor.kill.join
+    @listener.close
+    clock.advance(Ticketing::Call::IDLE_SECONDS)
+    call = Ticketing::Call.new("PUT", "/v1/reservations/a", body: {keys: ["a"]}, retries: :none)
+    assert_raises(Ticketing::NotConnected) { transport.request(call) }
+    refute_predicate call, :in_doubt?
+  end
+
+  def test_a_reopened_connection_resumes_its_tls_session
+    certificates = keep(Certificates.new("IP:#{@listener.local_address.ip_address}"))
+    context = OpenSSL::SSL::SSLContext.new
+    context.cert = OpenSSL::X509::Certificate.new(File.read(certificates.path("server.pem")))
+    context.key = OpenSSL::PKey.read(File.read(certificates.path("server.key")))
+    serve(PLAIN, context)
+    2.times { client(address, tls: certificates.authority).lookup("a") }
+    clock.advance(Ticketing::Call::IDLE_SECONDS)
+    client.lookup("a")
+    assert_equal [false, true], @streams.map(&:session_reused?)
+  end
+
+  def test_a_silent_tls_handshake_times_out
+    client("https://#{address}", timeout: 0.1)
+    error = assert_raises(Ticketing::NotConnected) { transport.request(Ticketing::Call.new("GET", "/", retries: :none)) }
+    assert_includes error.message, "not established in time"
+  end
+
+  def test_the_next_ip_address_of_a_name_is_tried
+    serve(PLAIN)
+    refusing = keep(Socket.new(:INET, :STREAM))
+    refusing.bind(Addrinfo.tcp(Programs.own_host, 0))
+    dialer = Ticketing::Dialer.new(URI("http://#{address}"), nil)
+    socket = keep(dialer.send(:reach, [refusing.local_address, @listener.local_address], Ticketing::Clock.now + PATIENCE))
+    assert_equal address, socket.remote_address.inspect_sockaddr
+  end
+
+  private
+
+  def address = @listener.local_address.inspect_sockaddr
+
+  def client(url = nil, **options) = @client ||= keep(Ticketing::ReservationClient.new(url || address, **options))
+
+  def transport = client.instance_variable_get(:@transport)
+
+  def assert_replaced_after
+    serve(PLAIN)
+    client.lookup("a")
+    yield @streams.first
+    connection = transport.instance_variable_get(:@endpoints).first.instance_variable_get(:@idle).first
+    assert connection.instance_variable_get(:@stream).io.wait_readable(PATIENCE)
+    call = Ticketing::Call.new("GET", "/", expects: ["keys"], retries: :none)
+    assert_equal JSON.parse(BODY), transport.request(call)
+    assert_equal [2, 2], [@requests.size, @streams.size]
+  end
+
+  # Its threads end with their connections, or with the test.
+  def serve(response, tls = nil)
+    in_thread do
+      loop do
+        socket = keep(@listener.accept)
+        stream = tls ? OpenSSL::SSL::SSLSocket.new(socket, tls).accept : socket
+        @streams << stream
+        in_thread { answer(stream, response) }
+      end
+    end
+  end
+
+  def answer(stream, response)
+    while (head = stream.gets("\r\n\r\n")&.b)
+      @requests << (head + stream.read(head[/^Content-Length: (\d+)/, 1].to_i))
+      return stream.close if @cut
+
+      stream.write(response)
+    end
+  end
+end
