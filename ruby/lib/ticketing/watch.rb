@@ -6,6 +6,16 @@ module Ticketing
     SHORTEST_PAUSE_SECONDS = 0.01
     RENEW_AGAIN_SECONDS = 1 # after a renewal that has failed
 
+    # The exit kills the threads of the +watches+ and ends the renewals, but a holder may still be in an +ensure+.
+    def self.watch_exit(watches)
+      loop do
+        watches = watches.reject(&:finish_exit)
+        return if watches.empty?
+
+        sleep SHORTEST_PAUSE_SECONDS
+      end
+    end
+
     def initialize(ticket, exchange)
       @ticket = ticket
       @exchange = exchange
@@ -25,13 +35,37 @@ module Ticketing
       renew_below(terms.lease - spare / 3.0)
     end
 
-    # Renews whenever less than so many seconds of the lease remain.
-    def renew_below(seconds)
-      change { @renew_below = seconds }
+    # Renews whenever less than so many seconds of the lease remain. A WatchStarter may put the thread off.
+    def renew_below(seconds, starter = nil)
+      return change { @renew_below = seconds } unless starter&.accepts?(@ticket.remaining - seconds)
+
+      @renew_below = seconds
+      @pid = Process.pid
+      @starter = starter
+      starter.add(self)
+    end
+
+    # Whether a WatchStarter has yet to start it.
+    def put_off? = !@starter.nil?
+
+    # Starts a watch that was put off. If no thread can start, it stays put off.
+    def start
+      @lock.synchronize { start_thread if put_off? }
+    end
+
+    # Returns whether the exit need not watch any longer, and reports a loss first.
+    def finish_exit
+      return true unless holder_outlasts_main?
+      return false if spare.positive?
+
+      @exchange&.exclusively { @exchange.warn("key #{@ticket.key.inspect} was lost during the exit") }
+      tell
+      true
     end
 
     def stop
       @stopped = true
+      leave_starter
       wake
     end
 
@@ -46,8 +80,22 @@ module Ticketing
       @lock.synchronize do
         yield
         @changed.signal
-        @thread ||= Shutdown.thread_with_ensure("watch", -> { watch_exit }) { run } # ends when the ticket is released or lost
+        start_thread
       end
+    end
+
+    def start_thread
+      return if put_off? && @pid != Process.pid # a forked child must not renew its parent's lease
+
+      @thread ||= Shutdown.thread_with_ensure("watch", -> { Watch.watch_exit([self]) }) { run } # ends when the ticket is released or lost
+      leave_starter
+    rescue ThreadError
+      raise unless put_off? # the starter tries again, or watches the exit
+    end
+
+    def leave_starter
+      @starter&.remove(self)
+      @starter = nil
     end
 
     def run
@@ -58,15 +106,6 @@ module Ticketing
         renew if due && due <= 0
         @lock.synchronize { @changed.wait(@lock, pause) unless @stopped }
       end
-    end
-
-    # The exit kills this thread and ends the renewals, but the holder may still be in an +ensure+.
-    def watch_exit
-      sleep SHORTEST_PAUSE_SECONDS while holder_outlasts_main? && spare.positive?
-      return unless holder_outlasts_main?
-
-      @exchange&.exclusively { @exchange.warn("key #{@ticket.key.inspect} was lost during the exit") }
-      tell
     end
 
     def holder_outlasts_main? = !Thread.main.alive? && Shutdown.program_runs? && !@stopped
