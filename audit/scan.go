@@ -41,7 +41,7 @@ func (s *scanner) next() (Event, error) {
 			s.torn = line.Errorf("the last event is incomplete and was skipped")
 			return Event{}, io.EOF
 		case err != nil:
-			return Event{}, line.Errorf("not an audit event (%v); expected uncompressed text with one JSON object per line", err)
+			return Event{}, line.Errorf("not an audit event (%v); expected uncompressed text in UTF-8, with one JSON object per line", err)
 		case e.Event == "" || strings.Trim(e.Event, "abcdefghijklmnopqrstuvwxyz_") != "": // "Grant" would be read as the end of a hold
 			return Event{}, line.Errorf(`not an audit event: the "event" field is missing or not a lower-case event name`)
 		case (e.Event == Waiter || e.Event == Promote) != (e.WaiterSeq != 0):

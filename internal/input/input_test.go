@@ -39,13 +39,61 @@ func scan(text string) (lines string) {
 
 func TestEncodingsAndLineEndings(t *testing.T) {
 	for _, ending := range []string{"\n", "\r\n", "\r"} {
-		for _, bom := range []string{"", "\ufeff"} {
-			text := bom + strings.Join([]string{"a b ", "", "\tü🎫", "z"}, ending)
-			for _, saved := range []string{text, inUTF16(text, binary.LittleEndian), inUTF16(text, binary.BigEndian)} {
-				if got, want := scan(saved), "1:a b:true 3:ü🎫:true 4:z:false "; got != want {
-					t.Errorf("%q: got %q, want %q", saved, got, want)
-				}
+		text := strings.Join([]string{"a b ", "", "\tü🎫", "z"}, ending)
+		marked := "\ufeff" + text
+		for _, saved := range []string{text, marked, inUTF16(marked, binary.LittleEndian), inUTF16(marked, binary.BigEndian)} {
+			if got, want := scan(saved), "1:a b:true 3:ü🎫:true 4:z:false "; got != want {
+				t.Errorf("%q: got %q, want %q", saved, got, want)
 			}
+		}
+	}
+}
+
+// misencoded returns files in which text is damaged, or has an encoding that we do not read.
+func misencoded(text string) map[string]string {
+	marked := inUTF16("\ufeff"+text, binary.LittleEndian)
+	utf32, _ := binary.Append(nil, binary.LittleEndian, []rune("\ufeff"+text))
+	return map[string]string{
+		"UTF-16LE without a mark": inUTF16(text, binary.LittleEndian),
+		"UTF-16BE without a mark": inUTF16(text, binary.BigEndian),
+		"appended UTF-16":         text + "\n" + marked,
+		"half a character":        marked[:len(marked)-1],
+		"half a surrogate pair":   marked[:8] + "\x00\xd8" + marked[8:],
+		"UTF-32":                  string(utf32),
+	}
+}
+
+func TestOtherEncodingsAreRejected(t *testing.T) {
+	const secret = "hunter2hunter2"
+	files := misencoded(secret)
+	files["Latin-1"] = secret + "\xe9"
+	files["Latin-1 after a mark"] = "\ufeff" + secret + "\xe9"
+	for name, content := range files {
+		path := write(t, content)
+		_, linesErr := ReadLines(path)
+		_, textErr := ReadText(path)
+		_, _, tokenErr := ReadToken(path)
+		_, _, passphraseErr := ReadPassphrase(path)
+		for _, err := range []error{linesErr, textErr, tokenErr, passphraseErr} {
+			invalid, ok := errors.AsType[*Error](err)
+			if !ok || !strings.Contains(invalid.Cause, "as UTF-8") || strings.Contains(invalid.Cause, "hunter") {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+	}
+	block := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte("x")}))
+	for name, content := range misencoded(block + block) {
+		if _, err := ReadPEM(write(t, content)); err == nil || !strings.Contains(err.Error(), "as UTF-8") {
+			t.Errorf("PEM, %s: %v", name, err)
+		}
+	}
+}
+
+func TestUTF8MayContainTheReplacementCharacter(t *testing.T) {
+	const text = "a\ufffdb"
+	for _, saved := range []string{text, "\ufeff" + text} {
+		if got, err := ReadText(write(t, saved)); got != text {
+			t.Errorf("%q: got %q, %v", saved, got, err)
 		}
 	}
 }
@@ -62,6 +110,7 @@ func TestSizeLimits(t *testing.T) {
 func TestReadToken(t *testing.T) {
 	for _, c := range []struct{ content, token, message string }{
 		{"\ufeff# production\r\n\r\n hunter2 # new\r\n", "hunter2", ""},
+		{"# B\xfcro\nhunter2 # f\xfcr alle", "hunter2", ""},
 		{"#0123456789abcdef\nhunter2", "hunter2", ""},
 		{"#0123456789abcde\n", "#0123456789abcde", "line 1: a word"},
 		{"\n'hunter2'", "'hunter2'", "line 2: the quotes"},
@@ -84,7 +133,7 @@ func TestReadPEM(t *testing.T) {
 	block := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte("x")}))
 	chain := block + block
 	for _, saved := range []string{
-		"\ufeff" + block + "\ufeff" + block, strings.TrimSpace(block) + block, inUTF16(chain, binary.LittleEndian),
+		"\ufeff" + block + "\ufeff" + block, strings.TrimSpace(block) + block, inUTF16("\ufeff"+chain, binary.LittleEndian),
 		strings.ReplaceAll(chain, "\n", "\r  "), fmt.Sprintf("%q", strings.TrimSpace(chain)),
 	} {
 		if got, err := ReadPEM(write(t, saved)); string(got) != chain {

@@ -1,6 +1,7 @@
 package input
 
 import (
+	"bytes"
 	"crypto/x509"
 	"encoding/pem"
 	"strings"
@@ -9,9 +10,9 @@ import (
 // ReadPEM returns a PEM file in the form that encoding/pem expects. It accepts indented blocks, blocks joined without a line
 // break, and line breaks written as \n. A file without a valid block is an *Error.
 func ReadPEM(path string) ([]byte, error) {
-	lines, err := ReadSecretLines(path)
+	lines, err := readAnyLines(path) // the text between blocks may be in any encoding
 	if err != nil {
-		return nil, err
+		return nil, HideSecretPath(err)
 	}
 	breaks := strings.NewReplacer(`\r`, "", `\n`, "\n", "----------BEGIN", "-----\n-----BEGIN")
 	var content []byte
@@ -20,7 +21,12 @@ func ReadPEM(path string) ([]byte, error) {
 		content = append(content, breaks.Replace(text)+"\n"...)
 	}
 	if block, _ := pem.Decode(content); block == nil {
-		return nil, &Error{Path: path, Cause: "no certificate or key in PEM format (-----BEGIN ... -----END); convert DER or PKCS #12 files with openssl"}
+		return nil, &Error{Path: path, Cause: "no certificate or key in PEM format (-----BEGIN ... -----END); " +
+			"save text as UTF-8, and convert DER or PKCS #12 files with openssl"}
+	}
+	// An appended block in UTF-16 would be skipped. Zero bytes at the end hide nothing.
+	if bytes.Contains(bytes.TrimRight(content, "\x00\n"), []byte{0}) {
+		return nil, &Error{Path: path, Cause: unknownEncoding}
 	}
 	return content, nil
 }

@@ -2,27 +2,31 @@
 // file goes through it, so that the daemon, the CLI and the client agree on what a file means. Its errors name the file
 // and line but never quote a file's content, which may be secret.
 //
-// It depends on the standard library only, because the client imports it.
+// The client imports it, so each of its dependencies is one of every program that uses the client.
 package input
 
 import (
 	"bufio"
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strings"
 	"unicode"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	encodings "golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 const (
 	maxFileBytes = 16 << 20 // of a file that is read into memory
 	maxLineBytes = 4 << 20
 )
+
+// unknownEncoding is the Cause of an Error for text that is neither UTF-8 nor UTF-16 with a byte order mark.
+const unknownEncoding = "unknown encoding; save the file as UTF-8"
 
 // Error reports invalid content, as opposed to a file that cannot be read.
 type Error struct {
@@ -52,16 +56,18 @@ func (l Line) Errorf(format string, args ...any) error {
 	return &Error{l.Path, l.Number, fmt.Sprintf(format, args...)}
 }
 
-// Scanner streams the non-blank lines of UTF-8 or UTF-16 text, with or without a byte order mark. Lines end with LF, CRLF
-// or CR. Bytes that are not valid UTF-8 pass through unchanged.
+// Scanner streams the non-blank lines of text in UTF-8, or in UTF-16 with a byte order mark. Lines end with LF, CRLF or CR.
+// The caller must reject other encodings: their bytes pass through unchanged, and malformed UTF-16 becomes U+FFFD.
 type Scanner struct {
 	lines *bufio.Scanner
 	line  Line
 }
 
 // NewScanner returns a Scanner that reads r. The path is used in messages only.
-func NewScanner(r io.Reader, path string) *Scanner {
-	s := &Scanner{lines: bufio.NewScanner(decode(r)), line: Line{Path: path}}
+func NewScanner(r io.Reader, path string) *Scanner { return newScanner(decode(r), path) }
+
+func newScanner(decoded io.Reader, path string) *Scanner {
+	s := &Scanner{lines: bufio.NewScanner(decoded), line: Line{Path: path}}
 	s.lines.Buffer(nil, maxLineBytes)
 	s.lines.Split(s.split)
 	return s
@@ -105,96 +111,83 @@ func Trim(s string) string {
 	return strings.TrimFunc(s, func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '\u200b' || r == '\x1a' })
 }
 
-// ReadLines returns the non-blank lines of a file; see Scanner.
+// ReadLines returns the non-blank lines of a file; see Scanner. Text in any other encoding is an *Error, except in a comment.
 func ReadLines(path string) ([]Line, error) {
-	file, err := os.Open(path)
+	lines, err := readAnyLines(path)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = file.Close() }()
-	limited := &io.LimitedReader{R: file, N: maxFileBytes + 1}
+	for _, line := range lines {
+		isReadable := IsTokenComment(line.Text) || utf8.ValidString(StripComment(line.Text))
+		if !isReadable || strings.Contains(line.Text, "\x00") {
+			return nil, line.Errorf(unknownEncoding)
+		}
+	}
+	return lines, nil
+}
+
+// readAnyLines is ReadLines for a file that may contain bytes that are not text.
+func readAnyLines(path string) ([]Line, error) {
+	content, err := readDecoded(path)
+	if err != nil {
+		return nil, err
+	}
 	var lines []Line
-	s := NewScanner(limited, path)
+	s := newScanner(strings.NewReader(content), path)
 	for {
 		line, err := s.Next()
-		switch {
-		case limited.N == 0:
-			return nil, &Error{Path: path, Cause: fmt.Sprintf("file exceeds %d MiB", maxFileBytes>>20)}
-		case errors.Is(err, io.EOF):
+		if errors.Is(err, io.EOF) {
 			return lines, nil
-		case err != nil:
+		}
+		if err != nil {
 			return nil, err
 		}
 		lines = append(lines, line)
 	}
 }
 
-// ReadText returns a whole UTF-8 or UTF-16 file as UTF-8, without a leading byte order mark or a trailing DOS end-of-file mark. Any
-// other encoding is an *Error.
+// ReadText returns a whole file as UTF-8, without a leading byte order mark or a trailing DOS end-of-file mark. It reads the
+// encodings that Scanner does. Any other is an *Error.
 func ReadText(path string) (string, error) {
-	file, err := os.Open(path)
+	text, err := readDecoded(path)
 	if err != nil {
 		return "", err
 	}
-	defer func() { _ = file.Close() }()
-	limited := &io.LimitedReader{R: file, N: maxFileBytes + 1}
-	content, err := io.ReadAll(decode(limited))
-	switch {
-	case err != nil:
-		return "", err
-	case limited.N == 0:
-		return "", &Error{Path: path, Cause: fmt.Sprintf("file exceeds %d MiB", maxFileBytes>>20)}
-	}
-	text := string(content)
 	for i, line := range strings.Split(text, "\n") {
 		if !utf8.ValidString(line) || strings.Contains(line, "\x00") {
-			return "", &Error{path, i + 1, "unknown encoding; save the file as UTF-8"}
+			return "", &Error{path, i + 1, unknownEncoding}
 		}
 	}
 	return strings.TrimRight(strings.TrimLeft(text, "\ufeff"), "\x1a"), nil
 }
 
-// decode converts UTF-16 to UTF-8. Without a byte order mark, UTF-16 shows in the zero byte of an initial ASCII character.
+// readDecoded returns a whole file after decode. Malformed UTF-16 is an *Error.
+func readDecoded(path string) (string, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = file.Close() }()
+	saved, err := io.ReadAll(io.LimitReader(file, maxFileBytes+1))
+	if err != nil {
+		return "", err
+	}
+	if len(saved) > maxFileBytes {
+		return "", &Error{Path: path, Cause: fmt.Sprintf("file exceeds %d MiB", maxFileBytes>>20)}
+	}
+	text, err := io.ReadAll(decode(bytes.NewReader(saved)))
+	if err != nil {
+		return "", err
+	}
+	// UTF-8 passes unchanged, so a replacement character in any other file comes from the decoder.
+	before, _, isReplaced := bytes.Cut(text, []byte("\ufffd"))
+	if isReplaced && !bytes.HasSuffix(saved, text) {
+		return "", &Error{path, bytes.Count(before, []byte("\n")) + 1, "damaged UTF-16; correct this line, and save the file as UTF-8"}
+	}
+	return string(text), nil
+}
+
+// decode removes a byte order mark, and converts the UTF-16 that it announces to UTF-8. Malformed UTF-16 becomes U+FFFD.
 func decode(r io.Reader) io.Reader {
-	in := bufio.NewReader(r)
-	head, _ := in.Peek(2) // a read error recurs at the next read
-	switch {
-	case len(head) < 2:
-	case string(head) == "\xff\xfe", head[0] != 0 && head[1] == 0:
-		return &utf16Reader{in: in, order: binary.LittleEndian}
-	case string(head) == "\xfe\xff", head[0] == 0 && head[1] != 0:
-		return &utf16Reader{in: in, order: binary.BigEndian}
-	}
-	return in
-}
-
-type utf16Reader struct {
-	in      *bufio.Reader
-	order   binary.ByteOrder
-	decoded bytes.Buffer
-}
-
-// Read implements io.Reader. Malformed input decodes to U+FFFD.
-func (u *utf16Reader) Read(p []byte) (int, error) {
-	for u.decoded.Len() < len(p) {
-		next, err := u.in.Peek(4)
-		if err != nil && !errors.Is(err, io.EOF) {
-			return 0, err
-		}
-		if len(next) == 0 {
-			break
-		}
-		r, size := utf8.RuneError, min(len(next), 2)
-		if size == 2 {
-			r = rune(u.order.Uint16(next))
-		}
-		if len(next) == 4 {
-			if pair := utf16.DecodeRune(r, rune(u.order.Uint16(next[2:]))); pair != utf8.RuneError {
-				r, size = pair, 4
-			}
-		}
-		u.decoded.WriteRune(r)
-		_, _ = u.in.Discard(size) // these bytes are buffered
-	}
-	return u.decoded.Read(p)
+	return transform.NewReader(r, encodings.BOMOverride(transform.Nop))
 }

@@ -25,7 +25,7 @@ var failedFormula = regexp.MustCompile(`^#(N/A|NV|[A-Z/0]+[!?])$`)
 // ReadFile returns the distinct codes in the first column of a CSV file, normalized and sorted. Invalid content, or a file without
 // codes, is an *input.Error.
 //
-// Cells are separated by commas, semicolons, tabs or vertical bars. The file is UTF-8, UTF-16, or
+// Cells are separated by commas, semicolons, tabs or vertical bars. The file is UTF-16 with a byte order mark, UTF-8, or
 // any ASCII-based encoding. Headers, titles above them, rows with an empty first cell and rows that
 // begin with # are skipped. An error names the line, and never quotes a code.
 //
