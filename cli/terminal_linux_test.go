@@ -95,7 +95,7 @@ func TestTerminal(t *testing.T) {
 			}
 		}
 	}
-	do("places on", "on join always: queued ahead=3; hold")
+	do("hello", "on join always: queued ahead=3; hold")
 	cmd, _ := console{"TICKETING_ADDR": s.Addr(), "TICKETING_CLIENT_TOKEN": secret}.program(t, "lock", "k", "--", "sh", "-c", `
 		while read name value; do test "$name" != SigIgn: || echo "ignored: $value."; done < /proc/$$/status
 		read a; echo "first $a."; read b; echo "second $b."; read c`)
@@ -272,7 +272,7 @@ func TestTerminalWithinAnotherLockInTheBackground(t *testing.T) {
 	if testing.Short() {
 		t.Skip("each renewal races a real lease")
 	}
-	user := inShellWith(t, server(t, "places on"), `"$0" lock outer -- sh -c 'set -m
+	user := inShellWith(t, server(t, "hello"), `"$0" lock outer -- sh -c 'set -m
 		env TICKETING_CLIENT_TOKEN="$1" "$0" lock inner --wait 0 --work 1 -- sh -c "echo pid \$\$.; read b; echo command \$b." &
 		read a; echo "shell $a."; fg' "$0" "$4"`, secret)
 	user.expectStop()

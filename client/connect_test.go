@@ -113,6 +113,10 @@ func TestChoiceOfConnection(t *testing.T) {
 		t.Run(x.name, func(t *testing.T) {
 			play(t, three, x.script, func(s *stage) {
 				s.ready()
+				if s.knows {
+					s.do("now hello flags=0") // only the notices name a leader
+					synctest.Wait()
+				}
 				for range 9 {
 					_, err := s.acquire("k")
 					s.is(err)

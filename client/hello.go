@@ -42,11 +42,14 @@ func (b *Broker) connect(n *node, baseUntil *instant) (*session, error) {
 			if err != nil {
 				return nil, err
 			}
-			if h.rejected == codec.NoReason {
-				h.resumes = h.hello == nil || h.hello.Capabilities&codec.CanResume != 0
+			if h.hello != nil {
+				h.resumes = h.hello.Capabilities&codec.CanResume != 0
 				return b.begin(n, h, 0)
 			}
-			_ = h.conn.Close() // the server has closed its end
+			_ = h.conn.Close() // nothing more is read
+			if h.rejected == codec.NoReason {
+				return nil, errNoHello
+			}
 		}
 		if err := b.checkVersion(n); err != nil {
 			return nil, err
@@ -61,7 +64,10 @@ func (b *Broker) connect(n *node, baseUntil *instant) (*session, error) {
 	return b.begin(n, h, min(max(2*time.Since(began), settleLeast), settleMost))
 }
 
-var errProbeDropped = errors.New("the connection closed during protocol negotiation")
+var (
+	errProbeDropped = errors.New("the connection closed during protocol negotiation")
+	errNoHello      = errors.New("unexpected reply to the hello; upgrade the server")
+)
 
 // checkVersion rejects the ports of protocol versions 0.3 and 0.1, which would misread an acquire as a lease of hours on a
 // garbled key.

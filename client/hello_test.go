@@ -26,18 +26,24 @@ func TestUpgradedServerIsNoticed(t *testing.T) {
 	})
 }
 
+func TestServerThatIgnoresTheHelloIsNotUsed(t *testing.T) {
+	placed(t, "a:1", "hello off", func(s *stage) {
+		_, err := s.acquire("k", Wait(time.Second))
+		s.is(err, ErrNotConnected)
+		if !errors.Is(err, errNoHello) {
+			s.Errorf("error %v, want it to name the hello", err)
+		}
+	})
+}
+
 func TestTicketsAcrossARestart(t *testing.T) {
 	for name, c := range map[string]struct {
 		before, after string
 		lost          bool
 	}{
-		"same process":           {"sequence=1 flags=3", "sequence=1 flags=3", false},
-		"default node":           {"sequence=1 flags=3", "sequence=2 flags=3", true},
-		"new cluster":            {"sequence=1", "sequence=2", true},
-		"cluster upgrade":        {"off", "sequence=1", false},
-		"cluster downgrade":      {"sequence=1", "off", false},
-		"default node upgrade":   {"off", "sequence=1 flags=3", true},
-		"default node downgrade": {"sequence=1 flags=3", "off", true},
+		"same process": {"sequence=1 flags=3", "sequence=1 flags=3", false},
+		"default node": {"sequence=1 flags=3", "sequence=2 flags=3", true},
+		"new cluster":  {"sequence=1", "sequence=2", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			placed(t, "a:1", "hello "+c.before, func(s *stage) {
@@ -84,8 +90,11 @@ func TestLateReleaseNeedsAConfirmedSequence(t *testing.T) {
 	for _, c := range []struct {
 		before, after string
 		releases      int
-	}{{"off", "off", 0}, {"off", "", 0}, {"", "off", 0}, {"", "sequence=2", 0}, {"", "", 2}} {
-		placed(t, "a:1", "hello "+c.before, func(s *stage) {
+	}{
+		{"places off", "places off", 0}, {"places off", "hello", 0}, {"hello", "places off", 0},
+		{"hello", "hello sequence=2", 0}, {"hello", "hello", 2},
+	} {
+		placed(t, "a:1", c.before, func(s *stage) {
 			s.ready()
 			released, closed := s.hold("released"), s.hold("closed")
 			s.do("on connect always: cut")
@@ -93,7 +102,7 @@ func TestLateReleaseNeedsAConfirmedSequence(t *testing.T) {
 			synctest.Wait()
 			s.is(closed.Close())
 			s.is(released.Release(background), ErrReleaseUnconfirmed)
-			s.do("hello " + c.after)
+			s.do(c.after)
 			s.do("forget")
 			s.pass(time.Minute)
 			if sent := s.saw("a:1", "release"); len(sent) != c.releases {

@@ -32,7 +32,7 @@ func TestCloseReleasesExactlyItsOwnGrants(t *testing.T) {
 
 // The server restarts without its state just before Close, so the ticket's token may be another holder's.
 func TestCloseSendsNoTokenToAnotherSequence(t *testing.T) {
-	for _, successor := range []string{"hello sequence=2", "hello sequence=4294967297", "hello sequence=2 flags=0", "hello off"} {
+	for _, successor := range []string{"hello sequence=2", "hello sequence=4294967297", "hello sequence=2 flags=0", "places off"} {
 		stageIt(t, "a:1", "hello sequence=1 flags=3", true, func(s *stage) {
 			s.ready()
 			s.hold("k")

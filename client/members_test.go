@@ -87,7 +87,7 @@ func TestRestrictedBrokerDialsNoMember(t *testing.T) {
 	}
 }
 
-var strangers = []string{"hello sequence=2", "hello sequence=2 flags=3", "hello sequence=0 flags=0", "hello off", "places off"}
+var strangers = []string{"hello sequence=2", "hello sequence=2 flags=3", "hello sequence=0 flags=0", "places off"}
 
 func TestReusedAddressIsNotUsed(t *testing.T) {
 	for _, stranger := range strangers {
@@ -98,7 +98,6 @@ func TestReusedAddressIsNotUsed(t *testing.T) {
 				placed(t, "a:1+b:1,c:1", script, func(s *stage) {
 					ticket := s.hold("k", Lease(time.Minute))
 					s.nameMembers("b:1", members)
-					s.do("hello off")
 					s.do(role + "> " + stranger)
 					for addr := range s.servers {
 						if addr != role {
@@ -124,7 +123,6 @@ func TestFormerAddressWaitsWhileAMemberMayAnswer(t *testing.T) {
 				placed(t, "a:1+b:1", leading("a:1", "a:1", "a:1")+"b:1> "+remnant, func(s *stage) {
 					s.ready()
 					s.nameMembers("a:1", "b:1")
-					s.do("a:1> hello off")
 					s.do("a:1> " + stranger)
 					s.do("a:1> now cut")
 					s.pass(goneAfter - time.Millisecond)

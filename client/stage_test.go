@@ -79,7 +79,7 @@ func stageIt(t *testing.T, addrs, script string, places bool, test func(s *stage
 			defer server.Server.Close()
 		}
 		if places {
-			s.do("places on")
+			s.do("hello")
 		}
 		for line := range strings.Lines(script) {
 			s.do(line)

@@ -480,7 +480,11 @@ func TestErrors(t *testing.T) {
 		if !errors.As(err, &e) || e.Kind != ErrBusy || e.Key != "seat-12" || e.Owner == 0 || e.Addr != "a:1" || e.After != time.Second {
 			t.Errorf("error %+v", err)
 		}
-		if want := `acquire "seat-12": busy at a:1 after 1s: ` + errBusyUnknown.Error(); err.Error() != want {
+		cause := errBusyUnknown
+		if s.knows {
+			cause = errAtCapacity
+		}
+		if want := `acquire "seat-12": busy at a:1 after 1s: ` + cause.Error(); err.Error() != want {
 			t.Errorf("error %q, want %q", err, want)
 		}
 	})

@@ -33,7 +33,7 @@ func playRow(t *testing.T, steps []string) {
 	}
 	listed := strings.Fields(steps[opening])[1:]
 	unlisted := slices.DeleteFunc(slices.Clone(hosts), func(host string) bool { return slices.Contains(listed, host) })
-	placed(t, addresses(listed, ",")+"+"+addresses(unlisted, ","), script, func(s *stage) {
+	stageIt(t, addresses(listed, ",")+"+"+addresses(unlisted, ","), script, false, func(s *stage) {
 		r := &row{stage: s}
 		for _, step := range steps[opening+1:] {
 			s.Log(step)
@@ -70,7 +70,7 @@ func serverScript(words []string) (script string) {
 		case "stands-alone":
 			lines = []string{grant, "hello flags=3 sequence=" + args[0]}
 		case "omits-hello":
-			lines = []string{grant, "hello off"}
+			lines = []string{strings.Replace(grant, "join", "acquire", 1), "places off"}
 		case "stops":
 			lines = []string{"on connect always: cut", "now cut"}
 		default:

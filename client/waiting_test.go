@@ -105,7 +105,7 @@ func TestAFrozenServerHardlyDelaysACrowd(t *testing.T) {
 }
 
 func TestProgressIsAsFreshAsDocumented(t *testing.T) {
-	for _, hello := range []string{"off", "capabilities=3"} {
+	for _, hello := range []string{"capabilities=1", "capabilities=3"} {
 		for ahead, interval := range map[string]float64{"20": 1000, "300": 3000} {
 			placed(t, "a:1", "hello "+hello+"\non acquire x3: queued ahead="+ahead, func(s *stage) {
 				s.ready()
