@@ -90,4 +90,10 @@ public final class InMemoryTicketing implements Ticketing {
     public void close() {
         client.close();
     }
+
+    /** The same as {@link #close}, because no other client can take the keys of this one. */
+    @Override
+    public void abandon() {
+        close();
+    }
 }

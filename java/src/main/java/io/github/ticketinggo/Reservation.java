@@ -83,7 +83,7 @@ public final class Reservation implements Holder {
         return state == State.HELD ? leaseLeft() : Duration.ZERO;
     }
 
-    /** Returns the semaphore that the reservation is for. It is absent for keys, and if the server is too old to say. */
+    /** Returns the semaphore that the reservation is for. It is absent for keys. */
     public synchronized Optional<String> semaphore() {
         return last.text("semaphore");
     }

@@ -137,7 +137,6 @@ final class Response {
             case "closed" -> new SemaphoreClosedException(detail, body().text("reason").orElse(""));
             case "unauthorized", "forbidden", "unknown_host" -> new NotAllowedException(detail);
             case "invalid", "too_large" -> new InvalidRequestException(detail);
-            case "unknown_route", "method_not_allowed" -> new UnsupportedCallException(detail);
             default -> new TicketingException(code + ": " + detail);
         };
     }

@@ -97,9 +97,7 @@ public interface Ticketing extends AutoCloseable {
     SemaphoreStatus semaphore(String name);
 
     /** Like {@link #semaphore}, with the operator's message and the other details. */
-    default SemaphoreDetails semaphoreDetails(String name) {
-        throw new UnsupportedCallException(getClass().getName() + " does not implement semaphoreDetails");
-    }
+    SemaphoreDetails semaphoreDetails(String name);
 
     /**
      * Fails all waits, reports open holds as lost, and releases both. It waits up to 5 s for those releases, and then stops all
@@ -113,7 +111,5 @@ public interface Ticketing extends AutoCloseable {
      * for them to be closed: up to 5 s, and at most half of the lease that any open one had left. The others expire, unless they are
      * closed later. Spring calls this when its context closes.
      */
-    default void abandon() {
-        close();
-    }
+    void abandon();
 }

@@ -1,6 +1,6 @@
 package io.github.ticketinggo;
 
-/** The server is too old for this call. */
+/** {@link InMemoryTicketing} does not model this call. */
 public final class UnsupportedCallException extends TicketingException {
     private static final long serialVersionUID = 1L;
 
