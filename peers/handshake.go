@@ -68,7 +68,7 @@ const (
 	OtherIncarnation
 	StartsFell
 	tooMany
-	Unconfirmed // releases up to 1.3.0 report it as ErrPeerToken
+	Unconfirmed
 )
 
 // Errors of a peer connection, for errors.Is.

@@ -44,7 +44,7 @@ type Bootstrap struct {
 	FirstToken uint64
 	Grace      *uint64
 	// AutoToken says that FirstToken is the Unix time in microseconds. The node then checks it
-	// against the members' clocks and any starting state. Releases up to 1.11.0 ignore it.
+	// against the members' clocks and any starting state.
 	AutoToken bool
 }
 

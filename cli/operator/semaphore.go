@@ -120,7 +120,7 @@ func listSemaphores(ctx context.Context, p *pages, _ []string) error {
 	fmt.Fprintln(t, "NAME\tSTATE\tCAPACITY\tHELD\tOFFERED\tWAITING\tRATE\tREFUSED")
 	for i := range all.Semaphores {
 		s := &all.Semaphores[i]
-		refused := "-" // not 0, because an older leader does not count
+		refused := "-"
 		if s.WaitTooLong > 0 {
 			refused = strconv.FormatUint(s.WaitTooLong, 10)
 		}

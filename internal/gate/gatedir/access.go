@@ -19,7 +19,7 @@ type Access struct {
 	Admin string `json:"admin"` // host:port
 	Token string `json:"token"`
 
-	Metrics string `json:"metrics,omitempty"` // host:port of the gate's; empty up to release 1.7.0
+	Metrics string `json:"metrics,omitempty"` // host:port of the gate's; empty in a file of release 1.7.0 or earlier
 }
 
 // Publish makes access readable by the directory's owner, until withdraw. Only the gate whose server has the directory may call it.

@@ -28,7 +28,7 @@ var (
 )
 
 // errNoTextTable marks a block that is not in the form of texts.json. It only causes a warning,
-// because a template of release 1.7.0 may define any block of that name.
+// because a template may define any block of that name.
 var errNoTextTable = errors.New(`it must be JSON such as {"waiting": {"en": "Please wait"}}, without {{actions}}`)
 
 // textTable has texts by name, and then by language.

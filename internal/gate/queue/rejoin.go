@@ -16,8 +16,8 @@ import (
 // brings it back. Anyone else becomes the ticket's successor, so a recovery gives no further turn to
 // a buyer who has had one. Either way, the new place has a new serial, and its visit a new name.
 //
-// Two copies of a ticket can fall under different rules, and a gate before 1.13 always takes the
-// successor. So each rule first looks for a place that the other has made.
+// Two copies of a ticket can fall under different rules, so each rule first looks for a place that
+// the other has made.
 func (q *Queue) rejoin(ctx context.Context, former ticket.Visitor, ended reservation.Cause, how Inquiry, from netip.Prefix) (Place, ticket.Visitor) {
 	v, err := q.nextTicket(former, ended)
 	if err != nil {

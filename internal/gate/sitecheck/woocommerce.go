@@ -12,7 +12,7 @@ import (
 // With the key "off", the plugin takes a request without Ticketing-Entry for one of a shop that has no gate.
 
 const (
-	// pluginHeader is the plugin's response to a marked URL. Plugins before 1.13.0 send none.
+	// pluginHeader is the plugin's response to a marked URL.
 	pluginHeader = "Ticketing-Plugin"
 	pluginBlind  = "no-entry"
 

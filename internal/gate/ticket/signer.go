@@ -54,8 +54,8 @@ type Signer struct {
 	keys   []*sync.Pool // of hash.Hash, one pool for each secret; keying an HMAC costs more than using it
 	domain string       // empty for a cookie of one host
 
-	// names are the cookie's names in order of preference. All rooms share the first, which is the only one that gates before 1.3
-	// know. A room that finds another's cookie there uses one made from its semaphore, and failing that, from its secret.
+	// names are the cookie's names in order of preference. All rooms share the first. A room that finds another's cookie there
+	// uses one made from its semaphore, and failing that, from its secret.
 	names [3]string
 }
 
