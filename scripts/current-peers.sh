@@ -15,7 +15,7 @@ use_client_peers() {
   use_redis &&
     install_missing php:php-cli "php --ri curl:php-curl" php-fpm:php-fpm haproxy:haproxy ruby:ruby javac:default-jdk-headless &&
     node_tools bench-clients ioredis@6.2.0 redis-semaphore@5.8.0 saro-ticketing@0.1.0 &&
-    python_tools bench-clients-python httpx==0.28.1 'httptools==0.9.*' redis==8.2.1 hiredis==3.5.0 ticketing==0.3.0 &&
+    python_client_tools bench-clients-python redis==8.2.1 hiredis==3.5.0 ticketing==0.3.0 &&
     use_debian_peers &&
     use_redisson
 }

@@ -150,6 +150,9 @@ python_tools() {
   PATH=$venv/bin:$PATH
 }
 
+# python_client_tools NAME REQUIREMENT... is python_tools with the dependencies of the Python client.
+python_client_tools() { python_tools "$@" 'anyio==4.*' 'httptools==0.9.*' 'idna==3.*'; }
+
 # node_tools NAME PACKAGE@VERSION... installs npm packages into the directory NAME once, and puts them on PATH and NODE_PATH.
 node_tools() {
   local prefix=$tools/$1
@@ -231,7 +234,7 @@ use_frameworks() {
 # use_django_shop installs what examples/django, its tests and the Python client need.
 use_django_shop() {
   # shellcheck disable=SC2046 # one word for each package
-  python_tools django-shop $(cat examples/django/requirements.txt) httpx==0.28.1 'httptools==0.9.*' 'pytest==8.4.*'
+  python_client_tools django-shop $(cat examples/django/requirements.txt) 'pytest==8.4.*'
 }
 
 # use_cargo puts Rust on PATH, unless it is there. Debian's is too old for the published crates.

@@ -1,5 +1,7 @@
 import atexit
 import contextlib
+import http.client
+import json
 import os
 import re
 import socket
@@ -9,7 +11,6 @@ import tempfile
 import time
 from pathlib import Path
 
-import httpx
 import pytest
 
 from ticketing_reservations import Client, fence, new_id
@@ -102,9 +103,11 @@ class Node:
         return found and found[1]
 
     def semaphore(self, method, path, **body):
-        url, headers = f"http://{self.admin}/semaphores/{path}", {"Authorization": f"Bearer {ADMIN_TOKEN}"}
-        with httpx.Client(timeout=PATIENCE, trust_env=False, verify=False) as admin:  # plain HTTP needs no CAs
-            admin.request(method, url, json=body, headers=headers).raise_for_status()
+        headers = {"Authorization": f"Bearer {ADMIN_TOKEN}", "Content-Type": "application/json"}
+        with contextlib.closing(http.client.HTTPConnection(self.admin, timeout=PATIENCE)) as admin:
+            admin.request(method, f"/semaphores/{path}", json.dumps(body), headers)
+            response = admin.getresponse()
+            assert 200 <= response.status < 300, response.read()
 
 
 @pytest.fixture(scope="session")

@@ -1,4 +1,4 @@
-"""A server that answers with given bytes, and the clients that the tests of the transport compare."""
+"""A server that answers with given bytes, and one way to call both kinds of client."""
 
 import asyncio
 import contextlib
@@ -10,6 +10,8 @@ import struct
 import threading
 
 from conftest import PATIENCE
+
+import ticketing_reservations as tr
 
 HELD = {"id": "a", "serial": "7", "state": "held", "keys": ["a"], "token": "9", "expires_in_seconds": 30}
 BODY = json.dumps(HELD).encode()
@@ -98,20 +100,19 @@ def read_request(connection):
 
 
 class Caller:
-    """Calls either client of a package as if it were blocking. The event loop runs only during a call."""
+    """Calls either client as if it were blocking. The event loop runs only during a call."""
 
-    def __init__(self, package, runner=None):
-        self.package = package
+    def __init__(self, runner=None):
         self.runner = runner
         self._clients = []
 
     def client(self, address, retry_for=0, **options):
-        kind = self.package.AsyncClient if self.runner else self.package.Client
+        kind = tr.AsyncClient if self.runner else tr.Client
         self._clients.append(kind(address, retry_for=retry_for, **options))
         return self._clients[-1]
 
     def admin(self, address):
-        kind = self.package.AsyncAdmin if self.runner else self.package.Admin
+        kind = tr.AsyncAdmin if self.runner else tr.Admin
         self._clients.append(kind(address, token="admin", retry_for=0))
         return self._clients[-1]
 
@@ -127,6 +128,6 @@ class Caller:
         """Return what a program can tell from a call: a token, or an error's class, fields and cause."""
         try:
             return getattr(self(method, *arguments, **options), "token", None)
-        except self.package.TicketingError as error:
+        except tr.TicketingError as error:
             cause = error.__cause__
             return type(error).__name__, error.status, error.retry_after, cause and type(cause).__name__

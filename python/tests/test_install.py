@@ -33,7 +33,7 @@ def test_readme_example_runs_outside_the_checkout(source, program, tmp_path):
 
     assert (site / "ticketing_reservations/py.typed").exists()
     metadata = next(site.glob("*.dist-info/METADATA")).read_text()
-    assert "Requires-Dist: httpx" in metadata
+    assert re.findall(r"Requires-Dist: (\w+)", metadata) == ["anyio", "httptools", "idna"]
     assert "Project-URL: Homepage, https://" in metadata
     links = re.findall(r"\]\((.*?)\)", metadata)
     assert links

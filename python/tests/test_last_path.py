@@ -121,7 +121,7 @@ def test_a_background_worker_lends_no_client_the_trust_of_another(certificates):
 def test_a_running_program_rejects_a_similar_host(certificates, kind, host):
     files, authority = certificates
     with Scripted(tls=server_context(files["similar"])) as server, asyncio.Runner() as runner:
-        call = Caller(tr, runner if kind == "asyncio" else None)
+        call = Caller(runner if kind == "asyncio" else None)
         with pytest.raises(tr.TLSError):
             call(call.client(f"{host}:{server.port}", tls=authority, retry_for=PATIENCE).get, "a")
         call.close()
@@ -132,7 +132,7 @@ def test_a_running_program_rejects_a_similar_host(certificates, kind, host):
 @pytest.mark.parametrize("kind", ["blocking", "asyncio"])
 def test_a_connection_serves_only_its_own_address(kind):
     with Scripted(reply(503)) as first, Scripted() as second, asyncio.Runner() as runner:
-        call = Caller(tr, runner if kind == "asyncio" else None)
+        call = Caller(runner if kind == "asyncio" else None)
         call(call.client([first.address, second.address], retry_for=PATIENCE).get, "a")
         call.close()
     assert (len(first.requests), len(second.requests)) == (1, 1)

@@ -52,7 +52,7 @@ def frequent_renewals(monkeypatch):
 
 @pytest.fixture(params=["blocking", "asyncio"])
 def call(request):
-    with asyncio.Runner() as runner, closing(Caller(tr, runner if request.param == "asyncio" else None)) as caller:
+    with asyncio.Runner() as runner, closing(Caller(runner if request.param == "asyncio" else None)) as caller:
         yield caller
 
 

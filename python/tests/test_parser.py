@@ -1,5 +1,6 @@
-"""Fuzzes the response parser against h11 alone. FUZZ_ROUNDS makes it longer."""
+"""Fuzzes the response parser against h11. FUZZ_ROUNDS makes it longer."""
 
+import contextlib
 import gzip
 import itertools
 import operator
@@ -7,11 +8,13 @@ import os
 import random
 from functools import partial
 
-import httpx
+import h11
 import pytest
 from scripted import BODY, chunked, reply, while_handling
+from test_interrupts import Interrupt
 
 from ticketing_reservations import _parser
+from ticketing_reservations._http import AttemptError, ProtocolError
 
 SAMPLES = [
     reply(),
@@ -22,20 +25,26 @@ SAMPLES = [
     b"HTTP/1.1 100 Continue\r\n\r\n" + reply(404),
     b"HTTP/1.0 200 OK\r\n\r\n" + BODY,
 ]
+REUSABLE = [SAMPLES[0], *SAMPLES[2:-1]]
 PIECES = [b"\r\n", b"\n", b"\r", b" ", b"\t", b":", b"\0", b"\xff", b"0", b"-1", b"9" * 30, b"\r\n\r\n"]
 PIECES += [b"Content-Length: 5\r\n", b"Transfer-Encoding: chunked\r\n", b"Connection: upgrade\r\nUpgrade: x\r\n"]
 
 
 def parse(data, rng):
-    """Return the response, or None after the only kind of error that is allowed. The stream ends after the data."""
+    """Return the response, or None after the only kind of error that is allowed.
+
+    Other responses may precede the data, and the stream ends after it.
+    """
     parser = _parser.Parser()
+    for earlier in rng.choices(REUSABLE, k=rng.randrange(3)):
+        assert parser.feed(earlier).reusable
     cuts = sorted({0, len(data), *rng.choices(range(len(data) + 1), k=rng.randrange(4))})
     try:
         for start, end in itertools.pairwise(cuts):
             if response := parser.feed(data[start:end]):
                 return response
         response = parser.feed(b"")
-    except httpx.RequestError:
+    except AttemptError:
         return None
     assert response, "the end of the stream decides"
     assert not response.reusable
@@ -50,24 +59,68 @@ def mutate(data, rng):
     return data
 
 
-def test_whatever_h11_accepts_has_the_same_meaning(monkeypatch):
-    assert _parser.httptools
+def parse_with_h11(data):
+    """Return the status, the headers and the body, or None."""
+    connection = h11.Connection(h11.CLIENT)
+    connection.send(h11.Request(method="GET", target="/", headers=[("Host", "-")]))
+    connection.receive_data(data)
+    connection.receive_data(b"")
+    body = b""
+    with contextlib.suppress(h11.RemoteProtocolError):
+        while True:
+            match connection.next_event():
+                case h11.Response() as head:
+                    pass
+                case h11.Data(data=part):
+                    body += part
+                case h11.EndOfMessage():
+                    return head.status_code, dict(head.headers), body
+    return None
+
+
+def test_whatever_both_parsers_accept_has_the_same_meaning(monkeypatch):
+    monkeypatch.setattr(_parser, "_decompress", lambda content, _codings: content)
     accepted = 0
     rounds = int(os.environ.get("FUZZ_ROUNDS", 3000))
     for seed in range(rounds):
         rng = random.Random(seed)
         data = mutate(rng.choice(SAMPLES), rng)
         actual = parse(data, rng)
-        with monkeypatch.context() as patch:
-            patch.setattr(_parser, "httptools", None)
-            expected = parse(data, rng)
-        if expected:
+        expected = parse_with_h11(data)
+        if actual and expected:
             accepted += 1
-            assert actual, data
-            assert (actual.status, actual.content) == (expected.status, expected.content), data
-            for name in b"content-type", b"retry-after", b"ticketing-ended":
-                assert actual.header(name) == expected.header(name), data
+            status, headers, body = expected
+            assert (actual.status, actual.content) == (status, body), data
+            for name in b"content-type", b"content-encoding", b"retry-after", b"ticketing-ended":
+                assert actual.header(name) == headers.get(name, b"").decode("latin-1"), data
     assert accepted > rounds / 4
+
+
+@pytest.mark.parametrize(
+    ("data", "reusable"),
+    [
+        (reply(), True),
+        (chunked(BODY), True),
+        (b"HTTP/1.1 204 No Content\r\n\r\n", True),
+        (b"HTTP/1.1 204 No Content\r\nconnection: Upgrade, Close\r\n\r\n", False),
+        (reply().replace(b"1.1", b"1.0"), False),
+        (reply() + b"HTT", False),
+        (reply() + b"\0", False),
+        (reply() + reply(404, b"{}"), False),
+    ],
+)
+def test_a_connection_is_reused_only_after_exactly_one_response_that_allows_it(data, reusable):
+    response = _parser.Parser().feed(data)
+    assert response.content in (BODY, b"")
+    assert response.reusable is reusable
+
+
+def test_the_size_limits_apply_to_each_response():
+    parser = _parser.Parser()
+    large = reply(200, b" " * (_parser.MAX_RESPONSE_BYTES // 2))
+    for _ in range(3):
+        assert not parser.feed(large[:9])
+        assert parser.feed(large[9:]).reusable
 
 
 @pytest.mark.parametrize("sample", SAMPLES[:-1], ids=range(len(SAMPLES) - 1))
@@ -80,20 +133,20 @@ def test_no_part_of_a_response_passes_for_the_whole(sample):
 @pytest.mark.parametrize("endless", [b"HTTP/1.1 100 Continue\r\n\r\n", b"\r\n", b"HTTP/1.1 200 OK"])
 def test_an_endless_head_is_rejected(endless):
     parser = _parser.Parser()
-    with pytest.raises(httpx.RemoteProtocolError):
+    with pytest.raises(ProtocolError):
         for _ in range(_parser.MAX_HEAD_BYTES // 1000 + 1):
             parser.feed(endless * (1000 // len(endless) + 1))
 
 
 @pytest.mark.parametrize("within", [operator.call, partial(while_handling, KeyError())], ids=["plain", "except"])
-def test_an_interrupt_inside_a_callback_stays_an_interrupt(monkeypatch, within):
-    def interrupt(*_):
-        monkeypatch.undo()
-        raise KeyboardInterrupt
-
-    monkeypatch.setattr(_parser._Reader, "on_body", interrupt)
-    with pytest.raises(KeyboardInterrupt):
-        within(_parser.Parser().feed, reply())
+def test_an_interrupt_at_each_point_stays_an_interrupt(within):
+    for n in itertools.count():
+        interrupt = Interrupt(n)
+        raised = within(interrupt.run, _parser.Parser().feed, reply(100, b"") + chunked(BODY, trailer=b"A: b\r\n"))
+        assert raised is interrupt.error
+        if not raised:
+            break
+    assert n > 10
 
 
 def test_an_except_block_changes_no_response():

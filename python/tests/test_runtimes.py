@@ -7,11 +7,11 @@ import signal
 import threading
 
 import anyio
-import httpx
 import pytest
 from conftest import PATIENCE, TOKEN, eventually, python
 
 import ticketing_reservations as tr
+from ticketing_reservations._http import ReadError
 
 
 def test_cancellation_at_any_turn_of_the_loop_releases(node, client):
@@ -145,13 +145,13 @@ def test_a_forked_child_shares_neither_connections_nor_locks_nor_the_release(nod
 
 UNCLOSED = """
 import os, sys, threading, time
-import httpx
 import ticketing_reservations as tr
 from ticketing_reservations._connections import Pool
+from ticketing_reservations._http import ReadError
 
 def send(pool, request, send=Pool.send):
     if threading.current_thread() is threading.main_thread():
-        return httpx.ReadError("cut")
+        return ReadError("cut")
     time.sleep(0.2)  # a process that does not wait has exited by now
     return send(pool, request)
 
@@ -206,7 +206,7 @@ def test_a_release_in_flight_spares_the_next_reservation_with_its_id(client, mon
             in_flight.set()
             created.wait(PATIENCE)
         elif request.method == "DELETE" and not in_flight.is_set():
-            return httpx.ReadError("cut")
+            return ReadError("cut")
         return send(pool, request)
 
     monkeypatch.setattr(tr._connections.Pool, "send", delay_the_release)
@@ -243,7 +243,7 @@ def test_a_creation_that_a_closing_ends_is_released_in_the_background(node, clie
             node.semaphore("POST", "door/close", reason="sold out")
             return tr._http.Response(410, {}, b'{"code": "closed", "detail": "closed", "reason": "sold out"}')
         if request.method == "DELETE" and threading.current_thread() is threading.main_thread():
-            return httpx.ReadError("cut")
+            return ReadError("cut")
         return send(pool, request)
 
     node.semaphore("PATCH", "door", capacity=0)

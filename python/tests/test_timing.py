@@ -4,11 +4,10 @@ import json
 import math
 from urllib.parse import parse_qsl, urlsplit
 
-import httpx
 import pytest
 
 from ticketing_reservations import Client, _core, _transport
-from ticketing_reservations._http import Request, Response
+from ticketing_reservations._http import AttemptTimeoutError, Request, Response
 
 HELD = {"serial": "7", "state": "held", "keys": ["a"], "token": "9", "expires_in_seconds": 9}
 
@@ -29,7 +28,7 @@ class Clock:
                 outcome = Response(200, {}, json.dumps(body).encode())
             else:
                 self.now += step.timeout
-                outcome = httpx.ReadTimeout("silent")
+                outcome = AttemptTimeoutError("silent")
 
 
 @pytest.fixture

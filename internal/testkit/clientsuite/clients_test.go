@@ -21,7 +21,7 @@ type client struct {
 // probed at the same time.
 func python(mode string) client {
 	name := "python-" + mode
-	install := `. scripts/tools.sh && python_tools ` + name + ` httpx==0.28.1 httptools==0.9.0 && command -v python >"$BUILD/python"`
+	install := `. scripts/tools.sh && python_client_tools ` + name + ` && command -v python >"$BUILD/python"`
 	const interpreter = `env PYTHONPATH=python/src "$(cat "$BUILD/python")" -B `
 	return client{
 		name:     name,

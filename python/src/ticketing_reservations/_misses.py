@@ -2,9 +2,7 @@
 
 import os
 
-import httpx
-
-from ._http import LOCK_PORT
+from ._http import LOCK_PORT, AttemptTimeoutError, ConnectError, ConnectTimeoutError
 
 
 class Misses:
@@ -17,11 +15,11 @@ class Misses:
 
     def add(self, address: str, failure: Exception) -> None:
         """Record a failed attempt."""
-        if isinstance(failure, httpx.TimeoutException) and self._causes.get(address) == LOCK_PORT:
+        if isinstance(failure, AttemptTimeoutError) and self._causes.get(address) == LOCK_PORT:
             return  # a lock port delays its greeting after repeated failures
         if str(failure) == LOCK_PORT:
             self._causes[address] = LOCK_PORT
-        elif isinstance(failure, httpx.ConnectError | httpx.ConnectTimeout):
+        elif isinstance(failure, ConnectError):
             self._causes.setdefault(address, _cause(failure))
         else:
             self._reached = True
@@ -38,7 +36,7 @@ class Misses:
 
 
 def _cause(failure: Exception) -> str:
-    if isinstance(failure, httpx.ConnectTimeout):
+    if isinstance(failure, ConnectTimeoutError):
         return "timed out while connecting"
     error = failure.__cause__
     # asyncio says only "Connect call failed". The numbers of resolver and TLS errors are not the system's.

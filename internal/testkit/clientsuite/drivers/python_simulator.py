@@ -16,10 +16,9 @@ from typing import Any
 from unittest.mock import patch
 from urllib.parse import parse_qsl, urlsplit
 
-import httpx
 import ticketing_reservations as tr
 from ticketing_reservations._connections import AsyncPool, Pool
-from ticketing_reservations._http import Request, Response
+from ticketing_reservations._http import AttemptTimeoutError, Request, Response
 from ticketing_reservations._transport import Outcome
 
 
@@ -131,7 +130,7 @@ class Timeline:
         replies = self.script["replies"][kind]
         reply = replies.pop(0) if len(replies) > 1 else replies[0]
         if reply["after"] > request.timeout:
-            return request.timeout, httpx.ReadTimeout("silent")
+            return request.timeout, AttemptTimeoutError("silent")
         headers = {b"retry-after": reply["retry_after"].encode()} if reply["retry_after"] else {}
         return reply["after"], Response(reply["status"], headers, reply["body"].encode())
 
