@@ -41,6 +41,7 @@ def test_errors(node, client):
         (TypeError, "'ttl'", lambda: client.create("x", keys="b", ttl=1)),
         (tr.UnauthorizedError, "unauthorized", lambda: tr.Client(node.address).get("cart")),
         (tr.TicketingError, "HTTP_BIND", lambda: tr.Client(node.admin).get("cart")),
+        (tr.UnsupportedError, "ADMIN_BIND", lambda: tr.Admin(f"{node.admin}/x", token=ADMIN_TOKEN).semaphore("door")),
         (tr.IndeterminateError, "127.0.0.1", lambda: tr.Client(dead_address(), retry_for=0).get("cart")),
     ]:
         with pytest.raises(kind, match=text):

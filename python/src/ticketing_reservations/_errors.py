@@ -63,7 +63,7 @@ class InvalidError(TicketingError, ValueError):
 
 
 class UnsupportedError(TicketingError):
-    """The server is too old for this call."""
+    """The address of an `Admin` does not lead to the admin API."""
 
 
 class TLSError(TicketingError):
@@ -103,8 +103,6 @@ _BY_CODE: dict[str | None, type[TicketingError]] = {
     "forbidden": ForbiddenError,
     "invalid": InvalidError,
     "too_large": InvalidError,
-    "method_not_allowed": UnsupportedError,
-    "unknown_route": UnsupportedError,
 }
 
 _BY_ADMIN_STATUS: dict[int, type[TicketingError]] = {
@@ -124,7 +122,7 @@ def _from_admin_text(status: int, text: str) -> TicketingError:
         case 404, "reservation":
             return NotFoundError(text)
         case 404 | 405, _:
-            return UnsupportedError("the server is too old for this call, or the address does not lead to ADMIN_BIND")
+            return UnsupportedError("the address does not lead to ADMIN_BIND")
         case _:
             return _BY_ADMIN_STATUS.get(status, TicketingError)(text)
 

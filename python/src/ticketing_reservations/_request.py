@@ -27,7 +27,7 @@ class Request(TypedDict, total=False):
     to False for keys and True for a semaphore.
 
     With `max_wait`, a request for a permit raises WaitTooLongError at once if the server expects a longer wait. It is
-    not rounded, and does not end a wait. Older servers ignore it.
+    not rounded, and does not end a wait.
     """
 
     keys: str | Iterable[str]
@@ -60,7 +60,7 @@ def encode(request: Request) -> dict[str, Any]:
     if unknown:
         raise TypeError(f"unexpected argument {min(unknown)!r}; expected {', '.join(Request.__annotations__)}")
     body: dict[str, Any] = {name: value for name, value in request.items() if value is not None}
-    body.pop("max_wait", None)  # a header, which older servers ignore
+    body.pop("max_wait", None)  # a header
     if "keys" in body:
         body["keys"] = key_list(body["keys"])
     for name in body.keys() & {"lease", "idle", "claim"}:

@@ -13,11 +13,10 @@ from django.db.models.base import ModelState
 
 from .._signals import SafeLock
 from . import _outdated
-from ._django_values import ATTRIBUTE, Values, layout, named, note_refresh, note_save, restore, summarize
+from ._django_values import ATTRIBUTE, layout, named, note_refresh, note_save, restore, summarize
 from ._django_watch import current_watch, note_commit, note_new_state, thread_watches, unfenced_outcome
 
 _SUMMARY = "ticketing_summary"  # takes the place of the values in a pickled _state
-_VALUES_OF_1_3 = "ticketing_loaded"  # in pickles that version 1.3.0 has cached
 
 _lock = SafeLock(threading.RLock())
 # The class, the name, what the class itself had under that name, and the replacement.
@@ -186,7 +185,5 @@ def _unpickling(original: Callable[..., Any]) -> Callable[..., Any]:
         state = getattr(getattr(instance, "_state", None), "__dict__", {})
         if _SUMMARY in state:
             restore(instance, state.pop(_SUMMARY))
-        if _VALUES_OF_1_3 in state:
-            state[ATTRIBUTE] = Values(state.pop(_VALUES_OF_1_3))
 
     return set_state
