@@ -113,9 +113,7 @@ func (n *speakerNode) by() locktable.Proposer {
 type dialogue struct {
 	real    bool
 	cluster bool
-	atOnce  bool  // tables in single mode know that their records commit at once
-	format  uint8 // that all tables read at first; 0: the latest
-	endings bool  // responses say why a reservation ended
+	atOnce  bool // tables in single mode know that their records commit at once
 	limits  locktable.Limits
 	first   locktable.Token
 	now     time.Duration
@@ -228,7 +226,6 @@ func (d *dialogue) boot(n *speakerNode) {
 	sink := sinkFunc(func(r *locktable.Reply) { d.reply(n, r) })
 	if d.real {
 		table := locktable.New(d.limits, d.first, sink)
-		table.SetVersion(cmp.Or(d.format, locktable.LatestFormat()))
 		if d.atOnce && !d.cluster {
 			table.CommitsAtOnce(true)
 		}

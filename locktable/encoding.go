@@ -1,15 +1,11 @@
 package locktable
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
 )
-
-// RecordVersion is the format that a table writes until the first use of reservations or semaphores. See also LatestFormat.
-const RecordVersion = FormatResumable
 
 // noAddresses stands where format 1 had a text with the leader's client addresses, which nobody reads.
 const noAddresses = 0
@@ -28,17 +24,15 @@ type writer struct {
 	format uint8
 }
 
-// AppendRecord appends the bytes of r, in the format that r.Version names. Format 1 leaves out what it has no room for.
+// AppendRecord appends the bytes of r in the latest format. Do not pass it a record that was read in an earlier one, because its
+// entries would be applied by other rules.
 func AppendRecord(dst []byte, r *Record) []byte {
-	version := cmp.Or(r.Version, RecordVersion)
-	out := writer{append(dst, version), version}
+	out := writer{append(dst, LatestFormat()), LatestFormat()}
 	out.b = append(out.b, r.By.Incarnation[:]...)
 	out.uint64(r.By.Stint)
 	out.uvarint(r.Seq)
 	out.uvarint(uint64(r.Advance))
-	if out.format > FormatBase {
-		out.uvarint(r.Micros)
-	}
+	out.uvarint(r.Micros)
 	out.uvarint(uint64(len(r.Entries)))
 	asks := r.Asks
 	for i := range r.Entries {
@@ -50,10 +44,8 @@ func AppendRecord(dst []byte, r *Record) []byte {
 			asks = asks[e.Asks:]
 		case Reaffirm:
 			out.uint64(e.Rest.Owner)
-			if out.format > FormatBase {
-				out.b = append(out.b, byte(e.Rest.Flags))
-				out.text(e.Rest.Client)
-			}
+			out.b = append(out.b, byte(e.Rest.Flags))
+			out.text(e.Rest.Client)
 			out.keys(e.Keys)
 		case Extension:
 			out.uvarint(uint64(e.End))
@@ -63,9 +55,6 @@ func AppendRecord(dst []byte, r *Record) []byte {
 		case Start:
 			out.uvarint(uint64(r.Start.FirstToken))
 			out.uvarint(uint64(r.Start.Grace))
-			if out.format == FormatBase {
-				out.b = append(out.b, noAddresses)
-			}
 		default:
 			out.sale(e.Kind, e.Rest.sale)
 		}
@@ -98,9 +87,7 @@ func (out *writer) step(e *Entry, asks []Ask) {
 	out.uvarint(uint64(e.Asks))
 	for i := range asks {
 		out.ask(&asks[i])
-		if out.format > FormatBase {
-			out.uvarint(uint64(max(asks[i].Waited, 0) / time.Millisecond))
-		}
+		out.uvarint(uint64(max(asks[i].Waited, 0) / time.Millisecond))
 	}
 }
 

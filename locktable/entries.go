@@ -23,7 +23,7 @@ type StartTerms struct {
 // Record is what is agreed on at once: entries in order, with who proposed them and how far that leader's clock had run
 // since its last record. Records of one stint count up from 0, which is the start entry.
 type Record struct {
-	Version uint8 // of its format: what everybody who is to read it can read; 0 is RecordVersion
+	Version uint8 // the format that it was read in; 0 is LatestFormat
 	By      Proposer
 	Seq     uint64
 	Advance time.Duration
@@ -172,7 +172,7 @@ func (t *Table) apply(r *Record) {
 	} else if counts = r.By == t.rep.stint; counts {
 		t.rep.clock += r.Advance
 	}
-	if version := cmp.Or(r.Version, RecordVersion); version > FormatBase {
+	if version := cmp.Or(r.Version, LatestFormat()); version > FormatBase {
 		t.rep.version = max(t.rep.version, version)
 	}
 	at := 0

@@ -187,22 +187,29 @@ func (g *fuzzed) raft(b int) {
 	}
 }
 
-// FuzzDecodeRecord: no panic; what is read is written and read again alike; and a table takes it.
+// FuzzDecodeRecord: no panic; what is read in the latest format is written and read again alike; and a table takes it.
 func FuzzDecodeRecord(f *testing.F) {
-	for _, r := range golden(locktable.RecordVersion) {
+	for _, r := range golden(locktable.LatestFormat()) {
 		f.Add(locktable.AppendRecord(nil, r))
+	}
+	for _, name := range []string{"1_every_entry", "2_every_entry"} {
+		for _, record := range readStoredLog(f, name).records {
+			f.Add(record)
+		}
 	}
 	f.Fuzz(func(t *testing.T, in []byte) {
 		var r, again locktable.Record
 		if locktable.DecodeRecord(in, &r) != nil {
 			return
 		}
-		b := locktable.AppendRecord(nil, &r)
-		if err := locktable.DecodeRecord(b, &again); err != nil || !sameRecord(&r, &again) {
-			t.Fatalf("%x is read as\n%+v\nwritten as %x and read as\n%+v (%v)", in, r, b, again, err)
+		if r.Version == locktable.LatestFormat() {
+			b := locktable.AppendRecord(nil, &r)
+			if err := locktable.DecodeRecord(b, &again); err != nil || !sameRecord(&r, &again) {
+				t.Fatalf("%x is read as\n%+v\nwritten as %x and read as\n%+v (%v)", in, r, b, again, err)
+			}
 		}
 		table := locktable.New(roomy, 1, sinkFunc(quiet))
-		table.Commit(0, golden(locktable.RecordVersion)["start"])
+		table.Commit(0, golden(r.Version)["start"])
 		for range 2 {
 			table.Commit(0, &r)
 			if err := table.Check(); err != nil {
@@ -219,17 +226,17 @@ func FuzzDecodeRecord(f *testing.F) {
 func FuzzRestore(f *testing.F) {
 	table := locktable.New(roomy, 1, sinkFunc(quiet))
 	f.Add(table.Snapshot(nil))
-	for _, format := range saleFormats {
-		f.Add(newGoldenSale(format).Snapshot(nil))
+	for _, log := range storedLogs(f) {
+		f.Add(log.snapshot)
 	}
 	for _, name := range []string{"start", "grant", "hand_over"} {
-		table.Commit(0, golden(locktable.RecordVersion)[name])
+		table.Commit(0, golden(locktable.LatestFormat())[name])
 		f.Add(table.Snapshot(nil))
 	}
 	f.Fuzz(func(t *testing.T, in []byte) {
 		table := locktable.New(roomy, 1, sinkFunc(quiet))
-		table.Commit(0, golden(locktable.RecordVersion)["start"])
-		table.Commit(0, golden(locktable.RecordVersion)["grant"])
+		table.Commit(0, golden(locktable.LatestFormat())["start"])
+		table.Commit(0, golden(locktable.LatestFormat())["grant"])
 		before := table.Snapshot(nil)
 		err := table.Restore(0, in)
 		if e := table.Check(); e != nil {

@@ -61,7 +61,6 @@ type lostSale struct {
 
 func newLostSale() *lostSale {
 	s := &lostSale{saleTable: newSaleTable(roomy), recovery: locktable.NewRecovery()}
-	s.SetVersion(locktable.LatestFormat())
 	s.SetWallClock(0, 1000*time.Hour)
 	must(s.recovery.Restore(bytes.NewReader(s.Snapshot(nil))) == nil, "cannot restore")
 	s.recorded = func(r *locktable.Record) {
@@ -74,7 +73,6 @@ func newLostSale() *lostSale {
 func (s *lostSale) successor(grace time.Duration) (*saleTable, locktable.RecoveredState) {
 	table, state := recoveredTable(s.recovery)
 	next := &saleTable{Table: table, recorded: func(*locktable.Record) {}}
-	next.SetVersion(locktable.LatestFormat())
 	next.SetWallClock(0, 2000*time.Hour)
 	next.Commit(0, next.Begin(0, locktable.Proposer{Stint: 99}, locktable.StartTerms{FirstToken: 1000, Grace: grace}))
 	return next, state

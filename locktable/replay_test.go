@@ -182,9 +182,9 @@ func golden(version uint8) map[string]*locktable.Record {
 	return all
 }
 
-// eachFormat runs f for every format of records.
+// eachFormat runs f for the formats that differ in how they store locks, and for the latest.
 func eachFormat(t *testing.T, f func(t *testing.T, version uint8)) {
-	for version := uint8(1); version <= locktable.RecordVersion; version++ {
+	for _, version := range []uint8{locktable.FormatBase, locktable.FormatResumable, locktable.LatestFormat()} {
 		t.Run(fmt.Sprint("format ", version), func(t *testing.T) { f(t, version) })
 	}
 }
@@ -196,13 +196,12 @@ func goldenFile(version uint8, name string) string {
 func TestGoldenRecords(t *testing.T) {
 	eachFormat(t, func(t *testing.T, version uint8) {
 		for name, r := range golden(version) {
-			b := locktable.AppendRecord(nil, r)
-			want := goldenBytes(t, goldenFile(version, name), b)
-			if !bytes.Equal(b, want) {
-				t.Errorf("%s: AppendRecord got\n%x\nwant\n%x", name, b, want)
+			file := goldenFile(version, name)
+			if version == locktable.LatestFormat() {
+				checkGolden(t, file, locktable.AppendRecord(nil, r))
 			}
 			var got locktable.Record
-			if err := locktable.DecodeRecord(want, &got); err != nil {
+			if err := locktable.DecodeRecord(hexFile(t, file), &got); err != nil {
 				t.Errorf("%s: DecodeRecord: %v", name, err)
 				continue
 			}
@@ -228,11 +227,8 @@ func holdsOfEachKind(version uint8) *locktable.Table {
 func TestGoldenSnapshot(t *testing.T) {
 	eachFormat(t, func(t *testing.T, version uint8) {
 		table := holdsOfEachKind(version)
-		b := table.Snapshot(nil)
-		want := goldenBytes(t, goldenFile(version, "snapshot"), b)
-		if !bytes.Equal(b, want) {
-			t.Errorf("Snapshot got\n%x\nwant\n%x", b, want)
-		}
+		want := table.Snapshot(nil)
+		checkGolden(t, goldenFile(version, "locks_snapshot"), want)
 		other := locktable.New(roomy, 1, sinkFunc(quiet))
 		if err := other.Restore(0, want); err != nil {
 			t.Fatal(err)
@@ -259,15 +255,15 @@ func TestEarlierFormatsAreRead(t *testing.T) {
 	if err := table.Restore(0, hexFile(t, "testdata/records/earlier/snapshot_with_addresses.hex")); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := table.Snapshot(nil), hexFile(t, goldenFile(1, "snapshot")); !bytes.Equal(got, want) {
+	if got, want := table.Snapshot(nil), hexFile(t, goldenFile(1, "locks_snapshot")); !bytes.Equal(got, want) {
 		t.Errorf("got\n%x\nwant\n%x", got, want)
 	}
 }
 
 // TestNewerFormatsAreRefused: a node must not go on without a record that a newer version has written.
 func TestNewerFormatsAreRefused(t *testing.T) {
-	table := holdsOfEachKind(locktable.RecordVersion)
-	record, snapshot := locktable.AppendRecord(nil, golden(locktable.RecordVersion)["grant"]), table.Snapshot(nil)
+	table := holdsOfEachKind(locktable.LatestFormat())
+	record, snapshot := locktable.AppendRecord(nil, golden(locktable.LatestFormat())["grant"]), table.Snapshot(nil)
 	record[0], snapshot[0] = locktable.LatestFormat()+1, locktable.LatestFormat()+1
 	for _, err := range []error{locktable.DecodeRecord(record, &locktable.Record{}), table.Restore(0, snapshot)} {
 		if !errors.Is(err, locktable.ErrNewerRecord) || !errors.Is(err, locktable.ErrRecord) {
@@ -276,44 +272,21 @@ func TestNewerFormatsAreRefused(t *testing.T) {
 	}
 }
 
-// TestPlainLogStaysPlain: as long as somebody in the cluster reads format 1 alone, nothing else is written, whatever clients
-// have for names; and once format 2 is in the log, no later leader goes back behind it.
-func TestPlainLogStaysPlain(t *testing.T) {
-	table, seen := newAlone(roomy), map[uint8]bool{}
-	table.Table = locktable.New(roomy, 1, table)
-	agree := func(r *locktable.Record) {
-		b := locktable.AppendRecord(nil, r)
-		seen[b[0]] = true
-		commit(t, table.Table, b)
+// Records of format 1 leave the client's name out. Whoever sends an acquire of wire 0.3 again must find what it holds all the same, or
+// it waits for itself until the lease is over.
+func TestGrantsWithoutNamesAreFound(t *testing.T) {
+	var last locktable.Reply
+	s := &saleTable{Table: locktable.New(roomy, 1, sinkFunc(func(r *locktable.Reply) { last = *r })), recorded: func(*locktable.Record) {}}
+	for _, name := range []string{"start", "hand_over"} {
+		commit(t, s.Table, hexFile(t, goldenFile(locktable.FormatBase, name)))
 	}
-	begin := func(stint uint64) {
-		agree(table.Table.Begin(0, locktable.Proposer{Stint: stint}, locktable.StartTerms{}))
-	}
-	ask := func(key string) {
-		a := lease(session(0, 1, 1), keySet(key), 0)
-		a.Client = "web"
-		table.Acquire(0, a)
-		for r := table.Table.Propose(0); r != nil; r = table.Table.Propose(0) {
-			agree(r)
-		}
-	}
-	table.SetVersion(1)
-	begin(1)
-	ask("a")
-	if snapshot := table.Snapshot(nil); seen[2] || snapshot[0] != 1 {
-		t.Errorf("formats %v and a snapshot of format %d were written for a reader of format 1", seen, snapshot[0])
-	}
-	table.SetVersion(2)
-	ask("b")
-	if snapshot := table.Snapshot(nil); !seen[2] || snapshot[0] != 2 {
-		t.Errorf("formats %v and a snapshot of format %d, want 2", seen, snapshot[0])
-	}
-	table.SetVersion(1)
-	clear(seen)
-	begin(2)
-	ask("c")
-	if seen[1] {
-		t.Error("the log went back to format 1")
+	s.lead()
+	s.Acquire(0, &locktable.Acquire{
+		Session: session(0, 0, 1), ID: 1<<64 - 1, Keys: keySet("b"), Flags: locktable.Idempotent, Client: "-", Wait: time.Minute, Lease: time.Minute,
+	})
+	s.flush()
+	if last.Kind != locktable.Granted || last.Token != 5001 {
+		t.Errorf("got %+v, want token 5001", last)
 	}
 }
 
@@ -329,6 +302,13 @@ func goldenBytes(t *testing.T, file string, b []byte) []byte {
 		}
 	}
 	return hexFile(t, file)
+}
+
+func checkGolden(t *testing.T, file string, got []byte) {
+	t.Helper()
+	if want := goldenBytes(t, file, got); !bytes.Equal(got, want) {
+		t.Errorf("%s: got\n%x\nwant\n%x", file, got, want)
+	}
 }
 
 // hexFile reads a file of hex with comments.
@@ -371,7 +351,7 @@ func forPeople(r *locktable.Record) (said []any) {
 
 // TestRecordsCutShort wants every prefix of a record or a snapshot refused, and the table as it was.
 func TestRecordsCutShort(t *testing.T) {
-	for name, r := range golden(locktable.RecordVersion) {
+	for name, r := range golden(locktable.LatestFormat()) {
 		b := locktable.AppendRecord(nil, r)
 		for n := range b {
 			var got locktable.Record
@@ -384,7 +364,7 @@ func TestRecordsCutShort(t *testing.T) {
 			t.Errorf("%s: a byte too many: got %v, want ErrRecord", name, err)
 		}
 	}
-	table := holdsOfEachKind(locktable.RecordVersion)
+	table := holdsOfEachKind(locktable.LatestFormat())
 	b := table.Snapshot(nil)
 	for n := range b {
 		if err := table.Restore(0, b[:n:n]); !errors.Is(err, locktable.ErrRecord) {

@@ -28,8 +28,6 @@ func (e *engine) create(now time.Duration, q *ReservationRequest) {
 		e.openIfDue(now, sem)
 	}
 	switch {
-	case e.epoch.format < FormatReservations:
-		q.fail(ErrUpgrading)
 	case e.epoch.creating[reservationID{r.client, q.ID}] || e.epoch.changing[terms.Semaphore]:
 		e.await(q)
 	case terms.Semaphore != "" && sem == nil:
@@ -50,7 +48,7 @@ func (e *engine) create(now time.Duration, q *ReservationRequest) {
 func (e *engine) fitsBudget(count, bytes int, withHeadroom bool) bool {
 	maxCount := e.table.limits.MaxReservations
 	maxBytes := budgetBytes(maxCount)
-	if withHeadroom && e.epoch.format >= FormatBuyers {
+	if withHeadroom {
 		headroom := min(maxCount, MaxReservationHeadroom)
 		maxCount += headroom
 		maxBytes += budgetBytes(headroom)

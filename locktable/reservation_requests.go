@@ -84,8 +84,6 @@ func (q *ReservationRequest) decide(e *engine, now time.Duration) {
 	switch {
 	case planting && reads && planted(staleNotFound, q.order):
 		q.fail(ErrNoReservation)
-	case e.epoch.format < FormatBuyers && q.needsBuyers(r):
-		q.fail(errNeedsBuyers)
 	case r == nil:
 		e.decideMissing(now, q)
 	case !e.permits(q, r):
@@ -93,12 +91,6 @@ func (q *ReservationRequest) decide(e *engine, now time.Duration) {
 	default:
 		e.decideExisting(now, q, r)
 	}
-}
-
-// needsBuyers reports whether q, which refers to r or to nothing, needs FormatBuyers.
-func (q *ReservationRequest) needsBuyers(r *reservation) bool {
-	newID := r == nil && !isBasicID(q.ID)
-	return q.Op >= ChangeReservation || newID
 }
 
 // permits reports whether q.Allow lets q act on r.

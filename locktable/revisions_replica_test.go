@@ -1,13 +1,9 @@
 package locktable_test
 
-import (
-	"testing"
-
-	"github.com/ticketing-go/ticketing/locktable"
-)
+import "testing"
 
 func TestEveryMemberDerivesTheLeadersRevision(t *testing.T) {
-	g := newGoldenSale(locktable.FormatReservations)
+	g := newGoldenSale()
 	replica, restored := newSaleTable(roomy), newSaleTable(roomy)
 	replica.Lose(0)
 	for _, b := range g.log {

@@ -48,10 +48,8 @@ func (out *writer) sale(kind EntryKind, entry *saleEntry) {
 		out.uvarint(uint64(entry.lease))
 	case dropEntry:
 		out.uvarint(entry.serial)
-		if out.format >= FormatBuyers {
-			out.uvarint(uint64(entry.ending))
-			out.text(entry.note)
-		}
+		out.uvarint(uint64(entry.ending))
+		out.text(entry.note)
 	case promoteEntry:
 		out.uvarint(entry.serial)
 		out.text(entry.note)

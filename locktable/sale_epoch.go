@@ -33,10 +33,7 @@ func (p *progress) tracked() *progress { return p }
 
 // salesEpoch is the leader-only state of reservations and semaphores. A leader that uses neither has none.
 type salesEpoch struct {
-	format       uint8         // whose rules apply to decisions
-	formatUsed   uint8         // the newest that an entry has needed; format never falls below it
-	trackedSince time.Duration // when this leader began to track the presence of waiters
-	answeredUpTo uint64        // the put that created a higher serial is still in undecided
+	answeredUpTo uint64 // the put that created a higher serial is still in undecided
 
 	undecided []saleRequest
 	parked    []*ReservationRequest
@@ -77,8 +74,6 @@ type keyPlan struct {
 // beginEpoch makes the leader-only state. It visits the semaphores, but no reservation.
 func (e *engine) beginEpoch() {
 	e.epoch = &salesEpoch{
-		format:       e.rulesFormat(),
-		trackedSince: e.table.born,
 		answeredUpTo: e.sales.lastSerial,
 		polls:        map[*reservation][]*ReservationRequest{},
 		creating:     map[reservationID]bool{},
@@ -116,7 +111,6 @@ func (e *engine) serveSales(now time.Duration) {
 	if e.table.grace && e.table.GraceLeft(now) == 0 {
 		e.table.endGrace()
 	}
-	e.followFormat(now)
 	e.serveQueues(now)
 	requests := e.epoch.undecided
 	slices.SortFunc(requests, func(a, b saleRequest) int { return cmp.Compare(a.tracked().order, b.tracked().order) })
@@ -126,16 +120,6 @@ func (e *engine) serveSales(now time.Duration) {
 	clear(requests)
 	e.epoch.undecided = requests[:0]
 	e.epoch.answeredUpTo = e.sales.lastSerial
-}
-
-// followFormat adopts the rules of the newest writable format. The requests before FormatBuyers say too little about presence, so
-// its start counts like a new leader.
-func (e *engine) followFormat(now time.Duration) {
-	format := max(e.rulesFormat(), e.epoch.formatUsed)
-	if format >= FormatBuyers && e.epoch.format < FormatBuyers {
-		e.epoch.trackedSince = now
-	}
-	e.epoch.format = format
 }
 
 // await decides q again when the next record is resolved. A record without entries is a barrier.

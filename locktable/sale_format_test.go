@@ -15,31 +15,23 @@ import (
 	"github.com/ticketing-go/ticketing/locktable"
 )
 
-// goldenSale is a table whose log has every entry kind and field of a format. That of format 4 begins with the log of format 3.
+// goldenSale is a table whose log has every entry kind and field of reservations and semaphores.
 type goldenSale struct {
 	*saleTable
 	log [][]byte
 }
 
-func newGoldenSale(format uint8) *goldenSale {
+func newGoldenSale() *goldenSale {
 	g := &goldenSale{saleTable: newSaleTable(roomy)}
-	g.SetVersion(locktable.FormatReservations)
 	g.recorded = func(r *locktable.Record) { g.log = append(g.log, locktable.AppendRecord(nil, r)) }
 	g.play("op sets door capacity=2 rate=50 open-at=1s shuffle=on", "a puts sem=door queue lot=900 as=web idle=1m claim=5s",
 		"b puts sem=door queue lot=300", "c puts sem=door queue lot=600", "d puts s1 s2 lease=15m", "e puts s2 queue",
 		"f puts s1 queue", "f deletes")
 	g.run(1100 * time.Millisecond)
 	g.play("b waits", "op closes door reason=sold-out")
-	if format == locktable.FormatBuyers {
-		g.playBuyers()
-	}
-	return g
-}
-
-func (g *goldenSale) playBuyers() {
-	g.SetVersion(locktable.FormatBuyers)
 	g.play("d changes s2 s3", "e is-removed", "op resumes door")
-	g.EndOpeningWait("door") // the release that wrote the files had none
+	g.EndOpeningWait("door")
+	must(g.setMessage("hello") == nil, "the message was rejected")
 	g.play("user:"+strings.Repeat("x", 123)+" puts sem=door queue claim=1s",
 		"g puts sem=door queue claim=1s", "h puts sem=door queue claim=1s", "i puts sem=door queue", "i deletes")
 	g.run(3 * time.Minute)
@@ -52,45 +44,21 @@ func (g *goldenSale) playBuyers() {
 	r := g.Propose(g.now) // the log ends with a purge that has yet to be carried out
 	g.recorded(r)
 	g.Commit(g.now, r)
+	return g
 }
 
 func TestGoldenSale(t *testing.T) {
-	for _, format := range saleFormats {
-		t.Run(fmt.Sprint("format ", format), func(t *testing.T) { checkGoldenSale(t, format) })
-	}
-}
-
-func checkGoldenSale(t *testing.T, format uint8) {
-	g, replica := newGoldenSale(format), newSaleTable(roomy)
+	g, replica := newGoldenSale(), newSaleTable(roomy)
 	replica.Lose(0)
-	stored := func(name string, got []byte) []byte {
-		if format == locktable.FormatBuyers {
-			name += "_with_sweep" // the files without the suffix are those of TestReleasedSaleLogApplies
-		}
-		want := goldenBytes(t, goldenFile(format, name), got)
-		if !bytes.Equal(got, want) {
-			t.Fatalf("%s: got\n%x\nwant\n%x", name, got, want)
-		}
-		return want
-	}
-	stored("log", bytes.Join(g.log, nil))
+	checkGolden(t, goldenFile(locktable.LatestFormat(), "sale_log"), bytes.Join(g.log, nil))
 	for _, b := range g.log {
 		commit(t, replica.Table, b)
-		for n := range b {
-			if err := locktable.DecodeRecord(b[:n], &locktable.Record{}); !errors.Is(err, locktable.ErrRecord) {
-				t.Fatalf("%d bytes of record %x: got %v", n, b, err)
-			}
-		}
 	}
-	snapshot := stored("snapshot", replica.Snapshot(nil))
+	snapshot := replica.Snapshot(nil)
+	checkGolden(t, goldenFile(locktable.LatestFormat(), "sale_snapshot"), snapshot)
 	g.failover()
 	if g.Restore(0, snapshot) != nil || !bytes.Equal(g.Snapshot(nil), snapshot) {
 		t.Error("the snapshot does not restore to itself")
-	}
-	for n := range snapshot {
-		if _, err := locktable.ReadSnapshot(bytes.NewReader(snapshot[:n])); !errors.Is(err, locktable.ErrRecord) {
-			t.Fatalf("%d bytes of the snapshot: got %v", n, err)
-		}
 	}
 	g.log[0][0] = locktable.FormatResumable
 	if err := locktable.DecodeRecord(g.log[0], &locktable.Record{}); !errors.Is(err, locktable.ErrRecord) {
@@ -98,46 +66,63 @@ func checkGoldenSale(t *testing.T, format uint8) {
 	}
 }
 
-// Release 1.2.0 wrote these files for the golden sale. Its leader set a waiter away only at the head of the queue.
-func TestReleasedSaleLogApplies(t *testing.T) {
-	replica := newSaleTable(roomy)
-	replica.Lose(0)
-	log := hexFile(t, goldenFile(locktable.FormatBuyers, "log"))
+// Each log continues that of a new saleTable, and leads to its snapshot. Release 1.2.0 wrote 4/log.hex: its leader set a waiter away
+// only at the head of the queue. 5/log.hex ends with a closure that keeps the message, as releases up to 1.19.0 wrote it.
+func TestStoredSalesApply(t *testing.T) {
+	for _, name := range []string{"3/%s", "4/%s", "4/%s_with_sweep", "5/%s", "5/sale_%s"} {
+		file := "testdata/records/" + name + ".hex"
+		t.Run(fmt.Sprintf(name, "log"), func(t *testing.T) {
+			checkStoredSale(t, hexFile(t, fmt.Sprintf(file, "log")), hexFile(t, fmt.Sprintf(file, "snapshot")))
+		})
+	}
+}
+
+func checkStoredSale(t *testing.T, log, snapshot []byte) {
+	replica := newReplica()
+	replica.Commit(0, &locktable.Record{Version: locktable.FormatResumable, By: locktable.Proposer{Stint: 1}})
 	for start, end := 0, 1; start < len(log); end++ {
-		var r locktable.Record
-		if end < len(log) && locktable.DecodeRecord(log[start:end], &r) != nil { // no part of a record decodes
+		err := locktable.DecodeRecord(log[start:end], &locktable.Record{})
+		if end < len(log) && errors.Is(err, locktable.ErrRecord) { // no part of a record decodes
 			continue
 		}
-		commit(t, replica.Table, log[start:end])
+		replica.apply(t, log[start:end])
 		start = end
 	}
-	snapshot := hexFile(t, goldenFile(locktable.FormatBuyers, "snapshot"))
 	if got := replica.Snapshot(nil); !bytes.Equal(got, snapshot) {
 		t.Errorf("the log leads to\n%x\nwant\n%x", got, snapshot)
 	}
 	if replica.Restore(0, snapshot) != nil || !bytes.Equal(replica.Snapshot(nil), snapshot) {
 		t.Error("the snapshot does not restore to itself")
 	}
+	for n := range snapshot {
+		if _, err := locktable.ReadSnapshot(bytes.NewReader(snapshot[:n])); !errors.Is(err, locktable.ErrRecord) {
+			t.Fatalf("%d bytes of the snapshot: got %v", n, err)
+		}
+	}
 }
 
-// FuzzSaleRecord replaces one record of a valid log. Whatever decodes must leave a consistent state that restores.
+// FuzzSaleRecord replaces one record of a valid log, which is either stored or of the latest format. Whatever decodes must leave a
+// consistent state that restores.
 func FuzzSaleRecord(f *testing.F) {
-	log := newGoldenSale(locktable.FormatBuyers).log
-	for i, b := range log {
-		f.Add(uint8(i), b)
+	storedLog := readStoredLog(f, "3_4_every_entry").records
+	latestLog := append([][]byte{storedLog[0]}, newGoldenSale().log...)
+	logs := map[bool][][]byte{true: storedLog, false: latestLog}
+	for stored, log := range logs {
+		for i, b := range log {
+			f.Add(stored, uint8(i), b)
+		}
 	}
-	f.Fuzz(func(t *testing.T, at uint8, in []byte) {
+	f.Fuzz(func(t *testing.T, stored bool, at uint8, in []byte) {
 		var r locktable.Record
 		if locktable.DecodeRecord(in, &r) != nil || r.Advance > time.Hour || r.Start.Grace > time.Hour {
 			return
 		}
-		s := newSaleTable(roomy)
-		s.Lose(0)
+		s, log := newReplica(), logs[stored]
 		for i, b := range log {
 			if i == int(at)%len(log) {
-				b = locktable.AppendRecord(nil, &r)
+				b = in
 			}
-			commit(t, s.Table, b)
+			s.apply(t, b)
 		}
 		if err := errors.Join(s.Check(), s.Restore(0, s.Snapshot(nil)), s.Check()); err != nil {
 			t.Fatal(err)
@@ -145,23 +130,38 @@ func FuzzSaleRecord(f *testing.F) {
 	})
 }
 
-func TestFormat3SaleGoesOnInFormat4(t *testing.T) {
+func TestFormat3SaleGoesOnInTheLatestFormat(t *testing.T) {
 	s := newSaleTable(roomy)
-	snapshot := goldenBytes(t, goldenFile(locktable.FormatReservations, "snapshot"), newGoldenSale(locktable.FormatReservations).Snapshot(nil))
-	if err := s.Restore(0, snapshot); err != nil {
+	if err := s.Restore(0, hexFile(t, goldenFile(locktable.FormatReservations, "snapshot"))); err != nil {
 		t.Fatal(err)
+	}
+	if format := s.Snapshot(nil)[0]; format != locktable.FormatReservations {
+		t.Errorf("a snapshot has format %d before its log does", format)
 	}
 	before := s.Reservations()
 	s.epoch++
 	s.lead()
-	s.play("op resumes door")
-	if format := s.Snapshot(nil)[0]; format != locktable.FormatReservations {
-		t.Errorf("format %d began before the first use of a reservation", format)
-	}
-	s.play("d renews")
+	s.play("op resumes door", "d renews")
 	s.failover()
-	if format := s.Snapshot(nil)[0]; format != locktable.FormatBuyers || !reflect.DeepEqual(s.Reservations(), before) {
+	if format := s.Snapshot(nil)[0]; format != locktable.LatestFormat() || !reflect.DeepEqual(s.Reservations(), before) {
 		t.Errorf("format %d has\n%+v, want\n%+v", format, s.Reservations(), before)
+	}
+}
+
+func TestOnlyALogWithASaleCostsItsLeaderWork(t *testing.T) {
+	for _, first := range []string{"op sets door capacity=1", "alice puts seat"} {
+		s := newSaleTable(roomy)
+		s.Acquire(0, lease(session(0, 0, 1), keySet("lock"), time.Hour))
+		s.flush()
+		s.failover()
+		if s.RunsSales() {
+			t.Error("a leader that has only locks runs sales")
+		}
+		s.play(first)
+		s.failover()
+		if !s.RunsSales() {
+			t.Errorf("after %q, a new leader runs no sales", first)
+		}
 	}
 }
 
@@ -198,7 +198,7 @@ func TestStreamedSnapshotIgnoresLaterChanges(t *testing.T) {
 }
 
 func TestSnapshotStreamsReportFailures(t *testing.T) {
-	g := newGoldenSale(locktable.FormatBuyers)
+	g := newGoldenSale()
 	r, w := io.Pipe()
 	if err := errors.Join(r.Close(), g.Capture().Stream(w, unlocked)); !errors.Is(err, io.ErrClosedPipe) {
 		t.Errorf("a failing writer: got %v", err)
@@ -208,23 +208,5 @@ func TestSnapshotStreamsReportFailures(t *testing.T) {
 	}
 	if _, err := locktable.ReadSnapshot(io.MultiReader(bytes.NewReader(g.Snapshot(nil)), r)); !errors.Is(err, io.ErrClosedPipe) {
 		t.Errorf("a reader that fails after the last byte: got %v", err)
-	}
-}
-
-// A record of format 3 behind the first of format 4 would end reservations without a cause.
-func TestFormat4IsNotWithdrawnOnceProposed(t *testing.T) {
-	s := newSaleTable(roomy)
-	s.SetVersion(locktable.FormatReservations)
-	s.play("alice puts seat", "bob puts seat queue")
-	s.SetVersion(locktable.FormatBuyers)
-	s.send("alice renews")
-	first := locktable.AppendRecord(nil, s.Propose(s.now))
-	s.SetVersion(locktable.FormatReservations)
-	deletion := s.send("bob deletes")
-	second := locktable.AppendRecord(nil, s.Propose(s.now))
-	commit(t, s.Table, first)
-	commit(t, s.Table, second)
-	if deletion.Ended != locktable.EndedReleased {
-		t.Errorf("in a record of format %d, bob ended as %q", second[0], deletion.Ended)
 	}
 }

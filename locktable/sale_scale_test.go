@@ -202,7 +202,6 @@ func TestRateIsReachedAndNeverExceeded(t *testing.T) {
 func TestWaitingReservationsAreSmallAndSweptInBatches(t *testing.T) {
 	const buyers = manyKeys / 10
 	s := newSaleTable(roomy)
-	s.SetVersion(locktable.FormatReservations) // remembers no endings
 	s.play("op sets door capacity=1 open-at=1h shuffle=on")
 	before := int(heap())
 	s.crowd(0, buyers)
@@ -214,6 +213,7 @@ func TestWaitingReservationsAreSmallAndSweptInBatches(t *testing.T) {
 		t.Errorf("one tick dropped %d, want 1 to 1024", n)
 	}
 	s.run(2 * time.Second)
+	s.ForgetEndings()
 	if left := int(heap()) - before; left > 1<<20 || s.ReservationCounts().Waiting > 0 {
 		t.Errorf("%d bytes are left: %+v", left, s.ReservationCounts())
 	}

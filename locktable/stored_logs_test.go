@@ -150,6 +150,9 @@ func continueLog(t *testing.T, records [][]byte) {
 	leader := &saleTable{Table: steady.restarted(t).Table}
 	leader.recorded = func(r *locktable.Record) {
 		record := locktable.AppendRecord(nil, r)
+		if record[0] != locktable.FormatMessages {
+			t.Fatalf("the leader proposes format %d", record[0])
+		}
 		steady.apply(t, record)
 		restarting.apply(t, record)
 		if got, want := restarting.checksums(), steady.checksums(); got != want {

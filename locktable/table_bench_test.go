@@ -112,7 +112,7 @@ func BenchmarkTimeOut(b *testing.B) {
 }
 
 func BenchmarkDecodeRecord(b *testing.B) {
-	record := locktable.AppendRecord(nil, golden(locktable.RecordVersion)["hand_over"])
+	record := locktable.AppendRecord(nil, golden(locktable.LatestFormat())["hand_over"])
 	var r locktable.Record
 	b.ReportAllocs()
 	for b.Loop() {

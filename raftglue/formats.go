@@ -5,8 +5,8 @@ import "cmp"
 // keyMembersRead is where the stable store keeps the newest format that all members read. Releases that predate the key ignore it.
 const keyMembersRead = "ticketing members read"
 
-// eagerFormat is the newest record format that a leader writes as soon as every member reads it. Later formats are written
-// only once a feature needs them, so a cluster that uses no such feature can still roll back.
+// eagerFormat is the newest record format that a joining node must read as soon as every member does. It must read a later one
+// only once that is in the log.
 const eagerFormat = 2
 
 // membersRead is the newest record format that all members read, as far as this node knows. A format that is already in the

@@ -13,53 +13,19 @@ import (
 	"github.com/ticketing-go/ticketing/settings"
 )
 
-// A leader must stop advertising an extension when it starts to reject it, or its clients would reconnect in a loop.
-func TestCapabilitiesFollowTheClusterFormat(t *testing.T) {
-	const all = codec.CanResume | codec.CanKeySets
-	for name, c := range map[string]struct {
-		state leaderState
-		now   time.Duration
-		want  codec.Capabilities
-	}{
-		"follower":             {leaderState{}, time.Hour, all},
-		"leader":               {leaderState{leading: true, resumable: true, keySets: true}, time.Hour, all},
-		"new leader":           {leaderState{leading: true}, joinsKnownAfter - 1, all},
-		"a member of format 1": {leaderState{leading: true}, joinsKnownAfter, 0},
-		"a member of format 2": {leaderState{leading: true, resumable: true}, joinsKnownAfter, codec.CanResume},
-	} {
-		if got := c.state.capabilities(c.now); got != c.want {
-			t.Errorf("%s: capabilities %b, want %b", name, got, c.want)
-		}
-	}
-}
-
-func TestKeySetsWaitForEveryMember(t *testing.T) {
+// A new leader has not heard from the members, and so knows only that they read format 1.
+func TestNewLeaderServesKeySetsAtOnce(t *testing.T) {
 	s := startForHello(t)
 	m := &member{decider: s.decider, role: raftglue.Role{Leading: true}}
-	for id, step := range []struct {
-		reads   uint8
-		keys    []byte
-		offered bool
-		want    codec.Kind
-	}{
-		{locktable.FormatResumable, keysOf(0), false, codec.Rejected},
-		{locktable.FormatResumable, nil, false, codec.Granted},
-		{locktable.FormatReservations, keysOf(0), true, codec.Granted},
-	} {
-		s.decider.call(func() {
-			s.decider.leadsSince = s.decider.now() - joinsKnownAfter
-			m.become(raftglue.Role{Leading: true, Reads: step.reads})
-		})
-		await(t, "the hello follows", func() bool { return (s.hello().Capabilities&codec.CanKeySets != 0) == step.offered })
-		request := codec.Request{Op: codec.Acquire, Flags: codec.Placed | codec.Timed, ID: uint64(id + 1), Lease: time.Minute, Set: step.keys}
-		if step.keys == nil {
-			request.Key = []byte("seat")
-		}
-		c := talkTo(t, s, codec.ClientV1Places, s.settings.Bind)
-		c.send(c.wire.AppendRequest(nil, &request))
-		if reply, err := c.reply(); err != nil || reply.Kind != step.want {
-			t.Errorf("step %d: reply of kind %d (%v), want %d", id, reply.Kind, err, step.want)
-		}
+	s.decider.call(func() { m.become(raftglue.Role{Leading: true, Reads: locktable.FormatBase}) })
+	if got, want := s.hello().Capabilities, codec.CanResume|codec.CanKeySets; got != want {
+		t.Errorf("capabilities %b, want %b", got, want)
+	}
+	request := codec.Request{Op: codec.Acquire, Flags: codec.Placed | codec.Timed, ID: 1, Lease: time.Minute, Set: keysOf(0)}
+	c := talkTo(t, s, codec.ClientV1Places, s.settings.Bind)
+	c.send(c.wire.AppendRequest(nil, &request))
+	if reply, err := c.reply(); err != nil || reply.Kind != codec.Granted {
+		t.Errorf("reply of kind %d (%v), want a grant", reply.Kind, err)
 	}
 }
 
@@ -68,7 +34,7 @@ func TestMembersGoOnlyToClientsThatAsk(t *testing.T) {
 	s := startForHello(t)
 	m := &member{decider: s.decider, role: raftglue.Role{Leading: true}}
 	setMembers := func(members string) {
-		s.decider.call(func() { m.become(raftglue.Role{Leading: true, Reads: locktable.LatestFormat(), Members: members}) })
+		s.decider.call(func() { m.become(raftglue.Role{Leading: true, Members: members}) })
 	}
 	setMembers("a:1 b:1")
 	asking := talkTo(t, s, codec.ClientV1Places, s.settings.Bind)

@@ -16,7 +16,6 @@ import (
 	"github.com/ticketing-go/ticketing/audit"
 	"github.com/ticketing-go/ticketing/codec"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
-	"github.com/ticketing-go/ticketing/locktable"
 	"github.com/ticketing-go/ticketing/settings"
 )
 
@@ -49,16 +48,11 @@ func adminOf(t *testing.T, s *Server, method, path string, v any, body ...string
 	return resp.StatusCode
 }
 
-// leaderWithNames is the leader once it writes the names of clients into the log: as soon as it knows that all members can read
-// them.
-func leaderWithNames(t *testing.T, nodes []*Server) *Server {
+// knownLeader is the leader, once every member knows it.
+func knownLeader(t *testing.T, nodes []*Server) *Server {
 	t.Helper()
 	leader := leaderOfAll(t, nodes)
 	awaitLeaderKnown(t, nodes)
-	await(t, "names in the log", func() (known bool) {
-		leader.decider.call(func() { known = leader.decider.table.Version() == locktable.RecordVersion })
-		return known
-	})
 	return leader
 }
 
@@ -66,7 +60,7 @@ func leaderWithNames(t *testing.T, nodes []*Server) *Server {
 func TestEveryMemberTellsOfKeys(t *testing.T) {
 	t.Parallel()
 	nodes, _ := startTrio(t, "FORM=auto", "ADMIN_BIND=127.0.0.1:0")
-	leader := leaderWithNames(t, nodes)
+	leader := knownLeader(t, nodes)
 	holder, waiter := talkTo(t, leader, codec.ClientV1, leader.settings.Bind), talkTo(t, leader, codec.ClientV1, leader.settings.Bind)
 	holder.acquire(1, "sale/seat-1")
 	holder.want(codec.Granted, 1)
@@ -103,7 +97,7 @@ func TestReleaseByForceAtEveryMember(t *testing.T) {
 		t.Fatal(err)
 	}
 	nodes, _ := startTrio(t, "FORM=auto", "ADMIN_BIND=127.0.0.1:0", "ADMIN_TOKEN="+adminToken, "CLIENT_TOKENS_FILE="+tokens)
-	leader := leaderWithNames(t, nodes)
+	leader := knownLeader(t, nodes)
 	as := func(token string) *talker { return talkAs(t, leader, codec.ClientV1, leader.settings.Bind, token) }
 	holder, other, box := as("first-web-token-1"), as("second-web-token1"), as("token-of-boxes-1")
 	holder.acquire(1, "sale/seat-1")

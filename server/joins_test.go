@@ -6,7 +6,6 @@ import (
 
 	"github.com/ticketing-go/ticketing/codec"
 	"github.com/ticketing-go/ticketing/eventloop"
-	"github.com/ticketing-go/ticketing/locktable"
 )
 
 // joinOf is a join as a loop hands it over.
@@ -14,48 +13,6 @@ func joinOf(id, place uint64) *codec.Request {
 	return &codec.Request{
 		Op: codec.Acquire, Flags: codec.Placed | codec.Idempotent, ID: id, Place: place, Key: []byte("k"),
 		Wait: time.Minute, Lease: time.Minute, Client: "-",
-	}
-}
-
-// While a member of the cluster cannot read what joins write, the leader speaks plain v1: bad_op, and the end. In the first two
-// seconds it does not know yet, and says not_active: a client that was told bad_op would not ask again.
-func TestNoJoinsBeforeAllMembersReadThem(t *testing.T) {
-	h := newHost(1)
-	d := newDecider(h, locktable.Limits{MaxKeys: 10, MaxWaiters: 10, MaxTotalWaiters: 10, MaxRecords: 8, MaxEntries: 8}, 1)
-	clock := time.Minute
-	d.now = func() time.Duration { return clock }
-	d.kick, d.commit, d.leadsSince = func(int) {}, alone{d.table}, clock
-	d.table.SetVersion(1)
-	d.table.Commit(clock, d.table.Begin(clock, locktable.Proposer{Stint: 1}, locktable.StartTerms{}))
-	h.decide = d.decideHere
-	ask := func(r *codec.Request) *codec.Reply {
-		t.Helper()
-		if !h.Request(eventloop.NewSessionID(0, 0, 1), r) {
-			t.Fatal("there is no room for one request")
-		}
-		h.Flush(0)
-		_, reply, ok := h.NextReply(0)
-		if !ok {
-			t.Fatalf("no answer to %+v", r)
-		}
-		return reply
-	}
-	extend := &codec.Request{Op: codec.Extend, Token: 1, Lease: time.Minute, Key: []byte("k")}
-	for _, r := range []*codec.Request{joinOf(1, 0), extend} {
-		if got := ask(r); got.Kind != codec.NotActive {
-			t.Errorf("at once: %+v, want not_active", got)
-		}
-	}
-	clock += 3 * time.Second
-	for _, r := range []*codec.Request{joinOf(1, 0), extend} {
-		said, after := codec.V1Places.AppendReply(nil, ask(r))
-		if string(said) != "Ebad_op\n" || after != codec.End {
-			t.Errorf("later: %q, after %d, want bad_op and the end", said, after)
-		}
-	}
-	d.table.SetVersion(2)
-	if got := ask(joinOf(1, 0)); got.Kind != codec.Granted {
-		t.Errorf("when all read them: %+v, want a grant", got)
 	}
 }
 

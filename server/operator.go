@@ -32,7 +32,7 @@ func (o operatorReservations) Change(ctx context.Context, q locktable.Reservatio
 	q.Done = func(v locktable.Reservation, err error) {
 		d.semaphoreChanges--
 		result = v
-		done <- d.unlessProbing(err)
+		done <- err
 	}
 	submit := func() {
 		if d.stopping {

@@ -114,16 +114,3 @@ func TestAnEarlierChangeNeverUndoesALaterOne(t *testing.T) {
 		t.Errorf("the cart is %+v after the change to %+v", got, last)
 	}
 }
-
-func TestReadingASemaphoreWaitsForTheUpgrade(t *testing.T) {
-	l := newStalledLeader(t)
-	l.server.decider.leadsSince = -joinsKnownAfter
-	for format, want := range map[uint8]httpapi.Outcome{
-		locktable.FormatReservations: httpapi.Upgrading, locktable.FormatBuyers: httpapi.UnknownSemaphore,
-	} {
-		l.server.decider.table.SetVersion(format)
-		if got := l.inspect(&httpapi.Request{Op: httpapi.ReadSemaphore, Semaphore: "door"}).Outcome; got != want {
-			t.Errorf("format %d: outcome %d, want %d", format, got, want)
-		}
-	}
-}

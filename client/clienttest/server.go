@@ -60,7 +60,6 @@ func NewServer(tb testing.TB) *Server {
 	limits := locktable.Limits{MaxKeys: capacity, MaxWaiters: capacity, MaxTotalWaiters: capacity, MaxRecords: 1, MaxEntries: 256}
 	s.table = locktable.New(limits, 1, s.conns)
 	s.table.CommitsAtOnce(true)
-	s.table.SetVersion(locktable.LatestFormat())
 	s.table.SetWallClock(0, time.Duration(s.started.UnixNano()))
 	s.table.Commit(0, s.table.Begin(0, locktable.Proposer{Stint: 1}, locktable.StartTerms{FirstToken: 1}))
 	s.timer = time.AfterFunc(time.Hour, func() { s.update(func(time.Duration) {}) })
