@@ -68,7 +68,7 @@ func TestOutcomesOfARemoval(t *testing.T) {
 		{twoBobs{result: expired}, 409},
 		{twoBobs{result: expired, err: locktable.ErrNoReservation}, 409},
 		{twoBobs{result: removed, err: locktable.ErrNoReservation}, 200},
-		{twoBobs{err: locktable.ErrUpgrading}, 503},
+		{twoBobs{err: locktable.ErrBusy}, 503},
 		{twoBobs{err: locktable.ErrOutcomeUnknown}, 502},
 	} {
 		if code, body := serveSale(t, &pageSource{}, &c.table, "POST", "/reservations/bob/remove?serial=2"); code != c.want {

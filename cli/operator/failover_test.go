@@ -45,7 +45,6 @@ func TestOperatorAtAFollowerThroughAFailover(t *testing.T) {
 	follower := f.Members[slices.IndexFunc(f.Members, func(n *fleet.Node) bool { return n != leader })]
 	s := &sale{t, console{"ADMIN_BIND": follower.Admin, "TICKETING_ADMIN_TOKEN": adminToken}, follower.HTTP, f.Token}
 	s.eventually("semaphore set door --capacity 0", "state open")
-	s.eventually("semaphore purge door --yes", "waiting 0") // the funnel counts only once the leader knows that all members support it
 	s.join("anna", "bob", "100%?#")
 	s.eventually("reservation promote 100%?#", "position 1")
 	s.eventually("reservation remove anna", "ended removed")
