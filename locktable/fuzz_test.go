@@ -208,6 +208,9 @@ func FuzzDecodeRecord(f *testing.F) {
 				t.Fatalf("%x is read as\n%+v\nwritten as %x and read as\n%+v (%v)", in, r, b, again, err)
 			}
 		}
+		if r.Advance > locktable.Forever/4 { // the lease clock lasts 292 years, and the record is applied twice
+			return
+		}
 		table := locktable.New(roomy, 1, sinkFunc(quiet))
 		table.Commit(0, golden(r.Version)["start"])
 		for range 2 {
