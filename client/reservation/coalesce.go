@@ -13,9 +13,9 @@ const (
 	// batchInterval separates the batches of a lane, unless they are full. Without it, most batches would carry a few calls.
 	batchInterval   = 10 * time.Millisecond
 	maxBatchCalls   = 1000
-	maxBatchBytes   = 250 << 10 // a 1.1 server must read all of it in order to reject it
-	maxLaneBatches  = 8         // in flight
-	maxResultsBytes = 16 << 20  // of the response to a batch
+	maxBatchBytes   = 250 << 10
+	maxLaneBatches  = 8        // in flight
+	maxResultsBytes = 16 << 20 // of the response to a batch
 	// singlyFor is how long calls avoid batches after an address has rejected one.
 	singlyFor = time.Minute
 )
@@ -32,20 +32,20 @@ type coalescer struct {
 	polls, commits, revocable lane
 }
 
-func newCoalescer(c *Client, address string) *coalescer {
+func newCoalescer(c *Client, address string, prompt bool) *coalescer {
 	post := func(ctx context.Context, body []byte, into *batchResults) error {
 		batch := call{method: http.MethodPost, path: "/v1/batch", body: json.RawMessage(body), maxResponse: maxResultsBytes}
 		_, err := c.send(ctx, address, batch, into)
 		return err
 	}
 	newLane := func(revocable bool) lane {
-		return lane{address: address, post: post, revocable: revocable, inFlight: make(chan struct{}, maxLaneBatches)}
+		return lane{address: address, post: post, revocable: revocable, prompt: prompt, inFlight: make(chan struct{}, maxLaneBatches)}
 	}
 	return &coalescer{polls: newLane(false), commits: newLane(false), revocable: newLane(true)}
 }
 
-func (c *coalescer) laneOf(o *operation) *lane {
-	switch o.Op {
+func (c *coalescer) laneOf(op string) *lane {
+	switch op {
 	case opCreate:
 		return &c.revocable
 	case opWait, opRead:
@@ -61,12 +61,17 @@ type lane struct {
 	// revocable calls must not take effect long after their caller has left, or they could undo its next call. A server learns that
 	// only from the closing of the connection.
 	revocable bool
+	prompt    bool          // no call waits for others; see crowd.go
 	inFlight  chan struct{} // has an element for each batch
 
 	mu          sync.Mutex
 	queue       []*laneCall
 	dispatching bool
 	singlyUntil time.Time
+
+	// With mu, in a prompt lane:
+	crowd        int // calls in flight, singly or not
+	crowdedUntil time.Time
 }
 
 type laneCall struct {
@@ -93,8 +98,14 @@ func (l *lane) do(ctx context.Context, o *operation) (*batchResult, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, &miss{address: l.address, err: err}
 	}
-	if !l.enqueue(c) {
+	first, ok := l.enqueue(c)
+	switch {
+	case !ok:
 		return nil, errNoBatches
+	case first && l.prompt:
+		l.flush()
+	case first:
+		go l.dispatch() // ends when the queue is empty
 	}
 	select {
 	case <-c.done:
@@ -113,19 +124,17 @@ func (l *lane) do(ctx context.Context, o *operation) (*batchResult, error) {
 	return nil, ctx.Err()
 }
 
-// enqueue reports false if c has to be sent singly.
-func (l *lane) enqueue(c *laneCall) bool {
+// enqueue reports whether the caller must see to it that the queue is sent. Unless ok, c has to be sent singly.
+func (l *lane) enqueue(c *laneCall) (first, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if time.Now().Before(l.singlyUntil) || len(c.encoded) > maxBatchBytes {
-		return false
+		return false, false
 	}
 	l.queue = append(l.queue, c)
-	if !l.dispatching {
-		l.dispatching = true
-		go l.dispatch() // ends when the queue is empty
-	}
-	return true
+	first = !l.dispatching
+	l.dispatching = true
+	return first, true
 }
 
 // leave withdraws c, and reports whether that has canceled its batch.
@@ -147,29 +156,41 @@ func (l *lane) leave(c *laneCall) bool {
 func (l *lane) dispatch() {
 	for {
 		l.inFlight <- struct{}{}
-		ctx, cancel := context.WithCancel(context.Background())
-		b := &batch{cancel: cancel}
-		full := l.fill(b)
-		if len(b.calls) == 0 {
-			cancel()
-			<-l.inFlight
+		l.mu.Lock()
+		started := l.startBatch()
+		full := len(l.queue) > 0
+		l.dispatching = started
+		l.mu.Unlock()
+		if !started {
 			return
 		}
-		go func() { // ends with the response, or when its callers have left
-			defer cancel()
-			l.send(ctx, b)
-			<-l.inFlight
-		}()
 		if !full {
 			time.Sleep(batchInterval)
 		}
 	}
 }
 
-// fill moves calls from the queue to b, and reports whether some did not fit. If there are none, dispatch must end.
-func (l *lane) fill(b *batch) (full bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+// startBatch sends the first calls of the queue, and reports whether there were any. The caller holds l.mu, and has added an element
+// to l.inFlight, which startBatch removes.
+func (l *lane) startBatch() bool {
+	ctx, cancel := context.WithCancel(context.Background())
+	b := &batch{cancel: cancel}
+	l.fill(b)
+	if len(b.calls) == 0 {
+		cancel()
+		<-l.inFlight
+		return false
+	}
+	go func() { // ends with the response, or when its callers have left
+		defer cancel()
+		l.send(ctx, b)
+		<-l.inFlight
+	}()
+	return true
+}
+
+// fill moves as many calls from the queue to b as fit. The caller holds l.mu.
+func (l *lane) fill(b *batch) {
 	room := maxBatchBytes
 	for len(l.queue) > 0 && len(b.calls) < maxBatchCalls && len(l.queue[0].encoded) <= room {
 		c := l.queue[0]
@@ -182,8 +203,6 @@ func (l *lane) fill(b *batch) (full bool) {
 		}
 	}
 	b.waiting = len(b.calls)
-	l.dispatching = len(b.calls) > 0
-	return len(l.queue) > 0
 }
 
 func (l *lane) send(ctx context.Context, b *batch) {
@@ -200,8 +219,11 @@ func (l *lane) send(ctx context.Context, b *batch) {
 		err = &Error{Status: http.StatusOK}
 	case err != nil && ctx.Err() != nil:
 		err = errors.Join(errInterrupted, err)
-	case rejectsBatches(err):
+	case rejectsBatches(err), l.prompt && errors.Is(err, ErrBusy): // a member admits far fewer batches than requests
 		err = errNoBatches
+	}
+	// Nobody has asked for the batches of a prompt lane, so they must not fail calls again that might succeed singly.
+	if errors.Is(err, errNoBatches) || (l.prompt && err != nil) {
 		l.mu.Lock()
 		l.singlyUntil = time.Now().Add(singlyFor)
 		l.mu.Unlock()
@@ -215,8 +237,7 @@ func (l *lane) send(ctx context.Context, b *batch) {
 	}
 }
 
-// rejectsBatches reports whether single requests may succeed where a batch has failed. A 1.1 server responds with 404 or 422,
-// depending on the body, and a proxy may have any objection.
+// rejectsBatches reports whether single requests may succeed where a batch has failed. A proxy may have any objection.
 func rejectsBatches(err error) bool {
 	e, ok := errors.AsType[*Error](err)
 	if !ok || !answered(err) {

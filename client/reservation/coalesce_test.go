@@ -45,6 +45,9 @@ func (s *batchServer) RoundTrip(r *http.Request) (*http.Response, error) {
 			if !ok {
 				result = held(o.ID)
 			}
+			if !ok && o.Op == opDelete {
+				result = `{"status":204,"ended":"released"}`
+			}
 			results = append(results, result)
 		}
 		status, body = max(status, s.status), "["+strings.Join(results, ",")+"]"

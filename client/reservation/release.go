@@ -33,22 +33,16 @@ func (r *Reservation) release(ctx context.Context) error {
 	}
 	waiting, cancel := outlive(ctx, releaseGrace)
 	defer cancel()
-	return r.releaseUntil(waiting)
-}
-
-// releaseLost leaves the whole release to the background, because the report of a loss must not wait for the network.
-// If it cannot start, the lost lease expires by itself.
-func (r *Reservation) releaseLost(ctx context.Context) { r.startRelease(ctx) }
-
-// releaseUntil ends the reservation, and waits for one call or until waiting ends.
-func (r *Reservation) releaseUntil(waiting context.Context) error {
-	index := r.client.current.Load()
-	first, started := r.startRelease(waiting)
-	if !started {
+	job := r.planRelease(ctx)
+	switch {
+	case job == nil:
 		return r.delete(waiting)
+	case ctx.Err() == nil && !r.strayPut: // the caller is likely to stay for the response
+		return job.run(waiting)
 	}
+	index := r.client.current.Load()
 	select {
-	case err := <-first:
+	case err := <-job.start():
 		return err
 	case <-waiting.Done():
 		r.client.leaveIfSilent(index, time.Now()) // the DELETE goes on, and may yet be answered
@@ -56,36 +50,74 @@ func (r *Reservation) releaseUntil(waiting context.Context) error {
 	}
 }
 
-// startRelease marks the reservation as released, and ends it in the background if it can. The
-// channel gets the result of the first call. Only the values of ctx are used.
-func (r *Reservation) startRelease(ctx context.Context) (_ <-chan error, started bool) {
+// releaseLost leaves the whole release to the background, because the report of a loss must not wait for the network.
+// If it cannot start, the lost lease expires by itself.
+func (r *Reservation) releaseLost(ctx context.Context) {
+	if job := r.planRelease(ctx); job != nil {
+		job.start()
+	}
+}
+
+// planRelease marks the reservation as released. It returns nil if the release may not continue in the background. Otherwise the
+// caller must run or start the result. Only the values of ctx are used.
+func (r *Reservation) planRelease(ctx context.Context) *pendingRelease {
 	leased := max(r.Remaining(), duration(float64(r.terms.Lease)))
 	r.markReleased()
 	if r.Serial() == "" && !r.strayPut { // a later DELETE could end another reservation with the caller's ID
-		return nil, false
+		return nil
 	}
 
 	background, stop := context.WithTimeout(context.WithoutCancel(ctx), leased+releaseFor)
-	job := &pendingRelease{reservation: r, stop: stop, settled: make(chan struct{}), done: make(chan struct{})}
+	job := &pendingRelease{reservation: r, background: background, stop: stop, settled: make(chan struct{}), done: make(chan struct{})}
 	if !r.client.releases.add(job) {
 		stop()
-		return nil, false
+		return nil
 	}
+	return job
+}
+
+// run makes the first call in the caller's goroutine, which saves waking a thread twice. If waiting ends first, that call is
+// abandoned, and repeated in the background.
+func (job *pendingRelease) run(waiting context.Context) error {
+	calling, cancel := context.WithCancel(job.background)
+	defer cancel()
+	defer context.AfterFunc(waiting, cancel)()
+	err := job.reservation.delete(calling)
+	switch {
+	case errors.Is(err, context.Canceled) && waiting.Err() != nil:
+		job.start()
+		return errReleasePending
+	case settles(err):
+		job.complete(err)
+	default:
+		go job.complete(err) // ends with job.background, which Client.Close stops
+	}
+	return err
+}
+
+// start runs the whole release in the background. The channel gets the result of the first call.
+func (job *pendingRelease) start() <-chan error {
 	first := make(chan error, 1) // the caller may have left
-	go func() {                  // ends with background, which Client.Close stops
-		defer r.client.releases.remove(job)
-		err := r.delete(background)
+	go func() {                  // ends with job.background, which Client.Close stops
+		err := job.reservation.delete(job.background)
 		first <- err
-		for !settles(err) && background.Err() == nil {
-			sleep(background, releasePause)
-			err = r.delete(background)
-		}
-		close(job.settled)
-		if r.strayPut {
-			r.sweep(background)
-		}
+		job.complete(err)
 	}()
-	return first, true
+	return first
+}
+
+// complete does what remains after a first call that has returned err.
+func (job *pendingRelease) complete(err error) {
+	r := job.reservation
+	defer r.client.releases.remove(job)
+	for !settles(err) && job.background.Err() == nil {
+		sleep(job.background, releasePause)
+		err = r.delete(job.background)
+	}
+	close(job.settled)
+	if r.strayPut {
+		r.sweep(job.background)
+	}
 }
 
 // settles reports whether the result of a DELETE is final: a success, or a rejection by Ticketing or this package.
@@ -109,9 +141,10 @@ func (r *Reservation) sweep(ctx context.Context) {
 	}
 }
 
-// pendingRelease is the handle of a release's goroutine.
+// pendingRelease is a release that may outlive its caller.
 type pendingRelease struct {
 	reservation *Reservation
+	background  context.Context // ends with stop, or when the lease must have ended
 	stop        context.CancelFunc
 	settled     chan struct{} // closed when at most the sweep remains
 	done        chan struct{}

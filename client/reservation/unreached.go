@@ -76,7 +76,7 @@ func failedToDial(err error) bool {
 // closedBeforeWrite reports whether net/http has given up a connection before the request was complete, as it does after a greeting.
 func closedBeforeWrite(err error) bool {
 	e, ok := errors.AsType[*net.OpError](err)
-	return ok && e.Op == "write" && errors.Is(e, net.ErrClosed)
+	return ok && (e.Op == "write" || e.Op == "raw-write") && errors.Is(e, net.ErrClosed)
 }
 
 // misses collects why the attempts of a call have not reached the API.
