@@ -133,6 +133,6 @@ func (e *Error) readPlain(header http.Header, text string) {
 	case notFound && strings.HasPrefix(text, "reservation "):
 		e.Code = "not_found"
 	case notFound, e.Status == http.StatusMethodNotAllowed:
-		e.Detail = "the server is too old for this call, or the address does not lead to ADMIN_BIND"
+		e.Detail = "check that the address leads to ADMIN_BIND"
 	}
 }

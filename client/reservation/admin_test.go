@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -65,12 +66,15 @@ func TestAdminTracesPromotesRemovesAndPurges(t *testing.T) {
 	}
 }
 
-func TestAdminAtAnOlderRelease(t *testing.T) {
-	old := http.NewServeMux()
-	old.HandleFunc("GET /", http.NotFound)
-	server := httptest.NewServer(old)
+func TestAdminAtAnotherService(t *testing.T) {
+	other := http.NewServeMux()
+	other.HandleFunc("GET /", http.NotFound)
+	server := httptest.NewServer(other)
 	defer server.Close()
 	a := connectAdmin(t, server.URL)
-	is(t, errors.ErrUnsupported, failure(a.Remove(t.Context(), Target{ID: "a"}, "")))
-	is(t, errors.ErrUnsupported, a.PurgeSemaphore(t.Context(), "door", Purge{}))
+	for _, err := range []error{failure(a.Remove(t.Context(), Target{ID: "a"}, "")), a.PurgeSemaphore(t.Context(), "door", Purge{})} {
+		if e, ok := errors.AsType[*Error](err); !ok || errors.Is(e, ErrNotFound) || !strings.Contains(e.Detail, "ADMIN_BIND") {
+			t.Errorf("got %v", err)
+		}
+	}
 }

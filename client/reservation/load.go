@@ -28,7 +28,7 @@ type LoadReport struct {
 	// Base is the latest Admission.Base, from which a new leader continues.
 	Base float64
 	// Blind is for a reporter that admits buyers but sees no responses, and makes the server ignore the other fields. Any report
-	// makes the semaphore keep its rate when offers that have piled up are claimed. Servers before 1.4 reject a blind one.
+	// makes the semaphore keep its rate when offers that have piled up are claimed.
 	Blind bool
 }
 
@@ -64,7 +64,7 @@ func (b *admissionBody) complete() bool { return b.Limit != nil }
 
 // ReportLoad tells a semaphore how the shop behind it is doing. Call it once a second; the brake is released after a minute without
 // a report. A report is sent only once, because a repeat would count twice: after ErrIndeterminate, go on with the next one, which
-// tries the next address. If the server or its leader is too old, the error is errors.ErrUnsupported.
+// tries the next address.
 func (c *Client) ReportLoad(ctx context.Context, semaphore string, r LoadReport) (Admission, error) {
 	if semaphore == "" {
 		return Admission{}, errNoName
@@ -79,12 +79,9 @@ func (c *Client) ReportLoad(ctx context.Context, semaphore string, r LoadReport)
 	index := c.current.Load()
 	var got admissionBody
 	err := c.attempt(ctx, int(index%uint64(len(c.addresses))), post, &got, &receipt{})
-	refusal, isResponse := errors.AsType[*Error](err)
 	switch {
 	case err == nil:
 		return Admission{Limit: *got.Limit, Base: got.Base, Braking: got.Braking, Starved: got.Starved}, nil
-	case isResponse && refusal.Code == "upgrading":
-		return Admission{}, fmt.Errorf("%w: %w", errors.ErrUnsupported, err)
 	case answered(err), errors.Is(ctx.Err(), context.Canceled):
 		return Admission{}, err
 	}

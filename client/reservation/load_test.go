@@ -1,7 +1,6 @@
 package reservation
 
 import (
-	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -35,8 +34,5 @@ func TestReportLoadIsSentOnceAndMovesOn(t *testing.T) {
 	is(t, ErrIndeterminate, failure(report(c)))
 	if got, err := report(c); err != nil || got != (Admission{Limit: 4, Base: 8, Braking: true}) || requests.Load() != 2 {
 		t.Errorf("%+v, %v after %d requests", got, err, requests.Load())
-	}
-	for _, old := range []string{respond(503, `{"code":"upgrading"}`), respond(405, `{"code":"method_not_allowed"}`)} {
-		is(t, errors.ErrUnsupported, failure(report(connect(t, old, Options{}))))
 	}
 }
