@@ -8,6 +8,7 @@ func TestBatches(t *testing.T) {
 		{name: "few callers", want: "held 3 x DELETE?serial, 3 x PUT?wait=1.000"},
 		{name: "many callers", want: "held free 1 x batch of 64 create, 1 x batch of 64 delete"},
 		{name: "limits of batches", want: "held free 10 x PUT?wait=1.000, 8 x batch of 100 create"},
+		{name: "first release", want: "true 1 x DELETE?serial, 1 x batch of 4 delete"},
 		{name: "one key", want: "1 1 x batch of 8 create true"},
 		{
 			name: "results of their own",

@@ -26,6 +26,10 @@ export class Batcher {
   #token;
   /** @type {Map<string, Call[]>} */
   #lanes = new Map();
+  /** @type {NodeJS.Immediate | undefined} */
+  #flushing;
+  #hasReleased = false; // in this turn
+  #isBusy = false; // the last turn with calls has sent a batch
   #inFlight = 0;
   #singlyUntil = 0;
 
@@ -43,9 +47,10 @@ export class Batcher {
    */
   attempt(operation, seconds, signal) {
     return new Promise((resolve) => {
+      if (operation.op === "delete" && this.#leadsReleases()) return resolve(undefined);
       const call = { operation: JSON.stringify(operation), seconds, signal, resolve };
       if (call.operation.length > MAX_OPERATION_CHARACTERS) return resolve(undefined);
-      if (this.#lanes.size === 0) setImmediate(() => this.#flush());
+      this.#planFlush();
 
       // The calls of a batch time out together, and one signal interrupts them all.
       const name = `${operation.op} ${Math.floor(10 * seconds)} ${Boolean(signal)}`;
@@ -55,7 +60,22 @@ export class Batcher {
     });
   }
 
+  /** A waiter may need the key, so the first release of a turn does not wait for its end, unless the client is busy with batches. */
+  #leadsReleases() {
+    if (this.#hasReleased || this.#isBusy) return false;
+    this.#hasReleased = true;
+    this.#planFlush();
+    return true;
+  }
+
+  #planFlush() {
+    this.#flushing ??= setImmediate(() => this.#flush());
+  }
+
   #flush() {
+    this.#flushing = undefined;
+    this.#hasReleased = false;
+    this.#isBusy = false;
     for (const lane of this.#lanes.values()) {
       sendSingly(lane.filter((call) => call.signal?.aborted));
       const waiting = lane.filter((call) => !call.signal?.aborted);
@@ -76,6 +96,7 @@ export class Batcher {
     const request = { method: "POST", target: "/v1/batch", token: this.#token, body };
     const seconds = Math.min(...calls.map((call) => call.seconds));
 
+    this.#isBusy = true;
     this.#inFlight++;
     for (const call of calls) call.signal?.addEventListener("abort", interrupt);
     const whole = await this.#transport.attempt(this.#address, request, seconds, interruption.signal);

@@ -1,8 +1,10 @@
 // Runs the case of batches_test.go that its argument names.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { fork } from "node:child_process";
+import { subscribe } from "node:diagnostics_channel";
 import { EventEmitter, once } from "node:events";
 import process, { argv, env } from "node:process";
+import { setImmediate } from "node:timers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createCart, hold, lookup } from "../hold.mjs";
 import { Ban } from "../lib/fence/ban.mjs";
@@ -74,6 +76,18 @@ const cases = {
   async "limits of batches"() {
     const { url, traffic } = await startProxy();
     console.log(await crowd(seats(810), { url }), await states(seats(810)), traffic(/create|PUT/));
+  },
+
+  async "first release"() {
+    const { url, traffic } = await startProxy();
+    const carts = [];
+    for (const key of seats(5)) carts.push(await createCart(key, [key], LEASE_SECONDS, { url }));
+    let hasSent = false;
+    subscribe("http.client.request.start", () => (hasSent = true));
+    // This callback runs before the one that ends the batcher's turn.
+    const sentInTheTurn = new Promise((resolve) => setImmediate(() => resolve(hasSent)));
+    await Promise.all(carts.map((cart) => cart.release()));
+    console.log(await sentInTheTurn, traffic(/delete|DELETE/));
   },
 
   async "one key"() {
