@@ -17,8 +17,8 @@ const (
 	crowdMemory = 100 * time.Millisecond
 	// minPromptCalls is the size of the smallest batch. A smaller one would save little.
 	minPromptCalls = 4
-	// maxPromptCalls ends the look for company.
-	maxPromptCalls = 100
+	// maxLooks bounds how often a call yields to others, each of which may compute for a while.
+	maxLooks = 8
 )
 
 // suitsCrowd reports whether c may use a prompt lane. A batch would hide it from a trace in ctx.
@@ -44,11 +44,14 @@ func (l *lane) exit() {
 func (l *lane) flush() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for seen := 0; seen < len(l.queue) && seen < maxPromptCalls; {
-		seen = len(l.queue)
+	for range maxLooks {
+		seen := len(l.queue)
 		l.mu.Unlock()
 		runtime.Gosched()
 		l.mu.Lock()
+		if len(l.queue) == seen {
+			break
+		}
 	}
 	for len(l.queue) >= minPromptCalls && l.tryFlight() {
 		l.startBatch()
