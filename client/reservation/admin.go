@@ -37,7 +37,7 @@ type Controls struct {
 	OpenNow bool
 	// Shuffle serves those who arrive before the opening in random order.
 	Shuffle *bool
-	// Message is shown to those who wait, in every state. new("") removes it. The first message prevents a rollback to release 1.2.
+	// Message is shown to those who wait, in every state. new("") removes it.
 	Message *string
 }
 

@@ -66,7 +66,7 @@ func TestAdminTracesPromotesRemovesAndPurges(t *testing.T) {
 	}
 }
 
-func TestAdminAtAnotherService(t *testing.T) {
+func TestAdminAtAWrongAddress(t *testing.T) {
 	other := http.NewServeMux()
 	other.HandleFunc("GET /", http.NotFound)
 	server := httptest.NewServer(other)
