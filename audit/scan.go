@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/ticketing-go/ticketing/internal/input"
 )
@@ -42,6 +43,8 @@ func (s *scanner) next() (Event, error) {
 			return Event{}, io.EOF
 		case err != nil:
 			return Event{}, line.Errorf("not an audit event (%v); expected uncompressed text in UTF-8, with one JSON object per line", err)
+		case !utf8.ValidString(line.Text): // package json would replace the bytes, and so change a key
+			return Event{}, line.Errorf("unknown encoding; save the file as UTF-8")
 		case e.Event == "" || strings.Trim(e.Event, "abcdefghijklmnopqrstuvwxyz_") != "": // "Grant" would be read as the end of a hold
 			return Event{}, line.Errorf(`not an audit event: the "event" field is missing or not a lower-case event name`)
 		case (e.Event == Waiter || e.Event == Promote) != (e.WaiterSeq != 0):

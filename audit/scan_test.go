@@ -74,6 +74,7 @@ func TestDamagedFilesNameTheLine(t *testing.T) {
 		twoGrants + twoGrants:           "line 5: concatenated",
 		`{"event":"grant"}`:             "line 1: the begin event is missing",
 		"\x1f\x8b\x08":                  "line 1: not an audit event",
+		twoGrants + "{\"event\":\"grant\",\"token\":3,\"keys\":[\"\xe4\"]}\n": "line 4: unknown encoding",
 	} {
 		r, err := readFiles(saveAudit(t, content))
 		got := strings.Join(r.Truncated, "")
