@@ -56,16 +56,20 @@ def key_list(keys: str | Iterable[str]) -> list[str]:
 
 def encode(request: Request) -> dict[str, Any]:
     """Return the body of a request."""
-    unknown = request.keys() - Request.__optional_keys__
-    if unknown:
+    if not Request.__optional_keys__.issuperset(request):
+        unknown = request.keys() - Request.__optional_keys__
         raise TypeError(f"unexpected argument {min(unknown)!r}; expected {', '.join(Request.__annotations__)}")
-    body: dict[str, Any] = {name: value for name, value in request.items() if value is not None}
-    body.pop("max_wait", None)  # a header
-    if "keys" in body:
-        body["keys"] = key_list(body["keys"])
-    for name in body.keys() & {"lease", "idle", "claim"}:
-        duration = body.pop(name)
-        body[f"{name}_seconds"] = math.ceil(seconds(duration))
+    body: dict[str, Any] = {}
+    value: Any
+    for name, value in request.items():
+        if value is None or name == "max_wait":  # the latter is a header
+            continue
+        if name == "keys":
+            body[name] = key_list(value)
+        elif name in ("lease", "idle", "claim"):
+            body[f"{name}_seconds"] = math.ceil(seconds(value))
+        else:
+            body[name] = value
     return body
 
 
