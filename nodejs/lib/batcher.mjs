@@ -26,8 +26,6 @@ export class Batcher {
   #token;
   /** @type {Map<string, Call[]>} */
   #lanes = new Map();
-  /** @type {NodeJS.Immediate | undefined} */
-  #flushing;
   #hasReleased = false; // in this turn
   #isBusy = false; // the last turn with calls has sent a batch
   #inFlight = 0;
@@ -63,17 +61,17 @@ export class Batcher {
   /** A waiter may need the key, so the first release of a turn does not wait for its end, unless the client is busy with batches. */
   #leadsReleases() {
     if (this.#hasReleased || this.#isBusy) return false;
-    this.#hasReleased = true;
     this.#planFlush();
+    this.#hasReleased = true;
     return true;
   }
 
   #planFlush() {
-    this.#flushing ??= setImmediate(() => this.#flush());
+    const isPlanned = this.#lanes.size > 0 || this.#hasReleased;
+    if (!isPlanned) setImmediate(() => this.#flush());
   }
 
   #flush() {
-    this.#flushing = undefined;
     this.#hasReleased = false;
     this.#isBusy = false;
     for (const lane of this.#lanes.values()) {
