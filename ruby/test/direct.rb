@@ -44,12 +44,6 @@ module Direct
   # Gives each hello the capability that the path needs.
   module TimedServer
     def say(script) = super(script.gsub(/\bhello\b(?! off|[^;\n]*capabilities)/, "hello capabilities=3"))
-
-    # Tells new connections, and the present one if its handshake is over.
-    def announce(hello)
-      greeted = events("question").last&.fetch("conn") == events("connect").last&.fetch("conn")
-      say(greeted ? "#{hello}\nnow #{hello}" : hello)
-    end
   end
 
   def setup
@@ -57,8 +51,7 @@ module Direct
     USAGE[clock] = Usage.new(0, 0)
   end
 
-  def greeting = "hello"
-  def server(script = "", **options) = super("", **options).extend(TimedServer).say(greeting).say(script)
+  def server(script = "", **options) = super("", **options).extend(TimedServer).say("hello").say(script)
 
   # The tests in which the path is open, but no call is made while it is.
   def without_calls = []

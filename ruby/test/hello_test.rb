@@ -24,8 +24,8 @@ class HelloTest < Minitest::Test
   end
 
   {
-    "another_sequence" => [VOLATILE, "hello sequence=8 flags=3"], "a_server_without_hello" => [VOLATILE, "hello off"],
-    "a_base_server" => [VOLATILE, "hello off\nplaces off"], "a_volatile_sequence" => ["", VOLATILE]
+    "another_sequence" => [VOLATILE, "hello sequence=8 flags=3"],
+    "a_base_server" => [VOLATILE, "places off"], "a_volatile_sequence" => ["", VOLATILE]
   }.each do |name, (before, after)|
     define_method("test_a_restart_into_#{name}_voids_tickets") do
       server = server(before)
@@ -41,9 +41,10 @@ class HelloTest < Minitest::Test
     end
   end
 
-  def test_tickets_survive_a_rolling_upgrade
-    server = server()
-    made = connected(server)
+  def test_tickets_survive_turning_the_extensions_on
+    server = server("places off")
+    made = broker(server.address)
+    sessions_of(made)
     ticket = made.acquire("key", 0, 250, 0)
     restart(server, made, "hello sequence=7")
     assert_equal :released, ticket.renew.release
@@ -73,6 +74,13 @@ class HelloTest < Minitest::Test
   def test_dropped_hellos_leave_the_extensions_on
     server = server("hello\non question x3: cut")
     assert_equal :released, broker(server.address).acquire("key", 20, 30, 0).renew.release
+  end
+
+  def test_a_server_that_answers_the_hello_as_an_acquire_is_not_used
+    server = server("hello off")
+    made = broker(server.address, ready: false)
+    wait_until("failure") { exchange_of(made).members.failures.include?("unexpected reply to the hello") }
+    assert_empty exchange_of(made).members.sessions
   end
 
   def test_strict_sends_only_the_base_protocol

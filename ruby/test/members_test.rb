@@ -106,7 +106,7 @@ class MembersTest < Minitest::Test
   end
 
   {
-    "another_cluster" => "hello sequence=2", "a_new_node" => "hello sequence=0 flags=0", "a_server_without_hello" => ""
+    "another_cluster" => "hello sequence=2", "a_new_node" => "hello sequence=0 flags=0", "a_server_without_hello" => "places off"
   }.each do |name, script|
     define_method("test_#{name}_at_a_learned_address_is_not_used") do
       stranger = server(script)
@@ -116,7 +116,7 @@ class MembersTest < Minitest::Test
       kill(leader, made)
       clock.run
       call = in_thread { made.acquire("key", 60, 30, 0) }
-      stranger.event("question", 2)
+      stranger.event("login", script == "places off" ? 4 : 2) # a dial of the base protocol takes three connections
       assert_empty acquires(stranger)
       assert_predicate call, :alive?
     end

@@ -4,6 +4,7 @@ require_relative "rules_test"
 
 # The same rules with a server that knows places. An acquire that was sent may be sent again there: in each test that this
 # class writes anew, a doubt of the strict rules has become an answer.
+# The first of a broker's servers leads until a notice names another.
 class PlacesRulesTest < RulesTest
   parallelize_me!
 
@@ -17,6 +18,85 @@ class PlacesRulesTest < RulesTest
   def interrupt(call)
     call.raise(Interrupt)
     assert_raises(Interrupt) { call.value }
+  end
+
+  def server(...)
+    super.tap { |made| (@servers ||= {})[made.address] = made }
+  end
+
+  def broker(addresses, **)
+    members = @servers.values_at(*addresses)
+    members.drop(1).each { |member| member.say("hello flags=0") }
+    members.each { |member| hold_elections(member, members) } if members.size > 1
+    super
+  end
+
+  def hold_elections(speaker, members)
+    speaker.define_singleton_method(:say) do |script|
+      elected = members.find { |member| script.match?(/^now notice #{member.address}$/) }
+      return super(script) unless elected
+      # The first has said so in its hello. A notice that is still unread would keep the next call off the path.
+      return super(script.sub(/^now notice .*\n?/, "")) if elected == members.first
+
+      (members - [elected]).each { |member| member.announce("hello flags=0") }
+      super(script).tap { elected.announce("hello") }
+    end
+  end
+
+  def test_04_asks_the_known_leader_first_and_else_one_after_the_other
+    servers = Array.new(3) { server }
+    made = connected(*servers)
+    6.times { |n| made.acquire("a-#{n}", 5, 30, 0) }
+    servers.first.say("now notice #{servers.last.address}")
+    wait_until("hint") { exchange_of(made).members.instance_variable_get(:@leader) == servers.last.address }
+    6.times { |n| made.acquire("b-#{n}", 5, 30, 0) }
+    assert_equal([6, 0, 6], [6, 0, 6].zip(servers).map { |least, server| acquires(server, least).size })
+  end
+
+  # Only a server's own hello makes it the leader.
+  def test_04_asks_on_when_nobody_names_the_next_leader
+    leader, other = Array.new(2) { server }
+    made = connected(leader, other)
+    leader.say("on connect always: cut\nnow cut")
+    sessions_of(made, 1)
+    call = waiting { made.acquire("key", 10, 30, 0) }
+    other.say("now hello")
+    assert_equal "key", call.value.key
+  end
+
+  def test_05_what_is_asked_at_once_is_written_at_once
+    server = server()
+    made = connected(server)
+    exchange = exchange_of(made)
+    writes = Queue.new
+    exchange.members.links.each do |link|
+      link.instance_variable_get(:@channel).define_singleton_method(:write) { |bytes| writes.push(bytes) && super(bytes) }
+    end
+    terms = Ticketing::Terms.new("key", 5, 30, 0)
+    exchange.direct_path
+    exchange.exclusively { (1..40).each { |owner| exchange.route(Ticketing::Acquire.new(exchange, terms, owner)) } }
+    acquires(server, 40)
+    assert_equal 1, writes.size
+  end
+
+  # The hello has confirmed the sequence, so the retries last as long as the lease.
+  def test_15_never_takes_a_release_for_done_without_an_answer
+    made = connected(server("on release always: hold"))
+    ticket = made.acquire("key", 5, 30, 0)
+    assert_raises(Ticketing::ReleaseUnconfirmed) { ends_after(5, waiting { ticket.release }) }
+    assert_equal 0, made.unreleased
+    clock.advance(26)
+    wait_until("end of the retries") { made.unreleased == 1 }
+  end
+
+  def test_22_a_leader_that_is_not_in_the_list_is_ignored_on_request
+    leader, follower, stranger = Array.new(3) { server }
+    made = connected(leader, follower, follow_leader: false)
+    follower.say("now notice #{stranger.address}")
+    wait_until("hint") { exchange_of(made).members.instance_variable_get(:@leader) == stranger.address }
+    4.times { |n| made.acquire("key-#{n}", 5, 30, 0) }
+    assert_equal 4, acquires(leader, 4).size
+    assert_empty stranger.events("connect")
   end
 
   def test_06_a_wait_above_255_seconds_is_refused_before_anything_is_sent
@@ -121,7 +201,7 @@ class PlacesRulesTest < RulesTest
     made = broker(server.address)
     made.acquire("key", 5, 30, 0).release
     sessions_of(made)
-    server.say("places on")
+    server.say("hello")
     clock.advance(Ticketing::Session::STRICT_SECONDS * 1.5)
     wait_until("sessions with places") { exchange_of(made).members.sessions.count(&:places?) == 2 }
     made.acquire("key", 5, 30, 0)

@@ -55,7 +55,7 @@ class TopologiesTest < Minitest::Test
             when "leads" then [grant, *greeting(%(#{hello}; raw "P#{others}\\n"))]
             when "follows" then following(greeting("#{hello} flags=0"), others)
             when "stands-alone" then [grant, "hello flags=3 sequence=#{args[0]}"]
-            when "omits-hello" then [grant, "hello off"]
+            when "omits-hello" then [grant.sub("join", "acquire"), "places off"]
             when "stops" then [STOP]
             else flunk "unknown step: #{verb}"
             end
@@ -109,11 +109,14 @@ class TopologiesTest < Minitest::Test
   def idle?(link, sessions)
     session = sessions.find { |candidate| candidate.instance_variable_get(:@link) == link }
     return quiet?(link.instance_variable_get(:@channel)) && session.leftovers.all?(&:empty?) if session
-    return true if link.instance_variable_get(:@rests_until).to_f > clock.now
+    return true if link.instance_variable_get(:@rests_until).to_f > clock.now || settling?(link)
 
     link.ring
     false
   end
+
+  # A connection of the base protocol listens for a while before its session begins.
+  def settling?(link) = link.instance_variable_get(:@thread).backtrace_locations&.any? { |frame| frame.base_label == "listen" }
 
   # A link closes its socket before it reports the session's end, and a closed socket has nothing unread.
   def quiet?(channel) = !channel.unread? && !channel.instance_variable_get(:@socket).closed?

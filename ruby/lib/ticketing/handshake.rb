@@ -46,7 +46,6 @@ module Ticketing
       authenticate
       reply = ask(Frames::HELLO)
       return Hello.new(reply.capabilities, reply) if reply.op == "H"
-      return Hello::UNREPORTED if %w[T B M].include?(reply.op) || Server::NOT_LEADING.include?(reply.text)
       return if reply.text == "bad_op"
 
       raise ConnectionEnded, "unexpected reply to the hello: #{(reply.op + reply.text).inspect}"

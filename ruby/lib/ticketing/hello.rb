@@ -15,7 +15,7 @@ module Ticketing
     # The address by which other members name this one, or nil.
     attr_reader :advertised
 
-    # +reply+ is the H frame, or nil for a server that sends none.
+    # +reply+ is the H frame, or nil for the base protocol.
     def initialize(capabilities, reply = nil)
       @capabilities = capabilities
       @reported = !reply.nil?
@@ -60,7 +60,5 @@ module Ticketing
     end
 
     BASE = new(0)
-    # A server that has the extensions but predates the H frame.
-    UNREPORTED = new(RESUMABLE)
   end
 end

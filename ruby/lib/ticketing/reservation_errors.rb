@@ -52,7 +52,7 @@ module Ticketing
     class Busy < ReservationError; end
     # Some cluster members do not support reservations yet; see #retry_after.
     class Upgrading < ReservationError; end
-    # The server is too old for this call.
+    # The server has no such route or method; check the address and its path.
     class Unsupported < ReservationError; end
 
     BY_CODE = { # :nodoc:
