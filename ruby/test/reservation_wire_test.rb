@@ -84,6 +84,21 @@ class ReservationWireTest < Minitest::Test
     assert_equal [false, true], @streams.map(&:session_reused?)
   end
 
+  def test_an_https_address_alone_checks_the_default_roots_and_the_host
+    certificates = keep(Certificates.new("IP:127.0.0.1", issuer: "root"))
+    daemon = keep(Programs::Daemon.new(HTTP_BIND: "127.0.0.1:0", **certificates.settings))
+    program = <<~RUBY
+      ARGV.each do |address|
+        puts Ticketing::ReservationClient.new("https://" + address).lookup("a").values
+      rescue Ticketing::UntrustedServer
+        puts "untrusted"
+      end
+    RUBY
+    addresses = [daemon.listener("http"), daemon.listener("http").sub("127.0.0.1", "localhost")]
+    assert_equal "free\nuntrusted\n", ruby(program, *addresses, env: {"SSL_CERT_FILE" => certificates.authority})
+    assert_equal "untrusted\nuntrusted\n", ruby(program, *addresses)
+  end
+
   def test_a_silent_tls_handshake_times_out
     client("https://#{address}", timeout: 0.1)
     error = assert_raises(Ticketing::NotConnected) { transport.request(Ticketing::Call.new("GET", "/", retries: :none)) }
