@@ -26,7 +26,7 @@ func recoveredTable(rec *locktable.Recovery) (*locktable.Table, locktable.Recove
 	return table, state
 }
 
-// checkRecovery recovers from the log of n, with its uncommitted end, and compares the result with a table that has applied it.
+// checkRecovery recovers from the log of n, with its uncommitted end.
 func checkRecovery(n *saleNode) {
 	rec, before := locktable.NewRecovery(), real{Table: locktable.New(locktable.Limits{}, 1, sinkFunc(quiet))}
 	for _, entry := range n.log {
@@ -35,6 +35,11 @@ func checkRecovery(n *saleNode) {
 			must(rec.Replay(entry.p.bytes) == nil, "cannot replay %v", entry.p)
 		}
 	}
+	finishAndCompare(rec, before.Table)
+}
+
+// finishAndCompare is recoveredTable, and compares the result with a table that has applied the same log.
+func finishAndCompare(rec *locktable.Recovery, before *locktable.Table) *locktable.Table {
 	after, state := recoveredTable(rec)
 	must(after.NextToken() == before.NextToken() && state.HighestToken == before.NextToken()-1, "the tokens have changed")
 	must(after.Counts().Held == 0 && !after.Started(), "a holder or a leader has survived")
@@ -51,6 +56,7 @@ func checkRecovery(n *saleNode) {
 		kept = kept[1:]
 	}
 	must(len(kept) == 0, "invented %+v", kept)
+	return after
 }
 
 // lostSale is a leader whose log goes to a Recovery.

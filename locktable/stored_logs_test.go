@@ -128,24 +128,51 @@ func TestStoredLogsApply(t *testing.T) {
 	}
 }
 
-// An upgrade can come after any record of a stored log.
-func TestNewLeaderContinuesStoredLogs(t *testing.T) {
-	const upgradesPerLog = 8
+// eachCutOfStoredLogs runs f with the first records of each stored log, for several numbers of them.
+func eachCutOfStoredLogs(t *testing.T, f func(t *testing.T, records [][]byte)) {
+	const cutsPerLog = 8
 	for _, log := range storedLogs(t) {
-		for i := 1; i <= upgradesPerLog; i++ {
-			length := len(log.records) * i / upgradesPerLog
-			t.Run(fmt.Sprint(log.name, "/", length), func(t *testing.T) { continueLog(t, log.records[:length]) })
+		for i := 1; i <= cutsPerLog; i++ {
+			length := len(log.records) * i / cutsPerLog
+			t.Run(fmt.Sprint(log.name, "/", length), func(t *testing.T) { f(t, log.records[:length]) })
 		}
 	}
 }
 
-// continueLog elects a leader that has only the snapshot of the records. It must keep their state, and agree with a follower that has
-// applied them all, and with one that restarts after each new record.
-func continueLog(t *testing.T, records [][]byte) {
-	steady := newReplica()
+func replicaOf(t *testing.T, records [][]byte) *replica {
+	r := newReplica()
 	for _, record := range records {
-		steady.apply(t, record)
+		r.apply(t, record)
 	}
+	return r
+}
+
+// An upgrade can come after any record of a stored log.
+func TestNewLeaderContinuesStoredLogs(t *testing.T) {
+	eachCutOfStoredLogs(t, func(t *testing.T, records [][]byte) { continueLog(t, replicaOf(t, records)) })
+}
+
+// A backup has a snapshot and the records after it.
+func TestStoredLogsAreRecovered(t *testing.T) {
+	eachCutOfStoredLogs(t, func(t *testing.T, records [][]byte) {
+		rec, inSnapshot := locktable.NewRecovery(), len(records)/2
+		snapshot := replicaOf(t, records[:inSnapshot]).Snapshot(nil)
+		if err := rec.Restore(bytes.NewReader(snapshot)); err != nil {
+			t.Fatal(err)
+		}
+		for _, record := range records[inSnapshot:] {
+			if err := rec.Replay(record); err != nil {
+				t.Fatal(err)
+			}
+		}
+		recovered := &replica{Table: finishAndCompare(rec, replicaOf(t, records).Table)}
+		continueLog(t, recovered.restarted(t))
+	})
+}
+
+// continueLog elects a leader that has only the snapshot of steady. It must keep that state, resume its sales without a request, and
+// agree with steady, and with a follower that restarts after each new record.
+func continueLog(t *testing.T, steady *replica) {
 	restarting := steady.restarted(t)
 	leader := &saleTable{Table: steady.restarted(t).Table}
 	leader.recorded = func(r *locktable.Record) {
@@ -168,8 +195,12 @@ func continueLog(t *testing.T, records [][]byte) {
 	if !reflect.DeepEqual(leader.Reservations(), reservations) || leader.Counts().Held != held || leader.NextToken() != next {
 		t.Fatalf("the election has changed the state: %+v, %+v", leader.Counts(), leader.Reservations())
 	}
+	hasSales := len(reservations) > 0 || len(steady.Semaphores(0)) > 0
+	if hasSales && !leader.RunsSales() {
+		t.Fatal("the leader has not resumed the sales")
+	}
 
-	random := rand.New(rand.NewPCG(uint64(len(records)), 5))
+	random := rand.New(rand.NewPCG(uint64(next), 5))
 	for range 40 {
 		leader.playAtRandom(random)
 	}

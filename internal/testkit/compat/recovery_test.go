@@ -85,7 +85,7 @@ func TestRecoveryOfAClusterOfTheRelease(t *testing.T) {
 }
 
 func TestRecoveryOfAStandaloneNodeOfTheRelease(t *testing.T) {
-	needsAtLeast(t, "1.3.0")
+	needsAtLeast(t, "1.1.0")
 	t.Parallel()
 	f, survivor := loseReleasedSale(t, 1, "PERSIST=all")
 	backup := survivor + ".backup"
