@@ -161,7 +161,7 @@ func (d *roomDrill) guard(ctx context.Context, own string) error {
 	return ctx.Err()
 }
 
-// cleanUp ends the drill's reservations and deletes its semaphore. It uses no purge, which older releases lack.
+// cleanUp ends the drill's reservations and deletes its semaphore.
 func (d *roomDrill) cleanUp(ctx context.Context, api *crowd.API, result *crowd.Result) error {
 	d.say("Removing semaphore %s and its reservations", api.Semaphore)
 	path := "/semaphores/" + api.Semaphore

@@ -54,11 +54,7 @@ minute in the past is rejected if it would admit waiters; use "now" for that. On
 			if body == (answer.SemaphoreChange{}) {
 				return usage("nothing to set: give --capacity, --rate, --open-at, --shuffle or --message")
 			}
-			err := p.changeAndShow(ctx, &change{name: args[0], method: http.MethodPatch, body: &body, condition: &body.Condition})
-			if err != nil && strings.Contains(err.Error(), `unknown field "message"`) {
-				return errors.New("the leader runs a release without --message: finish upgrading every member, then retry; nothing was changed")
-			}
-			return err
+			return p.changeAndShow(ctx, &change{name: args[0], method: http.MethodPatch, body: &body, condition: &body.Condition})
 		}, "semaphore set", "NAME")
 	c.flags.Func("capacity", "`number` of permits; lowering it evicts no holder", func(s string) error {
 		body.Capacity = new(int)
