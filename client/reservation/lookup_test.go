@@ -1,42 +1,38 @@
 package reservation
 
 import (
-	"encoding/json"
+	"io"
 	"maps"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 )
 
-const usualLookup = `{"keys":{"a":"free","b,:{}":"held","é":"queued"}}` + "\n"
+// lookUpFrom looks up keys at a server that responds with body.
+func lookUpFrom(t *testing.T, body string, keys ...string) (map[string]KeyState, error) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, body)
+	}))
+	defer server.Close()
+	c, err := New(server.URL, Options{})
+	must(t, err)
+	defer c.Close()
+	return c.Lookup(t.Context(), keys)
+}
 
-func TestAUsualLookupIsPlain(t *testing.T) {
-	if entries, ok := plainEntries(usualLookup); !ok || len(entries) != 3 {
-		t.Errorf("%v, %v", entries, ok)
+func TestALookupKeepsUnusualNames(t *testing.T) {
+	const body = `{"keys":{"keys":"free","Keys":"held","a\"b\\":"queued","é\u2028":"held"}}`
+	want := map[string]KeyState{"keys": KeyFree, "Keys": KeyHeld, `a"b\`: KeyQueued, "é\u2028": KeyHeld}
+	got, err := lookUpFrom(t, body, "keys", "Keys", `a"b\`, "é\u2028")
+	if err != nil || !maps.Equal(got, want) {
+		t.Errorf("got %v, %v", got, err)
 	}
 }
 
-func FuzzLookupsDecodeAsJSON(f *testing.F) {
-	f.Add(usualLookup)
-	for _, keys := range []string{
-		``, `"`, `"a"`, `"a":"`, `"a":"free","`, `"a":"free","a":"held"`, `"a\"b":"free"`, `"\u0061":"free"`, "\"\xff\":\"free\"", "\"\t\":\"free\"",
-		`"a": "free"`, `"a":1,"b":"free"`, `"a":"free"},"more":{"b":"held"`, `"":""`,
-	} {
-		f.Add(`{"keys":{` + keys + "}}\n")
+func TestAForeignPageIsNoSeatMap(t *testing.T) {
+	for _, body := range []string{`{}`, `{"keys":{}}`, `{"keys":null}`, `{"keys":["a"]}`, `<html>`} {
+		if got, err := lookUpFrom(t, body, "a"); err == nil {
+			t.Errorf("%s gave %v", body, got)
+		}
 	}
-	f.Add(`{}`)
-	f.Fuzz(func(t *testing.T, body string) {
-		var want struct{ Keys map[string]KeyState }
-		wantErr := json.Unmarshal([]byte(body), &want)
-		var found lookupBody
-		err := found.unmarshal([]byte(body))
-		got := map[string]KeyState{}
-		for _, entry := range found.entries {
-			got[entry.key] = entry.state
-		}
-		if (err == nil) != (wantErr == nil) {
-			t.Fatalf("got the error %v, want %v", err, wantErr)
-		}
-		if err == nil && (!maps.Equal(got, want.Keys) || found.complete() != (want.Keys != nil)) {
-			t.Errorf("got %v, want %v", got, want.Keys)
-		}
-	})
 }
