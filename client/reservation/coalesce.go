@@ -24,6 +24,7 @@ const (
 var (
 	errNoBatches   = errors.New("the server does not accept batches")
 	errInterrupted = errors.New("the batch was canceled for another call") // this one may have taken effect
+	errNoResults   = errors.New("the batch succeeded without results")     // likewise
 )
 
 // coalescer gathers the concurrent calls to one address in batches. Each kind of call has a lane, so that polls do not wait for
@@ -214,11 +215,14 @@ func (l *lane) send(ctx context.Context, b *batch) {
 	body[0] = '['
 	results := make(batchResults, 0, len(b.calls))
 	err := l.post(ctx, append(body, ']'), &results)
-	switch {
-	case err == nil && len(results) != len(b.calls):
+	if err == nil && len(results) != len(b.calls) {
 		err = &Error{Status: http.StatusOK}
+	}
+	switch {
 	case err != nil && ctx.Err() != nil:
 		err = errors.Join(errInterrupted, err)
+	case l.prompt && answered(err) && leavesDoubt(err): // a proxy's page
+		err = errNoResults
 	case rejectsBatches(err), l.prompt && errors.Is(err, ErrBusy): // a member admits far fewer batches than requests
 		err = errNoBatches
 	}
@@ -243,5 +247,5 @@ func rejectsBatches(err error) bool {
 	if !ok || !answered(err) {
 		return false
 	}
-	return e.Status/100 != 2 && e.Status != http.StatusUnauthorized && e.Status != http.StatusTooManyRequests
+	return e.Status/100 != 2 && !errors.Is(e, ErrUnauthorized) && e.Status != http.StatusTooManyRequests
 }

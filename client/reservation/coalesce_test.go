@@ -2,6 +2,7 @@ package reservation
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -20,6 +21,7 @@ import (
 type batchServer struct {
 	latency time.Duration
 	status  int               // of a batch, unless 0
+	page    string            // the body of the response to a batch, unless empty
 	results map[string]string // by ID, instead of the usual one
 
 	mu       sync.Mutex
@@ -51,6 +53,7 @@ func (s *batchServer) RoundTrip(r *http.Request) (*http.Response, error) {
 			results = append(results, result)
 		}
 		status, body = max(status, s.status), "["+strings.Join(results, ",")+"]"
+		body = cmp.Or(s.page, body)
 		entry = fmt.Sprint(len(operations), " ", operations[0].Op)
 	}
 	s.mu.Lock()

@@ -103,7 +103,7 @@ func TestWhoStaysOutOfPromptBatches(t *testing.T) {
 }
 
 func TestACrowdOutlastsTheFailureOfItsBatches(t *testing.T) {
-	for _, status := range []int{http.StatusForbidden, http.StatusTooManyRequests, http.StatusBadGateway} {
+	for _, status := range []int{http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests, http.StatusBadGateway} {
 		s := &batchServer{status: status}
 		s.runCrowd(t, Options{}, func(t *testing.T, c *Client) {
 			holdTogether(t.Context(), t, c, crowdSize)
@@ -113,6 +113,22 @@ func TestACrowdOutlastsTheFailureOfItsBatches(t *testing.T) {
 			holdTogether(t.Context(), t, c, crowdSize)
 			if s.takeLog(opCreate) != 0 {
 				t.Errorf("a batch followed the status %d", status)
+			}
+		})
+	}
+}
+
+func TestACrowdOutlastsAForeignPage(t *testing.T) {
+	for _, page := range []string{"<html>", "{}", `[{"status":204}]`} {
+		s := &batchServer{page: page}
+		s.runCrowd(t, Options{}, func(t *testing.T, c *Client) {
+			holdTogether(t.Context(), t, c, crowdSize)
+			if s.takeLog(opCreate) == 0 {
+				t.Error("no batch was tried")
+			}
+			time.Sleep(time.Minute)
+			if s.takeLog(http.MethodDelete) == 0 {
+				t.Errorf("after the page %s, nothing would end a late creation", page)
 			}
 		})
 	}

@@ -135,7 +135,7 @@ function replyOf(whole, result) {
 
 /** Returns a call's share of a failed batch, or nothing if the server or a proxy has rejected batches as such. @param {Reply} whole */
 function failureOf(whole) {
-  if (whole.transient || whole.status === 401) return Object.assign(new Reply(), whole);
+  if (whole.transient || whole.body.code === "unauthorized") return Object.assign(new Reply(), whole);
   if (whole.status >= 300) return undefined;
 
   // Something has reported success, so the operation may have taken effect.

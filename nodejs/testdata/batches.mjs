@@ -176,7 +176,7 @@ const cases = {
   },
 
   async "proxies without batches"() {
-    const replies = [302, 400, 403, 404, 405, 408, 413, 429, 501, 502].map((status) => ({ status, body: "{}" }));
+    const replies = [302, 400, 401, 403, 404, 405, 408, 413, 429, 501, 502].map((status) => ({ status, body: "{}" }));
     const pages = ["<html>", "{}", '[{"status":204}]', "[1,2,3,null]"].map((body) => ({ status: 200, body }));
     const outcomes = [...replies, ...pages].map(async (reply, index) => {
       const { url, traffic } = await startProxy((batch) => batch.respond(reply));
