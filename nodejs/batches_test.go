@@ -15,6 +15,7 @@ func TestBatches(t *testing.T) {
 			want: "unavailable invalid invalid lease_lost held held held\ntaken true 1 x batch of 4 delete, 1 x batch of 7 create",
 		},
 		{name: "abort before the batch", want: "aborted held 1 x batch of 4 create, 1 x batch of 4 delete"},
+		{name: "abort just before the response", want: "aborted held 1 x batch of 5 create"},
 		{
 			name: "abort during the batch",
 			want: "aborted held held 4 x PUT, 1 x batch of 5 create, 1 x batch of 6 create, 1 x batch of 6 delete none\nheld 1 x batch of 6 delete",

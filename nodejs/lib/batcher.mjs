@@ -1,5 +1,5 @@
 // Sends the calls of one turn of the event loop together (H27).
-import { setImmediate } from "node:timers"; // an application's tests may replace the global timers
+import { clearTimeout, setImmediate, setTimeout } from "node:timers"; // an application's tests may replace the global timers
 import { now } from "./clock.mjs";
 import { Reply } from "./reply.mjs";
 
@@ -10,6 +10,7 @@ const MAX_CALLS = 100;
 const MAX_OPERATION_CHARACTERS = 2000;
 const MAX_BATCHES_IN_FLIGHT = 8;
 const SINGLY_SECONDS = 60; // how long calls avoid batches after one has failed
+const GRACE_SECONDS = 0.25; // how long a batch may outlive the signal of one of its callers (H17)
 
 /**
  * @typedef {object} Call
@@ -88,8 +89,14 @@ export class Batcher {
   /** @param {Call[]} calls */
   async #send(calls) {
     // Only a closed connection keeps the server from creating a reservation after its caller has left and deleted it.
+    // That makes the other calls start again, so the response gets a grace, and is read first if it has arrived by then.
     const interruption = new AbortController();
-    const interrupt = () => interruption.abort();
+    /** @type {NodeJS.Timeout | undefined} */
+    let grace;
+    const closeAfterReading = () => setImmediate(() => interruption.abort());
+    const interrupt = () => {
+      grace ??= setTimeout(closeAfterReading, 1000 * GRACE_SECONDS);
+    };
     const body = `[${calls.map((call) => call.operation).join(",")}]`;
     const request = { method: "POST", target: "/v1/batch", token: this.#token, body };
     const seconds = Math.min(...calls.map((call) => call.seconds));
@@ -99,6 +106,7 @@ export class Batcher {
     for (const call of calls) call.signal?.addEventListener("abort", interrupt);
     const whole = await this.#transport.attempt(this.#address, request, seconds, interruption.signal);
     for (const call of calls) call.signal?.removeEventListener("abort", interrupt);
+    clearTimeout(grace);
     this.#inFlight--;
 
     if (hasResults(whole, calls.length)) {

@@ -124,6 +124,20 @@ const cases = {
     console.log(...(await Promise.all(outcomes)), traffic(/./));
   },
 
+  async "abort just before the response"() {
+    tolerateLateReleases();
+    const { url, kept, traffic } = await keepBatch(isOf("create"));
+    const buyer = new AbortController();
+    const aborted = attempt("seat-12", { url, signal: buyer.signal });
+    const others = crowd(seats(4), { url, signal: new AbortController().signal });
+    const batch = await kept;
+    const results = await batch.ask();
+    buyer.abort();
+    batch.respond(results);
+    console.log(await aborted, await others, traffic(/create|PUT/));
+    while ((await states(["seat-12", ...seats(4)])) !== "free") await sleep(50);
+  },
+
   async "abort during the batch"() {
     tolerateLateReleases();
     const { url, kept, traffic } = await keepBatch((batch) => batch.operations[0].keys?.[0] === "seat-12");
