@@ -51,6 +51,11 @@ class ReservationWireTest < Minitest::Test
     assert_replaced_after { |stream| stream.write(PLAIN.sub("free", "held")) }
   end
 
+  def test_bytes_beyond_a_response_answer_no_later_request
+    serve(PLAIN + PLAIN.sub("free", "held"))
+    assert_equal [{"a" => :free}] * 2, Array.new(2) { client.lookup("a") }
+  end
+
   def test_a_request_is_not_repeated_behind_the_transports_back
     serve(PLAIN)
     client.lookup("a")
@@ -127,7 +132,7 @@ class ReservationWireTest < Minitest::Test
     client.lookup("a")
     yield @streams.first
     connection = transport.instance_variable_get(:@endpoints).first.instance_variable_get(:@idle).first
-    assert connection.instance_variable_get(:@stream).io.wait_readable(PATIENCE)
+    assert connection.instance_variable_get(:@socket).wait_readable(PATIENCE)
     call = Ticketing::Call.new("GET", "/", expects: ["keys"], retries: :none)
     assert_equal JSON.parse(BODY), transport.request(call)
     assert_equal [2, 2], [@requests.size, @streams.size]

@@ -16,48 +16,49 @@ module Ticketing
       return if open? && Clock.now - @used_at <= max_idle && quiet?
 
       close
-      @stream = Net::BufferedIO.new(@dialer.dial(seconds, @session))
+      @socket = @dialer.dial(seconds, @session)
       @used_at = Clock.now
     end
 
     # Sends the bytes of a request, and returns the whole response. No read or write waits for longer than +seconds+.
     def exchange(request, seconds)
-      @stream.read_timeout = @stream.write_timeout = seconds
-      write(request)
-      response = read
+      # A kept buffer could contain bytes beyond the last response, which would pass for this one.
+      stream = Net::BufferedIO.new(@socket, read_timeout: seconds, write_timeout: seconds)
+      write(stream, request)
+      response = read(stream)
       @used_at = Clock.now
       close if response.http_version != "1.1" || response.connection_close?
       response
     end
 
-    def open? = !@stream.nil? && !@stream.closed?
+    def open? = !@socket.nil? && !@socket.closed?
 
     def close
       return unless open?
 
-      @session = @stream.io.session if @stream.io.is_a?(OpenSSL::SSL::SSLSocket)
-      @stream.close
+      @session = @socket.session if @socket.is_a?(OpenSSL::SSL::SSLSocket)
+      @socket.close
     end
 
     private
 
     # Whether the server has neither closed the connection, nor sent bytes that would pass for the next response.
     def quiet?
-      @stream.io.read_nonblock(1, exception: false) == :wait_readable
+      @socket.read_nonblock(1, exception: false) == :wait_readable
     rescue *Channel::ERRORS
       false
     end
 
-    def write(request)
-      @stream.write(request)
+    def write(stream, request)
+      stream.write(request)
     rescue Errno::EPIPE
       nil # a server may respond and close before it has read a large body
     end
 
-    def read
-      response = Net::HTTPResponse.read_new(@stream)
-      response = Net::HTTPResponse.read_new(@stream) while response.is_a?(Net::HTTPInformation)
-      body = response.reading_body(@stream, true) { nil }
+    def read(stream)
+      response = Net::HTTPResponse.read_new(stream)
+      response = Net::HTTPResponse.read_new(stream) while response.is_a?(Net::HTTPInformation)
+      body = response.reading_body(stream, true) { nil }
       raise EOFError, "truncated response" if body && body.bytesize < response.content_length.to_i
 
       response

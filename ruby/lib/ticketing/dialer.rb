@@ -5,7 +5,7 @@ require "openssl"
 require "socket"
 
 module Ticketing
-  # Opens sockets to one HTTP listener. It starts no thread, because none can start during the exit.
+  # Opens sockets to one HTTP listener. It also works during the exit, when no thread can start.
   class Dialer # :nodoc:
     # The longest wait for one IP address, and for the TLS handshake.
     STEP_SECONDS = 2
@@ -17,9 +17,9 @@ module Ticketing
       @tls = tls || default_tls if uri.is_a?(URI::HTTPS)
     end
 
-    # Returns a socket within +seconds+ after resolving the name, or raises Net::OpenTimeout. It tries to resume the TLS +session+.
+    # Waits up to +seconds+ for the name, and as long for the socket, or raises Net::OpenTimeout. It tries to resume the TLS +session+.
     def dial(seconds, session)
-      addresses = Addrinfo.getaddrinfo(@host, @port, nil, :STREAM)
+      addresses = TLS::IP_ADDRESS.match?(@host) ? resolve : resolve_within(seconds)
       deadline = Clock.now + seconds
       socket = reach(addresses, deadline)
       socket.setsockopt(:TCP, :NODELAY, 1)
@@ -37,6 +37,27 @@ module Ticketing
       context.set_params(min_version: OpenSSL::SSL::TLS1_2_VERSION, verify_mode: OpenSSL::SSL::VERIFY_PEER,
                          verify_hostname: false) # #secure checks the host, which may be an IP address
       context
+    end
+
+    def resolve = Addrinfo.getaddrinfo(@host, @port, nil, :STREAM)
+
+    # The resolver ignores a timeout, and before Ruby 3.3 also an interrupt.
+    def resolve_within(seconds)
+      resolver = Shutdown.thread("resolver") do # ends with the system's own timeout at the latest
+        resolve
+      rescue StandardError => error
+        error # raising it here would end a program that has set Thread.abort_on_exception
+      end
+      raise Net::OpenTimeout, "the name was not resolved in time" unless resolver.join(seconds)
+
+      outcome = resolver.value || resolve # nil if the exit has killed the thread
+      raise outcome if outcome.is_a?(StandardError)
+
+      outcome
+    rescue ThreadError
+      resolve
+    ensure
+      resolver&.kill
     end
 
     def reach(addresses, deadline)
