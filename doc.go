@@ -25,10 +25,10 @@
 //
 //   - [github.com/ticketing-go/ticketing/eventloop] owns the connections.
 //   - [github.com/ticketing-go/ticketing/codec] decodes frames without copying them.
-//   - [github.com/ticketing-go/ticketing/ring] carries requests and replies between goroutines.
+//   - [github.com/ticketing-go/ticketing/server/internal/ring] carries requests and replies between goroutines.
 //   - [github.com/ticketing-go/ticketing/server] runs the apply loop.
-//   - [github.com/ticketing-go/ticketing/locktable] is the deterministic table of holders and
+//   - [github.com/ticketing-go/ticketing/internal/locktable] is the deterministic table of holders and
 //     waiters.
 //   - [github.com/ticketing-go/ticketing/raftglue] replicates the table's changes.
-//   - [github.com/ticketing-go/ticketing/store] keeps the log and the snapshots on disk.
+//   - [github.com/ticketing-go/ticketing/internal/store] keeps the log and the snapshots on disk.
 package ticketing

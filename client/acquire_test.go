@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ticketing-go/ticketing/client/faulty"
+	"github.com/ticketing-go/ticketing/internal/testkit/faulty"
 )
 
 // outcome says what an acquire has ended as, and how long that took.

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ticketing-go/ticketing/bench/testnode"
 	"github.com/ticketing-go/ticketing/client"
-	"github.com/ticketing-go/ticketing/internal/testkit/testnode"
 )
 
 // A key has one holder at a time, and each holder gets a higher fencing token.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/client"
-	"github.com/ticketing-go/ticketing/client/faulty"
+	"github.com/ticketing-go/ticketing/internal/testkit/faulty"
 )
 
 // server is one that grants everything but the key "sold-out". A real one is started with: go run ./cmd/ticketingd

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/client/faulty"
-	"github.com/ticketing-go/ticketing/settings/authority"
+	"github.com/ticketing-go/ticketing/internal/testkit/authority"
+	"github.com/ticketing-go/ticketing/internal/testkit/faulty"
 )
 
 const followerOfB = "a:1> on login always: notice b:1\na:1> on acquire always: moved b:1\n"

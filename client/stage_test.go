@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ticketing-go/ticketing/client/faulty"
+	"github.com/ticketing-go/ticketing/internal/testkit/faulty"
 )
 
 // stage is a broker and servers that follow scripts, in virtual time and over connections in memory. A goroutine that

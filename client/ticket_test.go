@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ticketing-go/ticketing/client/faulty"
+	"github.com/ticketing-go/ticketing/internal/testkit/faulty"
 )
 
 func (s *stage) hold(key string, opts ...AcquireOption) *Ticket {

@@ -13,9 +13,9 @@ import (
 
 	"github.com/lni/goutils/leaktest"
 
-	"github.com/ticketing-go/ticketing/client/faulty"
+	"github.com/ticketing-go/ticketing/internal/testkit/authority"
+	"github.com/ticketing-go/ticketing/internal/testkit/faulty"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
-	"github.com/ticketing-go/ticketing/settings/authority"
 )
 
 // serveTLS serves with a certificate for 127.0.0.1, whose authority is written to a file.

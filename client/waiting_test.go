@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/client/faulty"
+	"github.com/ticketing-go/ticketing/internal/testkit/faulty"
 )
 
 const timedLeader = "a:1> hello capabilities=3 key=a:1\nb:1> hello capabilities=3 flags=0 key=b:1\n"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
-	"github.com/ticketing-go/ticketing/docs/tables"
+	"github.com/ticketing-go/ticketing/internal/testkit/tables"
 )
 
 // The conversation in PROTOCOL.md that authors of clients compare theirs with is what the codec says, byte by byte.

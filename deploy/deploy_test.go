@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/settings"
+	"github.com/ticketing-go/ticketing/internal/settings"
 )
 
 // The unit is one that systemd takes.

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/frames"
+	"github.com/ticketing-go/ticketing/internal/settings"
 	"github.com/ticketing-go/ticketing/internal/testkit/markdown"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
-	"github.com/ticketing-go/ticketing/settings"
 )
 
 // inside is set in the process that tries the package on a copy of this machine; its value is the folder of the packages.

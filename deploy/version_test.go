@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/settings"
+	"github.com/ticketing-go/ticketing/internal/settings"
 )
 
 const changelogHeading = `^## (\S+)`

@@ -3,7 +3,7 @@ package eventloop
 import (
 	"crypto/tls"
 
-	"github.com/ticketing-go/ticketing/settings/authority"
+	"github.com/ticketing-go/ticketing/internal/testkit/authority"
 )
 
 var serverConfig, clientConfig = trusted()

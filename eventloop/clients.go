@@ -9,7 +9,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/codec"
 	"github.com/ticketing-go/ticketing/internal/input"
-	"github.com/ticketing-go/ticketing/penalty"
+	"github.com/ticketing-go/ticketing/internal/penalty"
 )
 
 // Client is who may use the server: whoever has the token.

@@ -29,7 +29,7 @@ import (
 	"github.com/panjf2000/gnet/v2"
 
 	"github.com/ticketing-go/ticketing/codec"
-	"github.com/ticketing-go/ticketing/penalty"
+	"github.com/ticketing-go/ticketing/internal/penalty"
 )
 
 // Listener is one client port and the wire spoken on it.

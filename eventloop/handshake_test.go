@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/penalty"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
-	"github.com/ticketing-go/ticketing/penalty"
 )
 
 var twoTokens = [][]byte{[]byte("first token 1234"), []byte("second token 123")}

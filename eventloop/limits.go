@@ -3,7 +3,7 @@ package eventloop
 import (
 	"time"
 
-	"github.com/ticketing-go/ticketing/penalty"
+	"github.com/ticketing-go/ticketing/internal/penalty"
 )
 
 // Limits of a connection. The section numbers are PROTOCOL.md's.

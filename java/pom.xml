@@ -218,7 +218,7 @@
           <sourceDirectories>
             <directory>src</directory>
             <directory>bench/src</directory>
-            <directory>../internal/testkit/clientsuite/drivers</directory>
+            <directory>../tests/clientsuite/drivers</directory>
           </sourceDirectories>
         </configuration>
         <dependencies>

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/settings/authority"
+	"github.com/ticketing-go/ticketing/internal/testkit/authority"
 )
 
 func TestConnections(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/peers"
+	"github.com/ticketing-go/ticketing/internal/peers"
 )
 
 // A node that starts anew where the leader does not reach it, or under the address of another, is told so and not taken in.

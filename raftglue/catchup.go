@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ticketing-go/ticketing/store"
+	"github.com/ticketing-go/ticketing/internal/store"
 )
 
 // hashicorp/raft reconciles a follower's log with its snapshot only when nothing is lost or repeated. The code in this file

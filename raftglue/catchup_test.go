@@ -14,8 +14,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ticketing-go/ticketing/peers"
-	"github.com/ticketing-go/ticketing/store"
+	"github.com/ticketing-go/ticketing/internal/peers"
+	"github.com/ticketing-go/ticketing/internal/store"
 )
 
 // inBothStores runs a test in virtual time, on a cluster in memory and on one with data directories.

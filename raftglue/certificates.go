@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ticketing-go/ticketing/peers"
+	"github.com/ticketing-go/ticketing/internal/peers"
 )
 
 // certificateFaultEvery bounds the log lines about certificates, because an election dials several times a second.

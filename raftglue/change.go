@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ticketing-go/ticketing/peers"
+	"github.com/ticketing-go/ticketing/internal/peers"
 )
 
 // view is what a leader knows of the members when it decides about the next change.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ticketing-go/ticketing/peers"
+	"github.com/ticketing-go/ticketing/internal/peers"
 )
 
 // A process that starts from a copy of a data directory has the member's incarnation, and often a higher start count. Only the

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ticketing-go/ticketing/peers"
+	"github.com/ticketing-go/ticketing/internal/peers"
 )
 
 // currentCheckEvery is how often AwaitCurrent looks at the applied index.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/peers"
+	"github.com/ticketing-go/ticketing/internal/peers"
 )
 
 // With an election timeout of a second, the ping of the silent member takes as long as a learner may take to catch up.

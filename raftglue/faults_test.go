@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/peers"
 	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
-	"github.com/ticketing-go/ticketing/peers"
 )
 
 func (w *world) isolate(slot int) {

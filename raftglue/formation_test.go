@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ticketing-go/ticketing/internal/peers"
 	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
-	"github.com/ticketing-go/ticketing/peers"
 )
 
 // interleaving is a state of several coordinators, and an operator who abandons, at work on the same three nodes. All

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/peers"
 	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
-	"github.com/ticketing-go/ticketing/peers"
 )
 
 // TestInitsAtOnce has operators, and FORM=auto, form clusters at the same moments on different nodes: in the end there

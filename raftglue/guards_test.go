@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ticketing-go/ticketing/peers"
+	"github.com/ticketing-go/ticketing/internal/peers"
 )
 
 // Entries arrive on connections of KindAppend, so those need every check that KindRaft has.

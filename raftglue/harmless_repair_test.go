@@ -15,7 +15,7 @@ import (
 	diskfiles "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/ticketing-go/ticketing/store"
+	"github.com/ticketing-go/ticketing/internal/store"
 )
 
 // tightDisk has as much free space as the test says.

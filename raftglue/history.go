@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/ticketing-go/ticketing/internal/pause"
-	"github.com/ticketing-go/ticketing/peers"
-	"github.com/ticketing-go/ticketing/store"
+	"github.com/ticketing-go/ticketing/internal/peers"
+	"github.com/ticketing-go/ticketing/internal/store"
 )
 
 // Raft assumes that no voter forgets. If one is reverted to a disk snapshot unnoticed, a leader can be elected that lacks committed

@@ -11,8 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ticketing-go/ticketing/peers/memnet"
-	"github.com/ticketing-go/ticketing/store"
+	"github.com/ticketing-go/ticketing/internal/peers/memnet"
+	"github.com/ticketing-go/ticketing/internal/store"
 )
 
 // slowToRestore is a Machine that restores when it is let.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ticketing-go/ticketing/store"
+	"github.com/ticketing-go/ticketing/internal/store"
 )
 
 func lastOnDisk(p *process) uint64 {

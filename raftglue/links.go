@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/ticketing-go/ticketing/internal/pause"
-	"github.com/ticketing-go/ticketing/peers"
+	"github.com/ticketing-go/ticketing/internal/peers"
 )
 
 // A link with a wrong MTU carries heartbeats and votes, but no large entries, so Raft keeps a

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/peers"
+	"github.com/ticketing-go/ticketing/internal/testkit/authority"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
-	"github.com/ticketing-go/ticketing/peers"
-	"github.com/ticketing-go/ticketing/settings/authority"
 )
 
 const (

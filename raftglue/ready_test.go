@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/peers"
-	"github.com/ticketing-go/ticketing/settings/authority"
+	"github.com/ticketing-go/ticketing/internal/peers"
+	"github.com/ticketing-go/ticketing/internal/testkit/authority"
 )
 
 func (p *process) wantChecks(t *testing.T, serving, settled, ready bool) {

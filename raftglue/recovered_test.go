@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/peers"
-	"github.com/ticketing-go/ticketing/store"
+	"github.com/ticketing-go/ticketing/internal/peers"
+	"github.com/ticketing-go/ticketing/internal/store"
 )
 
 const recoveredHighest = 500

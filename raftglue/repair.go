@@ -9,11 +9,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/ticketing-go/ticketing/internal/pause"
-	"github.com/ticketing-go/ticketing/store"
+	"github.com/ticketing-go/ticketing/internal/store"
 )
 
 // A running node has its whole state in memory, so a new snapshot replaces a damaged snapshot or
-// log; see "Damage" in store/DESIGN.md.
+// log; see "Damage" in internal/store/DESIGN.md.
 
 const (
 	// scrubPause is the shortest time between two checks of the files.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ticketing-go/ticketing/peers"
-	"github.com/ticketing-go/ticketing/peers/memnet"
+	"github.com/ticketing-go/ticketing/internal/peers"
+	"github.com/ticketing-go/ticketing/internal/peers/memnet"
 )
 
 // changeWatch is a log handler that calls begun, if any, as Raft begins a change of members, and made when a leader

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/peers"
+	"github.com/ticketing-go/ticketing/internal/peers"
 )
 
 func TestAChangeWaitsForASilentPeerOnlyOnce(t *testing.T) {

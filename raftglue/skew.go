@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ticketing-go/ticketing/peers"
+	"github.com/ticketing-go/ticketing/internal/peers"
 )
 
 // wallClock is this node's time in nanoseconds since 1970.

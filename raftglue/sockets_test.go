@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/peers"
+	"github.com/ticketing-go/ticketing/internal/testkit/authority"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
-	"github.com/ticketing-go/ticketing/peers"
-	"github.com/ticketing-go/ticketing/settings/authority"
 )
 
 // socketLimit is how long a world on sockets may take for anything: only what never comes takes that long.

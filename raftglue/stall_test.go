@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/peers"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
-	"github.com/ticketing-go/ticketing/peers"
 )
 
 func mustBeStalled(t *testing.T, p *process) {

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ticketing-go/ticketing/peers"
+	"github.com/ticketing-go/ticketing/internal/peers"
 )
 
 // seenStarts remembers the newest start that this node has found at each member's address. An older start is rejected: its

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/peers/memnet"
+	"github.com/ticketing-go/ticketing/internal/peers/memnet"
 )
 
 // A newcomer that falls as soon as it has its vote has replaced nobody: the member that lives keeps its slot, and the

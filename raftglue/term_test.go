@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ticketing-go/ticketing/store"
+	"github.com/ticketing-go/ticketing/internal/store"
 )
 
 // A leader that was stopped does not know that it is deposed. The first that it hears from its successor is a heartbeat,

@@ -11,9 +11,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ticketing-go/ticketing/internal/peers"
+	"github.com/ticketing-go/ticketing/internal/peers/memnet"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
-	"github.com/ticketing-go/ticketing/peers"
-	"github.com/ticketing-go/ticketing/peers/memnet"
 )
 
 // strandingNetwork loses the first connection that carries a snapshot of a large Machine: its write never ends.

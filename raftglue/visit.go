@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/ticketing-go/ticketing/peers"
+	"github.com/ticketing-go/ticketing/internal/peers"
 )
 
 // ErrNoLeader says that no leader is known, or that it is this node.

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/peers"
-	"github.com/ticketing-go/ticketing/peers/memnet"
+	"github.com/ticketing-go/ticketing/internal/peers"
+	"github.com/ticketing-go/ticketing/internal/peers/memnet"
 )
 
 // register is a Machine that keeps all records it was given, in order.

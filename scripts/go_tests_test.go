@@ -67,7 +67,7 @@ func TestNoLineEndingIsConvertedInAClone(t *testing.T) {
 		t.Skip("needs a git clone")
 	}
 	dir := t.TempDir()
-	files := []string{"scripts/test", "deploy/Dockerfile", "README.md", "internal/testkit/manual/testdata/released-links.txt"}
+	files := []string{"scripts/test", "deploy/Dockerfile", "README.md", "tests/manual/testdata/released-links.txt"}
 	checkout := exec.Command("git", "-c", "core.autocrlf=true", "-c", "core.eol=crlf", "checkout-index", "--prefix", dir+"/")
 	checkout.Args = append(checkout.Args, files...)
 	if out, err := checkout.CombinedOutput(); err != nil {

@@ -3,7 +3,7 @@ package server
 import (
 	"sync/atomic"
 
-	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/internal/locktable"
 )
 
 // Commands in flight: read and not yet decided (PROTOCOL.md section 5).

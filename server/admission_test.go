@@ -7,7 +7,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/codec"
 	"github.com/ticketing-go/ticketing/eventloop"
-	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/internal/locktable"
 )
 
 // PROTOCOL.md section 5: the gate of acquires in flight closes at 90 % of 4096 and opens below 75 %; it moves with use,

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ticketing-go/ticketing/audit"
-	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/internal/audit"
+	"github.com/ticketing-go/ticketing/internal/locktable"
 )
 
 // auditedMember is a member without Raft, for virtual time. Its audit log writes nothing while domain blocks.

@@ -1,6 +1,6 @@
 package server
 
-import "github.com/ticketing-go/ticketing/ring"
+import "github.com/ticketing-go/ticketing/server/internal/ring"
 
 // backlogKept is how many values a backlog that has emptied may have had room for and still keep it.
 const backlogKept = 1024

@@ -3,9 +3,9 @@ package server
 import (
 	"errors"
 
+	"github.com/ticketing-go/ticketing/internal/settings"
+	"github.com/ticketing-go/ticketing/internal/store"
 	"github.com/ticketing-go/ticketing/internal/systemd"
-	"github.com/ticketing-go/ticketing/settings"
-	"github.com/ticketing-go/ticketing/store"
 )
 
 // Check tries what a start would try first and changes nothing: Load has read the files that settings name, and here are the

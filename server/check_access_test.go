@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/settings"
+	"github.com/ticketing-go/ticketing/internal/settings"
 )
 
 func TestRootsCheckNamesWhatTheNodeCannotRead(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/settings"
-	"github.com/ticketing-go/ticketing/settings/authority"
+	"github.com/ticketing-go/ticketing/internal/settings"
+	"github.com/ticketing-go/ticketing/internal/testkit/authority"
 )
 
 func TestCheckWarnsOfAnotherHostsPeerCertificate(t *testing.T) {

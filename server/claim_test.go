@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/ticketing-go/ticketing/internal/settings"
 	"github.com/ticketing-go/ticketing/internal/testkit/testenv"
-	"github.com/ticketing-go/ticketing/settings"
 )
 
 const claimChild = "TICKETING_TEST_CLAIM"

@@ -19,11 +19,11 @@ import (
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/client/reservation"
 	"github.com/ticketing-go/ticketing/codec"
-	"github.com/ticketing-go/ticketing/internal/recovery"
+	"github.com/ticketing-go/ticketing/internal/settings"
+	"github.com/ticketing-go/ticketing/internal/store"
 	"github.com/ticketing-go/ticketing/internal/testkit/cleanup"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
-	"github.com/ticketing-go/ticketing/settings"
-	"github.com/ticketing-go/ticketing/store"
+	"github.com/ticketing-go/ticketing/server/recovery"
 )
 
 // seatLease outlasts any test.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/settings"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
-	"github.com/ticketing-go/ticketing/settings"
 )
 
 // MAX_KEYS raises a cluster's limit. A later leader with a lower one refuses only new keys.

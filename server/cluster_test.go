@@ -15,8 +15,8 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/settings"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
-	"github.com/ticketing-go/ticketing/settings"
 )
 
 // clusterLimit is how long a cluster of three may take to form, to elect or to lose its leader on a busy machine.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/ticketing-go/ticketing/codec"
 	"github.com/ticketing-go/ticketing/eventloop"
+	"github.com/ticketing-go/ticketing/internal/locktable"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
-	"github.com/ticketing-go/ticketing/locktable"
 )
 
 // wakeLimit is how long a test waits for what has to come: only a lost wake-up takes that long.

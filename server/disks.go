@@ -6,9 +6,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ticketing-go/ticketing/admin"
 	"github.com/ticketing-go/ticketing/internal/fsblock"
 	"github.com/ticketing-go/ticketing/internal/pause"
+	"github.com/ticketing-go/ticketing/server/internal/admin"
 )
 
 const (

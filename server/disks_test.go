@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/admin"
+	"github.com/ticketing-go/ticketing/server/internal/admin"
 )
 
 func TestLowDiskSpaceIsLogged(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/locktable"
-	"github.com/ticketing-go/ticketing/settings"
-	"github.com/ticketing-go/ticketing/store"
+	"github.com/ticketing-go/ticketing/internal/locktable"
+	"github.com/ticketing-go/ticketing/internal/settings"
+	"github.com/ticketing-go/ticketing/internal/store"
 )
 
 // asksFor is a record of grants of fresh keys, a lease each.

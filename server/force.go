@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/ticketing-go/ticketing/admin"
 	"github.com/ticketing-go/ticketing/eventloop"
-	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/internal/locktable"
+	"github.com/ticketing-go/ticketing/server/internal/admin"
 )
 
 // operators releases keys for operators. To the lock table they are one more session, on a loop that does not exist: what it

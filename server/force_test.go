@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/admin"
-	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/internal/locktable"
+	"github.com/ticketing-go/ticketing/server/internal/admin"
 )
 
 // An operator must not be told that nothing was changed when the leader was deposed with the release on its way.

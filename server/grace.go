@@ -3,8 +3,8 @@ package server
 import (
 	"time"
 
-	"github.com/ticketing-go/ticketing/locktable"
-	"github.com/ticketing-go/ticketing/store"
+	"github.com/ticketing-go/ticketing/internal/locktable"
+	"github.com/ticketing-go/ticketing/internal/store"
 )
 
 const (

@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ticketing-go/ticketing/locktable"
-	"github.com/ticketing-go/ticketing/settings"
-	"github.com/ticketing-go/ticketing/store"
+	"github.com/ticketing-go/ticketing/internal/locktable"
+	"github.com/ticketing-go/ticketing/internal/settings"
+	"github.com/ticketing-go/ticketing/internal/store"
 )
 
 // grantLog is a table's sink that remembers the last token granted.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
-	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/internal/locktable"
+	"github.com/ticketing-go/ticketing/internal/settings"
 	"github.com/ticketing-go/ticketing/raftglue"
-	"github.com/ticketing-go/ticketing/settings"
 )
 
 // A new leader has not heard from the members, and so knows only that they read format 1.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
-	"github.com/ticketing-go/ticketing/settings"
+	"github.com/ticketing-go/ticketing/internal/settings"
 )
 
 // heap is what is in use after a collection.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/eventloop"
 	"github.com/ticketing-go/ticketing/internal/httpapi"
-	"github.com/ticketing-go/ticketing/settings"
+	"github.com/ticketing-go/ticketing/internal/settings"
 )
 
 // listenHTTP creates the HTTP API. A node without HTTP_BIND has one too, for the requests that other members forward.

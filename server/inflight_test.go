@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/locktable"
+	"github.com/ticketing-go/ticketing/internal/settings"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
-	"github.com/ticketing-go/ticketing/locktable"
-	"github.com/ticketing-go/ticketing/settings"
 )
 
 // valve is a committer that commits at once while it is open, and else keeps records until the test commits them, as a

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"net"
 
-	"github.com/ticketing-go/ticketing/admin"
 	"github.com/ticketing-go/ticketing/eventloop"
-	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/internal/locktable"
+	"github.com/ticketing-go/ticketing/server/internal/admin"
 )
 
 // walkQueues is WalkKeys for the keys that are waited for; see locktable.Table.WalkQueues. look runs each step.

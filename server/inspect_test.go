@@ -12,11 +12,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/admin/answer"
-	"github.com/ticketing-go/ticketing/audit"
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/answer"
+	"github.com/ticketing-go/ticketing/internal/audit"
+	"github.com/ticketing-go/ticketing/internal/settings"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
-	"github.com/ticketing-go/ticketing/settings"
 )
 
 const adminToken = "an-operators-token"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/codec"
 	"github.com/ticketing-go/ticketing/eventloop"
-	"github.com/ticketing-go/ticketing/ring"
+	"github.com/ticketing-go/ticketing/server/internal/ring"
 )
 
 // Both rings of a loop are full and face each other: the loop has requests for which there is no room and does not take

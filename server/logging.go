@@ -5,7 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/ticketing-go/ticketing/internal/logqueue"
-	"github.com/ticketing-go/ticketing/settings"
+	"github.com/ticketing-go/ticketing/internal/settings"
 )
 
 // NewLog makes the daemon's log, in the form and from the level that the settings say. Every line names the node.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/internal/logqueue"
-	"github.com/ticketing-go/ticketing/settings"
+	"github.com/ticketing-go/ticketing/internal/settings"
 )
 
 // stuck is a log that takes nothing until it is let go.

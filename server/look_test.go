@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/ticketing-go/ticketing/internal/locktable"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
-	"github.com/ticketing-go/ticketing/locktable"
 )
 
 // threadTime is the processor time that this thread has had: what others take from it while it has the turn is not its fault.

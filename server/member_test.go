@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
-	"github.com/ticketing-go/ticketing/locktable"
-	"github.com/ticketing-go/ticketing/peers"
+	"github.com/ticketing-go/ticketing/internal/locktable"
+	"github.com/ticketing-go/ticketing/internal/peers"
+	"github.com/ticketing-go/ticketing/internal/settings"
 	"github.com/ticketing-go/ticketing/raftglue"
-	"github.com/ticketing-go/ticketing/settings"
 )
 
 // outsider is a node whose cluster is not formed: its Raft refuses every record.

@@ -12,9 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/peers"
+	"github.com/ticketing-go/ticketing/internal/settings"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
-	"github.com/ticketing-go/ticketing/peers"
-	"github.com/ticketing-go/ticketing/settings"
 )
 
 // runUnderSystemd runs a server; told is what systemd has heard, once there is something. stop ends the server.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/internal/locktable"
 )
 
 // operatorReservations implements admin.Reservations.

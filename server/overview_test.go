@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/admin"
-	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/internal/locktable"
+	"github.com/ticketing-go/ticketing/server/internal/admin"
 )
 
 func TestOverviewIgnoresWaitsCausedByReservations(t *testing.T) {

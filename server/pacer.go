@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ticketing-go/ticketing/admin"
+	"github.com/ticketing-go/ticketing/server/internal/admin"
 )
 
 // A walk over many keys holds the table for one short step at a time. All listings and watches share

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/peers"
-	"github.com/ticketing-go/ticketing/settings"
+	"github.com/ticketing-go/ticketing/internal/peers"
+	"github.com/ticketing-go/ticketing/internal/settings"
 )
 
 // stopAndUnlock stops a server and waits until its data directory is free. Stop alone waits half a second for the disk.

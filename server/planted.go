@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/internal/locktable"
 	"github.com/ticketing-go/ticketing/raftglue"
 )
 

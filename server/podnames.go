@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"regexp"
 
-	"github.com/ticketing-go/ticketing/settings"
-	"github.com/ticketing-go/ticketing/store"
+	"github.com/ticketing-go/ticketing/internal/settings"
+	"github.com/ticketing-go/ticketing/internal/store"
 )
 
 // podAddress matches POD.SERVICE.NAMESPACE.svc[.DOMAIN]:PORT, the address of a Kubernetes StatefulSet pod.

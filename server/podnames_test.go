@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/settings"
-	"github.com/ticketing-go/ticketing/store"
+	"github.com/ticketing-go/ticketing/internal/settings"
+	"github.com/ticketing-go/ticketing/internal/store"
 )
 
 func TestMemberKeepsItsShortPodName(t *testing.T) {

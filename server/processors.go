@@ -5,8 +5,8 @@ import (
 	"runtime"
 	"sync"
 
+	"github.com/ticketing-go/ticketing/internal/settings"
 	"github.com/ticketing-go/ticketing/raftglue"
-	"github.com/ticketing-go/ticketing/settings"
 )
 
 // processors runs a follower on one processor. Replication is sequential, and with more processors Go's scheduler wakes

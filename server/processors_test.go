@@ -3,8 +3,8 @@ package server
 import (
 	"testing"
 
+	"github.com/ticketing-go/ticketing/internal/settings"
 	"github.com/ticketing-go/ticketing/raftglue"
-	"github.com/ticketing-go/ticketing/settings"
 )
 
 func TestOnlyASteadyFollowerRunsOnOneCore(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ticketing-go/ticketing/admin"
 	"github.com/ticketing-go/ticketing/raftglue"
+	"github.com/ticketing-go/ticketing/server/internal/admin"
 )
 
 // Ready is admin.Source's, and the strictest check. It also fails during any membership change, in a grace period, and with an

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/internal/httpapi"
-	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/internal/locktable"
 )
 
 type neverCommits struct{}

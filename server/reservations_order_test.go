@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/internal/httpapi"
-	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/internal/locktable"
 )
 
 // stalledLeader commits only when the test says so.

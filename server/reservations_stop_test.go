@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/internal/httpapi"
-	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/internal/locktable"
 )
 
 func TestStoppingLeaderDrainsReservationRequests(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/locktable"
-	"github.com/ticketing-go/ticketing/settings"
+	"github.com/ticketing-go/ticketing/internal/locktable"
+	"github.com/ticketing-go/ticketing/internal/settings"
 )
 
 type lastReply struct{ kind locktable.Kind }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/eventloop"
-	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/internal/locktable"
 )
 
 // steppedKeys take a snapshot at least leastSteps steps.

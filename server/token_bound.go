@@ -1,7 +1,7 @@
 package server
 
 import (
-	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/internal/locktable"
 	"github.com/ticketing-go/ticketing/raftglue"
 )
 

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 
-	"github.com/ticketing-go/ticketing/store"
+	"github.com/ticketing-go/ticketing/internal/store"
 )
 
 // tokenCheck watches the token file of a node with PERSIST=tokens. Without that file, the next start

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ticketing-go/ticketing/store"
+	"github.com/ticketing-go/ticketing/internal/store"
 )
 
 func TestALostTokenFileIsWrittenAgainBeforeAStop(t *testing.T) {

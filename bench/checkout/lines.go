@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/ticketing-go/ticketing/bench/checkout/job"
-	"github.com/ticketing-go/ticketing/bench/paper"
+	"github.com/ticketing-go/ticketing/bench/internal/paper"
 )
 
 // The layout of the curves, in pixels.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/checkout/job"
-	"github.com/ticketing-go/ticketing/bench/paper"
+	"github.com/ticketing-go/ticketing/bench/internal/paper"
 )
 
 // The model of separate hosts slows every link and disk by modelSlowdown, and divides the measured

@@ -22,7 +22,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/fleet"
-	"github.com/ticketing-go/ticketing/internal/launch"
+	"github.com/ticketing-go/ticketing/bench/launch"
 )
 
 const (

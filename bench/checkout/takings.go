@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/ticketing-go/ticketing/bench/checkout/job"
-	"github.com/ticketing-go/ticketing/bench/paper"
+	"github.com/ticketing-go/ticketing/bench/internal/paper"
 )
 
 // The targets at three times the capacity.

@@ -16,7 +16,7 @@ import (
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/internal/idle"
 	"github.com/ticketing-go/ticketing/bench/internal/marks"
-	"github.com/ticketing-go/ticketing/bench/paper"
+	"github.com/ticketing-go/ticketing/bench/internal/paper"
 )
 
 const place = "clients: written by scripts/bench-clients"

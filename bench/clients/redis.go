@@ -11,7 +11,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/clients/turn"
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/internal/launch"
+	"github.com/ticketing-go/ticketing/bench/launch"
 )
 
 // scripts are Redis's carts and permits, the same in every language. Each takes keys and a random owner, and returns 1 if it succeeds.

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/ticketing-go/ticketing/bench/clients/turn"
+	"github.com/ticketing-go/ticketing/bench/internal/paper"
 	"github.com/ticketing-go/ticketing/bench/internal/ratio"
-	"github.com/ticketing-go/ticketing/bench/paper"
 )
 
 // position names a cell by the IDs of its row and column.

@@ -5,9 +5,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/drill/session"
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/bench/history"
+	"github.com/ticketing-go/ticketing/bench/session"
 )
 
 // amnesia is the trial in which naive code gives a key to two: while a minority lags, a grant is committed by the

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ticketing-go/ticketing/audit"
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/bench/history"
+	"github.com/ticketing-go/ticketing/internal/audit"
 )
 
 // auditClients are the names under which the clients of the drill come, besides those that have none.

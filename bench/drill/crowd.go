@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/history"
-	"github.com/ticketing-go/ticketing/internal/crowd"
+	"github.com/ticketing-go/ticketing/bench/internal/crowd"
 )
 
 // The waiting room of the crowd. The rate limits it at first, and the capacity once offers to absent buyers have gathered.

@@ -16,13 +16,13 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/drill/netlab"
-	"github.com/ticketing-go/ticketing/bench/drill/session"
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/bench/history"
 	"github.com/ticketing-go/ticketing/bench/internal/disk"
+	"github.com/ticketing-go/ticketing/bench/internal/netlab"
 	"github.com/ticketing-go/ticketing/bench/internal/rerun"
 	"github.com/ticketing-go/ticketing/bench/internal/slow"
+	"github.com/ticketing-go/ticketing/bench/session"
 )
 
 type settings struct {

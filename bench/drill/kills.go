@@ -7,9 +7,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/drill/session"
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/bench/history"
+	"github.com/ticketing-go/ticketing/bench/session"
 )
 
 // errVoid says that a round did not come to what it is for. It does not count.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/drill/netlab"
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/bench/history"
+	"github.com/ticketing-go/ticketing/bench/internal/netlab"
 )
 
 // link is what the drill's network does to every packet.

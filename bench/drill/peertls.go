@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/fleet"
-	"github.com/ticketing-go/ticketing/settings/authority"
+	"github.com/ticketing-go/ticketing/internal/testkit/authority"
 )
 
 // usePeerTLS gives all members one certificate, with which they authenticate each other.

@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/drill/session"
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/bench/history"
+	"github.com/ticketing-go/ticketing/bench/session"
 )
 
 const (

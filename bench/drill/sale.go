@@ -17,7 +17,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/bench/history"
-	"github.com/ticketing-go/ticketing/internal/crowd"
+	"github.com/ticketing-go/ticketing/bench/internal/crowd"
 )
 
 const (

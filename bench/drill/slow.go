@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/drill/session"
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/bench/history"
 	"github.com/ticketing-go/ticketing/bench/internal/slow"
+	"github.com/ticketing-go/ticketing/bench/session"
 )
 
 // waitersUnderSlowFaults are few enough for each to be granted its key under a fault, at ten handoffs per second. The resumable

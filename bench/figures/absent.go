@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/ticketing-go/ticketing/admin/answer"
 	"github.com/ticketing-go/ticketing/bench/load"
+	"github.com/ticketing-go/ticketing/internal/answer"
 )
 
 const (

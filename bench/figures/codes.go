@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/internal/launch"
+	"github.com/ticketing-go/ticketing/bench/launch"
 	"github.com/ticketing-go/ticketing/internal/visitor"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/internal/idle"
-	"github.com/ticketing-go/ticketing/bench/paper"
+	"github.com/ticketing-go/ticketing/bench/internal/paper"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 

@@ -9,8 +9,8 @@ import (
 	"sync"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/bench/launch"
 	"github.com/ticketing-go/ticketing/bench/load"
-	"github.com/ticketing-go/ticketing/internal/launch"
 	"github.com/ticketing-go/ticketing/internal/visitor"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ticketing-go/ticketing/bench/internal/paper"
 	"github.com/ticketing-go/ticketing/bench/load"
-	"github.com/ticketing-go/ticketing/bench/paper"
 )
 
 // point is one size of something that may make a request cost more.

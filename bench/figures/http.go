@@ -12,8 +12,8 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/fleet"
+	"github.com/ticketing-go/ticketing/bench/launch"
 	"github.com/ticketing-go/ticketing/bench/load"
-	"github.com/ticketing-go/ticketing/internal/launch"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/bench/frames"
-	"github.com/ticketing-go/ticketing/bench/paper"
+	"github.com/ticketing-go/ticketing/bench/internal/paper"
 )
 
 const leaderKillFigure = "leader killed → first grant, ms"

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/bench/internal/crowd"
 	"github.com/ticketing-go/ticketing/bench/load"
-	"github.com/ticketing-go/ticketing/internal/crowd"
 	"github.com/ticketing-go/ticketing/internal/pause"
 )
 

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ticketing-go/ticketing/admin/answer"
-	"github.com/ticketing-go/ticketing/internal/crowd"
+	"github.com/ticketing-go/ticketing/bench/internal/crowd"
+	"github.com/ticketing-go/ticketing/internal/answer"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/internal/crowd"
+	"github.com/ticketing-go/ticketing/bench/internal/crowd"
 )
 
 // soundOpening opens at 100 s, admits at the full rate from 120 s, and is down from 200 s to 260 s.

@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ticketing-go/ticketing/bench/internal/crowd"
 	"github.com/ticketing-go/ticketing/bench/load"
-	"github.com/ticketing-go/ticketing/internal/crowd"
 	"github.com/ticketing-go/ticketing/internal/visitor"
 )
 

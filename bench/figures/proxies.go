@@ -12,7 +12,7 @@ import (
 	"syscall"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/internal/launch"
+	"github.com/ticketing-go/ticketing/bench/launch"
 )
 
 // The proxies' configurations are read from these, relative to the root of the repository.

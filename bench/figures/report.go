@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ticketing-go/ticketing/bench/internal/paper"
 	"github.com/ticketing-go/ticketing/bench/internal/ratio"
-	"github.com/ticketing-go/ticketing/bench/paper"
 )
 
 // definition describes one row of a table.

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/ticketing-go/ticketing/admin/answer"
+	"github.com/ticketing-go/ticketing/internal/answer"
 )
 
 // Semaphore calls the node's admin route /semaphores/PATH with the ADMIN_TOKEN of Options.Env, and returns the resulting state.

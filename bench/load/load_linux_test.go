@@ -22,9 +22,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/ticketing-go/ticketing/bench/ceiling"
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/history"
+	"github.com/ticketing-go/ticketing/bench/internal/ceiling"
 	"github.com/ticketing-go/ticketing/internal/child"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )

@@ -9,8 +9,8 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/internal/idle"
+	"github.com/ticketing-go/ticketing/bench/internal/paper"
 	"github.com/ticketing-go/ticketing/bench/load"
-	"github.com/ticketing-go/ticketing/bench/paper"
 )
 
 const placeOfArrivals = "arrivals: written by scripts/peers"

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ticketing-go/ticketing/bench/internal/paper"
 	"github.com/ticketing-go/ticketing/bench/internal/ratio"
-	"github.com/ticketing-go/ticketing/bench/paper"
 )
 
 const (

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/drill/netlab"
 	"github.com/ticketing-go/ticketing/bench/internal/idle"
+	"github.com/ticketing-go/ticketing/bench/internal/netlab"
+	"github.com/ticketing-go/ticketing/bench/internal/paper"
 	"github.com/ticketing-go/ticketing/bench/internal/rerun"
 	"github.com/ticketing-go/ticketing/bench/internal/slow"
-	"github.com/ticketing-go/ticketing/bench/paper"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/internal/idle"
+	"github.com/ticketing-go/ticketing/bench/internal/paper"
 	"github.com/ticketing-go/ticketing/bench/internal/pauses"
-	"github.com/ticketing-go/ticketing/bench/paper"
 )
 
 const placeOfPauses = "pauses: written by scripts/peers"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ticketing-go/ticketing/bench/paper"
+	"github.com/ticketing-go/ticketing/bench/internal/paper"
 )
 
 type pauseRow struct{ scenario, figure string }

@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/settings/authority"
+	"github.com/ticketing-go/ticketing/internal/testkit/authority"
 )
 
 // certificate is a server's ECDSA certificate for loopback.

@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/drill/netlab"
+	"github.com/ticketing-go/ticketing/bench/internal/netlab"
 	"github.com/ticketing-go/ticketing/bench/internal/rerun"
 )
 

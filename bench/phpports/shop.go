@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/drill/netlab"
 	"github.com/ticketing-go/ticketing/bench/internal/fpm"
+	"github.com/ticketing-go/ticketing/bench/internal/netlab"
 )
 
 const (

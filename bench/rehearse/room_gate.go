@@ -15,9 +15,9 @@ import (
 	"sync/atomic"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/internal/crowd"
-	"github.com/ticketing-go/ticketing/internal/gate/codes"
-	"github.com/ticketing-go/ticketing/internal/launch"
+	"github.com/ticketing-go/ticketing/bench/internal/crowd"
+	"github.com/ticketing-go/ticketing/bench/launch"
+	"github.com/ticketing-go/ticketing/gate/codes"
 )
 
 const productionWarning = `Warning: never aim this drill at production. Its browsers take real places in the queue, and keep real buyers out.

@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/admin/answer"
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/internal/crowd"
-	"github.com/ticketing-go/ticketing/internal/gate/codes"
+	"github.com/ticketing-go/ticketing/bench/internal/crowd"
+	"github.com/ticketing-go/ticketing/gate/codes"
+	"github.com/ticketing-go/ticketing/internal/answer"
 )
 
 // smallRoom is a crowd that is served within seconds, however slow the machine: nobody leaves, and the duration is only a bound.

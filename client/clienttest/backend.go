@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/internal/httpapi"
-	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/internal/locktable"
 )
 
 // backend executes requests of the HTTP API on the server's table, which commits at once.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
-	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/internal/locktable"
 )
 
 var wire = codec.V1Places

@@ -7,7 +7,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/client"
 	"github.com/ticketing-go/ticketing/codec"
-	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/internal/locktable"
 )
 
 // Expire ends the lease on key, and on all keys acquired with it, and grants the next waiter. The holder's ticket context

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ticketing-go/ticketing/admin/answer"
+	"github.com/ticketing-go/ticketing/internal/answer"
+	"github.com/ticketing-go/ticketing/internal/locktable"
 	"github.com/ticketing-go/ticketing/internal/views"
-	"github.com/ticketing-go/ticketing/locktable"
 )
 
 // adminRoutes serves the requests that reservation.Admin sends.

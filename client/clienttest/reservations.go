@@ -10,7 +10,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/client/reservation"
 	"github.com/ticketing-go/ticketing/internal/httpapi"
-	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/internal/locktable"
 )
 
 // clientName is what the HTTP API calls every caller when it has no tokens.

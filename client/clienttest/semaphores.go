@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/client/reservation"
+	"github.com/ticketing-go/ticketing/internal/locktable"
 	"github.com/ticketing-go/ticketing/internal/views"
-	"github.com/ticketing-go/ticketing/locktable"
 )
 
 // semaphoreOps are the requests that reservation.Admin sends. The daemon's admin API cannot serve them here, because it links Raft.

@@ -24,7 +24,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/client"
 	"github.com/ticketing-go/ticketing/codec"
-	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/internal/locktable"
 )
 
 // capacity is the limit of keys and of waiters. To test a full queue, use FailNext.

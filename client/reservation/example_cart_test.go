@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ticketing-go/ticketing/bench/testnode"
 	"github.com/ticketing-go/ticketing/client/reservation"
-	"github.com/ticketing-go/ticketing/internal/testkit/testnode"
 )
 
 // A cart holds seats across web requests. To sell them, pass the cart to package fence. End it once

@@ -5,7 +5,7 @@ import (
 	"context"
 	"os"
 
-	"github.com/ticketing-go/ticketing/cli"
+	"github.com/ticketing-go/ticketing/cmd/internal/cli"
 )
 
 func main() {

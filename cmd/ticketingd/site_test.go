@@ -14,8 +14,8 @@ import (
 	"time"
 
 	processes "github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/settings"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
-	"github.com/ticketing-go/ticketing/settings"
 )
 
 // exitTimeout is the exit code of `ticketing acquire` for a key that stays held.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/settings"
+	"github.com/ticketing-go/ticketing/internal/settings"
 )
 
 const (
@@ -53,7 +53,7 @@ func newDocker(t *testing.T) *shell {
 		s.printed("build"),
 		`docker tag $image ticketing`,
 		`cd "$repository"`,
-		`CGO_ENABLED=0 GOOS=linux go build -ldflags=-s -o "$context/" ./deploy/e2e/customers`,
+		`CGO_ENABLED=0 GOOS=linux go build -ldflags=-s -o "$context/" ./bench/customers`,
 		`tar -C "$context" -c customers | docker import --change 'ENTRYPOINT ["/customers"]' - `+customersImage)
 	return s
 }

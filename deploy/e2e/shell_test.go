@@ -178,7 +178,7 @@ func (s *shell) printed(name string) string {
 }
 
 func TestEveryBlockOfTheManualIsUsed(t *testing.T) {
-	sources, err := exec.Command("sh", "-c", "cat *_test.go ../../internal/testkit/manual/*_test.go").Output()
+	sources, err := exec.Command("sh", "-c", "cat *_test.go ../../tests/manual/*_test.go").Output()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ticketing-go/ticketing/bench/webdriver"
 	"github.com/ticketing-go/ticketing/client/reservation"
-	"github.com/ticketing-go/ticketing/internal/testkit/webdriver"
 )
 
 type phone struct{ *webdriver.Page }

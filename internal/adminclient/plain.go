@@ -8,7 +8,7 @@ import (
 	"net"
 	"net/url"
 
-	"github.com/ticketing-go/ticketing/settings"
+	"github.com/ticketing-go/ticketing/internal/settings"
 )
 
 // ErrPlain means that the admin token was withheld from a connection without TLS.

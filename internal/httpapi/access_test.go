@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/penalty"
+	"github.com/ticketing-go/ticketing/internal/penalty"
 )
 
 var shop = Client{Token: []byte("shop-token"), Name: "shop", Prefixes: []string{"shop/", "door#"}}

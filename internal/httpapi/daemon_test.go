@@ -17,7 +17,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/fleet"
-	"github.com/ticketing-go/ticketing/settings/authority"
+	"github.com/ticketing-go/ticketing/internal/testkit/authority"
 )
 
 var (

@@ -16,8 +16,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/authority"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
-	"github.com/ticketing-go/ticketing/settings/authority"
 )
 
 var serverTLS = &tls.Config{Certificates: []tls.Certificate{authority.New().Pair("node")}}

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ticketing-go/ticketing/internal/locktable"
+	"github.com/ticketing-go/ticketing/internal/penalty"
 	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
-	"github.com/ticketing-go/ticketing/locktable"
-	"github.com/ticketing-go/ticketing/penalty"
 )
 
 const someLoad = `{"responses":1,"failures":0,"seconds":1}`

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ticketing-go/ticketing/internal/penalty"
 	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
-	"github.com/ticketing-go/ticketing/penalty"
 )
 
 // authenticates reports whether a lets in a request for localhost, after a change to it.

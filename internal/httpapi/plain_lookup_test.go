@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/locktable"
+	"github.com/ticketing-go/ticketing/internal/locktable"
 )
 
 // generalLookupPath is a spelling of lookupPath that only the general route serves.

@@ -1,5 +1,5 @@
 // Package storelayout is the part of package store that tells what kind of directory a path is. It is separate because the gate
-// needs it, and must not link Raft. store/DESIGN.md describes the files.
+// needs it, and must not link Raft. internal/store/DESIGN.md describes the files.
 package storelayout
 
 import (

@@ -53,7 +53,7 @@ func TestScheduleIsThatOfThePage(t *testing.T) {
 	if err != nil {
 		t.Skip("needs node")
 	}
-	source, err := os.ReadFile("../gate/script/schedule.js")
+	source, err := os.ReadFile("../../gate/internal/script/schedule.js")
 	if err != nil {
 		t.Fatal(err)
 	}

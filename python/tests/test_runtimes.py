@@ -1,4 +1,4 @@
-"""The clients under asyncio, anyio and fork. The rules that all clients share are in internal/testkit/clientsuite."""
+"""The clients under asyncio, anyio and fork. The rules that all clients share are in tests/clientsuite."""
 
 import asyncio
 import itertools

@@ -2,7 +2,7 @@
 
 require_relative "scripted"
 
-# What internal/testkit/clientsuite leaves out, with scripted HTTP responses on virtual time.
+# What tests/clientsuite leaves out, with scripted HTTP responses on virtual time.
 class ReservationRetriesTest < Minitest::Test
   include Scripted
   parallelize_me!

@@ -2,7 +2,7 @@
 
 require_relative "support"
 
-# Helpers for tests against client/faulty, on virtual time.
+# Helpers for tests against internal/testkit/faulty, on virtual time.
 module Scripted
   def setup = clock
   def places? = true

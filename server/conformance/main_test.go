@@ -18,9 +18,9 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/late"
+	"github.com/ticketing-go/ticketing/internal/settings"
 	"github.com/ticketing-go/ticketing/internal/testkit/testenv"
 	"github.com/ticketing-go/ticketing/server"
-	"github.com/ticketing-go/ticketing/settings"
 )
 
 // parallelTests is how many tests run at once: they wait for time limits, not for a processor. A test that computes much, or that

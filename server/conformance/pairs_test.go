@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/settings/authority"
+	"github.com/ticketing-go/ticketing/internal/testkit/authority"
 )
 
 // theAuthority issues the certificates of all tests.

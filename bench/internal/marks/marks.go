@@ -6,7 +6,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/ticketing-go/ticketing/bench/paper"
+	"github.com/ticketing-go/ticketing/bench/internal/paper"
 )
 
 // Check returns an error that wraps paper.ErrNoMarks, and says what to add, unless file has the place of that name.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/internal/idle"
-	"github.com/ticketing-go/ticketing/bench/paper"
+	"github.com/ticketing-go/ticketing/bench/internal/paper"
 )
 
 func TestOnlyACompleteTableIsWritten(t *testing.T) {

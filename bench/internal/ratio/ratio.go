@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/ticketing-go/ticketing/bench/paper"
+	"github.com/ticketing-go/ticketing/bench/internal/paper"
 )
 
 // Level reports whether there are several ratios, and their range includes 1 at two decimals.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/drill/netlab"
+	"github.com/ticketing-go/ticketing/bench/internal/netlab"
 )
 
 // InNetwork makes a network, and runs this program in the namespace of its clients, with "-network NAME" before its arguments.

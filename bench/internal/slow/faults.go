@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/drill/netlab"
 	"github.com/ticketing-go/ticketing/bench/internal/disk"
+	"github.com/ticketing-go/ticketing/bench/internal/netlab"
 )
 
 // Cluster is the service on a Site.

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/drill/netlab"
 	"github.com/ticketing-go/ticketing/bench/internal/disk"
+	"github.com/ticketing-go/ticketing/bench/internal/netlab"
 )
 
 // Site is where a cluster runs. Each member has a network namespace, a host name and a simulated disk, and all is fast until a Fault is

@@ -9,9 +9,9 @@ import (
 
 	_ "modernc.org/sqlite"
 
+	"github.com/ticketing-go/ticketing/bench/testnode"
 	"github.com/ticketing-go/ticketing/client"
 	"github.com/ticketing-go/ticketing/client/fence"
-	"github.com/ticketing-go/ticketing/internal/testkit/testnode"
 )
 
 var errSoldOut = errors.New("the seat is sold")

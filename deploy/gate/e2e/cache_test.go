@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+	"github.com/ticketing-go/ticketing/internal/testkit/gatetest"
 )
 
 // withVarnish puts the Varnish of docs/CDN.md before f.

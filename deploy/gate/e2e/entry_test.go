@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+	"github.com/ticketing-go/ticketing/internal/testkit/gatetest"
 )
 
 const storefrontOrigin = "https://www.example.com"

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/internal/testkit/webdriver"
+	"github.com/ticketing-go/ticketing/bench/webdriver"
 )
 
 // oscar is django-oscar in gunicorn.

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
-	"github.com/ticketing-go/ticketing/internal/testkit/webdriver"
+	"github.com/ticketing-go/ticketing/bench/webdriver"
+	"github.com/ticketing-go/ticketing/internal/testkit/gatetest"
 )
 
 // impatient shortens the time for which a proxy waits for a gate to come back.

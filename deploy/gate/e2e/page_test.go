@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+	"github.com/ticketing-go/ticketing/internal/testkit/gatetest"
 )
 
 // TestNginxRuleAgainstHiddenFiles runs requests, the site check and a drill through nginx, without and with the manual's cure.

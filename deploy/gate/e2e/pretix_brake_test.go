@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/internal/testkit/webdriver"
+	"github.com/ticketing-go/ticketing/bench/webdriver"
 )
 
 var (

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+	"github.com/ticketing-go/ticketing/internal/testkit/gatetest"
 )
 
 func views(names ...string) *regexp.Regexp {

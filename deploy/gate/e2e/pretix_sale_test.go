@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/internal/testkit/webdriver"
+	"github.com/ticketing-go/ticketing/bench/webdriver"
 )
 
 func TestPretixSale(t *testing.T) {

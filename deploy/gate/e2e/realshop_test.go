@@ -5,7 +5,7 @@ package e2e
 import (
 	"fmt"
 
-	"github.com/ticketing-go/ticketing/internal/testkit/webdriver"
+	"github.com/ticketing-go/ticketing/bench/webdriver"
 )
 
 func loaded(p *webdriver.Page, selector string) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+	"github.com/ticketing-go/ticketing/internal/testkit/gatetest"
 )
 
 // rotation runs the commands that GATE-DEPLOYMENT.md prints for a change of the secret, on a site that is selling.

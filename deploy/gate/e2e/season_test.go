@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/client/clienttest"
-	"github.com/ticketing-go/ticketing/internal/gate"
-	"github.com/ticketing-go/ticketing/internal/gate/calendar"
-	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+	"github.com/ticketing-go/ticketing/gate"
+	"github.com/ticketing-go/ticketing/gate/calendar"
+	"github.com/ticketing-go/ticketing/internal/testkit/gatetest"
 	"github.com/ticketing-go/ticketing/internal/testkit/markdown"
 )
 

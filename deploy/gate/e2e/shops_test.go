@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
-	"github.com/ticketing-go/ticketing/internal/testkit/webdriver"
+	"github.com/ticketing-go/ticketing/bench/webdriver"
+	"github.com/ticketing-go/ticketing/internal/testkit/gatetest"
 )
 
 // purchase is one buyer's way through a site, in an empty room or behind a queue.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
+	"github.com/ticketing-go/ticketing/internal/testkit/gatetest"
 )
 
 // wayAround is a layout of a site with the include, and a checkout that reaches its shop without passing the gate.

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
-	"github.com/ticketing-go/ticketing/internal/gate/sitecheck"
+	"github.com/ticketing-go/ticketing/gate/sitecheck"
+	"github.com/ticketing-go/ticketing/internal/testkit/gatetest"
 )
 
 const otherSecret = "the-secret-of-another-gate"

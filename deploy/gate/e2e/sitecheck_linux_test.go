@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
-	"github.com/ticketing-go/ticketing/internal/gate/sitecheck"
+	"github.com/ticketing-go/ticketing/gate/sitecheck"
+	"github.com/ticketing-go/ticketing/internal/testkit/gatetest"
 )
 
 // checkThroughCDN runs the site check through a CDN that ends TLS, and passes on a buyer's headers.

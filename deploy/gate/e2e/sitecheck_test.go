@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/internal/gate/gatetest"
-	"github.com/ticketing-go/ticketing/internal/gate/sitecheck"
+	"github.com/ticketing-go/ticketing/gate/sitecheck"
+	"github.com/ticketing-go/ticketing/internal/testkit/gatetest"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 

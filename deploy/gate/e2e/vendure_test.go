@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/internal/testkit/webdriver"
+	"github.com/ticketing-go/ticketing/bench/webdriver"
 )
 
 // vendure is Vendure's server, which has only an API.

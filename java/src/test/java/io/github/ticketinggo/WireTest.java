@@ -29,7 +29,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Checks the client's requests against a scripted server. internal/testkit/clientsuite injects faults in front of the real one. */
+/** Checks the client's requests against a scripted server. tests/clientsuite injects faults in front of the real one. */
 class WireTest {
     private record Seen(String method, URI uri, boolean asksToUpgrade, Fields body) {}
 

@@ -1,0 +1,97 @@
+package operator
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/ticketing-go/ticketing/internal/answer"
+	"github.com/ticketing-go/ticketing/internal/input"
+)
+
+func (w *World) resetSemaphoreCommand() *Command {
+	var body answer.SemaphoreReset
+	var confirmed bool
+	c := w.operator("clear a rehearsal and schedule the sale", `
+Removes everyone who waits or is inside, and schedules the opening. It first shows how many that is, and asks for confirmation. It ends
+a pause or a closure, removes the message, and keeps the capacity and the rate.
+
+The semaphore is closed meanwhile, so nobody is admitted early. If the command fails halfway, it stays closed; repeat the command.
+
+This opens the sale in two hours. For a fixed opening, give your own date, time and zone as 'YYYY-MM-DD HH:MM Europe/Berlin'.
+
+    ticketing semaphore reset door --open-at +2h --shuffle`,
+		func(ctx context.Context, p *pages, args []string) error {
+			return w.reset(ctx, p, args[0], body, confirmed)
+		}, "semaphore reset", "NAME")
+	c.flags.StringVar(&body.OpenAt, "open-at", "", "`time` of the opening: a date and time with a zone, or a delay such as +10m")
+	shuffleFlag(c, &body.Shuffle)
+	c.flags.BoolVar(&confirmed, "yes", false, "skip the confirmation")
+	c.flags.StringVar(&body.Why, "why", "", "`reason` to record in the audit log")
+	return c
+}
+
+func (w *World) reset(ctx context.Context, p *pages, name string, body answer.SemaphoreReset, confirmed bool) error {
+	if body.OpenAt == "" {
+		return usage("give the time of the opening, as in --open-at +2h or --open-at 'YYYY-MM-DD HH:MM Europe/Berlin'")
+	}
+	at, err := input.Opening(body.OpenAt, time.Now())
+	if err != nil {
+		return usage("--open-at %v", err)
+	}
+	if !at.After(time.Now()) {
+		return usage("--open-at must be in the future; check its time zone")
+	}
+	body.OpenAt, _ = input.WithOffset(body.OpenAt) // Opening has found any error
+
+	c := &change{name: name, method: http.MethodPost, action: "/reset", body: &body, condition: &body.Condition}
+	if !confirmed {
+		in := bufio.NewReader(w.In)
+		c.confirm = func(s *answer.Semaphore) error { return w.confirmReset(in, s, at, body.Shuffle) }
+	}
+	after, err := p.change(ctx, c)
+	for err == nil && after.Purging > 0 && !c.appliedEarlier {
+		after, err = p.complete(ctx, c)
+	}
+	if err != nil {
+		return p.orGate(err)
+	}
+	if p.json {
+		return p.printJSON(after)
+	}
+	var out details
+	out.add("cleared", describeCrowd(c.before))
+	out.semaphore(after)
+	return out.print(p.out)
+}
+
+func describeCrowd(s *answer.Semaphore) string {
+	return fmt.Sprintf("%d waiting and %d inside", s.Waiting, s.Held+s.Offered)
+}
+
+func (w *World) confirmReset(in *bufio.Reader, s *answer.Semaphore, at time.Time, shuffle *bool) error {
+	drawn := s.Shuffle
+	if shuffle != nil {
+		drawn = *shuffle
+	}
+	order := "the order of their arrival"
+	if drawn {
+		order = "random order"
+	}
+	fmt.Fprintf(w.Errs, "This removes %s from %s, and cannot be undone.\n", describeCrowd(s), printable(s.Name))
+	fmt.Fprintf(w.Errs, "The sale then opens at %s, and admits those who came earlier in %s.\n", moment(at, time.Now()), order)
+	fmt.Fprint(w.Errs, "Type the semaphore's name to confirm: ")
+	typed, err := in.ReadString('\n')
+	if strings.TrimSpace(typed) == s.Name {
+		return nil
+	}
+	if err != nil {
+		fmt.Fprintln(w.Errs)
+		return usage("nothing was changed; in a script, pass --yes to confirm")
+	}
+	return errors.New("the name does not match; nothing was changed")
+}

@@ -1,0 +1,91 @@
+package sitecheck
+
+import (
+	"context"
+	"net/url"
+
+	"github.com/ticketing-go/ticketing/gate/internal/echo"
+)
+
+// Staff pass without the server, so only a gate can tell whether buyers could join.
+
+func doorURI(page *url.URL) string { return echoURI(page) + "&" + echo.ProbeDoor }
+
+// checkDoor probes again after a failure, which an election or a restart may explain.
+func (s *site) checkDoor(ctx context.Context, page *url.URL) verdict {
+	v := s.probeDoor(ctx, page)
+	for attempt := 1; attempt < maxAttempts && v.status == Fail; attempt++ {
+		pause(ctx, retryPause)
+		v = s.probeDoor(ctx, page)
+	}
+	return v
+}
+
+func (s *site) probeDoor(ctx context.Context, page *url.URL) verdict {
+	r := s.client.getPatiently(ctx, doorURI(page), headers{echo.CodeHeader: s.sealed})
+	if r.echo.Seen == nil {
+		return s.explainRejection(r)
+	}
+	return judgeDoor(r.echo.Door)
+}
+
+func judgeDoor(door *echo.Door) verdict {
+	if door == nil {
+		return warn("not checked: a request for /.gate/ has lost a part of its query").advise(cureQuery)
+	}
+	switch door.Fault {
+	case "":
+		return judgeControls(door)
+	case echo.NoSemaphore:
+		return fail("the server has no semaphore %.200q, so nobody can queue", door.Name).
+			advise("Create it with `ticketing semaphore set`, or correct its name in --semaphore or the calendar.")
+	case echo.TokenRefused:
+		return fail("the server refuses a gate's client token for %.200q, so nobody can queue there", door.Name).
+			advise("Check --client-token-file or TICKETING_CLIENT_TOKEN, and the key prefixes that the token may use.")
+	case echo.RequestRefused:
+		return fail("the server refuses a gate's requests, so nobody can queue there").
+			advise("Check TICKETING_TLS, and that --visit does not exceed the server's MAX_RESERVATION_LEASE.")
+	case echo.NoLeader:
+		return fail("a gate reaches no server or no leader, so nobody can queue there").
+			advise("Check that the server or a majority of the cluster runs, and each gate's --ticketing and TICKETING_TLS.")
+	}
+	return warn("not checked: a gate reports %.200q", door.Fault).advise("Read the gate's log, and repeat the check.")
+}
+
+// judgeControls accepts every state, because the check runs before a sale.
+func judgeControls(door *echo.Door) verdict {
+	if door.Capacity == 0 {
+		return warn("the semaphore %.200q has a capacity of 0, and so admits nobody", door.Name).
+			advise("Raise it with `ticketing semaphore set` before the sale.")
+	}
+	return ok("the gate reaches the semaphore %.200q, whose state is %.20s", door.Name, door.State)
+}
+
+func (r *response) hasDoorFault() bool { return r.echo.Door != nil && r.echo.Door.Fault != "" }
+
+// judgeDoorAtEachGate looks for a gate that has not reached the door once during the burst.
+func judgeDoorAtEachGate(burst []*response) verdict {
+	reached := map[string]bool{}
+	failed := map[string][]*echo.Door{}
+	for _, r := range burst {
+		switch seen := r.echo.Seen; {
+		case seen == nil: // judgeRateLimit or judgeGates reports it
+		case r.hasDoorFault():
+			failed[seen.Gate] = append(failed[seen.Gate], r.echo.Door)
+		default:
+			reached[seen.Gate] = true
+		}
+	}
+	worst := verdict{status: OK}
+	for gate, probes := range failed {
+		if reached[gate] {
+			continue
+		}
+		v := judgeDoor(probes[0])
+		if len(probes) == 1 || len(reached) == 0 { // an election may have begun since checkDoor
+			v.status = Warn
+		}
+		worst = worse(worst, v)
+	}
+	return worst
+}

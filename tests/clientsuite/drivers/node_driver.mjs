@@ -1,0 +1,125 @@
+// Drives the Node.js package. The suite's README describes the protocol.
+import { env, stdin } from "node:process";
+import { createInterface } from "node:readline";
+import { createCart, findCart, hold, TicketingError } from "../../../nodejs/hold.mjs";
+
+/** @type {Record<string, string>} */
+const outcomes = {
+  raised: "raised",
+  lease_lost: "lost",
+  wait_timeout: "timeout",
+  unavailable: "unavailable",
+  busy: "busy",
+  not_found: "not_found",
+  unknown_semaphore: "unknown_semaphore",
+  invalid: "invalid",
+  no_leader: "indeterminate",
+  no_response: "indeterminate",
+};
+
+const lines = createInterface({ input: stdin })[Symbol.asyncIterator]();
+/** @type {import("../../../nodejs/hold.mjs").Cart | undefined} */
+let cart;
+let ended = "";
+let admin = "";
+
+// The package reports a failed release only by a warning.
+let warning = "";
+console.warn = (/** @type {string} */ text) => {
+  warning = text;
+  console.error(text);
+};
+
+/** @param {string | undefined} word */
+function number(word) {
+  return word === undefined ? undefined : Number(word);
+}
+
+/** @param {Record<string, string | undefined>} options */
+async function runHold(options) {
+  const { semaphore, keys = "" } = options;
+  const limit = number(options.cancel ?? options.deadline);
+  const work = async (/** @type {import("../../../nodejs/hold.mjs").ScopedHolder} */ holder) => {
+    for (const fence of options.fences?.split(",") ?? []) {
+      holder.markFenced(false);
+      if (fence === "commit") holder.markFenced(true);
+    }
+    console.log(`held ${holder.token}`);
+    const command = await lines.next();
+    if (command.value === "raise") throw new TicketingError("raised", "the block's own error");
+  };
+  await hold(semaphore ? { semaphore } : keys.split(","), Number(options.lease ?? 30), work, {
+    queue: options.queue ? options.queue === "true" : Boolean(semaphore),
+    waitSeconds: number(options.wait),
+    signal: limit === undefined ? undefined : AbortSignal.timeout(1000 * limit),
+    claimSeconds: number(options.claim),
+    idleSeconds: number(options.idle),
+    throwIfLost: options.throw_if_lost === undefined ? undefined : options.throw_if_lost === "true",
+  });
+}
+
+async function endCart() {
+  warning = "";
+  ended = (await cart?.release()) ?? "";
+  const code = /^not released: (\w+)/.exec(warning)?.[1];
+  if (code) throw new TicketingError(code, warning);
+}
+
+/** The package has no admin client. @param {string} name @param {number} capacity */
+async function setSemaphore(name, capacity) {
+  const headers = { Authorization: `Bearer ${env.TICKETING_ADMIN_TOKEN}`, "Content-Type": "application/json" };
+  const response = await fetch(`${admin}/semaphores/${name}`, { method: "PATCH", headers, body: JSON.stringify({ capacity }) });
+  const text = await response.text();
+  if (!response.ok) throw new Error(text);
+}
+
+/** @param {string[]} words */
+async function execute([command, ...words]) {
+  const options = Object.fromEntries(words.map((word) => word.split("=")));
+  const lease = Number(options.lease ?? 30);
+  ended = "";
+  switch (command) {
+    case "open":
+      env.TICKETING_URL = words[0];
+      return;
+    case "admin":
+      admin = words[0];
+      return;
+    case "set":
+      return setSemaphore(words[0], Number(options.capacity));
+    case "hold":
+      return runHold(options);
+    case "create":
+      cart = await createCart(words[0], options.keys.split(","), lease);
+      return;
+    case "get":
+      cart = await findCart(words[0]);
+      return;
+    case "renew":
+      return cart?.renew(lease);
+    case "change":
+      return cart?.change(options.keys.split(","));
+    case "end":
+      return endCart();
+    default:
+      throw new Error(`the package has no ${command}`);
+  }
+}
+
+for (let line = await lines.next(); !line.done; line = await lines.next()) {
+  let outcome = "ok";
+  let detail = "";
+  try {
+    await execute(line.value.split(" "));
+  } catch (error) {
+    outcome = Object(error).name === "TimeoutError" ? "timeout" : "error";
+    detail = JSON.stringify(String(error));
+    if (error instanceof TicketingError) {
+      outcome = outcomes[error.code] ?? "error";
+      ended = error.problem.ended ?? "";
+      detail = `outage=${error.cause !== undefined} ${detail}`;
+    }
+  }
+  const fields = cart ? `token=${cart.token} keys=${cart.keys} expires_in_seconds=${cart.remaining()}` : "";
+  console.log(`done ${outcome} ${fields} ended=${ended} ${detail}`);
+}
