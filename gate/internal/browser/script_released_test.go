@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -13,8 +14,8 @@ import (
 	"github.com/ticketing-go/ticketing/internal/testkit/gatetest"
 )
 
-// releasedPackage is the Git tree of the package script in the latest release, 1.19.0 (bd987f73). `git rev-parse COMMIT:DIR` prints it.
-const releasedPackage = "d50b427dec9d5bb1c50166c170b991d85e89a609"
+// releasedPackage is the folder of the package script in the latest release.
+const releasedPackage = "internal/gate/script"
 
 const scriptPrinter = `package main
 
@@ -66,13 +67,25 @@ func buildReleasedScript(t *testing.T) []byte {
 	write := func(name string, content []byte) {
 		gatetest.Must(t, os.WriteFile(filepath.Join(dir, name), content, 0o600))
 	}
-	names := commandOutput(t, "git", "ls-tree", "--full-tree", "--name-only", releasedPackage)
+	tree := latestRelease(t) + ":" + releasedPackage
+	names := commandOutput(t, "git", "ls-tree", "--full-tree", "--name-only", tree)
 	for name := range strings.FieldsSeq(string(names)) {
-		write("script/"+name, commandOutput(t, "git", "show", releasedPackage+":"+name))
+		write("script/"+name, commandOutput(t, "git", "show", tree+"/"+name))
 	}
 	write("go.mod", []byte("module released\n\ngo 1.24\n"))
 	write("main.go", []byte(scriptPrinter))
 	return commandOutput(t, "go", "-C", dir, "run", ".")
+}
+
+// latestRelease returns the last commit that scripts/compat lists.
+func latestRelease(t *testing.T) string {
+	compat, err := os.ReadFile("../../../scripts/compat")
+	gatetest.Must(t, err)
+	match := regexp.MustCompile(`(?m)^releases=\(.* (\w+)\)`).FindSubmatch(compat)
+	if match == nil {
+		t.Fatal("scripts/compat lists no release")
+	}
+	return string(match[1])
 }
 
 func commandOutput(t *testing.T, program string, args ...string) []byte {
