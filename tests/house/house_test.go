@@ -24,81 +24,76 @@ import (
 
 const module = "github.com/ticketing-go/ticketing/"
 
-// permitted is who may import whom, besides the standard library: see "Packages" in docs/ARCHITECTURE.md. A
+// permitted is who may import whom, besides the standard library: see "The direction of imports" in docs/ARCHITECTURE.md. A
 // folder without a line of its own falls under the line of the folder above. It is policy: a new line needs a reason, not
 // a failing build.
 var permitted = map[string][]string{
-	"codec":                {"internal/keylimit"},
-	"internal/locktable":   {"internal/keylimit", "internal/loadterms"},
-	"internal/keylimit":    {},
-	"internal/loadterms":   {},
-	"server/internal/ring": {},
-	"internal/penalty":     {},
-	"internal/input":       {"golang.org/x/text/encoding/unicode", "golang.org/x/text/transform"},
-	"internal/connlimit":   {},
-	"internal/rawio":       {},
-	"internal/pause":       {},
-	"internal/logqueue":    {"internal/pause"},
-	"bench/internal/crowd": {"internal/visitor"},
-	"internal/visitor":     {},
-	"internal/child":       {},
-	"internal/systemd":     {},
-	"internal/autotoken":   {},
-	"internal/statedir":    {},
-	"internal/peerenv":     {"internal/input", "internal/peers"},
-	"bench/launch":         {"bench/daemon"},
-	"server/recovery": {"client", "internal/settings", "github.com/spf13/pflag", "golang.org/x/sys/unix",
-		"gate/calendar", "gate/gatedir", "internal/input", "internal/storelayout",
-		"internal/adminclient", "internal/autotoken", "internal/peerenv", "internal/locktable", "internal/peers", "internal/store", "internal/pause", "internal/diskpace", "internal/durable",
+	".": {},
+
+	"bench": {
+		"bench", "client", "codec", "internal/child", "gate/codes", "bench/internal/crowd", "bench/launch", "internal/visitor", "internal/answer", "internal/chart", // a report draws with it
+		"github.com/HdrHistogram/hdrhistogram-go", "github.com/KimMachineGun/automemlimit/memlimit", "github.com/vbauerster/mpb/v8", "golang.org/x/sys/unix", "internal/pause",
+		"internal/adminclient",
+	},
+	"bench/checkout": { // a module of its own
+		"bench", "client", "examples/recipes/hotrow", "bench/launch",
+		"github.com/go-redsync/redsync/v4", "github.com/gomodule/redigo", "github.com/go-sql-driver/mysql", "github.com/jackc/pgx/v5",
+		"golang.org/x/sys/unix",
+	},
+	"bench/clients":               {"bench", "client/reservation", "bench/launch", "internal/testkit/authority"},
+	"bench/customers":             {"bench/session", "bench/history", "client/reservation", "bench/internal/crowd", "internal/visitor"},
+	"bench/drill":                 {"internal/audit", "bench", "client/reservation", "internal/testkit/authority", "internal/pause"},
+	"bench/history":               {"github.com/anishathalye/porcupine"},
+	"bench/internal/ceiling":      {"codec", "github.com/panjf2000/gnet/v2"},
+	"bench/internal/crowd":        {"internal/visitor"},
+	"bench/internal/disk/simdisk": {"bench/internal/disk", "github.com/hanwen/go-fuse/v2", "golang.org/x/sys/unix"}, // a module of its own
+	"bench/internal/slow":         {"bench", "golang.org/x/net/dns/dnsmessage", "internal/pause"},
+	"bench/launch":                {"bench/daemon"},
+	"bench/peers": { // a module of its own
+		"bench", "client", "bench/launch", "internal/testkit/authority", "github.com/bsm/redislock", "github.com/redis/go-redis/v9", "go.etcd.io/etcd/client/v3", "github.com/go-zookeeper/zk", "github.com/jackc/pgx/v5", "go.uber.org/zap",
+	},
+	"bench/testnode":  {"bench/daemon"},
+	"bench/webdriver": {"bench/daemon", "bench/launch", "internal/testkit/slow"},
+
+	"client":             {"client", "codec", "internal/input"},
+	"client/clienttest":  {"client", "codec", "internal/locktable", "internal/answer", "internal/httpapi", "internal/views"},
+	"client/fence":       {"client"},
+	"client/metrics":     {"client", "github.com/prometheus/client_golang"}, // a module of its own
+	"client/reservation": {"client/internal/lease", "internal/rawio"},
+	"client/tracing":     {"client", "go.opentelemetry.io/otel"}, // likewise
+
+	"cmd/internal/cli": {
+		"internal/autotoken", "internal/durable", "internal/logqueue", "internal/peerenv", "internal/statedir",
+		"cmd/internal/operator", "gate/codes", "internal/connlimit", "internal/systemd", "gate", "cmd/internal/flaghelp",
+		"gate/gatedir", "cmd/internal/supervisor", "internal/input", "client", "internal/peers", "bench",
+		"internal/settings", "github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/sys/unix", "internal/pause",
 	},
 	"cmd/internal/flaghelp": {"github.com/spf13/cobra", "github.com/spf13/pflag"},
-	"internal/adminclient":  {"internal/input", "internal/settings"},
-	"internal/views":        {"internal/answer", "internal/locktable"},
-	"internal/httpapi": {
-		"internal/connlimit", "internal/input", "internal/keylimit", "internal/rawio", "internal/locktable", "internal/penalty",
-		"github.com/danielgtaylor/huma/v2", "golang.org/x/net/http/httpguts", "golang.org/x/sys/unix", "internal/pause",
-		"github.com/go-json-experiment/json/jsontext",
+	"cmd/internal/manpages": {"cmd/internal/cli", "github.com/spf13/cobra"},
+	"cmd/internal/operator": {
+		"gate/calendar", "gate/codes", "gate/gatedir", "internal/input", "cmd/internal/flaghelp",
+		"internal/answer", "internal/audit", "internal/peers", "internal/settings", "internal/adminclient", "gate", "github.com/spf13/cobra",
+		"github.com/spf13/pflag", "golang.org/x/sys/unix", "internal/pause",
 	},
+	"cmd/internal/supervisor": {"client", "internal/child", "gate/gatedir", "internal/input", "internal/locktable", "internal/adminclient", "internal/settings", "internal/pause"},
+	"cmd/ticketing":           {"cmd/internal/cli"},
+	"cmd/ticketingd":          {"internal/logqueue", "server/recovery", "internal/systemd", "server", "internal/settings"},
+
+	"codec": {"internal/keylimit"},
+
+	"deploy":          {},
+	"deploy/gate/e2e": {},
+
 	"eventloop": {
 		"codec", "internal/input", "internal/penalty", "github.com/panjf2000/gnet/v2", "github.com/valyala/bytebufferpool", "golang.org/x/sys/unix",
 	},
-	"internal/peers":       {"internal/pause", "internal/rawio", "golang.org/x/sys/unix"},
-	"internal/storelayout": {},
-	"internal/fsblock":     {},
-	"internal/durable":     {},
-	"internal/diskpace":    {"golang.org/x/sys/unix"},
-	"internal/store": {
-		"internal/storelayout", "internal/diskpace", "internal/fsblock",
-		"internal/peers", "github.com/hashicorp/raft", "github.com/hashicorp/raft-wal", "github.com/hashicorp/go-hclog", "golang.org/x/sys/unix",
-	},
-	"raftglue": {
-		"internal/autotoken", "internal/pause",
-		"internal/locktable", "internal/peers", "internal/store", "github.com/hashicorp/raft", "github.com/hashicorp/raft-wal", "github.com/hashicorp/go-hclog",
-	},
-	"internal/settings": {
-		"github.com/KimMachineGun/automemlimit/memlimit", "internal/autotoken", "internal/input", "internal/pause",
-		"internal/statedir", "internal/storelayout",
-	},
-	"internal/audit": {"internal/locktable", "internal/durable", "internal/fsblock", "internal/input"},
-	"server/internal/admin": {
-		"internal/audit",
-		"internal/answer", "server/internal/dashboard", "internal/connlimit", "internal/input", "internal/views", "internal/penalty",
-		"eventloop", "internal/locktable", "internal/peers", "raftglue", // for the numbers that they count
-		"github.com/prometheus/client_golang",
-	},
-	"internal/answer":                   {},
-	"internal/chart":                    {},
-	"server/internal/dashboard":         {"internal/chart", "internal/locktable"},
-	"server/internal/dashboard/browser": {},
-	"server": {
-		"internal/autotoken", "internal/fsblock", "internal/logqueue", "internal/pause", "internal/storelayout",
-		"server/internal/admin", "internal/audit", "codec", "eventloop", "internal/httpapi", "internal/systemd", "internal/locktable",
-		"raftglue", "server/internal/ring", "internal/settings", "internal/store", "github.com/lni/goutils/syncutil",
-		"github.com/valyala/bytebufferpool", "golang.org/x/sys/unix",
-	},
-	"server/conformance": {},
-	"client":             {"client", "codec", "internal/input"},
-	"client/clienttest":  {"client", "codec", "internal/locktable", "internal/answer", "internal/httpapi", "internal/views"},
+
+	"examples/django/tests/browser": {},
+	"examples/recipes":              {"client/fence", "client/reservation", "gorm.io"}, // GORM only in a program that the build ignores
+	"examples/recipes/hotrow":       {"client/reservation"},                            // a module of its own
+	"examples/shop": {
+		"client/fence", "client/reservation", "bench", "github.com/jackc/pgx/v5", "modernc.org/sqlite",
+	}, // a module of its own
 
 	// The gate imports its parts, and no part imports the gate.
 	"gate": {
@@ -109,117 +104,131 @@ var permitted = map[string][]string{
 		"internal/connlimit", "internal/input", "internal/rawio", "internal/systemd", "gate/internal/echo",
 		"github.com/prometheus/client_golang", "internal/pause",
 	},
-	"gate/internal/pace":   {},
-	"gate/internal/script": {},
-	"gate/internal/paths":  {"gate/internal/router", "gate/internal/urlpath"},
-	"gate/internal/ticket": {"golang.org/x/net/idna", "golang.org/x/net/publicsuffix"},
-	"gate/internal/page":   {"gate/internal/queue", "gate/internal/script", "gate/internal/ticket"},
-	"gate/internal/queue": {
-		"gate/codes", "gate/internal/pace", "gate/internal/ticket", "client/reservation",
-		"github.com/prometheus/client_golang", "internal/pause",
-	},
+	"gate/calendar":         {"internal/input", "gate/internal/router"},
+	"gate/codes":            {"internal/input"},
+	"gate/gatedir":          {"internal/durable", "internal/input", "internal/storelayout"},
+	"gate/internal/browser": {},
+	"gate/internal/echo":    {},
 	"gate/internal/load": {
 		"gate/internal/pace", "internal/loadterms", "client/reservation",
 		"github.com/prometheus/client_golang",
 	},
-	"gate/internal/echo":        {},
-	"gate/sitecheck":            {"gate/internal/echo", "gate/internal/ticket", "golang.org/x/net/idna"},
-	"gate/internal/urlpath":     {},
-	"gate/internal/router":      {"gate/internal/urlpath"},
-	"gate/calendar":             {"internal/input", "gate/internal/router"},
-	"gate/codes":                {"internal/input"},
-	"gate/gatedir":              {"internal/durable", "internal/input", "internal/storelayout"},
-	"cmd/internal/supervisor":   {"client", "internal/child", "gate/gatedir", "internal/input", "internal/locktable", "internal/adminclient", "internal/settings", "internal/pause"},
-	"internal/testkit/gatetest": {"internal/visitor"},
-	"gate/internal/browser":     {},
+	"gate/internal/pace":  {},
+	"gate/internal/page":  {"gate/internal/queue", "gate/internal/script", "gate/internal/ticket"},
+	"gate/internal/paths": {"gate/internal/router", "gate/internal/urlpath"},
+	"gate/internal/queue": {
+		"gate/codes", "gate/internal/pace", "gate/internal/ticket", "client/reservation",
+		"github.com/prometheus/client_golang", "internal/pause",
+	},
+	"gate/internal/router":  {"gate/internal/urlpath"},
+	"gate/internal/script":  {},
+	"gate/internal/ticket":  {"golang.org/x/net/idna", "golang.org/x/net/publicsuffix"},
+	"gate/internal/urlpath": {},
+	"gate/sitecheck":        {"gate/internal/echo", "gate/internal/ticket", "golang.org/x/net/idna"},
 
-	"internal/testkit/testdb":       {},
-	"internal/testkit/testdns":      {"golang.org/x/net/dns/dnsmessage"},
-	"internal/testkit/cleanup":      {},
-	"internal/testkit/seeds":        {},
-	"internal/testkit/ondisk":       {"golang.org/x/sys/unix"},
-	"internal/testkit/testenv":      {},
-	"internal/testkit/slow":         {},
-	"internal/testkit/realtime":     {},
-	"bench/testnode":                {"bench/daemon"},
-	"internal/testkit/markdown":     {"github.com/yuin/goldmark", "internal/testkit/testenv"},
-	"tests/manual":                  {},
-	"scripts":                       {},
-	"scripts/ruleguard":             {"github.com/quasilyte/go-ruleguard/dsl"}, // a module of its own
-	"bench/webdriver":               {"bench/daemon", "bench/launch", "internal/testkit/slow"},
-	"client/reservation":            {"client/internal/lease", "internal/rawio"},
-	"nodejs":                        {},
-	"php":                           {},
-	"examples/recipes":              {"client/fence", "client/reservation", "gorm.io"}, // GORM only in a program that the build ignores
-	"tests/clientsuite":             {"client/reservation"},
-	"examples/django/tests/browser": {},
-	"examples/recipes/hotrow":       {"client/reservation"}, // a module of its own
-	"examples/shop": {
-		"client/fence", "client/reservation", "bench", "github.com/jackc/pgx/v5", "modernc.org/sqlite",
-	}, // a module of its own
-	"client/fence":   {"client"},
-	"client/metrics": {"client", "github.com/prometheus/client_golang"}, // a module of its own
-	"client/tracing": {"client", "go.opentelemetry.io/otel"},            // likewise
-	"bench": {
-		"bench", "client", "codec", "internal/child", "gate/codes", "bench/internal/crowd", "bench/launch", "internal/visitor", "internal/answer", "internal/chart", // a report draws with it
-		"github.com/HdrHistogram/hdrhistogram-go", "github.com/KimMachineGun/automemlimit/memlimit", "github.com/vbauerster/mpb/v8", "golang.org/x/sys/unix", "internal/pause",
-		"internal/adminclient",
+	"internal/adminclient": {"internal/input", "internal/settings"},
+	"internal/answer":      {},
+	"internal/audit":       {"internal/locktable", "internal/durable", "internal/fsblock", "internal/input"},
+	"internal/autotoken":   {},
+	"internal/chart":       {},
+	"internal/child":       {},
+	"internal/connlimit":   {},
+	"internal/diskpace":    {"golang.org/x/sys/unix"},
+	"internal/durable":     {},
+	"internal/fsblock":     {},
+	"internal/httpapi": {
+		"internal/connlimit", "internal/input", "internal/keylimit", "internal/rawio", "internal/locktable", "internal/penalty",
+		"github.com/danielgtaylor/huma/v2", "golang.org/x/net/http/httpguts", "golang.org/x/sys/unix", "internal/pause",
+		"github.com/go-json-experiment/json/jsontext",
 	},
-	"bench/drill":   {"internal/audit", "bench", "client/reservation", "internal/testkit/authority", "internal/pause"},
-	"bench/clients": {"bench", "client/reservation", "bench/launch", "internal/testkit/authority"},
-	"bench/checkout": { // a module of its own
-		"bench", "client", "examples/recipes/hotrow", "bench/launch",
-		"github.com/go-redsync/redsync/v4", "github.com/gomodule/redigo", "github.com/go-sql-driver/mysql", "github.com/jackc/pgx/v5",
-		"golang.org/x/sys/unix",
+	"internal/input":     {"golang.org/x/text/encoding/unicode", "golang.org/x/text/transform"},
+	"internal/keylimit":  {},
+	"internal/loadterms": {},
+	"internal/locktable": {"internal/keylimit", "internal/loadterms"},
+	"internal/logqueue":  {"internal/pause"},
+	"internal/pause":     {},
+	"internal/peerenv":   {"internal/input", "internal/peers"},
+	"internal/peers":     {"internal/pause", "internal/rawio", "golang.org/x/sys/unix"},
+	"internal/penalty":   {},
+	"internal/rawio":     {},
+	"internal/settings": {
+		"github.com/KimMachineGun/automemlimit/memlimit", "internal/autotoken", "internal/input", "internal/pause",
+		"internal/statedir", "internal/storelayout",
 	},
-	"bench/peers": { // a module of its own
-		"bench", "client", "bench/launch", "internal/testkit/authority", "github.com/bsm/redislock", "github.com/redis/go-redis/v9", "go.etcd.io/etcd/client/v3", "github.com/go-zookeeper/zk", "github.com/jackc/pgx/v5", "go.uber.org/zap",
+	"internal/statedir": {},
+	"internal/store": {
+		"internal/storelayout", "internal/diskpace", "internal/fsblock",
+		"internal/peers", "github.com/hashicorp/raft", "github.com/hashicorp/raft-wal", "github.com/hashicorp/go-hclog", "golang.org/x/sys/unix",
 	},
-	"bench/internal/disk/simdisk": {"bench/internal/disk", "github.com/hanwen/go-fuse/v2", "golang.org/x/sys/unix"}, // a module of its own
-
-	"bench/internal/slow": {"bench", "golang.org/x/net/dns/dnsmessage", "internal/pause"},
-
-	"bench/history":          {"github.com/anishathalye/porcupine"},
-	"bench/internal/ceiling": {"codec", "github.com/panjf2000/gnet/v2"},
-	"cmd/ticketingd":         {"internal/logqueue", "server/recovery", "internal/systemd", "server", "internal/settings"},
-	"cmd/internal/operator": {
-		"gate/calendar", "gate/codes", "gate/gatedir", "internal/input", "cmd/internal/flaghelp",
-		"internal/answer", "internal/audit", "internal/peers", "internal/settings", "internal/adminclient", "gate", "github.com/spf13/cobra",
-		"github.com/spf13/pflag", "golang.org/x/sys/unix", "internal/pause",
-	},
-	"cmd/ticketing":           {"cmd/internal/cli"},
-	"tests/compat":            {},
-	"internal/testkit/tables": {}, // of tests
-	"bench/customers":         {"bench/session", "bench/history", "client/reservation", "bench/internal/crowd", "internal/visitor"},
-	"deploy/gate/e2e":         {},
-	"deploy":                  {},
-	"cmd/internal/cli": {
-		"internal/autotoken", "internal/durable", "internal/logqueue", "internal/peerenv", "internal/statedir",
-		"cmd/internal/operator", "gate/codes", "internal/connlimit", "internal/systemd", "gate", "cmd/internal/flaghelp",
-		"gate/gatedir", "cmd/internal/supervisor", "internal/input", "client", "internal/peers", "bench",
-		"internal/settings", "github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/sys/unix", "internal/pause",
-	},
-	".": {},
-
-	"cmd/internal/manpages":      {"cmd/internal/cli", "github.com/spf13/cobra"},
+	"internal/storelayout":       {},
+	"internal/systemd":           {},
 	"internal/testkit/authority": {},
+	"internal/testkit/cleanup":   {},
 	"internal/testkit/faulty":    {},
-	"tests/faulty":               {"internal/testkit/faulty"},
-	"tests/house":                {},
+	"internal/testkit/gatetest":  {"internal/visitor"},
+	"internal/testkit/markdown":  {"github.com/yuin/goldmark", "internal/testkit/testenv"},
+	"internal/testkit/ondisk":    {"golang.org/x/sys/unix"},
+	"internal/testkit/realtime":  {},
+	"internal/testkit/seeds":     {},
+	"internal/testkit/slow":      {},
+	"internal/testkit/tables":    {}, // of tests
+	"internal/testkit/testdb":    {},
+	"internal/testkit/testdns":   {"golang.org/x/net/dns/dnsmessage"},
+	"internal/testkit/testenv":   {},
+	"internal/views":             {"internal/answer", "internal/locktable"},
+	"internal/visitor":           {},
+
+	"nodejs": {},
+
+	"php": {},
+
+	"raftglue": {
+		"internal/autotoken", "internal/pause",
+		"internal/locktable", "internal/peers", "internal/store", "github.com/hashicorp/raft", "github.com/hashicorp/raft-wal", "github.com/hashicorp/go-hclog",
+	},
+
+	"scripts":           {},
+	"scripts/ruleguard": {"github.com/quasilyte/go-ruleguard/dsl"}, // a module of its own
+
+	"server": {
+		"internal/autotoken", "internal/fsblock", "internal/logqueue", "internal/pause", "internal/storelayout",
+		"server/internal/admin", "internal/audit", "codec", "eventloop", "internal/httpapi", "internal/systemd", "internal/locktable",
+		"raftglue", "server/internal/ring", "internal/settings", "internal/store", "github.com/lni/goutils/syncutil",
+		"github.com/valyala/bytebufferpool", "golang.org/x/sys/unix",
+	},
+	"server/conformance": {},
+	"server/internal/admin": {
+		"internal/audit",
+		"internal/answer", "server/internal/dashboard", "internal/connlimit", "internal/input", "internal/views", "internal/penalty",
+		"eventloop", "internal/locktable", "internal/peers", "raftglue", // for the numbers that they count
+		"github.com/prometheus/client_golang",
+	},
+	"server/internal/dashboard":         {"internal/chart", "internal/locktable"},
+	"server/internal/dashboard/browser": {},
+	"server/internal/ring":              {},
+	"server/recovery": {"client", "internal/settings", "github.com/spf13/pflag", "golang.org/x/sys/unix",
+		"gate/calendar", "gate/gatedir", "internal/input", "internal/storelayout",
+		"internal/adminclient", "internal/autotoken", "internal/peerenv", "internal/locktable", "internal/peers", "internal/store", "internal/pause", "internal/diskpace", "internal/durable",
+	},
+
+	"tests/clientsuite": {"client/reservation"},
+	"tests/compat":      {},
+	"tests/faulty":      {"internal/testkit/faulty"},
+	"tests/house":       {},
+	"tests/manual":      {},
 }
 
 // permittedInTestsOf adds to a line of permitted what only the test files under it may import.
 var permittedInTestsOf = map[string][]string{
-	"server/internal/dashboard/browser": {"bench", "client", "internal/settings", "bench/webdriver"},
-	"bench/internal/ceiling":            {"bench/frames"},
-	"bench/internal/disk/simdisk":       {"internal/store", "github.com/hashicorp/raft", "github.com/hashicorp/go-hclog"},
-	"cmd/internal/cli":                  {"raftglue", "bench/webdriver"},
-	"cmd/internal/operator":             {"bench", "client"},
+	"bench/internal/ceiling":      {"bench/frames"},
+	"bench/internal/disk/simdisk": {"internal/store", "github.com/hashicorp/raft", "github.com/hashicorp/go-hclog"},
 	"client/fence": {
 		"internal/testkit/testdb", "github.com/jackc/pgx/v5", "github.com/go-sql-driver/mysql",
 		"modernc.org/sqlite", "gorm.io/driver",
 	},
-	"deploy": {"bench", "internal/settings", "go.yaml.in/yaml/v3"},
+	"cmd/internal/cli":      {"raftglue", "bench/webdriver"},
+	"cmd/internal/operator": {"bench", "client"},
+	"deploy":                {"bench", "internal/settings", "go.yaml.in/yaml/v3"},
 	"deploy/gate/e2e": {
 		"bench", "client", "gate/calendar", "gate", "bench/webdriver",
 	},
@@ -227,23 +236,24 @@ var permittedInTestsOf = map[string][]string{
 	"examples/recipes/hotrow": {
 		"client/fence", "internal/testkit/testdb", "github.com/jackc/pgx/v5", "github.com/go-sql-driver/mysql",
 	},
-	"examples/shop":         {"internal/testkit/testdb", "bench/webdriver"},
-	"gate":                  {"client/clienttest"},
-	"gate/internal/browser": {"gate", "client/reservation", "client/clienttest", "bench/webdriver"},
-	"gate/internal/load":    {"internal/locktable"},
-	"gate/sitecheck":        {"client/clienttest", "client/reservation", "gate"},
-	"gate/internal/queue":   {"client/clienttest"},
-	"internal/httpapi":      {"bench"},
+	"examples/shop":                     {"internal/testkit/testdb", "bench/webdriver"},
+	"gate":                              {"client/clienttest"},
+	"gate/internal/browser":             {"gate", "client/reservation", "client/clienttest", "bench/webdriver"},
+	"gate/internal/load":                {"internal/locktable"},
+	"gate/internal/queue":               {"client/clienttest"},
+	"gate/sitecheck":                    {"client/clienttest", "client/reservation", "gate"},
+	"internal/httpapi":                  {"bench"},
+	"internal/peers":                    {"internal/peers"},
+	"nodejs":                            {"client/clienttest", "internal/testkit/authority"},
+	"php":                               {"client/clienttest", "client/reservation"},
+	"server":                            {"internal/answer", "internal/peers", "client/reservation", "server/recovery", "github.com/hashicorp/raft-wal"},
+	"server/conformance":                {"server", "internal/settings", "codec"},
+	"server/internal/dashboard/browser": {"bench", "client", "internal/settings", "bench/webdriver"},
 	"server/recovery": {
 		"github.com/hashicorp/raft", "github.com/hashicorp/raft-wal", "github.com/hashicorp/go-hclog",
 	},
-	"tests/clientsuite":  {"client/clienttest"},
-	"tests/compat":       {"bench", "internal/answer"},
-	"nodejs":             {"client/clienttest", "internal/testkit/authority"},
-	"php":                {"client/clienttest", "client/reservation"},
-	"internal/peers":     {"internal/peers"},
-	"server":             {"internal/answer", "internal/peers", "client/reservation", "server/recovery", "github.com/hashicorp/raft-wal"},
-	"server/conformance": {"server", "internal/settings", "codec"},
+	"tests/clientsuite": {"client/clienttest"},
+	"tests/compat":      {"bench", "internal/answer"},
 }
 
 // permittedInTests is what all test files may import besides.
