@@ -70,7 +70,7 @@ class ReservationWireTest < Minitest::Test
     acceptor = serve(PLAIN)
     client.lookup("a")
     acceptor.kill.join
-    @listener.close
+    close_listener
     clock.advance(Ticketing::Call::IDLE_SECONDS)
     call = Ticketing::Call.new("PUT", "/v1/reservations/a", body: {keys: ["a"]}, retries: :none)
     assert_raises(Ticketing::NotConnected) { transport.request(call) }
@@ -126,6 +126,22 @@ class ReservationWireTest < Minitest::Test
   def client(url = nil, **options) = @client ||= keep(Ticketing::ReservationClient.new(url || address, **options))
 
   def transport = client.instance_variable_get(:@transport)
+
+  # A child that a parallel test has forked keeps its copy of the listener open for a while.
+  def close_listener
+    local = @listener.local_address
+    @listener.close
+    wait_until("refusal") { refuses?(local) }
+  end
+
+  def refuses?(local)
+    local.connect(timeout: PATIENCE).close
+    false
+  rescue Errno::ECONNRESET
+    false
+  rescue Errno::ECONNREFUSED
+    true
+  end
 
   def assert_replaced_after
     serve(PLAIN)
