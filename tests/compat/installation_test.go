@@ -19,17 +19,16 @@ import (
 	"github.com/ticketing-go/ticketing/internal/testkit/gatetest"
 )
 
-// installation is what one user runs without any data directory: two standalone nodes, a cluster under load, and a gate with its
+// installation is what one user runs with the default data directories: two standalone nodes, a cluster under load, and a gate with its
 // own server. It remembers what their clients were told.
 type installation struct {
 	t        *testing.T
 	home     string
 	programs string // those that are installed
-	stateDir string // has the default data directories
-	header   string // that the user's scripts send to an admin port; empty: none
 
 	standalone []*fleet.Fleet          // without and with HTTP_BIND
 	lastToken  map[*fleet.Fleet]uint64 // of each standalone node
+	cart       string                  // on the one with HTTP_BIND, as reservation.String has it
 
 	cluster      *fleet.Fleet
 	crew         *session.Crew
@@ -54,6 +53,7 @@ func startInstallation(t *testing.T) *installation {
 		in.standalone = append(in.standalone, f)
 		in.takeHigherToken(f)
 	}
+	in.cart = reserve(t, in.standalone[1], http.MethodPut, "cart", `{"keys": ["seat"], "lease_seconds": 600}`).String()
 
 	in.cluster = in.startNodes(fleet.Options{Nodes: 3, HTTP: true, Election: 2 * time.Second})
 	control(t, in.cluster, http.MethodPatch, "queue", `{"capacity": 0}`)
@@ -68,7 +68,9 @@ func startInstallation(t *testing.T) *installation {
 	in.room = "http://" + address
 	in.gateFlags = []string{"--listen", address, "--shop", shop.URL, "--capacity", "1"}
 	in.startGate()
-	in.addVisitor()
+	for range 3 {
+		in.addVisitor()
+	}
 	return in
 }
 

@@ -26,6 +26,10 @@ func readChangelog(t *testing.T) string {
 	return string(text)
 }
 
+func latestVersion(t *testing.T) string {
+	return releaseHeading.FindStringSubmatch(readChangelog(t))[1]
+}
+
 // age returns how many releases have followed the one with this version or commit.
 func age(t *testing.T, release string) int {
 	t.Helper()

@@ -9,50 +9,55 @@ import (
 	"testing"
 )
 
-// stepsFrom is the release that the changelog's ordered steps begin with.
-const stepsFrom = "1.19.0"
-
-// upgradeSteps has the bold words of each of those steps, and what an operator does for it.
-var upgradeSteps = []struct {
+// procedure has the bold words of each of the changelog's ordered steps, and what an operator does for it.
+type procedure []struct {
 	title  string
 	follow func(*installation, instruction)
-}{
-	{"Start from 1.19.0.", (*installation).checkVersions},
-	{"Make token columns 64 bits wide", (*installation).tryNarrowTokens},
-	{"Send the admin token on loopback too.", (*installation).sendAdminToken},
-	{"Choose a data directory for each node and gate that has none.", (*installation).chooseDefaultDirectories},
-	{"Install the new release, and check your settings.", (*installation).install},
-	{"Restart the nodes.", (*installation).restartNodes},
-	{"Restart the gates.", (*installation).restartGate},
 }
 
-// TestChangelogStepsUpgradeARunningRelease follows the steps on programs that were started without a data directory.
-// Then it kills or restarts them all, and rolls them back.
+// TestChangelogStepsUpgradeARunningRelease follows the steps on programs that have their default data directories.
+// Then it kills or restarts them all, rolls them back, and upgrades them again.
 func TestChangelogStepsUpgradeARunningRelease(t *testing.T) {
 	needsLatest(t)
-	needsExactly(t, stepsFrom)
 	t.Parallel()
-	steps := listUnder(t, "Upgrading from "+stepsFrom)
+	from := latestVersion(t)
+	upgrade := procedure{
+		{"Start from " + from + ".", (*installation).checkVersions},
+		{"Install the new release, and check your settings.", (*installation).install},
+		{"Restart the nodes.", (*installation).restartNodes},
+		{"Restart the gates with unchanged flags.", (*installation).restartGate},
+	}
+	rollback := procedure{
+		{"Install " + from + ".", (*installation).installReleased},
+		{"Restart the gates with unchanged flags.", (*installation).restartGate},
+		{"Restart the nodes.", (*installation).restartNodes},
+	}
+
+	in := startInstallation(t)
+	upgrade.follow(in, "Upgrading from "+from)
+	in.expectStateSurvivesAKill()
+	rollback.follow(in, "Rolling back to "+from)
+	upgrade.follow(in, "Upgrading from "+from)
+	in.finish()
+}
+
+// follow does the steps under a heading of the changelog, which must be those of p.
+func (p procedure) follow(in *installation, heading string) {
+	steps := listUnder(in.t, heading)
 	var titles, known []string
 	for _, step := range steps {
 		titles = append(titles, step.title())
 	}
-	for _, step := range upgradeSteps {
+	for _, step := range p {
 		known = append(known, step.title)
 	}
 	if !slices.Equal(titles, known) {
-		t.Fatalf("the changelog has the steps\n%q\nand this test follows\n%q", titles, known)
+		in.t.Fatalf("the changelog has the steps\n%q\nand this test follows\n%q", titles, known)
 	}
-
-	in := startInstallation(t)
 	for i, step := range steps {
-		t.Logf("step %d: %s", i+1, step.title())
-		upgradeSteps[i].follow(in, step)
+		in.t.Logf("%s, step %d: %s", heading, i+1, step.title())
+		p[i].follow(in, step)
 	}
-	in.expectAdminTokenNeeded()
-	in.expectStateSurvives()
-	in.rollBack(listUnder(t, "Rolling back to "+stepsFrom)[0])
-	in.finish()
 }
 
 // instruction is an item of a list in the changelog.

@@ -41,7 +41,7 @@ func buildReleased(t *testing.T) release {
 	}
 	dir := t.TempDir()
 	bash(t, nil, ". scripts/tools.sh; unpack_release "+commit+" "+dir+"; go -C "+dir+" build -buildvcs=false -o bin/ ./cmd/...")
-	version := firstGroup(t, filepath.Join(dir, "settings", "version.go"), `sourceVersion = "(.*)"`)
+	version := firstGroup(t, filepath.Join(dir, "internal", "settings", "version.go"), `sourceVersion = "(.*)"`)
 	return release{filepath.Join(dir, "bin"), version}
 }
 

@@ -15,7 +15,7 @@ import (
 )
 
 // releasedPackage is the folder of the package script in the latest release.
-const releasedPackage = "internal/gate/script"
+const releasedPackage = "gate/internal/script"
 
 const scriptPrinter = `package main
 
