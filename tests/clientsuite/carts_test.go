@@ -18,6 +18,21 @@ func change(s *stage) {
 	}
 }
 
+// A buyer returns to the first selection, which another buyer has taken meanwhile.
+func changedCart(s *stage) {
+	const creation = "create cart keys=seat-13,seat-12 lease=900"
+	d := s.open(s.url)
+	d.do(creation, "ok")
+	d.do(creation, "ok keys=seat-12,seat-13")
+	for _, keys := range []string{"seat-12,seat-13,seat-14", "seat-13", "seat-13,seat-14"} {
+		d.do("change keys="+keys, "ok")
+		d.do(creation, "conflict")
+		d.do("get cart", "ok keys="+keys)
+	}
+	d.do("change keys=seat-12,seat-13", "ok")
+	d.do(creation, "ok keys=seat-12,seat-13")
+}
+
 // The response to a renewal from before the change arrives after it.
 func staleToken(s *stage) {
 	stale := make(chan response, 1) // from the first renewal to the second
@@ -62,7 +77,8 @@ func semaphores(s *stage) {
 	d.do("create first semaphore="+door+" lease=900", "ok semaphore="+door)
 	d.do("create second semaphore="+door, "ok semaphore="+door)
 	d.do("semaphore "+door, "ok state=open capacity=1 inside=1 waiting=1")
-	d.do("delete "+door, "error")
+	d.send("delete " + door)
+	d.done("conflict", "error")
 	d.do("pause "+door, "ok")
 	d.do("semaphore "+door, "ok state=paused")
 	d.do("close "+door+" reason=sold-out", "ok")

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -81,6 +82,19 @@ func silentConnections(s *stage) {
 		recovery(x)
 	})
 	s.finishInPlace(s.run(holdSeat))
+}
+
+func mediaType(s *stage) {
+	shout := func(x *exchange) {
+		r := x.forward(x.request.Context())
+		r.header.Set("Content-Type", strings.ToUpper(r.header.Get("Content-Type")))
+		x.reply(r)
+	}
+	s.block()
+	s.always(create, shout)
+	d := s.open(s.url)
+	d.do("create cart keys=a lease=900", "ok keys=a")
+	d.do("create other keys=seat-12 lease=900", "unavailable")
 }
 
 func busyCreation(s *stage) {

@@ -27,6 +27,7 @@ var scenarios = []scenario{
 	{name: "busy-creation", play: busyCreation},
 	{name: "rate-limit", play: rateLimited, recipes: true, frozen: true},
 	{name: "foreign-pages", play: foreignPages},
+	{name: "media-type", play: mediaType},
 
 	{name: "continuous-polls", play: continuousPolls, frozen: true},
 	{name: "long-retry-after", play: longRetryAfter, recipes: true, frozen: true},
@@ -72,6 +73,7 @@ var scenarios = []scenario{
 	{name: "repeated-release", play: repeatedRelease},
 	{name: "expired-after-block", play: expiredAfterBlock, slow: true},
 	{name: "change", play: change, settings: []string{"FIRST_TOKEN=1"}},
+	{name: "changed-cart", play: changedCart},
 	{name: "stale-token", play: staleToken, settings: []string{"FIRST_TOKEN=1"}},
 	{name: "long-ids", play: longIDs},
 	{name: "semaphores", play: semaphores},

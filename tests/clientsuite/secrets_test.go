@@ -45,6 +45,7 @@ func untrustedCertificate(s *stage) {
 	server.StartTLS()
 	defer server.Close()
 	s.url = server.URL
+	s.env = []string{"NODE_TLS_REJECT_UNAUTHORIZED=0", "NODE_NO_WARNINGS=1", "PYTHONHTTPSVERIFY=0"}
 
 	d := s.start()
 	s.started()

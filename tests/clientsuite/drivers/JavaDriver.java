@@ -2,6 +2,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import com.sun.net.httpserver.HttpServer;
 import io.github.ticketinggo.BusyException;
+import io.github.ticketinggo.ConflictException;
 import io.github.ticketinggo.Controls;
 import io.github.ticketinggo.Hold;
 import io.github.ticketinggo.IndeterminateException;
@@ -47,6 +48,7 @@ public final class JavaDriver {
             Map.entry(WaitTimeoutException.class, "timeout"),
             Map.entry(InterruptedException.class, "timeout"),
             Map.entry(UnavailableException.class, "unavailable"),
+            Map.entry(ConflictException.class, "conflict"),
             Map.entry(BusyException.class, "busy"),
             Map.entry(NotFoundException.class, "not_found"),
             Map.entry(UnknownSemaphoreException.class, "unknown_semaphore"),

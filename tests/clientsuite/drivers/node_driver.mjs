@@ -9,6 +9,7 @@ const outcomes = {
   lease_lost: "lost",
   wait_timeout: "timeout",
   unavailable: "unavailable",
+  conflict: "conflict",
   busy: "busy",
   not_found: "not_found",
   unknown_semaphore: "unknown_semaphore",

@@ -22,6 +22,7 @@ OUTCOMES: dict[type[Exception], str] = {
     tr.WaitTooLongError: "wait_too_long",
     TimeoutError: "timeout",
     tr.UnavailableError: "unavailable",
+    tr.ConflictError: "conflict",
     tr.BusyError: "busy",
     tr.NotFoundError: "not_found",
     tr.UnknownSemaphoreError: "unknown_semaphore",

@@ -18,6 +18,7 @@ OUTCOMES = {
   Ticketing::Timeout => "timeout",
   Timeout::Error => "timeout",
   Ticketing::ReservationError::Unavailable => "unavailable",
+  Ticketing::ReservationError::Conflict => "conflict",
   Ticketing::ReservationError::Busy => "busy",
   Ticketing::ReservationError::NotFound => "not_found",
   Ticketing::ReservationError::UnknownSemaphore => "unknown_semaphore",

@@ -28,6 +28,7 @@ var outcomes = []struct {
 	{"wait_too_long", reservation.ErrWaitTooLong},
 	{"timeout", errDeadline},
 	{"unavailable", reservation.ErrUnavailable},
+	{"conflict", reservation.ErrConflict},
 	{"busy", reservation.ErrBusy},
 	{"not_found", reservation.ErrNotFound},
 	{"unknown_semaphore", reservation.ErrUnknownSemaphore},
