@@ -57,6 +57,7 @@ type clients struct {
 	list      []Client
 	guessable bool         // some token is short
 	retired   *penalty.Log // new with each value, so that a reload names every address again
+	withdrawn []Client     // tokens that reloads have removed, the latest first
 }
 
 func newClients(list []Client, log *slog.Logger) *clients {
@@ -81,9 +82,13 @@ func (c *clients) open() bool { return len(c.list) == 0 }
 
 // match finds whose token an answer was made with, nil: nobody's, in a time that tells neither whose nor where it differs.
 func (c *clients) match(w codec.Wire, g *codec.Greeting, answer, scratch []byte) (who *Client, used []byte) {
+	return matchAmong(c.list, w, g, answer, scratch)
+}
+
+func matchAmong(list []Client, w codec.Wire, g *codec.Greeting, answer, scratch []byte) (who *Client, used []byte) {
 	found, which := 0, 0
-	for i := range c.list {
-		scratch = w.AppendAnswer(scratch[:0], c.list[i].Token, g)
+	for i := range list {
+		scratch = w.AppendAnswer(scratch[:0], list[i].Token, g)
 		equal := subtle.ConstantTimeCompare(scratch, answer)
 		which = subtle.ConstantTimeSelect(equal, i, which)
 		found |= equal
@@ -91,7 +96,7 @@ func (c *clients) match(w codec.Wire, g *codec.Greeting, answer, scratch []byte)
 	if found == 0 {
 		return nil, scratch
 	}
-	return &c.list[which], scratch
+	return &list[which], scratch
 }
 
 // now finds a client that has authenticated earlier; nil: its connection is closed. So is that of one whose name has changed: under the
@@ -109,6 +114,7 @@ func (c *clients) now(who *Client) *Client {
 // closed, and so are those that had no token when there are some now. Tokens are copied.
 func (e *Engine) SetClients(list []Client) {
 	known := newClients(list, e.log)
+	known.withdrawn = e.clients.Load().withdrawnBy(list)
 	e.clients.Store(known) // before the loops look: a session that authenticates meanwhile is seen by one or the other
 	e.onLoops(func(l *loop) {
 		for _, s := range l.sessions() {

@@ -86,7 +86,8 @@ type Engine struct {
 
 	clients   atomic.Pointer[clients]
 	notice    atomic.Pointer[notice]
-	penalties *penalty.Book
+	penalties *penalty.Book // counts every failed answer
+	guesses   *penalty.Book // counts only those that may be guesses
 	failures  *penalty.Log
 	lobby     lobby
 	handshake chan struct{} // a place for each TLS handshake that computes at a time
@@ -119,6 +120,7 @@ func Start(cfg Config) (*Engine, error) {
 	e := &Engine{
 		cfg: cfg, log: cfg.Log, base: time.Now(),
 		penalties: penalty.NewBook(),
+		guesses:   penalty.NewBook(),
 		failures:  penalty.NewFailureLog(cfg.Log, listenerName),
 		// Handshakes are computation: as many at a time as there are loops leave the loops half of the machine.
 		handshake: make(chan struct{}, cfg.Loops),

@@ -17,18 +17,19 @@ type prelude struct {
 	greeting  codec.Greeting
 	hello     bool // the greeting tells the identity
 	spared    bool // the challenge would have been held back if a token had been short
+	failing   bool // the address keeps failing, and the challenge was not held back
 	addr      netip.Addr
 	heldUntil time.Duration // when the challenge is due; 0: it is not held back
 	refuseAt  time.Duration // when the refusal of a wrong answer is due; 0: none is
 }
 
-// challenge sends the greeting. While some token is short, an address that has answered wrongly too often gets it later.
+// challenge sends the greeting. While some token is short, an address that has guessed too often gets it later.
 // Delaying only the refusal would slow nobody down, because a guesser need not wait for it.
 func (s *session) challenge() {
 	s.pre.addr = addrOf(s.c.RemoteAddr())
 	e := s.l.e
 	if known := e.clients.Load(); !known.open() {
-		hold := e.penalties.Hold(s.pre.addr, s.l.now)
+		hold := e.guesses.Hold(s.pre.addr, s.l.now)
 		if hold > 0 && known.guessable {
 			s.pre.heldUntil = s.l.now + hold
 			s.l.n.held.Add(1)
@@ -36,6 +37,7 @@ func (s *session) challenge() {
 			return
 		}
 		s.pre.spared = hold > 0
+		s.pre.failing = e.penalties.Hold(s.pre.addr, s.l.now) > 0
 	}
 	s.greet()
 }
@@ -99,12 +101,16 @@ func (s *session) answered(buf []byte) {
 		s.l.give(scratch)
 		isStrong := s.who != nil && len(s.who.Token) >= input.StrongTokenBytes
 		// Parallel connections wait out their holds together, so only this bounds the guesses. A refusal would say that the token is wrong.
-		if known.guessable && !isStrong && s.l.e.penalties.Exhausted(s.pre.addr, s.l.now) {
+		if known.guessable && !isStrong && s.l.e.guesses.Exhausted(s.pre.addr, s.l.now) {
 			s.who = nil
 			s.drop()
 			return
 		}
 		if s.who == nil {
+			// Guesses also count while no token is short, because a reload may add one.
+			if known.mayBeGuess(s.wire, &s.pre.greeting, answer) {
+				s.l.e.guesses.Failed(s.pre.addr, s.l.now)
+			}
 			s.refuse(failedAnswer)
 			return
 		}
@@ -135,7 +141,6 @@ func (s *session) failed(why failure) {
 }
 
 // refuse says that authentication failed. Such answers count against the address, unless nobody can be wrong.
-// They also count while no token is short, because a reload may add one.
 func (s *session) refuse(why failure) {
 	s.failed(why)
 	if !s.l.e.clients.Load().open() {
@@ -143,7 +148,7 @@ func (s *session) refuse(why failure) {
 		s.l.e.failures.Warn(s.pre.addr, "reason", failureNames[why])
 	}
 	s.discard()
-	if s.pre.spared {
+	if s.pre.failing {
 		s.pre.refuseAt = s.l.now + refusalDelay
 		s.l.wheel.add(s, s.pre.refuseAt)
 		return

@@ -277,7 +277,7 @@ func TestParallelConnectionsGetOnlyTenGuesses(t *testing.T) {
 	wrong, short, long := r.raw(), r.raw(), r.raw()
 	wrongAnswer, shortAnswer, longAnswer := wrong.digest("wrong"), short.digest(string(shortToken)), long.digest(string(twoTokens[0]))
 	for range 20 { // dated ahead, so that the hold outlasts a slow test
-		r.e.penalties.Failed(netip.MustParseAddr("127.0.0.1"), time.Hour)
+		r.e.guesses.Failed(netip.MustParseAddr("127.0.0.1"), time.Hour)
 	}
 	wrong.send(wrongAnswer)
 	wrong.wantEnd()

@@ -185,7 +185,7 @@ func (r *rig) holdChallenges() {
 	r.e.SetClients(clientsOf(shortToken))
 	r.e.onLoops(func(l *loop) {
 		for range 20 {
-			r.e.penalties.Failed(netip.MustParseAddr("127.0.0.1"), l.now)
+			r.e.guesses.Failed(netip.MustParseAddr("127.0.0.1"), l.now)
 		}
 	})
 	r.settled()

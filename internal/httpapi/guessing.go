@@ -20,9 +20,9 @@ func withShortProof(ctx context.Context) context.Context {
 	return context.WithValue(ctx, shortProofKey{}, new(shortProof))
 }
 
-// mayJudgeShort reports whether the caller may learn if its short token is valid, and counts a wrong one. An address that has
-// used up its guesses may only repeat a token on the connection that has proved it.
-func (a *API) mayJudgeShort(ctx context.Context, from netip.Addr, digest tokenDigest, valid bool) bool {
+// mayJudgeShort reports whether the caller may learn if its short token is valid, and counts a wrong one the first time.
+// An address that has used up its guesses may only repeat a token on the connection that has proved it.
+func (a *API) mayJudgeShort(ctx context.Context, known *credentials, from netip.Addr, digest tokenDigest, valid bool) bool {
 	proof, ok := ctx.Value(shortProofKey{}).(*shortProof)
 	if !ok { // an embedded API has no connections
 		proof = new(shortProof)
@@ -38,7 +38,7 @@ func (a *API) mayJudgeShort(ctx context.Context, from netip.Addr, digest tokenDi
 	}
 	if valid {
 		proof.Store(new(digest))
-	} else {
+	} else if known.refuted.Add(digest) {
 		a.guesses.Failed(from, now)
 	}
 	return true

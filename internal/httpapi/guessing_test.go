@@ -45,10 +45,11 @@ func statusesOf(t *testing.T, clients []Client, tokens []string) map[int]int {
 }
 
 func TestAGuesserWhoDoesNotWaitLearnsNothing(t *testing.T) {
-	var guesses, outdated []string
+	var guesses, outdated, repeated []string
 	for i := range 1000 {
 		guesses = append(guesses, fmt.Sprintf("%03d", i))
 		outdated = append(outdated, "a long token that was replaced")
+		repeated = append(repeated, []string{"741", "", "740"}[i%3])
 	}
 	short, retired := Client{Token: []byte("742")}, Client{Token: []byte("743"), Retired: true}
 	for name, c := range map[string]struct {
@@ -59,6 +60,8 @@ func TestAGuesserWhoDoesNotWaitLearnsNothing(t *testing.T) {
 		"short tokens":      {[]Client{short, retired, strong}, append(guesses, string(strong.Token)), map[int]int{401: 11, 429: 989, 202: 1}},
 		"no short token":    {[]Client{strong}, guesses, map[int]int{401: 1000}},
 		"wrong long tokens": {[]Client{short}, append(outdated, "742"), map[int]int{401: 1000, 202: 1}},
+		"repeated tokens":   {[]Client{short}, append(repeated, "742"), map[int]int{401: 1000, 202: 1}},
+		"a refuted token":   {[]Client{short}, append(guesses[:11:11], guesses[0]), map[int]int{401: 11, 429: 1}},
 	} {
 		if got := statusesOf(t, c.clients, c.tokens); fmt.Sprint(got) != fmt.Sprint(c.want) {
 			t.Errorf("%s: got the statuses %v, want %v", name, got, c.want)
@@ -94,4 +97,12 @@ func TestAProvenConnectionWorksBesideAGuesser(t *testing.T) {
 
 	c.as("other-token").do("GET a").want(429)
 	c.as("shop-token").do("GET a").want(429)
+}
+
+func TestARefutedTokenWorksOnceAReloadAddsIt(t *testing.T) {
+	a := startAPI(t, keepWaiting, shop)
+	c := newClient(t, a.Addr()).as("next")
+	c.do("GET a").want(401)
+	a.SetClients([]Client{shop, {Token: []byte("next")}})
+	c.do("GET a").want(202)
 }

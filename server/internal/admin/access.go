@@ -20,13 +20,14 @@ import (
 
 // access decides who may read and who may change (docs/ADMIN.md).
 type access struct {
-	token atomic.Pointer[[sha256.Size]byte] // digest of ADMIN_TOKEN
-	given bool                              // there is one
-	names []string                          // host names of this node, in lower case
+	token atomic.Pointer[credential]
+	given bool     // there is one
+	names []string // host names of this node, in lower case
 	book  *penalty.Book
 	began time.Time
 
 	failures *penalty.Log
+	refuted  penalty.Refuted
 
 	metricsToken atomic.Pointer[[sha256.Size]byte] // digest of METRICS_TOKEN; nil: none
 }
@@ -46,11 +47,10 @@ func newAccess(token []byte, names []string) *access {
 // logTo says where failures are logged. It must precede the first request.
 func (a *access) logTo(log *slog.Logger) { a.failures = penalty.NewFailureLog(log, "admin") }
 
-func (a *access) setToken(token []byte) { a.token.Store(new(sha256.Sum256(token))) }
-
 func (a *access) setMetricsToken(token []byte) {
 	if len(token) > 0 {
 		a.metricsToken.Store(new(sha256.Sum256(token)))
+		a.refuted.Clear()
 	}
 }
 
@@ -132,7 +132,7 @@ func (a *access) permit(w http.ResponseWriter, r *http.Request) bool {
 	return false
 }
 
-// prove checks the token. An address that has been wrong too often has to wait before its next try counts, unless it
+// prove checks the token. An address that has tried too many tokens has to wait before its next try counts, unless it
 // presents a valid token that is too long to be guessed.
 func (a *access) prove(w http.ResponseWriter, r *http.Request) bool {
 	token, ok := presentedToken(r)
@@ -141,7 +141,7 @@ func (a *access) prove(w http.ResponseWriter, r *http.Request) bool {
 		return false
 	}
 	from, _ := netip.ParseAddrPort(r.RemoteAddr)
-	isAdmin := a.given && hasDigest(token, a.token.Load())
+	isAdmin := a.given && hasDigest(token, &a.token.Load().digest)
 	isMetrics := hasDigest(token, a.metricsToken.Load())
 	exempt := len(token) >= input.StrongTokenBytes && (isAdmin || isMetrics)
 	now := time.Since(a.began)
@@ -160,7 +160,9 @@ func (a *access) prove(w http.ResponseWriter, r *http.Request) bool {
 		http.Error(w, "the metrics token can read only "+metricsPath+"; send the admin token", http.StatusForbidden)
 		return false
 	}
-	a.book.Failed(from.Addr(), now)
+	if a.refuted.Add(sha256.Sum256([]byte(token))) {
+		a.book.Failed(from.Addr(), now)
+	}
 	a.failures.Warn(from.Addr())
 	if r.Header.Get("X-Requested-With") == "dashboard" { // after a 401, a browser forgets the token that it has from its prompt
 		http.Error(w, "invalid admin token", http.StatusForbidden)

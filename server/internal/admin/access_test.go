@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -86,7 +87,7 @@ func wrongAdminTokensAreHeldBack(t *testing.T) {
 		return w.status
 	}
 	for i := range 11 {
-		if got := try("10.0.0.1:1", "wrong"); got != http.StatusUnauthorized {
+		if got := try("10.0.0.1:1", fmt.Sprint("wrong ", i)); got != http.StatusUnauthorized {
 			t.Fatalf("wrong token %d: %d", i+1, got)
 		}
 	}
@@ -121,9 +122,10 @@ func TestOnlyValidLongTokensPassAnAddressThatMustWait(t *testing.T) {
 				}
 			}
 		}
-		for range 11 {
-			want(http.StatusUnauthorized, "the former admin token")
+		for i := range 10 {
+			want(http.StatusUnauthorized, fmt.Sprint("guess ", i))
 		}
+		want(http.StatusUnauthorized, "the former admin token")
 		want(0, long, adminToken)
 		want(http.StatusTooManyRequests, "the former admin token", "wrong")
 

@@ -125,6 +125,7 @@ func (p *Pages) Serve(source Source, cfg Config) {
 	p.access.setMetricsToken(cfg.MetricsToken)
 	p.http = server(own.forOperators(p.access))
 	p.http.ConnState = p.ln.Track
+	p.http.ConnContext = withConn
 	ln := net.Listener(p.ln)
 	if cfg.TLS != nil {
 		ln = requireTLS(p.http, ln, cfg.TLS)
@@ -135,10 +136,10 @@ func (p *Pages) Serve(source Source, cfg Config) {
 // debugLog is where package http tells of readers and leaders that have gone: by itself it would write to stderr, beside the log.
 func debugLog(to *slog.Logger) *log.Logger { return slog.NewLogLogger(to.Handler(), slog.LevelDebug) }
 
-// SetToken replaces the token that Serve was given. It is safe for concurrent use once Serve has returned, and has no effect if
-// either token is empty.
+// SetToken replaces the token that Serve was given, and breaks off the streams and downloads of the old one. One goroutine at a
+// time may call it once Serve has returned. It has no effect if either token is empty.
 func (p *Pages) SetToken(token []byte) {
-	if p.access != nil && len(token) > 0 {
+	if p.access != nil && p.access.given && len(token) > 0 {
 		p.access.setToken(token)
 	}
 }
@@ -247,9 +248,7 @@ func (p *pages) forOperators(access *access) http.Handler {
 			defer fmt.Fprintln(w, notTheHTTPAPI)
 			w = withoutBody{w}
 		}
-		if access.permit(w, r) {
-			mux.ServeHTTP(w, r)
-		}
+		access.serve(mux, w, r)
 	})
 }
 

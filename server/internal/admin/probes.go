@@ -2,7 +2,6 @@ package admin
 
 import (
 	"bufio"
-	"context"
 	"crypto/tls"
 	"net"
 	"net/http"
@@ -17,8 +16,6 @@ const tlsHandshakeRecord = 0x16
 // requireTLS makes server require TLS on the returned listener for everything but health probes. Those carry no secrets, and
 // enabling TLS must not make an orchestrator restart healthy nodes.
 func requireTLS(server *http.Server, ln net.Listener, config *tls.Config) net.Listener {
-	type connKey struct{}
-	server.ConnContext = func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) }
 	next := server.Handler
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c, ok := r.Context().Value(connKey{}).(*dualConn)
