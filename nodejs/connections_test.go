@@ -27,6 +27,10 @@ func TestConnections(t *testing.T) {
 		{name: "trusted certificates", prepare: serveTLS, want: "held held held held"},
 		{name: "extra certificates", prepare: trustThroughNode, want: "held"},
 		{name: "untrusted certificates", prepare: serveTLS, want: "untrusted_server true\nuntrusted_server untrusted_server untrusted_server untrusted_server\nheld"},
+		{
+			name: "check turned off in the environment", prepare: namedProxy, log: "NODE_TLS_REJECT_UNAUTHORIZED",
+			want: "untrusted_server untrusted_server untrusted_server untrusted_server",
+		},
 		{name: "single attempt at an untrusted member", prepare: serveTLS, want: "true"},
 		{name: "replaced CA file", prepare: serveTLS, want: "untrusted_server held"},
 		{name: "wrong settings", prepare: serveTLS, want: "invalid invalid invalid invalid invalid invalid invalid invalid"},

@@ -12,11 +12,17 @@
  * @property {string} [proxy] the URL of a forward proxy; by default there is none, whatever the environment says
  */
 /**
+ * What ends a call early. The call then closes its connection, and is not repeated. It may already have taken effect.
+ * @typedef {object} Limits
+ * @property {AbortSignal} [signal] makes the call fail with the signal's reason
+ * @property {number} [timeoutSeconds] makes the call fail with its last error, usually "no_response"; without it, an outage takes 15 to 22 s
+ */
+/**
  * @typedef {object} Holder
  * @property {string[]} keys
  * @property {bigint} token the fencing token
  * @property {() => number} remaining returns a lower bound of the lease that is left, in seconds
- * @property {(seconds: number) => Promise<void>} renew makes the lease last at least that long from now
+ * @property {(seconds: number, limits?: Limits) => Promise<void>} renew makes the lease last at least that long from now
  */
 /**
  * `lost` aborts when the lease is lost or about to run out.
@@ -24,9 +30,13 @@
  * @typedef {Holder & {lost: AbortSignal, markFenced: (committed?: boolean) => void}} ScopedHolder
  */
 /**
- * `change` replaces the keys and the token. After the code "unavailable", the cart is as before.
- * `release` returns why the cart ended, such as "released" or "expired". If it fails, it only logs a warning.
- * @typedef {Holder & {change: (keys: readonly Key[]) => Promise<void>, release: () => Promise<string | undefined>}} Cart
+ * @typedef {object} CartCalls
+ * @property {(keys: readonly Key[], limits?: Limits) => Promise<void>} change replaces the keys and the token; after the code "unavailable", the cart is as before
+ * @property {(limits?: Limits) => Promise<string | undefined>} release returns why the cart ended, such as "released" or "expired"; a failure only logs a warning
+ */
+/**
+ * The `timeoutSeconds` of the call that returned a cart is the default for each of the cart's calls. Its `signal` does not apply to them.
+ * @typedef {Holder & CartCalls} Cart
  */
 /**
  * @typedef {object} HoldBehavior
@@ -49,35 +59,36 @@
  * @param {readonly Key[] | {semaphore: string}} what
  * @param {number} leaseSeconds
  * @param {(holder: ScopedHolder) => T | Promise<T>} work
- * @param {HoldOptions | (() => void)} [options] a function stands for `onWait`
+ * @param {HoldOptions} [options]
  * @returns {Promise<T>}
  */
 export function hold<T>(what: readonly Key[] | {
     semaphore: string;
-}, leaseSeconds: number, work: (holder: ScopedHolder) => T | Promise<T>, options?: HoldOptions | (() => void)): Promise<T>;
+}, leaseSeconds: number, work: (holder: ScopedHolder) => T | Promise<T>, options?: HoldOptions): Promise<T>;
 /**
- * Holds keys across requests, or fails with the code "unavailable". It is safe to repeat. Nothing renews a cart.
+ * Holds exactly these keys across requests, or fails with the code "unavailable". Nothing renews a cart.
+ * A repeated call returns the same cart. It fails with the code "conflict" if its arguments differ, or the cart has other keys by now.
  * @param {string} id
  * @param {readonly Key[]} keys
  * @param {number} leaseSeconds
- * @param {Settings} [settings]
+ * @param {Settings & Limits} [options]
  * @returns {Promise<Cart>}
  */
-export function createCart(id: string, keys: readonly Key[], leaseSeconds: number, settings?: Settings): Promise<Cart>;
+export function createCart(id: string, keys: readonly Key[], leaseSeconds: number, options?: Settings & Limits): Promise<Cart>;
 /**
  * Returns the cart with this ID, or fails with the code "not_found".
  * @param {string} id
- * @param {Settings} [settings]
+ * @param {Settings & Limits} [options]
  * @returns {Promise<Cart>}
  */
-export function findCart(id: string, settings?: Settings): Promise<Cart>;
+export function findCart(id: string, options?: Settings & Limits): Promise<Cart>;
 /**
  * Returns the state of each key, for a seat map. A key that is "queued" is kept for a waiter. It reserves nothing.
  * @param {readonly Key[]} keys
- * @param {Settings} [settings]
+ * @param {Settings & Limits} [options] the limits cover all keys together
  * @returns {Promise<Record<string, "free" | "held" | "queued">>}
  */
-export function lookup(keys: readonly Key[], settings?: Settings): Promise<Record<string, "free" | "held" | "queued">>;
+export function lookup(keys: readonly Key[], options?: Settings & Limits): Promise<Record<string, "free" | "held" | "queued">>;
 export { TicketingError };
 /**
  * An integer is the same key as its decimal digits.
@@ -104,6 +115,19 @@ export type Settings = {
      */
     proxy?: string | undefined;
 };
+/**
+ * What ends a call early. The call then closes its connection, and is not repeated. It may already have taken effect.
+ */
+export type Limits = {
+    /**
+     * makes the call fail with the signal's reason
+     */
+    signal?: AbortSignal | undefined;
+    /**
+     * makes the call fail with its last error, usually "no_response"; without it, an outage takes 15 to 22 s
+     */
+    timeoutSeconds?: number | undefined;
+};
 export type Holder = {
     keys: string[];
     /**
@@ -117,7 +141,7 @@ export type Holder = {
     /**
      * makes the lease last at least that long from now
      */
-    renew: (seconds: number) => Promise<void>;
+    renew: (seconds: number, limits?: Limits) => Promise<void>;
 };
 /**
  * `lost` aborts when the lease is lost or about to run out.
@@ -127,14 +151,20 @@ export type ScopedHolder = Holder & {
     lost: AbortSignal;
     markFenced: (committed?: boolean) => void;
 };
-/**
- * `change` replaces the keys and the token. After the code "unavailable", the cart is as before.
- * `release` returns why the cart ended, such as "released" or "expired". If it fails, it only logs a warning.
- */
-export type Cart = Holder & {
-    change: (keys: readonly Key[]) => Promise<void>;
-    release: () => Promise<string | undefined>;
+export type CartCalls = {
+    /**
+     * replaces the keys and the token; after the code "unavailable", the cart is as before
+     */
+    change: (keys: readonly Key[], limits?: Limits) => Promise<void>;
+    /**
+     * returns why the cart ended, such as "released" or "expired"; a failure only logs a warning
+     */
+    release: (limits?: Limits) => Promise<string | undefined>;
 };
+/**
+ * The `timeoutSeconds` of the call that returned a cart is the default for each of the cart's calls. Its `signal` does not apply to them.
+ */
+export type Cart = Holder & CartCalls;
 export type HoldBehavior = {
     /**
      * limits the wait, which then also outlasts an outage; by default there is no limit

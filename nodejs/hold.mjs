@@ -3,7 +3,7 @@
 import { acquire, CLEANUP_SECONDS } from "./lib/acquire.mjs";
 import { Cluster } from "./lib/cluster.mjs";
 import { TicketingError } from "./lib/errors.mjs";
-import { keyNames, wholeSeconds } from "./lib/input.mjs";
+import { boundsOf, invalid, keyNames, wholeSeconds } from "./lib/input.mjs";
 import { Keeper } from "./lib/keeper.mjs";
 import { Reservation } from "./lib/reservation.mjs";
 
@@ -26,11 +26,18 @@ const MAX_LOOKUP_KEYS = 1000; // in one request to the API
  */
 
 /**
+ * What ends a call early. The call then closes its connection, and is not repeated. It may already have taken effect.
+ * @typedef {object} Limits
+ * @property {AbortSignal} [signal] makes the call fail with the signal's reason
+ * @property {number} [timeoutSeconds] makes the call fail with its last error, usually "no_response"; without it, an outage takes 15 to 22 s
+ */
+
+/**
  * @typedef {object} Holder
  * @property {string[]} keys
  * @property {bigint} token the fencing token
  * @property {() => number} remaining returns a lower bound of the lease that is left, in seconds
- * @property {(seconds: number) => Promise<void>} renew makes the lease last at least that long from now
+ * @property {(seconds: number, limits?: Limits) => Promise<void>} renew makes the lease last at least that long from now
  */
 
 /**
@@ -40,9 +47,14 @@ const MAX_LOOKUP_KEYS = 1000; // in one request to the API
  */
 
 /**
- * `change` replaces the keys and the token. After the code "unavailable", the cart is as before.
- * `release` returns why the cart ended, such as "released" or "expired". If it fails, it only logs a warning.
- * @typedef {Holder & {change: (keys: readonly Key[]) => Promise<void>, release: () => Promise<string | undefined>}} Cart
+ * @typedef {object} CartCalls
+ * @property {(keys: readonly Key[], limits?: Limits) => Promise<void>} change replaces the keys and the token; after the code "unavailable", the cart is as before
+ * @property {(limits?: Limits) => Promise<string | undefined>} release returns why the cart ended, such as "released" or "expired"; a failure only logs a warning
+ */
+
+/**
+ * The `timeoutSeconds` of the call that returned a cart is the default for each of the cart's calls. Its `signal` does not apply to them.
+ * @typedef {Holder & CartCalls} Cart
  */
 
 /**
@@ -68,11 +80,12 @@ const MAX_LOOKUP_KEYS = 1000; // in one request to the API
  * @param {readonly Key[] | {semaphore: string}} what
  * @param {number} leaseSeconds
  * @param {(holder: ScopedHolder) => T | Promise<T>} work
- * @param {HoldOptions | (() => void)} [options] a function stands for `onWait`
+ * @param {HoldOptions} [options]
  * @returns {Promise<T>}
  */
 export async function hold(what, leaseSeconds, work, options) {
-  const chosen = typeof options === "function" ? { onWait: options } : (options ?? {});
+  if (typeof options === "function") throw invalid("the options must be an object; pass the function as { onWait }");
+  const chosen = options ?? {};
   const isPermit = typeof what === "object" && what !== null && "semaphore" in what;
   const reservation = await acquire(isPermit ? { semaphore: what.semaphore } : { keys: keyNames(what) }, leaseSeconds, chosen);
   const keeper = new Keeper(reservation, leaseSeconds, chosen.maxRenewSeconds ?? 300);
@@ -85,7 +98,7 @@ export async function hold(what, leaseSeconds, work, options) {
       return keeper.lost;
     },
     remaining: () => reservation.remaining(),
-    renew: (seconds) => reservation.renew(seconds),
+    renew: async (seconds, limits) => reservation.renew(seconds, boundsOf(limits)),
     markFenced: (committed = true) => {
       hasCommitted = committed;
     },
@@ -108,43 +121,53 @@ export async function hold(what, leaseSeconds, work, options) {
 }
 
 /**
- * Holds keys across requests, or fails with the code "unavailable". It is safe to repeat. Nothing renews a cart.
+ * Holds exactly these keys across requests, or fails with the code "unavailable". Nothing renews a cart.
+ * A repeated call returns the same cart. It fails with the code "conflict" if its arguments differ, or the cart has other keys by now.
  * @param {string} id
  * @param {readonly Key[]} keys
  * @param {number} leaseSeconds
- * @param {Settings} [settings]
+ * @param {Settings & Limits} [options]
  * @returns {Promise<Cart>}
  */
-export async function createCart(id, keys, leaseSeconds, settings) {
-  const reservation = new Reservation(new Cluster(settings), id);
+export async function createCart(id, keys, leaseSeconds, options) {
+  const reservation = new Reservation(new Cluster(options), id);
   const body = { keys: keyNames(keys), lease_seconds: wholeSeconds(leaseSeconds) };
-  return cartOf(reservation, await reservation.call("PUT", "", { body }));
+  // Nothing is deleted after a failure: an earlier or a later call with this ID may have returned the cart (H16).
+  const reply = await reservation.call("PUT", "", { body, ...boundsOf(options) });
+  const cart = cartOf(reservation, reply, options?.timeoutSeconds);
+
+  // The server takes the first body of a changed cart for a repetition, and responds with the keys that it has now (H38).
+  const hasSameKeys = cart.keys.length === body.keys.length && body.keys.every((key) => cart.keys.includes(key));
+  if (!hasSameKeys) throw new TicketingError("conflict", "the cart with this ID has been changed to other keys; call findCart, and change the cart");
+  return cart;
 }
 
 /**
  * Returns the cart with this ID, or fails with the code "not_found".
  * @param {string} id
- * @param {Settings} [settings]
+ * @param {Settings & Limits} [options]
  * @returns {Promise<Cart>}
  */
-export async function findCart(id, settings) {
-  const reservation = new Reservation(new Cluster(settings), id);
-  return cartOf(reservation, await reservation.call("GET", ""));
+export async function findCart(id, options) {
+  const reservation = new Reservation(new Cluster(options), id);
+  const reply = await reservation.call("GET", "", boundsOf(options));
+  return cartOf(reservation, reply, options?.timeoutSeconds);
 }
 
 /**
  * Returns the state of each key, for a seat map. A key that is "queued" is kept for a waiter. It reserves nothing.
  * @param {readonly Key[]} keys
- * @param {Settings} [settings]
+ * @param {Settings & Limits} [options] the limits cover all keys together
  * @returns {Promise<Record<string, "free" | "held" | "queued">>}
  */
-export async function lookup(keys, settings) {
-  const cluster = new Cluster(settings);
+export async function lookup(keys, options) {
+  const cluster = new Cluster(options);
+  const bounds = boundsOf(options);
   const names = [...new Set(keyNames(keys))];
   const states = [];
   for (let first = 0; first < names.length; first += MAX_LOOKUP_KEYS) {
     const part = names.slice(first, first + MAX_LOOKUP_KEYS);
-    const reply = await cluster.call("POST", "/v1/keys/lookup", { body: { keys: part } });
+    const reply = await cluster.call("POST", "/v1/keys/lookup", { body: { keys: part }, ...bounds });
     const isComplete = reply.status === 200 && part.every((name) => typeof reply.body.keys?.[name] === "string");
     if (!isComplete) throw reply.error();
     states.push(...part.map((name) => [name, reply.body.keys[name]]));
@@ -154,9 +177,9 @@ export async function lookup(keys, settings) {
 
 /**
  * The functions need no `this`, so callers may destructure the cart.
- * @param {Reservation} reservation @param {import("./lib/reply.mjs").Reply} reply @returns {Cart}
+ * @param {Reservation} reservation @param {import("./lib/reply.mjs").Reply} reply @param {number} [timeoutSeconds] @returns {Cart}
  */
-function cartOf(reservation, reply) {
+function cartOf(reservation, reply, timeoutSeconds) {
   reservation.accept(reply);
   if (reply.body.state !== "held") throw new TicketingError("not_held", "the reservation is still waiting");
   return {
@@ -167,10 +190,10 @@ function cartOf(reservation, reply) {
       return reservation.token;
     },
     remaining: () => reservation.remaining(),
-    renew: (seconds) => reservation.renew(seconds),
-    change: async (keys) => reservation.change(keyNames(keys)),
-    release: async () => {
-      await reservation.release();
+    renew: async (seconds, limits) => reservation.renew(seconds, boundsOf(limits, timeoutSeconds)),
+    change: async (keys, limits) => reservation.change(keyNames(keys), boundsOf(limits, timeoutSeconds)),
+    release: async (limits) => {
+      await reservation.release(boundsOf(limits, timeoutSeconds));
       return reservation.ended;
     },
   };

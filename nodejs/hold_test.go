@@ -25,7 +25,7 @@ type programCase struct {
 func TestHold(t *testing.T) {
 	t.Parallel()
 	runCases(t, "testdata/cases.mjs", []programCase{
-		{name: "existing calls", want: "seat-13,seat-12 bigint true\ngave up\nsold\nHTTP 422:"},
+		{name: "plain calls", want: "seat-13,seat-12 bigint true\ngave up\ninvalid\nsold\nHTTP 422:"},
 		{
 			name: "errors",
 			want: "unavailable seat-12\nwait_timeout\nwait_timeout\ninvalid\ninvalid\nunknown_semaphore\nreleased 0\nnot_found released\n" +
@@ -34,6 +34,10 @@ func TestHold(t *testing.T) {
 		{name: "clocks", want: "set back true\nsuspended 0\nlease_lost"},
 		{name: "large tokens", prepare: largeTokens, want: "9007199254740993 seat-2"},
 		{name: "unknown change", prepare: loseChanges, want: "no_response 0\nseat-13 true"},
+		{name: "repeated creation", want: "true\nconflict true\nconflict true\nconflict true\ntrue"},
+		{name: "media type", prepare: capitalizedMediaType, want: "free"},
+		{name: "faked timers", want: "sold"},
+		{name: "default socket limit", prepare: silentCart, want: "free"},
 		{name: "frozen member", prepare: frozenMember, want: "sold"},
 		{name: "stall", want: "0\nlease_lost\nlease_lost"},
 		{name: "work beyond the lease", want: "held false"},
@@ -116,6 +120,17 @@ func expireBeforeRelease(s *shop) {
 		s.server.ExpireReservation(r.PathValue("id"))
 		s.forward.ServeHTTP(w, r)
 	})
+}
+
+func capitalizedMediaType(s *shop) {
+	s.routes.HandleFunc("POST /v1/keys/lookup", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "Application/JSON")
+		fmt.Fprint(w, `{"keys":{"seat-12":"free"}}`)
+	})
+}
+
+func silentCart(s *shop) {
+	s.routes.HandleFunc("GET /v1/reservations/silent", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 }
 
 func foreignLookups(s *shop) {

@@ -1,6 +1,5 @@
 // Sends the calls of one turn of the event loop together (H27).
-import { clearTimeout, setImmediate, setTimeout } from "node:timers"; // an application's tests may replace the global timers
-import { now } from "./clock.mjs";
+import { clearTimeout, now, setImmediate, setTimeout } from "./clock.mjs";
 import { Reply } from "./reply.mjs";
 
 /** @import { Transport } from "./transport.mjs" */

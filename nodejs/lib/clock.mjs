@@ -1,5 +1,10 @@
 import { performance } from "node:perf_hooks";
-import { setTimeout as sleep } from "node:timers/promises";
+import timers from "node:timers";
+import promises from "node:timers/promises";
+
+// An application's tests may fake the timers, also those of these modules. After a conversion to CommonJS, an import would follow that.
+export const { clearTimeout, setImmediate, setTimeout } = timers;
+export const { setImmediate: nextTurn, setTimeout: sleep } = promises;
 
 /** Reads the monotonic clock, in seconds. */
 export function now() {

@@ -12,6 +12,8 @@ import { Transport } from "./transport.mjs";
 export const RETRY_SECONDS = 15; // how long a call is retried
 export const ATTEMPT_SECONDS = 7; // the longest wait for a response
 export const FAILOVER_SECONDS = 1.5; // the first wait for a response, if there is another address to try
+const SHORTEST_ATTEMPT_SECONDS = 0.01; // a shorter one would make a healthy address look silent
+const SILENCE_SECONDS = 0.1; // after which an aborted attempt counts against its address (H31)
 
 /**
  * @typedef {object} CallOptions
@@ -39,6 +41,13 @@ class Link {
   constructor(route) {
     this.route = route;
     this.transport = new Transport(route);
+  }
+
+  /** Returns the index of the next address, at which later calls begin too. @param {number} index of an address that has failed */
+  moveOnFrom(index) {
+    const next = (index + 1) % this.route.addresses.length;
+    if (this.preferred === index) this.preferred = next;
+    return next;
   }
 
   /** @param {number} index of an address @param {string} token */
@@ -74,7 +83,7 @@ export class Cluster {
     const { retrySeconds = RETRY_SECONDS, deadline = Infinity, signal } = options;
     const link = this.#link;
     const { addresses } = link.route;
-    const lastStart = Math.min(now() + retrySeconds, deadline);
+    const lastStart = Math.min(now() + retrySeconds, deadline - SHORTEST_ATTEMPT_SECONDS);
     let { operation, wait = 0, leave = false, slack = addresses.length > 1 ? FAILOVER_SECONDS : ATTEMPT_SECONDS } = options;
     let index = link.preferred;
     let attempts = 0;
@@ -93,6 +102,8 @@ export class Cluster {
       reply.repeated = repeated;
       options.onAttempt?.(reply);
       if (!reply.transient) return reply;
+      const wasSilent = reply.timedOut && reply.sent.secondsAgo() > wait + SILENCE_SECONDS;
+      if (signal?.aborted && wasSilent) link.moveOnFrom(index);
       signal?.throwIfAborted();
 
       // Once the request may have arrived, the caller must be told that its outcome is unknown.
@@ -106,15 +117,12 @@ export class Cluster {
       if (reply.untrusted && !repeated) untrusted.set(index, reply);
       if (untrusted.size === addresses.length) throw this.#distrust(untrusted);
 
-      if (reply.unanswered) {
-        const next = (index + 1) % addresses.length;
-        if (link.preferred === index) link.preferred = next;
-        index = next;
-      }
+      if (reply.unanswered) index = link.moveOnFrom(index);
       if (reply.timedOut) slack = Math.min(2 * slack, ATTEMPT_SECONDS);
       let rest = attempts % addresses.length === 0 ? 0.1 + Math.random() / 10 : 0;
       if (reply.status === 429) rest = 1;
       await pause(Math.min(rest, lastStart - now() + 0.01), { signal });
+      signal?.throwIfAborted();
       if (now() < lastStart) continue;
       if (untrusted.size > 0 && attempts >= addresses.length) throw this.#distrust(untrusted);
       return reply;

@@ -1,8 +1,9 @@
 // Checks the caller's settings and arguments, and converts them to the form that requests need.
 import { env } from "node:process";
+import { now } from "./clock.mjs";
 import { TicketingError } from "./errors.mjs";
 
-/** @import { Settings } from "../hold.mjs" */
+/** @import { Limits, Settings } from "../hold.mjs" */
 
 const TLS_OFF = /^(?:|off|false|no|0)$/i;
 const SYSTEM_ROOTS = /^(?:system-roots|on|true|yes|1)$/i;
@@ -78,6 +79,21 @@ export function tokenOf({ token }) {
     throw invalid(`${token === undefined ? "TICKETING_CLIENT_TOKEN" : "token"} must be one line of ASCII`);
   }
   return text;
+}
+
+/**
+ * The options of a request that end it early.
+ * @typedef {{signal?: AbortSignal, deadline?: number, retrySeconds?: number}} Bounds
+ */
+
+/** Starts a call's time limit, which replaces the usual time for retries. @param {Limits} [limits] @param {number} [defaultSeconds] @returns {Bounds} */
+export function boundsOf(limits, defaultSeconds) {
+  const signal = limits?.signal ?? undefined;
+  const seconds = limits?.timeoutSeconds ?? defaultSeconds ?? undefined;
+  if (signal !== undefined && typeof signal.throwIfAborted !== "function") throw invalid("signal must be an AbortSignal");
+  if (seconds === undefined) return { signal };
+  if (typeof seconds !== "number" || !(seconds > 0)) throw invalid("timeoutSeconds must be a number above 0");
+  return { signal, deadline: now() + seconds, retrySeconds: Infinity };
 }
 
 /** An integer is the same key as its decimal digits. @param {unknown} keys @returns {string[]} */

@@ -1,4 +1,4 @@
-import { now } from "./clock.mjs";
+import { clearTimeout, now, setTimeout } from "./clock.mjs";
 import { TicketingError } from "./errors.mjs";
 
 /** @import { Reservation } from "./reservation.mjs" */
@@ -61,7 +61,7 @@ export class Keeper {
     this.#renewal = new AbortController();
     const { signal } = this.#renewal;
     try {
-      await this.#reservation.renew(leaseSeconds, signal);
+      await this.#reservation.renew(leaseSeconds, { signal });
       this.#failure = undefined;
     } catch (error) {
       this.#failure = signal.aborted ? this.#failure : error;

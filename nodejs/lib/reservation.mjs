@@ -1,8 +1,10 @@
 import { Moment, now, pause } from "./clock.mjs";
 import { ATTEMPT_SECONDS, FAILOVER_SECONDS } from "./cluster.mjs";
+import { TicketingError } from "./errors.mjs";
 import { invalid, wholeSeconds } from "./input.mjs";
 
 /** @import { CallOptions, Cluster } from "./cluster.mjs" */
+/** @import { Bounds } from "./input.mjs" */
 /** @import { Reply } from "./reply.mjs" */
 
 const SWEEP_PAUSES_SECONDS = [1, 2, 4, 8, 16, 32];
@@ -99,37 +101,44 @@ export class Reservation {
     if (seconds - reply.sent.secondsAgo() > this.leaseLeft()) this.#lease = { from: reply.sent, seconds };
   }
 
-  /** @param {number} seconds @param {AbortSignal} [signal] */
-  async renew(seconds, signal) {
+  /** @param {number} seconds @param {Bounds} bounds */
+  async renew(seconds, bounds) {
     // A renewal keeps half of the lease for another attempt (H14).
     const longestAttempt = () => (this.remaining() > 0 ? Math.max(this.remaining() / 2, 0.25) : Infinity);
     const body = { lease_seconds: wholeSeconds(seconds) };
-    this.accept(await this.call("POST", "/renew", { body, longestAttempt, signal }));
+    this.accept(await this.call("POST", "/renew", { body, longestAttempt, ...bounds }));
   }
 
-  /** @param {string[]} keys */
-  async change(keys) {
-    const reply = await this.call("PATCH", "", { body: { keys } });
-    // The old keys may be free now. A renewal tells which keys the cart has.
-    if (reply.transient) this.#lease = { from: reply.sent, seconds: 0 };
+  /** @param {string[]} keys @param {Bounds} bounds */
+  async change(keys, bounds) {
+    bounds.signal?.throwIfAborted();
+    let reply;
+    try {
+      reply = await this.call("PATCH", "", { body: { keys }, ...bounds });
+    } finally {
+      // The old keys may be free now. A renewal tells which keys the cart has.
+      const isInDoubt = reply ? reply.transient : bounds.signal?.aborted;
+      if (isInDoubt) this.#lease = { from: new Moment(), seconds: 0 };
+    }
     this.accept(reply);
   }
 
   /**
    * Returns whether the server has confirmed the release. A failure must not hide a sale, and the lease ends by itself.
-   * @param {number} [seconds]
+   * @param {Bounds} bounds
    */
-  async release(seconds = Infinity) {
+  async release(bounds) {
     this.over = true;
-    const slack = seconds === Infinity ? ATTEMPT_SECONDS : FAILOVER_SECONDS;
+    const slack = (bounds.deadline ?? Infinity) === Infinity ? ATTEMPT_SECONDS : FAILOVER_SECONDS;
     try {
-      const reply = await this.call("DELETE", "", { slack, deadline: now() + seconds });
+      const reply = await this.call("DELETE", "", { slack, ...bounds });
       if (reply.status !== 204) throw reply.error();
       this.ended ??= reply.ended;
       this.#releasedTwice = reply.repeated;
       return true;
     } catch (error) {
-      console.warn(`not released: ${Object(error).code}: ${Object(error).message}`);
+      const code = error instanceof TicketingError ? error.code : "aborted";
+      console.warn(`not released: ${code}: ${Object(error).message ?? error}`);
       return false;
     }
   }
@@ -140,7 +149,7 @@ export class Reservation {
     if (!exists && !this.doubtful) return;
     // A creation that arrives late has another serial.
     if (this.doubtful) this.serial = "";
-    const released = await this.release(seconds);
+    const released = await this.release({ deadline: now() + seconds });
     if (!released || this.doubtful) this.#sweep();
   }
 

@@ -6,6 +6,7 @@ import https from "node:https";
 import { unescape } from "node:querystring";
 import { createSecureContext } from "node:tls";
 import { urlToHttpOptions } from "node:url";
+import { clearTimeout, setTimeout } from "./clock.mjs";
 import { invalid } from "./input.mjs";
 import { Reply } from "./reply.mjs";
 
@@ -35,8 +36,9 @@ export class Transport {
 
   /** @param {Route} route */
   constructor({ addresses, caFile, proxy }) {
-    const options = { keepAlive: true, timeout: 1000 * IDLE_SECONDS };
-    const secureOptions = caFile ? { ...options, secureContext: trustOnly(caFile) } : options;
+    // Any module can change the defaults of maxSockets and rejectUnauthorized, the latter with NODE_TLS_REJECT_UNAUTHORIZED.
+    const options = { keepAlive: true, maxSockets: Infinity, timeout: 1000 * IDLE_SECONDS };
+    const secureOptions = { ...options, rejectUnauthorized: true, secureContext: caFile ? trustOnly(caFile) : undefined };
     this.#proxy = proxy ? new URL(proxy) : undefined;
     this.#plain = new http.Agent(options);
     this.#secure = this.#proxy ? new TunnelAgent(this.#proxy, secureOptions) : new https.Agent(secureOptions);
@@ -73,7 +75,7 @@ export class Transport {
         });
         outgoing.end(request.body);
       });
-      const isJSON = response.statusCode !== 204 && response.headers["content-type"]?.includes("json");
+      const isJSON = response.statusCode !== 204 && response.headers["content-type"]?.toLowerCase().includes("json");
       if (isJSON) reply.body = JSON.parse(reply.text) ?? {};
       reply.ended = response.headers["ticketing-ended"]?.toString();
       reply.status = Number(response.statusCode);

@@ -1,6 +1,9 @@
 // Runs the case of hold_test.go that its argument names.
+import http from "node:http";
+import { syncBuiltinESMExports } from "node:module";
 import { performance } from "node:perf_hooks";
 import { argv, env } from "node:process";
+import timers from "node:timers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createCart, findCart, hold, lookup } from "../hold.mjs";
 
@@ -27,15 +30,15 @@ function stall(seconds) {
 
 /** @type {Record<string, () => Promise<unknown>>} */
 const cases = {
-  // These are the calls of release 1.18.0.
-  async "existing calls"() {
+  async "plain calls"() {
     const result = await hold(["seat-13", "seat-12"], 60, async ({ keys, token, remaining, renew }) => {
       await renew(900);
       console.log(keys.join(), typeof token, remaining() > 60);
       const giveUp = () => {
         throw new Error("gave up");
       };
-      console.log((await failure(hold(seat, 60, async () => {}, giveUp))).message);
+      console.log((await failure(hold(seat, 60, async () => {}, { onWait: giveUp }))).message);
+      console.log((await failure(hold(seat, 60, async () => {}, Object(giveUp)))).code);
       return "sold";
     });
     console.log(result);
@@ -113,6 +116,39 @@ const cases = {
     console.log(gone.code, gone.problem.ended);
     env.TICKETING_CLIENT_TOKEN = "secret\r\nX-Other: 1";
     console.log((await failure(hold(seat, 60, () => {}))).message);
+  },
+
+  async "repeated creation"() {
+    const keys = ["seat-13", 7, "é"];
+    const cart = await createCart("cart", keys, 600);
+    console.log((await createCart("cart", keys, 600)).token === cart.token);
+    for (const changed of [["seat-14", 8, 9], [...keys, "seat-14"], ["seat-13"]]) {
+      await cart.change(changed);
+      console.log((await failure(createCart("cart", keys, 600))).code, (await findCart("cart")).token === cart.token);
+    }
+    await cart.change(keys);
+    console.log((await createCart("cart", keys, 600)).token === cart.token);
+  },
+
+  async "media type"() {
+    console.log(await state());
+  },
+
+  async "faked timers"() {
+    const fake = () => console.log("a fake timer was set");
+    Object.assign(globalThis, { setTimeout: fake, setImmediate: fake });
+    Object.assign(timers, { setTimeout: fake, setImmediate: fake });
+    syncBuiltinESMExports(); // imports now follow the fakes, as they do after a conversion to CommonJS
+    console.log(await hold(seat, 600, () => "sold"));
+  },
+
+  async "default socket limit"() {
+    Object.assign(http.Agent, { defaultMaxSockets: 1 });
+    const request = new AbortController();
+    const silent = failure(findCart("silent", { signal: request.signal }));
+    console.log((await lookup(seat, { timeoutSeconds: 6 }))[seat[0]]);
+    request.abort();
+    await silent;
   },
 
   async "frozen member"() {

@@ -51,6 +51,17 @@ const cases = {
     console.log(await attempt({ url: [EXPIRED_URL, TLS_URL], tls: CA_FILE }));
   },
 
+  async "check turned off in the environment"() {
+    env.NODE_TLS_REJECT_UNAUTHORIZED = "0";
+    const proxy = PROXY_URL.replace("://", "://shop:p%40ss@");
+    console.log(
+      await attempt({ url: TLS_URL }),
+      await attempt({ url: TLS_URL, tls: OTHER_CA_FILE }),
+      await attempt({ proxy, url: TLS_URL }),
+      await attempt({ proxy, url: "https://ticketing.test", tls: CA_FILE }),
+    );
+  },
+
   // A hold makes such a call after a slow grant, and ignores its failure.
   async "single attempt at an untrusted member"() {
     const cluster = new Cluster({ url: [EXPIRED_URL, TLS_URL], tls: CA_FILE });

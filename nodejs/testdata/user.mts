@@ -7,12 +7,12 @@ const settings: Settings = { url: ["node1:5290", "node2:5290"], token: "secret",
 const options: HoldOptions = { ...settings, waitSeconds: 10, signal: AbortSignal.timeout(20_000) };
 const token: bigint = await hold(["seat-12"], 30, async (holder) => holder.token, options);
 const lost: boolean = await hold({ semaphore: "checkout" }, 30, (holder) => holder.lost.aborted);
-await hold(["seat-12"] as const, 30, (holder: Holder) => holder.renew(60), () => console.log(token, lost));
+await hold(["seat-12"] as const, 30, (holder: Holder) => holder.renew(60), { onWait: () => console.log(token, lost) });
 
 try {
-  const cart: Cart = await createCart("cart", ["seat-12", 13], 600, settings);
-  await cart.change(["seat-13"]);
-  const ended: string | undefined = await (await findCart("cart")).release();
+  const cart: Cart = await createCart("cart", ["seat-12", 13], 600, { ...settings, timeoutSeconds: 5 });
+  await cart.change(["seat-13"], { signal: AbortSignal.timeout(5000) });
+  const ended: string | undefined = await (await findCart("cart")).release({ timeoutSeconds: 1 });
   const state: "free" | "held" | "queued" = (await lookup([12], settings))[12];
   console.log(ended, state);
 } catch (error) {

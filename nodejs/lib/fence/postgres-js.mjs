@@ -3,7 +3,7 @@
 // When its connection closes, version 3 rejects `begin`, but lets the callback go on. Its later queries, and its COMMIT or
 // ROLLBACK, then run on a new connection, which other requests share.
 import { readFileSync } from "node:fs";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { nextTurn } from "../clock.mjs";
 import { Ban, beginsWatching, outsideFence } from "./ban.mjs";
 import { allowCommit, guard, isEarlyCommit, transactionLost } from "./guard.mjs";
 import { endsTransaction } from "./sql-text.mjs";
