@@ -194,6 +194,20 @@ func TestKeepAlive(t *testing.T) {
 	})
 }
 
+func TestALongLeaseIsRenewedEveryTenSeconds(t *testing.T) {
+	placed(t, "a:1", "", func(s *stage) {
+		s.ready()
+		s.hold("k", Lease(250*time.Second), KeepAlive())
+		time.Sleep(time.Second)
+		for want := 1; want <= 5; want++ {
+			time.Sleep(10 * time.Second)
+			if n := len(s.saw("a:1", "extend")); n != want {
+				t.Fatalf("%d extensions, want %d", n, want)
+			}
+		}
+	})
+}
+
 // Tickets that nobody releases are forgotten after their lease, also behind one that is kept alive; that one is not.
 func TestForgottenTickets(t *testing.T) {
 	placed(t, "a:1", "", func(s *stage) {

@@ -151,6 +151,7 @@ func (t *Table) extensionResolved(now time.Duration, e *Entry, it *item, done bo
 			t.leases.cancel(g)
 			t.leases.schedule(g, was)
 		}
+		g.notePace(time.Duration(g.tm.at()-was) * time.Millisecond)
 	}
 	r := &it.release
 	t.undecided(r.session, -1)

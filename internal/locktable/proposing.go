@@ -305,6 +305,7 @@ type hold struct {
 	order   uint64        // of its acquire, or else stint.bornOrder; below that, the hold is stale
 	session Session       // with ByKey: whom it was granted to
 	ending  bool          // its end is in batch or in flight
+	pace    uint8         // the longest time between two renewals, in seconds; only views read it
 	extends uint16        // extensions in batch or in flight: it does not expire meanwhile
 	copies  int32         // answers not yet known to be undelivered; forever: never revoked
 	behind  *[]*command   // see releases; a slice would make a grant exceed 128 bytes

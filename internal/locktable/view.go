@@ -2,6 +2,7 @@ package locktable
 
 import (
 	"bytes"
+	"math"
 	"slices"
 	"time"
 )
@@ -29,8 +30,8 @@ type KeyView struct {
 
 	ReservationID []byte // of the holder, if it is a reservation; borrowed like Key
 
-	// Renewing says that the holder has renewed its lease, and has used less than half of it since.
-	// Clients renew within a third of a lease, so one that has died stops counting as renewing.
+	// Renewing says that the holder has renewed its lease, and that its next renewal is not overdue: it has used less than
+	// half of the lease since, and has kept its own pace. So one that has died or frozen stops counting as renewing.
 	Renewing bool
 
 	AlsoHeld []string // the other keys of the holder's grant, which end with it; only ViewKey sets it
@@ -117,6 +118,20 @@ func (t *Table) active(name []byte) *key {
 // renewalSlack is by how much the end of a lease must have moved to count as a renewal, not as rounding.
 const renewalSlack = 250 * time.Millisecond
 
+// leastPace is the time between two renewals that any holder may take. Our clients take no longer.
+const leastPace = 10 * time.Second
+
+// notePace records a renewal that has moved the end of the lease by so much.
+func (h *hold) notePace(moved time.Duration) {
+	h.pace = max(h.pace, uint8(min(math.Ceil(moved.Seconds()), math.MaxUint8)))
+}
+
+// overdueAfter is the time since the last renewal after which a holder no longer counts as renewing.
+func (g *grant) overdueAfter() time.Duration {
+	pace := max(leastPace, time.Duration(g.pace)*time.Second)
+	return min(g.lease/2, pace+pace/2)
+}
+
 func (t *Table) view(k *key, now time.Duration, v *KeyView) {
 	*v = KeyView{Key: k.name[1:], Waiters: int(k.waitlist.waiting), Reservations: t.engine.sales.waitingFor(k.name, maxSerial)}
 	if g := k.holder; g != nil {
@@ -129,7 +144,7 @@ func (t *Table) view(k *key, now time.Duration, v *KeyView) {
 			v.Held, v.Session = now-g.granted, g.session
 			v.LeaseLeft = max(0, time.Duration(g.tm.at())*time.Millisecond-t.uptime.read(now))
 			renewed := v.Held+v.LeaseLeft > counted(g.lease)+renewalSlack
-			v.Renewing = renewed && v.LeaseLeft > g.lease/2
+			v.Renewing = renewed && g.lease-v.LeaseLeft < g.overdueAfter()
 		}
 	}
 	if k.waitlist.head != nil {

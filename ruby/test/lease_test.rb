@@ -121,6 +121,15 @@ class ResumableLeaseTest < LeaseTest
     assert_ends_in 28.5, ticket
   end
 
+  def test_a_long_lease_is_renewed_every_ten_seconds
+    ticket = acquire(connected(server), 250).keep_alive
+    2.times do
+      clock.advance(10.5)
+      wait_until("renewal") { ticket.remaining > 245 }
+    end
+    assert_in_delta 250, ticket.remaining
+  end
+
   def test_a_late_renewal_within_the_acquire
     server = server("on extend: hold")
     made = connected(server)

@@ -5,6 +5,8 @@ module Ticketing
   class Watch # :nodoc:
     SHORTEST_PAUSE_SECONDS = 0.01
     RENEW_AGAIN_SECONDS = 1 # after a renewal that has failed
+    # Below the server's default STUCK_AFTER: only a renewal shows that the holder of a long lease is alive.
+    LONGEST_RENEWAL_PAUSE_SECONDS = 10
 
     # The exit kills the threads of the +watches+ and ends the renewals, but a holder may still be in an +ensure+.
     def self.watch_exit(watches)
@@ -32,7 +34,7 @@ module Ticketing
     def keep_alive(terms)
       # With a third of the spare time gone two more tries fit in.
       spare = [terms.lease - terms.work, 1].max # work that nearly fills the lease must not cause a flood of renewals
-      renew_below(terms.lease - spare / 3.0)
+      renew_below(terms.lease - [spare / 3.0, LONGEST_RENEWAL_PAUSE_SECONDS].min)
     end
 
     # Renews whenever less than so many seconds of the lease remain. A WatchStarter may put the thread off.
