@@ -53,6 +53,13 @@ func (p *pages) sendToLeader(ctx context.Context, method, path string, body any)
 
 // exchangeRepeatable is exchange for a request that is safe to repeat. It also retries after an unknown outcome, as in a failover.
 func (p *pages) exchangeRepeatable(ctx context.Context, method, path string, body, result any) error {
+	if method != http.MethodGet {
+		unsure, err := repeatWhileUnknown(func() error { return p.exchange(ctx, method, path, body, result) })
+		if unsure && err != nil {
+			return p.mayHaveTakenEffect(err)
+		}
+		return err
+	}
 	err := p.exchange(ctx, method, path, body, result)
 	if !outcomeUnknown(err) {
 		return err
@@ -61,9 +68,6 @@ func (p *pages) exchangeRepeatable(ctx context.Context, method, path string, bod
 	for (outcomeUnknown(err) || statusOf(err) == http.StatusServiceUnavailable) && time.Now().Before(giveUp) {
 		time.Sleep(leaderRetry)
 		err = p.exchange(ctx, method, path, body, result)
-	}
-	if err != nil && method != http.MethodGet {
-		return p.mayHaveTakenEffect(err)
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/fleet"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // eventually repeats a command until it succeeds, because a loaded machine can outlast the command's own retries.
@@ -70,6 +72,11 @@ func scriptedNode(t *testing.T, replies ...reply) (s *sale, requests func() []st
 		if next.status == 0 {
 			panic(http.ErrAbortHandler)
 		}
+		if next.status == silence {
+			_, _ = io.Copy(io.Discard, r.Body) // only then does the server notice that the caller has left
+			<-r.Context().Done()
+			return
+		}
 		w.WriteHeader(next.status)
 		_, _ = w.Write([]byte(next.body))
 	}))
@@ -80,6 +87,9 @@ func scriptedNode(t *testing.T, replies ...reply) (s *sale, requests func() []st
 		return slices.Clone(seen)
 	}
 }
+
+// silence is the status of a reply that never comes.
+const silence = -1
 
 type reply struct {
 	status int
@@ -95,6 +105,15 @@ func TestRemovalIsRetriedWithItsSerial(t *testing.T) {
 	}
 	s, _ = scriptedNode(t, found, reply{502, ""}, reply{404, "gone"})
 	s.run("reservation remove a", exitBad, "may have taken effect", "gone")
+}
+
+// A leader that has lost its quorum may not respond at all, and commit the change later.
+func TestPromotionWithoutAResponseMayHaveTakenEffect(t *testing.T) {
+	slow.Test(t) // waits for the command's timeout
+	t.Parallel()
+	found := reply{200, `{"reservations":[{"id":"a","client":"web","serial":7}]}`}
+	s, _ := scriptedNode(t, found, reply{status: silence}, reply{409, "it has ended"})
+	s.run("reservation promote a", exitBad, "may have taken effect", "it has ended")
 }
 
 func TestPurgeWaitsUntilItIsComplete(t *testing.T) {
