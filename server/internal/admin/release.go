@@ -43,8 +43,12 @@ func (p *pages) release(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, `the body must be {"token": NUMBER, "why": "TEXT"}: `+err.Error(), status)
 		return
 	}
-	if q.Why = strings.TrimSpace(q.Why); q.Token == 0 || q.Why == "" || len(q.Why) > maxWhyBytes || !utf8.ValidString(q.Why) || strings.ContainsFunc(q.Why, unicode.IsControl) {
-		http.Error(w, "token must be the holder's fencing token, and why must be 1..200 bytes of text on one line", http.StatusBadRequest)
+	if q.Token == 0 {
+		http.Error(w, "token must be the holder's fencing token", http.StatusBadRequest)
+		return
+	}
+	if q.Why = strings.TrimSpace(q.Why); q.Why == "" || len(q.Why) > maxWhyBytes || !utf8.ValidString(q.Why) || strings.ContainsFunc(q.Why, unicode.IsControl) {
+		http.Error(w, "why must be 1..200 bytes of text on one line", http.StatusBadRequest)
 		return
 	}
 	by, _, _ := net.SplitHostPort(operatorOf(r))
