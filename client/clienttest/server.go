@@ -19,6 +19,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -50,7 +51,8 @@ type Server struct {
 	sales    sales
 }
 
-// NewServer starts a server that stops when the test ends. Its first fencing token is 1.
+// NewServer starts a server that stops when the test ends. Its fencing tokens start from the clock, as a new node's do, so they
+// pass the fence of a database that earlier tests have used.
 func NewServer(tb testing.TB) *Server {
 	tb.Helper()
 	s := &Server{
@@ -58,14 +60,24 @@ func NewServer(tb testing.TB) *Server {
 		hello: codec.Hello{Capabilities: codec.CanResume | codec.CanKeySets, Sequence: rand.Uint64() | 1, Volatile: true, Leading: true},
 	}
 	limits := locktable.Limits{MaxKeys: capacity, MaxWaiters: capacity, MaxTotalWaiters: capacity, MaxRecords: 1, MaxEntries: 256}
-	s.table = locktable.New(limits, 1, s.conns)
+	first := firstToken(tb)
+	s.table = locktable.New(limits, first, s.conns)
 	s.table.CommitsAtOnce(true)
 	s.table.SetWallClock(0, time.Duration(s.started.UnixNano()))
-	s.table.Commit(0, s.table.Begin(0, locktable.Proposer{Stint: 1}, locktable.StartTerms{FirstToken: 1}))
+	s.table.Commit(0, s.table.Begin(0, locktable.Proposer{Stint: 1}, locktable.StartTerms{FirstToken: first}))
 	s.timer = time.AfterFunc(time.Hour, func() { s.update(func(time.Duration) {}) })
 	s.sales = newSales()
 	tb.Cleanup(s.close)
 	return s
+}
+
+// firstToken returns the microseconds since 1970. It asks the system, because time.Now is the same in every testing/synctest bubble.
+func firstToken(tb testing.TB) locktable.Token {
+	var now syscall.Timeval
+	if err := syscall.Gettimeofday(&now); err != nil {
+		tb.Fatalf("clienttest: %v", err)
+	}
+	return locktable.Token(time.Duration(now.Nano()).Microseconds())
 }
 
 // Broker returns a new broker that is connected to the server and closed when the test ends. It logs nothing unless opts

@@ -113,10 +113,26 @@ func TestOppositeOrdersDoNotDeadlock(t *testing.T) {
 		}
 		first.Close()
 		buyers.Wait()
-		if !slices.Equal(tokens, []uint64{2, 3, 4, 5, 6, 7}) {
+		if n := first.Token(); !slices.Equal(tokens, []uint64{n + 1, n + 2, n + 3, n + 4, n + 5, n + 6}) {
 			t.Errorf("tokens %v, want arrival order", tokens)
 		}
 	})
+}
+
+// A database outlives a test, and its fence rejects a token that is lower than an earlier test's.
+func TestTokensRiseFromOneServerToTheNext(t *testing.T) {
+	highest := uint64(time.Now().UnixMicro()) - 1 // as an earlier process may have left it
+	grant := func(t *testing.T) {
+		token := hold(t, clienttest.NewServer(t).Broker(), "k").Token()
+		if token <= highest {
+			t.Errorf("token %d after %d", token, highest)
+		}
+		highest = token
+	}
+	grant(t)
+	synctest.Test(t, grant)
+	synctest.Test(t, grant)
+	grant(t)
 }
 
 type errorCounter struct {

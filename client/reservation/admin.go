@@ -121,7 +121,7 @@ var adminCodes = map[int]string{
 
 // readPlain completes e from an error of the admin API, which is one line of text.
 func (e *Error) readPlain(header http.Header, text string) {
-	if !strings.HasPrefix(header.Get("Content-Type"), "text/plain") {
+	if !strings.HasPrefix(contentType(header), "text/plain") {
 		return
 	}
 	e.Code = adminCodes[e.Status]

@@ -10,6 +10,7 @@ import test_fence_django
 from conftest import PATIENCE
 from databases import DIALECTS, SALES, SELL, execute, holder, on, run
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+from sqlalchemy.orm import sessionmaker
 from sqlalchemy.util import await_
 from test_fence_sqlalchemy import url
 
@@ -94,6 +95,44 @@ def test_a_commit_counts_although_its_hook_raises(kind, connection, server):
             connection.on_commit(send_mail)
         server.remove("a")
     assert execute(kind, SALES) == 1
+
+
+@pytest.mark.parametrize(
+    ("event", "savepoint", "stored"),
+    [
+        ("after_commit", False, True),
+        ("after_transaction_end", False, True),
+        ("before_commit", False, False),
+        ("after_commit", True, False),  # it is the savepoint's commit that fails
+    ],
+)
+def test_a_sqlalchemy_listener_that_raises_hides_no_commit(server, event, savepoint, stored):
+    def send_mail(*_):
+        raise ConnectionRefusedError
+
+    databases.reset("sqlite")
+    sessions = sessionmaker(sa.create_engine(url("sqlite", "pysqlite"), poolclass=sa.NullPool))
+    outcome = nullcontext() if stored else pytest.raises(LeaseLostError)
+    with outcome, server.client.hold(keys="a", lease=900) as held:
+        with pytest.raises(ConnectionRefusedError), sessions() as session, SQLITE.transaction(session, held):
+            session.execute(sa.text(SELL))
+            if savepoint:
+                session.begin_nested()
+            sa.event.listen(sessions, event, send_mail)
+        server.remove("a")
+    assert execute("sqlite", SALES) == stored
+
+
+def test_a_later_fake_passes_the_fence_of_an_earlier_one(monkeypatch):
+    databases.reset("sqlite")
+    monkeypatch.setattr("time.time", lambda: 0.0)  # as under freezegun
+    with closing(databases.connect("sqlite")) as source:
+        for first_choice in "b", "a":
+            with FakeServer() as server:
+                cart = server.client.create("cart", keys=first_choice)
+                cart.change("a")
+                committed(source, cart)
+    assert execute("sqlite", SALES) == 2
 
 
 async def lose(held):

@@ -33,6 +33,19 @@ def test_a_ca_without_key_usage_is_trusted(served, look_up, monkeypatch):
     assert look_up(address, True) == {"a": "free"}
 
 
+def test_the_words_of_the_other_clients_are_accepted(served, program, look_up, monkeypatch):
+    address, ca = served
+    with pytest.raises(tr.TLSError):
+        look_up(address, "system-roots")
+    monkeypatch.setenv("SSL_CERT_FILE", str(ca))
+    assert look_up(address, "system-roots") == {"a": "free"}
+    assert look_up(f"https://{address}", "off") == {"a": "free"}
+    with Node(program) as plain:
+        assert look_up(plain.address, "off") == {"a": "free"}
+    with pytest.raises(tr.InvalidError, match="system-roots"):
+        look_up(address, "insecure-skip-verify")
+
+
 def test_another_ca_of_the_same_name_is_rejected(served, look_up, tmp_path):
     address, _ = served
     other, _ = private_ca(tmp_path / "other")

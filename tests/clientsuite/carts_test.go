@@ -1,6 +1,7 @@
 package clientsuite
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/ticketing-go/ticketing/client/reservation"
@@ -31,6 +32,19 @@ func changedCart(s *stage) {
 	}
 	d.do("change keys=seat-12,seat-13", "ok")
 	d.do(creation, "ok keys=seat-12,seat-13")
+}
+
+// The caller leaves during an outage. The retries of a later call give a forgotten creation the time to show itself.
+func abandonedCreation(s *stage) {
+	s.always(create, badGateway)
+	d := s.run("create cart keys=seat-12 lease=900 deadline=1")
+	d.done("timeout", "indeterminate")
+	sent := len(s.seen(create))
+	s.next(read, slices.Repeat([]fault{badGateway}, 6)...)
+	d.do("get cart", "not_found")
+	if later := len(s.seen(create)) - sent; later > 1 { // one may have been in flight
+		s.t.Errorf("the creation made %d more attempts after its caller had left", later)
+	}
 }
 
 // The response to a renewal from before the change arrives after it.

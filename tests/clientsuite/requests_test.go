@@ -91,6 +91,7 @@ func mediaType(s *stage) {
 		x.reply(r)
 	}
 	s.block()
+	s.next(create, page(http.StatusOK, `{"serial":`, "Content-Type", "Application/JSON")) // truncated, and so to be repeated
 	s.always(create, shout)
 	d := s.open(s.url)
 	d.do("create cart keys=a lease=900", "ok keys=a")

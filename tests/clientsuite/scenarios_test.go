@@ -74,6 +74,7 @@ var scenarios = []scenario{
 	{name: "expired-after-block", play: expiredAfterBlock, slow: true},
 	{name: "change", play: change, settings: []string{"FIRST_TOKEN=1"}},
 	{name: "changed-cart", play: changedCart},
+	{name: "abandoned-creation", play: abandonedCreation},
 	{name: "stale-token", play: staleToken, settings: []string{"FIRST_TOKEN=1"}},
 	{name: "long-ids", play: longIDs},
 	{name: "semaphores", play: semaphores},

@@ -129,7 +129,7 @@ def _from_admin_text(status: int, text: str) -> TicketingError:
 
 def from_admin_response(response: Response) -> TicketingError:
     """Return the exception for an error response of the admin API, which is plain text."""
-    if response.header(b"content-type").startswith("text/plain"):
+    if response.header(b"content-type").lower().startswith("text/plain"):
         error = _from_admin_text(response.status, response.content.decode(errors="replace").strip())
     else:
         kind = BusyError if response.status == HTTPStatus.TOO_MANY_REQUESTS else TicketingError

@@ -136,7 +136,7 @@ public final class JavaDriver {
             case "open" -> open(name, options);
             case "hold" -> hold(options);
             case "create" -> current = ticketing.create(name, request(options));
-            case "get" -> current = ticketing.get(name).orElseThrow();
+            case "get" -> current = ticketing.get(name).orElseThrow(() -> new NotFoundException("no such reservation", null));
             case "renew" -> seconds(options, "lease").ifPresentOrElse(current::renew, current::renew);
             case "change" -> current.change(keys(options));
             case "lookup" -> {

@@ -104,13 +104,16 @@ class _ConnectionTarget(Target):
         try:
             with self._commits_rejected():
                 yield
-            self._owner.commit()
+            self._commit()
         except BaseException:
             with IgnoreFailure():  # the server may have closed the connection
                 self._owner.rollback()
             raise
         finally:
             self._clean_up_unless_returned(pooled)
+
+    def _commit(self) -> None:
+        self._connection.commit()
 
     def _clean_up_unless_returned(self, pooled: PoolProxiedConnection) -> None:
         if not pooled.is_valid:
@@ -143,6 +146,20 @@ class _SessionTarget(_ConnectionTarget):
     def expire(self) -> None:
         self._session.expire_all()
         watch(self._session)
+
+    def _commit(self) -> None:
+        outermost = self._session.get_transaction()
+
+        def note_commit(_session: Session) -> None:
+            if outermost is not None and outermost._state.name == "COMMITTED":
+                self.has_committed = True
+
+        # The state lasts while the after_commit listeners run, and stays if one that precedes ours raises.
+        with _listening(self._session, "after_commit", note_commit):
+            try:
+                self._session.commit()
+            finally:
+                note_commit(self._session)
 
     def flush(self) -> None:
         self._session.flush()

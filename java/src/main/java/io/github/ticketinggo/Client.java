@@ -7,6 +7,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 
 /** The implementation of {@link Ticketing}, on any transport. */
 final class Client implements Ticketing {
@@ -31,6 +32,10 @@ final class Client implements Ticketing {
     public Reservation create(String id, Request request) {
         Reservation reservation = new Reservation(transport, clock, id, request.fields());
         reservation.updateOrFail(reservation.call(Operation.CREATE).creating(request));
+        boolean holdsKeys = !request.keyList().isEmpty() && reservation.state() == Reservation.State.HELD;
+        if (holdsKeys && !Set.copyOf(reservation.keys()).equals(Set.copyOf(request.keyList()))) {
+            throw new ConflictException("the cart with this ID has been changed to other keys");
+        }
         return reservation;
     }
 

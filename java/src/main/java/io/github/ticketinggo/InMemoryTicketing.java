@@ -18,7 +18,7 @@ public final class InMemoryTicketing implements Ticketing {
     private final MemoryTransport transport = new MemoryTransport(clock);
     private final Client client = new Client(transport, clock, new Refusals(false)); // an injected refusal hits one call
 
-    /** Creates an empty lock table whose first token is 1. */
+    /** Creates an empty lock table. Its tokens start from the system's clock, so they exceed those of earlier tests. */
     public InMemoryTicketing() {}
 
     /** Returns the controls of this instance's semaphores. Closing them closes the lock table. */

@@ -1,6 +1,7 @@
 package io.github.ticketinggo;
 
 import java.time.Duration;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.StringJoiner;
@@ -89,7 +90,7 @@ final class Response {
     }
 
     private boolean hasContentType(String part) {
-        return headers.getOrDefault("content-type", "").contains(part);
+        return headers.getOrDefault("content-type", "").toLowerCase(Locale.ROOT).contains(part);
     }
 
     private @Nullable Duration retryAfter() {

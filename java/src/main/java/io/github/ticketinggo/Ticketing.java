@@ -79,7 +79,7 @@ public interface Ticketing extends AutoCloseable {
      * @param id 1 to 128 printable ASCII characters without space or {@code /}, and not {@code .} or {@code ..}
      * @throws UnavailableException if the request does not queue and cannot be granted
      * @throws WaitTooLongException if the wait would exceed {@link Request#maxWait}
-     * @throws ConflictException if the ID is in use for a different request
+     * @throws ConflictException if the ID is in use for a different request, or {@link Reservation#change} has given the cart other keys
      */
     Reservation create(String id, Request request);
 

@@ -14,6 +14,7 @@ import java.security.cert.CertificateFactory;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Locale;
 import java.util.regex.Pattern;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
@@ -60,6 +61,26 @@ public final class TicketingBuilder {
         } catch (GeneralSecurityException e) {
             throw new TicketingException("the JVM has no default TLS context", e);
         }
+    }
+
+    /**
+     * Configures TLS from a setting: {@code off}, {@code system-roots} for {@link #tls()}, or a path for {@link #tls(Path)}. Null or an
+     * empty string means {@code off}, and the usual words for false and true mean the first two.
+     *
+     * @throws InvalidRequestException if the setting is neither such a word nor a file of certificates
+     */
+    public TicketingBuilder tls(@Nullable String setting) {
+        String stripped = setting == null ? "" : setting.strip();
+        return switch (stripped.toLowerCase(Locale.ROOT)) {
+            case "", "off", "false", "no", "0" -> withoutTls();
+            case "system-roots", "on", "true", "yes", "1" -> tls();
+            default -> tls(Path.of(stripped));
+        };
+    }
+
+    private TicketingBuilder withoutTls() {
+        this.tls = null;
+        return this;
     }
 
     /** Makes https the default scheme, and trusts only the certificates in a PEM file. */

@@ -130,6 +130,14 @@ abstract class Contract {
     }
 
     @Test
+    void aChangedCartIsNotCreatedAgain() {
+        Reservation cart = cart(a);
+        cart.change(List.of(b));
+        assertThatExceptionOfType(ConflictException.class).isThrownBy(() -> ticketing.create(cart.id(), Request.keys(a).lease(LONG)));
+        assertThat(state(b)).isEqualTo(KeyState.HELD);
+    }
+
+    @Test
     void aCartChangesWhollyOrNotAtAll() {
         Reservation cart = cart(a);
         Reservation other = cart(c);

@@ -205,14 +205,18 @@ class DaemonTest extends Contract {
                 "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=CA:FALSE");
         try (Daemon secure = new Daemon(Map.of("TLS_CERT", certificate.toString(), "TLS_KEY", directory.resolve("server.key").toString()));
                 Ticketing trusting = secure.client().tls(authority).build();
-                Ticketing pinning = secure.client().tls(certificate).build();
+                Ticketing pinning = secure.client().tls(certificate.toString()).build();
                 Ticketing wrongAuthority = secure.client().tls(issue(directory, "other")).build();
                 Ticketing systemRoots = secure.client().tls().build();
+                Ticketing namedRoots = secure.client().tls("system-roots").build();
+                Ticketing plain = daemon.client().tls("off").build();
                 Ticketing wrongName = Ticketing.at(secure.address.replace("127.0.0.1", "localhost")).tls(authority).build();
                 Ticketing plainServer = daemon.client().tls(authority).build()) {
             trusting.lock(a, Waits.PATIENCE).close();
             pinning.lock(a, Waits.PATIENCE).close();
-            for (Ticketing client : List.of(wrongAuthority, systemRoots, wrongName, plainServer)) {
+            plain.lock(a, Waits.PATIENCE).close();
+            assertThatThrownBy(() -> secure.client().tls("insecure-skip-verify")).isInstanceOf(InvalidRequestException.class);
+            for (Ticketing client : List.of(wrongAuthority, systemRoots, namedRoots, wrongName, plainServer)) {
                 // A lock's short timeout could end a slow handshake first, and leave the outcome unknown.
                 assertThatThrownBy(() -> client.create(a, Request.keys(a))).isInstanceOf(UntrustedServerException.class);
             }

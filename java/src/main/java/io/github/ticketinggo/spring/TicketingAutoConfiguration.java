@@ -60,8 +60,8 @@ public final class TicketingAutoConfiguration {
                 .keyPrefix(properties.keyPrefix());
         if (properties.sslBundle() != null) {
             builder.tls(bundles.getObject().getBundle(properties.sslBundle()).createSslContext());
-        } else if (properties.tls()) {
-            builder.tls();
+        } else {
+            builder.tls(properties.tls());
         }
         if (properties.retryFor() != null) {
             builder.retryFor(properties.retryFor());

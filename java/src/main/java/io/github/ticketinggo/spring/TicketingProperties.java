@@ -13,8 +13,8 @@ import org.springframework.boot.convert.DurationUnit;
  *
  * @param addresses the {@code HTTP_BIND} addresses, each {@code HOST:PORT} or a URL
  * @param token the client token
- * @param tls whether https is the default scheme
- * @param sslBundle the SSL bundle with the certificates to trust, which implies {@code tls}
+ * @param tls {@code off}, {@code system-roots} or the path of a CA file; see {@link io.github.ticketinggo.TicketingBuilder#tls(String)}
+ * @param sslBundle the SSL bundle with the certificates to trust, which replaces {@code tls}
  * @param keyPrefix precedes every key of the client, and so of {@code @Locked} and the lock registry
  * @param retryFor how long a call keeps retrying while no leader responds
  */
@@ -22,7 +22,7 @@ import org.springframework.boot.convert.DurationUnit;
 public record TicketingProperties(
         @DefaultValue("localhost:5290") List<String> addresses,
         @Nullable String token,
-        boolean tls,
+        @DefaultValue("off") String tls,
         @Nullable String sslBundle,
         @DefaultValue("") String keyPrefix,
         @DurationUnit(ChronoUnit.SECONDS) @Nullable Duration retryFor) {

@@ -15,8 +15,15 @@ import javax.sql.DataSource;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.core.Ordered;
+import org.springframework.jdbc.datasource.DataSourceTransactionManager;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+import org.springframework.transaction.support.TransactionTemplate;
 
-/** Whether a lost lease fails a lock that has used the plain fence. */
+/** Whether a lost lease fails a lock that has used a fence. */
 class LostLeaseTest {
     private final InMemoryTicketing ticketing = new InMemoryTicketing();
     private final DataSource pool = Database.SQLITE.pool();
@@ -73,6 +80,43 @@ class LostLeaseTest {
         assertThatThrownBy(unfenced::close).isInstanceOf(LeaseLostException.class);
         fenced.close();
         hold.close();
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {Ordered.HIGHEST_PRECEDENCE, 0, Ordered.LOWEST_PRECEDENCE})
+    void aSpringCommitCountsAlthoughAnEarlierCallbackThrows(int order) {
+        TransactionSynchronization mail = new TransactionSynchronization() {
+            @Override
+            public int getOrder() {
+                return order;
+            }
+
+            @Override
+            public void afterCommit() {
+                throw new IllegalStateException("no mail");
+            }
+        };
+        TransactionTemplate transactions = new TransactionTemplate(new DataSourceTransactionManager(pool));
+        assertThatThrownBy(() -> transactions.executeWithoutResult(status -> {
+            TransactionSynchronizationManager.registerSynchronization(mail);
+            new SpringFence(pool).guard(hold);
+        })).hasMessage("no mail");
+        ticketing.expire(key);
+        assertThat(hold.failsIfLost()).isFalse();
+        hold.close();
+    }
+
+    @Test
+    void aLaterLockTablePassesTheSameFence() throws SQLException, InterruptedException {
+        hold.close();
+        try (Hold second = ticketing.lock(Request.keys(key), Duration.ZERO)) {
+            Fence.SQLITE.transact(pool, second, connection -> null);
+        }
+        try (InMemoryTicketing later = new InMemoryTicketing();
+                Hold third = later.lock(Request.keys(key), Duration.ZERO)) {
+            String outcome = Fence.SQLITE.transact(pool, Fence.once(third), connection -> "sold");
+            assertThat(outcome).isEqualTo("sold");
+        }
     }
 
     private void assertLossFails() {

@@ -556,7 +556,13 @@ class LockedTest {
             client.set(started.getBean(Ticketing.class));
         });
         assertThatThrownBy(() -> client.get().get("cart")).hasMessageContaining("closed");
-        runner.withPropertyValues("ticketing.addresses=http://localhost:1", "ticketing.tls=true")
-                .run(failed -> assertThat(failed).getFailure().hasMessageContaining("although TLS is configured"));
+        ApplicationContextRunner plain = runner.withPropertyValues("ticketing.addresses=http://localhost:1");
+        for (String on : List.of("true", "system-roots")) {
+            plain.withPropertyValues("ticketing.tls=" + on)
+                    .run(failed -> assertThat(failed).getFailure().hasMessageContaining("although TLS is configured"));
+        }
+        for (String off : List.of("false", "off")) {
+            plain.withPropertyValues("ticketing.tls=" + off).run(started -> assertThat(started).hasNotFailed());
+        }
     }
 }
