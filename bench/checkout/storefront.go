@@ -95,7 +95,7 @@ func (s *storefront) open(ctx context.Context, programs string) error {
 		"SSL_CERT_FILE=" + os.DevNull, // see without_ca_bundle in scripts/tools.sh
 		"SECRET_KEY=" + rand.Text(),
 		"DATABASE_URL=" + s.location.String(),
-		"TICKETING_ADDRESSES=" + ticketing,
+		"TICKETING_URL=" + ticketing,
 		"PROVIDER=" + provider.Listener.Addr().String(),
 		fmt.Sprint("ROW_SECONDS=", s.rowTime.Seconds()),
 	}

@@ -38,10 +38,10 @@ def test_readme_example_runs_outside_the_checkout(source, program, tmp_path):
     links = re.findall(r"\]\((.*?)\)", metadata)
     assert links
     assert [link for link in links if not link.startswith(("https://", "#"))] == []
-    example = re.search(r"```python\n(.*?)```", (ROOT / "python/README.md").read_text(), re.DOTALL)[1]
+    example = re.search(r"```python file=example.py\n(.*?)```", (ROOT / "python/README.md").read_text(), re.DOTALL)[1]
     with Node(program, FIRST_TOKEN="1799136000000001") as node:
         output = run(sys.executable, "-c", example.replace("127.0.0.1:5290", node.address), cwd=site)
-    assert output == "holding ('seat-12', 'seat-13') with token 1799136000000001\n"
+    assert output == "holding seat-12 with token 1799136000000001\n"
 
     unit_test = re.search(r"```python\n(import pytest\n.*?)```", (ROOT / "python/README.md").read_text(), re.DOTALL)[1]
     (site / "test_shop.py").write_text(unit_test)

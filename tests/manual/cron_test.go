@@ -8,7 +8,8 @@ import (
 
 // cronHosts starts a node, and defines the job, which ends at once and leaves a line for each run.
 const cronHosts = `
-echo secret-of-the-cron-hosts >client-tokens
+echo secret-of-the-cron-hosts >cron-token
+printf '%s\n' secret-of-the-web-shop secret-of-the-cron-hosts >client-tokens
 printf '#!/bin/sh\necho ran >>runs\n' >report
 chmod +x report
 : >runs
@@ -57,7 +58,7 @@ for _ in 1 2; do sh -c '`+frequent+`'; done
 count "two periods"
 
 : >runs
-for _ in 1 2; do ticketing lock plain --wait 5 --client-token-file client-tokens -- ./report; done
+for _ in 1 2; do ticketing lock plain --wait 5 --client-token-file cron-token -- ./report; done
 count "a plain lock"`)
 
 	for want, times := range map[string]int{

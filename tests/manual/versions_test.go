@@ -22,7 +22,7 @@ func TestOldestVersions(t *testing.T) {
 		{"JDK", "java/pom.xml", `<maven.compiler.release>(\d+)<`},
 		{"Spring Boot", "java/pom.xml", `<spring-boot.version>(\d+\.\d+)`},
 	} {
-		documented := firstGroup(t, "CLIENTS.md", `(?m)^\| `+c.name+` \| ([\d.]+) \| [\d.]+ \|$`)
+		documented := firstGroup(t, "CLIENTS.md", `(?m)^\| \[?tested .*\b`+c.name+` ([\d.]+)`)
 		declared := firstGroup(t, "../"+c.path, c.pattern)
 		if documented != declared {
 			t.Errorf("the oldest %s is %s in CLIENTS.md, but %s in %s", c.name, documented, declared, c.path)

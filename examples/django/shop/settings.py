@@ -3,7 +3,7 @@
 import os
 from urllib.parse import unquote, urlsplit
 
-TICKETING = os.environ.get("TICKETING_ADDRESSES", "127.0.0.1:5290")
+TICKETING = os.environ.get("TICKETING_URL", "127.0.0.1:5290")
 POOL_SIZE = int(os.environ.get("POOL_SIZE", "10"))  # connections of each process
 
 url = urlsplit(os.environ["DATABASE_URL"])

@@ -365,7 +365,7 @@ def environment_for(database, directory, source):
         "POOL_SIZE": str(POOL_SIZE),
         "SECRET_KEY": secrets.token_hex(),
         "MOCK_PAYMENTS": str(directory / "payments"),
-        "TICKETING_ADDRESSES": http,
+        "TICKETING_URL": http,
         "BIND": "off",
         "HTTP_BIND": http,
         "ADMIN_BIND": free_address(),
