@@ -106,7 +106,9 @@ func TestBrowserKeepsItsPositionAndBuys(t *testing.T) {
 	behind := newVisitor(t, second)
 	behind.expect("countdown", "", "join")
 	must(t, d.operator.SetSemaphore(t.Context(), d.name, reservation.Controls{OpenNow: true}))
-	ahead[3].await("seats", "view")
+	for _, admitted := range ahead[:4] { // an unclaimed offer counts in the position
+		admitted.await("seats", "view")
+	}
 
 	p.visit(first)
 	p.Text("#position", "^12$")

@@ -31,10 +31,10 @@ func (p *purge) covers(r *reservation) bool {
 func (s *semaphore) beginPurge(lastSerial uint64, withHolders bool) (waiters, holders int) {
 	before := s.purge
 	s.purge.waitersUpTo = lastSerial
-	s.purge.waiters = s.waiting() + s.offered
+	s.purge.waiters = s.waiting() + s.offers.size
 	if withHolders {
 		s.purge.holdersUpTo = lastSerial
-		s.purge.holders = s.holders.size - s.offered
+		s.purge.holders = s.holders.size - s.offers.size
 	}
 	return s.purge.waiters - before.waiters, s.purge.holders - before.holders
 }

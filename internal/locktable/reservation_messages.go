@@ -163,7 +163,7 @@ type Reservation struct {
 	ExpiresIn time.Duration // held or offered: a lower bound, counted from the sending of the request
 
 	Ahead     int            // waiting: an estimate, without away waiters; negative if unknown
-	AwayAhead int            // waiting: the away waiters who would be ahead if they came back
+	AwayAhead int            // waiting: the earlier waiters who are away or have an unclaimed offer
 	ETA       time.Duration  // waiting: an estimate; 0 if unknown
 	PollAfter time.Duration  // waiting: a caller that polls again within this time cannot miss its offer
 	Blocked   SemaphoreState // waiting: SemaphoreNotOpen, SemaphorePaused, or else SemaphoreOpen

@@ -13,6 +13,8 @@ type StoredReservation struct {
 	Queues       []string // its keys, or its semaphore
 	Token        Token
 	Away         bool
+	Position     int  // as buyers see it; 0 for keys and for a holder
+	Jumps        bool // its rank comes from a promotion or a lot
 }
 
 // Reservations returns all reservations, by serial.
@@ -24,6 +26,11 @@ func (t *Table) Reservations() (all []StoredReservation) {
 		}
 		if r.semaphore != 0 {
 			v.Queues = []string{t.engine.sales.semaphoreName(r)}
+		}
+		v.Jumps = r.rank() < firstSerialRank
+		if sem := t.engine.sales.byNumber[r.semaphore]; sem != nil && r.state != ReservationHeld {
+			waiting, mayReturn := sem.ahead(r)
+			v.Position = waiting + mayReturn + 1
 		}
 		if r.grant != nil {
 			v.Token = r.grant.token

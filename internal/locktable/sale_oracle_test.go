@@ -93,7 +93,31 @@ func (o *saleOracle) committed(p *proposal) {
 			o.gone(r)
 		}
 	}
+	o.judgePositions(before, all)
 	o.states = append(o.states, after)
+}
+
+// judgePositions lets one record raise a position only by the number of reservations that it has promoted or given a lot.
+func (o *saleOracle) judgePositions(before saleState, all []locktable.StoredReservation) {
+	jumped := 0
+	for _, r := range all {
+		was := before.byID[r.ID]
+		isNewRank := was.Serial != r.Serial || was.Rank != r.Rank
+		if r.Jumps && isNewRank {
+			jumped++
+		}
+	}
+	for _, r := range all {
+		was := before.byID[r.ID]
+		if was.Serial != r.Serial {
+			continue
+		}
+		must(r.Position <= was.Position+jumped, "the position of %+v has risen from %d", r, was.Position)
+		hasLapsed := was.State == locktable.ReservationOffered && r.State == locktable.ReservationWaiting
+		if hasLapsed && slices.ContainsFunc(all, func(other locktable.StoredReservation) bool { return other.Position > r.Position }) {
+			o.seen["lapse before a waiter"]++
+		}
+	}
 }
 
 func refersTo(q *locktable.ReservationRequest, r locktable.StoredReservation) bool {

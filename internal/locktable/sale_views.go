@@ -118,8 +118,8 @@ func (s *semaphore) view() SemaphoreView {
 		Shuffle:      s.shuffle,
 		Reason:       s.reason,
 		Message:      s.message,
-		Held:         s.holders.size - s.offered,
-		Offered:      s.offered,
+		Held:         s.holders.size - s.offers.size,
+		Offered:      s.offers.size,
 		Waiting:      s.waiting(),
 		Away:         s.away.size,
 		Purging:      s.purge.left(),
@@ -146,8 +146,8 @@ func (e *engine) viewWaiting(now time.Duration, r *reservation) Reservation {
 		v.Ahead, v.Blocked, v.OpenAt = -1, sem.state(), sem.openTime()
 		v.PollAfter = max(e.untilOpening(now, sem, 2*maxPollAfter)/2, sem.crowdSpread())
 	default:
-		v.Ahead, v.Blocked = sem.queue.below(r.rank()), sem.state()
-		v.AwayAhead = sem.away.below(r.rank())
+		v.Ahead, v.AwayAhead = sem.ahead(r)
+		v.Blocked = sem.state()
 		v.ETA = e.timeToTurn(now, sem, v.Ahead)
 		// The advice ignores absent waiters. Otherwise a run of them at the head would make the whole crowd poll faster.
 		held := cmp.Or(sem.pace.hold, min(r.lease.duration(), assumedHold))

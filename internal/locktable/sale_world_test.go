@@ -25,7 +25,7 @@ func TestSaleGuaranteesUnderRaft(t *testing.T) {
 	t.Log(seen)
 	for _, event := range []string{
 		"refusal", "snapshot", "stale leader", "offer", "missed offer", "idle", "held", "closed", "lock",
-		"away", "back", "promotion", "cart change", "purge", "left", "wait too long",
+		"away", "back", "promotion", "cart change", "purge", "left", "wait too long", "lapse before a waiter",
 	} {
 		if seen[event] == 0 {
 			t.Errorf("no trace reached %q", event)

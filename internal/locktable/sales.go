@@ -186,7 +186,12 @@ func (s *sales) countHolder(r *reservation, n int) {
 	s.offered += offered
 	s.heldKeys += n * (1 + len(r.grant.more()))
 	if sem := s.byNumber[r.semaphore]; sem != nil {
-		sem.offered += offered
 		sem.togglePermit(r.permit)
+		switch offered {
+		case 1:
+			sem.offers.insert(r)
+		case -1:
+			sem.offers.remove(r)
+		}
 	}
 }

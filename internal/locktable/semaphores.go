@@ -19,8 +19,8 @@ type semaphore struct {
 
 	queue, away reservationList // the waiters, by rank
 	holders     reservationList // those that are held or offered, by serial
-	offered     int
-	permits     []uint64 // bit set of the holders' permits
+	offers      reservationList // those that are offered, by rank
+	permits     []uint64        // bit set of the holders' permits
 
 	pace    pace    // for estimates only; not in snapshots
 	opening opening // not in snapshots either
@@ -37,6 +37,13 @@ func (s *semaphore) listOf(r *reservation) *reservationList {
 }
 
 func (s *semaphore) waiting() int { return s.queue.size + s.away.size }
+
+// ahead counts the waiters before r, and the earlier reservations that can become waiters again. Together they are
+// all of a lower rank that are neither admitted nor ended, so only a promotion or a draw raises the sum.
+func (s *semaphore) ahead(r *reservation) (waiting, mayReturn int) {
+	rank := r.rank()
+	return s.queue.below(rank), s.away.below(rank) + s.offers.below(rank)
+}
 
 // semaphoreConfig is what a semaphore entry replaces.
 type semaphoreConfig struct {
@@ -129,6 +136,7 @@ func (s *sales) semaphoreName(r *reservation) string {
 func (s *sales) addSemaphore(sem *semaphore) {
 	sem.queue = s.store.newList(queueOrder)
 	sem.away = s.store.newList(queueOrder)
+	sem.offers = s.store.newList(queueOrder)
 	sem.holders = s.store.newList(serialOrder)
 	i, _ := s.searchSemaphore(sem.name)
 	s.semaphores = slices.Insert(s.semaphores, i, sem)

@@ -93,7 +93,7 @@ public final class Reservation implements Holder {
         return last.integer("ahead");
     }
 
-    /** Returns the number of waiters that are away, and are ahead again if they return. Add it to {@link #ahead} to show a position. */
+    /** Returns the number of earlier waiters that are away or have an unclaimed offer. Add it to {@link #ahead} to show a position. */
     public synchronized int awayAhead() {
         return last.integer("away_ahead").orElse(0);
     }
