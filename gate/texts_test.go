@@ -25,7 +25,7 @@ func TestTheManualsTextsRewordAndAddALanguage(t *testing.T) {
 	want(t, b.Send("GET", textsRoute, "Accept-Language: it"), 200, "Sei in coda")
 	for language, hasNote := range map[string]bool{"de": false, "fr": true} {
 		body := b.Send("GET", "/", navigate, "Accept-Language: "+language).Body
-		equal(t, "no note in "+language, strings.Contains(body, `"translated":""`), !hasNote)
+		equal(t, "the note in "+language, strings.Contains(body, "<p>Maschinell") || strings.Contains(body, "<p>Traduction"), hasNote)
 	}
 }
 

@@ -13,7 +13,6 @@ type StoredReservation struct {
 	Queues       []string // its keys, or its semaphore
 	Token        Token
 	Away         bool
-	Position     int  // as buyers see it; 0 for keys and for a holder
 	Jumps        bool // its rank comes from a promotion or a lot
 }
 
@@ -28,16 +27,24 @@ func (t *Table) Reservations() (all []StoredReservation) {
 			v.Queues = []string{t.engine.sales.semaphoreName(r)}
 		}
 		v.Jumps = r.rank() < firstSerialRank
-		if sem := t.engine.sales.byNumber[r.semaphore]; sem != nil && r.state != ReservationHeld {
-			waiting, mayReturn := sem.ahead(r)
-			v.Position = waiting + mayReturn + 1
-		}
 		if r.grant != nil {
 			v.Token = r.grant.token
 		}
 		all = append(all, v)
 	}
 	return all
+}
+
+// Positions returns, by serial, what buyers see of each reservation for a permit that is not held.
+func (t *Table) Positions() map[uint64]int {
+	positions := map[uint64]int{}
+	for r := range t.engine.sales.bySerial.from(listKey{}) {
+		if sem := t.engine.sales.byNumber[r.semaphore]; sem != nil && r.state != ReservationHeld {
+			waiting, mayReturn := sem.ahead(r)
+			positions[r.serial] = waiting + mayReturn + 1
+		}
+	}
+	return positions
 }
 
 // HasOffer reports whether the anonymous client's reservation with that ID is offered.

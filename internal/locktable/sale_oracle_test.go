@@ -25,6 +25,7 @@ type saleOracle struct {
 	promises     map[uint64]*salePromise         // by serial
 	writes       []*locktable.ReservationRequest // deletions, cart changes and operators' requests that may still take effect
 	waiterEvents uint64
+	positions    map[uint64]int // by serial
 }
 
 type saleState struct {
@@ -107,17 +108,20 @@ func (o *saleOracle) judgePositions(before saleState, all []locktable.StoredRese
 			jumped++
 		}
 	}
+	positions := o.replica.Positions()
 	for _, r := range all {
 		was := before.byID[r.ID]
 		if was.Serial != r.Serial {
 			continue
 		}
-		must(r.Position <= was.Position+jumped, "the position of %+v has risen from %d", r, was.Position)
+		position, earlier := positions[r.Serial], o.positions[r.Serial]
+		must(position <= earlier+jumped, "the position of %+v has risen from %d to %d", r, earlier, position)
 		hasLapsed := was.State == locktable.ReservationOffered && r.State == locktable.ReservationWaiting
-		if hasLapsed && slices.ContainsFunc(all, func(other locktable.StoredReservation) bool { return other.Position > r.Position }) {
+		if hasLapsed && position < len(positions) {
 			o.seen["lapse before a waiter"]++
 		}
 	}
+	o.positions = positions
 }
 
 func refersTo(q *locktable.ReservationRequest, r locktable.StoredReservation) bool {

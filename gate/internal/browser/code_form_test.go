@@ -73,6 +73,8 @@ func (r *room) typeCode(code string) {
 func followLink(r *room) {
 	r.Load(r.url + invitation)
 	r.Await(fmt.Sprintf(`document.getElementById("code").value === %q && !location.href.includes("#")`, invitedCode))
+	r.Ask("/refresh", map[string]any{}, nil)
+	r.Await(fmt.Sprintf(`document.getElementById("code").value === %q`, invitedCode))
 	r.shows("code", "This sale needs a code")
 	r.wantRoom(0, 0)
 	r.Click("#submit")

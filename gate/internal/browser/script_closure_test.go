@@ -88,12 +88,14 @@ func orderInPause(r *room) {
 	r.Eval("void abort()", nil)
 	r.wantResults("abort")
 	r.wantAbsent(pendingNotice)
+	r.Text(unsentNotice, ".")
 
-	r.post("/buy", "kept")
+	r.post("/buy", "aborted")
 	r.Text(pendingNotice, "Eine Bestellung")
+	r.wantAbsent(unsentNotice)
 	r.reopen()
 	r.keepPolling()
-	r.wantInOrder("kept")
+	r.wantInOrder("aborted")
 	r.wantAbsent(dialog)
 }
 

@@ -3,8 +3,8 @@
 /** @type {(id: string) => any} Returns the value of one of the page's JSON elements. */
 export const embedded = id => JSON.parse(document.getElementById(id)?.textContent ?? "null");
 
-/** @type {{text: Record<string, string>, language: string, unsent: boolean, next: string, headers?: Record<string, string>}} */
-export const {text, language, unsent, next, headers} = embedded("ticketing-page");
+/** @type {{text: Record<string, string>, language: string, unsent: boolean, unsentAdvice?: string, next: string, headers?: Record<string, string>}} */
+export const {text, language, unsent, unsentAdvice, next, headers} = embedded("ticketing-page");
 
 // A relative URL would inherit the password of a link for basic authentication, and fetch refuses such a URL.
 export const pollURL = location.origin + "/.gate/poll";

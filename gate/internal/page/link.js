@@ -6,16 +6,21 @@ export const shopFragmentMark = "&shop-fragment";
 /** @returns {boolean} */
 export const hasShopFragment = () => location.pathname !== "/.gate/code" || location.search.endsWith(shopFragmentMark);
 
-/** Moves the code from the address to the form, before a custom page's scripts can read it. */
-function takeCode() {
-  if (hasShopFragment() || !location.hash) return;
-  let code = location.hash.slice(1);
-  history.replaceState(null, "", location.pathname + location.search);
+/** @type {(text: string) => string} */
+function decodeCode(text) {
   try {
-    code = decodeURIComponent(code);
+    return decodeURIComponent(text);
   } catch {
-    // It has a percent sign of its own.
+    return text; // it has a percent sign of its own
   }
+}
+
+/** Moves the code from the address to the form, before a custom page's scripts can read it. The history's entry keeps it for a reload. */
+function takeCode() {
+  if (hasShopFragment()) return;
+  if (location.hash) history.replaceState({code: decodeCode(location.hash.slice(1))}, "", location.pathname + location.search);
+  const code = history.state?.code;
+  if (!code) return;
   const fill = () => /** @type {HTMLInputElement} */ (document.getElementById("code")).value = code;
   if (document.readyState === "loading") document.addEventListener("DOMContentLoaded", fill);
   else fill();

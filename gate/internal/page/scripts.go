@@ -22,7 +22,7 @@ type Script struct {
 }
 
 var (
-	waitingScript = newScript("common", "schedule", "writing", "announcer", "clock", "waiting")
+	waitingScript = newScript("common", "unsent", "schedule", "writing", "announcer", "clock", "waiting")
 	formScript    = newScript("link", "common", "writing", "clock", "form")
 	linkScript    = newScript("link")
 )

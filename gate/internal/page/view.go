@@ -72,12 +72,14 @@ func newView(title, language string, text map[string]string) view {
 
 // isUnusedByScript reports a text that the waiting page never changes, or that belongs to another page or to the dialog.
 func isUnusedByScript(name string) bool {
-	for _, prefix := range []string{"code_", queue.StateDone, queue.StateShopDown} {
+	for _, prefix := range []string{"code_", "notice_", queue.StateDone, queue.StateShopDown} {
 		if strings.HasPrefix(name, prefix) {
 			return true
 		}
 	}
-	return slices.Contains([]string{"title", "unsent", "pending", "opens", "opening", "estimate", "progress", "reference"}, name)
+	return slices.Contains([]string{
+		"title", "translated", "unsent", "unsent_advice", "pending", "opens", "opening", "estimate", "progress", "reference",
+	}, name)
 }
 
 func encodeText(text map[string]string) template.JS {

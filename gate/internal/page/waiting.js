@@ -11,8 +11,9 @@
 import {Announcer} from "../script/announcer.js";
 import {countdown, duration, localTime} from "../script/clock.js";
 import {isBriefFailure, pauseAfter, withJitter} from "../script/schedule.js";
+import {swapUnsent} from "../script/unsent.js";
 import {writeText, writtenText} from "../script/writing.js";
-import {embedded, headers, language, next, pollURL, requestPlace, text, unsent} from "./common.js";
+import {embedded, headers, language, next, pollURL, requestPlace, text, unsent, unsentAdvice} from "./common.js";
 
 /** @typedef {import("../script/gate.js").Place} Place */
 
@@ -48,6 +49,9 @@ function topic() {
   return place.state;
 }
 
+/** @type {() => string} */
+const heading = () => topic() === "outage" && !navigator.onLine ? text.offline : text[topic()];
+
 /** @type {(current: number) => number} The furthest position seen with this reference, in any tab. */
 function furthest(current) {
   const key = ["ticketing_gate", ...Object.values(headers ?? {})].join(" "); // one for each room
@@ -64,8 +68,8 @@ function furthest(current) {
 /** @type {() => void} */
 function tick() {
   const left = secondsLeft();
-  show("heading", text[topic()]);
-  show("advice", unsent && topic() === "waiting" ? text.unsent_advice : text[topic() + "_advice"]);
+  show("heading", heading());
+  show("advice", unsent && topic() === "waiting" ? unsentAdvice : text[topic() + "_advice"]);
   showLabeled("countdown", countdown(left, text));
   const isPausedEarly = place.state === "paused" && place.opens_at !== undefined;
   element("figures").hidden = place.ahead === undefined && !left && !isPausedEarly;
@@ -74,7 +78,7 @@ function tick() {
 /** @type {() => void} The first render must not call it, because screen readers skip the text with which a live region first appears. */
 function announce() {
   const position = writtenText(element("position"));
-  announcer.update(element("status"), [text[topic()], place.reason], position && text.position + " " + position);
+  announcer.update(element("status"), [heading(), place.reason], position && text.position + " " + position);
 }
 
 /** @type {() => void} */
@@ -144,6 +148,10 @@ function reloadInstead(event) {
   render();
   timer = setTimeout(() => location.reload(), 1000 * (place.poll_after_seconds ?? 0) - performance.now());
 }
+
+// A reload has dropped an order that gate.js kept waiting. The page for a refused form says so.
+const hasDroppedOrder = window === top && swapUnsent(location.origin, false);
+if (hasDroppedOrder && !unsent) location.replace("/.gate/unsent?to=" + encodeURIComponent(next));
 
 if (place.poll_after_seconds) {
   element("next").addEventListener("click", event => {

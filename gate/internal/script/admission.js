@@ -1,7 +1,8 @@
 // The wait for the buyer's turn.
 import {Dialog} from "./dialog.js";
-import {enterCode, fetchTicket, isAdmitted, listen, noteAdmission, poll, startTimer, usesHeader} from "./gate.js";
+import {enterCode, fetchTicket, gate, isAdmitted, listen, noteAdmission, poll, startTimer, usesHeader} from "./gate.js";
 import {isBriefFailure, pauseAfter, withJitter} from "./schedule.js";
+import {swapUnsent} from "./unsent.js";
 
 const codePollSeconds = 30;
 const pauseWithoutHint = 5; // seconds
@@ -19,7 +20,9 @@ let endPause = () => {};
 let cause;
 /** @type {Dialog | undefined} */
 let shownDialog;
-let hasUnsentOrder = false; // one was given up since the last wait ended
+/** @type {Set<object | string>} The orders that were given up, until the buyer has read that. */
+const unsentOrders = new Set();
+const earlierPage = "an order of an earlier page";
 let lastNews = 0; // by Date, because performance.now() can stop while a device sleeps
 let isOver = false; // the dialog's place says that the sale is closed, or belongs to the next sale
 let reviewOrders = () => {};
@@ -37,14 +40,36 @@ export function saleMayBeOver(orderedAt) {
 
 /** @type {(waiting: boolean) => void} Tells the buyer whether an order waits. */
 export function noteOrders(waiting) {
-  shownDialog?.showOrders(waiting, hasUnsentOrder);
+  shownDialog?.showOrders(waiting, unsentOrders.size > 0);
 }
 
-/** Records that an order is given up. If the wait has ended, a new one brings back the dialog to say so. */
-export function noteUnsentOrder() {
-  hasUnsentOrder = true;
+/** @type {(order: object) => void} Records that an order is given up. If the wait has ended, a new one brings back the dialog to say so. */
+export function noteUnsentOrder(order) {
+  unsentOrders.add(order);
+  swapUnsent(gate, true);
   noteAdmission(false);
   admission();
+}
+
+/** @type {(order: object | string) => void} Withdraws the notice about an order. */
+export function forgetUnsentOrder(order) {
+  if (unsentOrders.delete(order)) swapUnsent(gate, unsentOrders.size > 0);
+}
+
+/** Withdraws the notice that an earlier page has left. */
+export const forgetEarlierPage = () => forgetUnsentOrder(earlierPage);
+
+/** @returns {(object | string)[]} */
+export const givenUpOrders = () => [...unsentOrders];
+
+/** Shows the notice that an earlier page of this tab has left. That joins no queue, and blocks nothing. */
+async function showEarlierNotice() {
+  unsentOrders.add(earlierPage);
+  swapUnsent(gate, true);
+  const dialog = new Dialog();
+  shownDialog = dialog;
+  dialog.showOrders(false, true);
+  await dismiss(dialog, {state: "notice"});
 }
 
 /** @type {(place: import("./gate.js").Place) => void} After a reset, a poll joins the next draw without the buyer's doing. */
@@ -68,13 +93,14 @@ export function noteCause(ended) {
 /** @returns {Promise<void> | null} */
 export const pendingTicket = () => ticketRequest;
 
-/** Gets the ticket, and from then on polls at once when a sleeping page wakes. */
+/** Gets the ticket, shows what an earlier page has left unsaid, and from then on polls at once when a sleeping page wakes. */
 export function prepareAdmission() {
   if (usesHeader) {
     ticketRequest = fetchTicket().then(() => {
       ticketRequest = null;
     });
   }
+  if (window === top && swapUnsent(gate, false)) showEarlierNotice();
   listen.call(document, "visibilitychange", () => document.hidden || endPause());
   listen.call(document, "resume", () => endPause());
   listen.call(window, "online", () => endPause());
@@ -99,6 +125,7 @@ async function awaitTurn() {
   shownDialog?.remove();
   const dialog = new Dialog();
   shownDialog = dialog;
+  reviewOrders();
   while (place.state !== "admitted") {
     notePlace(place);
     const ended = place.ended ?? cause;
@@ -118,10 +145,10 @@ async function awaitTurn() {
 
 /** @type {(dialog: Dialog, place: import("./gate.js").Place) => Promise<void>} The notice that an order was not sent stays until the buyer acts. */
 async function dismiss(dialog, place) {
-  if (hasUnsentOrder) {
-    hasUnsentOrder = false;
+  if (unsentOrders.size > 0) {
     await dialog.show(place);
     await dialog.awaitAction();
+    givenUpOrders().forEach(forgetUnsentOrder);
   }
   dialog.remove();
 }

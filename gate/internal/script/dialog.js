@@ -14,10 +14,11 @@ const tickEvery = 250; // ms; also the longest that the page can cover the butto
 const fallbackTexts = {
   title: "Waiting room", outage: "The queue is temporarily unavailable", position: "Your position", lost_action: "Join again",
   pending: "An order or another request of yours is waiting.", unsent: "Your request did not reach the shop.", admitted_action: "Continue",
+  notice_action: "OK", offline: "Check your internet connection",
 };
 
 /** @type {(state: string) => boolean} A buyer whose visit has ended may still be reading the confirmation, and an admitted one may shop. */
-const blocksNothing = state => state === "lost" || state === "admitted";
+const blocksNothing = state => ["lost", "admitted", "notice"].includes(state);
 
 // These outrank a page's CSS reset, and yield to any rule that names the dialog.
 const defaultStyles = `
@@ -27,7 +28,9 @@ const defaultStyles = `
   :where(#ticketing-gate :is(h2, [data-part=position], [data-part=countdown])) { font-size: 1.4rem; font-weight: 600; font-variant-numeric: tabular-nums }
   :where(#ticketing-gate :is(progress, input)) { box-sizing: border-box; width: 100% }
   :where(#ticketing-gate :is(input, button)) { padding: .5rem .75rem; border: 1px solid GrayText; border-radius: .5rem; font: inherit }
-  :where(#ticketing-gate :is([data-part=pending], [data-part=unsent])) { padding-inline-start: .75rem; border-inline-start: .25rem solid }
+  :where(#ticketing-gate :is([data-part=pending], [data-part=unsent], [data-part=wrong])) { padding-inline-start: .75rem; border-inline-start: .25rem solid }
+  :where(#ticketing-gate [aria-invalid=true]) { border: 2px solid #d04800 }
+  :where(#ticketing-gate [data-part=wrong]) { border-color: #d04800; font-weight: 600 }
   :where(#ticketing-gate [data-part=reason]) { white-space: pre-line }`;
 
 /** @type {CSSStyleSheet | undefined} Unlike a style element, it needs no permission from a Content-Security-Policy. */
@@ -91,6 +94,8 @@ export class Dialog {
     this.#message.dir = "auto";
     this.#message.setAttribute("aria-live", "polite");
     this.#wrong.setAttribute("role", "alert");
+    this.#wrong.id = "ticketing-gate-wrong";
+    this.#code.setAttribute("aria-describedby", this.#wrong.id);
     this.#status.setAttribute("role", "status");
     this.#status.style.cssText = "position: absolute; top: 0; width: 1px; height: 1px; overflow: hidden; clip-path: inset(50%)";
     this.#label.htmlFor = this.#code.id = "ticketing-gate-code";
@@ -117,17 +122,20 @@ export class Dialog {
     this.#renderWords();
     this.#renderFigures();
     this.#renderForm();
+    if (this.#removal.signal.aborted) return;
     const changesMode = blocksNothing(earlier.state) !== blocksNothing(place.state);
     if (changesMode || !isShown(this.#box)) this.#open();
     if (!earlier.state) this.#tickWhileShown();
   }
 
-  /** @type {(pending: boolean, unsent: boolean) => void} The notice of an unsent order stays, whatever the page sends later. */
+  /** @type {(pending: boolean, unsent: boolean) => void} */
   showOrders(pending, unsent) {
     this.#hasPendingOrder = pending;
-    this.#hasUnsentOrder ||= unsent;
+    this.#hasUnsentOrder = unsent;
     this.#set(this.#pending, this.#hasPendingOrder && this.#text.pending);
     this.#set(this.#unsent, this.#hasUnsentOrder && this.#text.unsent);
+    const hasNothingToSay = !unsent && ["admitted", "notice"].includes(this.#place.state);
+    if (hasNothingToSay) this.remove();
   }
 
   /** @returns {Promise<string>} Waits for the buyer to press the button, and returns the code that was entered, if any. */
@@ -240,8 +248,10 @@ export class Dialog {
   #tick() {
     const left = Math.max(0, Math.ceil((this.#opensAt - Date.now()) / 1000));
     const topic = this.#topic(left);
-    this.#set(this.#heading, this.#text[topic]);
-    this.#set(this.#advice, this.#text[topic + "_advice"]);
+    const isOffline = topic === "outage" && !navigator.onLine;
+    this.#set(this.#heading, isOffline ? this.#text.offline : this.#text[topic]);
+    const invitesReload = topic === "waiting" && this.#hasPendingOrder; // which would drop the order
+    this.#set(this.#advice, !invitesReload && this.#text[topic + "_advice"]);
     this.#setFigure(this.#countdown, countdown(left, this.#text), this.#text.opens);
   }
 }

@@ -3,12 +3,14 @@ import {admission, prepareAdmission} from "./admission.js";
 import {interceptFetch} from "./fetch.js";
 import {gate, nativeFetch} from "./gate.js";
 import {interceptNavigation, navigate} from "./handover.js";
+import {watchDeparture} from "./order.js";
 import {interceptXMLHttpRequest} from "./xhr.js";
 
 const installed = Symbol.for("ticketing gate " + gate);
 if (!(installed in window)) {
   Object.assign(window, {[installed]: true, ticketingGate: Object.freeze({admission, navigate, fetch: nativeFetch})});
   prepareAdmission();
+  watchDeparture();
   interceptFetch();
   interceptXMLHttpRequest();
   interceptNavigation();

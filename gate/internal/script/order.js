@@ -1,6 +1,6 @@
 // The order in which calls go to the shop. A write is a call whose method is neither GET nor HEAD.
-import {admission, noteOrders, noteUnsentOrder, onNewPlace, pendingTicket, saleMayBeOver} from "./admission.js";
-import {currentTicket, isAdmitted, isAtGate, isForwardAuth, noteAdmission, peek, sleep} from "./gate.js";
+import {admission, forgetEarlierPage, forgetUnsentOrder, givenUpOrders, noteOrders, noteUnsentOrder, onNewPlace, pendingTicket, saleMayBeOver} from "./admission.js";
+import {currentTicket, isAdmitted, isAtGate, isForwardAuth, listen, noteAdmission, peek, sleep} from "./gate.js";
 
 const patience = 5000; // ms for which a call without a response holds up later ones; the gate refuses sooner
 const maxRepeats = 3;
@@ -21,6 +21,19 @@ function notify() {
 }
 
 onNewPlace(notify);
+
+/** Gives up the orders that wait when the buyer leaves. The next page says so, and a page that is restored must then not send them. */
+export function watchDeparture() {
+  listen.call(window, "pagehide", () => {
+    for (const call of unanswered) {
+      if (call.isWaitingOrder()) call.giveUp();
+    }
+    notify();
+  });
+}
+
+/** @returns {boolean} Until the buyer acts, a write only loads the page's data. */
+export const hasBuyerActed = () => navigator.userActivation?.hasBeenActive ?? true;
 
 /** @returns {Promise<void>} */
 const nextChange = () => new Promise(resume => watchers.push(resume));
@@ -53,7 +66,7 @@ export class Call {
   #cookieArrives = false;
   #waited = false; // it was refused, or stood behind a call that was
   #superseded = false; // a copy is later, or has reached the shop, or the call is given up
-  #byBuyer = navigator.userActivation?.hasBeenActive ?? true; // until the buyer acts, a write only loads the page's data
+  #byBuyer = hasBuyerActed();
   #sent = false;
   #overdue = false;
   #repeats = 0;
@@ -67,6 +80,8 @@ export class Call {
     this.#method = method;
     this.#url = url;
     this.#describeBody = describeBody;
+    const ordersAgain = !isSafe(method) && navigator.userActivation?.isActive;
+    if (ordersAgain) forgetEarlierPage();
     unanswered.add(this);
     this.#compared = this.#findCopies();
   }
@@ -151,7 +166,7 @@ export class Call {
   /** Makes the call end with the gate's refusal, and tells the buyer. */
   giveUp() {
     this.#superseded = true;
-    noteUnsentOrder();
+    noteUnsentOrder(this);
   }
 
   /** Records that the shop has responded, and ends the call. */
@@ -160,7 +175,9 @@ export class Call {
     this.end();
   }
 
+  /** Ends the call. If that is an order that waits, the page has aborted it, as libraries do at a timeout. */
   end() {
+    if (this.isWaitingOrder()) this.giveUp();
     unanswered.delete(this);
     for (const call of unanswered) call.#earlier.delete(this);
     notify();
@@ -168,10 +185,12 @@ export class Call {
 
   async #findCopies() {
     if (isSafe(this.#method)) return;
-    const alike = [...this.#earlier].filter(call => call.#method === this.#method && call.#url === this.#url);
+    const givenUp = givenUpOrders().filter(order => order instanceof Call);
+    const alike = [...this.#earlier, ...givenUp].filter(call => call.#method === this.#method && call.#url === this.#url);
     if (alike.length === 0) return;
     const [mine, ...theirs] = await Promise.all([this, ...alike].map(call => call.#describeBody()));
     for (const copy of alike.filter((_, i) => theirs[i] === mine)) {
+      forgetUnsentOrder(copy); // the notice would invite a second order
       copy.#superseded = true;
       copy.#copies.add(this);
       this.#copies.add(copy);

@@ -1,6 +1,7 @@
 // What a response of the gate's origin means for the call, whether it was made by fetch or by XMLHttpRequest.
-import {admission, noteCause} from "./admission.js";
+import {admission, noteCause, noteUnsentOrder} from "./admission.js";
 import {gate, isAtGate, isForwardAuth, keepTicket, noteAdmission, ticketHeader, withoutLogin} from "./gate.js";
+import {hasBuyerActed} from "./order.js";
 
 export const maxRedirects = 20; // as in browsers
 const bodyHeaders = ["content-encoding", "content-language", "content-location", "content-type"];
@@ -62,6 +63,7 @@ export function readResponse({status, url, header}, ticket) {
   if (!pathname.startsWith("/.gate/")) return {hop: {method, url}, refused: true};
 
   // The gate has taken a write that asks for HTML for a form, and does not say which hop it has refused.
+  if (pathname === "/.gate/unsent" && hasBuyerActed()) noteUnsentOrder({url});
   noteAdmission(false);
   admission();
   return null;

@@ -12,7 +12,7 @@ var files embed.FS
 
 // modules are the files of gate.js, each after those that it imports.
 var modules = []string{
-	"gate", "schedule", "layer", "writing", "announcer", "clock", "figure", "dialog",
+	"gate", "unsent", "schedule", "layer", "writing", "announcer", "clock", "figure", "dialog",
 	"admission", "order", "response", "fetch", "xhr", "handover", "main",
 }
 
@@ -36,12 +36,21 @@ func Join(own embed.FS, modules []string) string {
 				line = statement + ";"
 			}
 			if !isOmitted(line) {
-				script.WriteString(strings.TrimPrefix(line, "export ") + "\n")
+				script.WriteString(strings.TrimPrefix(line, "export ") + lineEnd(line))
 			}
 		}
 	}
 	script.WriteString("})();\n")
 	return script.String()
+}
+
+// lineEnd leaves out the line feeds that mean nothing, because a crowd loads the waiting page's script with each page.
+func lineEnd(line string) string {
+	needsNone := strings.HasSuffix(line, ";") || strings.HasSuffix(line, "{") || line == "}"
+	if needsNone && !strings.Contains(line, "//") {
+		return ""
+	}
+	return "\n"
 }
 
 func isOmitted(line string) bool {
