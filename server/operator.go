@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -23,6 +24,25 @@ func (o operatorReservations) List(semaphore, from string, limit int) (page lock
 		return page, err
 	}
 	return page, err
+}
+
+// ListCarts fills a page in several turns, between which the table serves its clients.
+func (o operatorReservations) ListCarts(from string, limit int) (locktable.ReservationPage, error) {
+	d := o.server.decider
+	page := locktable.ReservationPage{Next: from}
+	for {
+		var part locktable.ReservationPage
+		var invalid error
+		err := d.callAsLeader(func() { part, invalid = d.table.ListCarts(d.now(), page.Next, limit-len(page.Reservations)) })
+		if err != nil || invalid != nil {
+			return locktable.ReservationPage{}, cmp.Or(err, invalid)
+		}
+		page.Reservations = append(page.Reservations, part.Reservations...)
+		page.Next = part.Next
+		if page.Next == "" || len(page.Reservations) == limit {
+			return page, nil
+		}
+	}
 }
 
 func (o operatorReservations) Change(ctx context.Context, q locktable.ReservationRequest) (locktable.Reservation, error) {

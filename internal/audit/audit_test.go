@@ -157,7 +157,7 @@ func TestMergedFilesAreWhole(t *testing.T) {
 	if r, _ := check(t, Filter{}, one); len(r.Faults) > 0 || len(r.Unproven) != 1 {
 		t.Errorf("one member alone: %+v, want one stretch unproven", r)
 	}
-	if _, events := check(t, Filter{Key: "b", Token: 4}, one, two); !slices.Equal(events, []string{"grant 4", "release 4"}) {
+	if _, events := check(t, Filter{Keys: []string{"b"}, Tokens: []uint64{4}}, one, two); !slices.Equal(events, []string{"grant 4", "release 4"}) {
 		t.Errorf("of key b and token 4: %q", events)
 	}
 }

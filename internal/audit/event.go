@@ -16,7 +16,8 @@ import (
 	"github.com/ticketing-go/ticketing/internal/locktable"
 )
 
-// Event is one line of an audit file. Two members that have applied the same records write the same lines in the same order.
+// Event is one line of an audit file. Two members that have applied the same records write the same lines in the same order,
+// apart from WasAway and Away.
 type Event struct {
 	Time   string   `json:"time,omitempty"` // by the leader's clock, RFC 3339 with microseconds
 	Event  string   `json:"event"`
@@ -41,6 +42,10 @@ type Event struct {
 	WaiterSeq     uint64 `json:"waiter_seq,omitempty"`     // numbers the Waiter and Promote events, from 1
 	SemaphoreName string `json:"semaphore_name,omitempty"` // of those events: what the reservation waited for, unless it has Keys
 	DroppedSeq    uint64 `json:"dropped_seq,omitempty"`    // of Dropped: the WaiterSeq of the last event that was dropped
+
+	// Of a grant, as far as the member knows; see locktable.Absence:
+	WasAway bool    `json:"was_away,omitempty"` // the waiter was passed over, or missed an offer
+	Away    float64 `json:"away_s,omitempty"`   // seconds of Waited in which it was away
 }
 
 // What events are called.

@@ -233,6 +233,7 @@ func (l *Log) Granted(g *locktable.GrantEvent) {
 	defer l.mu.Unlock()
 	if l.add(uint64(g.Token), uint64(g.Token)+1, headBytes+len(g.Keys)+len(g.Client)+len(g.ID)) {
 		b := appendNumbers(append(l.waiting, aGrant), uint64(g.Token), g.Micros, uint64(g.Waited), g.Serial, uint64(g.Replaces))
+		b = appendAbsence(b, g.Absence)
 		l.waiting = appendText(appendText(appendText(b, g.Keys), g.Client), g.ID)
 	}
 }

@@ -56,6 +56,7 @@ func (c *checker) collect(s *source, at uint64) error {
 			c.addRival(id, was, s)
 		default:
 			c.told[id] = teller{s.text, s}
+			c.mergeAbsence(&s.next)
 		}
 		if err := s.advance(); err != nil {
 			return err
@@ -66,7 +67,7 @@ func (c *checker) collect(s *source, at uint64) error {
 
 // addRival reports an event that contradicts what another file has, and keeps it for the output.
 func (c *checker) addRival(id subject, was teller, s *source) {
-	if slices.ContainsFunc(c.rivals, func(e Event) bool { return reflect.DeepEqual(e, s.next) }) {
+	if slices.ContainsFunc(c.rivals, func(e Event) bool { return reflect.DeepEqual(e.withoutAbsence(), s.next.withoutAbsence()) }) {
 		return
 	}
 	c.rivals = append(c.rivals, s.next)

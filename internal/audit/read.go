@@ -12,19 +12,21 @@ import (
 	"slices"
 )
 
-// Filter says which events are wanted; its zero value all.
+// Filter says which events are wanted: those that match an item of each list that is not empty.
 type Filter struct {
-	Key, Client string
-	Token       uint64
-	ID          string // of a reservation
+	Keys, Clients []string
+	Tokens        []uint64
+	IDs           []string // of reservations
 }
 
 // Wants says whether an event is one of them.
 func (f *Filter) Wants(e *Event) bool {
-	if f.ID != "" && e.ID != f.ID {
-		return false
-	}
-	return (f.Key == "" || slices.Contains(e.names(), f.Key)) && (f.Client == "" || e.Client == f.Client) && (f.Token == 0 || e.Token == f.Token)
+	return admits(f.IDs, e.ID) && admits(f.Keys, e.names()...) && admits(f.Clients, e.Client) && admits(f.Tokens, e.Token)
+}
+
+// admits reports whether wanted is empty, or has one of the values.
+func admits[T comparable](wanted []T, values ...T) bool {
+	return len(wanted) == 0 || slices.ContainsFunc(values, func(v T) bool { return slices.Contains(wanted, v) })
 }
 
 // Report is what Read has found.
@@ -128,13 +130,13 @@ func (s *source) advance() error {
 	}
 }
 
-// sameEvent reports whether two valid lines differ in formatting at most.
+// sameEvent reports whether two valid lines differ at most in formatting, and in what they know of a waiter's absence.
 func sameEvent(a, b string) bool {
 	if a == b {
 		return true
 	}
 	var x, y Event
-	return json.Unmarshal([]byte(a), &x) == nil && json.Unmarshal([]byte(b), &y) == nil && reflect.DeepEqual(x, y)
+	return json.Unmarshal([]byte(a), &x) == nil && json.Unmarshal([]byte(b), &y) == nil && reflect.DeepEqual(x.withoutAbsence(), y.withoutAbsence())
 }
 
 // span is a stretch of places, both ends included.

@@ -55,7 +55,7 @@ func TestSemaphoreChangesAreMergedAndChecked(t *testing.T) {
 		return dir
 	}
 	whole := dirOf(saleLog...)
-	r, events := check(t, Filter{Key: "door"}, dirOf(saleLog[5:]...), whole)
+	r, events := check(t, Filter{Keys: []string{"door"}}, dirOf(saleLog[5:]...), whole)
 	if len(r.Faults)+len(r.Unproven) > 0 || r.Ends != 1 || len(events) != 4 {
 		t.Errorf("a late and a complete member: %+v, %q", r, events)
 	}

@@ -44,6 +44,7 @@ func (l *Log) event(in *reader) {
 	switch kind := in.byte(); kind {
 	case aGrant:
 		token, micros, waited, serial, replaces := in.number(), in.number(), in.number(), in.number(), in.number()
+		absence := in.absence()
 		keys, client, id := in.text(), in.text(), in.text()
 		l.forkAt(token, micros)
 		l.rotateIfOld(token)
@@ -57,6 +58,7 @@ func (l *Log) event(in *reader) {
 		out.seconds("waited_s", time.Duration(waited))
 		out.reservation(serial, id, 0)
 		out.number("replaces", replaces)
+		out.absence(absence)
 	case aSemaphore:
 		l.writeSemaphore(in)
 		return

@@ -87,6 +87,7 @@ func (e *engine) applyAway(r *reservation, micros uint64) bool {
 	}
 	e.sales.dequeue(r)
 	r.away = true
+	e.recordDeparture(r, micros)
 	e.sales.enqueue(r)
 	e.funnelOf(r).PassedOver++
 	return true
@@ -100,6 +101,7 @@ func (e *engine) applyBack(r *reservation, micros uint64) bool {
 	sem.pace.observeReturn(micros, sem.queue.size)
 	e.sales.dequeue(r)
 	r.away = false
+	e.recordReturn(r, micros)
 	if planting && planted(rankLost, faultEvery-1) {
 		r.promoted, r.lot = true, firstSerialRank+e.sales.lastSerial+1
 	}

@@ -1,6 +1,7 @@
 package locktable
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"slices"
@@ -36,7 +37,7 @@ func (t *Table) ListReservations(now time.Duration, semaphore, from string, limi
 	case !ok:
 		return page, invalidf("the cursor must be inside, waiting, away, or come from an earlier page")
 	case limit < 1 || limit > MaxReservationPage:
-		return page, invalidf("limit must be 1 to %d", MaxReservationPage)
+		return page, errPageLimit
 	case sem == nil:
 		return page, ErrNoSemaphore
 	}
@@ -49,6 +50,41 @@ func (t *Table) ListReservations(now time.Duration, semaphore, from string, limi
 	}
 	return page, nil
 }
+
+// maxCartScan is how many reservations one call of ListCarts looks at, so that a full waiting room does not hold up the table.
+const maxCartScan = 16384
+
+// cartCursorPrefix precedes the serial in a cursor of ListCarts.
+const cartCursorPrefix = "cart."
+
+// ListCarts is ListReservations for the reservations of keys, in any state, oldest first. A page may be short or empty although it
+// has a Next. The error is ErrInvalid.
+func (t *Table) ListCarts(now time.Duration, from string, limit int) (ReservationPage, error) {
+	var page ReservationPage
+	serial, prefixed := strings.CutPrefix(cmp.Or(from, cartCursorPrefix+"0"), cartCursorPrefix)
+	start, err := strconv.ParseUint(serial, 10, 64)
+	switch {
+	case !prefixed || err != nil:
+		return page, invalidf("the cursor must come from an earlier page of carts")
+	case limit < 1 || limit > MaxReservationPage:
+		return page, errPageLimit
+	}
+	scanned := 0
+	for r := range t.engine.sales.bySerial.from(listKey{start, start}) {
+		isCart := r.semaphore == 0
+		if scanned == maxCartScan || (isCart && len(page.Reservations) == limit) {
+			page.Next = cartCursorPrefix + strconv.FormatUint(r.serial, 10)
+			break
+		}
+		scanned++
+		if isCart {
+			page.Reservations = append(page.Reservations, t.engine.inspect(now, r))
+		}
+	}
+	return page, nil
+}
+
+var errPageLimit = invalidf("limit must be 1 to %d", MaxReservationPage)
 
 // cursor is a position among the reservations of a semaphore. The zero value is the start.
 type cursor struct {
@@ -168,6 +204,9 @@ func (e *engine) applyPromotion(r *reservation, note string, micros uint64) bool
 		return false
 	}
 	e.sales.dequeue(r)
+	if r.away {
+		e.recordReturn(r, micros)
+	}
 	r.away = false
 	if !r.promoted {
 		sem.promotions++

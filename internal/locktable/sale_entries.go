@@ -192,7 +192,7 @@ func (e *engine) ownerOfGrant(r *reservation) eventOwner {
 	if !e.appliesBuyers() {
 		return eventOwner{serial: r.serial}
 	}
-	return eventOwner{serial: r.serial, id: r.id()}
+	return eventOwner{serial: r.serial, id: r.id(), absence: e.sales.absenceOf(r)}
 }
 
 func (e *engine) applyLease(r *reservation, lease time.Duration) bool {
@@ -257,6 +257,7 @@ func (e *engine) endReservation(g *grant, why EndReason, micros uint64) eventOwn
 		ending = 0
 		r.missed++
 		r.state, r.away = ReservationWaiting, true
+		e.recordDeparture(r, micros)
 		e.sales.enqueue(r)
 	} else {
 		e.finishReservation(r, ending, micros)

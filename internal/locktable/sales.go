@@ -27,6 +27,8 @@ type sales struct {
 	waiterEvents uint64  // see WaiterEvent.Seq
 	endings      endings // not in snapshots
 
+	absences map[uint64]absenceRecord // by serial; not in snapshots
+
 	offered, away, heldKeys, bytes int
 }
 
@@ -86,6 +88,7 @@ func (s *sales) remove(r *reservation) {
 	s.byID.remove(s.idHashOf(r), r.slot)
 	s.bytes -= r.cost()
 	s.countPurged(r, -1)
+	s.forgetAbsence(r)
 	s.store.retire(r)
 }
 

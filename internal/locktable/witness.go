@@ -24,6 +24,14 @@ type GrantEvent struct {
 	// From FormatBuyers on:
 	ID       string // of that reservation
 	Replaces Token  // in a cart change: the token whose EndEvent came just before
+	Absence  Absence
+}
+
+// Absence says whether a waiter was away before its grant. A member knows only of the absences since the last snapshot that it has
+// restored, so unlike the rest of an event, this may differ between members.
+type Absence struct {
+	WasAway bool
+	Total   time.Duration // part of GrantEvent.Waited, in whole milliseconds; 0: not known
 }
 
 // EndEvent is a token that holds no more.
@@ -49,13 +57,14 @@ type eventOwner struct {
 	id       string
 	replaces Token
 	ended    Ending
+	absence  Absence
 }
 
 // SetWitness has w told of everything that is committed from now on; nil: nobody.
 func (t *Table) SetWitness(w Witness) { t.witness = w }
 
 func (t *Table) tellGrant(token Token, a *Ask, micros uint64, by eventOwner) {
-	t.told.grant = GrantEvent{token, a.Keys, a.Client, a.Waited.Truncate(time.Millisecond), micros, by.serial, by.id, by.replaces}
+	t.told.grant = GrantEvent{token, a.Keys, a.Client, a.Waited.Truncate(time.Millisecond), micros, by.serial, by.id, by.replaces, by.absence}
 	t.witness.Granted(&t.told.grant)
 }
 

@@ -3,6 +3,7 @@ package operator
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/internal/audit"
+	"github.com/ticketing-go/ticketing/internal/input"
 )
 
 const auditHelp = `Merges audit files or directories from any members and prints the events in commit order. Verifies that each token was
@@ -20,20 +22,47 @@ granted once and that no key had two holders. Needs no server.
 Missing events are reported, except the last events of a killed standalone node with DATA_DIR=off, whose file has no final stop event.
 
     ticketing audit /var/log/ticketing --key seat-4711
-    ticketing audit /var/log/ticketing --id buyer-42
+    ticketing audit /var/log/ticketing --id buyer-42 --id cart-42
+
+Repeat a filter to see the events that match any of its values. An event must match each kind of filter that is given.
 
 Exits with 1 if a file cannot be read or verification fails.`
 
 func (w *World) auditCommand() *Command {
 	var want audit.Filter
 	c := newCommand("print and verify the audit log", auditHelp, "audit", "FILE...")
-	c.flags.StringVar(&want.Key, "key", "", "show only this `key` or semaphore")
-	c.flags.StringVar(&want.Client, "client", "", "show only this client `name`")
-	c.flags.StringVar(&want.ID, "id", "", "show only the reservations with this `ID`")
-	c.flags.Func("token", "show only this fencing `token`", setCount(&want.Token))
+	c.flags.Func("key", "show only this `key` or semaphore", addText(&want.Keys))
+	c.flags.Func("client", "show only this client `name`", addText(&want.Clients))
+	c.flags.Func("id", "show only the reservations with this `ID`", addText(&want.IDs))
+	c.flags.Func("token", "show only this fencing `token`", addToken(&want.Tokens))
 	asJSON := c.flags.Bool("json", false, "print one JSON event per line")
 	c.run = func(_ context.Context, args []string) error { return w.readAudit(args, want, *asJSON) }
 	return c
+}
+
+// addText parses one value of a filter. An empty one is most likely a shell variable that is not set.
+func addText(values *[]string) func(string) error {
+	return func(text string) error {
+		if text == "" {
+			return errors.New("it must not be empty")
+		}
+		*values = append(*values, text)
+		return nil
+	}
+}
+
+func addToken(tokens *[]uint64) func(string) error {
+	return func(text string) error {
+		var token uint64
+		if err := input.SetCount(&token, text); err != nil {
+			return err
+		}
+		if token == 0 {
+			return errors.New("no token is 0")
+		}
+		*tokens = append(*tokens, token)
+		return nil
+	}
 }
 
 func (w *World) readAudit(paths []string, want audit.Filter, asJSON bool) error {
@@ -57,12 +86,12 @@ func (w *World) readAudit(paths []string, want audit.Filter, asJSON bool) error 
 		files = append(files, found...)
 	}
 	lines := json.NewEncoder(w.Out)
-	ids := spellings(want.ID)
-	want.ID = ""
+	var ids []string
+	for _, typed := range want.IDs {
+		ids = append(ids, spellings(typed)...)
+	}
+	want.IDs = ids
 	report, err := audit.Read(files, want, func(e *audit.Event) error {
-		if ids[0] != "" && !slices.Contains(ids, e.ID) {
-			return nil
-		}
 		if asJSON {
 			return lines.Encode(e)
 		}
@@ -111,6 +140,12 @@ func inWords(e *audit.Event) string {
 		line += fmt.Sprintf("events between tokens %d and %d are missing", e.From, e.Next)
 	case e.Held > 0:
 		line += fmt.Sprintf(", held for %s", span(e.Held))
+	}
+	switch {
+	case e.Away > 0:
+		line += fmt.Sprintf(", passed over as away for %s of that", span(e.Away))
+	case e.WasAway:
+		line += ", passed over as away for part of that"
 	}
 	line += reservationInWords(e)
 	if e.Note != "" {

@@ -45,9 +45,9 @@ var errSilent = &net.OpError{Op: "dial", Err: fmt.Errorf("no response within %v"
 
 // operatorHelp stands at the end of the help of each command that asks the admin pages.
 const operatorHelp = `
-Uses the admin API of any member. Without --admin, it tries ADMIN_BIND or ` + adminDefault + `, then the members in CLUSTER at their
-client port plus 55. Give the node's admin token in TICKETING_ADMIN_TOKEN or ADMIN_TOKEN_FILE. For a gate's own server,
---data-dir replaces the address and the token.
+Uses the admin API of any member, and tries those in --admin in turn. Without --admin, it tries ADMIN_BIND or ` + adminDefault + `,
+then the members in CLUSTER at their client port plus 55. Give the node's admin token in TICKETING_ADMIN_TOKEN or
+ADMIN_TOKEN_FILE. For a gate's own server, --data-dir replaces the address and the token.
 ` + trustHelp
 
 const trustHelp = `To require TLS, write --admin https://HOST:PORT, or set TICKETING_TLS, which may name a CA file. The host must match the
@@ -103,17 +103,29 @@ func notSent(err error) (dial *net.OpError, ok bool) {
 	return dial, ok
 }
 
-// pages are those of one node: at, else ADMIN_BIND, else the default.
+// adminNode returns where the admin listener with the address at is reached.
+func adminNode(at string) string {
+	at = input.Address(at, input.DefaultPort+adminPortOffset)
+	if host, port, err := net.SplitHostPort(at); err == nil && (host == "" || host == "*" || host == "0.0.0.0" || host == "::") {
+		at = net.JoinHostPort("127.0.0.1", port) // what ADMIN_BIND says of all addresses
+	}
+	return strings.TrimSuffix(at, "/")
+}
+
+// pages are those of the nodes that at lists, else of ADMIN_BIND, else of the default.
 func (w *World) pages(at string, asJSON bool) *pages {
 	at = cmp.Or(at, w.setting("ADMIN_BIND"))
 	if at == "" || input.IsOff(at) {
 		at = adminDefault
 	}
-	at = input.Address(at, input.DefaultPort+adminPortOffset)
-	if host, port, err := net.SplitHostPort(at); err == nil && (host == "" || host == "*" || host == "0.0.0.0" || host == "::") {
-		at = net.JoinHostPort("127.0.0.1", port) // what ADMIN_BIND says of all addresses
+	nodes := input.List(at)
+	if len(nodes) == 0 { // only separators, which the request reports as an invalid address
+		nodes = []string{at}
 	}
-	p := &pages{nodes: []string{strings.TrimSuffix(at, "/")}, token: sync.OnceValues(w.adminToken), trust: w.Trust, json: asJSON, out: w.Out, errs: w.Errs}
+	for i := range nodes {
+		nodes[i] = adminNode(nodes[i])
+	}
+	p := &pages{nodes: nodes, token: sync.OnceValues(w.adminToken), trust: w.Trust, json: asJSON, out: w.Out, errs: w.Errs}
 	p.localName, _, _ = net.SplitHostPort(input.Address(w.setting("ADVERTISE"), input.DefaultPort))
 	over := http.DefaultTransport.(*http.Transport).Clone()
 	over.DialContext = dialAdmin

@@ -116,23 +116,26 @@ const (
 type listing struct {
 	semaphore, client, from string
 	limit                   int
-	all                     bool
+	carts, all              bool
 }
 
 func (w *World) listReservationsCommand() *Command {
 	var l listing
-	c := w.operator("list who is inside a semaphore and who waits", `
+	c := w.operator("list who is inside a semaphore and who waits, or the carts", `
 Lists a page of a semaphore's reservations: those inside, then the waiters in order, then those who are away. A reservation that
 changes between two pages may be missed, or appear again after --from. With --all, none is printed twice.
+--carts lists the reservations of keys instead, oldest first, whether they hold their keys or wait for them.
 
-    ticketing reservation list --semaphore door --from waiting`,
+    ticketing reservation list --semaphore door --from waiting
+    ticketing reservation list --carts --all`,
 		func(ctx context.Context, p *pages, _ []string) error {
-			if l.semaphore == "" {
-				return usage("give --semaphore NAME; ticketing semaphore list shows the names")
+			if l.carts == (l.semaphore != "") {
+				return usage("give either --carts or --semaphore NAME; ticketing semaphore list shows the names")
 			}
 			return w.listReservations(ctx, p, l)
 		}, "reservation list")
 	c.flags.StringVar(&l.semaphore, "semaphore", "", "`name` of the semaphore")
+	c.flags.BoolVar(&l.carts, "carts", false, "list the reservations of keys")
 	c.flags.StringVar(&l.client, "client", "", "list only the reservations of this client `name`")
 	c.flags.StringVar(&l.from, "from", "", "start at this `cursor`: inside, waiting, away, or the one that the previous page printed")
 	c.flags.BoolVar(&l.all, "all", false, "print all remaining pages; with --json, one object for each")
@@ -153,7 +156,7 @@ func (w *World) listReservations(ctx context.Context, p *pages, l listing) error
 			listed[r.Serial] = true
 			return repeated
 		})
-		if err := p.printPage(page, first); err != nil {
+		if err := p.printPage(page, first, l.carts); err != nil {
 			return err
 		}
 		switch {
@@ -171,7 +174,12 @@ func (w *World) listReservations(ctx context.Context, p *pages, l listing) error
 // nextPage advances l.from past the page that it returns. It skips the pages that l.client leaves empty.
 func (p *pages) nextPage(ctx context.Context, l *listing) (*answer.Reservations, error) {
 	for {
-		query := url.Values{"semaphore": {l.semaphore}, "client": {l.client}, "from": {l.from}, "limit": {strconv.Itoa(l.pageSize())}}
+		query := url.Values{"client": {l.client}, "from": {l.from}, "limit": {strconv.Itoa(l.pageSize())}}
+		if l.carts {
+			query.Set("carts", "true")
+		} else {
+			query.Set("semaphore", l.semaphore)
+		}
 		var page answer.Reservations
 		if err := p.exchangeRepeatable(ctx, http.MethodGet, "/reservations?"+query.Encode(), nil, &page); err != nil {
 			return nil, err

@@ -122,31 +122,54 @@ func printableList(texts []string) string {
 	return strings.Join(list, " ")
 }
 
-// printPage prints a page of a list. The columns have fixed widths so that pages line up, and the ID is last because it may be long.
-func (p *pages) printPage(page *answer.Reservations, first bool) error {
+// The columns of a list have fixed widths so that pages line up. What may be long comes last.
+const (
+	memberColumns = "%-26s  %8s  %11s  %12s  %-12s  %s\n"
+	cartColumns   = "%-7s  %11s  %11s  %-12s  %-36s  %s\n"
+)
+
+// printPage prints a page of a semaphore's reservations, or of carts.
+func (p *pages) printPage(page *answer.Reservations, first, carts bool) error {
 	if p.json {
 		return p.printJSON(page)
 	}
-	const columns = "%-26s  %8s  %11s  %12s  %-12s  %s\n"
-	var text []byte
+	header := fmt.Sprintf(memberColumns, "STATE", "POSITION", "AGE", "LAST REQUEST", "CLIENT", "ID")
+	row := memberRow
+	if carts {
+		header = fmt.Sprintf(cartColumns, "STATE", "AGE", "EXPIRES IN", "CLIENT", "ID", "KEYS")
+		row = cartRow
+	}
+	var text strings.Builder
 	switch {
 	case first && len(page.Reservations) == 0:
-		text = []byte("no reservations\n")
+		text.WriteString("no reservations\n")
 	case first:
-		text = fmt.Appendf(text, columns, "STATE", "POSITION", "AGE", "LAST REQUEST", "CLIENT", "ID")
+		text.WriteString(header)
 	}
 	for i := range page.Reservations {
-		r := &page.Reservations[i]
-		position, lastRequest := "-", "-"
-		if r.Ahead != nil {
-			position = strconv.Itoa(*r.Ahead + 1)
-		}
-		if !r.LastRequest.IsZero() {
-			lastRequest = inUnits(page.Time.Sub(r.LastRequest))
-		}
-		age := inUnits(page.Time.Sub(r.Created))
-		text = fmt.Appendf(text, columns, stateInWords(r), position, age, lastRequest, printable(r.Client), printable(r.ID))
+		text.WriteString(row(&page.Reservations[i], page.Time))
 	}
-	_, err := p.out.Write(text)
+	_, err := io.WriteString(p.out, text.String())
 	return err
+}
+
+func memberRow(r *answer.Reservation, now time.Time) string {
+	position, lastRequest := "-", "-"
+	if r.Ahead != nil {
+		position = strconv.Itoa(*r.Ahead + 1)
+	}
+	if !r.LastRequest.IsZero() {
+		lastRequest = inUnits(now.Sub(r.LastRequest))
+	}
+	age := inUnits(now.Sub(r.Created))
+	return fmt.Sprintf(memberColumns, stateInWords(r), position, age, lastRequest, printable(r.Client), printable(r.ID))
+}
+
+func cartRow(r *answer.Reservation, now time.Time) string {
+	expiresIn := "-"
+	if r.State != "waiting" {
+		expiresIn = inUnits(fromSeconds(r.ExpiresIn))
+	}
+	age := inUnits(now.Sub(r.Created))
+	return fmt.Sprintf(cartColumns, stateInWords(r), age, expiresIn, printable(r.Client), printable(r.ID), printableList(r.Keys))
 }

@@ -80,6 +80,9 @@ Exits with 0 if every node shown is ready, and otherwise with 1.`, "status")
 			return w.showMembers(ctx, members, t.json)
 		}
 		p := w.pages(t.admin, t.json)
+		if len(p.nodes) > 1 {
+			return usage("status shows one node, so give --admin one address; to see every member, set CLUSTER instead")
+		}
 		if t.dataDir != "" {
 			var err error
 			p, err = w.targetPages(t)

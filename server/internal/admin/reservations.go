@@ -23,6 +23,8 @@ type Reservations interface {
 	Find(id string) ([]locktable.ReservationView, error)
 	// List returns a page of a semaphore's reservations, as locktable.Table.ListReservations does.
 	List(semaphore, from string, limit int) (locktable.ReservationPage, error)
+	// ListCarts returns a page of the reservations of keys, as locktable.Table.ListCarts does, but only the last page is short.
+	ListCarts(from string, limit int) (locktable.ReservationPage, error)
 	// Change returns once the promotion or removal q is committed. It ignores q.Done.
 	Change(ctx context.Context, q locktable.ReservationRequest) (locktable.Reservation, error)
 }
@@ -49,12 +51,13 @@ func (p *pages) reservationRoutes() map[string]http.HandlerFunc {
 	}
 }
 
-// listReservations serves a search by ID, or a page of a semaphore.
+// listReservations serves a search by ID, or a page of a semaphore or of the carts.
 func (p *pages) listReservations(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
-	want, err := readSelector(r.URL.RawQuery, "id", "semaphore", "from", "limit")
-	if query.Has("id") == query.Has("semaphore") {
-		err = cmp.Or(err, errors.New("give either id or semaphore"))
+	want, err := readSelector(r.URL.RawQuery, "id", "semaphore", "carts", "from", "limit")
+	subjects := slices.DeleteFunc([]string{"id", "semaphore", "carts"}, func(name string) bool { return !query.Has(name) })
+	if len(subjects) != 1 || (query.Has("carts") && query.Get("carts") != "true") {
+		err = cmp.Or(err, errors.New("give either id or semaphore, or carts=true"))
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
@@ -65,14 +68,20 @@ func (p *pages) listReservations(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var page locktable.ReservationPage
-	if query.Has("id") {
+	switch subjects[0] {
+	case "id":
 		page.Reservations, err = p.findReservations(query.Get("id"))
-	} else {
+	case "carts":
+		page, err = p.reservations.ListCarts(query.Get("from"), limit)
+	default:
 		page, err = p.reservations.List(query.Get("semaphore"), query.Get("from"), limit)
 	}
 	switch {
 	case err != nil && query.Has("id"):
 		reservationError(w, query.Get("id"), err)
+		return
+	case err != nil && query.Has("carts"):
+		http.Error(w, "cannot list the carts: "+err.Error(), statusOf(err))
 		return
 	case err != nil:
 		semaphoreError(w, query.Get("semaphore"), err)
