@@ -67,6 +67,7 @@ func TestTraceAndMoveBuyers(t *testing.T) {
 	p.Click("#buyers tbody button")
 	p.Text("#buyer", `^inside.*Time left`)
 	p.open("#buyer .remove")
+	p.press("a bot")
 	p.Click("#control .send")
 	p.Text("#buyer", "ended, removed by an operator.*after it was admitted")
 	p.fits()

@@ -52,6 +52,26 @@ func TestCartsThatWaitAreShown(t *testing.T) {
 	p.Shoot("waiting-cart-phone")
 }
 
+func TestQueuesOfCartsAreCountedBesideASale(t *testing.T) {
+	node := start(t, 1).Nodes[0]
+	setSemaphore(t, node, "door", `{"capacity":1}`)
+	for i := range 25 { // more than the table of keys lists
+		cart := fmt.Sprintf(`{"keys":["seat-%d"],"lease_seconds":600,"queue":true}`, i)
+		reserve(t, node, fmt.Sprint("holding-", i), cart, http.StatusOK)
+		reserve(t, node, fmt.Sprint("waiting-", i), cart, http.StatusAccepted)
+	}
+	p := openPage(t, "http://"+node.Admin+"/")
+	p.Look(1280, 1700, "light")
+	p.Text("#sale-name", "^door$")
+	p.Text("#all-counts", `held, no queue, at most\s5\s+with a queue, at least\s20`)
+	p.awaitRefresh()
+	p.Await("document.querySelector('#numbers').offsetParent")
+	p.Text("#waiting", "^25$")
+	p.Text("#held", "^25$")
+	p.fits()
+	p.Shoot("carts-beside-a-sale")
+}
+
 func TestAStuckKeyIsFoundBehindJobsAndCrowds(t *testing.T) {
 	node := startOpen(t, "STUCK_AFTER=3")
 	for i := range 21 {

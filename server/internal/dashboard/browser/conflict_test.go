@@ -41,6 +41,7 @@ func TestADialogOverwritesNothingUnseen(t *testing.T) {
 	p.Text("#sale-state", "^Closed: sold out$")
 	p.Text("#sale-posted", "^$")
 	p.Shoot("outdated")
+	p.Click("#control [name=anyway]")
 	p.Click("#control .send")
 	p.Text("#sale-state", "^Open$")
 
@@ -86,6 +87,7 @@ func TestADialogFindsOutWhatBecameOfItsChange(t *testing.T) {
 	p.Text("#sale-inside", `^0\sof 2$`)
 
 	reserve(t, node, "rehearsal", `{"semaphore":"door"}`, http.StatusAccepted)
+	p.Text("#sale-waiting", "^1$")
 	applied, joined := make(chan struct{}), make(chan struct{})
 	lose <- func() {
 		close(applied)
@@ -212,7 +214,7 @@ func TestThePageStaysWithItsSale(t *testing.T) {
 	p.Click("#control [name=token]")
 	p.press(adminToken + keyEnter)
 	p.Text("#sale-warning", "^gala: this sale was running")
-	p.Text("#marks", `Set gala: opening 2099-01-\d\d [\d:]+ UTC`)
+	p.Text("#marks", `Set gala: opening .*2099.* 10:00 `)
 	p.Click("#semaphores li button")
 	p.Text("#sale-name", "^door$")
 	p.Text("#sale-warning", "^$")

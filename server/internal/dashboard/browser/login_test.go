@@ -1,7 +1,11 @@
 package browser
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -17,4 +21,33 @@ func TestDashboardBehindTheBrowsersPrompt(t *testing.T) {
 	p.keepsFailing("421")
 	p.Eval("void fetch('semaphores/door', {method: 'PATCH', body: '{\"capacity\": 1}'}).then(r => { window.changed = r.status })", nil)
 	p.Await("window.changed === 421")
+}
+
+func TestAReplacedTokenSignsThePageOut(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "admin-token")
+	setToken := func(token string) {
+		if err := os.WriteFile(file, []byte(token), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	setToken(adminToken)
+	node := startOpen(t, "ADMIN_TOKEN_FILE="+file)
+	queueFor(t, node, "seat-12", 1)
+	address := "http://" + node.Admin + "/"
+	p := openPage(t, address+"#sale=door")
+	p.keepsFailing("401", "403", "ERR_")
+
+	for _, hidden := range []bool{false, true} { // a hidden tab has only its stream to learn from
+		p.Text("#keys", "seat-12")
+		p.Eval(fmt.Sprintf("void Object.defineProperty(document, 'hidden', {value: %v})", hidden), nil)
+		next := fmt.Sprint("the-next-token-of-the-operators-", hidden)
+		setToken(next)
+		if err := syscall.Kill(node.PID, syscall.SIGHUP); err != nil {
+			t.Fatal(err)
+		}
+		p.Text("body", `^Signed out\s+The admin token has been replaced. Sign in`)
+		p.Await("document.querySelector('main a').hash === '#sale=door' && !document.documentElement.textContent.includes('seat-12')")
+		p.Shoot("signed-out")
+		p.LogIn(address+"#sale=door", next)
+	}
 }

@@ -24,3 +24,18 @@ func TestTheNextSaleComesBeforePastOnes(t *testing.T) {
 	p.Text("#semaphores ul", `^gala-in-autumn.*gala-in-spring.*permits.*concert-00`)
 	p.Shoot("past-sales")
 }
+
+func TestASaleIsChosenOnAPhoneInTokyo(t *testing.T) {
+	node := start(t, 1).Nodes[0]
+	setSemaphore(t, node, "door", `{"capacity":5}`)
+	setSemaphore(t, node, "gala", `{"capacity":5,"rate":"5/s","open_at":"2099-01-10T01:00:00Z"}`)
+	p := openPage(t, "http://"+node.Admin+"/#sale=door")
+	p.Command("Emulation.setTimezoneOverride", map[string]any{"timezoneId": "Asia/Tokyo"})
+	p.Ask("/refresh", map[string]any{}, nil)
+	p.Look(390, 844, "light")
+	p.Text("#marks", `Set gala: capacity 5, rate 5/s, opening .*2099.* 10:00 GMT\+9`)
+	p.Text("#semaphores li:nth-child(2)", "^gala")
+	p.Click("#semaphores li:nth-child(2) button")
+	p.Text("#sale-name", "^gala$")
+	p.Await("document.querySelector('#controls').getBoundingClientRect().top > 0")
+}

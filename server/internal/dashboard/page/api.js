@@ -18,12 +18,14 @@ export class Refusal extends Error {
 export const isLost = error => !(error instanceof Refusal) || error.status === 502 || error.status === 504
 
 // repeatIfLost calls request, which must be safe to repeat, and after a lost response calls it again until a leader answers.
+// If it fails after such a loss, the error has afterLoss set, because it says nothing about the attempt that was lost.
 export async function repeatIfLost(request) {
   let giveUp = 0
   for (;;) {
     try {
       return await request()
     } catch (error) {
+      error.afterLoss = giveUp > 0
       if (isLost(error)) giveUp ||= performance.now() + failoverMs
       const answered = !isLost(error) && error.status !== 503
       if (answered || performance.now() >= giveUp) throw error
@@ -32,18 +34,52 @@ export async function repeatIfLost(request) {
   }
 }
 
+// mayBeApplied is isLost for the error of repeatIfLost.
+export const mayBeApplied = error => isLost(error) || Boolean(error.afterLoss)
+
 // asBytes spells text in UTF-8, because a header takes each character for one byte.
 const asBytes = text => String.fromCharCode(...new TextEncoder().encode(text))
 
-export async function ask(path, options = {}) {
-  const headers = {...options.headers, 'X-Requested-With': 'dashboard'} // a wrong token then gets 403
-  if (adminToken) headers.Authorization = `Bearer ${asBytes(adminToken)}`
-  const answer = await fetch(path, {...options, headers, signal: AbortSignal.timeout(10000)})
-  const text = await answer.text()
-  if (answer.status === 401 || answer.status === 403) forgetAdminToken()
-  if (!answer.ok) throw new Refusal(answer.status, text.trim() || answer.statusText, answer.headers.get('Ticketing-Applied'))
-  return text
+async function exchange(path, options) {
+  try {
+    const answer = await fetch(path, {...options, signal: AbortSignal.timeout(10000)})
+    return {answer, text: await answer.text()}
+  } catch (cause) {
+    throw new Error('no response from the node', {cause})
+  }
 }
+
+// explain leaves out the network error that a member appends, and the error page of a proxy.
+function explain(answer, text) {
+  const isPage = answer.headers.get('Content-Type')?.startsWith('text/html')
+  if (isPage || !text.trim()) return `status ${answer.status} ${answer.statusText}`.trim()
+  return text.trim().replace(/^(cannot reach the leader|no response from the leader)[:;].*/s, '$1')
+}
+
+export async function ask(path, options = {}) {
+  const token = adminToken
+  const headers = {...options.headers, 'X-Requested-With': 'dashboard'} // a wrong token then gets 403
+  if (token) headers.Authorization = `Bearer ${asBytes(token)}`
+  const {answer, text} = await exchange(path, {...options, headers})
+  if (answer.ok) return text
+  const denied = answer.status === 401 || answer.status === 403
+  if (denied && token === adminToken) forgetAdminToken()
+  if (denied && !options.method && text.includes('admin token')) {
+    if (token) return ask(path, options) // with the token that the browser has
+    signOut()
+  }
+  throw new Refusal(answer.status, explain(answer, text), answer.headers.get('Ticketing-Applied'))
+}
+
+// signOut leaves the page, which drops all that it has read.
+function signOut() {
+  if (document.body.hidden) return
+  document.body.hidden = true // it would stay behind the browser's prompt
+  location.replace(`sign-in.html?again${location.hash}`)
+}
+
+// checkAccess signs out if the node no longer accepts the token. A stream does not tell why it was refused.
+export const checkAccess = () => ask('icon.svg', {cache: 'no-store'}).catch(() => {})
 
 // read keeps fencing tokens as text: numbers above 2^53 would be rounded, and name another grant.
 const read = text => JSON.parse(text.replace(/"token": ?(\d+)/g, '"token":"$1"'))
@@ -68,14 +104,10 @@ export const holds = async name => JSON.parse(await ask(`holds?${new URLSearchPa
 // release ends the grant that has the token. If the token is gone after a lost response, the work is done.
 export async function release(name, token, why) {
   const options = {method: 'POST', headers: {'Content-Type': 'application/json'}, body: `{"token":${token},"why":${JSON.stringify(why)}}`}
-  let lost = null
   try {
-    await repeatIfLost(() => ask(at(name, '/release'), options).catch(error => {
-      if (isLost(error)) lost = error
-      throw error
-    }))
+    await repeatIfLost(() => ask(at(name, '/release'), options))
   } catch (error) {
-    if (!lost || error.status !== 409) throw lost ?? error
+    if (!error.afterLoss || error.status !== 409) throw error
   }
 }
 

@@ -4,7 +4,7 @@ import {confirmChange, field, Invalid} from './dialog.js'
 import {find, findAll} from './dom.js'
 import {number, write} from './format.js'
 import {Condition} from './revision.js'
-import {keepWarning} from './sale.js'
+import {drawn, keepWarning} from './sale.js'
 import {choose, controlled} from './semaphores.js'
 import {fromLocalInput, inFull, secondsUntil, toLocalInput, zone} from './times.js'
 
@@ -12,8 +12,8 @@ import {fromLocalInput, inFull, secondsUntil, toLocalInput, zone} from './times.
  * @typedef {import('./api-sale.js').Semaphore} Semaphore
  * @typedef {import('./dialog.js').Change} Change
  * @typedef {(method: string, action: string, body?: object) => Promise<Semaphore | null>} Apply
- * @typedef {Omit<Change, 'subject'> & {subject?: string, overwrites?: (keyof Semaphore)[]}} Control without overwrites, any change
- *   by somebody else has the operator confirm again
+ * @typedef {Omit<Change, 'subject'> & {subject?: string, overwrites?: (keyof Semaphore)[], removes?: (s: Semaphore) => number}} Control
+ *   without overwrites, any change by somebody else has the operator confirm again; removes counts the buyers whom it ends
  */
 
 const enteredRate = () => field('rate').value.trim() || 'off'
@@ -22,15 +22,24 @@ const enteredOpening = () => field('opening').value ? fromLocalInput(field('open
 /** @type {(s: Semaphore) => string} the value for the input, or nothing if the sale has opened */
 const scheduledOpening = s => s.open_at && secondsUntil(s.open_at) > 0 ? toLocalInput(s.open_at) : ''
 
+/** @type {(s: Semaphore) => {warning?: string}} Pause turns into Resume when a colleague closes the sale, also under the pointer. */
+function endsClosure(s) {
+  if (s.state !== 'closed') return {}
+  const reason = s.reason ? ` (“${s.reason}”)` : ''
+  return {warning: `This sale is closed${reason}. Buyers will be able to join it again.`}
+}
+
 /** @type {Record<string, (s: Semaphore, apply: Apply) => Control>} */
 const controls = {
-  pause: (_, apply) => ({
+  pause: (s, apply) => ({
     verb: 'Pause', effect: 'Stops admission. Waiters keep their positions.',
+    preview: () => endsClosure(s),
     overwrites: ['state', 'reason'],
     send: () => apply('POST', '/pause'),
   }),
-  resume: (_, apply) => ({
+  resume: (s, apply) => ({
     verb: 'Resume', effect: 'Admits buyers again, in queue order.',
+    preview: () => endsClosure(s),
     overwrites: ['state', 'reason'],
     send: () => apply('POST', '/resume'),
   }),
@@ -76,7 +85,10 @@ function schedule(s, apply) {
   }
   return {
     verb: 'Schedule', effect: 'Buyers queue until the opening, and nobody is admitted.',
-    overwrites: ['state', 'open_at', 'shuffle'],
+    /** @returns {(keyof Semaphore)[]} */
+    get overwrites() {
+      return opening() === undefined ? ['state', 'shuffle'] : ['state', 'open_at', 'shuffle']
+    },
     fields: {opening: scheduled, now: false, shuffle: s.shuffle},
     preview() {
       const at = opening()
@@ -98,7 +110,9 @@ function schedule(s, apply) {
 function purge(s, apply) {
   return {
     verb: 'Purge', effect: `Ends every place in the queue, now ${number(s.waiting + s.offered)}. This cannot be undone.`, destructive: true,
+    removes: now => now.waiting + now.offered + (field('holders').checked ? now.held : 0),
     fields: {confirmation: '', holders: false, why: ''},
+    preview: () => ({note: field('holders').checked ? `Also ends every visit, now ${number(s.held)}.` : ''}),
     ifUnknown: s.revision ? undefined : 'check the queue first, because another purge also ends newer arrivals',
     async send() {
       if (field('confirmation').value !== s.name) throw new Invalid('the name does not match')
@@ -112,6 +126,7 @@ function reset(s, apply) {
   const crowd = `${number(s.waiting)} waiting and ${number(s.held + s.offered)} inside`
   return {
     verb: 'Reset', effect: `Clears a rehearsal and schedules the sale. It removes ${crowd}${s.message ? ', and the message' : ''}, and cannot be undone.`, destructive: true,
+    removes: now => now.waiting + now.offered + now.held,
     fields: {opening: scheduledOpening(s), shuffle: s.shuffle, confirmation: '', why: ''},
     ifUnknown: s.revision ? undefined : 'check the queue first, because another reset also ends newer arrivals',
     preview() {
@@ -157,15 +172,15 @@ function creation() {
   }
 }
 
-/** @type {(control: string, seen: Semaphore) => Change} */
-function changeOf(control, seen) {
-  const {overwrites, ...change} = controls[control](seen, async (method, action, body) => {
-    const after = await condition.send(method, action, body)
+/** @type {(name: string, seen: Semaphore, condition: Condition) => Change} */
+function changeOf(name, seen, condition) {
+  const control = controls[name](seen, async (method, action, body) => {
+    if (control.removes) await condition.checkCrowd(control.removes)
+    const after = await condition.send(method, action, body, control.overwrites)
     keepWarning(after)
     return after
   })
-  const condition = new Condition(seen.name, {seen, revision: seen.revision}, overwrites)
-  return {subject: seen.name, ...change, unsure: () => condition.unsure, current: () => changeOf(control, condition.seen ?? seen)}
+  return {subject: seen.name, ...control, unsure: () => condition.unsure, current: () => changeOf(name, condition.seen ?? seen, condition)}
 }
 
 /** Connects the sale's buttons to their dialogs. */
@@ -174,10 +189,9 @@ export function connectControls() {
   find('#create').addEventListener('click', () => confirmChange(creation()))
   for (const button of findAll('#controls button')) {
     button.addEventListener('click', () => {
-      const shown = controlled()
-      if (!shown) return
-      choose(shown.name)
-      confirmChange(changeOf(button.dataset.control ?? '', shown))
+      if (!drawn || drawn.name !== controlled()?.name) return
+      choose(drawn.name)
+      confirmChange(changeOf(button.dataset.control ?? '', drawn, new Condition(drawn.name, {seen: drawn, revision: drawn.revision})))
     })
   }
 }

@@ -17,6 +17,7 @@ const prefix = document.getElementById('prefix')
 const rows = new Map() // by key
 let touched = -Infinity
 let asking = false
+export let queueSeen = -Infinity // when a key last had a queue; the rows of /live do not tell waiting carts from a sale's buyers
 
 const searched = () => prefix.value.trim() // a key has no spaces, but what is pasted may
 
@@ -25,6 +26,7 @@ async function fetchEntries() {
   const [most, held] = await Promise.all([keys({...asked, sort: 'waiters'}), keys({...asked, sort: 'stuck'})])
   const hottest = asked.prefix ? await keys({limit: shown}) : most
   markQueues(hottest.keys, shown)
+  if (hottest.keys.some(waiting)) queueSeen = performance.now()
   const stuck = held.keys.filter(isStuck).slice(0, mostStuck)
   const names = new Set(stuck.map(entry => entry.key))
   const entries = stuck.concat(most.keys.filter(entry => !names.has(entry.key))).slice(0, shown)

@@ -118,7 +118,8 @@ function paint() {
   const tally = [0, 0, 0]
   for (const key of shownKeys()) tally[levelOf(key)]++
   const incomplete = partial || (keys.size >= most && !free.size)
-  counts.replaceChildren(...['free', 'held, no queue', unlisted ? 'with a queue, at least' : 'with a queue'].flatMap((name, i) =>
+  const labels = unlisted ? ['free', 'held, no queue, at most', 'with a queue, at least'] : ['free', 'held, no queue', 'with a queue']
+  counts.replaceChildren(...labels.flatMap((name, i) =>
     [element('span', `level-${i}`, `${name} `, element('b', '', number(tally[i]))), ' ']), incomplete ? 'more not shown' : '')
   if (!order.length) return
   const {columns, gap, title, groupWidth, size, each, rows} = plan(width, height, em)

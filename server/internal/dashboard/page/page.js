@@ -5,13 +5,15 @@ import {Chart} from './chart.js'
 import {connectControls} from './controls.js'
 import {clock, duration, element, number, onScale, parts, rate, write, writeParts} from './format.js'
 import {judge, setStuckAfter, silentAfter, stuckHold, sum, trouble, waiting} from './health.js'
-import {followKeys} from './keys.js'
+import {followKeys, queueSeen} from './keys.js'
 import {followMap} from './map.js'
 import {openKey} from './panel.js'
+import {dropSecondPresses} from './presses.js'
 import {showSale} from './sale.js'
 import {judgeSales} from './sale-health.js'
 import {cannotLoad, loadSemaphores, sales} from './semaphores.js'
 import {SharedStream} from './stream.js'
+import {withZone} from './times.js'
 
 const $ = id => document.getElementById(id)
 const span = 900 // seconds that are kept and shown
@@ -98,7 +100,7 @@ async function refreshSale() {
   else await loadSemaphores(rows)
   const marks = live.marks.filter(mark => mark.chart === 'leader' || mark.semaphore === sales.shown?.name)
   showSale(rows, drawer(rows, marks))
-  const lockWaits = rows.some(r => r.waiters || r.queued)
+  const lockWaits = rows.some(r => r.waiters || r.queued) || performance.now() - queueSeen < span * 1000
   $('locks').classList.toggle('unused', Boolean(sales.shown) && !lockWaits)
   showStrip()
 }
@@ -215,9 +217,16 @@ function markText(mark) {
   return names.reduce((text, name, i) => text.replace(name, short[i]), mark.text)
 }
 
+// markDetail converts an opening, which the leader writes in UTC before any text of the operator's.
+function markDetail(mark) {
+  if (!mark.text.startsWith('Set ')) return mark.more
+  const opening = /^((?:capacity \d+, )?(?:rate \S+, )?opening )(\d{4}-\d\d-\d\d) ([\d:]{8}) UTC/
+  return mark.more?.replace(opening, (_, before, day, time) => before + withZone.format(new Date(`${day}T${time}Z`)))
+}
+
 // showMarks lists marks, newest first, and the leases that expired in each three minutes as one line.
 function showMarks() {
-  const lines = live.marks.map(mark => ({t: mark.t, text: [markText(mark), mark.more].filter(Boolean).join(': ')}))
+  const lines = live.marks.map(mark => ({t: mark.t, text: [markText(mark), markDetail(mark)].filter(Boolean).join(': ')}))
   const periods = new Map()
   for (const row of live.rows) {
     if (!row.expiries) continue
@@ -241,6 +250,7 @@ setInterval(() => {
 document.addEventListener('visibilitychange', keepListening)
 document.addEventListener('changed', refreshSale)
 addEventListener('hashchange', refreshSale)
+dropSecondPresses()
 connectControls()
 listen()
 followKeys()

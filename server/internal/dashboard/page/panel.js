@@ -1,5 +1,5 @@
 // The side panel: one key with its holder and who waits, and the form that releases it by force.
-import {hasAdminToken, holds, isLost, key as fetchKey, release, setAdminToken} from './api.js'
+import {hasAdminToken, holds, key as fetchKey, mayBeApplied, release, setAdminToken} from './api.js'
 import {openBuyer} from './buyer.js'
 import {clientName, clock, duration, element, number, write} from './format.js'
 import {isStuck, waiting} from './health.js'
@@ -8,9 +8,10 @@ const panel = document.getElementById('panel')
 const holdsShown = 5
 let opened = null // {name, opener, entry, past, looks}: past is what was told of holds that are over, looks how often to ask again
 let timer = 0
+let releasing = false
 
 export function openKey(name, opener) {
-  if (!name) return
+  if (!name || releasing) return
   clearInterval(timer)
   opened = {name, opener, entry: null, past: null, looks: 1}
   const close = button('Close', 'close', closePanel)
@@ -24,6 +25,7 @@ export function openKey(name, opener) {
 }
 
 function closePanel() {
+  if (releasing) return
   clearInterval(timer)
   panel.hidden = true
   const back = opened?.opener
@@ -130,6 +132,7 @@ function askToRelease() {
   said.setAttribute('role', 'alert')
   const send = element('button', 'send', 'Release')
   form.append(said, element('div', 'buttons', button('Cancel', '', () => endForm('')), send))
+  let unsure = false // an attempt may have taken effect
   form.addEventListener('submit', async event => {
     event.preventDefault()
     if (form.elements.key.value !== name) {
@@ -137,8 +140,13 @@ function askToRelease() {
       form.elements.key.select()
       return
     }
+    if (!form.elements.why.value.trim()) {
+      write(said, 'Enter a reason.')
+      form.elements.why.select()
+      return
+    }
     if (form.elements.token) setAdminToken(form.elements.token.value)
-    send.disabled = true
+    setReleasing(form, true)
     try {
       await release(name, entry.token, form.elements.why.value)
       endForm(`Released: token ${entry.token} of ${inSentence(entry.holder)}${entry.also_held ? `, also for ${entry.also_held.join(', ')}` : ''}.`)
@@ -150,12 +158,21 @@ function askToRelease() {
       }
       if (error.status === 401 || error.status === 403) setAdminToken('')
       if (!form.elements.token && !hasAdminToken()) form.insertBefore(field('Admin token', 'token', 'password'), said)
-      write(said, `${isLost(error) ? 'Outcome unknown; check the holder' : 'Not released'}: ${error.message}`)
-      send.disabled = false
+      unsure ||= mayBeApplied(error)
+      write(said, `${unsure ? 'Outcome unknown; check the holder' : 'Not released'}: ${error.message}`)
+    } finally {
+      setReleasing(form, false)
     }
   })
   panel.querySelector('footer').replaceChildren(form)
   form.elements.key.focus()
+}
+
+// setReleasing keeps the form on the screen while its request is in flight, because nothing can cancel that.
+function setReleasing(form, now) {
+  releasing = now
+  for (const each of form.querySelectorAll('button')) each.disabled = now
+  if (now) write(form.querySelector('.said'), 'Sending…')
 }
 
 function endForm(text) {
@@ -168,7 +185,7 @@ function endForm(text) {
 }
 
 document.addEventListener('keydown', event => {
-  if (event.key !== 'Escape' || panel.hidden || document.querySelector('dialog[open]')) return
+  if (event.key !== 'Escape' || panel.hidden || releasing || document.querySelector('dialog[open]')) return
   if (panel.querySelector('form')) endForm('')
   else closePanel()
 })

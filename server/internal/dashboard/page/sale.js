@@ -20,6 +20,9 @@ const shortestSeconds = 0.001 // the API rounds a shorter time to 0
 
 const section = find('#sale')
 
+/** @type {Semaphore | undefined} what the operator sees; a hidden tab goes on loading, but does not draw */
+export let drawn
+
 /** @type {Semaphore | null} the response to the last change */
 let changed = null
 
@@ -53,6 +56,7 @@ export function showSale(rows, draw) {
   write(find('#sale-warning'), warns ? `${shown.name}: ${changed?.warning}` : '')
   write(find('#sale-failure'), failure && `Cannot load the semaphores: ${failure}`)
   if (!shown || document.hidden) return
+  drawn = shown
   showSettings(shown)
   showFigures(shown, rows)
   showShop(shown)

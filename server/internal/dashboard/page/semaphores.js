@@ -94,7 +94,10 @@ function showList(rows, total) {
     create(s) {
       const button = element('button', '', element('b', '', s.name), element('span', 'verdict'), element('span', 'number'))
       button.title = s.name
-      button.addEventListener('click', () => choose(s.name))
+      button.addEventListener('click', () => {
+        choose(s.name)
+        find('#sale > header').scrollIntoView({block: 'nearest'})
+      })
       return element('li', '', button)
     },
     fill(item, s) {

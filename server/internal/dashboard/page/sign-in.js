@@ -1,4 +1,5 @@
-// Exchanges the code of a sign-in link for the admin token, and opens the dashboard. It imports nothing, because other files need the token.
+// Exchanges the code of a sign-in link for the admin token, and opens the dashboard. With ?again, it asks to sign in instead.
+// It imports nothing, because other files need the token.
 
 /**
  * Answers the browser's prompt for the token, so that the page's files and its event stream can be read. fetch cannot do that.
@@ -24,6 +25,13 @@ async function signIn(code) {
   await answerPrompt(token)
 }
 
-signIn(location.hash.slice(1)).finally(() => location.replace('./'))
+function askToSignIn() {
+  document.querySelector('#opening')?.remove()
+  document.querySelector('main')?.removeAttribute('hidden')
+  document.querySelector('main a')?.setAttribute('href', `./${location.hash}`)
+}
+
+if (location.search === '?again') askToSignIn()
+else signIn(location.hash.slice(1)).finally(() => location.replace('./'))
 
 export {}

@@ -1,5 +1,6 @@
 // Server-sent events that all windows of a browser share, because it opens only six connections to a node. The window that has
 // opened a stream last reads it, and passes its events on. The others thus see each new beginning too.
+import {checkAccess} from './api.js'
 
 const retryMs = 2000
 
@@ -40,7 +41,9 @@ export class SharedStream {
     }
     // A browser tries again by itself after a lost connection, but not after a status other than 200.
     source.onerror = () => {
-      if (source.readyState === EventSource.CLOSED) setTimeout(() => { if (this.#source === source) this.open() }, retryMs)
+      if (source.readyState !== EventSource.CLOSED) return
+      checkAccess()
+      setTimeout(() => { if (this.#source === source) this.open() }, retryMs)
     }
   }
 

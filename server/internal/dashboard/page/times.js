@@ -4,7 +4,9 @@ import {clock, duration, number} from './format.js'
 
 const minuteMs = 60_000
 const daySeconds = 86_400
-const withZone = new Intl.DateTimeFormat(undefined, {
+
+/** Formats a date with its time and zone. */
+export const withZone = new Intl.DateTimeFormat(undefined, {
   weekday: 'short', year: 'numeric', month: 'short', day: 'numeric', hour: '2-digit', minute: '2-digit', hourCycle: 'h23', timeZoneName: 'short',
 })
 
