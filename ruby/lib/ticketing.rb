@@ -16,14 +16,9 @@
 #
 # Start at TicketBroker#acquire. What can go wrong is a class below Ticketing::Error each.
 module Ticketing
-  autoload :AdminClient, File.expand_path("ticketing/admin_client", __dir__)
-  autoload :Fence, File.expand_path("ticketing/fence", __dir__)
-  autoload :Record, File.expand_path("ticketing/record", __dir__)
-  autoload :Reservation, File.expand_path("ticketing/reservation", __dir__)
-  autoload :ReservationClient, File.expand_path("ticketing/reservation_client", __dir__)
-  autoload :Semaphore, File.expand_path("ticketing/semaphore", __dir__)
 end
 
+# Nothing is autoloaded, because Ruby 3.1 can crash if an interrupt strikes a thread that waits for an autoload.
 require_relative "ticketing/version"
 require_relative "ticketing/errors"
 require_relative "ticketing/reservation_errors"
@@ -58,3 +53,6 @@ require_relative "ticketing/watch"
 require_relative "ticketing/ticket"
 require_relative "ticketing/attempt"
 require_relative "ticketing/broker"
+require_relative "ticketing/reservation_client"
+require_relative "ticketing/admin_client"
+require_relative "ticketing/fence" unless Ticketing.const_defined?(:Fence, false)

@@ -1,5 +1,4 @@
 dependencies:
-  - name: net-http
   - name: openssl
   - name: socket
   - name: uri

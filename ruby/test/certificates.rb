@@ -11,6 +11,14 @@ class Certificates
   end
 
   def path(name) = File.join(@directory, name)
+  # What a scripted server presents.
+  def context
+    context = OpenSSL::SSL::SSLContext.new
+    context.cert = OpenSSL::X509::Certificate.new(File.read(path("server.pem")))
+    context.key = OpenSSL::PKey.read(File.read(path("server.key")))
+    context
+  end
+
   def authority = path("#{@issuer}.pem")
   def settings = {TLS_CERT: path("server.pem"), TLS_KEY: path("server.key")}
   def close = FileUtils.remove_entry(@directory)

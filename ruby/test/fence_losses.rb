@@ -41,6 +41,7 @@ module Fencing
       {
         committed: [->(held) { guard(held) }, true],
         nested: [->(held) { @seats.transaction { @seats.transaction(requires_new: true) { fence.call(held) } } }, true],
+        failing_callback: [->(held) { commit_with_a_failing_callback(held) }, true],
         after_a_rollback: [->(held) { undone.call(held) || guard(held) }, true],
         rolled_back: [undone, false],
         second_rolled_back: [->(held) { guard(held) || undone.call(held) }, false],
@@ -53,6 +54,17 @@ module Fencing
     def commit_inside_and_roll_back(&)
       @seats.transaction(requires_new: true, &)
       raise ActiveRecord::Rollback
+    end
+
+    def commit_with_a_failing_callback(held)
+      seat = @seats.create!
+      seat.define_singleton_method(:committed!) { |**| raise IOError, "no mail" } # as an after_commit callback does
+      assert_raises(IOError) do
+        @seats.transaction do
+          Fence.guard(held, seat)
+          seat.update!(sold_to: "buyer")
+        end
+      end
     end
 
     def commit_after_stale(held) = @seats.transaction { assert_raises(Fence::Stale) { Fence.guard(held, connection: connection) } }

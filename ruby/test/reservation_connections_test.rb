@@ -34,6 +34,7 @@ class ReservationConnectionsTest < Minitest::Test
 
   def test_sweeps_reuse_a_connection_after_their_pauses
     clock.stop
+    @client.lookup("free") # the new clock may have aged the connection, and the cut must not hit its close
     @cut_next_request = true
     @client.hold(keys: "free", lease: 900) { nil }
     sweeps = @client.instance_variable_get(:@cleanup).instance_variable_get(:@jobs)

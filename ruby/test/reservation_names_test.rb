@@ -17,9 +17,19 @@ class ReservationNamesTest < Minitest::Test
     RUBY
   end
 
+  def test_a_silent_resolver_does_not_outlast_a_brokers_attempt_to_connect
+    assert_includes ruby(<<~RUBY), "the name was not resolved in time"
+      Addrinfo.define_singleton_method(:getaddrinfo) { |*| sleep }
+      begin
+        Ticketing::Channel.new("localhost:1", Ticketing::Bell.new, Ticketing::Clock.now + 0.1) { true }.open(nil)
+      rescue Errno::ETIMEDOUT => error
+        puts error.message
+      end
+    RUBY
+  end
+
   def test_an_unknown_name_fails_only_its_call
     assert_includes ruby(<<~RUBY), "no such name"
-      require "ticketing/dialer"
       Thread.abort_on_exception = true
       Addrinfo.define_singleton_method(:getaddrinfo) { |*| raise SocketError, "no such name" }
       begin

@@ -2,7 +2,6 @@
 
 require_relative "support"
 require_relative "certificates"
-require "ticketing/reservation_client"
 
 # The bytes that the reservation client sends, the forms of response that it reads, and when it reuses a connection.
 class ReservationWireTest < Minitest::Test
@@ -79,10 +78,7 @@ class ReservationWireTest < Minitest::Test
 
   def test_a_reopened_connection_resumes_its_tls_session
     certificates = keep(Certificates.new("IP:#{@listener.local_address.ip_address}"))
-    context = OpenSSL::SSL::SSLContext.new
-    context.cert = OpenSSL::X509::Certificate.new(File.read(certificates.path("server.pem")))
-    context.key = OpenSSL::PKey.read(File.read(certificates.path("server.key")))
-    serve(PLAIN, context)
+    serve(PLAIN, certificates.context)
     2.times { client(address, tls: certificates.authority).lookup("a") }
     clock.advance(Ticketing::Call::IDLE_SECONDS)
     client.lookup("a")
@@ -110,13 +106,19 @@ class ReservationWireTest < Minitest::Test
     assert_includes error.message, "not established in time"
   end
 
-  def test_the_next_ip_address_of_a_name_is_tried
-    serve(PLAIN)
-    refusing = keep(Socket.new(:INET, :STREAM))
-    refusing.bind(Addrinfo.tcp(Programs.own_host, 0))
-    dialer = Ticketing::Dialer.new(URI("http://#{address}"), nil)
-    socket = keep(dialer.send(:reach, [refusing.local_address, @listener.local_address], Ticketing::Clock.now + PATIENCE))
-    assert_equal address, socket.remote_address.inspect_sockaddr
+  def test_an_untrusted_certificate_is_reported_after_a_stalled_handshake
+    context = keep(Certificates.new("IP:#{@listener.local_address.ip_address}")).context
+    in_thread do
+      keep(@listener.accept)
+      loop do
+        OpenSSL::SSL::SSLSocket.new(keep(@listener.accept), context).accept
+      rescue OpenSSL::SSL::SSLError, SystemCallError
+        next
+      end
+    end
+    call = Ticketing::Call.new("GET", "/", slack: ->(timeouts) { 0.1 if timeouts.zero? })
+    client("https://#{address}")
+    assert_raises(Ticketing::UntrustedServer) { transport.request(call) }
   end
 
   private

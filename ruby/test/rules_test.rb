@@ -807,6 +807,16 @@ class NameTest < Minitest::Test
     assert server.wait_readable(PATIENCE), "connected to the last"
   end
 
+  def test_the_reservation_client_also_tries_the_next_address_of_a_name
+    server = own_listener
+    closed = keep(Socket.new(:INET, :STREAM))
+    closed.bind(Addrinfo.tcp(Programs.own_host, 0))
+    Addrinfo.stub(:getaddrinfo, [closed.local_address, server.local_address]) do
+      keep(Ticketing::Dialer.new(URI("http://name:1"), nil).dial(PATIENCE, nil))
+    end
+    assert server.wait_readable(PATIENCE), "connected to the second"
+  end
+
   def test_03_goes_on_where_a_repeated_connect_hides_a_refusal
     server = own_listener
     closed = keep(Socket.new(:INET, :STREAM))

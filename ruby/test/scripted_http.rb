@@ -29,10 +29,7 @@ class ScriptedHttp
   # Serves new connections over TLS.
   # @rbs (Certificates) -> void
   def present(certificates)
-    context = OpenSSL::SSL::SSLContext.new
-    context.cert = OpenSSL::X509::Certificate.new(File.read(certificates.path("server.pem")))
-    context.key = OpenSSL::PKey.read(File.read(certificates.path("server.key")))
-    @tls = context
+    @tls = certificates.context
   end
 
   # @rbs () -> void

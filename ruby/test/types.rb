@@ -6,7 +6,7 @@ require "rbs"
 require "rbs/cli"
 require "shellwords"
 
-options = ["-I", File.expand_path("../sig", __dir__), *%w[net-http openssl socket uri].flat_map { |library| ["-r", library] }]
+options = ["-I", File.expand_path("../sig", __dir__), *%w[openssl socket uri].flat_map { |library| ["-r", library] }]
 RBS::CLI.new(stdout: $stdout, stderr: $stderr).run([*options, "validate", "--silent"])
 
 ENV.update("RBS_TEST_TARGET" => "Ticketing::*", "RBS_TEST_OPT" => options.shelljoin, "RBS_TEST_LOGLEVEL" => "error")

@@ -1,5 +1,7 @@
 # frozen_string_literal: true
 
+require "uri"
+
 module Ticketing
   # An HTTP request that is safe to repeat, and how to retry it. Times are in seconds.
   class Call # :nodoc:
@@ -9,10 +11,12 @@ module Ticketing
     GRACE_SECONDS = 0.4
     # How long a connection may have been idle. If its server has vanished, a new one fails sooner.
     IDLE_SECONDS = 2
+    # What a caller may choose as a timeout.
+    TIMEOUT_SECONDS = (0.001..)
     # The fields that mark a response as a reservation.
     RESERVATION = %w[serial state].freeze
 
-    attr_reader :verb, :path, :body, :expects, :deadline, :max_pause, :max_idle, :retries, :attempts
+    attr_reader :verb, :path, :body, :expects, :deadline, :timeout, :max_pause, :max_idle, :retries, :attempts
     # When the last attempt began.
     attr_reader :sent_at
     # The header Ticketing-Ended of the response, or nil.
@@ -33,20 +37,24 @@ module Ticketing
     # [leave]    whether the server ends the reservation if that long poll runs out
     # [max_wait] the server refuses a creation that would wait longer
     # [deadline] bounds the whole call, including an attempt in flight, but see #least_seconds
+    # [timeout]  a caller's limit for this call and its long poll, in place of the client's
     # [slack]    returns the timeout of the next attempt beyond its long poll, given the number of timeouts so far
     # [max_idle] a connection that has been idle for longer is reopened
     # [retries]  +:unanswered+ attempts, those and +:busy+ ones, or +:none+
-    def initialize(verb, path, body: nil, expects: [], query: {}, serial: nil, wait: 0, leave: false, max_wait: nil,
-                   deadline: Float::INFINITY, slack: nil, max_pause: Float::INFINITY, max_idle: IDLE_SECONDS, retries: :unanswered)
+    def initialize(verb, path, body: nil, expects: [], query: nil, serial: nil, wait: 0, leave: false, max_wait: nil,
+                   deadline: Float::INFINITY, timeout: nil, slack: nil, max_pause: Float::INFINITY, max_idle: IDLE_SECONDS,
+                   retries: :unanswered)
       @verb = verb
       @path = path
       @body = body
       @expects = expects
-      @query = query.merge(serial: serial).compact
+      @query = query && URI.encode_www_form(query.compact)
+      @serial = serial
       @wait = wait
       @leave = leave
       @max_wait = max_wait
-      @deadline = deadline
+      @timeout = timeout && Terms.duration(:timeout, timeout, TIMEOUT_SECONDS)
+      @deadline = timeout ? [deadline, Clock.now + wait + @timeout].min : deadline
       @slack = slack
       @max_pause = max_pause
       @max_idle = max_idle
@@ -59,21 +67,26 @@ module Ticketing
 
     # The path and query of the next attempt.
     def target
-      parameters = @query.merge(wait: wait.round(3).nonzero?).compact
-      "#{@path}?#{URI.encode_www_form(parameters)}".chomp("?")
+      parameters = @query.nil? || @query.empty? ? [] : [@query]
+      parameters << "serial=#{URI.encode_www_form_component(@serial)}" if @serial
+      parameters << "wait=#{wait.round(3)}" if wait.round(3).positive?
+      parameters.empty? ? @path : "#{@path}?#{parameters.join("&")}"
     end
 
-    # The headers that the next attempt adds to the client's.
-    def headers = {"Ticketing-Leave" => ("true" if leaves?), "Ticketing-Max-Wait" => @max_wait&.to_s}.compact
+    # The header lines that the next attempt adds to the client's.
+    def headers = "#{"Ticketing-Leave: true\r\n" if leaves?}#{"Ticketing-Max-Wait: #{@max_wait}\r\n" if @max_wait}"
 
     # Whether the server ends the reservation if the next attempt's long poll runs out.
     def leaves? = @leave && wait.positive?
 
     # The timeout of the next attempt.
-    def seconds = wait + [@slack&.call(@timeouts), RESPONSE_SECONDS].compact.min
+    def seconds = wait + [@slack&.call(@timeouts) || RESPONSE_SECONDS, RESPONSE_SECONDS].min
 
     # The time that the next attempt gets in spite of the deadline.
     def least_seconds = leaves? ? wait + GRACE_SECONDS : Transport::RETRY_SECONDS.begin
+
+    # Whether a creation has found a cart that was changed since. The server takes the original body for a repetition.
+    def other_keys?(fields) = @verb == "PUT" && @body.key?(:keys) && fields["state"] == "held" && fields["keys"]&.sort != @body[:keys]
 
     # Whether an attempt may yet take effect.
     def in_doubt? = @unanswered.positive?

@@ -1,14 +1,16 @@
 # frozen_string_literal: true
 
-require "net/http"
+require_relative "response_reader"
 
 module Ticketing
   # A kept HTTP/1.1 connection, for one caller at a time. It never repeats a request.
-  #
-  # Net::HTTP parses the responses. Its sessions and request objects are not used, because they double the CPU time of a request.
   class Connection # :nodoc:
+    # An attempt has used up its time.
+    class TimedOut < IOError; end
+
     def initialize(dialer)
       @dialer = dialer
+      @buffer = "".b
     end
 
     # Connects within +seconds+, unless the connection is sound and has been idle for at most +max_idle+ seconds.
@@ -18,16 +20,19 @@ module Ticketing
       close
       @socket = @dialer.dial(seconds, @session)
       @used_at = Clock.now
+    rescue Errno::ETIMEDOUT => error
+      raise TimedOut, error.message
     end
 
-    # Sends the bytes of a request, and returns the whole response. No read or write waits for longer than +seconds+.
+    # Sends the bytes of a request, and returns the whole Response. Raises TimedOut once it has waited for +seconds+ in all.
     def exchange(request, seconds)
-      # A kept buffer could contain bytes beyond the last response, which would pass for this one.
-      stream = Net::BufferedIO.new(@socket, read_timeout: seconds, write_timeout: seconds)
-      write(stream, request)
-      response = read(stream)
+      @patience = seconds
+      write(request)
+      await(:wait_readable) # spares a read that would find nothing
+      reader = ResponseReader.new { receive }
+      response = reader.read
       @used_at = Clock.now
-      close if response.http_version != "1.1" || response.connection_close?
+      close unless reader.reusable? && response.keeps_connection?
       response
     end
 
@@ -44,24 +49,37 @@ module Ticketing
 
     # Whether the server has neither closed the connection, nor sent bytes that would pass for the next response.
     def quiet?
-      @socket.read_nonblock(1, exception: false) == :wait_readable
+      @socket.read_nonblock(1, @buffer, exception: false) == :wait_readable
     rescue *Channel::ERRORS
       false
     end
 
-    def write(stream, request)
-      stream.write(request)
+    def write(bytes)
+      until (written = @socket.write_nonblock(bytes, exception: false)) == bytes.bytesize
+        if written.is_a?(Symbol)
+          await(written)
+        else
+          bytes = bytes.byteslice(written..)
+        end
+      end
     rescue Errno::EPIPE
       nil # a server may respond and close before it has read a large body
     end
 
-    def read(stream)
-      response = Net::HTTPResponse.read_new(stream)
-      response = Net::HTTPResponse.read_new(stream) while response.is_a?(Net::HTTPInformation)
-      body = response.reading_body(stream, true) { nil }
-      raise EOFError, "truncated response" if body && body.bytesize < response.content_length.to_i
+    # Returns the next bytes, which the next call overwrites, or nil at the end of the stream.
+    def receive
+      while (bytes = @socket.read_nonblock(Channel::READ_BYTES, @buffer, exception: false)).is_a?(Symbol)
+        await(bytes)
+      end
+      bytes
+    end
 
-      response
+    # The patience counts by the clock of the system's own waits, so that a suspend does not discard a response.
+    def await(event)
+      began = Process.clock_gettime(Process::CLOCK_MONOTONIC)
+      raise TimedOut, "no response in time" unless @socket.to_io.public_send(event, [@patience, 0].max)
+
+      @patience -= Process.clock_gettime(Process::CLOCK_MONOTONIC) - began
     end
   end
 end

@@ -5,7 +5,6 @@
 require "json"
 require "logger"
 require_relative "../../../ruby/lib/ticketing"
-require_relative "../../../ruby/lib/ticketing/reservation_client"
 
 # Runs one thread at a time. When that thread sleeps or ends, time jumps to the earliest alarm.
 module VirtualTime
@@ -93,7 +92,7 @@ class Timeline
     @events
   end
 
-  # @rbs (String, String, Numeric) -> Net::HTTPResponse
+  # @rbs (String, String, Numeric) -> Ticketing::Response
   def respond(verb, target, timeout)
     path, query = target.split("?")
     kind = verb == "POST" ? File.basename(path) : verb
@@ -101,7 +100,7 @@ class Timeline
     replies = @script["replies"].fetch(kind)
     reply = replies.size > 1 ? replies.shift : replies.first
     sleep [reply["after"], timeout].min
-    raise Net::ReadTimeout if reply["after"] > timeout
+    raise Ticketing::Connection::TimedOut if reply["after"] > timeout
 
     response(reply)
   end
@@ -121,10 +120,9 @@ class Timeline
   end
 
   def response(reply)
-    status = reply["status"].to_s
-    response = Net::HTTPResponse::CODE_TO_OBJ.fetch(status).new("1.1", status, "")
-    response["Retry-After"] = reply["retry_after"] unless reply["retry_after"].empty?
-    response.define_singleton_method(:body) { reply["body"] }
+    advice = "Retry-After: #{reply["retry_after"]}\r\n" unless reply["retry_after"].empty?
+    response = Ticketing::Response.new("HTTP/1.1 #{reply["status"]} -\r\n#{advice}\r\n")
+    response.body = reply["body"]
     response
   end
 
