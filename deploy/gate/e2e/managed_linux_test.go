@@ -66,7 +66,7 @@ func startManagedShop(t *testing.T) *managedShop {
 }
 
 func (s *managedShop) setKey(key string) {
-	write(s.t, s.dir, "verify.php", readFile(s.t, "../verify/ticketing-signature.php"))
+	write(s.t, s.dir, "verify.php", readFile(s.t, "../../../php/signature.php"))
 	write(s.t, s.dir, "key.php", "<?php define('TICKETING_SHOP_KEY', '"+key+"'); require __DIR__ . '/verify.php';")
 }
 

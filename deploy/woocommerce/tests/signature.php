@@ -24,7 +24,7 @@ function around_gate(string $kind, ?Session $session = new Session()): Call
     $signature = match ($kind) {
         'no header', 'no signature' => '',
         'forged' => Shop::$now . ' ' . str_repeat('0', 64),
-        'expired' => sign('staff', Ticketing\Gate\SIGNATURE_SECONDS + 1),
+        'expired' => sign('staff', Ticketing\Gate\WINDOW_SECONDS + 1),
         'another gate' => sign('staff', 0, strrev(KEY)),
         'another entry' => sign('open'),
     };

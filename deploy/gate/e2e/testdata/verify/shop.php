@@ -33,7 +33,7 @@ namespace Ticketing\Gate {
 
 namespace {
     set_error_handler(fn (int $level, string $message) => throw new Error($message));
-    $verifier = __DIR__ . '/../../../verify/ticketing-signature.php';
+    $verifier = __DIR__ . '/../../../../../php/signature.php';
     if (getenv('LATE')) {
         require $verifier;
     }

@@ -6,6 +6,8 @@
  * Define the constant TICKETING_SHOP_KEY, and then require this file, before any output. Without a key, it refuses
  * every entry, and with "off" it does nothing. It needs PHP 7.4. The manual is docs/ORDERS.md in Ticketing.
  *
+ * Composer does not load this file, because it would refuse every entry in a shop that has no gate.
+ *
  * Loading this file also corrects $_SERVER['HTTP_TICKETING_ENTRY']. No script can change what getallheaders, getenv
  * and filter_input return, so those and PSR-7's headers stay unverified.
  */
@@ -14,19 +16,44 @@ declare(strict_types=1);
 
 namespace Ticketing\Signature;
 
+// The shared part begins. Its source is php/signature.php in Ticketing, and the WooCommerce plugin has a copy.
+
 /** A signature's time may differ this much from the shop's clock, in either direction. */
 const WINDOW_SECONDS = 300;
 const KEY = '/^[0-9a-f]{64}$/D';
 const TIME = '/^[0-9]{1,12}$/D';
 /** Some files of variables keep the quotes around a value. */
 const PADDING = " \t\n\r\0\x0B\"'";
+/** Keeps a client's text on one line of the log. */
+const LOG_JSON = JSON_UNESCAPED_SLASHES | JSON_INVALID_UTF8_SUBSTITUTE;
+
+/** @return 'missing'|'wrong'|'stale'|'valid' */
+function judge(string $key, string $signature, string $entry): string
+{
+    if ($signature === '') {
+        return 'missing';
+    }
+    $words = explode(' ', $signature);
+    $signedAt = array_shift($words);
+    if (preg_match(KEY, $key) !== 1 || preg_match(TIME, $signedAt) !== 1) {
+        return 'wrong';
+    }
+    $expected = hash_hmac('sha256', "$signedAt $entry", $key);
+    $matches = array_filter($words, fn (string $word): bool => hash_equals($expected, $word));
+    if ($matches === []) {
+        return 'wrong';
+    }
+    $age = time() - (int) $signedAt;
+    return abs($age) > WINDOW_SECONDS ? 'stale' : 'valid';
+}
+
+// The shared part ends.
+
 /** Marks a request in $_SERVER, which a worker process renews for each. */
 const REPORTED = 'TICKETING_SIGNATURE_REPORTED';
 /** Keeps the entry as it came in $_SERVER, until the key is defined. */
 const WITHHELD = 'TICKETING_SIGNATURE_WITHHELD';
 const MAX_LOGGED_PATH_BYTES = 200;
-/** Keeps a client's text on one line of the log. */
-const LOG_JSON = JSON_UNESCAPED_SLASHES | JSON_INVALID_UTF8_SUBSTITUTE;
 const CURES = [
     'missing' => 'Run the site check. If the gate is gone, set TICKETING_SHOP_KEY to off.',
     'wrong' => 'Set TICKETING_SHOP_KEY to the output of: ticketing gate shop-key.',
@@ -93,26 +120,6 @@ function report(string $key, string $verdict, bool $isRefused): void
         $outcome = $isRefused ? 'refused' : 'accepted';
         header("Ticketing-Verdict: $verdict $outcome");
     }
-}
-
-/** Returns missing, wrong, stale or valid. */
-function judge(string $key, string $signature, string $entry): string
-{
-    if ($signature === '') {
-        return 'missing';
-    }
-    $words = explode(' ', $signature);
-    $signedAt = array_shift($words);
-    if (preg_match(KEY, $key) !== 1 || preg_match(TIME, $signedAt) !== 1) {
-        return 'wrong';
-    }
-    $expected = hash_hmac('sha256', "$signedAt $entry", $key);
-    $matches = array_filter($words, fn (string $word): bool => hash_equals($expected, $word));
-    if ($matches === []) {
-        return 'wrong';
-    }
-    $age = time() - (int) $signedAt;
-    return abs($age) > WINDOW_SECONDS ? 'stale' : 'valid';
 }
 
 /** Refuses the entry until entry() is called, by when the shop may have defined its key. */
