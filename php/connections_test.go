@@ -1,6 +1,7 @@
 package php
 
 import (
+	"crypto/tls"
 	"encoding/pem"
 	"io"
 	"log"
@@ -19,10 +20,12 @@ const plainRefusal = "TLS is on, but the address of 0.0.0.0 is plain HTTP; begin
 
 var connectionCases = []programCase{
 	{name: "two clusters", prepare: secondCluster, want: "held free\nfree held\nheld\nfree"},
-	{name: "wrong settings", want: "invalid invalid invalid invalid invalid invalid\n" + plainRefusal},
+	{name: "wrong settings", want: "invalid invalid invalid invalid invalid invalid invalid invalid invalid\n" + plainRefusal},
 	{name: "secrets", want: "false false false\na stored cart has no settings; store its ID, and call findCart"},
 	{name: "private CA", prepare: withTLS, want: "sold\nsold\nsold\nsold"},
 	{name: "untrusted", prepare: withTLS, want: "untrusted_server true\nuntrusted_server true\nuntrusted_server true\nuntrusted_server true"},
+	{name: "wrong host on an old curl", prepare: withTLS, want: "untrusted_server"},
+	{name: "stalled handshake", prepare: stallFirstHandshake, want: "untrusted_server"},
 	{name: "one untrusted member", prepare: withTLS, want: "sold\nfree"},
 	{name: "proxy of the environment", prepare: withProxy(0, 0), want: "sold"},
 	{name: "named proxy", prepare: withProxy(2, 0), want: "sold"},
@@ -52,6 +55,23 @@ func withTLS(s *shop) {
 		s.forward.ServeHTTP(w, r)
 	}))
 	s.env = append(s.env, "TLS_URL="+address, "CA_FILE="+caFile, "RESTARTING_URL="+restarting, "no_proxy=*")
+}
+
+// stallFirstHandshake serves TLS, but lets the first caller give up before its handshake.
+func stallFirstHandshake(s *shop) {
+	var stalled atomic.Bool
+	server := httptest.NewUnstartedServer(s.routes)
+	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.TLS = &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		if stalled.Swap(true) {
+			return server.TLS, nil
+		}
+		_, _ = io.Copy(io.Discard, hello.Conn)
+		return nil, io.EOF
+	}}
+	server.StartTLS()
+	s.t.Cleanup(server.Close)
+	s.env = append(s.env, "TLS_URL="+server.URL)
 }
 
 // secondCluster also checks that each cluster sees only its own token.

@@ -21,6 +21,7 @@ var holdCases = []programCase{
 		want: `["12","9"]` + "\n" + `["13"] {"13":"held","12":"free"}` + "\na key must be a string or an integer, not float\n" +
 			"a key must be a string or an integer, not null\na key must be valid UTF-8",
 	},
+	{name: "changed cart", want: "12,9\nconflict\nconflict\n12"},
 	{name: "seat map", want: "true 2500,1 0"},
 	{name: "foreign seat map", prepare: foreignPage, want: "unexpected_response"},
 	{name: "clocks", want: "set back true\nsuspended 0", log: "the lease was lost"},

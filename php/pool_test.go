@@ -19,6 +19,8 @@ var poolCases = []programCase{
 	{name: "rejection", prepare: expectConnections("new PUT", "kept PUT", "kept DELETE", "kept DELETE"), want: "unavailable"},
 	{name: "cut and granted creation", prepare: cutAndGrantCreation, want: "sold sold"},
 	{name: "cut and forgotten release", prepare: cutAndForgetRelease, want: "sold"},
+	{name: "unchecked connection", prepare: forgetOnUncheckedConnection, want: "lease_lost"},
+	{name: "trailers", prepare: addTrailers, want: "seat-12 released"},
 	{name: "timeout", prepare: ignoreFirstCreation, want: "free sold free"},
 	{name: "old curl", prepare: withOldCurl, want: "sold sold"},
 }
@@ -92,6 +94,7 @@ func cutAndGrantCreation(s *shop) {
 
 // cutAndForgetRelease closes the connection after the release has taken effect, and then knows nothing of it (H20).
 func cutAndForgetRelease(s *shop) {
+	s.env = append(s.env, "CURL_VERSION=081200") // which checks a connection before each use
 	var released atomic.Bool
 	s.routes.HandleFunc("DELETE /", func(w http.ResponseWriter, r *http.Request) {
 		if !released.Swap(true) {
@@ -100,6 +103,25 @@ func cutAndForgetRelease(s *shop) {
 		}
 		w.Header().Set("Ticketing-Ended", "unknown")
 		w.WriteHeader(http.StatusNoContent)
+	})
+}
+
+// forgetOnUncheckedConnection shows the package what a recent curl does after a restart: the release fails on the kept connection,
+// and its repetition finds nothing.
+func forgetOnUncheckedConnection(s *shop) {
+	cutAndForgetRelease(s)
+	s.env = append(s.env, "CURL_VERSION=081700")
+}
+
+// addTrailers responds as a proxy may: in chunks, with a trailer, and with a media type in capitals.
+func addTrailers(s *shop) {
+	s.routes.HandleFunc("PUT /", func(w http.ResponseWriter, r *http.Request) {
+		response := httptest.NewRecorder()
+		s.forward.ServeHTTP(response, r)
+		w.Header().Set("Content-Type", "Application/JSON")
+		w.Header().Set("Trailer", "Server-Timing")
+		_, _ = w.Write(response.Body.Bytes())
+		w.Header().Set("Server-Timing", "total;dur=1")
 	})
 }
 
@@ -119,5 +141,5 @@ func ignoreFirstCreation(s *shop) {
 
 func withOldCurl(s *shop) {
 	expectConnections("new PUT", "kept DELETE close", "new PUT", "kept DELETE close")(s)
-	s.env = append(s.env, "OLD_CURL=yes")
+	s.env = append(s.env, "CURL_VERSION=081000")
 }

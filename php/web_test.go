@@ -5,6 +5,8 @@ import (
 	"io"
 	"net/http"
 	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -32,6 +34,21 @@ func (s *shop) servePage() func(query string) string {
 		page, err := io.ReadAll(response.Body)
 		must(t, err)
 		return string(page)
+	}
+}
+
+func TestWorkersOfOctaneAndRoadRunnerServeWebRequests(t *testing.T) {
+	t.Parallel()
+	s := newShop(t)
+	for variables, want := range map[string]string{
+		"": "INF", "LARAVEL_OCTANE=1": "10", "RR_MODE=http": "10", "RR_MODE=jobs": "INF", "LARAVEL_OCTANE=1 RR_MODE=jobs": "INF",
+	} {
+		cmd := s.command("-r", `require 'hold.php'; echo Ticketing\Waiter::defaultSeconds();`)
+		cmd.Env = slices.Concat(cmd.Env, []string{"LARAVEL_OCTANE=", "RR_MODE="}, strings.Fields(variables))
+		got, err := cmd.CombinedOutput()
+		if string(got) != want || err != nil {
+			t.Errorf("with %q, a hold waits for %s s (%v), want %s", variables, got, err, want)
+		}
 	}
 }
 

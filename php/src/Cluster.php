@@ -11,7 +11,7 @@ namespace Ticketing;
  */
 final class Cluster
 {
-    public const RETRY_SECONDS = 15; // how long a call is retried
+    public const RETRY_SECONDS = 15; // how long a call without a time limit is retried
     public const ATTEMPT_SECONDS = 7; // the longest wait for a response
     public const FAILOVER_SECONDS = 1.5; // the first wait for a response, if there is another address to try
 
@@ -35,8 +35,9 @@ final class Cluster
      * @param float $wait the seconds of a long poll; like $leave, it applies only to the first attempt (H9)
      * @param bool $leave lets the server end the wait with this request (H32)
      * @param ?float $slack the first wait for a response that is due, which doubles after each timeout (H10)
-     * @param float $retrySeconds no attempt begins later
+     * @param ?float $retrySeconds no attempt begins later; it replaces the time limit
      * @param float $deadline no attempt ends later
+     * @param ?float $timeoutSeconds the caller's time limit, in place of that of the settings; $wait adds to it
      * @param ?Holder $renews keeps half of its lease for another attempt (H14)
      */
     public function call(
@@ -49,20 +50,27 @@ final class Cluster
         float $wait = 0,
         bool $leave = false,
         ?float $slack = null,
-        float $retrySeconds = self::RETRY_SECONDS,
+        ?float $retrySeconds = null,
         float $deadline = INF,
+        ?float $timeoutSeconds = null,
         ?Holder $renews = null,
     ): Reply {
         $addresses = $this->settings->addresses;
         $list = implode(',', $addresses);
         // PHP forgets this after each web request. With a random start, a frozen member delays only some of them.
         self::$preferred[$list] ??= random_int(0, count($addresses) - 1);
-        $lastStart = min(Moment::now() + $retrySeconds, $deadline);
+        $timeoutSeconds = $this->settings->timeLimit($timeoutSeconds);
+        if ($retrySeconds === null && $timeoutSeconds !== null) {
+            $retrySeconds = $wait + $timeoutSeconds;
+            $deadline = min($deadline, Moment::now() + $retrySeconds);
+        }
+        $lastStart = min(Moment::now() + ($retrySeconds ?? self::RETRY_SECONDS), $deadline);
         $slack ??= count($addresses) > 1 ? self::FAILOVER_SECONDS : self::ATTEMPT_SECONDS;
 
         // Only a first request gives up on a certificate (H36). Later ones have a place or keys to take care of.
         $mayDistrust = $serial === '' && $method !== 'DELETE';
         $lastTrusted = null;
+        $rejections = 0; // of certificates, in a row
         $inDoubt = false;
         for ($attempts = 1;; $attempts++) {
             $url = $addresses[self::$preferred[$list] % count($addresses)] . $path . self::query($serial, $wait);
@@ -82,7 +90,8 @@ final class Cluster
             }
             $endsRound = $attempts % count($addresses) === 0;
             $lastTrusted = $reply->untrusted ? $lastTrusted : $reply;
-            if ($endsRound && $mayDistrust && $lastTrusted === null) {
+            $rejections = $reply->untrusted ? $rejections + 1 : 0;
+            if ($mayDistrust && !$inDoubt && $rejections >= count($addresses)) {
                 return $reply;
             }
 

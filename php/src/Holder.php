@@ -6,7 +6,11 @@ namespace Ticketing;
 
 use Stringable;
 
-/** The keys or the permit of a hold, or a cart. */
+/**
+ * The keys or the permit of a hold, or a cart.
+ *
+ * The $timeoutSeconds of a call limits it with all its retries. The default is that of the call that made this object.
+ */
 final class Holder
 {
     /** @var list<string> */
@@ -52,11 +56,11 @@ final class Holder
     }
 
     /** Makes the lease last at least that long from now. */
-    public function renew(int|float $seconds): void
+    public function renew(int|float $seconds, ?float $timeoutSeconds = null): void
     {
         $body = ['lease_seconds' => (int) ceil($seconds)];
-        $isHold = OpenHolds::has($this->reservation);
-        $this->accept($this->reservation->call('POST', '/renew', $body, followed: $isHold, renews: $this));
+        $limits = ['followed' => OpenHolds::has($this->reservation), 'timeoutSeconds' => $timeoutSeconds];
+        $this->accept($this->reservation->call('POST', '/renew', $body, ...$limits, renews: $this));
     }
 
     /**
@@ -64,9 +68,9 @@ final class Holder
      *
      * @param array<string|int|Stringable> $keys
      */
-    public function change(array $keys): void
+    public function change(array $keys, ?float $timeoutSeconds = null): void
     {
-        $reply = $this->reservation->call('PATCH', '', ['keys' => Keys::names($keys)]);
+        $reply = $this->reservation->call('PATCH', '', ['keys' => Keys::names($keys)], timeoutSeconds: $timeoutSeconds);
         if ($reply->isTransient()) {
             // The old keys may be free now. A renewal tells which keys the cart has.
             $this->seconds = 0.0;
@@ -75,10 +79,10 @@ final class Holder
     }
 
     /** Ends a cart, and returns why it ended, such as "released" or "expired". If it fails, it only logs a warning. */
-    public function release(): ?string
+    public function release(?float $timeoutSeconds = null): ?string
     {
         $this->releasedInTime ??= $this->remaining() > 0;
-        $this->reservation->release(INF);
+        $this->reservation->release(INF, $timeoutSeconds);
         return $this->reservation->ended;
     }
 

@@ -24,6 +24,17 @@ final class Keys
         return array_map(self::name(...), array_values($keys));
     }
 
+    /**
+     * Compares two sets, whatever their order and repetitions.
+     *
+     * @param list<string> $these
+     * @param list<string> $those
+     */
+    public static function areSame(array $these, array $those): bool
+    {
+        return array_diff($these, $those) === [] && array_diff($those, $these) === [];
+    }
+
     public static function name(mixed $key): string
     {
         if (!is_string($key) && !is_int($key) && !$key instanceof Stringable) {

@@ -15,16 +15,21 @@ final class Pool
 {
     // With an older curl, a program that PHP starts inherits the sockets, and hides that a waiter has died (H12).
     private const CLOSES_ON_EXEC = 0x081100; // version 8.17.0
+    // Later versions may send on a connection that the server has closed up to a second before.
+    private const CHECKS_EACH_REUSE = 0x0814ff; // version 8.20
 
     private static ?self $instance = null;
 
     private readonly bool $isSafe;
+    private readonly bool $checksEachReuse;
     private readonly int $process;
     private ?Moment $lastTimeout = null;
 
     private function __construct()
     {
-        $this->isSafe = curl_version()['version_number'] >= self::CLOSES_ON_EXEC;
+        $version = curl_version()['version_number'];
+        $this->isSafe = $version >= self::CLOSES_ON_EXEC;
+        $this->checksEachReuse = $version <= self::CHECKS_EACH_REUSE;
         $this->process = (int) getmypid();
     }
 
@@ -43,9 +48,10 @@ final class Pool
      *
      * curl silently repeats a request whose kept connection closes, but announces each sending to a callback.
      *
+     * @param bool $acquires whether the request can acquire keys or a permit
      * @param callable(): Reply $exchange
      */
-    public function send(CurlHandle $curl, callable $exchange): Reply
+    public function send(CurlHandle $curl, bool $acquires, callable $exchange): Reply
     {
         $sendings = 0;
         curl_setopt_array($curl, [
@@ -57,7 +63,10 @@ final class Pool
             },
         ]);
         $reply = $exchange();
-        $reply->followsDoubt = $sendings > 1;
+
+        // If curl has not checked the connection, a restart may have closed it during the work. The first sending of a
+        // release then reached nobody, and must not excuse that the server has forgotten the hold (H20).
+        $reply->followsDoubt = $sendings > 1 && ($acquires || $this->checksEachReuse);
         $reply->unsent = $reply->unsent && $sendings === 0;
         $reply->reused = $sendings > 0 && curl_getinfo($curl, CURLINFO_NUM_CONNECTS) === 0;
         if ($reply->timedOut) {

@@ -80,16 +80,26 @@ final class Reservation
         }
     }
 
-    /** A failure is only logged: it must not hide a sale, and the lease ends by itself. */
-    public function release(float $seconds): void
+    /**
+     * A failure is only logged: it must not hide a sale, and the lease ends by itself.
+     *
+     * @param float $seconds bounds a cleanup, which soon tries the next address
+     * @param ?float $timeoutSeconds the caller's time limit
+     */
+    public function release(float $seconds, ?float $timeoutSeconds = null): void
     {
+        $timeoutSeconds = $this->cluster()->settings->timeLimit($timeoutSeconds);
         $this->over = true;
-        $slack = $seconds === INF ? Cluster::ATTEMPT_SECONDS : Cluster::FAILOVER_SECONDS;
-        $deadline = Moment::now() + $seconds;
-        $reply = $this->delete($slack, $deadline);
+        $deadline = Moment::now() + min($seconds, $timeoutSeconds ?? INF);
+        $limits = [
+            'slack' => $seconds === INF ? Cluster::ATTEMPT_SECONDS : Cluster::FAILOVER_SECONDS,
+            'deadline' => $deadline,
+            'timeoutSeconds' => $timeoutSeconds,
+        ];
+        $reply = $this->delete($limits);
         if ($reply->status === 200 && Moment::now() < $deadline) {
             // That was a proxy's page (H6), and nothing can repeat the release later.
-            $reply = $this->delete($slack, $deadline);
+            $reply = $this->delete($limits);
         }
         if ($reply->status === 204) {
             $this->ended ??= $reply->ended;
@@ -112,9 +122,10 @@ final class Reservation
         }
     }
 
-    private function delete(float $slack, float $deadline): Reply
+    /** @param array<string, ?float> $limits named arguments of Cluster::call */
+    private function delete(array $limits): Reply
     {
-        $reply = $this->call('DELETE', '', slack: $slack, deadline: $deadline);
+        $reply = $this->call('DELETE', '', [], ...$limits);
         $isKnown = $reply->status === 204 || $reply->isConclusive();
         $this->maybeReleased = $this->maybeReleased || $reply->followsDoubt || !$isKnown;
         return $reply;

@@ -34,7 +34,9 @@ final class Settings
         #[SensitiveParameter] ?string $token = null,
         ?string $tls = null,
         #[SensitiveParameter] ?string $proxy = null,
+        private readonly ?float $timeoutSeconds = null,
     ) {
+        $this->timeLimit();
         $this->hasArguments = ($url ?? $token ?? $tls ?? $proxy) !== null;
         $this->proxy = new SensitiveParameterValue($proxy);
 
@@ -46,6 +48,10 @@ final class Settings
         $this->token = new SensitiveParameterValue($token);
 
         $tls = trim($tls ?? self::variable('TICKETING_TLS'));
+        if (strtolower(strtr($tls, '_', '-')) === 'insecure-skip-verify') {
+            $cure = 'set tls or TICKETING_TLS to the file of their CA';
+            throw new TicketingError('invalid', "this package always verifies certificates; $cure");
+        }
         $wantsTls = !in_array(strtolower($tls), self::TLS_OFF, true);
         $url ??= self::variable('TICKETING_URL') ?: self::DEFAULT_URL;
         $this->addresses = self::parseAddresses($url, $wantsTls);
@@ -71,8 +77,18 @@ final class Settings
         return $this->proxy->getValue();
     }
 
+    /** Returns the seconds that a call may take: its own limit, or else that of these settings, or null. */
+    public function timeLimit(?float $own = null): ?float
+    {
+        $seconds = $own ?? $this->timeoutSeconds;
+        if ($seconds !== null && !($seconds > 0)) {
+            throw new TicketingError('invalid', 'timeoutSeconds must be more than 0');
+        }
+        return $seconds;
+    }
+
     /** The .env files of some frameworks fill only $_ENV and $_SERVER. */
-    private static function variable(string $name): string
+    public static function variable(string $name): string
     {
         return (string) (getenv($name) ?: ($_ENV[$name] ?? $_SERVER[$name] ?? ''));
     }

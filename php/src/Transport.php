@@ -15,12 +15,15 @@ final class Transport
 {
     public const IDLE_SECONDS = 4; // of a kept connection, which a firewall may forget without telling either end
 
-    private const UNTRUSTED = [CURLE_SSL_CACERT, CURLE_SSL_CACERT_BADFILE];
+    private const WRONG_HOST = 51; // before curl 7.62; PHP's constant for it follows the installed version
+    private const UNTRUSTED = [CURLE_SSL_CACERT, CURLE_SSL_CACERT_BADFILE, self::WRONG_HOST];
+    // After these errors, nothing was sent unless curl has counted a request.
     private const UNCONNECTED = [
         CURLE_COULDNT_RESOLVE_PROXY,
         CURLE_COULDNT_RESOLVE_HOST,
         CURLE_COULDNT_CONNECT,
         CURLE_SSL_CONNECT_ERROR,
+        CURLE_OPERATION_TIMEDOUT,
     ];
 
     /** @var ?array{CurlHandle, Moment, int} a handle with an open connection, its last use and its process */
@@ -71,7 +74,6 @@ final class Transport
             CURLOPT_CUSTOMREQUEST => $method,
             CURLOPT_HTTP_VERSION => CURL_HTTP_VERSION_1_1,
             CURLOPT_HTTPHEADER => $headers,
-            CURLOPT_HEADER => true,
             CURLOPT_RETURNTRANSFER => true,
             CURLOPT_NOSIGNAL => true, // PHP ignores SIGPIPE, so this spares some 30 system calls of a hold
             CURLOPT_TIMEOUT_MS => max(1, (int) ceil(1000 * $seconds)),
@@ -80,7 +82,8 @@ final class Transport
             curl_setopt($curl, CURLOPT_POSTFIELDS, $body ? json_encode($body, JSON_THROW_ON_ERROR) : '');
         }
 
-        $reply = $pool?->send($curl, fn () => self::exchange($curl, $url)) ?? self::exchange($curl, $url);
+        $exchange = fn (): Reply => self::exchange($curl, $method, $url);
+        $reply = $pool?->send($curl, $acquires, $exchange) ?? $exchange();
         if ($reply->isUnanswered()) {
             $this->kept = null;
         } elseif ($keeps && $pool === null) {
@@ -120,9 +123,12 @@ final class Transport
         }
     }
 
-    private static function exchange(CurlHandle $curl, string $url): Reply
+    private static function exchange(CurlHandle $curl, string $method, string $url): Reply
     {
         $reply = new Reply(new Moment());
+        if ($method === 'DELETE') {
+            self::watchEnding($curl, $reply);
+        }
         $response = curl_exec($curl);
         if (!is_string($response)) {
             $code = curl_errno($curl);
@@ -137,16 +143,24 @@ final class Transport
             return $reply;
         }
         $status = curl_getinfo($curl, CURLINFO_RESPONSE_CODE);
-        $headerSize = curl_getinfo($curl, CURLINFO_HEADER_SIZE);
-        $reply->text = substr($response, $headerSize);
-        $isJson = $status !== 204 && str_contains((string) curl_getinfo($curl, CURLINFO_CONTENT_TYPE), 'json');
+        $reply->text = $response;
+        $isJson = $status !== 204 && stripos((string) curl_getinfo($curl, CURLINFO_CONTENT_TYPE), 'json') !== false;
         $decoded = $isJson ? json_decode($reply->text, true) : [];
         if (is_array($decoded)) {
-            preg_match('/^Ticketing-Ended: *(\S+)/mi', substr($response, 0, $headerSize), $match);
-            $reply->ended = $match[1] ?? null;
             $reply->body = $decoded;
             $reply->status = $status;
         }
         return $reply;
+    }
+
+    /** CURLOPT_HEADER would not do: recent versions of curl then append a response's trailers to its body. */
+    private static function watchEnding(CurlHandle $curl, Reply $reply): void
+    {
+        curl_setopt($curl, CURLOPT_HEADERFUNCTION, static function (CurlHandle $_, string $line) use ($reply): int {
+            if (preg_match('/^Ticketing-Ended:[ \t]*(\S+)/i', $line, $match)) {
+                $reply->ended = $match[1];
+            }
+            return strlen($line);
+        });
     }
 }

@@ -13,8 +13,7 @@ final class Waiter
 {
     // The default in a web request. PHP counts only CPU time against its own limit, and does not notice that the
     // browser has left, so a worker would otherwise wait as long as another buyer's cart lasts.
-    public const WEB_SECONDS = 10;
-
+    private const WEB_SECONDS = 10;
     private const POLL_SECONDS = 1;
     private const OVERTIME_SECONDS = 0.45; // past the end of a wait, for its last poll and again for its release
 
@@ -29,6 +28,16 @@ final class Waiter
         private readonly float $ends,
         private readonly mixed $onWait,
     ) {
+    }
+
+    /** Returns how long a hold waits in a queue unless its caller says otherwise. */
+    public static function defaultSeconds(): float
+    {
+        // The web workers of RoadRunner and Laravel Octane run as the command line. RoadRunner also runs jobs.
+        $mode = Settings::variable('RR_MODE');
+        $isWebWorker = $mode === '' ? (bool) Settings::variable('LARAVEL_OCTANE') : $mode === 'http';
+        $isCommandLine = PHP_SAPI === 'cli' || PHP_SAPI === 'phpdbg';
+        return $isCommandLine && !$isWebWorker ? INF : self::WEB_SECONDS;
     }
 
     /**
@@ -66,7 +75,7 @@ final class Waiter
             'slack' => $queue ? $this->slack() : null,
             'deadline' => max($this->ends + self::OVERTIME_SECONDS, Moment::now() + self::POLL_SECONDS),
         ];
-        $retrySeconds = $this->ends === INF ? Cluster::RETRY_SECONDS : INF;
+        $retrySeconds = $this->ends === INF ? null : INF;
         while (true) {
             $began = Moment::now();
             $creates = $reservation->serial === '';

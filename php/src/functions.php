@@ -26,6 +26,8 @@ use Stringable;
  * @param ?string $token the client token; by default TICKETING_CLIENT_TOKEN
  * @param ?string $tls a CA file, "system-roots" or "off"; by default TICKETING_TLS
  * @param ?string $proxy a forward proxy, or "" for none; by default, only https addresses use the environment's
+ * @param ?float $timeoutSeconds limits each request with its retries, but not a wait that $waitSeconds limits; without
+ *     it, an outage takes 15 to 22 s
  * @return T
  * @throws TicketingError
  */
@@ -43,9 +45,9 @@ function hold(
     #[SensitiveParameter] ?string $token = null,
     ?string $tls = null,
     #[SensitiveParameter] ?string $proxy = null,
+    ?float $timeoutSeconds = null,
 ): mixed {
-    $isCommandLine = PHP_SAPI === 'cli' || PHP_SAPI === 'phpdbg';
-    $waitSeconds ??= $queue && !$isCommandLine ? Waiter::WEB_SECONDS : INF;
+    $waitSeconds ??= $queue ? Waiter::defaultSeconds() : INF;
     if (!($waitSeconds >= 0)) {
         throw new TicketingError('invalid', 'waitSeconds must be 0 or more');
     }
@@ -56,7 +58,7 @@ function hold(
         'lease_seconds' => (int) ceil($leaseSeconds),
         'queue' => $queue,
     ];
-    $cluster = new Cluster(new Settings($url, $token, $tls, $proxy));
+    $cluster = new Cluster(new Settings($url, $token, $tls, $proxy, $timeoutSeconds));
     [$reservation, $holder] = (new Waiter($cluster, $request, Moment::now() + $waitSeconds, $onWait))->acquire();
     try {
         $holder->keys = $request['keys'] ?? $holder->keys;
@@ -86,8 +88,10 @@ function hold(
 }
 
 /**
- * Holds keys across requests, or fails with the reason "unavailable". It is safe to repeat. Nothing renews a cart.
- * The last four parameters are as for hold.
+ * Holds exactly these keys across requests, or fails with the reason "unavailable". Nothing renews a cart.
+ *
+ * A repeated call returns the same cart. It fails with the reason "conflict" if its keys or lease differ, or the cart
+ * has other keys by now. The last five parameters are as for hold.
  *
  * @param array<string|int|Stringable> $keys
  * @throws TicketingError
@@ -100,14 +104,24 @@ function createCart(
     #[SensitiveParameter] ?string $token = null,
     ?string $tls = null,
     #[SensitiveParameter] ?string $proxy = null,
+    ?float $timeoutSeconds = null,
 ): Holder {
-    $reservation = new Reservation(new Cluster(new Settings($url, $token, $tls, $proxy)), $id);
+    $reservation = new Reservation(new Cluster(new Settings($url, $token, $tls, $proxy, $timeoutSeconds)), $id);
     $body = ['keys' => Keys::names($keys), 'lease_seconds' => (int) ceil($leaseSeconds)];
-    return cartOf($reservation, $reservation->call('PUT', '', $body));
+
+    // Nothing is deleted after a failure, because another call with this ID may have returned the cart (H16).
+    $cart = cartOf($reservation, $reservation->call('PUT', '', $body));
+
+    // The server takes the first body of a changed cart for a repetition, and responds with its present keys (H38).
+    if (!Keys::areSame($cart->keys, $body['keys'])) {
+        $cure = 'call findCart, and change the cart';
+        throw new TicketingError('conflict', "the cart with this ID has been changed to other keys; $cure");
+    }
+    return $cart;
 }
 
 /**
- * Returns the cart with this ID, or fails with the reason "not_found". The last four parameters are as for hold.
+ * Returns the cart with this ID, or fails with the reason "not_found". The last five parameters are as for hold.
  *
  * @throws TicketingError
  */
@@ -117,14 +131,15 @@ function findCart(
     #[SensitiveParameter] ?string $token = null,
     ?string $tls = null,
     #[SensitiveParameter] ?string $proxy = null,
+    ?float $timeoutSeconds = null,
 ): Holder {
-    $reservation = new Reservation(new Cluster(new Settings($url, $token, $tls, $proxy)), $id);
+    $reservation = new Reservation(new Cluster(new Settings($url, $token, $tls, $proxy, $timeoutSeconds)), $id);
     return cartOf($reservation, $reservation->call('GET', ''));
 }
 
 /**
  * Returns the state of any number of keys, in their order, for a seat map. The result may be outdated.
- * The last four parameters are as for hold.
+ * The last five parameters are as for hold, and $timeoutSeconds covers all keys together.
  *
  * @param array<string|int|Stringable> $keys
  * @return array<string|int, 'free'|'held'|'queued'> PHP turns an array key such as "12" into an integer
@@ -136,12 +151,16 @@ function lookup(
     #[SensitiveParameter] ?string $token = null,
     ?string $tls = null,
     #[SensitiveParameter] ?string $proxy = null,
+    ?float $timeoutSeconds = null,
 ): array {
-    $cluster = new Cluster(new Settings($url, $token, $tls, $proxy));
+    $cluster = new Cluster(new Settings($url, $token, $tls, $proxy, $timeoutSeconds));
+    $deadline = Moment::now() + ($timeoutSeconds ?? INF);
     $states = [];
     $batches = array_chunk(array_unique(Keys::names($keys)), Keys::MAX_PER_LOOKUP);
     foreach ($batches as $index => $batch) {
-        $reply = $cluster->call('POST', '/v1/keys/lookup', ['keys' => $batch], followed: $index < count($batches) - 1);
+        $followed = $index < count($batches) - 1;
+        $body = ['keys' => $batch];
+        $reply = $cluster->call('POST', '/v1/keys/lookup', $body, followed: $followed, deadline: $deadline);
         $found = $reply->status === 200 ? $reply->body['keys'] ?? null : null;
         foreach ($batch as $key) {
             $state = is_array($found) ? $found[$key] ?? null : null;

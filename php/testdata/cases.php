@@ -53,6 +53,16 @@ $cases = [
         say(substr(failure(fn () => hold([], 60, $work))->getMessage(), 0, 9));
     },
 
+    'changed cart' => function (): void {
+        $cart = createCart('cart', [9, 12], 600);
+        say(implode(',', createCart('cart', ['12', '9'], 600)->keys));
+        foreach ([[9, 12, 13], [12]] as $selection) {
+            $cart->change($selection);
+            say(failure(fn () => createCart('cart', [9, 12], 600))->reason);
+        }
+        say(implode(',', findCart('cart')->keys));
+    },
+
     'stall' => function (): void {
         $work = function (Holder $holder): void {
             awaitFreeSeat();

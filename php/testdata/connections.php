@@ -11,7 +11,7 @@ require __DIR__ . '/support.php';
 // With these times, a busy machine causes no retry.
 const PATIENT = ['claimSeconds' => 30, 'idleSeconds' => 60];
 
-function buy(?string ...$settings): string
+function buy(mixed ...$settings): string
 {
     return hold(SEAT, 600, fn () => 'sold', ...PATIENT, ...$settings);
 }
@@ -35,6 +35,9 @@ $cases = [
             ['url' => 'ftp://127.0.0.1'],
             ['url' => getenv('TICKETING_URL') . '?wait=1'],
             ['token' => "a\nb"],
+            ['tls' => 'insecure-skip-verify'],
+            ['timeoutSeconds' => 0],
+            ['timeoutSeconds' => NAN],
             ['url' => str_replace('http:', 'https:', getenv('TICKETING_URL')), 'tls' => __DIR__ . '/missing.crt'],
         ];
         say(...array_map(fn (array $settings) => failure(fn () => buy(...$settings))->reason, $wrong));
@@ -72,6 +75,14 @@ $cases = [
             $error = failure($call);
             say($error->reason, preg_match('/certificate.*TICKETING_TLS/', $error->getMessage()) === 1);
         }
+    },
+
+    'wrong host on an old curl' => function (): void {
+        putenv('CERTIFICATE_ERROR=51');
+        say(failure(fn () => lookup(SEAT, url: getenv('TLS_URL')))->reason);
+    },
+    'stalled handshake' => function (): void {
+        say(failure(fn () => hold(SEAT, 600, fn () => 0, waitSeconds: 3600, url: getenv('TLS_URL')))->reason);
     },
 
     'one untrusted member' => function (): void {
@@ -115,6 +126,11 @@ $cases = [
         $cart->release();
     },
     'cut and forgotten release' => fn () => say(buy()),
+    'unchecked connection' => fn () => say(failure(buy(...))->reason),
+    'trailers' => function (): void {
+        $cart = createCart('cart', SEAT, 600);
+        say($cart->keys[0], $cart->release());
+    },
     'timeout' => function (): void {
         $other = fn () => lookup(SEAT, url: getenv('OTHER_URL'))[SEAT[0]];
         say($other(), hold(SEAT, 600, fn () => 'sold'), $other());

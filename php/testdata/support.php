@@ -6,6 +6,7 @@ declare(strict_types=1);
 
 namespace Ticketing;
 
+use CurlHandle;
 use RuntimeException;
 
 require __DIR__ . '/../hold.php';
@@ -25,7 +26,13 @@ function hrtime(bool $asNumber): int
 
 function curl_version(): array
 {
-    return getenv('OLD_CURL') ? ['version_number' => 0x081000] : \curl_version();
+    return getenv('CURL_VERSION') ? ['version_number' => hexdec(getenv('CURL_VERSION'))] : \curl_version();
+}
+
+function curl_errno(CurlHandle $curl): int
+{
+    $code = \curl_errno($curl);
+    return $code === CURLE_SSL_CACERT && getenv('CERTIFICATE_ERROR') ? (int) getenv('CERTIFICATE_ERROR') : $code;
 }
 
 function state(): string
