@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/internal/testkit/markdown"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 func printedProgram(t *testing.T, name string) string {
@@ -29,16 +30,25 @@ func saveProgram(t *testing.T, code string) string {
 	return program
 }
 
-// TestExamples runs the manual's programs that need no database.
+// TestExamples runs the manual's programs that need no database. Those that start a node are in tests/manual.
 func TestExamples(t *testing.T) {
 	t.Parallel()
 	for _, c := range []programCase{
-		{name: "hold", prepare: func(s *shop) { s.server.SetSemaphore("checkout", 4) }, want: "sold seat-12"},
 		{name: "cart", want: "sold seat-12,seat-14"},
 		{name: "lookup", want: "seat-12 is held\nseat-13 is free"},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.check(newShop(t), saveProgram(t, printedProgram(t, c.name))) })
 	}
+}
+
+func TestExampleOfTimeLimits(t *testing.T) {
+	slow.Test(t) // races the printed limits
+	t.Parallel()
+	const before = "<?php require __DIR__ . '/vendor/autoload.php'; Ticketing\\createCart($id = 'cart', ['seat-12'], 600);"
+	s := newShop(t)
+	s.routes.Handle("DELETE /v1/reservations/cart", silent(t, 1))
+	const after = `echo "left\n"; Ticketing\findCart($id)->change(['seat-13']);`
+	programCase{want: "left", log: "not released: no_response"}.check(s, saveProgram(t, before+printedProgram(t, "limits")+after))
 }
 
 func TestExampleOfSettings(t *testing.T) {
