@@ -46,8 +46,7 @@ func must(t *testing.T, err error) {
 // steadyLeader is the setting for tests that an election on a stalled machine would fail.
 const steadyLeader = "ELECTION_MS=3000"
 
-func startFleet(t *testing.T, nodes int, env ...string) *fleet.Fleet {
-	t.Parallel()
+func launchFleet(t *testing.T, nodes int, env ...string) *fleet.Fleet {
 	bin, err := buildDaemon()
 	must(t, err)
 	f, err := fleet.New(fleet.Options{
@@ -59,6 +58,13 @@ func startFleet(t *testing.T, nodes int, env ...string) *fleet.Fleet {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	must(t, f.Start(ctx))
+	return f
+}
+
+// startFleet is launchFleet for a parallel test whose requests are all served directly.
+func startFleet(t *testing.T, nodes int, env ...string) *fleet.Fleet {
+	t.Parallel()
+	f := launchFleet(t, nodes, env...)
 	t.Cleanup(func() {
 		all, direct := f.HTTPRequests()
 		if all == 0 && slices.ContainsFunc(f.Nodes, (*fleet.Node).Running) {

@@ -78,6 +78,7 @@ func (r *router) execute(ctx context.Context, req *Request) Result {
 			backoff = e.pause(ctx, backoff, giveUp)
 		}
 		req = new(*req) // the abandoned attempt may still be reading the original
+		req.seenOn = nil
 		req.Wait = max(0, time.Until(until))
 		req.Timeout = leaderWait - max(0, time.Since(until))
 		canceled := ctx.Err() != nil || r.open.Err() != nil
@@ -134,20 +135,46 @@ func (e *epoch) connect(backend Backend) *link {
 	return e.link
 }
 
+// leaderPath is how a request would now reach the leader.
+type leaderPath struct {
+	isHere bool
+	clock  *leaderClock // nil without a leader
+	seen   *Clock       // its reading
+}
+
+func (r *router) currentPath() leaderPath {
+	e := r.epoch.Load()
+	switch {
+	case e.Self:
+		return leaderPath{true, &r.ownClock, r.ownClock.read()}
+	case e.Leader == Leader{}:
+		return leaderPath{}
+	}
+	clock := &e.connect(r.backend).clock
+	return leaderPath{false, clock, clock.read()}
+}
+
 // leaderClock is a recent Result.Clock of one leader process.
 type leaderClock struct{ reading atomic.Int64 }
 
+func (c *leaderClock) read() *Clock { return &Clock{time.Duration(c.reading.Load())} }
+
+func (c *leaderClock) note(result *Result) {
+	if result.Clock != 0 {
+		c.reading.Store(int64(result.Clock))
+	}
+}
+
 // send executes req. It sends a creation or change only for a caller that still waits, and sets Request.CallerSeen.
 func (c *leaderClock) send(ctx context.Context, req *Request, execute func(context.Context, *Request) Result) Result {
-	if req.acquires() {
-		req.CallerSeen = &Clock{time.Duration(c.reading.Load())} // before the check, so that the caller was there afterwards
+	isChecked := req.seenOn == c && ctx.Err() == nil
+	if req.acquires() && !isChecked {
+		req.CallerSeen = c.read() // before the check, so that the caller was there afterwards
 		if callerLeft(ctx) {
 			return Result{Outcome: Unknown}
 		}
 	}
 	result := execute(ctx, req)
-	if result.Clock != 0 {
-		c.reading.Store(int64(result.Clock))
-	}
+	c.note(&result)
 	return result
 }

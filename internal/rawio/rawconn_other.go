@@ -13,5 +13,8 @@ func Wrap(c net.Conn) net.Conn { return c }
 // WrapTLS returns c.
 func WrapTLS(c *tls.Conn) net.Conn { return c }
 
+// ReadArrived reads nothing.
+func ReadArrived(net.Conn, []byte) (int, error) { return 0, nil }
+
 // ClosedByAlert reports false.
 func ClosedByAlert(net.Conn) bool { return false }
