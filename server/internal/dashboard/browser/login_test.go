@@ -37,17 +37,19 @@ func TestAReplacedTokenSignsThePageOut(t *testing.T) {
 	p := openPage(t, address+"#sale=door")
 	p.keepsFailing("401", "403", "ERR_")
 
+	current := adminToken
 	for _, hidden := range []bool{false, true} { // a hidden tab has only its stream to learn from
 		p.Text("#keys", "seat-12")
 		p.Eval(fmt.Sprintf("void Object.defineProperty(document, 'hidden', {value: %v})", hidden), nil)
-		next := fmt.Sprint("the-next-token-of-the-operators-", hidden)
-		setToken(next)
+		p.Eval(fmt.Sprintf("void import('./api.js').then(api => api.setAdminToken(%q))", current), nil)
+		current = fmt.Sprint("the-next-token-of-the-operators-", hidden)
+		setToken(current)
 		if err := syscall.Kill(node.PID, syscall.SIGHUP); err != nil {
 			t.Fatal(err)
 		}
 		p.Text("body", `^Signed out\s+The admin token has been replaced. Sign in`)
 		p.Await("document.querySelector('main a').hash === '#sale=door' && !document.documentElement.textContent.includes('seat-12')")
 		p.Shoot("signed-out")
-		p.LogIn(address+"#sale=door", next)
+		p.LogIn(address+"#sale=door", current)
 	}
 }

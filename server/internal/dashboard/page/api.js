@@ -64,10 +64,8 @@ export async function ask(path, options = {}) {
   if (answer.ok) return text
   const denied = answer.status === 401 || answer.status === 403
   if (denied && token === adminToken) forgetAdminToken()
-  if (denied && !options.method && text.includes('admin token')) {
-    if (token) return ask(path, options) // with the token that the browser has
-    signOut()
-  }
+  const readAsBrowser = !token && !options.method // with the token from the browser's prompt
+  if (denied && readAsBrowser && text.includes('admin token')) signOut()
   throw new Refusal(answer.status, explain(answer, text), answer.headers.get('Ticketing-Applied'))
 }
 
