@@ -15,12 +15,18 @@ FENCE = fence.POSTGRESQL if connection.vendor == "postgresql" else fence.MYSQL
 ticketing = Client(settings.TICKETING, retry_for=5)
 
 
-def reserve(buyer: str, seats: set[str]) -> Reservation | None:
-    """Make the buyer's cart hold exactly these seats."""
+class OtherCartError(Exception):
+    """The form would replace a cart that it does not show."""
+
+
+def reserve(buyer: str, seats: set[str], shown_cart: str | None = None) -> Reservation | None:
+    """Make the buyer's cart hold exactly these seats, unless it has changed since the form showed it."""
     if len(seats) > MAX_QUANTITY:
         raise BadOrderError(f"Choose at most {MAX_QUANTITY} seats.")
     refuse_sold(seats)
     cart = cart_of(buyer)
+    if cart and shown_cart not in (None, str(cart.token)) and set(cart.keys) != seats:
+        raise OtherCartError(f"Your cart has changed since you loaded that page. It holds {', '.join(sorted(cart.keys))}.")
     if not seats:
         end(cart)
         return None

@@ -61,6 +61,11 @@ class Buyer:
         labels = [label for label in self.page.split("<label") if "In cart" in label]
         return [re.search(r'value="([^"]+)"', label)[1] for label in labels]
 
+    def shown_cart(self):
+        """Load the page, and return the hidden field that names its cart."""
+        assert self.look() == "ok"
+        return "shown_cart", re.search(r'name="shown_cart" value="(\d*)"', self.page)[1]
+
     def reserve(self, *seats, trap=None):
         return self.request("/cart", [("seat", seat) for seat in seats], trap)[0]
 

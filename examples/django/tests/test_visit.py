@@ -7,7 +7,7 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 from buyer import AT_PROVIDER, DECLINED, NO_RESPONSE, Form
-from rig import BUSY, LONG, SEATS
+from rig import BUSY, CART_GONE, LONG, SEATS
 
 REUSED = "400 This form was already used for another order. Start a new one."
 OTHER_BROWSER = "403 To pay or cancel, open the order in the browser that you ordered with."
@@ -92,7 +92,9 @@ def test_the_selection_outlasts_the_cart_and_a_refusal(shop):
     assert selection(ann.request("/cart", fields)[1]) == (["gala-A1"], ["&quot;&gt;&lt;b&gt;", "3"])
     assert ann.review(with_seats(ann.form(floor=2), "gala-A2", "gala-A3")) == "409 Another buyer is holding gala-A2."
     back = html.unescape(re.search(r'href="([^"]+)">Back to the tickets', ann.last_page)[1])
-    assert selection(ann.request(back)[1]) == (["gala-A3"], ["0", "2"])
+    page = ann.request(back)[1]
+    assert selection(page) == (["gala-A3"], ["0", "2"])
+    assert "Taken, and no longer selected: A2." in page
     assert shop.orders() == {}
 
 
@@ -154,6 +156,41 @@ def test_an_outdated_form_sells_no_seat_of_another_cart(shop):
     assert ann.send(form) == "409 Another buyer is holding gala-A1."
     assert bob.buy() == "paid"
     shop.audit()
+
+
+def test_a_form_changes_only_the_cart_that_it_showed(shop):
+    ann = shop.buyer()
+    first, second = ("seat", "gala-A1"), ("seat", "gala-A2")
+    without_cart = ann.shown_cart()
+    for _ in range(2):
+        assert ann.request("/cart", [without_cart, first])[0] == "ok"
+    outdated = ann.shown_cart()
+    assert ann.request("/cart", [outdated, second])[0] == "ok"
+    emptied = ann.shown_cart()
+    for _ in range(2):
+        assert ann.request("/cart", [emptied])[0] == "ok"
+    assert ann.request("/cart", [without_cart, second])[0] == "ok"
+
+    refusal = "409 Your cart has changed since you loaded that page. It holds gala-A2."
+    for shown in without_cart, outdated, emptied:
+        assert ann.request("/cart", [shown])[0] == refusal
+        assert ann.request("/cart", [shown, first])[0] == refusal
+        assert ann.review(Form(ann.form().id, [shown, first])) == refusal
+    assert ann.cart() == ["gala-A2"]
+    assert shop.orders() == {}
+    assert ann.send(Form(ann.form().id, [ann.shown_cart(), first])) == "paid"
+    shop.audit()
+
+
+def test_two_tabs_create_different_carts(shop):
+    ann = shop.buyer()
+    trap = shop.trap("pause", "before create")
+    slow = shop.start(lambda: ann.reserve("gala-A1", trap=trap))
+    trap.wait()
+    assert ann.reserve("gala-A2") == "ok"
+    trap.release()
+    assert slow.result() == CART_GONE
+    assert ann.cart() == ["gala-A2"]
 
 
 def test_bad_forms_change_nothing(shop):

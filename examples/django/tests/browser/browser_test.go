@@ -28,10 +28,11 @@ func TestBuyer(t *testing.T) {
 	shop := "http://" + os.Getenv("GATE")
 	ann := buyer{webdriver.Open(t, "about:blank"), t}
 	first := ann.openTab(shop)
-	ann.choose()
+	ann.choose(shop, first)
 	ann.sendFromTwoTabs(shop, first)
 	receipt := ann.payAfterDeclineAndBack()
-	ann.Load(shop)
+	ann.Load(shop + "/?seat=gala-A1")
+	ann.see("lost-seat", "Taken, and no longer selected: A1")
 	ann.cancelAndStartDebit()
 
 	pause := exec.Command("ticketing", "semaphore", "pause", "door", "--admin", os.Getenv("GATE_ADMIN"))
@@ -45,13 +46,23 @@ func TestBuyer(t *testing.T) {
 	other.see("not-found", "Page not found")
 }
 
-// choose puts A5 into the cart, and then selects other seats without updating it.
-func (b buyer) choose() {
+// choose puts A5 into the cart, which an outdated tab must not replace, and then selects other seats without updating it.
+func (b buyer) choose(shop, first string) {
 	b.see("tickets", "Choose your tickets")
+	outdated := b.openTab(shop)
+	b.Click("[value=gala-A9]")
+
+	b.switchTo(first)
 	b.Click("[value=gala-A5]")
 	b.enter("gala-floor", "2")
 	b.Click("[formaction]")
 	b.see("cart", `A5\s+€60\.00\s+In cart`)
+
+	b.switchTo(outdated)
+	b.Click("[formaction]")
+	b.see("other-cart", "Your cart has changed.*gala-A5")
+
+	b.switchTo(first)
 	for _, seat := range []string{"A5", "A6", "A1"} {
 		b.Click("[value=gala-" + seat + "]")
 	}
