@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -27,8 +28,34 @@ func (p phone) visit(url string) { p.Ask("/url", map[string]any{"url": url}, nil
 
 // Click waits until the screen takes taps.
 func (p phone) Click(selector string) {
-	p.Await("document.getAnimations().length === 0")
+	p.awaitSettled()
 	p.Page.Click(selector)
+}
+
+func (p phone) awaitSettled() { p.Await("document.getAnimations().length === 0") }
+
+// Shoot waits until the buttons are no longer dimmed, if screenshots are kept.
+func (p phone) Shoot(name string) {
+	if os.Getenv("SCREENSHOTS") != "" {
+		p.awaitSettled()
+	}
+	p.Page.Shoot(name)
+}
+
+// anotherWindow returns the phone's buyer in a window that has just loaded.
+func (p phone) anotherWindow(t *testing.T, url string) visitor {
+	var jar struct {
+		Cookies []struct{ Name, Value string }
+	}
+	p.Ask("/goog/cdp/execute", map[string]any{"cmd": "Network.getCookies", "params": map[string]any{}}, &jar)
+	window := newVisitor(t, url)
+	for _, cookie := range jar.Cookies {
+		if cookie.Name == cookieName {
+			window.cookie = cookie.Value
+		}
+	}
+	window.do("view")
+	return window
 }
 
 // suspend ends the page's polls, as a phone does in the background. The page still sends what the buyer asks for.

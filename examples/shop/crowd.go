@@ -28,13 +28,17 @@ type bot struct {
 	stands   bool          // prefers standing tickets
 	think    time.Duration // mean time per decision
 	abandons string        // the stage at which it walks away, if any
+	cart     string        // the version that it last saw
 	observe  func(action string, sent time.Time, v view, err error)
 }
 
 // newBot returns the nth buyer. One in ten abandons the sale: half of those in the queue, if there is one, and the rest with a cart.
 func newBot(n int, servers []string, think time.Duration) *bot {
 	abandons := map[int]string{9: "queue", 18: "cart"}[n%20]
-	return &bot{cryptorand.Text(), servers, n, 1 + n%maxCartSeats, n%3 == 1, think, abandons, func(string, time.Time, view, error) {}}
+	return &bot{
+		cookie: cryptorand.Text(), servers: servers, server: n, wants: 1 + n%maxCartSeats, stands: n%3 == 1, think: think, abandons: abandons,
+		observe: func(string, time.Time, view, error) {},
+	}
 }
 
 // shop returns the last view, once the bot has bought, abandoned or seen the sale end.
@@ -104,6 +108,7 @@ func (b *bot) post(ctx context.Context, action string, seats []int) (v view, err
 		return v, err
 	}
 	req.AddCookie(&http.Cookie{Name: cookieName, Value: b.cookie})
+	req.Header.Set(cartHeader, b.cart)
 	resp, err := crowdClient.Do(req)
 	if err != nil {
 		return v, err
@@ -113,5 +118,8 @@ func (b *bot) post(ctx context.Context, action string, seats []int) (v view, err
 		return v, errors.New(resp.Status)
 	}
 	err = json.NewDecoder(resp.Body).Decode(&v)
+	if err == nil {
+		b.cart = v.Cart
+	}
 	return v, err
 }

@@ -34,23 +34,23 @@ func (o order) hasStanding(list []int) bool {
 // With a payment provider, record a pending order, and store the payment's ID before the buyer
 // sees its page. Never call the provider in a transaction or under a permit. See docs/SELLING.md.
 func (s *sale) checkOut(record action, isSame func(order, []int) bool) responder {
-	return func(ctx context.Context, b buyer, list []int) (view, error) {
-		stored, err := s.store.orderOf(ctx, b)
+	return func(ctx context.Context, r request) (view, error) {
+		stored, err := s.store.orderOf(ctx, r.buyer)
 		if err != nil {
 			return view{}, err
 		}
 		if stored.isEmpty() {
-			outcome := record(ctx, b, list)
-			stored, err = s.store.orderOf(ctx, b) // also after a failure, which a double click can cause
+			outcome := record(ctx, r)
+			stored, err = s.store.orderOf(ctx, r.buyer) // also after a failure, which a double click can cause
 			if err != nil {
 				return view{}, err
 			}
 			if stored.isEmpty() {
-				return s.viewAfter(ctx, b, outcome)
+				return s.viewAfter(ctx, r, outcome)
 			}
 		}
-		v := s.finish(ctx, b, stored)
-		if !isSame(stored, list) {
+		v := s.finish(ctx, r.buyer, stored)
+		if !isSame(stored, r.numbers) {
 			v.Notice = string(errOtherOrder)
 		}
 		return v, nil
@@ -59,17 +59,17 @@ func (s *sale) checkOut(record action, isSame func(order, []int) bool) responder
 
 // ticketsFirst shows a buyer who has an order that order, whatever the request asks for, and even if Ticketing is down.
 func (s *sale) ticketsFirst(respond responder) responder {
-	return func(ctx context.Context, b buyer, list []int) (view, error) {
-		stored, err := s.store.orderOf(ctx, b)
+	return func(ctx context.Context, r request) (view, error) {
+		stored, err := s.store.orderOf(ctx, r.buyer)
 		if err != nil {
 			return view{}, err
 		}
 		if stored.isEmpty() {
-			return respond(ctx, b, list)
+			return respond(ctx, r)
 		}
 		ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 		defer cancel()
-		return s.finish(ctx, b, stored), nil
+		return s.finish(ctx, r.buyer, stored), nil
 	}
 }
 

@@ -25,7 +25,7 @@ func TestRepeatedAndWrongOrders(t *testing.T) {
 	var clicks sync.WaitGroup
 	for range 4 {
 		for action, v := range map[string]visitor{"pay": seated, "stand": standing} {
-			tab := visitor{new(*v.bot), t}
+			tab := v.anotherWindow()
 			clicks.Go(func() {
 				got := tab.do(action, map[string][]int{"pay": {2, 1}, "stand": {3}}[action]...)
 				if got.Stage != "bought" || got.Notice != "" {

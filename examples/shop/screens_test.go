@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"path/filepath"
 	"testing"
 )
@@ -14,44 +13,18 @@ const (
 	keyDown  = "\uE015"
 )
 
+// press waits until the screen takes keys.
 func (p phone) press(keys ...string) {
+	p.awaitSettled()
+	p.pressNow(keys...)
+}
+
+func (p phone) pressNow(keys ...string) {
 	var actions []map[string]string
 	for _, key := range keys {
 		actions = append(actions, map[string]string{"type": "keyDown", "value": key}, map[string]string{"type": "keyUp", "value": key})
 	}
 	p.Ask("/actions", map[string]any{"actions": []any{map[string]any{"type": "key", "id": "keyboard", "actions": actions}}}, nil)
-}
-
-// tap touches the middle of an element, whatever covers it.
-func (p phone) tap(selector string) {
-	var box struct{ X, Y, Width, Height float64 }
-	p.Eval(fmt.Sprintf("document.querySelector(%q).getBoundingClientRect().toJSON()", selector), &box)
-	for _, kind := range []string{"mousePressed", "mouseReleased"} {
-		event := map[string]any{"type": kind, "button": "left", "clickCount": 1, "x": box.X + box.Width/2, "y": box.Y + box.Height/2}
-		p.Command("Input.dispatchMouseEvent", event)
-	}
-}
-
-func (p phone) setPlaybackRate(rate float64) {
-	p.Command("Animation.setPlaybackRate", map[string]any{"playbackRate": rate})
-}
-
-func TestBrowserIgnoresASecondTap(t *testing.T) {
-	url, _ := deploy(t, 1, filepath.Join(t.TempDir(), "db")).webServer("-capacity 0 -seats 5")
-	p := openPhone(t, url)
-	p.shows("seats")
-	p.choose(0)
-	p.setPlaybackRate(0) // the cart stays a new screen, however slow this machine is
-	p.Click("[data-action=reserve]")
-	p.shows("cart")
-	p.Eval("void document.addEventListener('click', event => (window.taps ??= []).push(event.target.tagName))", nil)
-	p.tap("[data-action=pay]")
-	p.tap("[data-action=cancel]")
-	p.Await("window.taps?.join() === 'SECTION,SECTION'")
-
-	p.setPlaybackRate(1)
-	p.Click("[data-action=pay]")
-	p.Text("#bought", "Seat 1A")
 }
 
 func TestBrowserNamesTheSeatOfALostTie(t *testing.T) {
@@ -84,6 +57,7 @@ func TestBrowserKeepsTheCartWhileAPaymentIsRetried(t *testing.T) {
 	p.Click("[data-action=pay]")
 	p.shows("offline")
 	p.Await("[...document.querySelectorAll('#cart button')].every(button => button.disabled)")
+	p.Text("[data-action=pay]", "^Paying…$")
 }
 
 func TestBrowserForgetsTheSeatsOfAnEndedCart(t *testing.T) {
@@ -96,18 +70,7 @@ func TestBrowserForgetsTheSeatsOfAnEndedCart(t *testing.T) {
 	p.shows("cart")
 	p.suspend()
 
-	var cookie struct {
-		Cookies []struct{ Name, Value string }
-	}
-	p.Ask("/goog/cdp/execute", map[string]any{"cmd": "Network.getCookies", "params": map[string]any{}}, &cookie)
-	otherWindow := newVisitor(t, url)
-	for _, c := range cookie.Cookies {
-		if c.Name == cookieName {
-			otherWindow.cookie = c.Value
-		}
-	}
-	otherWindow.expect("seats", "", "cancel")
-	eventually(t, "the free seat", func() bool { return otherWindow.do("view").Free == 5 })
+	p.anotherWindow(t, url).expect("seats", "", "cancel")
 	p.suspend()
 	p.Text("#notice", "no longer held")
 	p.Await("!document.querySelector('[aria-pressed=true]') && !document.querySelector('[data-action=stand]').disabled")

@@ -88,7 +88,25 @@ func deploy(t testing.TB, nodes int, database string) *deployment {
 
 func (d *deployment) webServer(flags string) (url string, p *daemon.Process) {
 	d.t.Helper()
-	return startShop(d.t, append(strings.Fields(flags), "-ticketing", d.ticketing, "-admin", d.admin, "-database", d.database),
+	return awaitShop(d.t, d.launch(flags))
+}
+
+// refusal returns what a web server prints that must not start.
+func (d *deployment) refusal(flags string) string {
+	d.t.Helper()
+	p := d.launch(flags)
+	eventually(d.t, "the web server's exit", func() bool {
+		if strings.Contains(p.Log(), "Shop: ") {
+			d.t.Fatalf("the shop has started with %s", flags)
+		}
+		return p.EndedByItself() != nil
+	})
+	return p.Log()
+}
+
+func (d *deployment) launch(flags string) *daemon.Process {
+	d.t.Helper()
+	return launchShop(d.t, append(strings.Fields(flags), "-ticketing", d.ticketing, "-admin", d.admin, "-database", d.database),
 		"TICKETING_CLIENT_TOKEN="+d.cluster.Token, "TICKETING_ADMIN_TOKEN="+d.adminToken)
 }
 
@@ -99,7 +117,12 @@ func (d *deployment) killLeader() {
 	leader.Kill()
 }
 
-func startShop(t testing.TB, args []string, env ...string) (url string, p *daemon.Process) {
+func startShop(t testing.TB, args []string) (url string, p *daemon.Process) {
+	t.Helper()
+	return awaitShop(t, launchShop(t, args))
+}
+
+func launchShop(t testing.TB, args []string, env ...string) *daemon.Process {
 	t.Helper()
 	env = append(append(os.Environ(), "RUN_AS_SHOP=1"), env...)
 	p, err := daemon.Start(daemon.Options{Bin: os.Args[0], Args: append(args, "-listen", "127.0.0.1:0"), Env: env})
@@ -110,6 +133,11 @@ func startShop(t testing.TB, args []string, env ...string) (url string, p *daemo
 			t.Logf("web server:\n%.3000s", p.Log())
 		}
 	})
+	return p
+}
+
+func awaitShop(t testing.TB, p *daemon.Process) (url string, _ *daemon.Process) {
+	t.Helper()
 	var match []string
 	eventually(t, "the web server", func() bool {
 		must(t, p.EndedByItself())
@@ -126,6 +154,9 @@ type visitor struct {
 }
 
 func newVisitor(t testing.TB, urls ...string) visitor { return visitor{newBot(0, urls, 0), t} }
+
+// anotherWindow returns the same buyer in a second window, which shows what this one does.
+func (v visitor) anotherWindow() visitor { return visitor{new(*v.bot), v.t} }
 
 func (v visitor) do(action string, seats ...int) view {
 	ctx, cancel := context.WithTimeout(v.t.Context(), patience)

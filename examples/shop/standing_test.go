@@ -61,7 +61,7 @@ func TestAnOrderOutlivesItsPermit(t *testing.T) {
 	must(t, err)
 	outcome := make(chan error, 1) // a failed test does not receive
 	go func() {                    // ends with the test's context
-		outcome <- d.stand(t.Context(), "ann", []int{2})
+		outcome <- d.stand(t.Context(), request{buyer: "ann", numbers: []int{2}})
 	}()
 	eventually(t, "the order's connection", func() bool { return d.store.db.Stats().InUse == 2 })
 	must(t, d.operator.PurgeSemaphore(t.Context(), d.standingSemaphore(), reservation.Purge{Holders: true}))
@@ -83,11 +83,13 @@ func TestADatabaseWithOnlySeatsOpens(t *testing.T) {
 	must(t, err)
 	must(t, db.Close())
 
-	url, _ := deploy(t, 1, file).webServer("-capacity 0 -standing 2")
+	url, _ := deploy(t, 1, file).webServer("-capacity 0 -seats 9")
 	owner.servers = []string{url}
 	owner.expect("bought", "", "view")
-	newVisitor(t, url).expect("seats", errTaken, "reserve", 7)
-	newVisitor(t, url).expect("bought", "", "stand", 2)
+	next := newVisitor(t, url)
+	next.expect("seats", errTaken, "reserve", 7)
+	next.expect("cart", "", "reserve", 8)
+	next.expect("bought", "", "pay", 8)
 }
 
 func TestBrowserBuysStandingTickets(t *testing.T) {

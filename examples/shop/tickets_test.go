@@ -49,7 +49,7 @@ func TestTwoWindowsPlaceOneOrder(t *testing.T) {
 	url, _ := d.webServer("-capacity 0 -standing 100")
 	for seat := range buyers {
 		seated := newVisitor(t, url)
-		standing := visitor{new(*seated.bot), t}
+		standing := seated.anotherWindow()
 		seated.expect("cart", "", "reserve", seat)
 		var windows sync.WaitGroup
 		var first, second view
@@ -123,5 +123,8 @@ func TestABuyerLearnsOfACartThatOutlivedTheVisit(t *testing.T) {
 	_, err = d.reservations.Create(t.Context(), owner.cart(), reservation.Request{Keys: d.keysOf([]int{0}), Lease: time.Second})
 	must(t, err)
 	want := errExpired + " " + lostPlace[reservation.CauseExpired]
-	eventually(t, "both endings", func() bool { return v.do("view").Lost == want })
+	eventually(t, "both endings", func() bool {
+		v.cart = "the last one that a sleeping page saw"
+		return v.do("view").Lost == want
+	})
 }

@@ -29,6 +29,7 @@ type view struct {
 	Timer     float64 `json:"timer,omitempty"` // until the opening, the end of the visit or the end of the cart
 	PollAfter float64 `json:"pollAfter,omitempty"`
 	Seats     []int   `json:"seats,omitempty"`
+	Cart      string  `json:"cart,omitempty"` // its version, which the page sends back
 	Map       string  `json:"map,omitempty"`
 	Free      int     `json:"free"`
 
@@ -50,12 +51,12 @@ var (
 )
 
 // viewAfter returns the buyer's view with the notice of an action. Any other outcome fails the request.
-func (s *sale) viewAfter(ctx context.Context, b buyer, outcome error) (view, error) {
+func (s *sale) viewAfter(ctx context.Context, r request, outcome error) (view, error) {
 	var message notice
 	if outcome != nil && !errors.As(outcome, &message) {
 		return view{}, outcome
 	}
-	v, err := s.view(ctx, b)
+	v, err := s.view(ctx, r)
 	if err != nil || v.Stage == "bought" { // a notice about the queue or a cart no longer applies
 		return v, err
 	}
@@ -68,46 +69,56 @@ func (s *sale) viewAfter(ctx context.Context, b buyer, outcome error) (view, err
 	return v, nil
 }
 
-// view works out where the buyer is. Waiting buyers never reach the database.
-func (s *sale) view(ctx context.Context, b buyer) (view, error) {
+// view works out where the buyer is. Waiting buyers reach neither the database nor a cart, unless a cart has outlasted their last visit.
+func (s *sale) view(ctx context.Context, r request) (view, error) {
 	stock := s.stock.Load()
-	door, doorErr := s.admission(ctx, b)
+	door, doorErr := s.admission(ctx, r.buyer)
 	if ignore(doorErr, reservation.ErrClosed) != nil {
 		return view{}, doorErr
 	}
-	if door.State == reservation.Waiting && !stock.soldOut {
+	if door.State == reservation.Waiting && !stock.soldOut && !r.expectsCart {
 		return waitingView(door.Status, stock), nil
 	}
 
-	stored, err := s.store.orderOf(ctx, b)
-	switch {
-	case err != nil:
+	stored, err := s.store.orderOf(ctx, r.buyer)
+	if err != nil {
 		return view{}, err
-	case !stored.isEmpty(): // a web server may have died before it ended the reservations
-		return s.finish(ctx, b, stored), nil
-	case stock.soldOut:
-		return view{Stage: "sold-out"}, nil
+	}
+	if !stored.isEmpty() { // a web server may have died before it ended the reservations
+		return s.finish(ctx, r.buyer, stored), nil
+	}
+	cart, cartErr := s.reservations.Get(ctx, r.buyer.cart())
+	if ignore(cartErr, reservation.ErrNotFound) != nil {
+		return view{}, cartErr
 	}
 
-	cart, err := s.reservations.Get(ctx, b.cart())
+	var v view
 	switch {
-	case err == nil:
-		seats, left := s.seatsOf(cart.Keys()), cart.Remaining().Seconds()
-		return view{Stage: "cart", Seats: seats, Timer: left, Map: stock.seats, Free: stock.free, PollAfter: refreshSeconds}, nil
-	case !errors.Is(err, reservation.ErrNotFound):
-		return view{}, err
+	case stock.soldOut:
+		v = view{Stage: "sold-out"}
+	case cartErr == nil:
+		v = shoppingView("cart", cart.Remaining(), stock)
+		v.Seats = s.seatsOf(cart.Keys())
+		v.Cart = s.versionOf(cart)
 	case doorErr != nil:
-		return closedView(responseOf(doorErr).Reason), nil
+		v = closedView(responseOf(doorErr).Reason)
+	case door.State == reservation.Waiting:
+		v = waitingView(door.Status, stock)
 	case door.State != reservation.Held:
-		return s.outsideView(ctx, door.Ended, responseOf(err).Ended)
+		v, err = s.outsideView(ctx, door.Ended)
+	case stock.free == 0 && stock.standing == 0:
+		v = shoppingView("all-in-carts", door.left, stock)
+	default:
+		v = shoppingView("seats", door.left, stock)
 	}
-	v := view{Stage: "seats", Timer: door.left.Seconds(), Map: stock.seats, Free: stock.free, PollAfter: refreshSeconds}
-	v.Lost = lostCart[responseOf(err).Ended]
-	v.StandingLeft = stock.standing
-	if stock.free == 0 && stock.standing == 0 {
-		v.Stage = "all-in-carts"
+	if r.expectsCart { // Ticketing remembers an ending long after the buyer has been told
+		v.Lost = notice(strings.TrimSpace(string(lostCart[responseOf(cartErr).Ended] + " " + v.Lost)))
 	}
-	return v, nil
+	return v, err
+}
+
+func shoppingView(stage string, left time.Duration, stock *stock) view {
+	return view{Stage: stage, Timer: left.Seconds(), Map: stock.seats, Free: stock.free, StandingLeft: stock.standing, PollAfter: refreshSeconds}
 }
 
 func waitingView(door reservation.Status, stock *stock) view {
@@ -129,8 +140,8 @@ func waitingView(door reservation.Status, stock *stock) view {
 // lengthens one, because the server's hint is an upper bound.
 func jittered(seconds float64) float64 { return seconds * (1 - rand.Float64()/5) }
 
-// outsideView is for a buyer who has not joined the queue, or whose place has ended. It explains how the place and the cart ended.
-func (s *sale) outsideView(ctx context.Context, place, cart reservation.Cause) (view, error) {
+// outsideView is for a buyer who has not joined the queue, or whose place has ended. It explains how the place ended.
+func (s *sale) outsideView(ctx context.Context, place reservation.Cause) (view, error) {
 	room, err := s.reservations.Semaphore(ctx, s.name)
 	if err != nil {
 		return view{}, err
@@ -143,7 +154,7 @@ func (s *sale) outsideView(ctx context.Context, place, cart reservation.Cause) (
 		v.Paused = true
 		v.PollAfter = jittered(pausedRefreshSeconds)
 	}
-	v.Lost = notice(strings.TrimSpace(string(lostCart[cart] + " " + lostPlace[place])))
+	v.Lost = lostPlace[place]
 	return v, nil
 }
 
