@@ -165,12 +165,7 @@ func TestBrowserBuysNothingThroughANotice(t *testing.T) {
 
 func TestBrowserKeepsTheMapStillWhenACartExpires(t *testing.T) {
 	url, _ := deploy(t, 1, filepath.Join(t.TempDir(), "db")).webServer("-capacity 0 -standing 5 -cart 4s")
-	p := openPhone(t, url)
-	p.shows("seats")
-	p.suspend()
-	p.choose(0)
-	p.Click(reserveButton)
-	p.shows("cart")
+	p := openCart(t, url)
 	p.Click("#change")
 	p.Shoot("shop-change-with-standing")
 	before := p.middle("#map")
@@ -184,12 +179,7 @@ func TestBrowserKeepsTheMapStillWhenACartExpires(t *testing.T) {
 
 func TestBrowserExplainsAnExpiredCartOnce(t *testing.T) {
 	url, _ := deploy(t, 1, filepath.Join(t.TempDir(), "db")).webServer("-capacity 0 -seats 5 -cart 3s")
-	p := openPhone(t, url)
-	p.shows("seats")
-	p.suspend()
-	p.choose(0)
-	p.Click(reserveButton)
-	p.shows("cart")
+	p := openCart(t, url)
 	p.anotherWindow(t, url).await("seats", "view")
 
 	for _, want := range []notice{errExpired, ""} {

@@ -27,6 +27,17 @@ func (p phone) pressNow(keys ...string) {
 	p.Ask("/actions", map[string]any{"actions": []any{map[string]any{"type": "key", "id": "keyboard", "actions": actions}}}, nil)
 }
 
+// openCart returns a suspended phone that shows a cart with the first seat.
+func openCart(t *testing.T, url string) phone {
+	p := openPhone(t, url)
+	p.shows("seats")
+	p.suspend()
+	p.choose(0)
+	p.Click(reserveButton)
+	p.shows("cart")
+	return p
+}
+
 func TestBrowserNamesTheSeatOfALostTie(t *testing.T) {
 	url, _ := deploy(t, 1, filepath.Join(t.TempDir(), "db")).webServer("-capacity 0 -seats 2")
 	p := openPhone(t, url)
@@ -48,11 +59,7 @@ func TestBrowserNamesTheSeatOfALostTie(t *testing.T) {
 
 func TestBrowserKeepsTheCartWhileAPaymentIsRetried(t *testing.T) {
 	url, server := deploy(t, 1, filepath.Join(t.TempDir(), "db")).webServer("-capacity 0 -seats 5")
-	p := openPhone(t, url)
-	p.shows("seats")
-	p.choose(0)
-	p.Click("[data-action=reserve]")
-	p.shows("cart")
+	p := openCart(t, url)
 	server.Kill()
 	p.Click("[data-action=pay]")
 	p.shows("offline")
@@ -63,12 +70,7 @@ func TestBrowserKeepsTheCartWhileAPaymentIsRetried(t *testing.T) {
 func TestBrowserForgetsTheSeatsOfAnEndedCart(t *testing.T) {
 	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
 	url, _ := d.webServer("-capacity 0 -seats 5 -standing 5 -cart 15m")
-	p := openPhone(t, url)
-	p.shows("seats")
-	p.choose(0)
-	p.Click("[data-action=reserve]")
-	p.shows("cart")
-	p.suspend()
+	p := openCart(t, url)
 
 	p.anotherWindow(t, url).expect("seats", "", "cancel")
 	p.suspend()
