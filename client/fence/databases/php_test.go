@@ -81,6 +81,16 @@ func TestPHPJourneys(t *testing.T) {
 	})
 }
 
+// packageParts checks that Composer finds the test server, and that only a shop which loads the verifier is affected by it.
+const packageParts = `<?php
+$_SERVER['HTTP_TICKETING_ENTRY'] = 'staff';
+require __DIR__ . '/vendor/autoload.php';
+class_exists(Ticketing\Testing\Server::class) || exit(1);
+echo $_SERVER['HTTP_TICKETING_ENTRY'], ' ';
+require __DIR__ . '/vendor/ticketing-go/ticketing/php/signature.php';
+echo Ticketing\Signature\entry();
+`
+
 // TestPHPManual follows the manual outside the checkout: it installs the package, creates the tables, and sells a seat.
 func TestPHPManual(t *testing.T) {
 	t.Parallel()
@@ -88,6 +98,10 @@ func TestPHPManual(t *testing.T) {
 	forEachPHPShop(t, func(t *testing.T, r recipe) {
 		method := map[*fence.Dialect]string{fence.PostgreSQL: "archive", fence.MySQL: "git"}[r.fence]
 		p := installWithComposer(t, method)
+		p.save(t, "parts.php", packageParts)
+		if got := output(t, "php", p.path("parts.php")); string(got) != "staff open" {
+			t.Errorf("the entry before and after loading the verifier is %q", got)
+		}
 		p.save(t, "sell.php", phpBlock(t, "sale"))
 		r.sellOnPrintedTables(t, "php", p.path("sell.php"))
 	})
@@ -147,7 +161,7 @@ func installWithComposer(t *testing.T, method string) project {
 func expectOnlyThePackage(t *testing.T, dir string) {
 	for folder, want := range map[string][]string{
 		".":   {"LICENSE", "composer.json", "php"},
-		"php": {"README.md", "fence.php", "hold.php", "src"},
+		"php": {"README.md", "fence.php", "hold.php", "signature.php", "src"},
 	} {
 		entries, err := os.ReadDir(filepath.Join(dir, folder))
 		must(t, err)

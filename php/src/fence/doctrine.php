@@ -28,52 +28,74 @@ function transactInDoctrine(Doctrine|EntityManagerInterface $owner, Holder $hold
     requireForFence($db->isAutoCommit(), NO_TRANSACTION . ": turn Doctrine's auto_commit on");
     requireForFence(!$db->isTransactionActive() && !hasNativeTransaction($db), NO_TRANSACTION);
     $driver = $db->getDriver();
-    $pdo = $restore = $failure = null;
+    $native = $pdo = $restore = null;
     $workAndFlush = function () use ($work, $entities): mixed {
         $result = $work();
         $entities?->flush();
         return $result;
     };
-    $fenced = function () use ($db, $holder, $workAndFlush, $driver, &$pdo, &$restore, &$failure) {
-        try {
-            $native = $db->getNativeConnection();
-            requireForFence($native instanceof PDO, "Doctrine's driver pdo_pgsql or pdo_mysql");
-            $pdo = $native;
-            checkConnection($pdo);
 
-            // Doctrine closes a lost connection, and opens another for the next statement.
-            setDoctrineDriver($db, new class ($driver) extends AbstractDriverMiddleware {
-                /** @param array<string, mixed> $params */
-                public function connect(#[SensitiveParameter] array $params): never
-                {
-                    throw transactionLost();
-                }
-            });
-            $restore = limitSession($pdo, $holder);
-            $result = runFenced($pdo, $holder, $workAndFlush);
-            return $db->getTransactionNestingLevel() === 1 ? $result : throw transactionLost();
-        } catch (Throwable $failure) {
-            // It is kept, because Doctrine throws the error of a failed rollback in its place.
-            throw $failure;
-        }
-    };
+    // Doctrine's transactional() would replace an error with that of a failed rollback, also after the commit.
     try {
-        try {
-            $result = $entities === null ? $db->transactional($fenced) : $entities->wrapInTransaction($fenced);
-        } finally {
-            setDoctrineDriver($db, $driver);
+        $db->beginTransaction();
+        $native = $db->getNativeConnection();
+        requireForFence($native instanceof PDO, "Doctrine's driver pdo_pgsql or pdo_mysql");
+        $pdo = $native;
+        checkConnection($pdo);
+
+        // Doctrine closes a lost connection, and opens another for the next statement.
+        setDoctrineDriver($db, new class ($driver) extends AbstractDriverMiddleware {
+            /** @param array<string, mixed> $params */
+            public function connect(#[SensitiveParameter] array $params): never
+            {
+                throw transactionLost();
+            }
+        });
+        $restore = limitSession($pdo, $holder);
+        $result = runFenced($pdo, $holder, $workAndFlush);
+        if ($db->getTransactionNestingLevel() !== 1) {
+            throw transactionLost();
         }
+        commitInDoctrine($db, $pdo, $holder);
     } catch (Throwable $error) {
+        if ($native !== null) {
+            attemptCall($db->rollBack(...));
+        }
+        setDoctrineDriver($db, $driver);
         if ($pdo !== null) {
             resetDoctrine($db, rollBackAndRestore($pdo, $restore));
         } elseif ($db->isTransactionActive()) {
             // Doctrine counts a transaction that has failed to begin, and keeps its lost connection.
             $db->close();
         }
-        throw $failure ?? $error;
+        throw $error;
     }
+    setDoctrineDriver($db, $driver);
     $restore();
     return $result;
+}
+
+/** The commit stands even if a listener or a middleware then throws. */
+function commitInDoctrine(Doctrine $db, PDO $pdo, Holder $holder): void
+{
+    try {
+        $db->commit();
+    } catch (Throwable $error) {
+        $holder->fenced = !$pdo->inTransaction() && !isFailedCommit($error);
+        throw $error;
+    }
+}
+
+/** Reports whether PDO's own commit has thrown the error or one of its causes. */
+function isFailedCommit(Throwable $error): bool
+{
+    for ($cause = $error; $cause !== null; $cause = $cause->getPrevious()) {
+        $origin = $cause->getTrace()[0] ?? [];
+        if (($origin['class'] ?? null) === PDO::class && $origin['function'] === 'commit') {
+            return true;
+        }
+    }
+    return false;
 }
 
 /** Finds a transaction that Doctrine does not know of, such as that of Symfony's PdoSessionHandler. */

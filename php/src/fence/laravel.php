@@ -9,7 +9,9 @@ namespace Ticketing\Fence;
 use ArrayObject;
 use Closure;
 use Illuminate\Database\Connection as Laravel;
+use Illuminate\Database\DatabaseTransactionsManager;
 use PDO;
+use ReflectionProperty;
 use Throwable;
 use Ticketing\Holder;
 use WeakMap;
@@ -28,43 +30,41 @@ function transactInLaravel(Laravel $db, Holder $holder, callable $work): mixed
     $isPlain = (string) $db->getNameWithReadWriteType() === $name;
     requireForFence($isPlain, "a name without a suffix: call transact(DB::connection('$name'), \$holder, \$work)");
     $pdo = $restore = $failure = null;
-    $working = false;
+    $working = $hasPassed = false;
 
     // Laravel repeats a statement on a new connection when its transaction level is 0. A nested transaction that fails
-    // to roll back resets that level, and $work may catch the exception and go on.
+    // to roll back resets that level, and $work may catch the exception and go on. After a ROLLBACK statement,
+    // PostgreSQL would commit each write by itself.
     $isIntact = function () use ($db, &$pdo): bool {
-        return $db->transactionLevel() > 0 && $db->getRawPdo() === $pdo;
+        return $db->transactionLevel() > 0 && $db->getRawPdo() === $pdo && (isMysql($pdo) || $pdo->inTransaction());
     };
     $stopWatching = watchLaravel($db, function () use ($db, $isIntact, &$working, &$restore): void {
         if ($working && !$isIntact()) {
             throw transactionLost();
         }
-        // Listeners of the commit or the rollback need autocommit, and run before transaction() returns.
+        // Listeners of the rollback need autocommit, and run before transaction() returns.
         if ($restore !== null && $db->transactionLevel() === 0) {
             $restore();
         }
     });
 
-    // The commit stands even if a callback of the work then throws. After a failed commit, Laravel may keep this
-    // callback for its next transaction.
-    $isOver = false;
-    $mark = function () use ($holder, &$isOver): void {
-        if (!$isOver) {
+    // The commit stands even if one of its callbacks or listeners then throws. They also need autocommit.
+    $stopWatchingCommits = watchLaravelCommits($db, function () use ($db, $holder, &$hasPassed, &$restore): void {
+        if ($hasPassed && $db->transactionLevel() === 0) {
+            $hasPassed = false;
             $holder->fenced = true;
+            $restore();
         }
-    };
-    $fenced = function () use ($db, $holder, $work, $isIntact, $mark, &$pdo, &$restore, &$failure, &$working) {
+    });
+    $fenced = function () use ($db, $holder, $work, $isIntact, &$pdo, &$restore, &$failure, &$working, &$hasPassed) {
         $pdo = $db->getPdo();
         $working = true;
         try {
             checkConnection($pdo);
             $restore = limitSession($pdo, $holder);
-            if (isMysql($pdo)) {
-                firstAfterCommit($db, $restore);
-            }
-            attemptCall(fn () => $db->afterCommit($mark));
             $result = runFenced($pdo, $holder, $work);
-            return $isIntact() && $db->transactionLevel() === 1 ? $result : throw transactionLost();
+            $hasPassed = $isIntact() && $db->transactionLevel() === 1;
+            return $hasPassed ? $result : throw transactionLost();
         } catch (Throwable $failure) {
             $working = false;
             rollBackLaravel($db, $pdo);
@@ -83,7 +83,7 @@ function transactInLaravel(Laravel $db, Holder $holder, callable $work): mixed
         }
         throw $failure ?? $error;
     } finally {
-        $isOver = true;
+        $stopWatchingCommits();
         $stopWatching();
     }
     $restore();
@@ -124,19 +124,28 @@ function watchLaravel(Laravel $db, Closure $check): Closure
 }
 
 /**
- * Has Laravel call $callback before any afterCommit callback of the work. Recent versions begin with the callbacks of
- * nested transactions, so it is registered in one, which is hidden from the program's listeners.
+ * Calls $committed after each commit of the connection, until the returned function is called.
+ *
+ * Laravel tells its transaction manager of a commit before any callback or listener runs. A callback would not do,
+ * because recent versions begin with those of nested transactions, and a connection without a manager has none.
  */
-function firstAfterCommit(Laravel $db, Closure $callback): void
+function watchLaravelCommits(Laravel $db, Closure $committed): Closure
 {
-    $events = $db->getEventDispatcher();
-    $db->unsetEventDispatcher();
-    try {
-        // Without a transaction manager, afterCommit throws, and the work can have no callbacks either.
-        $db->transaction(fn () => attemptCall(fn () => $db->afterCommit($callback)));
-    } finally {
-        if ($events !== null) {
-            $db->setEventDispatcher($events);
+    $property = new ReflectionProperty(Laravel::class, 'transactionsManager');
+    $manager = $property->getValue($db);
+    $db->setTransactionManager(new class ($manager ?? new DatabaseTransactionsManager(), $committed) {
+        public function __construct(private readonly object $manager, private readonly Closure $committed)
+        {
         }
-    }
+
+        /** @param list<mixed> $arguments */
+        public function __call(string $method, array $arguments): mixed
+        {
+            if ($method === 'commit') {
+                ($this->committed)();
+            }
+            return $this->manager->$method(...$arguments);
+        }
+    });
+    return fn () => $property->setValue($db, $manager);
 }

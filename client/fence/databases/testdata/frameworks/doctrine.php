@@ -9,7 +9,12 @@ namespace Shop;
 use Closure;
 use Doctrine\DBAL\Connection;
 use Doctrine\DBAL\Connections\PrimaryReadReplicaConnection;
+use Doctrine\DBAL\Driver;
+use Doctrine\DBAL\Driver\Middleware\AbstractConnectionMiddleware;
+use Doctrine\DBAL\Driver\Middleware\AbstractDriverMiddleware;
 use Doctrine\DBAL\DriverManager;
+use Doctrine\DBAL\Event\TransactionCommitEventArgs;
+use Doctrine\DBAL\Events;
 use Doctrine\DBAL\LockMode;
 use Doctrine\ORM\Configuration;
 use Doctrine\ORM\EntityManager;
@@ -39,7 +44,57 @@ function connect(): Connection
         $params += ['wrapperClass' => PrimaryReadReplicaConnection::class, 'primary' => $params];
         $params += ['replica' => [$params['primary']]];
     }
-    return DriverManager::getConnection($params);
+    $config = (new Configuration())->setMiddlewares([commitMiddleware()]);
+    $db = DriverManager::getConnection($params, $config);
+    $db->getEventManager()->addEventListener(Events::onTransactionCommit, new class {
+        public function onTransactionCommit(TransactionCommitEventArgs $event): void
+        {
+            // A flush commits a nested transaction.
+            if (!$event->getConnection()->isTransactionActive()) {
+                onceIn('failing listener', fn () => throw new RuntimeException('no mail'));
+            }
+        }
+    });
+    return $db;
+}
+
+/** Calls a function the first time that it is reached in the named scenario. */
+function onceIn(string $scenario, Closure $call): void
+{
+    static $isDone = false;
+    if ($scenario === SCENARIO && !$isDone) {
+        $isDone = true;
+        $call();
+    }
+}
+
+function commitMiddleware(): Driver\Middleware
+{
+    return new class implements Driver\Middleware {
+        public function wrap(Driver $driver): Driver
+        {
+            return new class ($driver) extends AbstractDriverMiddleware {
+                public function connect(array $params): Driver\Connection
+                {
+                    return watchCommits(parent::connect($params));
+                }
+            };
+        }
+    };
+}
+
+function watchCommits(Driver\Connection $connection): Driver\Connection
+{
+    return new class ($connection) extends AbstractConnectionMiddleware {
+        public function commit(): bool
+        {
+            onceIn('vetoing middleware', fn () => throw new RuntimeException('declined'));
+            onceIn('lost at the commit', fn () => stall($this->getNativeConnection()));
+            $result = parent::commit();
+            onceIn('failing middleware', fn () => throw new RuntimeException('no mail'));
+            return $result;
+        }
+    };
 }
 
 function entityManager(Connection $db): EntityManager
@@ -92,6 +147,7 @@ function scenario(EntityManager $entities, Connection $db): array
             $db->close();
             order($db);
         }],
+        'failing listener', 'failing middleware', 'vetoing middleware', 'lost at the commit' => [$entities, $sell],
         'flush', 'persistent' => [$entities, $sell],
         'flush in the work' => [$db, function () use ($entities, $sell): void {
             $sell();

@@ -44,7 +44,7 @@ function boot(): Manager
     $laravel->addConnection([...$config, 'read' => ['sticky' => false], 'write' => ['sticky' => false]], 'split');
     $laravel->addConnection([...$config, 'options' => [PDO::ATTR_PERSISTENT => true]], 'persistent');
     $laravel->setEventDispatcher(new Dispatcher($laravel->getContainer()));
-    if (!in_array(SCENARIO, ['commit listener', 'fence in a listener'], true)) {
+    if (!in_array(SCENARIO, ['commit listener', 'fence in a listener', 'failing listener'], true)) {
         $laravel->getContainer()->instance('db.transactions', new DatabaseTransactionsManager());
     }
     $laravel->getContainer()->instance('db', $laravel->getDatabaseManager());
@@ -229,6 +229,28 @@ function scenario(Manager $laravel, Connection $db): array
                 order($db);
                 throw new RuntimeException('no mail');
             })];
+        case 'failing nested afterCommit':
+            return [$db, fn () => $db->transaction(function () use ($db): void {
+                order($db);
+                $db->afterCommit(fn () => throw new RuntimeException('no mail'));
+            })];
+        case 'failing listener':
+            $events = $laravel->getEventDispatcher();
+            $events->listen(TransactionCommitted::class, function () use ($events): void {
+                $events->forget(TransactionCommitted::class);
+                throw new RuntimeException('no mail');
+            });
+            return [$db, fn () => order($db)];
+        case 'write after a rollback statement':
+            return [$db, function () use ($db): void {
+                if (database()['driver'] === 'pgsql') {
+                    $db->unprepared('SET LOCAL standard_conforming_strings = off');
+                    $db->unprepared("SELECT 'it\\'s'; ROLLBACK");
+                } else {
+                    $db->unprepared('ROLLBACK');
+                }
+                order($db);
+            }];
         case 'fence in a listener':
             $events = $laravel->getEventDispatcher();
             $events->listen(TransactionCommitted::class, function () use ($db, $events): void {
