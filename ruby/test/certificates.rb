@@ -11,6 +11,7 @@ class Certificates
   end
 
   def path(name) = File.join(@directory, name)
+
   # What a scripted server presents.
   def context
     context = OpenSSL::SSL::SSLContext.new

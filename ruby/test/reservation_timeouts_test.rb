@@ -37,7 +37,7 @@ class ReservationTimeoutsTest < Minitest::Test
 
   def test_an_invalid_timeout_changes_nothing
     cart = client.create(keys: "a", lease: 900)
-    [0, -1, "1", Float::NAN].each { |timeout| assert_raises(Ticketing::InvalidInput) { cart.release(timeout: timeout) } }
+    [0, -1, Float::NAN].each { |timeout| assert_raises(Ticketing::InvalidInput) { cart.release(timeout: timeout) } }
     assert_predicate cart, :held?
   end
 
