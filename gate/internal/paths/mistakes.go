@@ -73,7 +73,7 @@ func Warn(log *slog.Logger, opts Options) {
 	}
 	for _, source := range opts.Protect {
 		if namesQuery(source) {
-			log.Warn("--protect matches a query, which a client can reorder or encode to get around it", "pattern", source)
+			log.Warn("--protect names a query, but protects its paths with every query, because a client can disguise one", "pattern", source)
 		}
 	}
 	for _, source := range slices.Concat(opts.Open, []string{opts.Done}) {

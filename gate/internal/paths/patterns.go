@@ -52,23 +52,6 @@ func compilePattern(flag, source string) (pattern, error) {
 	return pattern{anchored, namesQuery(source)}, nil
 }
 
-// compileProtect matches each pattern in any letter case too, because Express, ASP.NET and others route /Tickets like /tickets. The
-// pattern as written stays in the list, since ignoring case narrows a class such as [^a-z].
-func compileProtect(sources []string) (patterns, error) {
-	list, err := compileAll(compilePattern, "--protect", sources...)
-	if err != nil {
-		return nil, err
-	}
-	for _, source := range sources {
-		anyCase, err := compileAll(compilePattern, "--protect", "(?i)"+source)
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, anyCase...)
-	}
-	return list, nil
-}
-
 // namesQuery reports whether a valid pattern has a literal ?, alone or listed in a class such as [?&].
 func namesQuery(source string) bool {
 	tree, err := syntax.Parse(source, syntax.Perl)
