@@ -18,17 +18,18 @@ func (w *World) resetSemaphoreCommand() *Command {
 	var confirmed bool
 	c := w.operator("clear a rehearsal and schedule the sale", `
 Removes everyone who waits or is inside, and schedules the opening. It first shows how many that is, and asks for confirmation. It ends
-a pause or a closure, removes the message, and keeps the capacity and the rate.
+a pause or a closure, removes the message, and keeps the capacity and the rate. Carts belong to no semaphore, so it only names them.
 
 The semaphore is closed meanwhile, so nobody is admitted early. If the command fails halfway, it stays closed; repeat the command.
 
 This opens the sale in two hours. For a fixed opening, give your own date, time and zone as 'YYYY-MM-DD HH:MM Europe/Berlin'.
+To open at once, give --open-at now.
 
     ticketing semaphore reset door --open-at +2h --shuffle`,
 		func(ctx context.Context, p *pages, args []string) error {
 			return w.reset(ctx, p, args[0], body, confirmed)
 		}, "semaphore reset", "NAME")
-	c.flags.StringVar(&body.OpenAt, "open-at", "", "`time` of the opening: a date and time with a zone, or a delay such as +10m")
+	c.flags.StringVar(&body.OpenAt, "open-at", "", "`time` of the opening: a date and time with a zone, a delay such as +10m, or now")
 	shuffleFlag(c, &body.Shuffle)
 	c.flags.BoolVar(&confirmed, "yes", false, "skip the confirmation")
 	c.flags.StringVar(&body.Why, "why", "", "`reason` to record in the audit log")
@@ -37,14 +38,17 @@ This opens the sale in two hours. For a fixed opening, give your own date, time 
 
 func (w *World) reset(ctx context.Context, p *pages, name string, body answer.SemaphoreReset, confirmed bool) error {
 	if body.OpenAt == "" {
-		return usage("give the time of the opening, as in --open-at +2h or --open-at 'YYYY-MM-DD HH:MM Europe/Berlin'")
+		return usage("give the time of the opening, as in --open-at +2h, --open-at 'YYYY-MM-DD HH:MM Europe/Berlin' or --open-at now")
 	}
 	at, err := input.Opening(body.OpenAt, time.Now())
 	if err != nil {
 		return usage("--open-at %v", err)
 	}
-	if !at.After(time.Now()) {
-		return usage("--open-at must be in the future; check its time zone")
+	if !at.IsZero() && !at.After(time.Now()) {
+		return usage("--open-at must be in the future; check its time zone, or use --open-at now")
+	}
+	if at.IsZero() && body.Shuffle != nil && *body.Shuffle {
+		return usage("--shuffle needs an opening in the future, because it draws among those who come earlier")
 	}
 	body.OpenAt, _ = input.WithOffset(body.OpenAt) // Opening has found any error
 
@@ -60,6 +64,7 @@ func (w *World) reset(ctx context.Context, p *pages, name string, body answer.Se
 	if err != nil {
 		return p.orGate(err)
 	}
+	defer p.warnOfCarts(ctx)
 	if p.json {
 		return p.printJSON(after)
 	}
@@ -67,6 +72,29 @@ func (w *World) reset(ctx context.Context, p *pages, name string, body answer.Se
 	out.add("cleared", describeCrowd(c.before))
 	out.semaphore(after)
 	return out.print(p.out)
+}
+
+// namedCarts is how many carts a reset names.
+const namedCarts = 10
+
+// warnOfCarts names the carts that outlast a reset. The reset is done even if they cannot be read.
+func (p *pages) warnOfCarts(ctx context.Context) {
+	var page answer.Reservations
+	if err := p.exchange(ctx, http.MethodGet, fmt.Sprint("/reservations?carts=true&limit=", namedCarts), nil, &page); err != nil {
+		fmt.Fprintln(p.errs, "ticketing: warning: a reset ends no cart, and it is unknown whether any is left:", err)
+		return
+	}
+	if len(page.Reservations) == 0 {
+		return
+	}
+	fmt.Fprintln(p.errs, "ticketing: warning: a reset ends no cart; these stay until they expire, or until ticketing reservation remove ID:")
+	for i := range page.Reservations {
+		cart := &page.Reservations[i]
+		fmt.Fprintf(p.errs, "  %s (%s): %s\n", printable(cart.ID), printable(cart.State), printableList(cart.Keys))
+	}
+	if page.Next != "" {
+		fmt.Fprintln(p.errs, "  for the others, see ticketing reservation list --carts --all")
+	}
 }
 
 func describeCrowd(s *answer.Semaphore) string {
@@ -83,7 +111,11 @@ func (w *World) confirmReset(in *bufio.Reader, s *answer.Semaphore, at time.Time
 		order = "random order"
 	}
 	fmt.Fprintf(w.Errs, "This removes %s from %s, and cannot be undone.\n", describeCrowd(s), printable(s.Name))
-	fmt.Fprintf(w.Errs, "The sale then opens at %s, and admits those who came earlier in %s.\n", moment(at, time.Now()), order)
+	if at.IsZero() {
+		fmt.Fprintln(w.Errs, "The sale then opens at once.")
+	} else {
+		fmt.Fprintf(w.Errs, "The sale then opens at %s, and admits those who came earlier in %s.\n", moment(at, time.Now()), order)
+	}
 	fmt.Fprint(w.Errs, "Type the semaphore's name to confirm: ")
 	typed, err := in.ReadString('\n')
 	if strings.TrimSpace(typed) == s.Name {

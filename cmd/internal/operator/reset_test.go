@@ -47,9 +47,23 @@ func TestResetWhileBuyersKeepArriving(t *testing.T) {
 }
 
 func TestResetIsRepeatedUntilItIsComplete(t *testing.T) {
-	s, requests := scriptedNode(t, reply{200, `{"waiting":9,"revision":7}`}, reply{502, ""}, reply{200, `{"purging":4}`}, reply{200, `{"state":"not_open"}`})
-	s.run("semaphore reset door --open-at +1h --yes", exitGood, "cleared 9 waiting and 0 inside", "state not_open")
-	if got := requests(); len(got) != 4 || got[3] != "POST /semaphores/door/reset" {
+	s, requests := scriptedNode(t, reply{200, `{"waiting":9,"revision":7}`}, reply{502, ""}, reply{200, `{"purging":4}`}, reply{200, `{"state":"not_open"}`},
+		reply{400, "give either id or semaphore"})
+	s.run("semaphore reset door --open-at +1h --yes", exitGood, "cleared 9 waiting and 0 inside", "state not_open", "unknown whether any is left")
+	if got := requests(); len(got) != 5 || got[3] != "POST /semaphores/door/reset" {
 		t.Errorf("requests: %q", got)
 	}
+}
+
+func TestResetOpensAtOnceAndNamesTheCarts(t *testing.T) {
+	s, _, _ := startSale(t)
+	s.run("semaphore set door --capacity 1 --open-at +1h --shuffle", exitGood)
+	s.join("tester")
+	s.request(http.MethodPut, "trial-cart", `{"keys":["seat-7"]}`, `"held"`)
+
+	s.run("semaphore reset door --open-at now --shuffle --yes", exitUsage, "--shuffle needs")
+	s.run("semaphore reset door --open-at now", exitUsage, "removes 1 waiting", "opens at once")
+	s.run("semaphore reset door --open-at now --yes", exitGood, "state open", "waiting 0", "trial-cart (held): seat-7")
+	s.request(http.MethodPut, "buyer", joinDoor, `"held"`)
+	s.request(http.MethodGet, "trial-cart", "", `"held"`)
 }

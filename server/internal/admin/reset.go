@@ -28,7 +28,7 @@ const (
 type reset struct {
 	name    string
 	note    string
-	openAt  time.Time
+	openAt  time.Time // zero: at once
 	shuffle *bool
 
 	ifRevision uint64 // of the next step; 0: none has a condition
@@ -44,8 +44,11 @@ func readReset(body io.Reader, name, by string) (reset, error) {
 	if err != nil {
 		return reset{}, fmt.Errorf("open_at %w", err)
 	}
-	if !at.After(now) {
-		return reset{}, errors.New("open_at must be in the future; check its time zone")
+	if !at.IsZero() && !at.After(now) {
+		return reset{}, errors.New(`open_at must be in the future; check its time zone, or use "now"`)
+	}
+	if at.IsZero() && given.Shuffle != nil && *given.Shuffle {
+		return reset{}, errors.New("shuffle needs an open_at in the future")
 	}
 	why, err := cleanWhy(given.Why)
 	return reset{name: name, note: withReason(by, why), openAt: at, shuffle: given.Shuffle, ifRevision: given.IfRevision}, err

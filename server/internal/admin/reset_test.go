@@ -70,7 +70,7 @@ func TestResetStaysClosedDuringALongPurge(t *testing.T) {
 }
 
 func TestInvalidResetChangesNothing(t *testing.T) {
-	for _, body := range []string{"", `{"open_at": "now"}`, `{"open_at": "2020-01-10T10:00Z"}`, `{"open_at": "+1h", "holders": true}`} {
+	for _, body := range []string{"", `{"open_at": "now", "shuffle": true}`, `{"open_at": "2020-01-10T10:00Z"}`, `{"open_at": "+1h", "holders": true}`} {
 		door := &scriptedDoor{}
 		if w := door.reset(t, body); w.Code != http.StatusBadRequest || len(door.ops) > 0 {
 			t.Errorf("%s: %d %s after %v", body, w.Code, w.Body, door.ops)
