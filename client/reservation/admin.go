@@ -39,6 +39,9 @@ type Controls struct {
 	Shuffle *bool
 	// Message is shown to those who wait, in every state. new("") removes it.
 	Message *string
+	// Decision pauses the semaphore unless it is closed, and tells operators why it awaits them. The next
+	// pause, closure or resumption removes that. It is one line of at most 255 bytes, and buyers do not see it.
+	Decision string
 }
 
 type controlsBody struct {
@@ -47,11 +50,12 @@ type controlsBody struct {
 	OpenAt   string  `json:"open_at,omitempty"`
 	Shuffle  *bool   `json:"shuffle,omitempty"`
 	Message  *string `json:"message,omitempty"`
+	Decision string  `json:"decision,omitempty"`
 }
 
 // SetSemaphore creates a semaphore, or changes the given controls.
 func (a *Admin) SetSemaphore(ctx context.Context, name string, c Controls) error {
-	body := controlsBody{Capacity: c.Capacity, Rate: c.Rate, Shuffle: c.Shuffle, Message: c.Message}
+	body := controlsBody{Capacity: c.Capacity, Rate: c.Rate, Shuffle: c.Shuffle, Message: c.Message, Decision: c.Decision}
 	switch {
 	case c.OpenNow:
 		body.OpenAt = "now"

@@ -18,6 +18,9 @@ type Sale struct {
 	Funnel  Funnel
 	Visit   time.Duration // how long permits have recently been held; zero if unknown
 	DrainIn time.Duration // until the last waiter that is not away is admitted; zero if unknown
+
+	// Decision says why the semaphore awaits an operator, if it does. See Controls.Decision.
+	Decision string
 }
 
 // Funnel counts what became of a semaphore's reservations. It is zero until every member of the cluster is upgraded.
@@ -44,11 +47,14 @@ type saleBody struct {
 	Funnel  Funnel  `json:"funnel"`
 	Visit   float64 `json:"visit_seconds"`
 	Drain   float64 `json:"drain_seconds"`
+
+	Decision string `json:"decision"`
 }
 
 func (b *saleBody) sale() Sale {
 	s := Sale{Semaphore: b.Semaphore, Away: b.Away, Purging: b.Purging, Funnel: b.Funnel, Visit: duration(b.Visit), DrainIn: duration(b.Drain)}
 	s.Rate = b.Rate
+	s.Decision = b.Decision
 	s.Inside = b.Held + b.Offered
 	return s
 }

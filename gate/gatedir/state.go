@@ -30,6 +30,17 @@ type Flags struct {
 	Capacity  string `json:"capacity,omitempty"`
 	OpenAt    string `json:"open_at,omitempty"`
 	Codes     bool   `json:"codes,omitempty"`
+
+	// A start of 1.20.0 or earlier drops the following fields.
+
+	// Shuffle is nil if it is unknown.
+	Shuffle *bool `json:"shuffle,omitempty"`
+	// OpenAtMicros is the instant that OpenAt stood for when it was first given, in microseconds since 1970.
+	OpenAtMicros int64 `json:"open_at_micros,omitempty"`
+	// FormerCapacity is the last Capacity that was given, while there is none.
+	FormerCapacity string `json:"former_capacity,omitempty"`
+	// Calendar is Files.Calendar of a later start with --rooms, which applies no controls.
+	Calendar string `json:"calendar,omitempty"`
 }
 
 // ReadState returns the zero State if none has been written.
@@ -44,6 +55,9 @@ func (d Dir) ReadState() (State, error) {
 	var state State
 	if err := json.Unmarshal(content, &state); err != nil {
 		return State{}, err
+	}
+	if state.Files != nil && state.Files.Calendar != "" {
+		state.Flags.Calendar = state.Files.Calendar
 	}
 	return state, nil
 }

@@ -22,6 +22,9 @@ type Semaphore struct {
 	Message  string    `json:"message,omitempty"` // for those who wait, in every state
 	Stalled  bool      `json:"stalled,omitempty"` // it could grant a permit and does not
 
+	// Decision says why it awaits an operator, who decides by resuming, resetting, pausing or closing it. Buyers do not see this.
+	Decision string `json:"decision,omitempty"`
+
 	// Revision is for the IfRevision of a change. It also changes when other semaphores do. A leader up to 1.19.0 omits it.
 	Revision uint64 `json:"revision,omitempty"`
 

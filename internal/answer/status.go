@@ -31,6 +31,8 @@ type Status[InFlight, Totals, BusyShare, Reservations, Cluster any] struct {
 
 	// WaitTooLong has Semaphore.WaitTooLong by name, for the 100 busiest semaphores that have refused a request. Leader only.
 	WaitTooLong map[string]uint64 `json:"wait_too_long,omitempty"`
+	// Decisions has Semaphore.Decision by name, for up to 100 semaphores that await one.
+	Decisions map[string]string `json:"decisions,omitempty"`
 }
 
 // StatusReservations counts reservations by state.

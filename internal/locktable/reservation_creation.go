@@ -33,7 +33,7 @@ func (e *engine) create(now time.Duration, q *ReservationRequest) {
 	case terms.Semaphore != "" && sem == nil:
 		e.respond(q, Reservation{}, ErrNoSemaphore)
 	case sem != nil && sem.mode == SemaphoreClosed:
-		e.respond(q, Reservation{Reason: sem.reason}, ErrClosed)
+		e.respond(q, Reservation{Reason: sem.closingReason()}, ErrClosed)
 	case !e.fitsBudget(1, r.cost(), true):
 		e.rejectBusy(q, errBudget)
 	case e.table.grace && !r.queue:

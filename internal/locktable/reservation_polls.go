@@ -29,7 +29,7 @@ func (e *engine) poll(now time.Duration, q *ReservationRequest, r *reservation) 
 		e.propose(backEntry, &saleEntry{target: r, back: r.queueKey()})
 		e.await(q)
 	case sem != nil && sem.mode == SemaphoreClosed:
-		e.respond(q, Reservation{Serial: r.serial, Semaphore: sem.name, Reason: sem.reason}, ErrClosed)
+		e.respond(q, Reservation{Serial: r.serial, Semaphore: sem.name, Reason: sem.closingReason()}, ErrClosed)
 	case q.Op == RenewReservation:
 		e.respond(q, Reservation{}, ErrNotHeld)
 	case q.isLongPoll() && !e.table.stopped:

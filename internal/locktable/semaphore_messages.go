@@ -71,6 +71,7 @@ type SemaphoreRequest struct {
 	OpenAt   *time.Time // SetSemaphore; a past or zero time opens it immediately, but see MaxOpenAtAge
 	Shuffle  *bool      // SetSemaphore
 	Message  *string    // SetSemaphore: shown to waiters in every state; "" removes it, as does closing with a Reason
+	Decision string     // SetSemaphore: unless "", pauses it if it is not closed, and says why it awaits an operator's decision
 	Reason   string     // CloseSemaphore: shown to buyers
 	Holders  bool       // PurgeSemaphore: end the holders too
 	Note     string     // who made the change, for the audit log
@@ -114,6 +115,7 @@ type SemaphoreView struct {
 	Shuffle  bool
 	Reason   string // while closed
 	Message  string
+	Decision string // why it awaits an operator's decision, until the next pause, closure or resumption
 
 	Held, Offered, Waiting int
 	Away                   int    // part of Waiting

@@ -92,6 +92,9 @@ func (q *SemaphoreRequest) change(c semaphoreConfig, micros uint64) semaphoreCon
 		override(&c.rate, q.Rate)
 		override(&c.shuffle, q.Shuffle)
 		override(&c.message, q.Message)
+		if q.Decision != "" {
+			c.awaitDecision(q.Decision)
+		}
 		// Repeating the same instant at a leader with a slower clock must not undo the opening.
 		if q.OpenAt != nil && q.OpenAt.UnixMicro() != int64(c.openAt) {
 			c.openAt = uint64(max(q.OpenAt.UnixMicro(), 0))

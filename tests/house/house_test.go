@@ -75,7 +75,7 @@ var permitted = map[string][]string{
 		"internal/answer", "internal/audit", "internal/peers", "internal/settings", "internal/adminclient", "gate", "github.com/spf13/cobra",
 		"github.com/spf13/pflag", "golang.org/x/sys/unix", "internal/pause",
 	},
-	"cmd/internal/supervisor": {"client", "internal/child", "gate/gatedir", "internal/input", "internal/locktable", "internal/adminclient", "internal/settings", "internal/pause"},
+	"cmd/internal/supervisor": {"client", "internal/child", "gate/calendar", "gate/gatedir", "internal/input", "internal/locktable", "internal/adminclient", "internal/settings", "internal/pause"},
 	"cmd/ticketing":           {"cmd/internal/cli"},
 	"cmd/ticketingd":          {"internal/logqueue", "server/recovery", "internal/systemd", "server", "internal/settings"},
 

@@ -38,7 +38,8 @@ A shop that has a key needs the new one before that last restart; "ticketing gat
 The gate also reads TICKETING_CLIENT_TOKEN, TICKETING_ADMIN_TOKEN and TICKETING_TLS. It reloads token files and the CA file.
 
 A restart keeps the queue. It applies --rate, --capacity and --open-at only if they have changed, so it also keeps what an operator
-has set meanwhile. Commands such as "ticketing semaphore show door --data-dir DIR" reach the gate's own server.
+has set meanwhile. If changed flags and the stored sale disagree on who may enter, the gate pauses the door and prints what to type.
+Commands such as "ticketing semaphore show door --data-dir DIR" reach the gate's own server.
 
 With --rooms, a file gives each event its own room, with its paths and times (docs/SEASON.md).
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/client/reservation"
 	"github.com/ticketing-go/ticketing/cmd/internal/flaghelp"
+	"github.com/ticketing-go/ticketing/cmd/internal/supervisor"
 	"github.com/ticketing-go/ticketing/gate"
 	"github.com/ticketing-go/ticketing/internal/input"
 )
@@ -47,7 +48,7 @@ func (f *gateFlags) defineFirstSale(set *pflag.FlagSet) {
 	set.StringVar(&cfg.Shop, "shop", "", "`URL` of the shop: scheme, host and port, or unix:PATH")
 	set.BoolVar(&cfg.ShopLocal, "shop-local", false, "return requests to this host's web server, as nginx's include needs: connect from 127.0.0.3, and accept any certificate")
 	set.StringVar(&f.controls.Rate, "rate", "", "`rate` of admission, such as 5/s or 100/m, or unlimited")
-	set.Func("open-at", "admit nobody before this `time`, with a zone, or a delay such as +10m; ignored once the sale has opened", f.setOpenAt)
+	set.Func("open-at", "admit nobody before this `time`, with a zone, or a delay such as +10m; a new one pauses a sale that has buyers", f.setOpenAt)
 	set.BoolVar(&f.shuffle, "shuffle", false, "with --open-at: admit those who arrive before the opening in random order")
 	set.StringVar(&cfg.Preset, "preset", "", "add the open list of a known `shop`: pretix, or woocommerce with its plugin")
 	set.StringArrayVar(&cfg.Open, "open", nil, "paths that need no admission, a `regexp` after an optional method, as in 'GET /static/'; repeatable")
@@ -101,7 +102,7 @@ func (f *gateFlags) defineNetwork(set *pflag.FlagSet) {
 func (f *gateFlags) defineCluster(set *pflag.FlagSet) {
 	cfg := &f.config
 	set.StringVar(&f.cluster, "ticketing", "", "use an existing cluster: its HTTP_BIND addresses, `host:port,...`; needs a secret")
-	set.StringVar(&cfg.Semaphore, "semaphore", "door", "`name` of the room's semaphore")
+	set.StringVar(&cfg.Semaphore, "semaphore", supervisor.DefaultSemaphore, "`name` of the room's semaphore")
 	set.StringVar(&f.admin, "admin", "", "with --ticketing: its admin listeners, `host:port,...`, for the controls; otherwise where to serve the dashboard")
 	set.StringVar(&f.secretFile, "secret-file", "", "`file` with the secret that signs cookies and requests to the shop (or TICKETING_GATE_SECRET)")
 	set.StringVar(&f.clientTokenFile, "client-token-file", "", "with --ticketing: `file` with the client token (or TICKETING_CLIENT_TOKEN)")

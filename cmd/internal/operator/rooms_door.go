@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/gate/calendar"
+	"github.com/ticketing-go/ticketing/internal/adminclient"
 	"github.com/ticketing-go/ticketing/internal/answer"
 	"github.com/ticketing-go/ticketing/internal/input"
 )
@@ -179,9 +180,5 @@ func (c *doorCheck) cure(verb string, flags ...string) string {
 	case c.target.admin != "":
 		server = []string{"--admin", input.ShellWord(c.target.admin)}
 	}
-	words := slices.Concat([]string{c.room.Name}, server, flags)
-	if strings.HasPrefix(c.room.Name, "-") {
-		words = slices.Concat(server, flags, []string{"--", c.room.Name})
-	}
-	return "ticketing semaphore " + verb + " " + strings.Join(words, " ")
+	return adminclient.SemaphoreCommand(verb, c.room.Name, slices.Concat(server, flags)...)
 }

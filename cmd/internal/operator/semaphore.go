@@ -198,6 +198,9 @@ func (d *details) semaphore(s *answer.Semaphore) {
 	if s.Reason != "" {
 		d.add("reason", printable(s.Reason))
 	}
+	if s.Decision != "" {
+		d.add("waits for a decision", printable(s.Decision))
+	}
 	if s.Message != "" {
 		d.add("message", printable(s.Message))
 	}

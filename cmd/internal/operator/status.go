@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -41,12 +42,18 @@ func (s *nodeStatus) summary() string {
 	return line
 }
 
-// printSale prints the summary and the refusals, if there are any.
+// printSale prints the summary, the refusals and the semaphores that await a decision, if there are any.
 func (s *nodeStatus) printSale(out io.Writer) {
 	if summary := s.summary(); summary != "" {
 		fmt.Fprintln(out, summary)
 	}
 	fmt.Fprint(out, refusalLines(s.WaitTooLong, nil, 0))
+	for _, name := range slices.Sorted(maps.Keys(s.Decisions)) {
+		fmt.Fprintf(out, "%s admits nobody, and waits for a decision: %s\n", printable(name), printable(s.Decisions[name]))
+	}
+	if len(s.Decisions) > 0 {
+		fmt.Fprintln(out, "the gate's log has the commands to choose from; see docs/RUNBOOK.md#a-door-waits-for-a-decision")
+	}
 }
 
 // countsWaiters reports whether Waiters means anything: clients wait only at the leader.

@@ -36,6 +36,7 @@ func Check(ctx context.Context, cfg Config) (cookieSecrets []string, err error) 
 	}
 	if cfg.Cluster == "" {
 		err = s.checkOwn(ctx)
+		s.previewOwn(ctx)
 	} else {
 		err = s.checkCluster(ctx)
 	}
@@ -127,6 +128,9 @@ func (s *Supervisor) checkCluster(ctx context.Context) error {
 	err := s.checkClient(ctx)
 	if err == nil && !s.cfg.Rooms {
 		err = s.checkSemaphore(ctx)
+	}
+	if err == nil && !s.cfg.Rooms {
+		s.previewStart(ctx)
 	}
 	switch {
 	case errors.Is(err, reservation.ErrIndeterminate):

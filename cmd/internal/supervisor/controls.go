@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
-	"time"
 
 	"github.com/ticketing-go/ticketing/client/reservation"
-	"github.com/ticketing-go/ticketing/gate/gatedir"
 	"github.com/ticketing-go/ticketing/internal/locktable"
 	"github.com/ticketing-go/ticketing/internal/pause"
 )
@@ -28,14 +26,16 @@ func (s *Supervisor) prepare(ctx context.Context) error {
 		return err
 	}
 	if cfg.Rooms {
-		s.rememberServer()
+		s.rememberRooms()
 		return nil
 	}
 
 	changed := s.changesControls()
-	earlier, _ := s.earlierFlags()
-	if err := s.setControls(ctx); err != nil {
-		return s.controlsError(err)
+	if changed {
+		if err := s.setControls(ctx); err != nil {
+			return s.controlsError(err)
+		}
+		s.rememberFlags()
 	}
 	semaphore, err := s.Client.Semaphore(ctx, cfg.Semaphore)
 	switch {
@@ -47,9 +47,13 @@ func (s *Supervisor) prepare(ctx context.Context) error {
 		return fmt.Errorf("semaphore %q: %w", cfg.Semaphore, err)
 	}
 	s.checkCapacity(semaphore.Capacity)
-	if earlier.Codes && !cfg.Codes {
-		s.reportDroppedCodes(&semaphore)
+	if changed {
+		return nil
 	}
+	if err := s.updateSemaphore(ctx, &reservation.Sale{Semaphore: semaphore}); err != nil {
+		return err
+	}
+	s.rememberFlags()
 	return nil
 }
 
@@ -121,64 +125,16 @@ func (s *Supervisor) prepareLater(ctx context.Context) {
 	}
 }
 
-// givenFlags returns the controls as they were given.
-func (s *Supervisor) givenFlags() gatedir.Flags {
-	given := gatedir.Flags{Semaphore: s.cfg.Semaphore, OwnServer: s.cfg.Cluster == "", Rate: s.cfg.Controls.Rate, OpenAt: s.cfg.OpenAt}
-	given.Codes = s.cfg.Codes
-	if s.cfg.Controls.Capacity != nil {
-		given.Capacity = strconv.Itoa(*s.cfg.Controls.Capacity)
-	}
-	return given
-}
-
-// earlierFlags returns the controls of the last start, if they are known and were applied to this semaphore.
-func (s *Supervisor) earlierFlags() (flags gatedir.Flags, known bool) {
-	given, earlier := s.givenFlags(), s.state.Flags
-	if earlier.Semaphore != given.Semaphore || earlier.OwnServer != given.OwnServer {
-		return gatedir.Flags{}, false
-	}
-	return earlier, true
-}
-
-func (s *Supervisor) changesControls() bool {
-	return s.own != nil || s.cfg.Controls != reservation.Controls{} || s.openingChanged()
-}
-
-// setControls creates the semaphore, or applies the flags that have changed since the last start. It then remembers the flags.
+// setControls creates the semaphore, or applies the flags that have changed since the last start.
 func (s *Supervisor) setControls(ctx context.Context) error {
-	if s.changesControls() {
-		sale, err := s.readSale(ctx)
-		switch {
-		case errors.Is(err, reservation.ErrUnknownSemaphore):
-			err = s.createSemaphore(ctx)
-		case err == nil:
-			err = s.updateSemaphore(ctx, &sale)
-		}
-		if err != nil {
-			return err
-		}
+	sale, err := s.readSale(ctx)
+	switch {
+	case errors.Is(err, reservation.ErrUnknownSemaphore):
+		return s.createSemaphore(ctx)
+	case err != nil:
+		return err
 	}
-	s.state.Flags = s.givenFlags()
-	s.saveState()
-	return nil
-}
-
-// rememberServer keeps the flags of an earlier start with a single room, unless they were applied
-// to another server.
-func (s *Supervisor) rememberServer() {
-	if own := s.own != nil; own != s.state.Flags.OwnServer {
-		s.state.Flags = gatedir.Flags{OwnServer: own}
-	}
-	s.saveState()
-}
-
-func (s *Supervisor) saveState() {
-	if s.dir == nil {
-		return
-	}
-	if err := s.dir.WriteState(s.state); err != nil {
-		s.cfg.Warnf("--data-dir: the next start may undo changes to the rate, the capacity and the opening: %v", err)
-	}
+	return s.updateSemaphore(ctx, &sale)
 }
 
 // readSale returns ErrUnknownSemaphore only if the leader agrees. A member that is still replaying its log knows no semaphore, and
@@ -208,21 +164,43 @@ func (s *Supervisor) leaderLacksSemaphore(ctx context.Context) bool {
 	return errors.Is(err, reservation.ErrUnknownSemaphore)
 }
 
-func (s *Supervisor) createSemaphore(ctx context.Context) error {
+// initialControls are those of a new semaphore.
+func (s *Supervisor) initialControls() reservation.Controls {
 	controls := s.cfg.Controls
 	controls.Capacity = cmp.Or(controls.Capacity, new(DefaultCapacity))
-	if err := s.schedule(ctx, controls); err != nil {
+	if s.cfg.Shuffle {
+		controls.Shuffle = new(true)
+	}
+	return controls
+}
+
+func (s *Supervisor) createSemaphore(ctx context.Context) error {
+	c := s.planStart(ctx, nil).conflict
+	controls := s.initialControls()
+	controls.Decision = c.cause
+	err := s.schedule(ctx, controls)
+	if c.cause != "" && errors.Is(err, reservation.ErrInvalid) { // a leader up to 1.20.0 stores no cause
+		err = s.createPaused(ctx)
+	}
+	if err != nil {
 		return err
+	}
+	if c.cause != "" {
+		s.reportConflict(new(reservation.Sale), c, nil)
 	}
 	if controls.Rate == "" {
 		s.cfg.Warnf("without --rate, buyers are let in as fast as they arrive")
 	}
-	s.reportOpening()
+	s.reportOpening(s.cfg.Shuffle)
 	return nil
 }
 
 // updateSemaphore leaves a control alone if its flag is the same as at the last start, because an operator may have changed it since.
 func (s *Supervisor) updateSemaphore(ctx context.Context, before *reservation.Sale) error {
+	// Any pause comes first, or a higher rate or capacity would admit waiters before it.
+	if err := s.reconcile(ctx, before); err != nil {
+		return err
+	}
 	given := s.givenFlags()
 	earlier, _ := s.earlierFlags()
 	var changes reservation.Controls
@@ -241,10 +219,16 @@ func (s *Supervisor) updateSemaphore(ctx context.Context, before *reservation.Sa
 	if given.Rate != "" && !sameRate(given.Rate, before.Rate) {
 		s.reportControl("rate", given.Rate, cmp.Or(before.Rate, "unlimited"), changes.Rate != "")
 	}
-	if capacity := strconv.Itoa(before.Capacity); given.Capacity != "" && given.Capacity != capacity {
+	capacity := strconv.Itoa(before.Capacity)
+	if given.Capacity != "" && given.Capacity != capacity {
 		s.reportControl("capacity", given.Capacity, capacity, changes.Capacity != nil)
 	}
-	return s.updateOpening(ctx, before)
+	isLeftOver := given.FormerCapacity == capacity || (given.Capacity == "" && earlier.Capacity != "")
+	if isLeftOver && before.Capacity != DefaultCapacity {
+		s.cfg.Warnf("the capacity stays at %s, although --capacity is gone; to raise it, run: %s",
+			capacity, s.command("set", "--capacity", strconv.Itoa(DefaultCapacity)))
+	}
+	return nil
 }
 
 // reportControl tells of a flag that differs from what the semaphore had.
@@ -265,7 +249,7 @@ func (s *Supervisor) recreatePaused(ctx context.Context) error {
 	if _, err := s.admin.Semaphore(ctx, s.cfg.Semaphore); !errors.Is(err, reservation.ErrUnknownSemaphore) {
 		return err
 	}
-	return s.createPaused(ctx)
+	return s.replaceSemaphore(ctx)
 }
 
 // replaceLostQueue keeps the door shut if a server has started without its state, because the buyers
@@ -284,7 +268,7 @@ func (s *Supervisor) replaceLostQueue(ctx context.Context) error {
 	s.cfg.Warnf("--data-dir: the state in %q is gone, so the queue and the controls are lost, and nobody is admitted; "+
 		"if you have a backup, stop the gate and follow docs/RECOVERY.md", s.dir.Server)
 	if !s.cfg.Rooms {
-		if err := s.createPaused(ctx); err != nil {
+		if err := s.replaceSemaphore(ctx); err != nil {
 			return s.controlsError(err)
 		}
 	}
@@ -303,10 +287,18 @@ func (s *Supervisor) hasDoor(ctx context.Context) (bool, error) {
 	return sale.Capacity > 0, err
 }
 
+func (s *Supervisor) replaceSemaphore(ctx context.Context) error {
+	if err := s.createPaused(ctx); err != nil {
+		return err
+	}
+	s.cfg.Log.Error("the server has lost the semaphore, so the sale is paused; check its controls, and resume it", "semaphore", s.cfg.Semaphore)
+	return nil
+}
+
 // createPaused sets the capacity last, so that nobody is admitted before the pause.
 func (s *Supervisor) createPaused(ctx context.Context) error {
-	name, controls := s.cfg.Semaphore, s.cfg.Controls
-	capacity := cmp.Or(controls.Capacity, new(DefaultCapacity))
+	name, controls := s.cfg.Semaphore, s.initialControls()
+	capacity := controls.Capacity
 	controls.Capacity = new(0)
 	if err := s.schedule(ctx, controls); err != nil {
 		return err
@@ -314,7 +306,6 @@ func (s *Supervisor) createPaused(ctx context.Context) error {
 	if err := s.admin.PauseSemaphore(ctx, name); err != nil {
 		return err
 	}
-	s.cfg.Log.Error("the server has lost the semaphore, so the sale is paused; check its controls, and resume it", "semaphore", name)
 	return s.admin.SetSemaphore(ctx, name, reservation.Controls{Capacity: capacity})
 }
 
@@ -325,15 +316,6 @@ func (s *Supervisor) checkCapacity(capacity int) {
 		s.cfg.Warnf("--rate %s for a --visit of %v makes up to %d visits at a time, but the capacity is %d, and will slow admission",
 			rate, visit, visits, capacity)
 	}
-}
-
-// reportDroppedCodes warns of a presale that has lost its list. That is as intended if the door was closed or rescheduled first.
-func (s *Supervisor) reportDroppedCodes(door *reservation.Semaphore) {
-	if door.State == reservation.SemaphoreClosed || door.OpenAt.After(time.Now()) {
-		return
-	}
-	s.cfg.Warnf("the last start had --codes and this one has none, so anyone may now join the sale, which is %s; "+
-		"if that is a mistake, pause the sale and restart with --codes", door.State)
 }
 
 // controlsError explains why setControls failed.

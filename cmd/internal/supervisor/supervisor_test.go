@@ -163,11 +163,11 @@ func TestOpeningThatIsNotAppliedGetsAWarning(t *testing.T) {
 
 	cfg.Shuffle = true
 	s = restart(hour.Add(2 * time.Hour))
-	wantOpening(s, hour.Add(2*time.Hour), "--shuffle is ignored")
+	wantOpening(s, hour.Add(2*time.Hour), "the draw cannot be switched")
 	must(t, s.admin.SetSemaphore(t.Context(), "door", reservation.Controls{OpenNow: true}))
 	s.Stop()
 
-	wantOpening(restart(hour), time.Time{}, "the sale has already opened")
+	wantOpening(restart(hour), time.Time{}, "this sale has already opened")
 }
 
 func TestLostServerDirectoryIsReported(t *testing.T) {
@@ -210,25 +210,5 @@ func TestDataDirIsOneDirectory(t *testing.T) {
 	inHome, _ := filepath.Glob(home + "/*")
 	if len(strays) > 0 || len(inHome) != 2 {
 		t.Errorf("the working directory has %q, and the home %q", strays, inHome)
-	}
-}
-
-func TestDroppingCodesFromAnOpenSaleWarns(t *testing.T) {
-	cfg, warnings := testConfig(t, t.TempDir())
-	restart := func(codes bool) running {
-		warnings.Reset()
-		cfg.Codes = codes
-		return start(t, cfg)
-	}
-	restart(true).Stop()
-	restart(false).Stop()
-	wantWarning(t, warnings, "the last start had --codes")
-
-	presale := restart(true)
-	must(t, presale.admin.SetSemaphore(t.Context(), "door", reservation.Controls{OpenAt: time.Now().Add(time.Hour)}))
-	presale.Stop()
-	restart(false)
-	if strings.Contains(warnings.String(), "--codes") {
-		t.Errorf("the general sale after a presale got the warning: %s", warnings)
 	}
 }

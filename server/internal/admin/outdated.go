@@ -32,6 +32,8 @@ func fulfills(c *locktable.SemaphoreChange, q *locktable.SemaphoreRequest, now t
 		return after.Reason == q.Reason
 	case q.Op == locktable.PurgeSemaphore:
 		return c.Holders || !q.Holders
+	case q.Decision != "" && after.Decision == "":
+		return false
 	case q.OpenAt != nil && !setsOpening(c, *q.OpenAt, now):
 		return false
 	}

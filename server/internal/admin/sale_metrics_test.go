@@ -27,8 +27,8 @@ func manySemaphores() (all []locktable.SemaphoreView) {
 func TestSemaphoreSeriesAreBoundedAndIncludeStalledOnes(t *testing.T) {
 	_, url := startPages(t)
 	_, body := get(t, url+"/metrics")
-	if n := strings.Count(body, `{semaphore="`); n != 16*maxLabeledSemaphores+7 {
-		t.Errorf("%d series have a semaphore label, want 16 for each of %d, and 7 for the one with a shop", n, maxLabeledSemaphores)
+	if n := strings.Count(body, `{semaphore="`); n != 17*maxLabeledSemaphores+7 {
+		t.Errorf("%d series have a semaphore label, want 17 for each of %d, and 7 for the one with a shop", n, maxLabeledSemaphores)
 	}
 	for _, line := range []string{
 		"semaphores 201", `semaphore_stalled{semaphore="z\""} 1`, `semaphore_capacity{semaphore="z\""} 9`,
@@ -63,6 +63,7 @@ func TestPastSalesRankAfterThePresentOne(t *testing.T) {
 	now := time.Now()
 	want := []locktable.SemaphoreView{
 		{Name: "z-stalled", Waiting: 1, Stalled: true},
+		{Name: "z-undecided", State: locktable.SemaphoreClosed, Decision: "a new opening"},
 		{Name: "y-closed-with-waiters", State: locktable.SemaphoreClosed, Waiting: 2},
 		{Name: "x-closed-with-holders", State: locktable.SemaphoreClosed, Held: 1},
 		{Name: "w-opens-soon", State: locktable.SemaphoreNotOpen, OpenAt: now.Add(time.Hour)},

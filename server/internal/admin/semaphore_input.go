@@ -74,6 +74,7 @@ type typedChange struct {
 	OpenAt   *string     `json:"open_at"`
 	Shuffle  *typedValue `json:"shuffle"`
 	Message  *string     `json:"message"`
+	Decision string      `json:"decision"`
 }
 
 func readSemaphoreChange(body io.Reader, q *locktable.SemaphoreRequest) error {
@@ -83,7 +84,7 @@ func readSemaphoreChange(body io.Reader, q *locktable.SemaphoreRequest) error {
 	}
 	q.IfRevision = given.IfRevision
 	if given == (typedChange{Condition: given.Condition}) {
-		return errors.New("body must name capacity, rate, open_at, shuffle or message")
+		return errors.New("body must name capacity, rate, open_at, shuffle, message or decision")
 	}
 	if given.Capacity != nil {
 		q.Capacity = new(int)
@@ -117,6 +118,10 @@ func readSemaphoreChange(body io.Reader, q *locktable.SemaphoreRequest) error {
 		if strings.ContainsFunc(*q.Message, unicode.IsControl) {
 			return errors.New("message must be one line without control characters")
 		}
+	}
+	q.Decision = given.Decision
+	if strings.ContainsFunc(q.Decision, unicode.IsControl) {
+		return errors.New("decision must be one line without control characters")
 	}
 	return nil
 }

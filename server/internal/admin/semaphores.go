@@ -186,6 +186,9 @@ func describeControls(q *locktable.SemaphoreRequest, v *locktable.SemaphoreView)
 	if q.Message != nil {
 		set = append(set, "message "+cmp.Or(v.Message, "removed"))
 	}
+	if q.Decision != "" {
+		set = append(set, "waits for a decision: "+q.Decision)
+	}
 	return strings.Join(set, ", ")
 }
 

@@ -52,6 +52,7 @@ func newStatusPage(s *Numbers, ready bool, reason string) *StatusPage {
 		ResumableWaiters: t.ResumableWaiters, Semaphores: len(s.Semaphores), StalledSemaphore: s.stalledSemaphore(),
 		Reservations: StatusReservations{Waiting: s.Reservations.Waiting, Offered: s.Reservations.Offered, Held: s.Reservations.Held},
 		WaitTooLong:  s.refusals(),
+		Decisions:    s.decisions(),
 	}
 	if s.Cluster != nil {
 		p.Cluster = &StatusCluster{s.Cluster, s.Leader03, s.Leader01}

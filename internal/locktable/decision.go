@@ -1,0 +1,43 @@
+package locktable
+
+import (
+	"cmp"
+	"strings"
+)
+
+// A semaphore that awaits an operator's decision is paused or closed, and says why. Every later
+// pause, closure or resumption is that decision. Those replace the stored reason, so the cause is
+// kept there too, after decisionMark.
+
+const (
+	// decisionMark cannot be part of an operator's reason, which has no control characters.
+	decisionMark = "\n"
+	// unstoredCause stands for the cause at a closed semaphore. Releases up to 1.20.0 show its whole
+	// reason to buyers, so it stores only the mark.
+	unstoredCause = "a gate was started with flags that disagree with this sale"
+)
+
+// awaitDecision pauses c unless it is closed, and records the cause.
+func (c *semaphoreConfig) awaitDecision(cause string) {
+	if c.mode == SemaphoreClosed {
+		c.reason = c.closingReason() + decisionMark
+		return
+	}
+	c.mode = SemaphorePaused
+	c.reason = decisionMark + cause
+}
+
+// closingReason returns what buyers are told while c is closed.
+func (c *semaphoreConfig) closingReason() string {
+	reason, _, _ := strings.Cut(c.reason, decisionMark)
+	return reason
+}
+
+// decision returns why c awaits a decision, or "".
+func (c *semaphoreConfig) decision() string {
+	_, cause, isAwaited := strings.Cut(c.reason, decisionMark)
+	if !isAwaited {
+		return ""
+	}
+	return cmp.Or(cause, unstoredCause)
+}
