@@ -1,7 +1,7 @@
 // The fence for PostgreSQL: with pg and the libraries on top of it, with TypeORM, and with postgres.js. README.md is the manual.
 import { FenceError } from "./lib/errors.mjs";
 import { Ban, watchPool } from "./lib/fence/ban.mjs";
-import { poolOf, runFenced } from "./lib/fence/pg.mjs";
+import { poolOf, releaseQuietly, runFenced } from "./lib/fence/pg.mjs";
 import { runInPostgresJs } from "./lib/fence/postgres-js.mjs";
 import { runInTypeOrm } from "./lib/fence/typeorm.mjs";
 
@@ -71,7 +71,7 @@ export async function transact(pool, holder, work) {
     throw error;
   } finally {
     if (!broken) client.off("error", ignore);
-    client.release(broken);
+    await releaseQuietly(() => client.release(broken));
   }
 }
 
@@ -89,9 +89,7 @@ export async function transactTypeOrm(dataSource, holder, work) {
   if (source.options?.type !== "postgres" || !source.driver?.master) {
     throw new TypeError('transactTypeOrm needs an initialized DataSource of the type "postgres"');
   }
-  const result = await runInTypeOrm(source, holder, work);
-  holder.markFenced?.(true);
-  return result;
+  return runInTypeOrm(source, holder, work);
 }
 
 /**

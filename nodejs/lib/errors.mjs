@@ -30,3 +30,21 @@ export class FenceError extends Error {
     this.code = code;
   }
 }
+
+/**
+ * Lets `instanceof` accept the errors of every copy of this module. A bundler such as that of Next.js can load several.
+ * @param {Function} type @param {string} name
+ */
+function recognizeCopies(type, name) {
+  const mark = Symbol.for(`@ticketing-go/ticketing ${name}`);
+  Object.defineProperty(type.prototype, mark, { value: true });
+  Object.defineProperty(type, Symbol.hasInstance, {
+    /** @param {unknown} value */
+    value(value) {
+      return this === type ? Object(value)[mark] === true : Function.prototype[Symbol.hasInstance].call(this, value);
+    },
+  });
+}
+
+recognizeCopies(TicketingError, "TicketingError");
+recognizeCopies(FenceError, "FenceError");

@@ -44,11 +44,20 @@ for (let round = 0; round < 5000; round++) {
   assert.equal(endsTransaction(text), ends, text);
 }
 
+// With standard_conforming_strings off, every string has escapes.
+for (let round = 0; round < 1000; round++) {
+  const literal = `'${Array.from({ length: 4 }, () => pick(["\\'", "\\\\", "''", "; END", "--", "'\n'"])).join("")}'`;
+  assert.ok(!endsTransaction(`SELECT ${literal}; SELECT E${literal}`, true), literal);
+  assert.ok(endsTransaction(`SELECT ${literal}; ${pick(endings)}; SELECT ''`, true), literal);
+}
+
+assert.ok(endsTransaction("CREATE TABLE t AS SELECT begin atomic FROM u; END"));
+
 // Whatever follows, broken or not, hides no earlier ending, and the search comes to an end.
 const pieces = ["'", '"', "E'", "\\", "$", "$$", "$a$", "/*", "*/", "--", "\n", ";", " ", "end", "é", "\0"];
 for (let round = 0; round < 5000; round++) {
   const noise = Array.from({ length: 12 }, () => pick(pieces)).join("");
-  assert.equal(typeof endsTransaction(`SELECT ${noise} AS commit`), "boolean");
+  assert.equal(typeof endsTransaction(`SELECT ${noise} AS commit`, pick([false, true])), "boolean");
   assert.ok(endsTransaction(`ROLLBACK;${noise}`), noise);
 }
 

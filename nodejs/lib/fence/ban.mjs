@@ -6,19 +6,20 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { nextTick } from "node:process";
 import { FenceError } from "../errors.mjs";
 
-/** @type {AsyncLocalStorage<Ban[]>} */
-const bans = new AsyncLocalStorage();
+// A bundler such as that of Next.js can load this module several times, and the copies may share a pool.
+const shared = Symbol.for("@ticketing-go/ticketing bans");
+Object(globalThis)[shared] ??= { bans: new AsyncLocalStorage(), watched: new WeakSet() };
 
-/** @type {WeakSet<object>} */
-const watched = new WeakSet();
+/** @type {{bans: AsyncLocalStorage<{pools: object[]}[]>, watched: WeakSet<object>}} */
+const { bans, watched } = Object(globalThis)[shared];
 
 export class Ban {
-  #pools;
-  #outer = bans.getStore()?.filter((ban) => ban.#pools.length > 0) ?? [];
+  pools;
+  #outer = bans.getStore()?.filter((ban) => ban.pools.length > 0) ?? [];
 
   /** It includes the bans of the work that creates it. @param {object[]} pools */
   constructor(pools) {
-    this.#pools = pools;
+    this.pools = pools;
   }
 
   /** Tasks that outlive the work may use the pools again. @template T @param {() => T | Promise<T>} work */
@@ -26,13 +27,13 @@ export class Ban {
     try {
       return await bans.run([...this.#outer, this], work);
     } finally {
-      this.#pools = [];
+      this.pools = [];
     }
   }
 
   /** Reports whether the caller belongs to running work that must not use the pool. @param {object} pool */
   static covers(pool) {
-    return bans.getStore()?.some((ban) => ban.#pools.includes(pool)) ?? false;
+    return bans.getStore()?.some((ban) => ban.pools.includes(pool)) ?? false;
   }
 
   /** Lets a fence inside other fenced work take a connection of its own. @template T @param {() => T} connect */

@@ -1,7 +1,7 @@
 // Confines fenced work to one transaction on a client of the package pg.
 import { nextTick } from "node:process";
+import { Endings } from "./endings.mjs";
 import { allowCommit, guard, isEarlyCommit, transactionLost } from "./guard.mjs";
-import { endsTransaction } from "./sql-text.mjs";
 
 /** @import { Client, Holder } from "../../fence.mjs" */
 
@@ -18,7 +18,7 @@ export async function runFenced(client, holder, work) {
   /** @type {import("./guard.mjs").Send} */
   const send = async (text, values) => (await client.query(text, values)).rowCount;
   await guard(send, holder);
-  const result = await lend(client, work);
+  const result = await lend(client, send, work);
   await allowCommit(send);
   return result;
 }
@@ -28,15 +28,17 @@ export async function runFenced(client, holder, work) {
  * pool has the client again, later writes would commit without the fence.
  * @template {Client} C @template T
  * @param {C} client
+ * @param {import("./guard.mjs").Send} send
  * @param {(view: C) => Promise<T>} work
  * @returns {Promise<T>}
  */
-async function lend(client, work) {
+async function lend(client, send, work) {
+  const endings = new Endings();
   let ended = false;
   let nested = false;
 
-  /** Returns the statement to send in place of `text`. @param {string} text */
-  function translate(text) {
+  /** Returns the statement to send in place of `text`. @param {string} text @param {boolean} ends whether it ends a transaction */
+  function translate(text, ends) {
     if (ended) throw transactionLost();
     const begin = begins.exec(text);
     if (begin) {
@@ -50,7 +52,7 @@ async function lend(client, work) {
       nested = false;
       return commits.test(text) ? "RELEASE SAVEPOINT ticketing_nested" : "ROLLBACK TO SAVEPOINT ticketing_nested";
     }
-    if (endsTransaction(text)) {
+    if (ends) {
       ended = true;
       throw transactionLost();
     }
@@ -60,9 +62,19 @@ async function lend(client, work) {
   /** Takes every form of pg's `query`: a text, an object or a cursor, with or without a callback. @param {any} request @param {any[]} rest */
   function query(request, ...rest) {
     const text = typeof request === "string" ? request : (request?.text ?? "");
+    const verdict = ended || endings.judge([text], send);
+    if (typeof verdict === "boolean") return forward(request, rest, text, verdict);
+    const result = verdict.then((ends) => forward(request, rest, text, ends));
+    if (!request?.submit) return result;
+    result.catch((error) => request.handleError(error, connection));
+    return request;
+  }
+
+  /** @param {any} request @param {any[]} rest @param {string} text @param {boolean} ends @returns {unknown} */
+  function forward(request, rest, text, ends) {
     let translated;
     try {
-      translated = translate(text);
+      translated = translate(text, ends);
     } catch (error) {
       const callback = [...rest, request?.callback].find((argument) => typeof argument === "function");
       if (callback) return nextTick(callback, error);
@@ -92,6 +104,7 @@ async function lend(client, work) {
 
   try {
     const result = await work(viewOf(client, query));
+    while (endings.pending) await endings.pending;
     // A library's transaction that is still open has made only a part of its writes.
     if (ended || nested) throw transactionLost();
     return result;
@@ -101,6 +114,15 @@ async function lend(client, work) {
     ended = true;
     client.off("error", noteLoss);
     connection?.off?.("readyForQuery", closeIfIdle);
+  }
+}
+
+/** A listener of the pool's event "release" may throw, which must not replace the transaction's outcome. @param {() => unknown} release */
+export async function releaseQuietly(release) {
+  try {
+    await release();
+  } catch (error) {
+    console.warn("the fenced transaction has ended, but the release of its connection has failed:", error);
   }
 }
 

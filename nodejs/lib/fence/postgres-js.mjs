@@ -5,8 +5,8 @@
 import { readFileSync } from "node:fs";
 import { nextTurn } from "../clock.mjs";
 import { Ban, beginsWatching, outsideFence } from "./ban.mjs";
+import { Endings } from "./endings.mjs";
 import { allowCommit, guard, isEarlyCommit, transactionLost } from "./guard.mjs";
-import { endsTransaction } from "./sql-text.mjs";
 
 /** @import { Holder } from "../../fence.mjs" */
 
@@ -16,12 +16,11 @@ import { endsTransaction } from "./sql-text.mjs";
  */
 export async function runInPostgresJs(sql, holder, work) {
   const ban = new Ban([watch(sql)]);
-  const transaction = new Transaction();
+  const transaction = new Transaction(sql);
 
   /** @param {any} tx */
   async function fenced(tx) {
-    /** @type {import("./guard.mjs").Send} */
-    const send = async (text, values = []) => (await transaction.whileOpen(tx.unsafe(text, values))).count;
+    const send = transaction.senderOf(tx);
     await guard(send, holder);
     const result = await ban.during(() => transaction.lend(tx, work));
     await allowCommit(send);
@@ -47,6 +46,13 @@ class Transaction {
   #isClosed = false;
   /** @type {(() => void)[]} */
   #onClose = [];
+  #endings = new Endings();
+  #sql;
+
+  /** @param {any} sql */
+  constructor(sql) {
+    this.#sql = sql;
+  }
 
   close() {
     this.#isClosed = true;
@@ -69,8 +75,13 @@ class Transaction {
     });
   }
 
+  /** Returns the function for the fence's own statements. @param {any} tx @returns {import("./guard.mjs").Send} */
+  senderOf(tx) {
+    return async (text, values = []) => (await this.#whileOpen(tx.unsafe(text, values))).count;
+  }
+
   /** Lets a query be sent only on this transaction's connection. @param {any} query */
-  whileOpen(query) {
+  #whileOpen(query) {
     return intercept(query, async (send, sent) => {
       if (await this.#hasClosed()) sent.reject(transactionLost());
       else send(sent);
@@ -94,34 +105,42 @@ class Transaction {
   /** As in postgres.js, a callback may return an array of queries. @param {(tx: any) => any} callback @param {any} tx */
   async #call(callback, tx) {
     const result = callback(this.#viewOf(tx));
-    return Array.isArray(result) ? Promise.all(result) : result;
+    const value = await (Array.isArray(result) ? Promise.all(result) : result);
+    while (this.#endings.pending) await this.#endings.pending;
+    return value;
   }
 
   /** @param {any} tx */
   #viewOf(tx) {
     /** @type {Record<string | symbol, Function>} */
     const methods = {
-      unsafe: (/** @type {any[]} */ ...values) => this.#confine(tx.unsafe(...values)),
-      batch: (/** @type {any[]} */ queries) => this.#confine(tx.batch(queries)),
+      unsafe: (/** @type {any[]} */ ...values) => this.#confine(tx, tx.unsafe(...values)),
+      batch: (/** @type {any[]} */ queries) => this.#confine(tx, tx.batch(queries)),
       // postgres.js would read the file only after the checks.
       file: (/** @type {string} */ path, /** @type {any[]} */ ...values) => methods.unsafe(readFileSync(path, "utf8").trimStart(), ...values),
       savepoint: (/** @type {any[]} */ ...values) => this.#nest(tx.savepoint, values),
       begin: (/** @type {any[]} */ ...values) => this.#nest(tx.begin, values),
     };
     return new Proxy(tx, {
-      apply: (_target, _this, values) => this.#confine(tx(...values)),
+      apply: (_target, _this, values) => this.#confine(tx, tx(...values)),
       get: (_target, name) => (Object.hasOwn(methods, name) && name in tx ? methods[name] : tx[name]),
     });
   }
 
-  /** @param {any} query may also be a name or a list of values, which are never sent by themselves */
-  #confine(query) {
+  /** @param {any} tx @param {any} query may also be a name or a list of values, which are never sent by themselves */
+  #confine(tx, query) {
     if (typeof query?.handler !== "function") return query;
-    return intercept(this.whileOpen(query), (send, sent) => {
-      const parts = sent.parts ?? [sent];
-      if (parts.some((/** @type {any} */ part) => endsTransaction(part.strings.join(" ? ")))) this.isLent = false;
-      if (this.isLent) send(sent);
-      else sent.reject(transactionLost());
+    return intercept(this.#whileOpen(query), (send, sent) => {
+      /** @param {boolean} ends */
+      const forward = (ends) => {
+        if (ends) this.isLent = false;
+        if (this.isLent) send(sent);
+        else sent.reject(transactionLost());
+      };
+      const texts = (sent.parts ?? [sent]).map((/** @type {any} */ part) => textOf(part, this.#sql));
+      const verdict = !this.isLent || this.#endings.judge(texts, this.senderOf(tx));
+      if (typeof verdict === "boolean") forward(verdict);
+      else verdict.then(forward);
     });
   }
 
@@ -134,6 +153,17 @@ class Transaction {
     const closed = new Promise((_, reject) => this.#onClose.push(() => reject(transactionLost())));
     const savepoint = open(...options, (/** @type {any} */ tx) => this.stopIfClosed(this.#call(callback, tx)));
     return Promise.race([savepoint, closed]);
+  }
+}
+
+/** Returns a query's text with that of its fragments, as postgres.js builds it. @param {any} query @param {any} sql @returns {string} */
+function textOf(query, sql) {
+  try {
+    // Version 3 has no `text`, but builds the same for a row of values, in parentheses. It marks the query as a fragment, so it gets a copy.
+    return query.text ?? sql([[Object.create(query)]]).build("values ", [], [], sql.options).slice(1, -1);
+  } catch {
+    // postgres.js meets the same error, such as an undefined value, and reports it.
+    return query.strings.join(" ? ");
   }
 }
 

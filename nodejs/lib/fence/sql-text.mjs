@@ -2,11 +2,12 @@
 
 const mentionsAnEnding = /\b(?:commit|end|rollback|abort|prepare)\b/i;
 
-// As by default, a backslash is an escape only in a string that begins with E.
-const tokenPattern = [
+// A string with backslash escapes. Its parts may have line comments between them.
+const escapedString = /'[^'\\]*(?:(?:\\[^]|'(?:\s|--[^\r\n]*[\r\n])*')[^'\\]*)*'/.source;
+
+const otherTokens = [
   /--[^\r\n]*/, // a line comment
   /\/\*/, // the start of a block comment
-  /e'[^'\\]*(?:(?:\\[^]|'(?:\s|--[^\r\n]*[\r\n])*')[^'\\]*)*'/, // its parts may have line comments between them
   /'[^']*'/,
   /"[^"]*"/,
   /\$(?:[a-z_\x80-\uffff][\w\x80-\uffff]*)?\$/, // the start of a dollar-quoted string
@@ -16,11 +17,15 @@ const tokenPattern = [
   .map((part) => part.source)
   .join("|");
 
-/** Reports whether any statement in the text commits, rolls back or prepares the transaction. @param {string} text */
-export function endsTransaction(text) {
+/**
+ * Reports whether any statement in the text commits, rolls back or prepares the transaction.
+ * @param {string} text
+ * @param {boolean} [alwaysEscapes] whether a backslash is an escape in every string, and not only in one that begins with E
+ */
+export function endsTransaction(text, alwaysEscapes = false) {
   if (!mentionsAnEnding.test(text)) return false;
   let inFunctionBody = false;
-  for (const tokens of statements(text)) {
+  for (const tokens of statements(text, alwaysEscapes)) {
     const [first, second, third] = tokens;
     if (first === "commit" || first === "abort") return true;
     if (first === "rollback" && second !== "to" && third !== "to") return true;
@@ -29,14 +34,15 @@ export function endsTransaction(text) {
 
     // The body of CREATE FUNCTION ... BEGIN ATOMIC has statements of its own, and closes with END.
     if (first === "end") inFunctionBody = false;
-    if (first === "create") inFunctionBody ||= tokens.some((token, i) => token === "atomic" && tokens[i - 1] === "begin" && tokens[i + 1] !== "end");
+    const createsFunction = first === "create" && ["function", "procedure"].includes(tokens[second === "or" ? 3 : 1]);
+    if (createsFunction) inFunctionBody ||= tokens.some((token, i) => token === "atomic" && tokens[i - 1] === "begin" && tokens[i + 1] !== "end");
   }
   return false;
 }
 
-/** Yields the tokens of each statement, in lowercase and without comments. @param {string} text */
-function* statements(text) {
-  const scanner = new RegExp(tokenPattern, "gi");
+/** Yields the tokens of each statement, in lowercase and without comments. @param {string} text @param {boolean} alwaysEscapes */
+function* statements(text, alwaysEscapes) {
+  const scanner = new RegExp(`${alwaysEscapes ? "e?" : "e"}${escapedString}|${otherTokens}`, "gi");
   /** @type {string[]} */
   let tokens = [];
   for (let match = scanner.exec(text); match; match = scanner.exec(text)) {

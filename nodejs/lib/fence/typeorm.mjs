@@ -1,7 +1,7 @@
 // Confines fenced work to one transaction of TypeORM. Its statements go through TypeORM, so that loggers and subscribers see them.
 import { Ban, beginsWatching, outsideFence, watchPool } from "./ban.mjs";
 import { transactionLost } from "./guard.mjs";
-import { runFenced } from "./pg.mjs";
+import { releaseQuietly, runFenced } from "./pg.mjs";
 
 /** @import { Client, Holder } from "../../fence.mjs" */
 
@@ -33,13 +33,13 @@ export async function runInTypeOrm(source, holder, work) {
   try {
     await runner.startTransaction();
     const result = await runFenced(client, holder, (view) => ban.during(() => confined(view)));
-    await commit(runner, client);
+    await commit(runner, client, holder);
     return result;
   } catch (error) {
     await rollBack(runner, client);
     throw error;
   } finally {
-    await runner.release();
+    await releaseQuietly(() => runner.release());
   }
 }
 
@@ -54,14 +54,15 @@ function watchConnectedRunners(driver) {
 
 /**
  * Does the part of TypeORM's `commitTransaction` that follows its first event. It throws only if the database has not confirmed the commit.
- * @param {any} runner @param {any} client
+ * @param {any} runner @param {any} client @param {Holder} holder
  */
-async function commit(runner, client) {
+async function commit(runner, client, holder) {
   let outcome = "";
   /** @param {string} text */
   async function query(text) {
     const result = await client.query(text);
     outcome = result.command;
+    if (outcome === "COMMIT") holder.markFenced?.(true); // before any subscriber runs
     return result;
   }
 

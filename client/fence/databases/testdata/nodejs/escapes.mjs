@@ -125,6 +125,27 @@ const checks = {
     return [];
   },
 
+  async "no backslash hides an ending"() {
+    const insert = "INSERT INTO sales VALUES ('a', 1)";
+    for (const [setting, literal] of [["off", "'it\\'s'"], ["on", "'C:\\'"]]) {
+      const escape = async (/** @type {Session} */ db) => {
+        await Promise.all([db.query(`SET LOCAL standard_conforming_strings = ${setting}`), db.query(`SELECT ${literal}; ROLLBACK; ${insert}`)]);
+      };
+      await assert.rejects(fence(escape), lost, setting);
+    }
+    return [];
+  },
+
+  async "a backslash makes no ending"() {
+    await fence(async (db) => {
+      await db.query("INSERT INTO sales SELECT left('a\\', 1), 1 WHERE '; END' <> ''");
+      await db.query("SET LOCAL standard_conforming_strings = off");
+      const first = db.query("INSERT INTO sales VALUES (left('it\\'s late; end of sale', 1), 2)");
+      await Promise.all([first, db.query("INSERT INTO sales SELECT 'a', max(buyer) + 1 FROM sales")]);
+    });
+    return [1, 2, 3];
+  },
+
   async "a caught failure commits nothing"() {
     await assert.rejects(fence((db) => db.order("a", 1).then(() => db.query("SELECT 1 / 0").catch(ignore))), lost);
     return [];

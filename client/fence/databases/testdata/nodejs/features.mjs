@@ -1,9 +1,11 @@
-// Checks that the features of TypeORM and postgres.js work inside the fence.
+// Checks that the features of pg, TypeORM and postgres.js work inside the fence.
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { cpSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import { dirname, join } from "node:path";
 import { argv, env } from "node:process";
-import { transact, transactSql, transactTypeOrm } from "../../../../../nodejs/fence.mjs";
+import { FenceError, transact, transactSql, transactTypeOrm } from "../../../../../nodejs/fence.mjs";
 
 const load = createRequire(import.meta.url); // unlike import, this searches NODE_PATH
 const holder = { keys: ["seat-12"], token: 1n, remaining: () => 600 };
@@ -144,10 +146,90 @@ async function checkPostgresJs(name) {
   await assert.rejects(fence((tx) => [tx`ROLLBACK`, tx`INSERT INTO sales VALUES ('a', 1)`]), lost);
   assert.deepEqual(await takeBuyers(), []);
 
+  await checkFragments(fence);
   await assert.rejects(transact(sql, holder, async () => {}), /transactSql/);
   await sql.end();
 }
 
+/** @param {(work: (tx: any) => any) => Promise<unknown>} fence of postgres.js */
+async function checkFragments(fence) {
+  /** @type {((tx: any) => Promise<unknown>)[]} */
+  const endings = [
+    (tx) => tx`${tx`ROLLBACK`}`,
+    (tx) => tx`ROLL${tx`${tx`BACK`}`}`,
+    (tx) => tx`${[tx`ROLLBACK`, tx`WORK`]}`,
+    (tx) => tx`${tx.unsafe("ABORT")}`,
+    (tx) => tx`SELECT ${tx({ one: tx`1; ROLLBACK; SELECT 1` })}`.simple(),
+    (tx) => (tx``.join ? tx`;`.join([tx`SELECT 1`, tx`ROLLBACK`]).simple() : tx`ROLLBACK`),
+  ];
+  for (const end of endings) {
+    const escape = async (/** @type {any} */ tx) => {
+      await end(tx).catch(() => {});
+      await tx`INSERT INTO sales VALUES ('a', 1)`;
+    };
+    await assert.rejects(fence(escape), lost, String(end));
+    assert.deepEqual(await takeBuyers(), [], String(end));
+  }
+
+  await fence(async (tx) => {
+    await tx`SAVEPOINT mark`;
+    await tx`INSERT INTO sales VALUES ('a', 1)`;
+    await tx`ROLLBACK ${tx`TO mark`}`;
+    await tx`INSERT INTO sales SELECT 'a', 2 ${tx`WHERE ${"; ROLLBACK"} <> CASE WHEN true THEN '' ${tx`END`}`}`;
+  });
+  assert.deepEqual(await takeBuyers(), [2]);
+  await assert.rejects(fence((tx) => tx`SELECT ${undefined}`), { code: "UNDEFINED_VALUE" });
+}
+
+/** A query whose reading depends on a setting waits for the session's answer. */
+async function checkDelayedQueries() {
+  const pg = load("pg");
+  const pool = new pg.Pool({ connectionString: env.DATABASE_URL, max: 1 });
+  const insert = "INSERT INTO sales SELECT left('a\\', 1), 1 WHERE '; END' <> ''";
+  await transact(pool, holder, async (/** @type {any} */ client) => {
+    await new Promise((done) => client.query(insert, done));
+    await once(client.query(new pg.Query(insert)), "end");
+    client.query(insert);
+  });
+  assert.deepEqual(await takeBuyers(), [1, 1, 1]);
+
+  const ending = new pg.Query("SELECT '\\'; ROLLBACK; SELECT ''");
+  await assert.rejects(transact(pool, holder, (/** @type {any} */ client) => once(client.query(ending), "end")), lost);
+  await pool.end();
+}
+
+async function checkFailingListener() {
+  const pool = new (load("pg").Pool)({ connectionString: env.DATABASE_URL });
+  /** @type {any} */
+  let connection;
+  pool.once("release", (/** @type {unknown} */ _, /** @type {unknown} */ client) => {
+    connection = client;
+    throw new Error("the listener's own error");
+  });
+  await transact(pool, holder, (client) => client.query("INSERT INTO sales VALUES ('a', 1)"));
+  assert.deepEqual(await takeBuyers(), [1]);
+  await connection.end();
+}
+
+/** A bundler can load the package twice. */
+async function checkSecondCopy() {
+  const folder = join(dirname(scriptFile), "copy");
+  cpSync(new URL("../../../../../nodejs", import.meta.url), folder, { recursive: true });
+  const copy = await import(join(folder, "fence.mjs"));
+  const pool = new (load("pg").Pool)({ connectionString: env.DATABASE_URL });
+  await transact(pool, holder, () =>
+    copy.transact(pool, { ...holder, keys: ["other"] }, async (/** @type {any} */ client) => {
+      await assert.rejects(pool.query("SELECT 1"), (error) => error instanceof copy.FenceError && error instanceof FenceError);
+      await client.query("INSERT INTO sales VALUES ('a', 1)");
+    }),
+  );
+  assert.deepEqual([await takeBuyers(), new Error() instanceof FenceError], [[1], false]);
+  await pool.end();
+}
+
+await checkDelayedQueries();
+await checkFailingListener();
+await checkSecondCopy();
 await checkTypeOrm();
 await checkTypeOrmOutcomes();
 await checkHandovers();
