@@ -5,11 +5,9 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 func TestLimits(t *testing.T) {
-	slow.Test(t)
 	t.Parallel()
 	const (
 		unanswered = "no_response no_response no_response no_response no_response done"
@@ -27,8 +25,7 @@ func TestLimits(t *testing.T) {
 		{name: "abandoned creations", want: "12 seat-12"},
 		{name: "frozen member", want: "1\n1"},
 	}
-	server, err := daemon.Build(t.Context(), daemon.Product, t.TempDir())
-	must(t, err)
+	server := buildServer(t)
 	for i := range cases {
 		cases[i].prepare = func(s *shop) { s.useNode(server) }
 	}

@@ -9,17 +9,16 @@ import (
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
-// TestExamples runs the manual's programs that need no database.
+// TestExamples runs the manual's programs that need no database. The first one and the permit's run in tests/manual.
 func TestExamples(t *testing.T) {
 	slow.Test(t)
 	page, err := markdown.Read("README.md")
 	must(t, err)
-	for name, want := range map[string]string{"seats": "sold seat-12\n", "carts": "sold seat-12,seat-14\n", "lookup": "free\n"} {
+	for name, want := range map[string]string{"carts": "sold seat-12,seat-14\n", "lookup": "free\n"} {
 		t.Run(name, func(t *testing.T) {
 			code, err := page.Named(name)
 			must(t, err)
 			s := newShop(t)
-			s.server.SetSemaphore("checkout", 4)
 			program := filepath.Join(newProject(t), "shop.mjs")
 			must(t, os.WriteFile(program, []byte(code), 0o600))
 			if out, log := s.run(program); out != want || log != "" {

@@ -6,21 +6,28 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
-var rewrite = flag.Bool("rewrite", false, "generate the .d.mts files from the comments of the source")
+var rewrite = flag.Bool("rewrite", false, "generate the declarations from the comments of the source")
 
-// tsc runs the TypeScript compiler in a directory.
-func tsc(t *testing.T, dir string, args ...string) {
+// npmTool returns the path of a program that scripts/test installs into a folder of its tools, and that of its node_modules.
+func npmTool(t *testing.T, folder, name string) (program, modules string) {
 	tools := cmp.Or(os.Getenv("TICKETING_TOOLS"), filepath.Join(os.TempDir(), "ticketing-tools"))
-	modules := filepath.Join(tools, "recipe-types", "node_modules")
-	compiler, err := exec.LookPath(filepath.Join(modules, ".bin", "tsc"))
+	modules = filepath.Join(tools, folder, "node_modules")
+	program, err := exec.LookPath(filepath.Join(modules, ".bin", name))
 	if err != nil {
 		t.Skip("needs the npm packages that `scripts/test tests` installs")
 	}
+	return program, modules
+}
+
+// tsc runs the TypeScript compiler in a directory.
+func tsc(t *testing.T, dir string, args ...string) {
+	compiler, modules := npmTool(t, "recipe-types", "tsc")
 	cmd := exec.CommandContext(t.Context(), compiler, "--strict", "--target", "es2022", "--lib", "es2022", "--typeRoots", filepath.Join(modules, "@types"))
 	cmd.Args = append(cmd.Args, args...)
 	cmd.Dir = dir
@@ -34,24 +41,29 @@ func TestDeclarationsMatchTheSource(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	dir := t.TempDir()
-	must(t, os.CopyFS(dir, os.DirFS(".")))
-	public := []string{"hold", "fence", "lib/errors"}
-	for _, name := range public {
-		// The compiler would prefer a declaration to its source.
-		must(t, os.RemoveAll(filepath.Join(dir, name+".d.mts")))
+	for _, folder := range []string{"nodejs", "deploy/gate/verify"} {
+		must(t, os.CopyFS(filepath.Join(dir, folder), os.DirFS(filepath.Join("..", folder))))
 	}
-	tsc(t, dir, "--module", "nodenext", "--allowJs", "--checkJs", "--skipLibCheck", "--declaration", "--emitDeclarationOnly", "hold.mjs", "fence.mjs")
-	for _, name := range public {
-		generated, err := os.ReadFile(filepath.Join(dir, name+".d.mts"))
+	public := []string{"nodejs/hold.mjs", "nodejs/fence.mjs", "nodejs/testing.mjs", "nodejs/lib/errors.mjs", "deploy/gate/verify/ticketing-signature.cjs"}
+	declarationOf := strings.NewReplacer(".mjs", ".d.mts", ".cjs", ".d.cts").Replace
+	for _, source := range public {
+		// The compiler would prefer a declaration to its source.
+		must(t, os.RemoveAll(filepath.Join(dir, declarationOf(source))))
+	}
+	flags := []string{"--module", "nodenext", "--allowJs", "--checkJs", "--skipLibCheck", "--declaration", "--emitDeclarationOnly"}
+	tsc(t, dir, append(flags, public...)...)
+	for _, source := range public {
+		name := declarationOf(source)
+		generated, err := os.ReadFile(filepath.Join(dir, name))
 		must(t, err)
-		want := "// Generated from the comments of " + filepath.Base(name) + ".mjs.\n" + string(generated)
+		want := "// Generated from the comments of " + filepath.Base(source) + ".\n" + string(generated)
 		if *rewrite {
-			must(t, os.WriteFile(name+".d.mts", []byte(want), 0o600))
+			must(t, os.WriteFile(filepath.Join("..", name), []byte(want), 0o600))
 		}
-		got, err := os.ReadFile(name + ".d.mts")
+		got, err := os.ReadFile(filepath.Join("..", name))
 		must(t, err)
 		if string(got) != want {
-			t.Errorf("%s.d.mts is outdated; run TICKETING_SLOW_TESTS=1 go test ./nodejs -run Declarations -rewrite", name)
+			t.Errorf("%s is outdated; run TICKETING_SLOW_TESTS=1 go test ./nodejs -run Declarations -rewrite", name)
 		}
 	}
 }
@@ -65,5 +77,5 @@ func TestTypeScriptNeedsNoAllowJs(t *testing.T) {
 	dir := newProject(t)
 	must(t, os.WriteFile(filepath.Join(dir, "user.mts"), program, 0o600))
 	tsc(t, dir, "--noEmit", "--module", "nodenext", "user.mts")
-	tsc(t, dir, "--noEmit", "--skipLibCheck", "--module", "es2022", "--moduleResolution", "node10", "user.mts")
+	tsc(t, dir, "--noEmit", "--skipLibCheck", "--module", "es2022", "--moduleResolution", "node10", "--esModuleInterop", "user.mts")
 }

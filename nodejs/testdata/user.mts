@@ -2,6 +2,10 @@
 import { createCart, findCart, hold, lookup, TicketingError } from "@ticketing-go/ticketing";
 import type { Cart, Holder, HoldOptions, Settings } from "@ticketing-go/ticketing";
 import { FenceError } from "@ticketing-go/ticketing/fence";
+import verify, { entry } from "@ticketing-go/ticketing/gate";
+import { start } from "@ticketing-go/ticketing/testing";
+import type { TestServer } from "@ticketing-go/ticketing/testing";
+import { createServer } from "node:http";
 
 const settings: Settings = { url: ["node1:5290", "node2:5290"], token: "secret", tls: "ca.pem" };
 const options: HoldOptions = { ...settings, waitSeconds: 10, signal: AbortSignal.timeout(20_000) };
@@ -23,6 +27,13 @@ try {
   console.log(code, taken);
 }
 
+const server: TestServer = await start({ semaphores: { checkout: 4 } });
+await server.expire("cart");
+createServer((request, response) => verify(request, response, () => response.end()));
+const verified: string = entry(new Request(server.url), new Headers());
+
+// @ts-expect-error The verifier needs the headers.
+entry(verified);
 // @ts-expect-error A token is not a number.
 await hold(["seat-12"], 30, (holder): number => holder.token);
 // @ts-expect-error There is no such option.

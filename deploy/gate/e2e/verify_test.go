@@ -35,6 +35,7 @@ var verifiers = map[string]verifier{
 	"django":      {program: "python3", probe: frameworks["django"].probe, args: []string{"-B", "shop.py", "ADDRESS", "wsgi"}},
 	"django asgi": {program: "python3", probe: frameworks["django"].probe, args: []string{"-B", "shop.py", "ADDRESS", "asgi"}},
 	"express":     {program: "node", args: []string{"shop.cjs", "ADDRESS"}},
+	"fetch":       {program: "node", args: []string{"shop.cjs", "ADDRESS"}, env: "FETCH=yes"},
 	"php":         {program: "php", args: []string{"-n", "-S", "ADDRESS", "shop.php"}},
 	"php, late":   {program: "php", args: []string{"-n", "-S", "ADDRESS", "shop.php"}, env: "LATE=yes"},
 	"woocommerce": {program: "php", args: []string{"-n", "-S", "ADDRESS", "shop.php"}, env: "PLUGIN=yes"},

@@ -1,4 +1,4 @@
-// Serves the shipped middleware for verify_test.go, with the key and the clock that each request names.
+// Serves the shipped verifier for verify_test.go, with the key and the clock that each request names.
 const http = require('node:http')
 const verify = require('../../../verify/ticketing-signature.cjs')
 
@@ -12,6 +12,14 @@ const server = http.createServer((request, response) => {
   process.env.TICKETING_SHOP_KEY = Buffer.from(String(request.headers['test-key'] ?? ''), 'hex').toString()
   Date.now = () => Number(request.headers['test-now']) * 1000 + 900
 
+  if (process.env.FETCH) {
+    const headers = Object.entries(request.headersDistinct).flatMap(([name, values]) => (values ?? []).map(value => [name, value]))
+    const fetched = new Request(`http://shop.test${request.url}`, {method: request.method, headers})
+    const entry = verify.entry(fetched, {set: (name, value) => response.setHeader(name, value)})
+    const isMissing = entry === 'off' && !request.headers[ENTRY]
+    response.end(JSON.stringify({Entries: [isMissing ? '' : entry], Log: log}))
+    return
+  }
   verify(request, response, () => {
     const raw = request.rawHeaders.filter((_, i, all) => i % 2 === 1 && all[i - 1].toLowerCase() === ENTRY)
     const views = [request.headers[ENTRY], request.headersDistinct[ENTRY]?.[0], raw[0], raw.at(-1)]
