@@ -28,7 +28,9 @@ func installWithNpm(t *testing.T, method string) project {
 	p := newNodeProject(t)
 	skipWithout(t, "sh", "-c", "command -v npm && command -v git")
 	clone := project(t.TempDir())
-	must(t, os.CopyFS(clone.path("nodejs"), os.DirFS(filepath.Join(repositoryRoot, "nodejs"))))
+	for _, folder := range []string{"nodejs", "deploy/gate/verify"} {
+		must(t, os.CopyFS(clone.path(folder), os.DirFS(filepath.Join(repositoryRoot, folder))))
+	}
 	for _, name := range []string{"package.json", "LICENSE", "README.md", "go.mod", ".gitignore", ".gitattributes"} {
 		clone.save(t, name, readFile(t, filepath.Join(repositoryRoot, name)))
 	}
@@ -53,6 +55,7 @@ func TestNodeManual(t *testing.T) {
 		t.Run(method, func(t *testing.T) {
 			p := installWithNpm(t, method)
 			expectOnlyTheNodePackage(t, p.path("node_modules/@ticketing-go/ticketing"))
+			p.run(t, nil, "node", "--input-type=module", "-e", `import verify, { entry } from "@ticketing-go/ticketing/gate"`)
 			p.save(t, "sell.mjs", nodeBlock(t, "sale"))
 			r.sellOnNodeTables(t, "node", p.path("sell.mjs"))
 		})
@@ -81,8 +84,26 @@ func TestNodeManual(t *testing.T) {
 	})
 }
 
+// TestNodeCheckout compiles the recipe of the checkout in a project that has installed the package, and lets buyers use it.
+func TestNodeCheckout(t *testing.T) {
+	t.Parallel()
+	p := installWithNpm(t, "archive")
+	recipes := filepath.Join(repositoryRoot, "examples/recipes")
+	p.save(t, "checkout.mts", readFile(t, filepath.Join(recipes, "checkout.ts")))
+	p.run(t, nil, "node", "../node_modules/typescript/bin/tsc", "--strict", "--erasableSyntaxOnly", "--skipLibCheck", "--target", "es2022",
+		"--module", "nodenext", "checkout.mts")
+
+	source := postgres("postgresql")(t)
+	execAll(t, open(t, "pgx", source), readFile(t, filepath.Join(recipes, "checkout.sql")))
+	r := recipe{env: []string{"DATABASE_URL=" + source, "TICKETINGD=" + buildServer(t)}}
+	got, err := start(t, r.command(t, []string{"node"}, "testdata/nodejs/checkout.mjs", p.path("checkout.mjs")))()
+	if got != "ok" || err != nil {
+		t.Errorf("got %v and\n%s", err, got)
+	}
+}
+
 func expectOnlyTheNodePackage(t *testing.T, dir string) {
-	expected := regexp.MustCompile(`^(package\.json|LICENSE|(nodejs/)?README\.md|nodejs/(lib/(fence/)?)?[\w-]+\.(mjs|d\.mts))$`)
+	expected := regexp.MustCompile(`^(package\.json|LICENSE|(nodejs/)?README\.md|nodejs/(lib/(fence/)?)?[\w-]+\.(mjs|d\.mts)|deploy/gate/verify/[\w-]+\.(cjs|d\.cts))$`)
 	must(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() && !expected.MatchString(name) {
 			t.Errorf("the package contains %s", name)
