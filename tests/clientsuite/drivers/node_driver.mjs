@@ -91,7 +91,7 @@ async function execute([command, ...words]) {
     case "hold":
       return runHold(options);
     case "create":
-      cart = await createCart(words[0], options.keys.split(","), lease);
+      cart = await createCart(words[0], options.keys.split(","), lease, { timeoutSeconds: number(options.deadline) });
       return;
     case "get":
       cart = await findCart(words[0]);
