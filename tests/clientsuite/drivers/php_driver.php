@@ -70,12 +70,13 @@ final class Session
         }
         $lease = (int) ($options['lease'] ?? 30);
         $keys = explode(',', $options['keys'] ?? '');
+        $deadline = isset($options['deadline']) ? (float) $options['deadline'] : null;
         match ($command) {
             'open' => putenv("TICKETING_URL=$words[0]"),
             'admin' => $this->admin = $words[0],
             'set' => $this->setSemaphore($words[0], (int) $options['capacity']),
             'hold' => $this->hold($keys, $lease, $options),
-            'create' => $this->cart = createCart($words[0], $keys, $lease),
+            'create' => $this->cart = createCart($words[0], $keys, $lease, timeoutSeconds: $deadline),
             'get' => $this->cart = findCart($words[0]),
             'renew' => $this->cart->renew($lease),
             'change' => $this->cart->change($keys),
