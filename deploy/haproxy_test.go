@@ -189,6 +189,12 @@ func TestManualShowsTheShippedBalancer(t *testing.T) {
 	}
 }
 
+// Debian's HAProxy is older than 3.3, and skips these lines. With a later one on PATH, the TLS case of
+// TestBalancerKeepsTheWaitersPlaces fails without them.
+func TestBalancerSendsNoServerNameFromHAProxy33(t *testing.T) {
+	settingIn(t, string(read(t, "haproxy.cfg")), `(?s)\t\.if version_atleast\(3\.3\)[^\n]*\n\tdefault-server (no-sni-auto)\n.*\tserver member1 `)
+}
+
 // A waiter may be offered its keys just as its member falls silent, and must then claim them
 // through another member.
 func TestBalancerDropsAMemberWithinAWaitersTimes(t *testing.T) {
