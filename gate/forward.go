@@ -159,6 +159,7 @@ func (x *exchange) receive(response *http.Response) error {
 		if err := x.countAsStream(); err != nil {
 			return err
 		}
+		discourageBuffering(response)
 	}
 	x.announceClose(response)
 	if x.isSafe() || streams {

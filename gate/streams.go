@@ -27,6 +27,14 @@ func isStream(response *http.Response) bool {
 	return response.StatusCode == http.StatusSwitchingProtocols || strings.HasPrefix(response.Header.Get("Content-Type"), eventStreamType)
 }
 
+// discourageBuffering keeps an nginx with TLS from holding back the events of a stream, unless the shop has said what it wants.
+func discourageBuffering(stream *http.Response) {
+	const header = "X-Accel-Buffering"
+	if stream.StatusCode != http.StatusSwitchingProtocols && stream.Header.Get(header) == "" {
+		stream.Header.Set(header, "no")
+	}
+}
+
 // enterStream takes a share of the streams for q, and reports whether there was one. Its connection then no longer counts against
 // Config.MaxConnections, and serves no further request.
 func (a *allowances) enterStream(q *request, v verdict) bool {
