@@ -48,7 +48,12 @@ func Scrape(admin, token string) (Metrics, error) {
 	if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
-	resp, err := scraper.Do(r)
+	return ScrapeWith(scraper, r)
+}
+
+// ScrapeWith reads the metrics with the caller's own client and request.
+func ScrapeWith(client *http.Client, r *http.Request) (Metrics, error) {
+	resp, err := client.Do(r)
 	if err != nil {
 		return nil, err
 	}

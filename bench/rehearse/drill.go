@@ -70,6 +70,8 @@ type DrillOptions struct {
 	Output   Output
 	Admin    string // admin addresses of Stage.Target, comma-separated, for Outcome.PeakWaiters
 
+	AdminToken string // for Admin; the metrics token suffices
+
 	patience time.Duration // how much longer than a lease nobody may be served
 }
 
@@ -156,7 +158,7 @@ func Drill(ctx context.Context, o DrillOptions) (*Outcome, error) {
 	defer crowd.Close()
 	resumable := crowd.UseResumable()
 	crowd.ExtendWaits(max(0, o.Wait-longestPlainWait))
-	servers, err := service.watchWaiters(o.Admin)
+	servers, err := service.watchWaiters(o.Admin, o.AdminToken)
 	if err != nil {
 		return nil, err
 	}

@@ -25,16 +25,21 @@ type waiterWatch struct {
 
 // watchWaiters watches the servers at the given admin addresses, and the temporary ones, until the watch is stopped. Some may
 // be down, but not all.
-func (r *running) watchWaiters(addresses string) (*waiterWatch, error) {
+func (r *running) watchWaiters(addresses, token string) (*waiterWatch, error) {
 	admins := strings.Fields(strings.ReplaceAll(addresses, ",", " "))
 	if r.fleet != nil {
 		for _, n := range r.fleet.Nodes {
 			admins = append(admins, n.Admin)
 		}
 	}
-	w := &waiterWatch{}
+	ctx, cancel := context.WithCancel(context.Background())
+	w := &waiterWatch{stop: cancel}
+	var readers []*metricsReader
 	for _, addr := range admins {
-		metrics, err := w.sample(addr)
+		reader := newMetricsReader(addr, token, r.target.TLS)
+		context.AfterFunc(ctx, reader.client.CloseIdleConnections)
+		readers = append(readers, reader)
+		metrics, err := w.sample(ctx, reader)
 		if err != nil {
 			w.unread = append(w.unread, fmt.Errorf("cannot read the metrics at %s: %w", addr, err))
 			continue
@@ -45,19 +50,18 @@ func (r *running) watchWaiters(addresses string) (*waiterWatch, error) {
 		}
 	}
 	if len(admins) > 0 && len(w.unread) == len(admins) {
+		cancel()
 		return nil, fmt.Errorf("%w: %w", ErrOptions, w.unread[0])
 	}
-	ctx, cancel := context.WithCancel(context.Background())
 	queued := make(chan struct{})
-	w.stop = cancel
 	w.allQueued = sync.OnceFunc(func() { close(queued) })
-	for _, addr := range admins {
-		go w.watch(ctx, addr, queued) // ends with stop; one for each server, because a frozen one blocks its scrape
+	for _, reader := range readers {
+		go w.watch(ctx, reader, queued) // ends with stop; one for each server, because a frozen one blocks its scrape
 	}
 	return w, nil
 }
 
-func (w *waiterWatch) watch(ctx context.Context, admin string, queued <-chan struct{}) {
+func (w *waiterWatch) watch(ctx context.Context, reader *metricsReader, queued <-chan struct{}) {
 	tick := time.Tick(scrapeEvery)
 	for {
 		select {
@@ -67,12 +71,12 @@ func (w *waiterWatch) watch(ctx context.Context, admin string, queued <-chan str
 			queued = nil
 		case <-tick:
 		}
-		_, _ = w.sample(admin) // a member may be down
+		_, _ = w.sample(ctx, reader) // a member may be down
 	}
 }
 
-func (w *waiterWatch) sample(admin string) (daemon.Metrics, error) {
-	metrics, err := daemon.Scrape(admin, "")
+func (w *waiterWatch) sample(ctx context.Context, reader *metricsReader) (daemon.Metrics, error) {
+	metrics, err := reader.read(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/internal/crowd"
-	"github.com/ticketing-go/ticketing/internal/adminclient"
 	"github.com/ticketing-go/ticketing/internal/answer"
 	"github.com/ticketing-go/ticketing/internal/pause"
 )
@@ -256,13 +255,8 @@ func (d *roomDrill) exchange(ctx context.Context, method, url string, body []byt
 		return 0, nil, err
 	}
 	request.Header.Set("Content-Type", "application/json")
-	if d.TLS != nil {
-		if err := adminclient.CheckEncrypted(request.URL); err != nil {
-			return 0, nil, err
-		}
-	}
-	if d.AdminToken != "" {
-		request.Header.Set("Authorization", "Bearer "+d.AdminToken)
+	if err := authorizeAdmin(request, d.TLS, d.AdminToken); err != nil {
+		return 0, nil, err
 	}
 	response, err := d.http.Do(request)
 	if err != nil {

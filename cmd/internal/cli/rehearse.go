@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
@@ -152,6 +153,13 @@ func (w *World) drillCommand() *cobra.Command {
 			}
 			if err := w.target(&f); err != nil {
 				return err
+			}
+			if o.Admin != "" {
+				o.Admin = strings.Join(httpAddresses(o.Admin), ",")
+				o.AdminToken, err = w.drillAdminToken()
+				if err != nil { // on loopback, the metrics need no token
+					fmt.Fprintln(w.Errs, "ticketing: warning: the drill sends no admin token:", err)
+				}
 			}
 			o.Stage, o.Output = f.stage, f.output
 			_, err = rehearse.Drill(ctx, o)
