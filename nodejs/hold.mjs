@@ -86,6 +86,8 @@ const MAX_LOOKUP_KEYS = 1000; // in one request to the API
 export async function hold(what, leaseSeconds, work, options) {
   if (typeof options === "function") throw invalid("the options must be an object; pass the function as { onWait }");
   const chosen = options ?? {};
+  const wouldWaitForever = Object(chosen).timeoutSeconds !== undefined && chosen.waitSeconds === undefined;
+  if (wouldWaitForever) throw invalid("timeoutSeconds does not limit a hold; pass waitSeconds");
   const isPermit = typeof what === "object" && what !== null && "semaphore" in what;
   const reservation = await acquire(isPermit ? { semaphore: what.semaphore } : { keys: keyNames(what) }, leaseSeconds, chosen);
   const keeper = new Keeper(reservation, leaseSeconds, chosen.maxRenewSeconds ?? 300);

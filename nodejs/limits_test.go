@@ -18,7 +18,7 @@ func TestLimits(t *testing.T) {
 		{name: "signals", want: timedOut, log: "not released: aborted"},
 		{name: "refused connections", want: unanswered + "\n" + timedOut, log: "not released"},
 		{name: "aborted signal", want: "AbortError AbortError AbortError AbortError AbortError done\nheld free free", log: "not released: aborted"},
-		{name: "wrong limits", want: "invalid invalid invalid invalid"},
+		{name: "wrong limits", want: "invalid invalid invalid invalid\ninvalid"},
 		{name: "limits of a cart", want: "done\nno_response"},
 		{name: "renewal of a holder", want: "no_response"},
 		{name: "aborted change", want: "true\n0"},

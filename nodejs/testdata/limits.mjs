@@ -80,6 +80,7 @@ const cases = {
   async "wrong limits"() {
     const limits = [{ timeoutSeconds: 0 }, { timeoutSeconds: NaN }, { timeoutSeconds: "5" }, { signal: new AbortController() }];
     console.log(...(await Promise.all(limits.map((limit) => outcome(() => createCart("cart", seat, 600, Object(limit)))))));
+    console.log(await outcome(() => hold(seat, 600, () => {}, Object({ timeoutSeconds: 5 }))));
   },
 
   async "limits of a cart"() {

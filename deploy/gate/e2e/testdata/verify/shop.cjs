@@ -13,7 +13,10 @@ const server = http.createServer((request, response) => {
   Date.now = () => Number(request.headers['test-now']) * 1000 + 900
 
   if (process.env.FETCH) {
-    const headers = Object.entries(request.headersDistinct).flatMap(([name, values]) => (values ?? []).map(value => [name, value]))
+    const headers = new Headers()
+    for (let i = 0; i < request.rawHeaders.length; i += 2) {
+      headers.append(request.rawHeaders[i], request.rawHeaders[i + 1])
+    }
     const fetched = new Request(`http://shop.test${request.url}`, {method: request.method, headers})
     const entry = verify.entry(fetched, {set: (name, value) => response.setHeader(name, value)})
     const isMissing = entry === 'off' && !request.headers[ENTRY]
