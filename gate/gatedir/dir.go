@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"github.com/ticketing-go/ticketing/internal/durable"
 	"github.com/ticketing-go/ticketing/internal/input"
@@ -75,17 +74,7 @@ func Find(given string) (Dir, error) {
 }
 
 // CheckWritable returns an error if this process could not create a file in d, or d itself.
-func (d Dir) CheckWritable() error {
-	const writeAndSearch = 0o3
-	path := d.Path
-	for !input.Exists(path) && path != filepath.Dir(path) {
-		path = filepath.Dir(path)
-	}
-	if err := syscall.Access(path, writeAndSearch); err != nil {
-		return &fs.PathError{Op: "write", Path: path, Err: err}
-	}
-	return nil
-}
+func (d Dir) CheckWritable() error { return durable.CheckAccess(d.Path, durable.Write) }
 
 // IsSplit reports whether an earlier release has left the server's state outside the directory.
 func (d Dir) IsSplit() bool { return d.Server != filepath.Join(d.Path, ServerDir) }

@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"errors"
 	"net"
 	"strconv"
 
@@ -19,7 +20,8 @@ func (c *checker) dataDir() error {
 	switch {
 	case err == nil:
 		c.s.DataDir = dir
-	case c.src.startedAsUpstream: // upstream's server runs on a read-only file system
+		c.s.DataDirUnset = true
+	case c.src.startedAsUpstream && !errors.Is(err, statedir.ErrForeignState): // upstream's server runs on a read-only file system
 		c.warn("the default of DATA_DIR is unusable, so all state is in memory: %v", err)
 	default:
 		return c.bad("DATA_DIR", "the default is unusable (%v); name a directory, or write off to forget every holder at a restart", err)

@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -64,5 +65,20 @@ func TestOnlyADropInStartsWithoutAUsableHome(t *testing.T) {
 	s, warnings, err := Load(nil, []string{"HOME=" + home, "socket_bind=127.0.0.1", "server_port=5225"})
 	if err != nil || s.DataDir != "" || !strings.Contains(strings.Join(warnings, "\n"), "all state is in memory") {
 		t.Errorf("a drop-in: %q, %q, %v", s.DataDir, warnings, err)
+	}
+}
+
+func TestNotEvenADropInIgnoresAnotherUsersState(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	home := t.TempDir()
+	dir := home + "/.local/state/ticketing/node-5225"
+	if err := errors.Join(os.MkdirAll(dir, 0o700), os.Chown(dir, 4711, 4711)); err != nil {
+		t.Fatal(err)
+	}
+	_, _, err := Load(nil, []string{"HOME=" + home, "socket_bind=127.0.0.1", "server_port=5225"})
+	if err == nil || !strings.Contains(err.Error(), "belongs to another user") {
+		t.Errorf("the start says %v", err)
 	}
 }

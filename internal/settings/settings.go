@@ -61,6 +61,7 @@ type Settings struct {
 	Grace           time.Duration // counts only if GraceSet; else see GUARANTEES.md
 	GraceSet        bool
 	DataDir         string // empty: all state is in memory
+	DataDirUnset    bool   // DataDir is the default one
 	PersistAll      bool   // a standalone node keeps all state in DataDir, not only its token floor
 
 	// OwnsProcess lets the server adjust GOMAXPROCS while it runs. Leave it false when embedding the server.

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -68,5 +69,32 @@ func TestAnUnwritableHomeIsRefusedUnlessItHoldsTheDirectory(t *testing.T) {
 	got, err = statedir.Path(home, "node-2")
 	if got != "" || !errors.Is(err, os.ErrPermission) {
 		t.Errorf("a new directory: got %q, %v", got, err)
+	}
+}
+
+func TestRootLeavesAnotherUsersHomeAlone(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	const user = 4711
+	home := t.TempDir()
+	parent := home + "/.local/state/ticketing"
+	if err := os.Chown(home, user, user); err != nil {
+		t.Fatal(err)
+	}
+	_, err := statedir.Path(home, "gate-1")
+	if err == nil || errors.Is(err, statedir.ErrForeignState) || !strings.Contains(err.Error(), home+" belongs to user 4711") {
+		t.Errorf("a new home: %v", err)
+	}
+	err = errors.Join(os.MkdirAll(parent+"/users", 0o700), os.Mkdir(parent+"/roots", 0o700),
+		os.Chown(parent, user, user), os.Chown(parent+"/users", user, user))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := statedir.Path(home, "users"); !errors.Is(err, statedir.ErrForeignState) {
+		t.Errorf("the user's directory: %v", err)
+	}
+	if _, err := statedir.Path(home, "roots"); err != nil {
+		t.Errorf("root's own earlier directory: %v", err)
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/ticketing-go/ticketing/internal/durable"
 )
 
 // Check says whether a start would take a data directory, and changes nothing in it. So it does not read a member's log: to open
@@ -89,15 +91,8 @@ func (d *Dir) checkMember(client string) error {
 
 // CheckWritable says whether a start could write into the directory that a setting names, or make it.
 func CheckWritable(setting, path string) error {
-	at := filepath.Clean(path)
-	for !exists(at) && at != filepath.Dir(at) {
-		at = filepath.Dir(at)
-	}
-	if info, err := os.Stat(at); err != nil || !info.IsDir() {
-		return errors.Join(err, fmt.Errorf("%s: %s is not a directory", setting, at))
-	}
-	if err := unix.Access(at, unix.R_OK|unix.W_OK|unix.X_OK); err != nil {
-		return fmt.Errorf("%s: %s: %w", setting, at, err)
+	if err := durable.CheckAccess(path, durable.ReadWrite); err != nil {
+		return fmt.Errorf("%s: %w", setting, err)
 	}
 	return nil
 }

@@ -155,9 +155,9 @@ var permitted = map[string][]string{
 		"github.com/KimMachineGun/automemlimit/memlimit", "internal/autotoken", "internal/input", "internal/pause",
 		"internal/statedir", "internal/storelayout",
 	},
-	"internal/statedir": {},
+	"internal/statedir": {"internal/durable"},
 	"internal/store": {
-		"internal/storelayout", "internal/diskpace", "internal/fsblock",
+		"internal/storelayout", "internal/diskpace", "internal/durable", "internal/fsblock",
 		"internal/peers", "github.com/hashicorp/raft", "github.com/hashicorp/raft-wal", "github.com/hashicorp/go-hclog", "golang.org/x/sys/unix",
 	},
 	"internal/storelayout":       {},
@@ -191,7 +191,7 @@ var permitted = map[string][]string{
 	"scripts/ruleguard": {"github.com/quasilyte/go-ruleguard/dsl"}, // a module of its own
 
 	"server": {
-		"internal/autotoken", "internal/fsblock", "internal/logqueue", "internal/pause", "internal/storelayout",
+		"internal/autotoken", "internal/fsblock", "internal/input", "internal/logqueue", "internal/pause", "internal/storelayout",
 		"server/internal/admin", "internal/audit", "codec", "eventloop", "internal/httpapi", "internal/systemd", "internal/locktable",
 		"raftglue", "server/internal/ring", "internal/settings", "internal/store", "github.com/lni/goutils/syncutil",
 		"github.com/valyala/bytebufferpool", "golang.org/x/sys/unix",

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"strconv"
@@ -33,7 +34,7 @@ func (f *gateFlags) chooseDataDir(isGiven bool, home string) error {
 	path, err := statedir.Path(home, "gate-"+strconv.Itoa(port))
 	// Only a gate's own server has a queue to lose. The others often run on a read-only file system.
 	hasOwnServer := f.cluster == "" && f.config.Mode == gate.Enforce
-	if err != nil && hasOwnServer {
+	if errors.Is(err, statedir.ErrForeignState) || (err != nil && hasOwnServer) {
 		return fmt.Errorf("no directory can keep the queue: %w; name one with --data-dir, "+
 			"or give --data-dir %s to lose the queue at each restart", err, noDataDir)
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -182,4 +183,29 @@ func TestRoomsAreCalledLostOnlyIfTheyAre(t *testing.T) {
 		t.Fatal(err)
 	}
 	startGate(t, args).awaitLog("is gone, so the queue and the controls are lost")
+}
+
+func TestRootsGateLeavesAnotherUsersHomeAlone(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	home := t.TempDir()
+	own := gateFlags{listen: "127.0.0.1:5280"}
+	ofCluster := gateFlags{listen: own.listen, cluster: "http://127.0.0.1:5290"}
+	if err := os.Chown(home, 4711, 4711); err != nil {
+		t.Fatal(err)
+	}
+	if err := own.chooseDataDir(false, home); err == nil || !strings.Contains(err.Error(), "belongs to user 4711") {
+		t.Errorf("a gate with its own server: %v", err)
+	}
+	if err := ofCluster.chooseDataDir(false, home); err != nil || ofCluster.dataDir != "" {
+		t.Errorf("a gate on a cluster: %q, %v", ofCluster.dataDir, err)
+	}
+	dir := home + "/.local/state/ticketing/gate-5280"
+	if err := errors.Join(os.MkdirAll(dir, 0o700), os.Chown(dir, 4711, 4711)); err != nil {
+		t.Fatal(err)
+	}
+	if err := ofCluster.chooseDataDir(false, home); err == nil {
+		t.Error("a gate on a cluster runs without the user's directory")
+	}
 }
