@@ -84,6 +84,10 @@ func TestTheAuditLogMayFillADiskOfItsOwn(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = syscall.Unmount(dataDir, syscall.MNT_DETACH) })
+		// Both disks will be below their reserve, and for a while have the same free space.
+		if err := os.WriteFile(dataDir+"/filler", make([]byte, smallDiskBytes*5/8), 0o600); err != nil {
+			t.Fatal(err)
+		}
 		_, grant := startAudited(t, dataDir, disk)
 		grant(smallDiskBytes)
 		if free := freeBytes(t, disk); free > smallDiskBytes/4 {
