@@ -41,6 +41,10 @@ func StartStandalone(cfg Config) (*Node, error) {
 	return n, nil
 }
 
+// WaitForSpace makes a standalone node wait out a full disk from now on, as a member always does. Until then it fails, so that
+// a start does not hang before it can report why.
+func (n *Node) WaitForSpace() { n.consensus.Load().stores.WaitForSpace() }
+
 // assume takes on a standalone node's stored identity.
 func (n *Node) assume(id *store.Identity) {
 	n.cfg.Self, n.peerAddress = id.Client, id.Client
@@ -64,6 +68,8 @@ func (c *consensus) electNow() error {
 // standaloneReady is Ready for a node without peers.
 func (c *consensus) standaloneReady() (bool, string) {
 	switch {
+	case c.stores.Full():
+		return false, FullReason
 	case c.stores.Stalled():
 		return false, "grants are waiting for the data directory, which is not responding"
 	case !c.leading.Load():

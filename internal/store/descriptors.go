@@ -37,6 +37,7 @@ type logFiles struct {
 	types.VFS
 	waiting   atomic.Int32 // operations that are waiting for a descriptor
 	deletions *deletions
+	full      *spaceWait
 
 	// failure is why the log could not change its segments. raft-wal starts the next segment in the background, where it only
 	// logs an error, and then fails each write with "segment is sealed".
@@ -77,7 +78,7 @@ func (f *logFiles) Create(dir, name string, size uint64) (types.WritableFile, er
 	if err := f.retry(create(), create); err != nil {
 		return nil, f.fail(fmt.Errorf("creating a log segment in %s: %w", dir, err))
 	}
-	return newSegment{&tailFile{WritableFile: file, size: int64(size)}, f, dir}, nil
+	return newSegment{&tailFile{WritableFile: file, size: int64(size), full: f.full}, f, dir}, nil
 }
 
 // Delete implements types.VFS. Only its last step, the directory sync, needs a descriptor.

@@ -231,6 +231,8 @@ type Options struct {
 	Files types.VFS // nil: the operating system's
 	// Slow, if set, is called instead of Fail when an operation exceeds Limit, and the operation is waited for. A deletion that hangs calls it too.
 	Slow func()
+	// Full, if set, is told the cause when writes begin to wait for space, and nil when they go on; see State.WaitForSpace.
+	Full func(cause error)
 	// Damaged, if set, is told of damage to a file that a start needs, once until it is repaired. It must
 	// not use the State.
 	Damaged func(error)
@@ -328,13 +330,13 @@ func (d *Dir) openLog(o Options) (*State, error) {
 	if err != nil {
 		return nil, err
 	}
-	disk := &space{dir: d.Path, files: o.Files, deletions: deletions{slow: o.Slow}}
+	disk := &space{dir: d.Path, files: o.Files, deletions: deletions{slow: o.Slow}, full: spaceWait{tell: o.Full}}
 	opened := disk.deletions.hurry()
 	defer opened()
 	integrity := &Integrity{dir: d, space: disk, budget: &repairBudget{space: disk, fail: o.Fail}, options: o}
-	vfs := &logFiles{VFS: sparseFallback{o.Files, disk, integrity.LogDamaged}, deletions: &disk.deletions}
+	vfs := &logFiles{VFS: sparseFallback{o.Files, disk, integrity.LogDamaged}, deletions: &disk.deletions, full: &disk.full}
 	files := segment.NewFiler(path, vfs)
-	list := &segmentList{files: files, dir: path, acked: acked, fail: vfs.fail}
+	list := &segmentList{files: files, dir: path, acked: acked, fail: vfs.fail, full: &disk.full}
 	integrity.segments = list
 	filer := sealingFiler{deferringFiler{files, disk, o.Log}, integrity}
 	w, err := wal.Open(path, wal.WithLogger(o.Log), wal.WithSegmentFiler(filer), wal.WithMetaStore(list))

@@ -256,7 +256,7 @@ func (d *diskWatch) StoreLogs(ls []*raft.Log) error {
 		if before == 0 { // the files of a log that a snapshot has replaced may still exist
 			d.files.deletions.wait()
 		}
-		return d.acked.raise(ls[len(ls)-1].Index)
+		return d.files.full.write(func() error { return d.acked.raise(ls[len(ls)-1].Index) })
 	})
 	if err == nil {
 		d.mu.Lock()

@@ -21,6 +21,7 @@ type segmentList struct {
 	dir   string
 	acked *ackedMark
 	fail  func(error) error // logFiles.fail
+	full  *spaceWait
 
 	stored atomic.Pointer[types.PersistentState] // the list as it was last loaded or committed
 	known  knownValues

@@ -63,6 +63,10 @@ func (l *segmentList) verifyValues() error {
 
 // SetStable implements types.MetaStore.
 func (l *segmentList) SetStable(key, value []byte) error {
+	return l.full.write(func() error { return l.storeValue(key, value) })
+}
+
+func (l *segmentList) storeValue(key, value []byte) error {
 	l.known.mu.Lock()
 	defer l.known.mu.Unlock()
 	if err := l.BoltMetaDB.SetStable(key, value); err != nil {

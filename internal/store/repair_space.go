@@ -32,6 +32,8 @@ type repairBudget struct {
 	snapshotRoom atomic.Int64
 	// ranOutOfSpace is when a write of trySnapshot last failed for lack of space, or nil.
 	ranOutOfSpace atomic.Pointer[time.Time]
+	// shortage is from the last other snapshot that has failed so, or nil.
+	shortage atomic.Pointer[shortage]
 }
 
 // checkRoom returns an error that wraps syscall.ENOSPC if a repair must not write so much to dir.
@@ -71,13 +73,17 @@ func (b *repairBudget) trySnapshot(write func() error) error {
 	return write()
 }
 
-// failSnapshot returns err. A snapshot that cannot be written fails the node, whose log would grow without end or never catch up.
+// failSnapshot returns err. Unless a shortage is the cause, a snapshot that cannot be written fails the node, whose log would grow
+// without end or never catch up.
 func (b *repairBudget) failSnapshot(err error) error {
 	optional := b.snapshotRoom.Load() != 0
 	switch {
 	case err == nil, outOfDescriptors(err): // a shortage only fails the attempt
 	case optional && outOfSpace(err):
 		b.ranOutOfSpace.Store(new(time.Now()))
+	case outOfSpace(err) && b.space.full.enabled.Load():
+		bytes, inodes, _ := b.space.free(b.space.dir) // a failure counts as no room
+		b.shortage.Store(&shortage{time.Now(), bytes, inodes})
 	case optional && errors.Is(err, os.ErrPermission): // the files that are open still work
 	default:
 		b.fail(err)
@@ -96,8 +102,11 @@ type sparseFallback struct {
 // Create implements types.VFS.
 func (f sparseFallback) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	file, err := f.space.allocate(dir, name, size)
-	if !outOfSpace(err) || !f.condemned() {
+	if !outOfSpace(err) {
 		return file, err
+	}
+	if !f.condemned() {
+		return f.space.awaitSegment(dir, name, size, err)
 	}
 	_ = f.Delete(dir, name) // the failure may have left no file
 	file, err = f.VFS.Create(dir, name, 0)

@@ -1,9 +1,13 @@
 package store
 
 import (
+	"errors"
+	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -32,11 +36,36 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 	}
 	sink, err := s.writer.Create(version, index, term, configuration, configurationIndex, trans)
 	if err != nil {
+		s.discardBegun(term, index)
 		return nil, s.failed(err)
 	}
 	path := filepath.Join(s.dir, sink.ID()+unfinishedSuffix)
 	paced := io.MultiWriter(sink, &diskpace.Writeback{Path: filepath.Join(path, snapshotStateName)})
-	return watchedSink{sink, path, paced, sync.OnceValue(func() error { return s.finish(sink) }), s}, nil
+	return watchedSink{sink, path, paced, sync.OnceValue(func() error { return s.finishOrDiscard(sink, path) }), s}, nil
+}
+
+// discardBegun removes what a failed Create has left, which hashicorp/raft names after the term and the index.
+func (s *snapshotStore) discardBegun(term, index uint64) {
+	for _, path := range withSuffix(s.dir, unfinishedSuffix) {
+		if strings.HasPrefix(filepath.Base(path), fmt.Sprintf("%d-%d-", term, index)) {
+			_ = os.RemoveAll(path) // it only wastes space
+		}
+	}
+}
+
+// finishOrDiscard is finish for the snapshot that is being written at path.
+func (s *snapshotStore) finishOrDiscard(sink raft.SnapshotSink, path string) error {
+	state := diskpace.Hold(filepath.Join(path, snapshotStateName))
+	defer func() { _ = state.Close() }()
+	err := s.finish(sink)
+	if err == nil {
+		return nil
+	}
+	if _, placed := os.Lstat(filepath.Join(s.dir, sink.ID())); errors.Is(placed, fs.ErrNotExist) {
+		_ = state.Truncate(0) // hashicorp/raft may have deleted the file without closing it
+		_ = os.RemoveAll(path)
+	}
+	return err
 }
 
 // watchedSink is a snapshot that is being written.
@@ -52,7 +81,9 @@ type watchedSink struct {
 func (s watchedSink) Write(b []byte) (n int, err error) {
 	s.store.space.deletions.wait()
 	if n, err = s.paced.Write(b); err != nil {
-		_ = os.RemoveAll(s.path) // Raft's Cancel keeps what it cannot flush, and others may need the space
+		// Raft's Cancel neither closes nor removes what it cannot flush, and others may need the space.
+		_ = os.Truncate(filepath.Join(s.path, snapshotStateName), 0)
+		_ = os.RemoveAll(s.path)
 	}
 	return n, s.store.failed(err)
 }

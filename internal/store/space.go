@@ -28,6 +28,7 @@ type space struct {
 	dir       string
 	files     types.VFS
 	deletions deletions
+	full      spaceWait
 
 	// snapshotBytes returns the most that the next snapshot should take. It is nil until the start
 	// has opened the snapshots.
@@ -39,6 +40,9 @@ type limitedFiles interface {
 	FreeBytes() int64
 	FreeInodes() int64
 }
+
+// IsFull reports whether err is a lack of blocks or inodes. A write of a TokenFile that fails so may be repeated.
+func IsFull(err error) bool { return outOfSpace(err) }
 
 func outOfSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)

@@ -39,9 +39,9 @@ func (s *State) NewestSnapshot() (index uint64, begun time.Time) {
 	return list[0].Index, time.UnixMilli(ms)
 }
 
-// Stalled reports whether a write has exceeded Options.Limit and is being waited for: it lacks a file descriptor, or
-// Options.Slow is set.
+// Stalled reports whether a write lacks space, or has exceeded Options.Limit and is being waited for: it lacks a file
+// descriptor, or Options.Slow is set.
 func (s *State) Stalled() bool {
 	watch, onDisk := s.Stable.(*diskWatch)
-	return onDisk && watch.stalled.Load()
+	return onDisk && (watch.stalled.Load() || s.Full())
 }

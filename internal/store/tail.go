@@ -28,6 +28,7 @@ type tailFile struct {
 	size     int64 // preallocated bytes; zeros never extend the file
 	prepared int64 // all blocks before this offset have been written
 	leftover int64 // end of the nonzero bytes that the file had when it was opened; 0 after the first write
+	full     *spaceWait
 }
 
 // WriteAt implements io.WriterAt.
@@ -35,7 +36,12 @@ func (f *tailFile) WriteAt(p []byte, offset int64) (int, error) {
 	if err := f.eraseTornWrite(offset); err != nil {
 		return 0, err
 	}
-	n, err := f.WritableFile.WriteAt(p, offset)
+	// The last write of a segment goes beyond what is preallocated.
+	var n int
+	err := f.full.write(func() (err error) {
+		n, err = f.WritableFile.WriteAt(p, offset)
+		return err
+	})
 	end := offset + int64(n)
 	if err == nil && end > f.prepared && n <= smallWriteBytes {
 		f.prepared = min(end+zerosAheadBytes, f.size)
@@ -78,7 +84,7 @@ func (f *logFiles) OpenWriter(dir, name string) (types.WritableFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &tailFile{WritableFile: file, size: size, leftover: used}, nil
+	return &tailFile{WritableFile: file, size: size, leftover: used, full: f.full}, nil
 }
 
 // measureSegment returns the size of a file, and the offset that follows its last nonzero byte.

@@ -36,7 +36,8 @@ type TokenFile struct {
 	known knownDir
 	// repairErr is why the last repair has failed, or nil.
 	repairErr error
-	// first and grace are what this start found.
+	// found, first and grace are what this start found.
+	found uint64
 	first uint64
 	grace time.Duration
 }
@@ -94,6 +95,7 @@ func (t *TokenFile) countStart(first uint64) {
 	if t.now.Sequence == (peers.ClusterID{}) {
 		t.now.Sequence = peers.NewClusterID()
 	}
+	t.found = t.now.Reserved
 	t.first = max(first, t.now.Reserved+1)
 	if t.now.Reserved == math.MaxUint64 {
 		t.first = math.MaxUint64 // spent; the table says so to every acquire
@@ -134,6 +136,9 @@ func (t *TokenFile) readAnyVersion() error {
 	}
 	return nil
 }
+
+// Found is the highest token that earlier starts may have issued, or 0 in a new directory.
+func (t *TokenFile) Found() uint64 { return t.found }
 
 // First is the first token that this start may issue.
 func (t *TokenFile) First() uint64 { return t.first }
@@ -193,14 +198,21 @@ func (t *TokenFile) Longest(lease time.Duration) error {
 
 // Shorten lowers the next start's grace period to left. The caller guarantees that no lease runs longer than that from now,
 // and calls Longest again before it grants a longer one.
-// It writes nothing while Repair would find damage.
+// It writes nothing while Repair would find damage. After an error for which IsFull holds, Kept says what is safe to assume.
 func (t *TokenFile) Shorten(left time.Duration) error {
 	if _, damage := t.verify(); damage != nil && !outOfDescriptors(damage) {
 		return nil
 	}
 	next := t.now
 	next.Longest = min(next.Longest, max(left, 0))
-	return t.write(next)
+	err := t.write(next)
+	if !outOfSpace(err) {
+		return err
+	}
+	if _, damage := t.verify(); damage != nil { // the write may have replaced the file before it failed
+		t.now = next.withChecksum()
+	}
+	return err
 }
 
 // Sequence identifies the directory's token sequence. It is random, and stable across restarts.

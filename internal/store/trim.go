@@ -12,7 +12,8 @@ import (
 
 // CommitState implements types.MetaStore. It frees the unused space of sealed segments before raft-wal allocates the next one.
 func (l *segmentList) CommitState(list types.PersistentState) error {
-	if err := l.storeList(list); err != nil {
+	err := l.full.write(func() error { return l.storeList(list) })
+	if err != nil {
 		return l.fail(fmt.Errorf("updating %s: %w", walMetaName, err))
 	}
 	l.stored.Store(&list)
