@@ -299,6 +299,7 @@ func TestADiskThatTakesNothing(t *testing.T) {
 		grant(token, big[:100]+fmt.Sprint(token))(l)
 	}
 	first := l.lostAt
+	l.room += headBytes      // however little was left
 	grant(token, "short")(l) // finds room, where a longer one did not
 	write()
 	grant(token+1, "b")(l)

@@ -60,6 +60,9 @@ const (
 	Stop    = "stop"    // of a node alone, in order: what it did is all there
 	Begin   = "begin"   // the first line of each file
 
+	// Reverted says that a standalone node has started with a counter at From, below earlier events, and goes on at Next.
+	Reverted = "reverted"
+
 	Semaphore = "semaphore" // a change to a semaphore; positioned by Next, like an end
 
 	// These are positioned likewise.

@@ -9,6 +9,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/ticketing-go/ticketing/internal/durable"
@@ -97,11 +98,7 @@ func Open(dir string, keep time.Duration, domain func() string, log *slog.Logger
 	if err := durable.MakeDir(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("AUDIT_DIR: %w", err)
 	}
-	trial, err := os.CreateTemp(dir, ".try")
-	if err != nil {
-		return nil, fmt.Errorf("AUDIT_DIR: %w", err)
-	}
-	if err := errors.Join(trial.Close(), os.Remove(trial.Name())); err != nil {
+	if err := tryWriting(dir); err != nil {
 		return nil, fmt.Errorf("AUDIT_DIR: %w", err)
 	}
 	l := &Log{dir: dir, keep: keep, domain: domain, log: log, room: maxWaitingBytes, quit: make(chan struct{}), ended: make(chan struct{})}
@@ -109,6 +106,18 @@ func Open(dir string, keep time.Duration, domain func() string, log *slog.Logger
 	l.waiters.room = maxWaiterBytes
 	go l.run() // until Close
 	return l, nil
+}
+
+// tryWriting accepts a full disk, which only causes a gap.
+func tryWriting(dir string) error {
+	trial, err := os.CreateTemp(dir, ".try")
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(trial.Close(), os.Remove(trial.Name()))
 }
 
 // Close writes what waits, until ctx ends: a disk that hangs holds no shutdown up.
@@ -172,6 +181,8 @@ const (
 	aSemaphore
 	aWaiter
 	aDrop
+	aResume
+	aSkip
 )
 
 // add makes room for one event at a position, or notes that there is none; after is the position that the next event may have. mu is

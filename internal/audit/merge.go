@@ -40,11 +40,15 @@ func (c *checker) position(sources []*source, at uint64) error {
 func (c *checker) collect(s *source, at uint64) error {
 	for s.isAt(at) && s.next.WaiterSeq == 0 {
 		id := subject{s.next.Token, s.next.Event == Grant, s.next.Seq}
-		if s.next.Event == Restart {
+		if s.next.Event == Restart || s.next.Event == Reverted {
 			c.endWaiterSequence()
 		}
 		switch was, twice := c.told[id]; {
+		case s.next.isSkip() && s.next.From == c.last+1:
+			c.last = s.next.Next - 1
 		case s.next.Event == Gap:
+		case s.next.Event == Reverted:
+			c.events = append(c.events, s.next)
 		case s.next.Event == Dropped:
 			c.waiters.dropped = max(c.waiters.dropped, s.next.DroppedSeq)
 		case !twice:

@@ -162,7 +162,7 @@ func covered(path string) (list []span, err error) {
 	for ; !s.done && err == nil; err = s.advance() {
 		at := s.next.place()
 		switch n := len(list) - 1; {
-		case s.next.Event == Gap:
+		case s.next.lacksEvents():
 			if n >= 0 {
 				list[n].to = min(list[n].to, 2*s.next.From-1)
 			}
@@ -296,6 +296,8 @@ func (c *checker) check(e *Event) {
 	case Restart: // nobody holds anything, and tokens may have been left out
 		c.held, c.last, c.seq = map[string]holder{}, e.Next-1, 0
 		clear(c.tokenOf)
+	case Reverted:
+		c.checkReverted(e)
 	case Waiter, Promote: // checked while they are merged
 	case Semaphore:
 		c.checkChange(e)

@@ -54,13 +54,18 @@ func (l *Log) forkAt(token, micros uint64) {
 	}
 	l.log.Error("tokens are being issued again: the audit log has an earlier grant of this token or a higher one; "+
 		"see RUNBOOK.md, \"Tokens fell or entries were lost\"", "token", token, "highest_token", l.seen.position-1)
+	l.fork(token)
+}
+
+// fork goes on in a new file at a position that the current one has passed.
+func (l *Log) fork(position uint64) {
 	l.flush()
 	l.sync()
 	if l.file != nil {
 		_ = l.file.Close() // sync has reported any error
 		l.file = nil
 	}
-	l.seen, l.resumedAt, l.written = resume{position: token}, 0, writtenGrants{}
+	l.seen, l.resumedAt, l.written = resume{position: position}, 0, writtenGrants{}
 }
 
 // tokenRun is a range of consecutive tokens. A domain has several if it skips tokens, as a standalone node does at a restart.

@@ -69,7 +69,7 @@ func replay(s *scanner, written *writtenGrants) (seen resume, size int64, last s
 		} else {
 			seen.tokens[e.Token] = true
 		}
-		if e.Event == Gap {
+		if e.lacksEvents() {
 			seen.gapAt = at
 		}
 		seen.seq = max(seen.seq, e.Seq)

@@ -68,6 +68,12 @@ func (l *Log) event(in *reader) {
 	case aDrop:
 		l.writeDrop(in)
 		return
+	case aResume:
+		l.writeResume(in)
+		return
+	case aSkip:
+		l.writeSkip(in)
+		return
 	case anEnd:
 		why, ended := in.byte(), locktable.Ending(in.byte())
 		token, next, micros, held, serial := in.number(), in.number(), in.number(), in.number(), in.number()
@@ -106,6 +112,10 @@ func (l *Log) event(in *reader) {
 	case aRestart:
 		next := in.number()
 		l.open()
+		if l.seen.reverted { // release 1.20.0 does not know that event, and a restart would excuse what follows it
+			l.alone = true
+			return
+		}
 		if l.seen.position > 0 && !l.seen.stopped { // it was killed, with lines that it had not written yet
 			l.gap(l.seen.position, next)
 		}
@@ -148,6 +158,7 @@ type resume struct {
 	waiterSeq uint64          // likewise, of the last waiter event
 	gapAt     uint64          // the position of the last gap, at which ends may be missing
 	stopped   bool            // the last line is a Stop
+	reverted  bool            // this start has written a Reverted
 }
 
 // known says whether an earlier start has written an event, and takes note of it if not.

@@ -18,6 +18,9 @@ const maxSkew = time.Minute
 // maxLead covers the two blocks of tokens that a node can have reserved.
 const maxLead = 2500 * time.Millisecond
 
+// maxRaiseYears is the most by which Raise believes the clock to be ahead of a counter.
+const maxRaiseYears = 5
+
 // A clock before earliest was never set. After latest, a float64 would round the tokens.
 var (
 	earliest = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
@@ -40,6 +43,24 @@ func At(now time.Time) (uint64, error) {
 
 // Reached reports whether a counter has reached the range of the tokens that At returns.
 func Reached(counter uint64) bool { return counter >= uint64(earliest.UnixMicro()) }
+
+// Raise returns the next token of a stored counter that would issue next. One in the range of At
+// catches up with the clock, because a newer counter may have been in use meanwhile. Any other stays
+// as it is: its tokens may be kept in 32 bits.
+//
+// If the clock and the counter contradict each other, Raise returns next and the reason. A raise
+// cannot be undone, and every later counter from a correct clock would start below it.
+func Raise(next uint64, now time.Time) (uint64, error) {
+	if !Reached(next) || next > uint64(latest.UnixMicro()) {
+		return next, nil
+	}
+	stored := time.UnixMicro(int64(next))
+	first, err := At(now)
+	if err != nil || now.Before(stored.Add(-maxSkew)) || now.After(stored.AddDate(maxRaiseYears, 0, 0)) {
+		return next, fmt.Errorf("the clock says %s, but the counter stands for %s", format(now), format(stored))
+	}
+	return max(next, first), nil
+}
 
 // Outwait returns when the clock has passed a counter that is at most maxLead ahead of it, and otherwise at once.
 // A young counter gets that far ahead by reserving tokens, and its successor from the clock would start below it.

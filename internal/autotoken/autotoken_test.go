@@ -41,3 +41,24 @@ func TestCheckState(t *testing.T) {
 		}
 	}
 }
+
+func TestRaise(t *testing.T) {
+	const year = 365 * 24 * time.Hour
+	for name, c := range map[string]struct {
+		next, want uint64
+		clock      time.Time
+		doubted    bool
+	}{
+		"an outdated counter":     {micros(-year), micros(0), now, false},
+		"reserved tokens":         {micros(time.Second), micros(time.Second), now, false},
+		"a small counter":         {1 << 30, 1 << 30, now, false},
+		"a counter beyond 2^53":   {1 << 63, 1 << 63, now, false},
+		"a clock that is behind":  {micros(0), micros(0), now.Add(-time.Hour), true},
+		"a clock that is not set": {micros(0), micros(0), time.Unix(0, 0), true},
+		"a clock far ahead":       {micros(0), micros(0), now.Add(6 * year), true},
+	} {
+		if got, err := Raise(c.next, c.clock); got != c.want || (err != nil) != c.doubted {
+			t.Errorf("%s: got %d, %v; want %d", name, got, err, c.want)
+		}
+	}
+}
