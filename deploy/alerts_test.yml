@@ -388,6 +388,33 @@ tests:
         exp_samples:
           - {labels: '{alertname="TicketingTokenFell", job="replaced"}', value: 1}
 
+  # These two are separate, because promtool allows a query only 10,000 samples.
+  - name: a standalone node that raises a restored counter
+    interval: 15s
+    input_series:
+      - {series: 'ticketing_build_info{job="t", instance="a"}', values: '1x40'}
+      - {series: 'ticketing_highest_token{job="restored", instance="old"}', values: '100+10x10 stale'}
+      - {series: 'ticketing_highest_token{job="restored", instance="new"}', values: '_x15 9000+10x25'}
+      - {series: 'ticketing_counter_found{job="restored", instance="new"}', values: '_x15 195x25'}
+      - {series: 'ticketing_counter_raised_to{job="restored", instance="new"}', values: '_x15 9000x25'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="TicketingTokenFell", job="restored"}', value: 1}
+
+  - name: a standalone node that raises its own counter
+    interval: 15s
+    input_series:
+      - {series: 'ticketing_build_info{job="t", instance="a"}', values: '1x40'}
+      - {series: 'ticketing_highest_token{job="restarted", instance="a"}', values: '100+10x10 9000+10x29'}
+      - {series: 'ticketing_counter_found{job="restarted", instance="a"}', values: '50x10 200x29'}
+      - {series: 'ticketing_counter_raised_to{job="restarted", instance="a"}', values: '100x10 9000x29'}
+    promql_expr_test:
+      - expr: max_over_time(ALERTS{alertstate="firing"}[10m])
+        eval_time: 10m
+        exp_samples: []
+
   - name: disks that stall, or have recovered
     interval: 15s
     input_series:

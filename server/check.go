@@ -25,6 +25,9 @@ func Check(cfg *settings.Settings) (notes []string, err error) {
 	if cfg.DataDir == "" {
 		return notes, nil
 	}
+	if err := checkDefaultDir(cfg); err != nil {
+		return nil, err
+	}
 	switch {
 	case cfg.Clustered():
 		err = store.Check(cfg.DataDir, cfg.Advertise)

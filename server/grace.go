@@ -77,7 +77,7 @@ func (k *kept) reviewGrace(interrupted func() bool) error {
 	if !lowered {
 		return nil
 	}
-	return k.shorten(stored.lease)
+	return k.shortenIfRoom(stored.lease)
 }
 
 // forgetRecent is called with the turn.

@@ -58,7 +58,7 @@ func (s *Server) check(ofNode func(*raftglue.Node) (bool, string)) (graceLeft ti
 		return 0, false, "not serving: the data directory cannot be written"
 	}
 	if stalled > diskPatience {
-		return 0, false, diskReason(stalled)
+		return 0, false, s.kept.diskReason(stalled)
 	}
 	return graceLeft, true, ""
 }

@@ -21,7 +21,9 @@ func TestDefaults(t *testing.T) {
 		"a killed node keeps a held seat, and says why": killedNode,
 		"a cart survives a kill":                        killedCart,
 		"a new disk gets higher tokens":                 newDisk,
-		"a stored counter is never raised":              storedCounter,
+		"a small counter is never raised":               storedCounter,
+		"tokens rise after a detour":                    detour,
+		"a restore is noticed, although tokens rise":    restoredDirectory,
 		"a recovered directory needs no setting":        recoveredDirectory,
 		"a killed cluster needs no second init":         killedCluster,
 	} {
@@ -99,6 +101,51 @@ func storedCounter(s *site) {
 	}
 }
 
+func detour(s *site) {
+	for _, persist := range []string{"PERSIST=tokens", "PERSIST=all"} {
+		s.settings = []string{persist, "GRACE=0"}
+		usual := s.t.TempDir()
+		for _, s.home = range []string{usual, s.t.TempDir(), usual} {
+			s.start(0)
+			s.wantHigherToken(0)
+			s.stop(0)
+		}
+	}
+}
+
+func restoredDirectory(s *site) {
+	for _, persist := range []string{"PERSIST=tokens", "PERSIST=all"} {
+		s.home = s.t.TempDir()
+		backup, auditDir := s.t.TempDir(), s.t.TempDir()
+		s.settings = []string{persist, "GRACE=0", "AUDIT_DIR=" + auditDir}
+		// run reports whether the node has skipped an earlier token, which fires TicketingTokenFell.
+		run := func() (alerts bool) {
+			earlier := float64(s.highest)
+			s.start(0)
+			s.wantHigherToken(0)
+			defer s.stop(0)
+			return s.gauge("counter_found") < earlier && earlier < s.gauge("counter_raised_to")
+		}
+		run()
+		must(s.t, exec.CommandContext(s.t.Context(), "cp", "-a", s.home+"/.local", backup).Run())
+		for range 2 {
+			if run() {
+				s.t.Errorf("with %s, a restart looks like a restore", persist)
+			}
+		}
+		if out := s.ticketing("audit " + auditDir); !testing.Short() && strings.Contains(out, "missing") {
+			s.t.Errorf("with %s, restarts leave a gap: %s", persist, out)
+		}
+		s.home = backup
+		if !run() {
+			s.t.Errorf("with %s, the metrics hide the restore", persist)
+		}
+		if out, code := s.tryTicketing("audit " + auditDir); code != 1 || !strings.Contains(out, "outdated data directory") {
+			s.t.Errorf("with %s, the audit exits with %d: %s", persist, code, out)
+		}
+	}
+}
+
 func recoveredDirectory(s *site) {
 	former, recovered := s.t.TempDir(), s.t.TempDir()
 	s.settings = []string{"DATA_DIR=" + former, "PERSIST=all", "FIRST_TOKEN=1"}
@@ -157,6 +204,19 @@ func (s *site) request(method, url, body string) string {
 	content, err := io.ReadAll(response.Body)
 	must(s.t, err, response.Body.Close())
 	return string(content)
+}
+
+// gauge returns a metric of the first node, or 0 if it is absent.
+func (s *site) gauge(name string) float64 {
+	metrics := s.request(http.MethodGet, "http://"+processes.Loopback(s.ports[0].Admin)+"/metrics", "")
+	_, rest, found := strings.Cut(metrics, "\nticketing_"+name+" ")
+	if !found {
+		return 0
+	}
+	printed, _, _ := strings.Cut(rest, "\n")
+	value, err := strconv.ParseFloat(printed, 64)
+	must(s.t, err)
+	return value
 }
 
 // wantNewCounter checks whether any of the nodes reports that it has started the counter.

@@ -67,9 +67,9 @@ func TestOneWarningWithoutADataDirectory(t *testing.T) {
 	}
 }
 
-func TestAutoFirstTokenRaisesTheCounterOnce(t *testing.T) {
+func TestAutoFirstTokenNeverLowersTheCounter(t *testing.T) {
 	t.Parallel()
-	for persist, gap := range map[string]uint64{"PERSIST=tokens": 1<<20 + 1, "PERSIST=all": 1} {
+	for _, persist := range []string{"PERSIST=tokens", "PERSIST=all"} {
 		dir := "DATA_DIR=" + t.TempDir()
 		starts := 0
 		tokenAfterStart := func(first string) uint64 {
@@ -84,7 +84,8 @@ func TestAutoFirstTokenRaisesTheCounterOnce(t *testing.T) {
 		if raised < before || raised > uint64(time.Now().UnixMicro()) {
 			t.Errorf("%s: token %d at the time %d", persist, raised, before)
 		}
-		if next := tokenAfterStart("auto"); next != raised+gap {
+		before = uint64(time.Now().UnixMicro())
+		if next := tokenAfterStart("auto"); next <= raised || next < before || next > uint64(time.Now().UnixMicro()) {
 			t.Errorf("%s: token %d after %d", persist, next, raised)
 		}
 		aboveClock := tokenAfterStart("9000000000000000000")

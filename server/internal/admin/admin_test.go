@@ -60,7 +60,7 @@ func (s *pageSource) Numbers() Numbers {
 			BusySpent: 1008, BusyGrace: 1009, Expiries: 1010, Revocations: 1011, HandOvers: 1012, Reaffirms: 1013, Queued: 1014,
 			Keys: 1015, Held: 1016, Waiters: 1017, KeysGateClosed: true, PlacesShown: 1070, PlacesOutOfRange: 1071, Extensions: 1072,
 		},
-		MaxKeys: 1099, HighestToken: 1073, Sequence: 0xab, CounterIsNew: true, IdleKeys: 0, Records: 1020, Entries: 1021, TurnBusy: 25 * time.Second,
+		MaxKeys: 1099, HighestToken: 1073, Sequence: 0xab, CounterIsNew: true, CounterFound: 1041, CounterRaisedTo: 1042, IdleKeys: 0, Records: 1020, Entries: 1021, TurnBusy: 25 * time.Second,
 		InFlightAcquires: 1022, InFlightReleases: 1023, AcquiresGateClosed: true, BusyInFlight: 1024,
 		Loops: eventloop.Stats{
 			Connections: 1030, Unauthenticated: 1031, MaxConnections: 1032, Accepted: 1033, Authenticated: 1034, OverCap: 1035,
@@ -170,7 +170,7 @@ func TestMetricsPage(t *testing.T) {
 		"tls_certificate_not_after_timestamp_seconds 1234", "grace_remaining_seconds 7", "ready 1", "raft_entries_since_snapshot 61",
 		`raft_role{role="leader"} 1`, `raft_role{role="follower"} 0`, "raft_snapshot_age_seconds -1", "raft_term 1060", `raft_member_lag_entries{slot="2"} 1068`,
 		`raft_member_lag_entries{slot="1"} 1069`, `raft_member_lag_seconds{slot="2"} 4`, `raft_member_live{slot="1"} 1`,
-		"highest_token 1073", `counter_info{counter_id="ab"} 1`, "counter_is_new 1",
+		"highest_token 1073", `counter_info{counter_id="ab"} 1`, "counter_is_new 1", "counter_found 1041", "counter_raised_to 1042",
 		`cluster_info{cluster_id="cd000000000000000000000000000000"} 1`, "raft_entries_lost 0", "disk_stalled 1",
 		`raft_member_clock_skew_seconds{slot="1"} -60`,
 	} {

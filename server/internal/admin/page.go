@@ -133,6 +133,10 @@ func (p page) highestToken(s *Numbers, reason string) {
 		p.gauge("counter_info", 1, strconv.FormatUint(s.Sequence, 16))
 	}
 	p.flag("counter_is_new", s.CounterIsNew)
+	if s.CounterFound != 0 {
+		p.gauge("counter_found", float64(s.CounterFound))
+		p.gauge("counter_raised_to", float64(s.CounterRaisedTo))
+	}
 }
 
 func (p page) table(s *Numbers) {
