@@ -29,6 +29,9 @@ type streamInput struct {
 	bytes   int // charged for the backlog
 	ending  inputEnding
 
+	// The next call is charged for this input. It keeps all of its buffer alive, including cancellations and white space.
+	uncharged int
+
 	caughtUp  time.Time // when no input was last found unread
 	sinceThen int       // bytes read
 }
@@ -138,6 +141,7 @@ func (s *stream) endInput() {
 func (s *stream) takeLines(n int) {
 	in := &s.input
 	charged := in.bytes
+	in.uncharged = min(in.uncharged+n, lastLineBufferBytes)
 	s.mu.Lock()
 	wasIdle := len(s.open) == 0
 	for line := range in.lines.grow(n) {
@@ -170,13 +174,14 @@ func (s *stream) takeLine(line []byte) bool {
 	if earlier != nil {
 		return false
 	}
-	c := &streamCall{stream: s, number: number, operation: operation}
+	c := &streamCall{stream: s, number: number, operation: operation, backlogBytes: backlogCallBytes + s.input.uncharged}
+	s.input.uncharged = 0
 	if isTooLong {
 		c.problem = errLongLine
 	}
 	s.open[number] = c
 	s.input.backlog = append(s.input.backlog, c)
-	s.input.bytes += c.backlogBytes()
+	s.input.bytes += c.backlogBytes
 	return true
 }
 
@@ -191,7 +196,7 @@ func (s *stream) takeTurn() []*streamCall {
 	}
 	freed := 0
 	for _, c := range calls {
-		freed += c.backlogBytes()
+		freed += c.backlogBytes
 	}
 	in.bytes -= freed
 	s.api.backlogBytes.Add(-int64(freed))

@@ -154,6 +154,24 @@ func TestACreationIsRefusedWhileItsCancellationMayBeUnread(t *testing.T) {
 	}
 }
 
+func TestTheBacklogIsChargedForAllInputThatItKeeps(t *testing.T) {
+	a := startAPI(t, grantAll)
+	a.backlogBytes.Store(sharedBacklogBytes)
+	for _, padding := range []string{strings.Repeat(" ", 16<<10), strings.Repeat("\n"+cancellation(1000), 700)} {
+		var lines strings.Builder
+		for n := range 100 {
+			fmt.Fprintln(&lines, numbered(n+1, `{"op":"read","id":"a"}`)+padding)
+		}
+		input := strings.NewReader(lines.String())
+		s := a.newStream(nil, new(http.Request))
+		s.receiveAll(input.Read)
+		s.end()
+		if kept := lines.Len() - input.Len(); kept > ownBacklogBytes+2*lastLineBufferBytes {
+			t.Errorf("with lines that end in %.20q, the backlog keeps %d bytes", padding, kept)
+		}
+	}
+}
+
 // The leader returns a creation that a deletion has overtaken. Its cancellation is in the socket by then.
 func TestAnOvertakenCallIsResentOnlyWhileItsCallerWaits(t *testing.T) {
 	const deletedAt = time.Hour
