@@ -22,13 +22,17 @@ func TestScriptTellsOfADroppedOrder(t *testing.T) {
 	for name, client := range clients {
 		run(name+"/a reload", client, reloadedStorefront)
 		run(name+"/a timeout", client, timedOutOrder)
-		run(name+"/a write that accepts HTML", strings.NewReplacer(
+		acceptsHTML := strings.NewReplacer(
 			`{"X-App": "1"}`, `{"X-App": "1", Accept: "text/html"}`,
 			`request.send(`, `request.setRequestHeader("Accept", "text/html"); request.send(`,
-		).Replace(client), orderThatAcceptsHTML)
+		).Replace(client)
+		run(name+"/a write that accepts HTML", acceptsHTML, orderThatAcceptsHTML)
+		run(name+"/a write that accepts HTML, again", acceptsHTML, sameOrderThatAcceptsHTML)
 	}
 	run("a reload of a protected page", clients["fetch"], reloadedShopPage)
 	run("another order after a reload", clients["fetch"], orderAfterReload)
+	run("the confirmation of another write", clients["fetch"], confirmationOfAnotherWrite)
+	run("the confirmation of a form", clients["fetch"], confirmationOfAForm)
 }
 
 // orderAndWait leaves an order waiting behind three other buyers.
@@ -95,7 +99,7 @@ func timedOutOrder(r *room) {
 	r.orderAgain()
 }
 
-func orderThatAcceptsHTML(r *room) {
+func (r *room) dropOrderThatAcceptsHTML() {
 	r.enter("/store", "Store")
 	r.endVisit()
 	r.Click("h1")
@@ -103,7 +107,55 @@ func orderThatAcceptsHTML(r *room) {
 	r.wantResults("429")
 	r.Text(dialog+":modal", "did not reach the shop")
 	r.awaitTurn(position)
+}
+
+func orderThatAcceptsHTML(r *room) {
+	r.dropOrderThatAcceptsHTML()
 	r.orderAgain()
+}
+
+func sameOrderThatAcceptsHTML(r *room) {
+	r.dropOrderThatAcceptsHTML()
+	r.Text(dialog+":not(:modal)", "It is your turn")
+	r.post("/buy", "dropped")
+	r.wantInOrder("dropped")
+	r.wantAbsent(dialog)
+}
+
+// wantNoNotice checks a page that has just loaded. The dialog of a notice appears later than its entry in the storage.
+func (r *room) wantNoNotice(orders string) {
+	r.wantOnly(orders)
+	var hasNews bool
+	r.Eval(`Object.keys(sessionStorage).some(key => key.endsWith("`+r.url+`"))`, &hasNews)
+	if hasNews {
+		r.t.Error("the notice has followed the buyer to the confirmation")
+	}
+	r.wantAbsent(dialog)
+}
+
+// confirmationOfAnotherWrite repeats an order with another body, as a page does that gives each attempt its own key.
+func confirmationOfAnotherWrite(r *room) {
+	r.orderAndWait()
+	r.Eval("void abort()", nil)
+	r.wantResults("abort")
+	r.post("/buy", "again")
+	r.awaitTurn(position)
+	r.wantInOrder("again")
+	r.reload()
+	r.wantNoNotice("again")
+}
+
+// confirmationOfAForm orders in a way that the script does not see.
+func confirmationOfAForm(r *room) {
+	r.orderAndWait()
+	r.reload()
+	r.Text(unsentNotice, ".")
+	r.server.SetSemaphore("door", 10)
+	r.Eval(`document.body.insertAdjacentHTML("afterbegin", "<form method=post><button id=pay>Pay</button></form>")`, nil)
+	r.Click("#pay")
+	r.wantAbsent("#pay")
+	r.Await(`document.readyState === "complete"`)
+	r.wantNoNotice("")
 }
 
 // TestAnOfflineBuyerIsToldSo cuts the browser's network, for the waiting page and for the dialog.

@@ -53,7 +53,12 @@ export function noteUnsentOrder(order) {
 
 /** @type {(order: object | string) => void} Withdraws the notice about an order. */
 export function forgetUnsentOrder(order) {
-  if (unsentOrders.delete(order)) swapUnsent(gate, unsentOrders.size > 0);
+  if (unsentOrders.delete(order) && unsentOrders.size === 0) swapUnsent(gate, false);
+}
+
+/** Keeps the notice from later pages, because the buyer may be ordering again. On a confirmation, it would ask for one more order. */
+export function confineNotice() {
+  if (unsentOrders.size > 0) swapUnsent(gate, false);
 }
 
 /** Withdraws the notice that an earlier page has left. */
@@ -93,6 +98,9 @@ export function noteCause(ended) {
 /** @returns {Promise<void> | null} */
 export const pendingTicket = () => ticketRequest;
 
+/** @returns {boolean} */
+export const awaitsTurn = () => turn !== null;
+
 /** Gets the ticket, shows what an earlier page has left unsaid, and from then on polls at once when a sleeping page wakes. */
 export function prepareAdmission() {
   if (usesHeader) {
@@ -101,6 +109,7 @@ export function prepareAdmission() {
     });
   }
   if (window === top && swapUnsent(gate, false)) showEarlierNotice();
+  for (const type of ["click", "submit"]) listen.call(window, type, confineNotice, {capture: true});
   listen.call(document, "visibilitychange", () => document.hidden || endPause());
   listen.call(document, "resume", () => endPause());
   listen.call(window, "online", () => endPause());

@@ -49,7 +49,7 @@ async function sendOnce(request, call) {
   call.noteSent();
   const response = await nativeFetch(copy);
   const {status, url, headers} = response;
-  const sequel = readResponse({status, url, header: name => headers.get(name)}, ticket);
+  const sequel = readResponse({status, url, header: name => headers.get(name)}, ticket, call);
   // Until its response has been read, a request counts against the browser's quota for keepalive bodies.
   if (sequel && request.keepalive) await response.clone().arrayBuffer().catch(() => {});
   return {response, sequel};

@@ -1,5 +1,6 @@
 // The order in which calls go to the shop. A write is a call whose method is neither GET nor HEAD.
-import {admission, forgetEarlierPage, forgetUnsentOrder, givenUpOrders, noteOrders, noteUnsentOrder, onNewPlace, pendingTicket, saleMayBeOver} from "./admission.js";
+import {admission, awaitsTurn, onNewPlace, pendingTicket, saleMayBeOver} from "./admission.js";
+import {confineNotice, forgetEarlierPage, forgetUnsentOrder, givenUpOrders, noteOrders, noteUnsentOrder} from "./admission.js";
 import {currentTicket, isAdmitted, isAtGate, isForwardAuth, listen, noteAdmission, peek, sleep} from "./gate.js";
 
 const patience = 5000; // ms for which a call without a response holds up later ones; the gate refuses sooner
@@ -32,9 +33,6 @@ export function watchDeparture() {
   });
 }
 
-/** @returns {boolean} Until the buyer acts, a write only loads the page's data. */
-export const hasBuyerActed = () => navigator.userActivation?.hasBeenActive ?? true;
-
 /** @returns {Promise<void>} */
 const nextChange = () => new Promise(resume => watchers.push(resume));
 
@@ -66,7 +64,7 @@ export class Call {
   #cookieArrives = false;
   #waited = false; // it was refused, or stood behind a call that was
   #superseded = false; // a copy is later, or has reached the shop, or the call is given up
-  #byBuyer = hasBuyerActed();
+  #byBuyer = navigator.userActivation?.hasBeenActive ?? true; // until the buyer acts, a write only loads the page's data
   #sent = false;
   #overdue = false;
   #repeats = 0;
@@ -121,6 +119,7 @@ export class Call {
   /** Records that the browser has the request. */
   noteSent() {
     this.#sent = true;
+    if (this.#mayBeOrder() && !awaitsTurn()) confineNotice();
     notify();
     const repeats = this.#repeats;
     sleep(patience).then(() => {
@@ -160,13 +159,18 @@ export class Call {
   /** @returns {boolean} The call is a write that the buyer may have caused, and it waits for the turn. */
   isWaitingOrder() {
     const waits = this.#waited && !this.#sent && !this.#superseded && !this.#open;
-    return waits && this.#byBuyer && !isSafe(this.#method);
+    return waits && this.#mayBeOrder();
   }
 
   /** Makes the call end with the gate's refusal, and tells the buyer. */
   giveUp() {
     this.#superseded = true;
     noteUnsentOrder(this);
+  }
+
+  /** Records that the gate has refused the call as a form, which is never repeated. */
+  noteRefusedForm() {
+    if (this.#mayBeOrder()) this.giveUp();
   }
 
   /** Records that the shop has responded, and ends the call. */
@@ -196,6 +200,11 @@ export class Call {
       this.#copies.add(copy);
     }
     notify();
+  }
+
+  /** @returns {boolean} */
+  #mayBeOrder() {
+    return this.#byBuyer && !isSafe(this.#method);
   }
 
   /** @returns {boolean} The call may be a download, whose redirect would take the header to another origin. */

@@ -1,7 +1,6 @@
 // What a response of the gate's origin means for the call, whether it was made by fetch or by XMLHttpRequest.
-import {admission, noteCause, noteUnsentOrder} from "./admission.js";
+import {admission, noteCause} from "./admission.js";
 import {gate, isAtGate, isForwardAuth, keepTicket, noteAdmission, ticketHeader, withoutLogin} from "./gate.js";
-import {hasBuyerActed} from "./order.js";
 
 export const maxRedirects = 20; // as in browsers
 const bodyHeaders = ["content-encoding", "content-language", "content-location", "content-type"];
@@ -43,9 +42,10 @@ export function survivesRedirect(name, from, to) {
  * Keeps a response's ticket, and returns null if the response is for the page.
  * @param {{status: number, url: string, header: (name: string) => string | null}} response
  * @param {string} ticket The one that was sent.
+ * @param {import("./order.js").Call} call
  * @returns {Sequel | null}
  */
-export function readResponse({status, url, header}, ticket) {
+export function readResponse({status, url, header}, ticket, call) {
   if (!isAtGate(url)) return null;
   keepTicket(ticket, header(ticketHeader));
   if (status !== 429 && Math.floor(status / 100) !== 3) return null;
@@ -63,7 +63,7 @@ export function readResponse({status, url, header}, ticket) {
   if (!pathname.startsWith("/.gate/")) return {hop: {method, url}, refused: true};
 
   // The gate has taken a write that asks for HTML for a form, and does not say which hop it has refused.
-  if (pathname === "/.gate/unsent" && hasBuyerActed()) noteUnsentOrder({url});
+  if (pathname === "/.gate/unsent") call.noteRefusedForm();
   noteAdmission(false);
   admission();
   return null;

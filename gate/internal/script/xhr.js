@@ -119,7 +119,7 @@ class Exchange {
   /** Parks the exchange if the response is not for the page. A synchronous call follows redirects, but cannot wait for its turn. */
   #takeResponse() {
     let call = /** @type {Call} */ (this.#call);
-    const sequel = readResponse({status: this.#xhr.status, url: this.#xhr.responseURL, header: name => this.#header(name)}, this.#ticket);
+    const sequel = readResponse({status: this.#xhr.status, url: this.#xhr.responseURL, header: name => this.#header(name)}, this.#ticket, call);
     if (!sequel) {
       call.noteAnswer(); // after a network error too, because the shop may have acted
       return;
