@@ -1,5 +1,6 @@
 // Package durable makes the names of files survive a power cut, in directories that an operator
 // has chosen. Unlike a node's data directory, those may be ones that cannot be synced at all.
+// It also tells whether a directory could be written.
 package durable
 
 import (
