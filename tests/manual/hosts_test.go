@@ -18,6 +18,9 @@ import (
 // runbookCommand matches the inline code that the runbook means to be run.
 var runbookCommand = regexp.MustCompile(`^(ticketing|curl|du|systemctl|journalctl) `)
 
+// filledIn does what the runbook leaves to its reader: it replaces the placeholders, and confirms a reset.
+var filledIn = strings.NewReplacer(" ID", " user:42", " TIME --shuffle", " +24h --shuffle --yes", " TIME", " +24h")
+
 // TestGuideThenRunbook follows "Three hosts, step by step" on hosts in network namespaces, and then runs every command of the
 // runbook on one of them, and last turns TLS on. Commands and configuration come from the pages. testdata/hosts.sh stands in for machines and systemd.
 func TestGuideThenRunbook(t *testing.T) {
@@ -190,7 +193,7 @@ func (s *scenario) followRunbook(all []markdown.Snippet) {
 	var headings []string
 	commands := map[string]string{}
 	for _, snippet := range all {
-		code := strings.ReplaceAll(strings.TrimSpace(snippet.Code), " ID", " user:42")
+		code := filledIn.Replace(strings.TrimSpace(snippet.Code))
 		switch {
 		case code == "ticketing init": // the page warns against it
 			continue
