@@ -15,6 +15,7 @@ var serverCases = []programCase{
 	{name: "two servers", want: "true in\nno_response held"},
 	{name: "failed start", want: "true\ntrue\ntrue"},
 	{name: "fatal error", want: "no_response", log: "the test has crashed", fatal: true},
+	{name: "killed runner", want: "free\nended"},
 	{name: "frozen server", want: "no_response\nunconfirmed true\ntrue 2", log: "not released"},
 }
 

@@ -68,6 +68,23 @@ $cases = [
         throw new \Error('the test has crashed');
     },
 
+    'runner' => function (): void {
+        say(startServer()->url);
+        fgets(STDIN);
+    },
+
+    'killed runner' => function (): void {
+        $runner = proc_open([PHP_BINARY, __FILE__, 'runner'], [['pipe', 'r'], ['pipe', 'w']], $pipes);
+        $url = trim(fgets($pipes[1]));
+        say(lookup(SEAT, url: $url)[SEAT[0]]);
+        proc_terminate($runner, 9);
+        $deadline = Moment::now() + 30;
+        while (Moment::now() < $deadline && @stream_socket_client(strtr($url, ['http' => 'tcp']))) {
+            usleep(10_000);
+        }
+        say(Moment::now() < $deadline ? 'ended' : 'still running');
+    },
+
     // Without their limits, the calls would outlast the test.
     'frozen server' => function (): void {
         startServer();

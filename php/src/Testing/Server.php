@@ -17,22 +17,26 @@ use function Ticketing\hold;
 final class Server
 {
     private const PATIENCE_SECONDS = 60; // for the start and for an expiry; it only catches a hang
+    private const SIGKILL = 9; // PHP's own constant needs the extension pcntl
 
     /** The address for the argument url, or for TICKETING_URL. */
     public readonly string $url;
 
     private readonly Cluster $admin;
     private readonly int $owner;
+    /** @var ?resource */
+    private readonly mixed $watcher;
 
     /** @param ?resource $process */
     private function __construct(private mixed $process)
     {
         $this->owner = (int) getmypid();
+        $this->watcher = $process === null ? null : self::endWithThisProcess(proc_get_status($process)['pid']);
         register_shutdown_function($this->stop(...));
     }
 
     /**
-     * Starts a server, which runs until stop is called or PHP exits. It takes no setting from the environment.
+     * Starts a server, which runs until stop is called or PHP ends. It takes no setting from the environment.
      *
      * @param array<string, int> $semaphores the capacity of each semaphore to create
      * @param ?string $program the path of ticketingd; by default TICKETINGD, or else the one on the PATH
@@ -95,11 +99,26 @@ final class Server
         if ($this->process === null || $this->owner !== getmypid()) {
             return;
         }
+        if ($this->watcher !== null) {
+            proc_terminate($this->watcher, self::SIGKILL);
+            proc_close($this->watcher);
+        }
         if (proc_get_status($this->process)['running']) {
             proc_terminate($this->process);
         }
         proc_close($this->process);
         $this->process = null;
+    }
+
+    /**
+     * A test runner that is ended by a signal runs no shutdown function. The shell notices that its input has closed.
+     *
+     * @return ?resource
+     */
+    private static function endWithThisProcess(int $pid): mixed
+    {
+        $streams = [['pipe', 'r'], ['null'], ['null']];
+        return proc_open(['/bin/sh', '-c', 'read -r _; kill -KILL "$0"', "$pid"], $streams, $pipes) ?: null;
     }
 
     /** @return array{string, string} the addresses of the HTTP API and of the admin API */
