@@ -7,6 +7,7 @@ declare(strict_types=1);
 namespace Ticketing\Fence;
 
 use Doctrine\DBAL\Connection as Doctrine;
+use Doctrine\DBAL\Connections\PrimaryReadReplicaConnection;
 use Doctrine\DBAL\Driver;
 use Doctrine\DBAL\Driver\Middleware\AbstractDriverMiddleware;
 use Doctrine\ORM\EntityManagerInterface;
@@ -27,8 +28,10 @@ function transactInDoctrine(Doctrine|EntityManagerInterface $owner, Holder $hold
     $db = $entities?->getConnection() ?? $owner;
     requireForFence($db->isAutoCommit(), NO_TRANSACTION . ": turn Doctrine's auto_commit on");
     requireForFence(!$db->isTransactionActive() && !hasNativeTransaction($db), NO_TRANSACTION);
+    require_once __DIR__ . '/DoctrineGuard.php'; // it extends a class of Doctrine
     $driver = $db->getDriver();
     $native = $pdo = $restore = null;
+    $removeGuard = fn () => null;
     $workAndFlush = function () use ($work, $entities): mixed {
         $result = $work();
         $entities?->flush();
@@ -52,12 +55,24 @@ function transactInDoctrine(Doctrine|EntityManagerInterface $owner, Holder $hold
             }
         });
         $restore = limitSession($pdo, $holder);
+        $connection = (new ReflectionProperty(Doctrine::class, '_conn'))->getValue($db);
+        $guard = new DoctrineGuard($connection, $pdo);
+        replaceDoctrineConnection($db, $connection, $guard);
+        $removeGuard = fn () => replaceDoctrineConnection($db, $guard, $connection);
         $result = runFenced($pdo, $holder, $workAndFlush);
         if ($db->getTransactionNestingLevel() !== 1) {
             throw transactionLost();
         }
+
+        // The commit stands even if a listener then throws. Listeners also need autocommit.
+        $guard->allowCommit(function () use ($holder, $removeGuard, $restore): void {
+            $holder->fenced = true;
+            $removeGuard();
+            $restore();
+        });
         commitInDoctrine($db, $pdo, $holder);
     } catch (Throwable $error) {
+        $removeGuard();
         if ($native !== null) {
             attemptCall($db->rollBack(...));
         }
@@ -70,18 +85,19 @@ function transactInDoctrine(Doctrine|EntityManagerInterface $owner, Holder $hold
         }
         throw $error;
     }
+    $removeGuard();
     setDoctrineDriver($db, $driver);
     $restore();
     return $result;
 }
 
-/** The commit stands even if a listener or a middleware then throws. */
+/** A middleware may throw after the commit, before the guard learns of it. */
 function commitInDoctrine(Doctrine $db, PDO $pdo, Holder $holder): void
 {
     try {
         $db->commit();
     } catch (Throwable $error) {
-        $holder->fenced = !$pdo->inTransaction() && !isFailedCommit($error);
+        $holder->fenced = $holder->fenced || (!$pdo->inTransaction() && !isFailedCommit($error));
         throw $error;
     }
 }
@@ -115,6 +131,18 @@ function setDoctrineDriver(Doctrine $db, Driver $driver): void
 {
     $name = property_exists(Doctrine::class, '_driver') ? '_driver' : 'driver';
     (new ReflectionProperty(Doctrine::class, $name))->setValue($db, $driver);
+}
+
+/** It does nothing if Doctrine has closed the old connection meanwhile. */
+function replaceDoctrineConnection(Doctrine $db, Driver\Connection $old, Driver\Connection $new): void
+{
+    $replace = fn (?Driver\Connection $connection) => $connection === $old ? $new : $connection;
+    $current = new ReflectionProperty(Doctrine::class, '_conn');
+    $current->setValue($db, $replace($current->getValue($db)));
+    if ($db instanceof PrimaryReadReplicaConnection) {
+        $all = new ReflectionProperty(PrimaryReadReplicaConnection::class, 'connections');
+        $all->setValue($db, array_map($replace, $all->getValue($db)));
+    }
 }
 
 /** After a failed rollback, Doctrine keeps its nesting level, or would refuse to commit the next transaction. */

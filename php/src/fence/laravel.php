@@ -30,13 +30,14 @@ function transactInLaravel(Laravel $db, Holder $holder, callable $work): mixed
     $isPlain = (string) $db->getNameWithReadWriteType() === $name;
     requireForFence($isPlain, "a name without a suffix: call transact(DB::connection('$name'), \$holder, \$work)");
     $pdo = $restore = $failure = null;
-    $working = $hasPassed = false;
+    $working = $hasPassed = $hasEnded = false;
 
     // Laravel repeats a statement on a new connection when its transaction level is 0. A nested transaction that fails
     // to roll back resets that level, and $work may catch the exception and go on. After a ROLLBACK statement,
     // PostgreSQL would commit each write by itself.
-    $isIntact = function () use ($db, &$pdo): bool {
-        return $db->transactionLevel() > 0 && $db->getRawPdo() === $pdo && (isMysql($pdo) || $pdo->inTransaction());
+    $isIntact = function () use ($db, &$pdo, &$hasEnded): bool {
+        $isSame = !$hasEnded && $db->transactionLevel() > 0 && $db->getRawPdo() === $pdo;
+        return $isSame && (isMysql($pdo) || $pdo->inTransaction());
     };
     $stopWatching = watchLaravel($db, function () use ($db, $isIntact, &$working, &$restore): void {
         if ($working && !$isIntact()) {
@@ -48,14 +49,18 @@ function transactInLaravel(Laravel $db, Holder $holder, callable $work): mixed
         }
     });
 
-    // The commit stands even if one of its callbacks or listeners then throws. They also need autocommit.
-    $stopWatchingCommits = watchLaravelCommits($db, function () use ($db, $holder, &$hasPassed, &$restore): void {
-        if ($hasPassed && $db->transactionLevel() === 0) {
+    $onStep = function (string $step) use ($db, $holder, &$working, &$hasEnded, &$hasPassed, &$restore): void {
+        // A transaction that the work begins after its own commit or rollback would pass for the fenced one.
+        $hasEnded = $hasEnded || ($working && $step === 'begin' && $db->transactionLevel() === 1);
+
+        // The commit stands even if one of its callbacks or listeners then throws. They also need autocommit.
+        if ($hasPassed && $step === 'commit' && $db->transactionLevel() === 0) {
             $hasPassed = false;
             $holder->fenced = true;
             $restore();
         }
-    });
+    };
+    $stopWatchingSteps = watchLaravelSteps($db, $onStep);
     $fenced = function () use ($db, $holder, $work, $isIntact, &$pdo, &$restore, &$failure, &$working, &$hasPassed) {
         $pdo = $db->getPdo();
         $working = true;
@@ -83,7 +88,7 @@ function transactInLaravel(Laravel $db, Holder $holder, callable $work): mixed
         }
         throw $failure ?? $error;
     } finally {
-        $stopWatchingCommits();
+        $stopWatchingSteps();
         $stopWatching();
     }
     $restore();
@@ -124,26 +129,25 @@ function watchLaravel(Laravel $db, Closure $check): Closure
 }
 
 /**
- * Calls $committed after each commit of the connection, until the returned function is called.
+ * Calls $onStep with "begin", "commit" or another step that the connection has taken, until the returned function is
+ * called.
  *
  * Laravel tells its transaction manager of a commit before any callback or listener runs. A callback would not do,
  * because recent versions begin with those of nested transactions, and a connection without a manager has none.
  */
-function watchLaravelCommits(Laravel $db, Closure $committed): Closure
+function watchLaravelSteps(Laravel $db, Closure $onStep): Closure
 {
     $property = new ReflectionProperty(Laravel::class, 'transactionsManager');
     $manager = $property->getValue($db);
-    $db->setTransactionManager(new class ($manager ?? new DatabaseTransactionsManager(), $committed) {
-        public function __construct(private readonly object $manager, private readonly Closure $committed)
+    $db->setTransactionManager(new class ($manager ?? new DatabaseTransactionsManager(), $onStep) {
+        public function __construct(private readonly object $manager, private readonly Closure $onStep)
         {
         }
 
         /** @param list<mixed> $arguments */
         public function __call(string $method, array $arguments): mixed
         {
-            if ($method === 'commit') {
-                ($this->committed)();
-            }
+            ($this->onStep)($method);
             return $this->manager->$method(...$arguments);
         }
     });

@@ -52,6 +52,10 @@ function connect(): Connection
             // A flush commits a nested transaction.
             if (!$event->getConnection()->isTransactionActive()) {
                 onceIn('failing listener', fn () => throw new RuntimeException('no mail'));
+                onceIn('failing listener that writes', function () use ($event): never {
+                    order($event->getConnection());
+                    throw new RuntimeException('no mail');
+                });
             }
         }
     });
@@ -138,6 +142,13 @@ function scenario(EntityManager $entities, Connection $db): array
         ignoring(fn () => order($db));
         ignoring(fn () => $db->transactional(fn () => order($db)));
     };
+    $writeAfterRollback = function () use ($db): void {
+        $db->executeStatement('ROLLBACK');
+        $insert = "INSERT INTO sales VALUES ('" . SEAT . "', 1)";
+        ignoring(fn () => order($db));
+        ignoring(fn () => $db->executeStatement($insert));
+        ignoring(fn () => $db->executeQuery($insert));
+    };
     return match (SCENARIO) {
         'entity manager', 'with a replica' => [$entities, $stallAndSell],
         'caught', 'caught at the idle limit', 'caught with a replica' => [$db, $goOn],
@@ -148,7 +159,17 @@ function scenario(EntityManager $entities, Connection $db): array
             order($db);
         }],
         'failing listener', 'failing middleware', 'vetoing middleware', 'lost at the commit' => [$entities, $sell],
-        'flush', 'persistent' => [$entities, $sell],
+        'flush', 'persistent', 'failing listener that writes' => [$entities, $sell],
+        'write after a rollback statement' => [$db, $writeAfterRollback],
+        'write after a rollback statement with a replica' => [$db, $writeAfterRollback],
+        'flush after a rollback' => [$entities, function () use ($db, $sell): void {
+            $sell();
+            $db->rollBack();
+        }],
+        'early commit' => [$db, function () use ($db): void {
+            order($db);
+            $db->commit();
+        }],
         'flush in the work' => [$db, function () use ($entities, $sell): void {
             $sell();
             $entities->flush();

@@ -181,6 +181,11 @@ function scenario(Manager $laravel, Connection $db): array
                 $db->rollBack();
                 order($db);
             }];
+        case 'transaction after a rollback':
+            return [$db, function () use ($db): void {
+                $db->rollBack();
+                $db->transaction(fn () => order($db));
+            }];
         case 'rollback statement':
             return [$db, function () use ($db): void {
                 $db->afterCommit(fn () => order($db));
