@@ -47,12 +47,15 @@ func (p *page) insist() {
 	p.Click("#control .send")
 }
 
-// pressTwice sends two presses at a point, 100 ms apart by their own timestamps, however slow the machine is.
-func (p *page) pressTwice(how string, x, y float64) {
+// pressTwice sends two presses at a point, 100 ms apart by their own timestamps, however slow the machine is. It calls between after the first.
+func (p *page) pressTwice(how string, x, y float64, between func()) {
 	p.t.Helper()
 	var now float64
 	p.Eval("Date.now() / 1000", &now)
 	for n := range 2 {
+		if n > 0 {
+			between()
+		}
 		at := now + 0.1*float64(n)
 		switch how {
 		case "mouse":
@@ -91,7 +94,7 @@ func TestADoublePressOpensADialogAndDoesNotConfirmIt(t *testing.T) {
 		p.press(keyEscape)
 		p.awaitClosed()
 		p.Eval("(document.querySelector('[data-control=close]').focus(), presses = 0)", nil)
-		p.pressTwice(how, send.X, send.Y)
+		p.pressTwice(how, send.X, send.Y, func() {})
 		p.Await("presses === 2")
 		p.awaitRefresh()
 		var submitted int
@@ -139,6 +142,36 @@ func TestASecondQuestionNeedsItsOwnAnswer(t *testing.T) {
 	p.insist()
 	p.Text("#control .said", "Now: closed")
 	p.Await("!document.querySelector('[name=anyway]').checked")
+}
+
+func TestADoublePressDoesNotTickTheSecondQuestion(t *testing.T) {
+	node := start(t, 1).Nodes[0]
+	setSemaphore(t, node, "door", `{"capacity":8}`)
+	p := openDoor(t, "http://"+node.Admin)
+	p.keepsFailing("412")
+	p.Command("Emulation.setTouchEmulationEnabled", map[string]any{"enabled": true})
+	p.Eval("addEventListener('pointerup', () => window.presses++)", nil)
+
+	for _, how := range []string{"touch", "mouse"} {
+		p.open("[data-control=close]")
+		var send struct{ X, Y float64 }
+		p.Eval(`(box => { // the growing dialog can bring the question to where the button was
+			Object.assign(document.querySelector('[name=anyway]').parentNode.style, {position: 'fixed', left: box.x + 'px', top: box.y + 'px', zIndex: 1})
+			window.presses = 0
+			return {x: box.x + 30, y: box.y + 15}
+		})(document.querySelector('#control .send').getBoundingClientRect())`, &send)
+		colleague(t, node, http.MethodPost, "door/close", fmt.Sprintf(`{"reason":%q}`, how))
+		p.pressTwice(how, send.X, send.Y, func() { p.Text("#control .said", "^door has changed") })
+		p.Await("presses === 2")
+		p.awaitRefresh()
+		var ticked bool
+		p.Eval("document.querySelector('[name=anyway]').checked", &ticked)
+		if ticked {
+			t.Errorf("a double press by %s has ticked the box", how)
+		}
+		p.press(keyEscape)
+		p.awaitClosed()
+	}
 }
 
 func TestPurgeAndResetAskAgainIfBuyersHaveArrived(t *testing.T) {

@@ -1,7 +1,8 @@
-// Drops the second half of a double press if it lands on a dialog or panel that the first half has opened or uncovered.
+// Drops the second half of a double press if it lands on a dialog, panel or question that the first half has opened or uncovered.
 
 const doubleMs = 500 // the default of most systems
 const doublePixels = 24 // a finger does not hit the same point twice
+const areas = 'label:has([name=anyway]), form, dialog, aside, section'
 
 /** @typedef {{key: string, x: number, y: number, time: number, area: Element | null}} Press key is empty for a pointer */
 
@@ -10,7 +11,7 @@ let last = null
 
 /** @type {(event: Event, key: string, x: number, y: number, held: boolean) => void} */
 function press(event, key, x, y, held) {
-  const area = /** @type {Element} */ (event.target).closest('form, dialog, aside, section')
+  const area = /** @type {Element} */ (event.target).closest(areas)
   const before = last
   last = {key, x, y, time: event.timeStamp, area}
   if (!before || before.key !== key || before.area === area) return
