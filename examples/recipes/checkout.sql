@@ -8,6 +8,8 @@ CREATE TABLE orders (
   id text PRIMARY KEY,
   buyer text NOT NULL,
   active_for text UNIQUE, -- the buyer, until the order is settled or overdue
+  visit text, -- the buyer's visit at the gate
+  claim text UNIQUE, -- the visit, unless the order is canceled
   seats text[] NOT NULL,
   cents integer NOT NULL,
   state text NOT NULL DEFAULT 'pending',
@@ -24,5 +26,5 @@ CREATE TABLE tickets (
 );
 CREATE INDEX ON tickets (order_id);
 
--- Each paid order gets exactly one row. Send the tickets from a job that reads this table.
-CREATE TABLE deliveries (order_id text PRIMARY KEY REFERENCES orders);
+-- Each paid order gets exactly one row. A job sends the tickets of each row, and then sets its column sent.
+CREATE TABLE deliveries (order_id text PRIMARY KEY REFERENCES orders, sent boolean NOT NULL DEFAULT false);

@@ -6,6 +6,8 @@ import type { Pool, PoolClient } from "pg";
 const MAX_SEATS = 8;
 const CART_SECONDS = 600;
 const PAY_SECONDS = 600;
+const ORDER_ID = /^[\w-]{16,64}$/;
+const REFUSAL = Symbol.for("checkout refusal");
 const CALL = { timeoutSeconds: 5 };
 const RELEASE = { timeoutSeconds: 1 }; // a cart that is not released expires by itself
 
@@ -21,6 +23,8 @@ export interface Order {
   id: string;
   buyer: string;
   active_for: string | null;
+  visit: string | null;
+  claim: string | null;
   seats: string[];
   cents: number;
   state: "pending" | "paid" | "canceled";
@@ -29,13 +33,26 @@ export interface Order {
   payment_url: string;
 }
 
+export interface TakeOptions {
+  /** The token of the cart that the form showed, or "" if it showed none. No other cart is changed. */
+  shownCart?: string;
+  /** The visit in the gate's Ticketing-Entry. It can have only one order that is not canceled. */
+  visit?: string | null;
+}
+
 /** A request that has changed no order. Show its message to the buyer. */
 export class Refusal extends Error {
-  readonly code: "bad_order" | "sold";
+  readonly code: "bad_order" | "sold" | "other_cart" | "ordered";
+  readonly [REFUSAL] = true;
 
   constructor(code: Refusal["code"], message: string) {
     super(message);
     this.code = code;
+  }
+
+  /** Lets `instanceof` accept the refusals of every copy of this file. Next.js loads several, which may share one Checkout. */
+  static [Symbol.hasInstance](value: unknown): boolean {
+    return Object(value)[REFUSAL] === true;
   }
 }
 
@@ -48,29 +65,41 @@ export class Checkout {
     this.#provider = provider;
   }
 
-  /** Makes the buyer's cart hold exactly these seats. It fails with the code "unavailable" if another cart has one of them. */
-  async reserve(buyer: string, selection: string[]): Promise<Cart | undefined> {
+  /** Returns the buyer's cart, if there is one. Put its token into every form that shows it. */
+  cart(buyer: string): Promise<Cart | undefined> {
+    return findCart(`cart-${buyer}`, CALL).catch(ignore("not_found"));
+  }
+
+  /**
+   * Makes the buyer's cart hold exactly these seats. It fails with the code "unavailable" if another cart has one of them,
+   * and with "other_cart" if the buyer's cart has changed since the form showed it.
+   */
+  async reserve(buyer: string, selection: string[], shownCart?: string): Promise<Cart | undefined> {
     const seats = sorted(selection);
-    if (seats.length > 0) return this.#hold(buyer, seats);
-    await (await cartOf(buyer))?.release(RELEASE);
+    if (seats.length > 0) return this.#hold(buyer, seats, shownCart);
+    const cart = await this.cart(buyer);
+    if (cart) {
+      refuseOtherCart(cart, seats, shownCart);
+      await cart.release(RELEASE);
+    }
     return undefined;
   }
 
-  /** Stores a pending order and takes its tickets, unless this ID or this buyer already has one. Choose the ID when you show the form. */
-  async take(id: string, buyer: string, selection: string[]): Promise<Order> {
+  /** Stores a pending order and takes its tickets, unless this ID, buyer or visit already has one. Choose the ID when you show the form. */
+  async take(id: string, buyer: string, selection: string[], { shownCart, visit = null }: TakeOptions = {}): Promise<Order> {
     const seats = sorted(selection);
-    if (!/^[\w-]{16,64}$/.test(id)) throw new Refusal("bad_order", "The form has no valid ID.");
+    if (!ORDER_ID.test(id)) throw new Refusal("bad_order", "The form has no valid ID.");
     if (seats.length === 0) throw new Refusal("bad_order", "Choose a seat.");
-    let order = await this.#find(id, buyer, seats);
+    let order = await this.#find(id, buyer, seats, visit);
     if (order) return order;
 
     let cart: Cart | undefined;
     try {
-      cart = await this.#hold(buyer, seats);
-      order = await transact(this.#pool, cart, (client) => record(client, id, buyer, seats));
+      cart = await this.#hold(buyer, seats, shownCart);
+      order = await transact(this.#pool, cart, (client) => record(client, id, buyer, seats, visit));
     } catch (error) {
       // A second click may have stored the order, or the error may have followed the commit.
-      order = await this.#find(id, buyer, seats);
+      order = await this.#find(id, buyer, seats, visit);
       if (!order) throw error;
     }
     if (order.id === id) await cart?.release(RELEASE);
@@ -119,12 +148,13 @@ export class Checkout {
     if (failures.length > 0) throw new AggregateError(failures, `${failures.length} orders were not checked`);
   }
 
-  async #hold(buyer: string, seats: string[]): Promise<Cart> {
+  async #hold(buyer: string, seats: string[], shownCart?: string): Promise<Cart> {
     if (seats.length > MAX_SEATS) throw new Refusal("bad_order", `Choose at most ${MAX_SEATS} seats.`);
-    const known = await this.#pool.query("SELECT FROM seats WHERE id = ANY ($1)", [seats]);
+    const storable = seats.filter((seat) => !seat.includes("\0")); // PostgreSQL fails on a NUL
+    const known = await this.#pool.query("SELECT FROM seats WHERE id = ANY ($1)", [storable]);
     if (known.rowCount !== seats.length) throw new Refusal("bad_order", "There is no such seat.");
     await refuseSold(this.#pool, seats);
-    const cart = await cartWith(buyer, seats);
+    const cart = await cartWith(buyer, seats, shownCart);
     try {
       await transact(this.#pool, cart, (client) => refuseSold(client, seats)); // from here on, no earlier cart can check out
     } catch (error) {
@@ -138,7 +168,8 @@ export class Checkout {
   async #settle(order: Order, charged: boolean): Promise<void> {
     await this.#pool.query(
       `WITH settled AS (
-         UPDATE orders SET state = $3, active_for = NULL WHERE id = $1 AND state = 'pending' AND payment = $2 RETURNING id, state
+         UPDATE orders SET state = $3, active_for = NULL, claim = CASE WHEN $3 = 'paid' THEN claim END
+         WHERE id = $1 AND state = 'pending' AND payment = $2 RETURNING id, state
        ), returned AS (
          DELETE FROM tickets WHERE order_id = (SELECT id FROM settled WHERE state = 'canceled')
        )
@@ -147,16 +178,20 @@ export class Checkout {
     );
   }
 
-  /** Returns the order that this form has already stored, or else the buyer's active one. */
-  async #find(id: string, buyer: string, seats: string[]): Promise<Order | undefined> {
-    const { rows } = await this.#pool.query<Order>("SELECT * FROM orders WHERE id = $1 OR active_for = $2", [id, buyer]);
+  /** Returns the order that this form has already stored, or else the buyer's active one, or else the buyer's order in this visit. */
+  async #find(id: string, buyer: string, seats: string[], visit: string | null): Promise<Order | undefined> {
+    const { rows } = await this.#pool.query<Order>("SELECT * FROM orders WHERE id = $1 OR active_for = $2 OR claim = $3", [id, buyer, visit]);
     const repeated = rows.find((order) => order.id === id && order.buyer === buyer && order.seats.join(" ") === seats.join(" "));
     const order = repeated ?? rows.find((other) => other.active_for === buyer);
-    if (!order && rows.length > 0) throw new Refusal("bad_order", "This form was already used for another order. Start a new one.");
-    return order;
+    if (order || rows.length === 0) return order;
+    const ofVisit = rows.find((other) => visit !== null && other.claim === visit);
+    if (ofVisit?.buyer === buyer) return ofVisit;
+    if (ofVisit) throw new Refusal("ordered", "You have already ordered.");
+    throw new Refusal("bad_order", "This form was already used for another order. Start a new one.");
   }
 
   async #load(id: string): Promise<Order | undefined> {
+    if (!ORDER_ID.test(id)) return undefined;
     const { rows } = await this.#pool.query<Order>("SELECT * FROM orders WHERE id = $1", [id]);
     return rows[0];
   }
@@ -174,14 +209,19 @@ function ignore(code: string): (error: unknown) => undefined {
   };
 }
 
-function cartOf(buyer: string): Promise<Cart | undefined> {
-  return findCart(`cart-${buyer}`, CALL).catch(ignore("not_found"));
+/** Keeps an outdated tab or a resent form from replacing a cart that the buyer has not seen there. */
+function refuseOtherCart(cart: Cart, seats: string[], shownCart?: string): void {
+  if (shownCart === undefined || shownCart === String(cart.token)) return;
+  const held = sorted(cart.keys);
+  if (held.join(" ") === seats.join(" ")) return;
+  throw new Refusal("other_cart", `Your cart has changed since you loaded that page. It holds ${held.join(", ")}.`);
 }
 
-async function cartWith(buyer: string, seats: string[]): Promise<Cart> {
+async function cartWith(buyer: string, seats: string[], shownCart?: string): Promise<Cart> {
   const created = await createCart(`cart-${buyer}`, seats, CART_SECONDS, CALL).catch(ignore("conflict"));
   if (created) return created;
   const cart = await findCart(`cart-${buyer}`, CALL);
+  refuseOtherCart(cart, seats, shownCart);
   await cart.change(seats);
   return cart;
 }
@@ -191,14 +231,14 @@ async function refuseSold(db: Pool | PoolClient, seats: string[]): Promise<void>
   if (rows.length > 0) throw new Refusal("sold", `Already sold: ${rows.map((row) => row.seat).join(", ")}.`);
 }
 
-async function record(client: PoolClient, id: string, buyer: string, seats: string[]): Promise<Order> {
+async function record(client: PoolClient, id: string, buyer: string, seats: string[], visit: string | null): Promise<Order> {
   // The tickets come first, so that nothing else is stored for a seat that is sold.
   const tickets = await client.query("INSERT INTO tickets SELECT unnest($1::text[]), $2 ON CONFLICT DO NOTHING", [seats, id]);
   if (tickets.rowCount !== seats.length) throw new Refusal("sold", "A seat has just been sold.");
   const { rows } = await client.query<Order>(
-    `INSERT INTO orders (id, buyer, active_for, seats, cents, expires)
-     SELECT $1, $2, $2, $3, sum(cents), now() + make_interval(secs => $4) FROM seats WHERE id = ANY ($3) RETURNING *`,
-    [id, buyer, seats, PAY_SECONDS],
+    `INSERT INTO orders (id, buyer, active_for, seats, cents, expires, visit, claim)
+     SELECT $1, $2, $2, $3, sum(cents), now() + make_interval(secs => $4), $5, $5 FROM seats WHERE id = ANY ($3) RETURNING *`,
+    [id, buyer, seats, PAY_SECONDS, visit],
   );
   return rows[0];
 }

@@ -82,6 +82,49 @@ const checks = {
     assert.equal((await shop.take(randomUUID(), "ann", ["C"])).id, id);
   },
 
+  async "an outdated tab leaves the cart alone"() {
+    const outdated = String((await shop.reserve("ann", ["A"], "")).token);
+    await shop.reserve("ann", ["C", "B"], outdated);
+    const other = { code: "other_cart", message: /B, C/ };
+    for (const shownCart of [outdated, ""]) {
+      await assert.rejects(shop.reserve("ann", ["A"], shownCart), other);
+      await assert.rejects(shop.reserve("ann", [], shownCart), other);
+      await assert.rejects(shop.take(randomUUID(), "ann", ["A"], { shownCart }), other);
+    }
+    assert.deepEqual(await lookup(["A", "B", "C"]), { A: "free", B: "held", C: "held" });
+
+    await shop.reserve("ann", ["C", "B"], outdated); // a resent form
+    await shop.reserve("ann", [], String((await shop.cart("ann")).token));
+    assert.equal(await shop.cart("ann"), undefined);
+  },
+
+  async "copies of the gate's cookie place one order"() {
+    const buyers = ["ann", "bob"];
+    const outcomes = await together(2, (number) =>
+      shop.take(randomUUID(), buyers[number], [["A", "B"][number]], { visit: "V.1" }).catch((/** @type {any} */ error) => error));
+    assert.deepEqual(outcomes.map((outcome) => outcome.code ?? outcome.visit).sort(), ["V.1", "ordered"]);
+    assert.equal((await column("SELECT seat FROM tickets")).length, 1);
+  },
+
+  async "a visit orders again only after a cancellation"() {
+    const options = { visit: "V.1" };
+    const canceled = await shop.take(randomUUID(), "ann", ["A"], options);
+    assert.equal((await shop.check(canceled.id, true)).visit, "V.1");
+    const { id } = await shop.take(randomUUID(), "ann", ["free"], options);
+    await shop.pay(id, "ann", BACK);
+    const repeat = await shop.take(randomUUID(), "ann", ["B"], options);
+    assert.deepEqual([repeat.id, repeat.state, repeat.visit], [id, "paid", "V.1"]);
+    await assert.rejects(shop.take(randomUUID(), "bob", ["B"], options), { code: "ordered" });
+    assert.deepEqual(await lookup(["B"]), { B: "free" });
+    assert.equal((await shop.take(randomUUID(), "ann", ["B"], { visit: "V.2" })).state, "pending");
+  },
+
+  async "another copy of the recipe recognizes a refusal"() {
+    const { Refusal } = await import(`${argv[2]}?copy`);
+    await assert.rejects(shop.reserve("ann", ["none"]), (error) => error instanceof Refusal);
+    assert.deepEqual([new Error(), null].filter((other) => other instanceof Refusal), []);
+  },
+
   async "a crowd buys each seat once"() {
     const outcomes = await together(12, (number) => shop.take(randomUUID(), `buyer-${number}`, ["A", "B"]).catch((/** @type {any} */ error) => error));
     const winners = outcomes.filter((outcome) => outcome.code !== "sold" && outcome.code !== "unavailable");
@@ -100,7 +143,7 @@ const checks = {
 
   async "forged, early, repeated and late webhooks deliver once"() {
     const { id, payment } = await order("ann", "A");
-    assert.equal(await shop.check("forged"), undefined);
+    for (const forged of [randomUUID(), `${id}\0`]) assert.equal(await shop.check(forged), undefined);
     assert.equal((await shop.check(id)).state, "pending");
     payments.set(payment, "paid");
     await together(6, (number) => shop.check(id, number === 0));
@@ -143,6 +186,7 @@ const checks = {
     await assert.rejects(shop.take("", "bob", ["B"]), bad);
     await assert.rejects(shop.take(randomUUID(), "bob", []), bad);
     await assert.rejects(shop.take(randomUUID(), "bob", ["B", "Row A 12"]), bad);
+    await assert.rejects(shop.reserve("bob", ["B\0"]), bad);
     await assert.rejects(shop.pay(id, "bob", BACK), bad);
     assert.deepEqual([await column("SELECT seat FROM tickets"), await lookup(["B"])], [["A"], { B: "free" }]);
   },
