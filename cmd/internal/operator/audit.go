@@ -17,7 +17,7 @@ import (
 )
 
 const auditHelp = `Merges audit files or directories from any members and prints the events in commit order. Verifies that each token was
-granted once and that no key had two holders. Needs no server.
+granted once and that no key had two holders. Needs no server. Separate clusters are printed one after another.
 
 Missing events are reported, except the last events of a killed standalone node with DATA_DIR=off, whose file has no final stop event.
 
@@ -90,8 +90,10 @@ func (w *World) readAudit(paths []string, want audit.Filter, asJSON bool) error 
 	for _, typed := range want.IDs {
 		ids = append(ids, spellings(typed)...)
 	}
+	unmatched := slices.Clone(want.IDs)
 	want.IDs = ids
 	report, err := audit.Read(files, want, func(e *audit.Event) error {
+		unmatched = slices.DeleteFunc(unmatched, func(typed string) bool { return slices.Contains(spellings(typed), e.ID) })
 		if asJSON {
 			return lines.Encode(e)
 		}
@@ -102,6 +104,9 @@ func (w *World) readAudit(paths []string, want audit.Filter, asJSON bool) error 
 		return err
 	}
 	fmt.Fprintf(w.Errs, "%d grants and %d ends in %d files\n", report.Grants, report.Ends, report.Files)
+	for _, typed := range unmatched {
+		fmt.Fprintf(w.Errs, "note: no event matches --id %s\n", printable(typed))
+	}
 	for _, token := range report.BeginsAt {
 		fmt.Fprintf(w.Errs, "note: these files begin at token %d; the earlier ones have expired, or were moved or deleted\n", token)
 	}

@@ -40,6 +40,10 @@ func TestTheAuditAnswersAComplaint(t *testing.T) {
 			t.Errorf("%s: got the grants of %q, want %q", filters, got, want)
 		}
 	}
+	code, _, notes := s.env.ask("", "audit", auditDir, "--id", "cart", "--id", "crat", "--id", "abcdefghjklm")
+	if code != exitGood || strings.Count(notes, "no event matches") != 1 || !strings.Contains(notes, "--id crat") {
+		t.Errorf("got exit code %d and %q, want a note about the mistyped ID only", code, notes)
+	}
 	s.run("audit --json "+auditDir, exitGood, `"was_away":true,"away_s":`)
 	s.run("audit --id= "+auditDir, exitUsage, "empty")
 	s.run("audit --token 0 "+auditDir, exitUsage, "no token is 0")
@@ -68,6 +72,16 @@ func TestAllCartsAreListed(t *testing.T) {
 	s.run("reservation list --carts --client resale", exitGood, "KEYS waiting")
 	s.run("reservation list --carts --from away", exitUsage, "cursor")
 	s.run("reservation list --carts --semaphore door", exitUsage, "either")
+}
+
+func TestTheKeysOfACartStandUnderTheirHeading(t *testing.T) {
+	t.Parallel()
+	s, _, _ := startSale(t)
+	s.request(http.MethodPut, "cart-59c2aacd-0215-4a64-a65a-81ea983db72a", `{"keys":["seat-1"],"lease_seconds":600}`, `"held"`)
+	heading, row, _ := strings.Cut(s.run("reservation list --carts", exitGood, "KEYS", "seat-1"), "\n")
+	if strings.Index(heading, "KEYS") != strings.Index(row, "seat-1") {
+		t.Errorf("the columns are not aligned:\n%s\n%s", heading, row)
+	}
 }
 
 func TestAdminTakesAList(t *testing.T) {

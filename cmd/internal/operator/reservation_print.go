@@ -125,7 +125,7 @@ func printableList(texts []string) string {
 // The columns of a list have fixed widths so that pages line up. What may be long comes last.
 const (
 	memberColumns = "%-26s  %8s  %11s  %12s  %-12s  %s\n"
-	cartColumns   = "%-7s  %11s  %11s  %-12s  %-36s  %s\n"
+	cartColumns   = "%-7s  %11s  %11s  %-12s  %-41s  %s\n" // the ID has room for "cart-" and a UUID
 )
 
 // printPage prints a page of a semaphore's reservations, or of carts.
