@@ -1,6 +1,7 @@
 package paths
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -14,6 +15,8 @@ var (
 	unescapedQuery = regexp.MustCompile(`[^\\(\[]\?[\w-]+=`)
 	// wildQuery finds .* or .+ after a literal ?.
 	wildQuery = regexp.MustCompile(`(\\\?|\[&?\?&?\]).*[^\\]\.[*+]`)
+	// wildcardForQuery finds .* or .+ before a parameter, as in /event.*id=7.
+	wildcardForQuery = regexp.MustCompile(`(^|[^\\])\.[*+][^/]*=`)
 	// laterMethod finds a method in a later alternative, as in "GET /a|POST /b".
 	laterMethod = regexp.MustCompile(`[|(][A-Z]+ +/`)
 	// characterClass finds a class such as [^,/].
@@ -29,7 +32,7 @@ func refuseMistakes(opts Options) error {
 		}
 	}
 	for _, source := range opts.Protect {
-		if mistake := narrowingMistake(source); mistake != "" {
+		if mistake := cmp.Or(narrowingMistake(source), wildcardMistake(source)); mistake != "" {
 			errs = append(errs, fmt.Errorf("--protect %q would leave its paths open: %s", source, mistake))
 		}
 	}
@@ -50,6 +53,14 @@ func narrowingMistake(source string) string {
 		return "? makes the character before it optional; name only the path, or write [?] to match a query"
 	}
 	return ""
+}
+
+// wildcardMistake is narrowingMistake for --protect alone: --done does match a query with a wildcard.
+func wildcardMistake(source string) string {
+	if namesQuery(source) || !wildcardForQuery.MatchString(characterClass.ReplaceAllString(source, "x")) {
+		return ""
+	}
+	return "a wildcard does not reach into the query; name only the path, or write [=] for that character in a path"
 }
 
 // Warn logs the patterns that Compile accepts, but that match more or less than they seem to.

@@ -15,6 +15,7 @@ func TestPatternsThatWouldLeaveTheDoorOpenAreRefused(t *testing.T) {
 		{Options{Protect: []string{`/rock\|/jazz`}}, "repeat the flag"},
 		{Options{Protect: []string{"/rock|/jazz"}, UnitFlags: `--protect '/rock\|/jazz'`}, "repeat the flag"},
 		{Options{Protect: []string{"/event?id=7"}}, "name only the path"},
+		{Options{Protect: []string{"/event.*id=7"}}, "name only the path"},
 		{Options{Open: []string{"/"}}, "write /$"},
 		{Options{Open: []string{"/static/", "^/.*"}}, "write /$"},
 		{Options{Open: []string{"/*"}}, "write /$"},
@@ -27,7 +28,7 @@ func TestPatternsThatWouldLeaveTheDoorOpenAreRefused(t *testing.T) {
 
 func TestPatternsThatResembleMistakesAreAccepted(t *testing.T) {
 	_, err := Compile(Options{
-		Protect: []string{"/", "/rock|/jazz", "/event/[^,/]+/buy", "/a[,]/b", "/a[|]b", "/tickets?/", "/event[?]id=7"},
+		Protect: []string{"/", "/rock|/jazz", "/event/[^,/]+/buy", "/a[,]/b", "/a[|]b", "/tickets?/", "/event[?]id=7", "/a.*b[=]7", "/a/.*/b=7"},
 		Open:    []string{"/$", "GET /", "/a,/b"},
 	})
 	if err != nil {

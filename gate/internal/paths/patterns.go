@@ -12,6 +12,8 @@ import (
 type pattern struct {
 	*regexp.Regexp
 	seesQuery bool // it has a literal ?
+	// seesScript makes it match /shop.php/x as it does /shop.php, because both run that script.
+	seesScript bool
 }
 
 type patterns []pattern
@@ -49,7 +51,7 @@ func compilePattern(flag, source string) (pattern, error) {
 		}
 		return pattern{}, fmt.Errorf("%s %q can never match: %s", flag, source, advice)
 	}
-	return pattern{anchored, namesQuery(source)}, nil
+	return pattern{Regexp: anchored, seesQuery: namesQuery(source)}, nil
 }
 
 // namesQuery reports whether a valid pattern has a literal ?, alone or listed in a class such as [?&].
@@ -74,6 +76,9 @@ func hasQuestionMark(node *syntax.Regexp) bool {
 
 // match takes a decoded path and a raw query.
 func (p pattern) match(decoded, query string) bool {
+	if p.seesScript && p.MatchString(scriptOf(decoded)) {
+		return true
+	}
 	if !p.seesQuery {
 		return p.MatchString(decoded)
 	}

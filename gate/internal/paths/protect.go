@@ -1,6 +1,7 @@
 package paths
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"regexp/syntax"
@@ -41,8 +42,13 @@ func compilePaths(source string) (pattern, error) {
 		return pattern{}, err
 	}
 	paths, err := regexp.Compile(`^(?:` + beforeQuery(tree).String() + `)/?$`)
-	return pattern{Regexp: paths}, err
+	return pattern{Regexp: paths, seesScript: true}, err
 }
+
+var scriptWithPathInfo = regexp.MustCompile(`(?i)^.*?\.(php|aspx?|cgi)/`)
+
+// scriptOf returns a path without what follows the name of a script.
+func scriptOf(decoded string) string { return cmp.Or(scriptWithPathInfo.FindString(decoded), decoded) }
 
 // beforeQuery returns an expression for what node matches up to a literal ?.
 func beforeQuery(node *syntax.Regexp) *syntax.Regexp {

@@ -25,3 +25,9 @@ func TestProtectWithAQueryOnAnyPath(t *testing.T) {
 		"GET /?x&p=7": false, "GET /?p=8": true, "GET /?p=8&p=7": false, "GET /blog": true,
 	})
 }
+
+func TestProtectWithAQueryCoversThePathsThatRunItsScript(t *testing.T) {
+	wantOpen(t, Options{Protect: []string{`/shop\.php[?]id=7`}}, map[string]bool{
+		"GET /shop.php/x?id=7": false, "GET /Shop.PHP/x/y.php/z?id=%37": false, "GET /news.php/x?id=7": true, "GET /shop.phpx/": true,
+	})
+}
