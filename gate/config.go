@@ -79,6 +79,8 @@ type Config struct {
 	Leaving <-chan struct{}
 	// TokenIsRejected, if set, reports whether the server rejects the client's token.
 	TokenIsRejected func() bool
+	// HoldsJoins, if set, reports whether newcomers must wait as in an outage. Buyers who have a place are not affected.
+	HoldsJoins func() bool
 
 	MaxConnections int
 	Log            *slog.Logger

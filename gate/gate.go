@@ -132,6 +132,7 @@ func newCommon(cfg *Config, client *reservation.Client) (*common, error) {
 		GateIsBehind: c.lag.IsBehind,
 
 		TokenIsRejected: cfg.TokenIsRejected,
+		HoldsJoins:      cfg.HoldsJoins,
 	})
 	return c, errors.Join(shopErr, keysErr)
 }

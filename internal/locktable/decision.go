@@ -3,6 +3,7 @@ package locktable
 import (
 	"cmp"
 	"strings"
+	"time"
 )
 
 // A semaphore that awaits an operator's decision is paused or closed, and says why. Every later
@@ -40,4 +41,23 @@ func (c *semaphoreConfig) decision() string {
 		return ""
 	}
 	return cmp.Or(cause, unstoredCause)
+}
+
+// awaitsControls reports whether sem must stand still for Limits.ControlsPatience, and then sets a
+// timer for the end of that. A pause that follows the start would come too late: it revokes no offer.
+func (e *engine) awaitsControls(now time.Duration, sem *semaphore) bool {
+	patience := e.table.limits.ControlsPatience
+	if patience == 0 || e.hasControls || now >= e.table.born+patience {
+		return false
+	}
+	e.epoch.reviewAt(sem, e.table.born+patience)
+	return true
+}
+
+// noteControls ends the wait of awaitsControls.
+func (e *engine) noteControls() {
+	if e.table.limits.ControlsPatience > 0 && !e.hasControls {
+		e.hasControls = true
+		e.reviewAll()
+	}
 }

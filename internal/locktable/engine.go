@@ -11,7 +11,8 @@ type engine struct {
 	epoch  *salesEpoch       // leader only; nil while reservations and semaphores are unused
 	counts ReservationCounts // the counters; the gauges are filled in on demand
 
-	discarded Funnel // see funnelOf
+	discarded   Funnel // see funnelOf
+	hasControls bool   // see awaitsControls
 }
 
 // begin starts the epoch of a new leader. If the log has never had a reservation or semaphore, the first request starts it.

@@ -179,6 +179,8 @@ type Limits struct {
 	MaxEntries int
 	// SerialLog says that the log may sync a waiting record before it reports the previous commit, as Raft with one voter does.
 	SerialLog bool
+	// ControlsPatience is how long after the start of an epoch no semaphore opens or serves its queue, unless one has been changed.
+	ControlsPatience time.Duration
 }
 
 // Counts are what a table has counted since it was made, and what is in it now.

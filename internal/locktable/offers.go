@@ -189,7 +189,7 @@ func (e *engine) serveKey(now time.Duration, q *keyQueue) {
 // serveSemaphore makes the offers that sem allows, and returns how many reservations it visited.
 func (e *engine) serveSemaphore(now time.Duration, sem *semaphore) (visited int) {
 	sem.listed = false
-	if e.sales.byNumber[sem.number] == nil {
+	if e.sales.byNumber[sem.number] == nil || e.awaitsControls(now, sem) {
 		return 0
 	}
 	e.openIfDue(now, sem)

@@ -113,6 +113,7 @@ func override[T any](field, value *T) {
 
 // settleSemaphore follows up on a change that is no longer in flight.
 func (e *engine) settleSemaphore(now time.Duration, name string) {
+	e.noteControls()
 	sem := e.sales.semaphore(name)
 	if sem == nil {
 		return

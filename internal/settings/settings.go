@@ -64,6 +64,9 @@ type Settings struct {
 	DataDirUnset    bool   // DataDir is the default one
 	PersistAll      bool   // a standalone node keeps all state in DataDir, not only its token floor
 
+	// AwaitsGate says that AwaitGateVariable is set.
+	AwaitsGate bool
+
 	// OwnsProcess lets the server adjust GOMAXPROCS while it runs. Leave it false when embedding the server.
 	OwnsProcess bool
 
@@ -213,6 +216,7 @@ func Load(args []string, environ []string) (Settings, []string, error) {
 	_, electionSet := src.values["ELECTION_MS"]
 	s.electionUnset = !electionSet
 	s.FirstTokenUnset = src.values["FIRST_TOKEN"].from == ""
+	s.AwaitsGate = src.environ[AwaitGateVariable] != ""
 	s.tokenFiles = s.statTokenFiles()
 	c := checker{s: &s, src: src, warnings: src.warnings}
 	if err := c.run(); err != nil {
@@ -223,3 +227,7 @@ func Load(args []string, environ []string) (Settings, []string, error) {
 	}
 	return s, c.warnings, nil
 }
+
+// AwaitGateVariable is no setting for users. With it, a gate tells its own server to admit nobody until
+// the gate has changed the door. It is not a flag, because an older server would refuse that.
+const AwaitGateVariable = "GATE_CHANGES_DOOR"

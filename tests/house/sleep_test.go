@@ -15,6 +15,7 @@ var permittedSleeps = map[string]string{
 	"bench/drill.request":                                           "the injected fault is silence",
 	"bench/late.TestWhoSleepsWaitsForNoCore":                        "it samples the kernel's counters",
 	"cmd/internal/cli.TestTerminalWithinAnotherLockInTheBackground": "a real lease must pass",
+	"cmd/internal/supervisor.TestPostponingAMissedOpening":          "a real opening must pass",
 	"deploy/gate/e2e.TestNginxKeepsHTTP2BetweenPolls":               "a real proxy's connection must be idle",
 	"deploy/gate/e2e.TestProxiesKeepAConnectionBetweenPolls":        "a real proxy's connection must be idle",
 	"eventloop.TestAHeldUpLoopClosesNobody":                         "the injected fault is a stalled loop",

@@ -89,6 +89,7 @@ func (w *World) runGate(ctx context.Context, f *gateFlags) error {
 		client = server.Client
 		f.config.Secrets = server.CookieSecrets
 		f.config.TokenIsRejected = server.TokenIsRejected
+		f.config.HoldsJoins = server.HoldsJoins
 		f.config.PlacesFile = server.File(gatedir.PlacesFile)
 	} else {
 		f.config.Secrets = w.secretsWithoutRoom(f)

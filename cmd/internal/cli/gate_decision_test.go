@@ -2,11 +2,16 @@ package cli
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
@@ -61,4 +66,36 @@ func TestCommandsOfAGateOnAClusterRunAsPrinted(t *testing.T) {
 	g = start(" --open-at +2h --shuffle")
 	g.runPrinted("reset", name)
 	awaitPlace(t, g.join(), "countdown")
+}
+
+func TestGateThatLostItsCodesLetsNobodyJoinBeforeThePause(t *testing.T) {
+	t.Parallel()
+	_, shop := standInShop(t)
+	at := freeNodePorts(t, 1)[0]
+	lockServer(t, at, "HTTP_BIND="+daemon.Loopback(at.HTTP()), "ADMIN_TOKEN="+gateAdminToken)
+	var isCut atomic.Bool
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: daemon.Loopback(at.Admin)})
+	admin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if isCut.Load() {
+			panic(http.ErrAbortHandler)
+		}
+		proxy.ServeHTTP(w, r)
+	}))
+	defer admin.Close()
+	list := filepath.Join(t.TempDir(), "codes.csv")
+	if err := os.WriteFile(list, []byte("code\n7K3M-9QXA-B2CD-W4TZ\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	args := fmt.Sprintf("--shop %s --ticketing %s --admin %s --data-dir %s --rate 5/s",
+		shop, daemon.Loopback(at.HTTP()), admin.Listener.Addr(), t.TempDir())
+	env := []string{"TICKETING_GATE_SECRET=" + gateSecret, "TICKETING_ADMIN_TOKEN=" + gateAdminToken}
+	startGate(t, args+" --codes "+list, env...).stop()
+
+	isCut.Store(true)
+	g := startGate(t, args, env...)
+	if state := g.browser("").Visit("/").Place().State; state != "outage" {
+		t.Errorf("a stranger's state is %q", state)
+	}
+	isCut.Store(false)
+	awaitPlace(t, g.join(), "paused")
 }

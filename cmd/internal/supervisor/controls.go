@@ -110,6 +110,7 @@ func (s *Supervisor) prepareLater(ctx context.Context) {
 		err := s.prepare(ctx)
 		switch {
 		case err == nil:
+			s.holdsJoins.Store(false)
 			s.cfg.Log.Info("the server responds, and the room is ready")
 			return
 		case ctx.Err() == nil && !errors.Is(err, reservation.ErrIndeterminate):

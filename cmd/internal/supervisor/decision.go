@@ -128,14 +128,17 @@ func (s *Supervisor) reportConflict(door *reservation.Sale, c conflict, pauseErr
 	if !c.opening.IsZero() {
 		s.offerOpening(door, c.opening)
 	}
-	switch c.lostFlag {
-	case "":
+	switch {
+	case door.State == reservation.SemaphoreClosed:
+		warnf("to keep the door closed and end the alert, run: %s", s.command("close", "--reason", input.ShellWord(door.Reason)))
+		warnf("to reopen the stored sale to everyone whom these flags let in, run: %s", s.command("resume"))
+	case c.lostFlag == "":
 		warnf("to go on with the stored sale, run: %s", s.command("resume"))
-	case codesFlag:
+	case c.lostFlag == codesFlag:
 		warnf("to go on with the presale, start the gate with --codes again, and then resume the door")
 		warnf("to admit everyone without a code, run: %s", s.command("resume"))
 	default:
-		warnf("to go on as before, start the gate with %s again, and then end the alert with: %s", c.lostFlag, s.keepShutCommand(door))
+		warnf("to go on as before, start the gate with %s again, and then end the alert with: %s", c.lostFlag, s.command("pause"))
 		warnf("to admit everyone through this door, run: %s", s.command("resume"))
 	}
 }
@@ -156,14 +159,6 @@ func (s *Supervisor) offerOpening(door *reservation.Sale, opening time.Time) {
 	if hasOpened(door) && door.Waiting+door.Inside > 0 && !isSecondDraw {
 		s.cfg.Warnf("to postpone the stored sale and keep its buyers, run this before you resume it: %s", postpone)
 	}
-}
-
-// keepShutCommand returns the command that decides for the door's present state, or else for a pause.
-func (s *Supervisor) keepShutCommand(door *reservation.Sale) string {
-	if door.State == reservation.SemaphoreClosed {
-		return s.command("close", "--reason", input.ShellWord(door.Reason))
-	}
-	return s.command("pause")
 }
 
 // reportPendingDecision tells of the conflict of an earlier start. It offers no reset, because the

@@ -200,6 +200,7 @@ func TestRestartWithOtherFlags(t *testing.T) {
 				t.Errorf("the door was %+v, and is %+v", before, after)
 			}
 			s.wantSaid("semaphore resume", tc.cause != "")
+			s.wantSaid("--reason 'Sold out'", tc.state == isClosed)
 
 			s.restart(tc.second)
 			if again := s.want(tc.state, tc.cause); !again.OpenAt.Equal(after.OpenAt) {
@@ -391,4 +392,23 @@ func TestCapacityWhoseFlagIsGoneIsReported(t *testing.T) {
 	must(t, s.admin.SetSemaphore(t.Context(), "door", reservation.Controls{Capacity: new(7)}))
 	s.restart("")
 	s.wantSaid("--capacity", false)
+}
+
+func TestPostponingAMissedOpening(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.restart("open-at=+1h shuffle")
+	s.operate("join join join")
+	opening := time.Now().Add(5 * time.Second)
+	must(t, s.admin.SetSemaphore(t.Context(), "door", reservation.Controls{OpenAt: opening}))
+	s.Stop()
+	if time.Now().After(opening) {
+		t.Fatal("the gate has stopped too late")
+	}
+	time.Sleep(time.Until(opening))
+
+	s.restart("open-at=+2h shuffle")
+	if door := s.want(isCountdown, ""); door.Waiting != 3 || door.Inside != 0 || !door.Shuffle {
+		t.Errorf("the door is %+v", door)
+	}
 }

@@ -60,6 +60,27 @@ func (s *Supervisor) openingChanged() bool {
 	return known && s.cfg.OpenAt != "" && !sameOpening(s.cfg.OpenAt, earlier.OpenAt)
 }
 
+func (s *Supervisor) hasNewOpeningAhead() bool {
+	return s.openingChanged() && s.cfg.Controls.OpenAt.After(time.Now())
+}
+
+// changeInDoubt names a changed flag whose effect depends on the stored sale, or returns "".
+func (s *Supervisor) changeInDoubt() string {
+	switch {
+	case s.cfg.Rooms, !s.hasSameServer():
+		return ""
+	case s.state.Flags.Calendar != "":
+		return roomsFlag + " is gone"
+	case s.dropsCodes():
+		return codesFlag + " is gone"
+	case s.hasNewOpeningAhead():
+		return "--open-at has changed"
+	case s.shuffleChanged():
+		return "--shuffle has changed"
+	}
+	return ""
+}
+
 // shuffleChanged reports whether --shuffle is known to have been added to an --open-at, or removed from it.
 func (s *Supervisor) shuffleChanged() bool {
 	earlier, _ := s.earlierFlags()

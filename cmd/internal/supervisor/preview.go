@@ -3,7 +3,6 @@ package supervisor
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/ticketing-go/ticketing/client/reservation"
 	"github.com/ticketing-go/ticketing/gate/gatedir"
@@ -64,19 +63,8 @@ func (s *Supervisor) peekDoor(ctx context.Context) (*reservation.Sale, error) {
 
 // previewWithoutDoor names a changed flag whose effect depends on a door that cannot be read.
 func (s *Supervisor) previewWithoutDoor() {
-	var change string
-	switch {
-	case !s.hasSameServer():
-		return
-	case s.state.Flags.Calendar != "":
-		change = roomsFlag + " is gone"
-	case s.dropsCodes():
-		change = codesFlag + " is gone"
-	case s.openingChanged() && s.cfg.Controls.OpenAt.After(time.Now()):
-		change = "--open-at has changed"
-	case s.shuffleChanged():
-		change = "--shuffle has changed"
-	default:
+	change := s.changeInDoubt()
+	if change == "" {
 		return
 	}
 	s.cfg.Warnf("%s since the last start, and the stored sale cannot be read now; "+

@@ -22,6 +22,7 @@ import (
 	"github.com/ticketing-go/ticketing/internal/child"
 	"github.com/ticketing-go/ticketing/internal/input"
 	"github.com/ticketing-go/ticketing/internal/pause"
+	"github.com/ticketing-go/ticketing/internal/settings"
 )
 
 const (
@@ -91,6 +92,7 @@ type Supervisor struct {
 	trust                        atomic.Pointer[tls.Config]
 	reloaded                     chan struct{} // has room for one signal, which covers any later reload
 
+	holdsJoins     atomic.Bool
 	withdrawAccess func()
 	cancel         context.CancelFunc
 	background     sync.WaitGroup
@@ -236,6 +238,9 @@ func (s *Supervisor) makeClients(api, admin string, options reservation.Options)
 // TokenIsRejected reports whether the server's latest verdict on the client token was a rejection.
 func (s *Supervisor) TokenIsRejected() bool { return s.apiTransport.rejected.Load() }
 
+// HoldsJoins reports whether newcomers must wait, because the door may have to be paused and could not be reached yet.
+func (s *Supervisor) HoldsJoins() bool { return s.holdsJoins.Load() }
+
 // File returns the path of an entry of the data directory, or "" without one.
 func (s *Supervisor) File(name string) string {
 	if s.dir == nil {
@@ -269,6 +274,10 @@ func (s *Supervisor) Start(ctx context.Context) error {
 	switch {
 	case errors.Is(err, reservation.ErrIndeterminate):
 		s.cfg.Warnf("%v; while no leader responds, admitted buyers pass and others wait", err)
+		if change := s.changeInDoubt(); change != "" {
+			s.holdsJoins.Store(true)
+			s.cfg.Warnf("%s since the last start, so nobody joins through this gate until it has checked the door", change)
+		}
 		s.background.Go(func() { s.prepareLater(life) }) // until it succeeds, or Stop
 	case errors.Is(err, reservation.ErrInvalid):
 		return UsageError{err}
@@ -292,8 +301,12 @@ func (s *Supervisor) startOwn(ctx context.Context) (err error) {
 	if err := s.own.find(ctx, s.cfg.Program); err != nil {
 		return UsageError{fmt.Errorf("cannot find the server: %w", err)}
 	}
+	var env []string
+	if s.hasNewOpeningAhead() { // the stored one may have passed while the gate was down
+		env = append(env, settings.AwaitGateVariable+"=1")
+	}
 	AwaitPredecessor(ctx, func() bool {
-		err = s.launchOwn(ctx)
+		err = s.launchOwn(ctx, env...)
 		return !errors.Is(err, child.ErrExited)
 	})
 	if err != nil && s.anotherGateHasDir() {
@@ -316,9 +329,9 @@ func (s *Supervisor) anotherGateHasDir() bool {
 	return err == nil
 }
 
-func (s *Supervisor) launchOwn(ctx context.Context) error {
-	args, env := s.adminTokenSetting()
-	return s.own.start(ctx, append(storageFlags(s.dir), args...), env, s.Client, s.cfg.ServerLog)
+func (s *Supervisor) launchOwn(ctx context.Context, env ...string) error {
+	args, tokenEnv := s.adminTokenSetting()
+	return s.own.start(ctx, append(storageFlags(s.dir), args...), append(tokenEnv, env...), s.Client, s.cfg.ServerLog)
 }
 
 // publishAccess gives the current admin token to the commands that name the data directory.

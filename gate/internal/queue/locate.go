@@ -145,6 +145,9 @@ func (q *Queue) Await(ctx context.Context, v ticket.Visitor) (_ Place, _ ticket.
 
 // join takes a place at the back of the queue, or finds the one that v has.
 func (q *Queue) join(v ticket.Visitor) (res *reservation.Reservation, err error) {
+	if q.server.holdsJoins() {
+		return nil, errJoinsHeld
+	}
 	request := reservation.Request{Semaphore: q.opts.Semaphore, Lease: q.opts.Visit, Idle: IdleTimeout}
 	err = q.server.call(func(ctx context.Context) error {
 		res, err = q.server.client.Create(ctx, v.Reference(), request)

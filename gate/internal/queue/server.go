@@ -24,6 +24,8 @@ type ServerOptions struct {
 	// TokenIsRejected, if set, reports whether the server rejects the client's token. Calls then time
 	// out too, because it delays repeated rejections.
 	TokenIsRejected func() bool
+	// HoldsJoins, if set, reports whether every join must fail for now.
+	HoldsJoins func() bool
 }
 
 // Server is the Ticketing server, as the queues of one gate share it.
@@ -62,6 +64,10 @@ func (s *Server) call(f func(context.Context) error) error {
 }
 
 var errTokenRejected = errors.New("wrong client token: the server rejects it; check --client-token-file or TICKETING_CLIENT_TOKEN")
+
+var errJoinsHeld = errors.New("the flags have changed, and the gate could not check the door yet; check --ticketing and --admin")
+
+func (s *Server) holdsJoins() bool { return s.opts.HoldsJoins != nil && s.opts.HoldsJoins() }
 
 // cause returns why a call has failed with err.
 func (s *Server) cause(err error) error {
