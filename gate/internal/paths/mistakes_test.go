@@ -16,6 +16,7 @@ func TestPatternsThatWouldLeaveTheDoorOpenAreRefused(t *testing.T) {
 		{Options{Protect: []string{"/rock|/jazz"}, UnitFlags: `--protect '/rock\|/jazz'`}, "repeat the flag"},
 		{Options{Protect: []string{"/event?id=7"}}, "name only the path"},
 		{Options{Protect: []string{"/event.*id=7"}}, "name only the path"},
+		{Options{Protect: []string{".*[?&]add-to-cart="}}, "name the paths"},
 		{Options{Open: []string{"/"}}, "write /$"},
 		{Options{Open: []string{"/static/", "^/.*"}}, "write /$"},
 		{Options{Open: []string{"/*"}}, "write /$"},

@@ -8,6 +8,9 @@ import (
 	"slices"
 )
 
+// anyPath stands for a path that no pattern names.
+const anyPath = "/a/path/of/no/shop"
+
 // compileProtect matches each pattern in any letter case too, because Express, ASP.NET and others route /Tickets like /tickets. The
 // pattern as written stays in the list, since ignoring case narrows a class such as [^a-z].
 //
@@ -28,6 +31,10 @@ func compileProtect(sources []string) (patterns, error) {
 			p, err = compilePaths(variant)
 			if err != nil {
 				return nil, fmt.Errorf("--protect: %w", err)
+			}
+			if p.MatchString(anyPath) { // the shop's webhooks would wait too
+				return nil, fmt.Errorf("--protect %q names a query on any path, and so would protect them all: "+
+					"name the paths, or remove --protect and list the exceptions with --open", source)
 			}
 			list = append(list, p)
 		}
