@@ -128,7 +128,9 @@ func TestSemaphoreControlsThroughAFollower(t *testing.T) {
 	p.awaitRefresh()
 	p.control("rate", "600/m")
 	p.Text("#sale-admissions + dd", "^limit 600/m$")
-	p.control("resume", "")
+	p.open("[data-control=resume]")
+	p.Text("#control .warning", "^This sale waits for a decision: <b>a new opening")
+	p.Click("#control .send")
 	p.Text("#sale-state", "^Open$")
 
 	p.postponeAndReopen()

@@ -29,6 +29,13 @@ function endsClosure(s) {
   return {warning: `This sale is closed${reason}. Buyers will be able to join it again.`}
 }
 
+/** @type {(s: Semaphore) => {warning?: string}} */
+function endsStop(s) {
+  const closure = endsClosure(s).warning ?? ''
+  if (!s.decision) return {warning: closure}
+  return {warning: `This sale waits for a decision: ${s.decision}. Resume goes on with the stored sale, and Reset starts a new one. ${closure}`.trim()}
+}
+
 /** @type {Record<string, (s: Semaphore, apply: Apply) => Control>} */
 const controls = {
   pause: (s, apply) => ({
@@ -39,7 +46,7 @@ const controls = {
   }),
   resume: (s, apply) => ({
     verb: 'Resume', effect: 'Admits buyers again, in queue order.',
-    preview: () => endsClosure(s),
+    preview: () => endsStop(s),
     overwrites: ['state', 'reason'],
     send: () => apply('POST', '/resume'),
   }),
