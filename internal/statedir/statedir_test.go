@@ -46,7 +46,7 @@ func TestAHomeThatIsAFileIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := statedir.Path(home, "node-1")
-	if got != "" || !errors.Is(err, syscall.ENOTDIR) {
+	if got != "" || !errors.Is(err, syscall.ENOTDIR) || !strings.HasPrefix(err.Error(), "cannot use "+home) {
 		t.Errorf("got %q, %v", got, err)
 	}
 }
