@@ -15,8 +15,8 @@ var (
 	unescapedQuery = regexp.MustCompile(`[^\\(\[]\?[\w-]+=`)
 	// wildQuery finds .* or .+ after a literal ?.
 	wildQuery = regexp.MustCompile(`(\\\?|\[&?\?&?\]).*[^\\]\.[*+]`)
-	// wildcardForQuery finds .* or .+ before a parameter, as in /event.*id=7.
-	wildcardForQuery = regexp.MustCompile(`(^|[^\\])\.[*+][^/]*=`)
+	// wildcardForQuery finds a wildcard before a parameter, as in /event.*id=7 or /event.id=7.
+	wildcardForQuery = regexp.MustCompile(`(^|[^\\])\.[^/]*=`)
 	// laterMethod finds a method in a later alternative, as in "GET /a|POST /b".
 	laterMethod = regexp.MustCompile(`[|(][A-Z]+ +/`)
 	// characterClass finds a class such as [^,/].

@@ -17,6 +17,7 @@ func TestPatternsThatWouldLeaveTheDoorOpenAreRefused(t *testing.T) {
 		{Options{Protect: []string{"/event?id=7"}}, "name only the path"},
 		{Options{Protect: []string{"/event.*id=7"}}, "name only the path"},
 		{Options{Protect: []string{".*[?&]add-to-cart="}}, "name the paths"},
+		{Options{Protect: []string{"/event.id=7"}}, "name only the path"},
 		{Options{Open: []string{"/"}}, "write /$"},
 		{Options{Open: []string{"/static/", "^/.*"}}, "write /$"},
 		{Options{Open: []string{"/*"}}, "write /$"},
