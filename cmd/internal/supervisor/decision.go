@@ -157,7 +157,11 @@ func (s *Supervisor) offerOpening(door *reservation.Sale, opening time.Time) {
 
 	isSecondDraw := door.Shuffle && door.Waiting > 0 // the server rejects that
 	if hasOpened(door) && door.Waiting+door.Inside > 0 && !isSecondDraw {
-		s.cfg.Warnf("to postpone the stored sale and keep its buyers, run this before you resume it: %s", postpone)
+		order := ""
+		if s.cfg.Shuffle && !door.Shuffle { // the server adds no draw once anyone waits
+			order = " without a draw,"
+		}
+		s.cfg.Warnf("to postpone the stored sale and keep its buyers,%s run this before you resume it: %s", order, postpone)
 	}
 }
 

@@ -130,7 +130,7 @@ func (s *Supervisor) reportSchedule(door *reservation.Sale, change reservation.C
 		return
 	case hasOpened(door):
 		s.cfg.Warnf("--open-at %s has shut the door until then; it was open, and nobody was waiting or inside", s.cfg.OpenAt)
-	default:
+	case !change.OpenAt.Equal(door.OpenAt): // another gate or an operator may have set it already
 		s.cfg.Warnf("--open-at %s replaced the semaphore's opening at %s", s.cfg.OpenAt, door.OpenAt.Format(time.RFC3339))
 	}
 	if door.Message != "" {

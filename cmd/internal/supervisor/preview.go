@@ -39,6 +39,8 @@ func (s *Supervisor) previewStart(ctx context.Context) {
 	switch {
 	case cause != "" && door != nil && isShut(door):
 		s.cfg.Warnf("after a start with these flags, the door stays %s, and waits for a decision: %s", door.State, cause)
+	case cause != "" && (s.cfg.AdminToken == "" || !s.expectsAdmin()):
+		s.cfg.Warnf("a start with these flags may leave the door open, because a pause needs --admin and the admin token: %s", cause)
 	case cause != "":
 		s.cfg.Warnf("a start with these flags pauses the door, which then waits for a decision: %s", cause)
 	case door != nil && door.Decision != "":
