@@ -35,7 +35,7 @@ func TestBackupOfANode(t *testing.T) {
 		if token := acquire(t, connect(t, f), "seat", 1); token < first {
 			t.Errorf("token %d after a recovery with %d", token, first)
 		}
-		first *= 2
+		first += 1 << 30
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/ticketing-go/ticketing/bench/fleet"
 )
 
-var source = flag.String("source", "", "directory with the source of the release; ruby, and python with httpx, must be on PATH")
+var source = flag.String("source", "", "directory with the source of the release; ruby, and python with the dependencies of the client, must be on PATH")
 
 // buyer is a program of testdata that runs with the client of the release.
 type buyer struct {

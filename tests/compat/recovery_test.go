@@ -14,7 +14,7 @@ import (
 	"github.com/ticketing-go/ticketing/bench/fleet"
 )
 
-const firstRecoveredToken = 1 << 30
+const firstRecoveredToken = 1 << 52 // above a counter that has started from the clock
 
 // loseReleasedSale starts a sale on the release, with waiters in its snapshot and in its log. It kills the sale, and returns the
 // directory of its leader.
