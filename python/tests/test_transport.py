@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import gc
 import gzip
+import json
 import logging
 import select
 import socket
@@ -16,7 +17,7 @@ import anyio
 import pytest
 import uvloop
 from conftest import PATIENCE, TOKEN, certificate, dead_address, eventually, python
-from scripted import BODY, Caller, Scripted, chunked, hang_up, reply, reset, while_handling
+from scripted import BODY, HELD, Caller, Scripted, chunked, hang_up, reply, reset, while_handling
 
 import ticketing_reservations as tr
 from ticketing_reservations._http import AttemptTimeoutError, ConnectError
@@ -56,9 +57,10 @@ def failed(cause):
 )
 @pytest.mark.parametrize(("host", "authority"), [("127.0.0.1", "127.0.0.1"), ("::1", "[::1]")])
 def test_the_bytes_of_requests(call, host, authority, prefix, encoded):
-    with Scripted(host=host) as server:
+    keys = ["좌석", '"\\']
+    with Scripted(reply(200, json.dumps(HELD | {"keys": keys}).encode()), host=host) as server:
         client = call.client([f"HTTP://{server.address}{prefix}"], token="sécret")
-        cart = call(client.create, "user:4%2F?#", keys=["좌석", '"\\'], lease=1.5)
+        cart = call(client.create, "user:4%2F?#", keys=keys, lease=1.5)
         for method in cart.poll, cart.renew, cart.end, client.ref("a", "1 &é").poll:
             call.outcome(method)
         call(cart.change, "b")
@@ -386,7 +388,8 @@ def test_cancellation_ends_the_connection_and_a_canceled_scope_sends_nothing(cal
 def test_the_fake_serves_each_client(call):
     with FakeServer() as fake:
         client = call.client(fake.address)
-        assert [call.outcome(client.create, id, keys="seat") for id in "ab"] == [1, ("UnavailableError", 409, 0, None)]
+        assert call(client.create, "a", keys="seat").token > 0
+        assert call.outcome(client.create, "b", keys="seat") == ("UnavailableError", 409, 0, None)
 
 
 PROLOGUE = """
