@@ -127,12 +127,15 @@ func (r *room) wantRoom(inside, waiting int) {
 	}
 }
 
-func (r *room) enqueue(count int) {
+// enqueue adds waiters that never poll, and returns them in their order.
+func (r *room) enqueue(count int) (waiters []*reservation.Reservation) {
 	client := r.server.Reservations()
 	for range count {
-		_, err := client.Create(r.t.Context(), reservation.NewID(), reservation.Request{Semaphore: "door", Idle: time.Hour})
+		waiter, err := client.Create(r.t.Context(), reservation.NewID(), reservation.Request{Semaphore: "door", Idle: time.Hour})
 		r.must(err)
+		waiters = append(waiters, waiter)
 	}
+	return waiters
 }
 
 // shows waits for a heading, and checks that the page fits a small phone.
@@ -296,7 +299,7 @@ func lateForm(r *room) {
 func states(r *room) {
 	admin, ctx := r.server.Admin(), r.t.Context()
 	r.must(admin.SetSemaphore(ctx, "door", reservation.Controls{Capacity: new(5000), Rate: "1/s", OpenAt: r.server.Now().Add(10 * time.Minute)}))
-	r.enqueue(400)
+	crowd := r.enqueue(400)
 	r.Load(r.url)
 	r.shows("countdown", "has not started yet")
 	r.Text("#countdown", `^00:0\d:\d\d$`)
@@ -306,6 +309,9 @@ func states(r *room) {
 	r.Text("h1", "You are in the queue") // the countdown shows a position too
 	r.Text("#position", `^[34]\d\d$`)
 	r.server.Advance(80 * time.Second)
+	for _, waiter := range crowd[:80] { // an unclaimed offer counts in the position
+		r.must(waiter.End(ctx))
+	}
 	r.pollNow()
 	r.Await(`document.getElementById("progress").value > 0.1`)
 	r.Text("#estimate", `min$`)
