@@ -114,7 +114,9 @@ func tryArchive(t *testing.T, folder string) {
 // checkProxyFiles requires that dir has every file for a proxy, and the WooCommerce plugin.
 func checkProxyFiles(t *testing.T, dir string) {
 	t.Helper()
-	run(t, "diff", "--recursive", "--exclude=e2e", "--exclude=README.md", "gate", filepath.Join(dir, "gate"))
+	const phpVerifier = "ticketing-signature.php" // its source belongs to the Composer package
+	run(t, "diff", "--recursive", "--exclude=e2e", "--exclude=README.md", "--exclude="+phpVerifier, "gate", filepath.Join(dir, "gate"))
+	run(t, "diff", "../php/signature.php", filepath.Join(dir, "gate/verify", phpVerifier))
 	run(t, "diff", "woocommerce/ticketing-gate.php", filepath.Join(dir, "woocommerce"))
 	run(t, "diff", "haproxy.cfg", dir)
 }

@@ -98,7 +98,7 @@ func TestManyWindowsShareTheirStreams(t *testing.T) {
 	}
 	holder, _ := hang(t, node.Addr)
 	allShow(1)
-	wantMetrics(t, node, map[string]float64{"admin_streams": 2})
+	awaitStreams(t, node, 2)
 
 	p.Eval("others.splice(0).forEach(other => other.close())", nil)
 	if _, err := holder.AcquireKey([]byte("seat"), leaseLong, patience); err != nil {

@@ -275,26 +275,29 @@ func TestKeyboardOnly(t *testing.T) {
 	p.Text("#keys-note", "nothing-of-this-name")
 }
 
+// awaitStreams waits for a number of open streams, because a node notices the end of one only after the browser has closed it.
+func awaitStreams(t *testing.T, n *fleet.Node, want float64) {
+	t.Helper()
+	for deadline := time.Now().Add(patience); ; <-time.After(50 * time.Millisecond) {
+		m, err := (&daemon.Process{Admin: n.Admin}).Metrics()
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := m.Get("ticketing_admin_streams")
+		if err == nil && got == want {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("%v streams are read, %v; want %v", got, err, want)
+		}
+	}
+}
+
 // A page that nobody can see does not have the server note every key that changes, and goes on when it is seen again.
 func TestHiddenTab(t *testing.T) {
 	f := start(t, 1)
 	p := openPage(t, "http://"+f.Nodes[0].Admin+"/")
-	streams := func(want float64) {
-		t.Helper()
-		for deadline := time.Now().Add(patience); ; <-time.After(50 * time.Millisecond) {
-			m, err := (&daemon.Process{Admin: f.Nodes[0].Admin}).Metrics()
-			if err != nil {
-				t.Fatal(err)
-			}
-			got, err := m.Get("ticketing_admin_streams")
-			if err == nil && got == want {
-				return
-			}
-			if time.Now().After(deadline) {
-				t.Fatalf("%v streams are read, %v; want %v", got, err, want)
-			}
-		}
-	}
+	streams := func(want float64) { awaitStreams(t, f.Nodes[0], want) }
 	turn := func(hidden bool) {
 		p.Eval(fmt.Sprintf("(Object.defineProperty(document, 'hidden', {value: %v, configurable: true}), document.dispatchEvent(new Event('visibilitychange')))", hidden), nil)
 	}
