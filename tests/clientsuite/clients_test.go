@@ -11,10 +11,18 @@ type client struct {
 	simulate string // plays the timelines, if the client has a simulator
 	recipe   bool   // it is its own driver
 	margin   bool   // its holds leave the queue before their deadline (H32)
+	streams  bool   // it has streams (H27), so its scenarios and exits are played both ways
 	// leavesOut names the scenarios of the rules that a recipe with a driver does not follow.
 	leavesOut []string
 	// findsOnlyCarts says that `get` rejects a reservation that is not held.
 	findsOnlyCarts bool
+}
+
+func (c client) ways() []way {
+	if c.streams {
+		return []way{onStreams, singly}
+	}
+	return []way{withoutStreams}
 }
 
 // python returns the client whose driver takes the given argument. Each has a virtual environment of its own, because they are

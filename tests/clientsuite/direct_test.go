@@ -61,17 +61,19 @@ func testDirect(t *testing.T, program, build string, c client) {
 		return
 	}
 	t.Run("direct", func(t *testing.T) {
-		s := newStage(t, program, build, c, scenario{})
+		s := newStage(t, program, build, c, scenario{}, withoutStreams)
 		buyDirectly(s, s.node.HTTP)
+		s.expectDirect(c.streams)
 	})
 	if c.name != "go" || !slow.Enabled() {
 		return
 	}
 	for _, b := range balancers {
 		t.Run("direct-"+b.program, func(t *testing.T) {
-			s := newStage(t, program, build, c, scenario{})
+			s := newStage(t, program, build, c, scenario{}, withoutStreams)
 			address := b.start(s)
 			buyDirectly(s, address)
+			s.expectDirect(c.streams && b.program == "haproxy")
 			leaveALongPoll(s, address)
 		})
 	}
@@ -136,7 +138,16 @@ func buyDirectly(s *stage, address string) {
 	d.do("lookup keys=seat-2", "ok")
 	d.do("get cart", "ok")
 	d.do("end", "ok")
-	if all, direct := s.httpMetric("requests_total"), s.httpMetric("direct_requests_total"); all < 10 || direct < all {
-		s.t.Errorf("%v of %v requests were served directly", direct, all)
+}
+
+// expectDirect checks the counts after buyDirectly. A request for a stream is never served directly.
+func (s *stage) expectDirect(onStream bool) {
+	const leastCalls, mostUpgrades = 10, 2 // a hold may use a second stream for its background
+	all, direct, streamed := s.httpMetric("requests_total"), s.httpMetric("direct_requests_total"), s.httpMetric("stream_calls_total")
+	if s.client.streams {
+		all = max(direct, all-mostUpgrades)
+	}
+	if direct+streamed < leastCalls || direct < all || onStream != (streamed > 0) {
+		s.t.Errorf("%v of %v requests were served directly, and %v calls on streams", direct, all, streamed)
 	}
 }

@@ -22,12 +22,13 @@ type driver struct {
 	cmd    *exec.Cmd
 	exited atomic.Bool
 	input  io.WriteCloser
-	lines  chan string // closed after the exit
+	lines  chan string     // closed after the exit
+	log    strings.Builder // its standard error; to be read after the exit
 }
 
 func startDriver(t *testing.T, cmd *exec.Cmd, recipe bool) *driver {
 	d := &driver{t: t, recipe: recipe, cmd: cmd, lines: make(chan string)}
-	cmd.Stderr = t.Output()
+	cmd.Stderr = io.MultiWriter(t.Output(), &d.log)
 	cmd.SysProcAttr = daemon.DieWithUs()
 	output, err := cmd.StdoutPipe()
 	must(t, err)

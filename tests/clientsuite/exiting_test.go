@@ -148,9 +148,12 @@ func (x *exiting) prepare() {
 		return
 	case x.server == frozen || x.program.lockPort:
 		x.tlsHang.Store(true)
+		x.onUpgrade(silence)
 		must(x.t, syscall.Kill(x.node.PID, syscall.SIGSTOP))
 	default:
-		x.always(anyKind, page(http.StatusServiceUnavailable, "<html>Service Unavailable</html>"))
+		unavailable := page(http.StatusServiceUnavailable, "<html>Service Unavailable</html>")
+		x.always(anyKind, unavailable)
+		x.onUpgrade(unavailable)
 	}
 	switch x.work {
 	case busy:

@@ -5,6 +5,7 @@ package clientsuite
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -84,9 +85,17 @@ var exits = []exit{
 type exitingProgram struct {
 	name     string
 	run      string
-	lockPort bool // it bypasses the proxy, so its server is frozen in place of a 503
-	unwinds  bool // its exit makes every thread leave its block, and waits for that
-	jobsOnly bool // its main thread holds nothing
+	client   string // its name in clients, unless it uses the lock port
+	lockPort bool   // it bypasses the proxy, so its server is frozen in place of a 503
+	unwinds  bool   // its exit makes every thread leave its block, and waits for that
+	jobsOnly bool   // its main thread holds nothing
+}
+
+func (p exitingProgram) ways() []way {
+	if p.lockPort {
+		return []way{withoutStreams}
+	}
+	return clients[slices.IndexFunc(clients, func(c client) bool { return c.name == p.client })].ways()
 }
 
 const (
@@ -115,16 +124,16 @@ const (
 
 var exitingPrograms = []exitingProgram{
 	{name: "ruby-lock", run: "ruby" + exitingRuby + "lock", lockPort: true, unwinds: true},
-	{name: "ruby-http", run: "ruby" + exitingRuby + "http", unwinds: true},
+	{name: "ruby-http", client: "ruby", run: "ruby" + exitingRuby + "http", unwinds: true},
 	{name: "new-ruby-lock", run: `"$NEW_RUBY"` + exitingRuby + "lock", lockPort: true, unwinds: true},
-	{name: "new-ruby-http", run: `"$NEW_RUBY"` + exitingRuby + "http", unwinds: true},
-	{name: "python-sync", run: exitingPy + "sync"},
-	{name: "python-asyncio", run: exitingPy + "asyncio"},
-	{name: "java", run: "java" + jvmOptions + `-cp "$BUILD/exiting.jar" Exiting`},
-	{name: "spring-scheduled", run: springBoot3 + "scheduled platform", jobsOnly: true},
-	{name: "spring-async", run: springBoot3 + "async platform", jobsOnly: true},
-	{name: "spring-virtual-scheduled", run: springBoot4 + "scheduled virtual", jobsOnly: true},
-	{name: "spring-virtual-async", run: springBoot4 + "async virtual", jobsOnly: true},
+	{name: "new-ruby-http", client: "ruby", run: `"$NEW_RUBY"` + exitingRuby + "http", unwinds: true},
+	{name: "python-sync", client: "python-sync", run: exitingPy + "sync"},
+	{name: "python-asyncio", client: "python-asyncio", run: exitingPy + "asyncio"},
+	{name: "java", client: "java", run: "java" + jvmOptions + `-cp "$BUILD/exiting.jar" Exiting`},
+	{name: "spring-scheduled", client: "java", run: springBoot3 + "scheduled platform", jobsOnly: true},
+	{name: "spring-async", client: "java", run: springBoot3 + "async platform", jobsOnly: true},
+	{name: "spring-virtual-scheduled", client: "java", run: springBoot4 + "scheduled virtual", jobsOnly: true},
+	{name: "spring-virtual-async", client: "java", run: springBoot4 + "async virtual", jobsOnly: true},
 }
 
 // TestExits checks the rule for exits in client/RULES.md, with every program in every scenario at once.
@@ -142,17 +151,19 @@ func TestExits(t *testing.T) {
 			if (e.onMain && p.jobsOnly) || !regexp.MustCompile(e.only).MatchString(p.name) {
 				continue
 			}
-			running.Go(func() { // ends with the scenario, whose every step has a timeout
-				t.Run(p.name+"/"+e.name, func(t *testing.T) { testExit(t, server, build, p, e) })
-			})
+			for _, w := range p.ways() {
+				running.Go(func() { // ends with the scenario, whose every step has a timeout
+					t.Run(p.name+"/"+w.name(e.name), func(t *testing.T) { testExit(t, server, build, p, e, w) })
+				})
+			}
 		}
 	}
 	running.Wait()
 }
 
-func testExit(t *testing.T, server, build string, p exitingProgram, e exit) {
+func testExit(t *testing.T, server, build string, p exitingProgram, e exit, w way) {
 	for round := 1; round <= exitRounds; round++ {
-		delay := startExiting(newStage(t, server, build, client{}, scenario{}), p, e).play()
+		delay := startExiting(newStage(t, server, build, client{}, scenario{}, w), p, e).play()
 		t.Logf("the client delayed the exit by %.1f s", delay.Seconds())
 		if delay <= longestExitDelay {
 			return

@@ -35,6 +35,10 @@ func truncate(sized bool) fault {
 	return func(x *exchange) {
 		r := x.forward(x.request.Context())
 		x.label("truncated")
+		if x.stream != nil {
+			x.stream.truncate()
+			return
+		}
 		conn, _, err := http.NewResponseController(x.w).Hijack()
 		if err != nil {
 			return

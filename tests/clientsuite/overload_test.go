@@ -122,7 +122,7 @@ func waitTooLong(s *stage) {
 func silentMember(s *stage) {
 	s.always(anyKind, silence)
 	for _, limit := range []string{"deadline=3", "cancel=3"} {
-		healthy := newProxy(s.t, s.upstream)
+		healthy := s.newProxy()
 		d := s.launch(s.url + "," + healthy.url)
 		d.send("create a keys=seat-12 lease=900 " + limit)
 		d.done("timeout", "indeterminate")
@@ -133,7 +133,7 @@ func silentMember(s *stage) {
 // A stall can make a healthy member look silent, so a round may be repeated.
 func leavingBuyers(s *stage) {
 	s.block()
-	other := newProxy(s.t, s.upstream)
+	other := s.newProxy()
 	d := s.open(s.url + "," + other.url)
 	s.await("three departures without a change of member", func() bool {
 		here, there := len(s.seen(anyKind)), len(other.seen(anyKind))

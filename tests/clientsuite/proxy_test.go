@@ -38,6 +38,7 @@ type record struct {
 	id             string
 	long           bool // it has a wait parameter
 	connection     int64
+	streamed       bool // it is a call of a stream
 	arrived, ended time.Time
 	status         int    // of the daemon's response; 0 if there is none yet
 	Serial, State  string // decoded from that response
@@ -70,16 +71,20 @@ type proxy struct {
 	upstream    string // a URL
 	transport   http.Transport
 	connections atomic.Int64
+	way         way
+	streams     sync.WaitGroup
 
-	mu      sync.Mutex
-	rules   []*rule
-	records []*record
+	mu       sync.Mutex
+	rules    []*rule
+	records  []*record
+	upgrade  fault     // treats a request for a stream
+	openings []*record // of those requests
 }
 
 type connectionKey struct{}
 
-func newProxy(t *testing.T, upstream string) *proxy {
-	p := &proxy{t: t, upstream: upstream}
+func newProxy(t *testing.T, upstream string, w way) *proxy {
+	p := &proxy{t: t, upstream: upstream, way: w, upgrade: w.upgrade()}
 	server := httptest.NewUnstartedServer(p)
 	server.Config.BaseContext = func(net.Listener) context.Context { return t.Context() }
 	server.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context {
@@ -89,6 +94,7 @@ func newProxy(t *testing.T, upstream string) *proxy {
 	p.url = server.URL
 	t.Cleanup(func() {
 		server.Close()
+		p.streams.Wait()
 		p.transport.CloseIdleConnections()
 		if t.Failed() {
 			t.Log("traffic:\n" + p.transcript())
@@ -118,6 +124,7 @@ func (p *proxy) heal() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.rules = nil
+	p.upgrade = p.way.upgrade()
 }
 
 // seen returns the requests of a kind so far.
@@ -140,7 +147,8 @@ func (p *proxy) responses(k kind, status int) []record {
 
 func (p *proxy) transcript() string {
 	var text strings.Builder
-	records := p.seen(anyKind)
+	records := append(p.upgrades(), p.seen(anyKind)...)
+	slices.SortStableFunc(records, func(a, b record) int { return a.arrived.Compare(b.arrived) })
 	for _, r := range records[:min(len(records), 100)] {
 		fmt.Fprintf(&text, "%6.2f s, for %.2f s, connection %d: %s %s: %d %s %s\n", r.arrived.Sub(records[0].arrived).Seconds(),
 			max(0, r.ended.Sub(r.arrived).Seconds()), r.connection, r.kind, r.target, r.status, r.State, r.fault)
@@ -149,14 +157,24 @@ func (p *proxy) transcript() string {
 }
 
 func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path == streamPath && p.way != withoutStreams {
+		p.serveUpgrade(w, r)
+		return
+	}
+	p.serve(w, r, nil)
+}
+
+// serve handles a single request, or one that stands for a call of a stream.
+func (p *proxy) serve(w http.ResponseWriter, r *http.Request, on *stream) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return
 	}
-	x := &exchange{proxy: p, upstream: p.upstream, w: w, request: r, body: body, record: describe(r)}
+	x := &exchange{proxy: p, upstream: p.upstream, w: w, request: r, body: body, record: describe(r), stream: on}
+	x.record.streamed = on != nil
 	p.checkForm(r, x.record.kind)
 	json.Unmarshal(body, &x.record.times)
-	defer x.note(func(r *record) { r.ended = time.Now() })
+	defer x.end()
 	p.admit(x.record)(x)
 }
 
@@ -214,6 +232,7 @@ type exchange struct {
 	request  *http.Request
 	body     []byte
 	record   *record
+	stream   *stream // nil for a single request
 }
 
 type response struct {
@@ -227,6 +246,8 @@ func (x *exchange) note(change func(*record)) {
 	defer x.proxy.mu.Unlock()
 	change(x.record)
 }
+
+func (x *exchange) end() { x.note(func(r *record) { r.ended = time.Now() }) }
 
 func (x *exchange) label(fault string) { x.note(func(r *record) { r.fault = "(" + fault + ")" }) }
 

@@ -1,5 +1,7 @@
 package clientsuite
 
+import "net/http"
+
 // scenario is one test of a client. client/RULES.md says which rules it checks.
 type scenario struct {
 	name     string
@@ -8,6 +10,7 @@ type scenario struct {
 	frozen   bool     // the server's clock moves only when the scenario advances it, so a stall costs no waiter its position
 	slow     bool     // it waits for so long that -short leaves it out
 	punctual bool     // it does not apply to a client with a margin
+	streams  bool     // it applies only to a client with streams, and is played once
 	settings []string // of the daemon
 }
 
@@ -95,4 +98,17 @@ var scenarios = []scenario{
 	{name: "similar-semaphores", play: similarSemaphores},
 	{name: "reused-id", play: reusedID},
 	{name: "last-release", play: lastRelease, slow: true},
+
+	{name: "streamed-calls", play: streamedCalls, streams: true, frozen: true},
+	{name: "upgrade-404", play: refusedUpgrade(http.StatusNotFound), streams: true},
+	{name: "upgrade-426", play: refusedUpgrade(http.StatusUpgradeRequired), streams: true},
+	{name: "upgrade-200", play: refusedUpgrade(http.StatusOK), streams: true},
+	{name: "busy-upgrade", play: busyUpgrade, streams: true},
+	{name: "closed-upgrade", play: closedUpgrade, streams: true},
+	{name: "silent-upgrade", play: silentUpgrade, streams: true},
+	{name: "silent-upgrade-in-queue", play: silentUpgradeInQueue, streams: true, frozen: true},
+	{name: "frozen-member", play: frozenMember, streams: true, slow: true},
+	{name: "broken-stream", play: brokenStream, streams: true},
+	{name: "bye", play: bye, streams: true},
+	{name: "lone-cancellation", play: loneCancellation, streams: true, slow: true},
 }

@@ -41,18 +41,22 @@ type stage struct {
 	started func()   // lets the next scenario start
 }
 
-func newStage(t *testing.T, program, build string, c client, sc scenario) *stage {
+func newStage(t *testing.T, program, build string, c client, sc scenario, w way) *stage {
 	starting <- struct{}{}
 	s := &stage{client: c, program: program, build: build, token: reservation.NewID(), started: sync.OnceFunc(func() { <-starting })}
 	t.Cleanup(s.started)
 	url := s.startServer(t, program, sc)
 	var err error
-	s.direct, err = reservation.New(url, reservation.Options{Token: s.token})
+	// With a transport of its own, it opens no stream, which the server would count as the driver's.
+	s.direct, err = reservation.New(url, reservation.Options{Token: s.token, Transport: &http.Transport{}})
 	must(t, err)
 	t.Cleanup(s.direct.Close)
-	s.proxy = newProxy(t, url)
+	s.proxy = newProxy(t, url, w)
 	return s
 }
+
+// newProxy returns another address of the server.
+func (s *stage) newProxy() *proxy { return newProxy(s.t, s.upstream, s.way) }
 
 // startServer returns the server's URL.
 func (s *stage) startServer(t *testing.T, program string, sc scenario) string {

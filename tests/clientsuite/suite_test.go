@@ -76,11 +76,16 @@ func testClient(t *testing.T, program string, c client) {
 		if s.slow && !slow.Enabled() {
 			continue
 		}
-		running.Go(func() { // ends with the scenario, whose every step has a timeout
-			t.Run(s.name, func(t *testing.T) { s.play(newStage(t, program, build, c, s)) })
-		})
+		for _, w := range c.ways() {
+			if s.streams && w != onStreams {
+				continue
+			}
+			running.Go(func() { // ends with the scenario, whose every step has a timeout
+				t.Run(w.name(s.name), func(t *testing.T) { s.play(newStage(t, program, build, c, s, w)) })
+			})
+		}
 	}
-	if c.leavesOut == nil {
+	if c.leavesOut == nil || c.streams {
 		testDirect(t, program, build, c)
 	}
 	running.Wait()
