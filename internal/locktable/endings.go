@@ -1,6 +1,6 @@
 package locktable
 
-// endingsKept is how many endings a member remembers, in about 28 MiB.
+// endingsKept is how many endings a member remembers, in about 18 MiB.
 const endingsKept = 1 << 18
 
 // ending is what is remembered of a reservation that has ended.
@@ -14,47 +14,90 @@ type ending struct {
 }
 
 // endings is a ring of the latest endings, with two indexes. The zero value is empty.
+//
+// Endings are numbered from 1. An index is a hash table of chains that run from the newest ending to older ones. A chain ends at
+// a number that has left the ring, so forgetting an ending takes no work.
 type endings struct {
-	ring     []ending
-	next     uint32 // index in ring of the next one
-	bySerial map[uint64]uint32
-	byID     map[uint64]uint32 // the latest of each idHash
+	ring     []linkedEnding
+	count    uint64   // of all that have been added
+	bySerial []uint64 // the head of each chain; the length is a power of two, and at least that of ring
+	byID     []uint64 // likewise, but a chain leaves out an ending that the next one of its ID directly follows
 }
+
+type linkedEnding struct {
+	ending
+	nextBySerial, nextByID uint64
+}
+
+// firstEndingChains is the least length of an index.
+const firstEndingChains = 16
 
 func (m *endings) add(end ending) {
-	if m.ring == nil {
-		m.bySerial, m.byID = map[uint64]uint32{}, map[uint64]uint32{}
-	}
 	if len(m.ring) < endingsKept {
-		m.ring = append(m.ring, end)
-	} else {
-		m.forget(m.next)
-		m.ring[m.next] = end
+		m.grow()
 	}
-	m.bySerial[end.serial] = m.next
-	m.byID[end.idHash] = m.next
-	m.next = (m.next + 1) % endingsKept
+	m.count++
+	m.at(m.count).ending = end
+	m.link(m.count)
 }
 
-func (m *endings) forget(i uint32) {
-	oldest := &m.ring[i]
-	delete(m.bySerial, oldest.serial)
-	if m.byID[oldest.idHash] == i {
-		delete(m.byID, oldest.idHash)
+// grow adds an element to the ring, which has not wrapped yet.
+func (m *endings) grow() {
+	m.ring = append(m.ring, linkedEnding{})
+	if len(m.ring) <= len(m.byID) {
+		return
 	}
+	chains := max(2*len(m.byID), firstEndingChains)
+	m.bySerial, m.byID = make([]uint64, chains), make([]uint64, chains)
+	for number := range m.count {
+		m.link(number + 1)
+	}
+}
+
+func (m *endings) link(number uint64) {
+	end := m.at(number)
+	bySerial, byID := m.chain(m.bySerial, end.serial), m.chain(m.byID, end.idHash)
+	end.nextBySerial, end.nextByID = *bySerial, *byID
+	if head := m.at(*byID); head != nil && head.idHash == end.idHash { // an ID that is used again and again makes no long chain
+		end.nextByID = head.nextByID
+	}
+	*bySerial, *byID = number, number
+}
+
+func (*endings) chain(index []uint64, hash uint64) *uint64 { return &index[hash&uint64(len(index)-1)] }
+
+// at returns the ending with that number, or nil if it is not in the ring.
+func (m *endings) at(number uint64) *linkedEnding {
+	if number == 0 || m.count-number >= endingsKept {
+		return nil
+	}
+	return &m.ring[(number-1)%endingsKept]
 }
 
 // find returns the ending of the reservation with that ID and serial, or with serial 0 the latest of that ID. If there is none, the
 // result is zero.
 func (m *endings) find(idHash, serial uint64) ending {
-	i, ok := m.byID[idHash]
-	if serial != 0 {
-		i, ok = m.bySerial[serial]
-	}
-	if !ok || m.ring[i].idHash != idHash {
+	if m.count == 0 {
 		return ending{}
 	}
-	return m.ring[i]
+	if serial == 0 {
+		return m.latestOf(idHash)
+	}
+	for end := m.at(*m.chain(m.bySerial, serial)); end != nil; end = m.at(end.nextBySerial) {
+		if end.serial == serial && end.idHash == idHash {
+			return end.ending
+		}
+	}
+	return ending{}
+}
+
+func (m *endings) latestOf(idHash uint64) ending {
+	for end := m.at(*m.chain(m.byID, idHash)); end != nil; end = m.at(end.nextByID) {
+		if end.idHash == idHash {
+			return end.ending
+		}
+	}
+	return ending{}
 }
 
 // endingOf returns the cause with which r ends when its token does.
