@@ -69,6 +69,7 @@ func (s *Server) Reservations() *reservation.Client {
 }
 
 // URL returns a loopback URL of the HTTP API, for code that creates its own client or runs in another process.
+// It serves streams, as a node does.
 func (s *Server) URL() string {
 	api := s.api()
 	s.mu.Lock()

@@ -3,7 +3,9 @@ package clienttest_test
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -155,6 +157,26 @@ func TestCartChangeOverTheURL(t *testing.T) {
 	}
 	server.Expire("c")
 	wantEnded(t, same, reservation.CauseExpired)
+}
+
+// The client would warn of a server without streams.
+func TestHooksReachTheCallsOfAStream(t *testing.T) {
+	var log strings.Builder
+	defer slog.SetDefault(slog.Default())
+	slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
+	server := clienttest.NewServer(t)
+	server.Freeze()
+	c, err := reservation.New(server.URL(), reservation.Options{}) // left open, which must not delay the cleanup
+	is(t, nil, err)
+	holder := create(t, c, "holder", cart("a"))
+	waiter := create(t, c, "waiter", reservation.Request{Keys: []string{"a"}, Queue: new(true), Lease: time.Minute})
+	is(t, nil, waiter.Wait(t.Context(), func(reservation.Status) { server.Expire("a") }))
+	wantEnded(t, holder, reservation.CauseExpired)
+	server.Advance(2 * time.Minute)
+	wantEnded(t, waiter, reservation.CauseExpired)
+	if log.Len() > 0 {
+		t.Errorf("the client logged %q", log.String())
+	}
 }
 
 func TestOperatorOfTheDouble(t *testing.T) {

@@ -151,7 +151,7 @@ func (s *stream) takeLines(n int) {
 		}
 	}
 	if wasIdle && len(s.open) > 0 {
-		s.api.listener.Track(s.conn, http.StateActive)
+		s.api.track(s.conn, http.StateActive)
 	}
 	s.mu.Unlock()
 	s.api.backlogBytes.Add(int64(in.bytes - charged))

@@ -131,7 +131,7 @@ func (s *stream) markIdle() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.open) == 0 {
-		s.api.listener.Track(s.conn, http.StateIdle)
+		s.api.track(s.conn, http.StateIdle)
 	}
 }
 
