@@ -24,7 +24,6 @@ const (
 var (
 	errNoBatches   = errors.New("the server does not accept batches")
 	errInterrupted = errors.New("the batch was canceled for another call") // this one may have taken effect
-	errNoResults   = errors.New("the batch succeeded without results")     // likewise
 )
 
 // coalescer gathers the concurrent calls to one address in batches. Each kind of call has a lane, so that polls do not wait for
@@ -33,14 +32,14 @@ type coalescer struct {
 	polls, commits, revocable lane
 }
 
-func newCoalescer(c *Client, address string, prompt bool) *coalescer {
+func newCoalescer(c *Client, address string) *coalescer {
 	post := func(ctx context.Context, body []byte, into *batchResults) error {
 		batch := call{method: http.MethodPost, path: "/v1/batch", body: json.RawMessage(body), maxResponse: maxResultsBytes}
 		_, err := c.send(ctx, address, batch, into)
 		return err
 	}
 	newLane := func(revocable bool) lane {
-		return lane{address: address, post: post, revocable: revocable, prompt: prompt, inFlight: make(chan struct{}, maxLaneBatches)}
+		return lane{address: address, post: post, revocable: revocable, inFlight: make(chan struct{}, maxLaneBatches)}
 	}
 	return &coalescer{polls: newLane(false), commits: newLane(false), revocable: newLane(true)}
 }
@@ -62,17 +61,12 @@ type lane struct {
 	// revocable calls must not take effect long after their caller has left, or they could undo its next call. A server learns that
 	// only from the closing of the connection.
 	revocable bool
-	prompt    bool          // no call waits for others; see crowd.go
 	inFlight  chan struct{} // has an element for each batch
 
 	mu          sync.Mutex
 	queue       []*laneCall
 	dispatching bool
 	singlyUntil time.Time
-
-	// With mu, in a prompt lane:
-	crowd        int // calls in flight, singly or not
-	crowdedUntil time.Time
 }
 
 type laneCall struct {
@@ -103,8 +97,6 @@ func (l *lane) do(ctx context.Context, o *operation) (*batchResult, error) {
 	switch {
 	case !ok:
 		return nil, errNoBatches
-	case first && l.prompt:
-		l.flush()
 	case first:
 		go l.dispatch() // ends when the queue is empty
 	}
@@ -221,13 +213,10 @@ func (l *lane) send(ctx context.Context, b *batch) {
 	switch {
 	case err != nil && ctx.Err() != nil:
 		err = errors.Join(errInterrupted, err)
-	case l.prompt && answered(err) && leavesDoubt(err): // a proxy's page
-		err = errNoResults
-	case rejectsBatches(err), l.prompt && errors.Is(err, ErrBusy): // a member admits far fewer batches than requests
+	case rejectsBatches(err):
 		err = errNoBatches
 	}
-	// Nobody has asked for the batches of a prompt lane, so they must not fail calls again that might succeed singly.
-	if errors.Is(err, errNoBatches) || (l.prompt && err != nil) {
+	if errors.Is(err, errNoBatches) {
 		l.mu.Lock()
 		l.singlyUntil = time.Now().Add(singlyFor)
 		l.mu.Unlock()

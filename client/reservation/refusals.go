@@ -35,7 +35,7 @@ func (c *Client) unlessRefused(ctx context.Context, req Request, create func(con
 		return create(ctx, req)
 	}
 	began := time.Now()
-	if c.traced.Load() {
+	if c.traced.Load() && !c.usesStream() {
 		dialing, endTurn, err := c.dials.take(ctx)
 		if err != nil {
 			return receipt{}, err
@@ -51,6 +51,11 @@ func (c *Client) unlessRefused(ctx context.Context, req Request, create func(con
 	rc, err := create(ctx, reduced)
 	c.refusals.record(req, err)
 	return rc, err
+}
+
+// usesStream reports whether the next call needs no connection of its own.
+func (c *Client) usesStream() bool {
+	return c.streams != nil && c.streams[c.current.Load()%uint64(len(c.streams))].carriesCalls()
 }
 
 // recall returns the error of a recent request that would have waited as long as req, or nil.

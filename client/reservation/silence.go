@@ -38,8 +38,9 @@ func (s *silence) abandon(due time.Time) bool {
 
 // leaveIfSilent records that a caller has stopped waiting for the address in use at index, and moves on if that counts as silent.
 func (c *Client) leaveIfSilent(index uint64, due time.Time) {
-	if c.silences[index%uint64(len(c.addresses))].abandon(due) {
+	target := int(index % uint64(len(c.addresses)))
+	if c.silences[target].abandon(due) {
 		c.current.CompareAndSwap(index, index+1)
-		c.http.CloseIdleConnections()
+		c.discardConnections(target, due)
 	}
 }

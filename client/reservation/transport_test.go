@@ -46,7 +46,7 @@ func TestTimeoutDiscardsIdleConnections(t *testing.T) {
 		io.WriteString(w, heldFor9s)
 	}))
 	defer server.Close()
-	c := connect(t, server.URL, Options{})
+	c := connect(t, server.URL, Options{Transport: newTransport(nil)})
 	var callers sync.WaitGroup
 	for range pooled {
 		callers.Go(func() { c.Get(t.Context(), "warm") }) // ends when all have arrived

@@ -65,7 +65,7 @@ var (
 )
 
 var clients = []client{
-	{name: "go", build: `go build -o "$BUILD" ./tests/clientsuite/drivers/godriver`, run: `"$BUILD/godriver"`, margin: true},
+	{name: "go", build: `go build -o "$BUILD" ./tests/clientsuite/drivers/godriver`, run: `"$BUILD/godriver"`, margin: true, streams: true},
 	{
 		name: "ruby", probe: "command -v ruby",
 		run: "ruby tests/clientsuite/drivers/ruby_driver.rb", simulate: "ruby tests/clientsuite/drivers/ruby_simulator.rb",

@@ -105,7 +105,7 @@ var scenarios = []scenario{
 	{name: "upgrade-200", play: refusedUpgrade(http.StatusOK), streams: true},
 	{name: "busy-upgrade", play: busyUpgrade, streams: true},
 	{name: "closed-upgrade", play: closedUpgrade, streams: true},
-	{name: "silent-upgrade", play: silentUpgrade, streams: true},
+	{name: "silent-upgrade", play: silentUpgrade, streams: true, slow: true},
 	{name: "silent-upgrade-in-queue", play: silentUpgradeInQueue, streams: true, frozen: true},
 	{name: "frozen-member", play: frozenMember, streams: true, slow: true},
 	{name: "broken-stream", play: brokenStream, streams: true},

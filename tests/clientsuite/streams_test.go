@@ -69,6 +69,7 @@ func (s *stage) fallBack(f fault) string {
 	d := s.open(s.url + "," + other.url)
 	began := time.Now()
 	useCart(d)
+	s.await("the end of the upgrade", func() bool { return !s.upgrades()[0].ended.IsZero() }) // it may outlast its call
 	linger(s.t.Context(), busyTime+shortestPause)
 	d.send(holdNow)
 	d.finish("ok")

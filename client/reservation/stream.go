@@ -1,0 +1,329 @@
+package reservation
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"runtime"
+	"time"
+)
+
+const (
+	// maxWriteBytes bounds the lines that are committed to one write, and so what a renewal or release has to wait for.
+	maxWriteBytes = 32 << 10
+	// A caller writes its own line if that cannot block: fewer than maxOwnWrites calls are under way, and the socket has room for
+	// as many lines of usualCallBytes.
+	maxOwnWrites = 3
+	// alarmSpacing is the least time between two searches for calls that have timed out.
+	alarmSpacing = 10 * time.Millisecond
+	// maxSpareCalls bounds the calls that a stream keeps for reuse.
+	maxSpareCalls = 1024
+	readBytes     = 32 << 10
+)
+
+var errRetired = errors.New("the stream was retired")
+
+// stream carries many calls on one connection, as docs/STREAMS.md describes. streams.mu guards it.
+//
+// One goroutine reads, and hands each reply to its caller. A lone caller writes its own line, which saves waking a thread.
+// Otherwise a second goroutine writes all lines that are ready at once.
+type stream struct {
+	*streams
+	upgrade
+	end   context.CancelCauseFunc // closes the connection
+	users int                     // callers, including those who wait for the upgrade
+
+	conn         io.Writer // nil until the upgrade has succeeded
+	failure      error
+	hasDelivered bool // a line has arrived
+
+	calls      map[uint64]*streamCall // by number, while their callers wait
+	lastNumber uint64
+	spare      []*streamCall
+	unanswered int // calls that have been written, including canceled ones
+
+	urgent, ordinary []uint64 // the numbers of unwritten calls; renewals and releases are urgent
+	canceled         []uint64 // of written calls whose cancellations are unwritten
+	isWriting        bool     // a caller or the writer is responsible for those three
+	wakeWriter       chan struct{}
+	output           []byte
+
+	alarm   *time.Timer // one for all calls
+	alarmAt time.Time   // zero unless it is set
+}
+
+// streamCall is an attempt on a stream.
+type streamCall struct {
+	line      []byte
+	deadline  time.Time
+	isWritten bool          // or about to be
+	done      chan struct{} // gets an element once reply or err is set
+	reply     string
+	err       error
+}
+
+func newStream(ss *streams, end context.CancelCauseFunc) *stream {
+	return &stream{streams: ss, end: end, calls: map[uint64]*streamCall{}, wakeWriter: make(chan struct{}, 1)}
+}
+
+// serve returns when ctx or the connection has ended.
+func (s *stream) serve(ctx context.Context, conn io.ReadWriteCloser) {
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	go s.writeWhenWoken(ctx) // ends with ctx, which fail ends
+	err := s.read(conn)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.fail(fmt.Errorf("the stream has ended: %w", err))
+}
+
+func (s *stream) read(conn io.Reader) error {
+	lines := bufio.NewScanner(conn)
+	lines.Buffer(make([]byte, readBytes), maxResponseBytes)
+	lines.Split(scanWholeLines)
+	for lines.Scan() {
+		number, isBye, err := readNumber(lines.Bytes())
+		if err != nil {
+			return err
+		}
+		s.deliver(number, isBye, lines.Text())
+	}
+	if err := lines.Err(); err != nil {
+		return err
+	}
+	return io.EOF
+}
+
+func (s *stream) deliver(number uint64, isBye bool, line string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.hasDelivered = true
+	if isBye {
+		s.retire()
+	}
+	if number > 0 && number <= s.lastNumber {
+		s.unanswered--
+	}
+	if c := s.calls[number]; c != nil && c.isWritten {
+		delete(s.calls, number)
+		c.reply = line
+		c.done <- struct{}{}
+	}
+}
+
+func (s *stream) writeWhenWoken(ctx context.Context) {
+	for {
+		select {
+		case <-s.wakeWriter:
+		case <-ctx.Done():
+			return
+		}
+		runtime.Gosched() // for the callers that are ready to add their lines
+		s.mu.Lock()
+		for s.hasOutput() {
+			s.write()
+		}
+		s.isWriting = false
+		s.mu.Unlock()
+	}
+}
+
+// expire fails the calls that have timed out.
+func (s *stream) expire() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	var next time.Time
+	for number, c := range s.calls {
+		switch {
+		case !now.Before(c.deadline):
+			s.abandon(number, c, context.DeadlineExceeded)
+			s.distrust()
+		case next.IsZero() || c.deadline.Before(next):
+			next = c.deadline
+		}
+	}
+	s.alarmAt = time.Time{}
+	if !next.IsZero() {
+		s.ringBy(now.Add(max(next.Sub(now), alarmSpacing)))
+	}
+	s.startWriter()
+}
+
+// The caller of each remaining method holds s.mu.
+
+// exchange sends a call with these fields, and waits for its reply without s.mu.
+func (s *stream) exchange(ctx context.Context, op string, fields []byte, deadline time.Time) (reply string, _ error) {
+	if s.failure != nil {
+		return "", &miss{address: s.address, err: s.failure}
+	}
+	s.lastNumber++
+	number := s.lastNumber
+	c := s.newCall()
+	c.line = appendLine(c.line, number, fields)
+	c.deadline = deadline
+	s.calls[number] = c
+	s.ringBy(deadline)
+	if op == opRenew || op == opDelete {
+		s.urgent = append(s.urgent, number)
+	} else {
+		s.ordinary = append(s.ordinary, number)
+	}
+	if !s.isWriting && s.users < maxOwnWrites && s.unanswered < maxOwnWrites && len(fields) <= usualCallBytes {
+		s.isWriting = true
+		s.write()
+		s.isWriting = false
+	}
+	s.startWriter()
+
+	if !s.awaitReply(ctx, c) {
+		if s.calls[number] == c {
+			s.abandon(number, c, ctx.Err())
+			s.startWriter()
+		}
+		<-c.done
+	}
+	reply, err := c.reply, c.err
+	if len(s.spare) < maxSpareCalls {
+		*c = streamCall{line: c.line[:0], done: c.done}
+		s.spare = append(s.spare, c)
+	}
+	return reply, err
+}
+
+func (s *stream) newCall() *streamCall {
+	last := len(s.spare) - 1
+	if last < 0 {
+		return &streamCall{done: make(chan struct{}, 1)} // whoever ends the call must not block
+	}
+	c := s.spare[last]
+	s.spare = s.spare[:last]
+	return c
+}
+
+// awaitReply waits without s.mu, and reports false if ctx ends first.
+func (s *stream) awaitReply(ctx context.Context, c *streamCall) bool {
+	s.mu.Unlock()
+	defer s.mu.Lock()
+	ended := ctx.Done()
+	if ended == nil {
+		<-c.done
+		return true
+	}
+	select {
+	case <-c.done:
+		return true
+	case <-ended:
+		return false
+	}
+}
+
+// abandon fails an open call, and queues its cancellation.
+func (s *stream) abandon(number uint64, c *streamCall, err error) {
+	delete(s.calls, number)
+	if c.isWritten {
+		s.canceled = append(s.canceled, number)
+		c.err = err
+	} else {
+		c.err = &miss{address: s.address, err: err}
+	}
+	c.done <- struct{}{}
+}
+
+// ringBy has expire run no later than at.
+func (s *stream) ringBy(at time.Time) {
+	if !s.alarmAt.IsZero() && !at.Before(s.alarmAt) {
+		return
+	}
+	s.alarmAt = at
+	if s.alarm == nil {
+		s.alarm = time.AfterFunc(time.Until(at), s.expire) // fail stops it
+		return
+	}
+	s.alarm.Reset(time.Until(at))
+}
+
+func (s *stream) hasOutput() bool {
+	return s.failure == nil && len(s.canceled)+len(s.urgent)+len(s.ordinary) > 0
+}
+
+func (s *stream) startWriter() {
+	if !s.isWriting && s.hasOutput() {
+		s.isWriting = true
+		s.wakeWriter <- struct{}{} // it has taken the last one, or isWriting would still be set
+	}
+}
+
+// write sends the first lines, meanwhile without s.mu. Cancellations lead, so that no deletion overtakes that of its creation.
+func (s *stream) write() {
+	s.output = s.output[:0]
+	for _, number := range s.canceled {
+		s.output = appendLine(s.output, number, []byte(cancelFields))
+	}
+	s.canceled = s.canceled[:0]
+	s.urgent = s.take(s.urgent)
+	s.ordinary = s.take(s.ordinary)
+	if len(s.output) == 0 {
+		return
+	}
+	s.mu.Unlock()
+	_, err := s.conn.Write(s.output)
+	s.mu.Lock()
+	if err != nil { // replies may have arrived before the failure, so the reader ends the calls
+		s.retire()
+	}
+}
+
+// retire keeps new calls off s, which ends with its last one.
+func (s *stream) retire() {
+	if s.current == s {
+		s.replace(nil)
+	}
+}
+
+// distrust retires a stream that may be dead. If it has never worked, a proxy may swallow its lines, so single requests follow.
+func (s *stream) distrust() {
+	if s.current == s && !s.hasDelivered && s.unanswered > 0 {
+		s.pause(failedFor, nil)
+	}
+	s.retire()
+}
+
+// take adds the lines of a queue to the output while there is room, and returns the rest.
+func (s *stream) take(queue []uint64) []uint64 {
+	for i, number := range queue {
+		if len(s.output) >= maxWriteBytes {
+			return queue[i:]
+		}
+		if c := s.calls[number]; c != nil { // otherwise its caller has left
+			s.output = append(s.output, c.line...)
+			c.isWritten = true
+			s.unanswered++
+		}
+	}
+	return queue[:0]
+}
+
+func (s *stream) leave() {
+	s.users--
+	if s.users == 0 && s.current != s {
+		s.end(errRetired)
+	}
+}
+
+// fail ends the stream and its calls.
+func (s *stream) fail(err error) {
+	if s.conn != nil && !s.hasDelivered && s.users > 0 {
+		s.pause(failedFor, nil)
+	}
+	s.failure = err
+	s.retire()
+	s.end(err)
+	if s.alarm != nil {
+		s.alarm.Stop()
+	}
+	for number, c := range s.calls {
+		s.abandon(number, c, err)
+	}
+}
