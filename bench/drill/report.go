@@ -42,7 +42,7 @@ type result struct {
 	notes      []string
 	failures   []string
 
-	requests, batched, reservations, returns, cartChanges, controls, purges int // of the sale
+	requests, batched, streamed, reservations, returns, cartChanges, controls, purges int // of the sale
 }
 
 func (r *result) add(d *drill, h *history.History, report *history.Report, stopped time.Duration) {
@@ -295,8 +295,8 @@ func (d *drill) verdict() bool {
 			r.joins, r.overtook, 100*float64(r.overtook)/float64(r.joins), r.turnedAway, r.rules[history.PlaceLost])
 	}
 	if d.reservations {
-		fmt.Fprintf(&b, "sale: %d requests (%d in batches), %d reservations held (%d after being passed over), %d cart changes, %d semaphore changes, %d purges\n",
-			r.requests, r.batched, r.reservations, r.returns, r.cartChanges, r.controls, r.purges)
+		fmt.Fprintf(&b, "sale: %d requests (%d in batches, %d on streams), %d reservations held (%d after being passed over), %d cart changes, %d semaphore changes, %d purges\n",
+			r.requests, r.batched, r.streamed, r.reservations, r.returns, r.cartChanges, r.controls, r.purges)
 	}
 	if r.amid > 0 {
 		fmt.Fprintf(&b, "answers that came while a fault did, and had to last: %d\n", r.amid)

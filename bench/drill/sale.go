@@ -75,7 +75,9 @@ func (d *drill) startSale(prefix string, seed uint64) *sale {
 		}
 		s.running.Go(func() { b.shop(ctx) }) // stop ends it
 	}
-	s.startCoalesced(ctx, seed)
+	if err := s.startLibraryBuyers(ctx, seed); err != nil {
+		s.rec.Stray(err.Error())
+	}
 	return s
 }
 
@@ -96,6 +98,7 @@ func (d *drill) endSale() {
 	}
 	d.result.fail(err)
 	d.result.batched += s.tap.batched
+	d.result.streamed += int(s.tap.streamed.Load())
 	if s.crowd != nil {
 		d.result.addCrowd(s.crowd)
 	}
@@ -112,7 +115,9 @@ func (d *drill) checkServedDirectly() {
 	switch {
 	case all == 0 && mustCount:
 		d.result.failures = append(d.result.failures, "no node has counted a request of the sale")
-	case direct < all && runtime.GOOS == "linux":
+	case d.sale.tap.streamed.Load() == 0 && mustCount && d.before == "":
+		d.result.failures = append(d.result.failures, "no stream has carried a call of the sale")
+	case direct+int(d.sale.tap.upgrades.Load()) < all && runtime.GOOS == "linux":
 		d.result.failures = append(d.result.failures, "some requests were not served directly")
 	}
 }
@@ -124,6 +129,9 @@ func (s *sale) stop() error {
 	defer giveUp.Stop()
 	s.running.Wait()
 	s.cancel()
+	if !eventually(readyWithin, func() bool { return s.tap.streams.Load() == 0 }) {
+		s.rec.Stray("a stream has outlasted the sale")
+	}
 	s.http.CloseIdleConnections()
 	if n := s.unserved.Load(); n > 0 {
 		return fmt.Errorf("%w: %d buyers were not served within %v", errStall, n, drainWithin)

@@ -11,16 +11,21 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/history"
 )
 
 // tap is an http.RoundTripper that records every attempt of a client that the drill does not control, and each operation of a batch
-// as a request of its own. The client must use an ID for only one purchase, and change no cart.
+// or stream as a request of its own. The client must use an ID for only one purchase, and change no cart.
 type tap struct {
 	next http.RoundTripper
 	rec  *history.Recorder
+
+	upgrades atomic.Int64 // requests for a stream
+	streams  atomic.Int64 // whose last calls are not recorded yet
+	streamed atomic.Int64 // answered calls of streams
 
 	mu        sync.Mutex
 	purchases map[string]*purchase // by ID
@@ -64,6 +69,10 @@ var verbs = map[string]history.Verb{
 
 // RoundTrip implements http.RoundTripper.
 func (t *tap) RoundTrip(req *http.Request) (*http.Response, error) {
+	if req.URL.Path == streamPath {
+		return t.upgrade(req)
+	}
+	req = req.Clone(req.Context())
 	operations, err := operationsOf(req)
 	if err != nil {
 		t.rec.Stray(fmt.Sprintf("the drill cannot read its own %s %s: %v", req.Method, req.URL.Path, err))
@@ -89,7 +98,7 @@ func (t *tap) RoundTrip(req *http.Request) (*http.Response, error) {
 		if results != nil {
 			results[i].describe(&q, t.rec)
 		}
-		t.record(op, q)
+		t.record(q)
 	}
 	if err != nil {
 		return nil, err
@@ -97,6 +106,7 @@ func (t *tap) RoundTrip(req *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
+// operationsOf replaces the body of req, which it reads.
 func operationsOf(req *http.Request) (operations []operation, err error) {
 	var op operation
 	var parsed any = &op
@@ -104,11 +114,13 @@ func operationsOf(req *http.Request) (operations []operation, err error) {
 		parsed = &operations
 	}
 	if req.ContentLength > 0 {
-		body, err := req.GetBody()
+		body, err := io.ReadAll(req.Body)
+		_ = req.Body.Close()
+		req.Body = io.NopCloser(bytes.NewReader(body))
 		if err != nil {
-			return nil, err
+			return nil, nil // its caller has left, and the truncated request does nothing
 		}
-		if err := json.NewDecoder(body).Decode(parsed); err != nil {
+		if err := json.Unmarshal(body, parsed); err != nil {
 			return nil, err
 		}
 	}
@@ -135,17 +147,22 @@ func (t *tap) resultsOf(req *http.Request, r response, n int) (results []respons
 		return nil
 	}
 	for _, element := range elements {
-		var head struct {
-			Status int
-			Ended  history.Cause
-		}
-		_ = json.Unmarshal(element, &head) // describe reports what is malformed
-		results = append(results, response{head.Status, head.Ended, element})
+		results = append(results, resultOf(element))
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.batched += n
 	return results
+}
+
+// resultOf returns the response that an element of a batch, or a line of a stream, stands for.
+func resultOf(element []byte) response {
+	var head struct {
+		Status int
+		Ended  history.Cause
+	}
+	_ = json.Unmarshal(element, &head) // describe reports what is malformed
+	return response{head.Status, head.Ended, element}
 }
 
 // request returns op as a request without a response.
@@ -165,10 +182,10 @@ func (t *tap) request(op operation, sent history.Window) history.Request {
 	}
 }
 
-func (t *tap) record(op operation, q history.Request) {
+func (t *tap) record(q history.Request) {
 	t.rec.AddRequest(q)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	p := t.purchases[op.ID]
+	p := t.purchases[q.Cart.ID]
 	p.serial = max(p.serial, q.Serial)
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"github.com/ticketing-go/ticketing/bench/history"
 )
@@ -51,13 +52,48 @@ func TestTapRecordsEachOperation(t *testing.T) {
 					t.Errorf("the client read %q", passedOn.body)
 				}
 			}
-			var got []string
-			for _, q := range rec.History().Requests {
-				got = append(got, fmt.Sprintf("%s %s %d: %s %s %d", q.Verb, q.Cart.ID, q.Target, q.State, q.Cause, q.Serial))
-			}
+			got := recorded(rec)
 			if strays := rec.History().Strays; !slices.Equal(got, c.want) || len(strays) != c.strays {
 				t.Errorf("got %q and strays %q, want %q and %d", got, strays, c.want, c.strays)
 			}
 		})
+	}
+}
+
+func recorded(rec *history.Recorder) (requests []string) {
+	for _, q := range rec.History().Requests {
+		requests = append(requests, fmt.Sprintf("%s %s %d: %s %s %d", q.Verb, q.Cart.ID, q.Target, q.State, q.Cause, q.Serial))
+	}
+	return requests
+}
+
+// cannedStream discards the calls.
+type cannedStream struct{ io.ReadCloser }
+
+func (cannedStream) Write(p []byte) (int, error) { return len(p), nil }
+
+func TestTapRecordsEachCallOfAStream(t *testing.T) {
+	const calls = `{"n":1,"op":"create","id":"a","semaphore":"door"}
+{"n":2,"op":"delete","id":"b","serial":"4"}
+{"n":3,"op":"wait","id":"c","serial":"5","wait":1}
+{"n":3,"op":"cancel"}
+`
+	const replies = `{"n":2,"status":204,"ended":"released"}
+{"n":0,"bye":true}
+{"n":1,"status":202,"state":"waiting","serial":"9"}
+{"n":1,"status":202,"state":"waiting","serial":"9"}
+{"n":3,"status":2`
+	rec := history.NewRecorder(0)
+	stream := (&tap{rec: rec, purchases: map[string]*purchase{}}).watch(cannedStream{io.NopCloser(iotest.OneByteReader(strings.NewReader(replies)))})
+	io.Copy(stream, iotest.OneByteReader(strings.NewReader(calls)))
+	if passedOn, _ := io.ReadAll(stream); string(passedOn) != replies {
+		t.Errorf("the client read %q", passedOn)
+	}
+	stream.Close()
+	got := recorded(rec)
+	slices.Sort(got)
+	want := []string{"delete b 4: ended released 0", "put a 0: waiting  9", "wait c 5: unreported  0"}
+	if strays := rec.History().Strays; !slices.Equal(got, want) || len(strays) != 1 {
+		t.Errorf("got %q and strays %q, want %q and the repeated reply", got, strays, want)
 	}
 }
