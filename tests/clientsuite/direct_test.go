@@ -21,26 +21,36 @@ type balancer struct {
 	args    func(dir, config string) []string
 }
 
-var balancers = []balancer{
-	{
+// nginxWith returns an nginx with these lines in its http block and in its location.
+func nginxWith(inHTTP, inLocation string) balancer {
+	return balancer{
 		program: "nginx",
 		config: `daemon off; master_process off; pid nginx.pid; events {}
 http {
 	access_log off;
 	client_body_temp_path t; proxy_temp_path t; fastcgi_temp_path t; uwsgi_temp_path t; scgi_temp_path t;
 	upstream api { server %[2]s; keepalive 8; }
+	` + inHTTP + `
 	server {
 		listen %[1]s;
-		location / { proxy_pass http://api; proxy_http_version 1.1; proxy_set_header Connection ""; }
+		location / { proxy_pass http://api; ` + inLocation + ` }
 	}
 }`,
 		args: func(dir, config string) []string { return []string{"-p", dir, "-c", config, "-e", "stderr"} },
-	},
-	{
+	}
+}
+
+func haproxyWith(config string) balancer {
+	return balancer{
 		program: "haproxy",
-		config: `global
-	maxconn 100
-listen api
+		config:  "global\n\tmaxconn 100\n" + config,
+		args:    func(_, config string) []string { return []string{"-db", "-f", config} },
+	}
+}
+
+var balancers = []balancer{
+	nginxWith("", `proxy_http_version 1.1; proxy_set_header Connection "";`),
+	haproxyWith(`listen api
 	mode http
 	bind %s
 	http-reuse always
@@ -49,9 +59,7 @@ listen api
 	timeout client 1m
 	timeout server 1m
 	server node %s
-`,
-		args: func(_, config string) []string { return []string{"-db", "-f", config} },
-	},
+`),
 }
 
 // testDirect checks that the server's faster way to serve a connection takes all requests of a
@@ -125,7 +133,7 @@ func leaveALongPoll(s *stage, address string) {
 	}
 }
 
-func buyDirectly(s *stage, address string) {
+func buyDirectly(s *stage, address string) *driver {
 	s.block()
 	d := s.open("http://" + address)
 	d.send(holdSeat)
@@ -138,6 +146,7 @@ func buyDirectly(s *stage, address string) {
 	d.do("lookup keys=seat-2", "ok")
 	d.do("get cart", "ok")
 	d.do("end", "ok")
+	return d
 }
 
 // expectDirect checks the counts after buyDirectly. A request for a stream is never served directly.

@@ -85,6 +85,9 @@ func testClient(t *testing.T, program string, c client) {
 			})
 		}
 	}
+	if c.streams && slow.Enabled() {
+		running.Go(func() { testRealProxies(t, program, build, c) }) // ends with its tests
+	}
 	if c.leavesOut == nil || c.streams {
 		testDirect(t, program, build, c)
 	}
