@@ -21,9 +21,9 @@ import (
 
 func TestConnections(t *testing.T) {
 	t.Parallel()
-	runCases(t, "testdata/connections.mjs", []programCase{
+	runBothWays(t, "testdata/connections.mjs", []programCase{
 		{name: "kept connections", prepare: countConnections, want: "done"},
-		{name: "closed connections", prepare: closeConnections, want: "done"},
+		{name: "closed connections", prepare: closeConnections, singly: true, want: "done"},
 		{name: "trusted certificates", prepare: serveTLS, want: "held held held held"},
 		{name: "extra certificates", prepare: trustThroughNode, want: "held"},
 		{name: "untrusted certificates", prepare: serveTLS, want: "untrusted_server true\nuntrusted_server untrusted_server untrusted_server untrusted_server\nheld"},

@@ -12,7 +12,7 @@
  * @property {string} [proxy] the URL of a forward proxy; by default there is none, whatever the environment says
  */
 /**
- * What ends a call early. The call then closes its connection, and is not repeated. It may already have taken effect.
+ * What ends a call early. The call is then canceled at the server, and is not repeated. It may already have taken effect.
  * @typedef {object} Limits
  * @property {AbortSignal} [signal] makes the call fail with the signal's reason
  * @property {number} [timeoutSeconds] makes the call fail with its last error, usually "no_response"; without it, an outage takes 15 to 22 s
@@ -116,7 +116,7 @@ export type Settings = {
     proxy?: string | undefined;
 };
 /**
- * What ends a call early. The call then closes its connection, and is not repeated. It may already have taken effect.
+ * What ends a call early. The call is then canceled at the server, and is not repeated. It may already have taken effect.
  */
 export type Limits = {
     /**

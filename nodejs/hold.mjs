@@ -3,7 +3,7 @@
 import { acquire, CLEANUP_SECONDS } from "./lib/acquire.mjs";
 import { Cluster } from "./lib/cluster.mjs";
 import { TicketingError } from "./lib/errors.mjs";
-import { boundsOf, invalid, keyNames, wholeSeconds } from "./lib/input.mjs";
+import { boundsOf, checkedId, invalid, keyNames, wholeSeconds } from "./lib/input.mjs";
 import { Keeper } from "./lib/keeper.mjs";
 import { Reservation } from "./lib/reservation.mjs";
 
@@ -26,7 +26,7 @@ const MAX_LOOKUP_KEYS = 1000; // in one request to the API
  */
 
 /**
- * What ends a call early. The call then closes its connection, and is not repeated. It may already have taken effect.
+ * What ends a call early. The call is then canceled at the server, and is not repeated. It may already have taken effect.
  * @typedef {object} Limits
  * @property {AbortSignal} [signal] makes the call fail with the signal's reason
  * @property {number} [timeoutSeconds] makes the call fail with its last error, usually "no_response"; without it, an outage takes 15 to 22 s
@@ -132,7 +132,7 @@ export async function hold(what, leaseSeconds, work, options) {
  * @returns {Promise<Cart>}
  */
 export async function createCart(id, keys, leaseSeconds, options) {
-  const reservation = new Reservation(new Cluster(options), id);
+  const reservation = new Reservation(new Cluster(options), checkedId(id));
   const body = { keys: keyNames(keys), lease_seconds: wholeSeconds(leaseSeconds) };
   // Nothing is deleted after a failure: an earlier or a later call with this ID may have returned the cart (H16).
   const reply = await reservation.call("PUT", "", { body, ...boundsOf(options) });
@@ -151,7 +151,7 @@ export async function createCart(id, keys, leaseSeconds, options) {
  * @returns {Promise<Cart>}
  */
 export async function findCart(id, options) {
-  const reservation = new Reservation(new Cluster(options), id);
+  const reservation = new Reservation(new Cluster(options), checkedId(id));
   const reply = await reservation.call("GET", "", boundsOf(options));
   return cartOf(reservation, reply, options?.timeoutSeconds);
 }

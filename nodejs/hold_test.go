@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,11 +21,13 @@ type programCase struct {
 	prepare func(*shop)
 	want    string
 	log     string // a part of the standard error, which otherwise must be empty
+	singly  bool   // its faults apply only to single requests
+	streams bool   // is set by runBothWays
 }
 
 func TestHold(t *testing.T) {
 	t.Parallel()
-	runCases(t, "testdata/cases.mjs", []programCase{
+	runBothWays(t, "testdata/cases.mjs", []programCase{
 		{name: "plain calls", want: "seat-13,seat-12 bigint true\ngave up\ninvalid\nsold\nHTTP 422:"},
 		{
 			name: "errors",
@@ -32,27 +35,39 @@ func TestHold(t *testing.T) {
 				"TICKETING_CLIENT_TOKEN must be one line of ASCII",
 		},
 		{name: "clocks", want: "set back true\nsuspended 0\nlease_lost"},
-		{name: "large tokens", prepare: largeTokens, want: "9007199254740993 seat-2"},
+		{name: "large tokens", prepare: largeTokens, singly: true, want: "9007199254740993 seat-2"},
 		{name: "unknown change", prepare: loseChanges, want: "no_response 0\nseat-13 true"},
 		{name: "repeated creation", want: "true\nconflict true\nconflict true\nconflict true\ntrue"},
-		{name: "media type", prepare: capitalizedMediaType, want: "free"},
+		{name: "media type", prepare: capitalizedMediaType, singly: true, want: "free"},
 		{name: "faked timers", want: "sold"},
-		{name: "default socket limit", prepare: silentCart, want: "free"},
+		{name: "default socket limit", prepare: silentCart, singly: true, want: "free"},
 		{name: "frozen member", prepare: frozenMember, want: "sold"},
 		{name: "stall", want: "0\nlease_lost\nlease_lost"},
 		{name: "work beyond the lease", want: "held false"},
 		{name: "stuck work", want: "lease_lost"},
 		{name: "abandoned work", want: "started"},
 		{
-			name: "lost leases", prepare: expireBeforeRelease, log: "the lease was lost",
+			name: "lost leases", prepare: expireBeforeRelease, singly: true, log: "the lease was lost",
 			want: "no fence: lease_lost\ncommit: done\ncommit, then rollback: lease_lost\ncommit, but throwIfLost: lease_lost\n" +
 				"no fence, but not throwIfLost: done\npermit: done\npermit with a rollback: done\npermit, but throwIfLost: lease_lost",
 		},
 		{name: "integer keys", want: `["12","9007199254740993"] unavailable held` + "\n" + `["13","14"]` + "\ninvalid invalid invalid invalid"},
 		{name: "seat map", want: "2501 held free held\n{}"},
-		{name: "foreign seat map", prepare: foreignLookups, want: "unexpected_response"},
-		{name: "two clusters", prepare: secondCluster, want: "free held\nheld held\nfree"},
+		{name: "foreign seat map", prepare: foreignLookups, singly: true, want: "unexpected_response"},
+		{name: "two clusters", prepare: secondCluster, singly: true, want: "free held\nheld held\nfree"},
 	})
+}
+
+// runBothWays runs the cases with single requests, and on streams.
+func runBothWays(t *testing.T, program string, cases []programCase) {
+	all := slices.Clone(cases)
+	for _, c := range cases {
+		if !c.singly {
+			c.streams = true
+			all = append(all, c)
+		}
+	}
+	runCases(t, program, all)
 }
 
 // runCases runs all cases at once, because they mostly wait.
@@ -60,14 +75,21 @@ func runCases(t *testing.T, program string, cases []programCase) {
 	slow.Test(t)
 	var running sync.WaitGroup
 	for _, c := range cases {
+		name := c.name
+		if c.streams {
+			name += " on streams"
+		}
 		running.Go(func() { // ends with the program, which has a timeout
-			t.Run(c.name, func(t *testing.T) { c.check(newShop(t), program) })
+			t.Run(name, func(t *testing.T) { c.check(newShop(t), program) })
 		})
 	}
 	running.Wait()
 }
 
 func (c programCase) check(s *shop, program string) {
+	if c.streams {
+		s.requireStreams()
+	}
 	if c.prepare != nil {
 		c.prepare(s)
 	}
@@ -100,11 +122,11 @@ func loseChanges(s *shop) {
 	})
 }
 
-// frozenMember must cost only the first of five holds a request. A stall may make the other member look frozen once.
+// frozenMember must cost only the first of five holds an upgrade and a request. A stall may make the other member look frozen once.
 func frozenMember(s *shop) {
 	var requests atomic.Int64
 	s.serve("FROZEN_URL", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		if requests.Add(1) > 2 {
+		if requests.Add(1) > 4 {
 			s.t.Error("the program keeps waiting for the frozen member")
 		}
 		// The server notices a departure only after the body.
@@ -142,7 +164,7 @@ func foreignLookups(s *shop) {
 
 // secondCluster accepts only its own token.
 func secondCluster(s *shop) {
-	other := forwardTo(s.t, clienttest.NewServer(s.t))
+	other := refuseStreams(forwardTo(s.t, clienttest.NewServer(s.t).URL()))
 	s.serve("OTHER_URL", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if got := r.Header.Get("Authorization"); got != "Bearer other" {
 			s.t.Errorf("the second cluster gets %q", got)

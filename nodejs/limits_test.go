@@ -1,11 +1,6 @@
 package nodejs
 
-import (
-	"strconv"
-	"testing"
-
-	"github.com/ticketing-go/ticketing/bench/daemon"
-)
+import "testing"
 
 func TestLimits(t *testing.T) {
 	t.Parallel()
@@ -25,17 +20,8 @@ func TestLimits(t *testing.T) {
 		{name: "abandoned creations", want: "12 seat-12"},
 		{name: "frozen member", want: "1\n1"},
 	}
-	server := buildServer(t)
 	for i := range cases {
-		cases[i].prepare = func(s *shop) { s.useNode(server) }
+		cases[i].prepare = useNode
 	}
 	runCases(t, "testdata/limits.mjs", cases)
-}
-
-// useNode gives the program a node of its own, which it may stop or kill.
-func (s *shop) useNode(server string) {
-	node, err := daemon.StartProduct(daemon.Options{Bin: server, HTTP: true})
-	must(s.t, err)
-	s.t.Cleanup(node.Kill)
-	s.env = append(s.env, "TICKETING_URL=http://"+node.HTTP, "SERVER_PID="+strconv.Itoa(node.PID))
 }

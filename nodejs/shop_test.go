@@ -10,17 +10,39 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
+	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/client/clienttest"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/internal/testkit/testenv"
 )
 
+// programs is a directory for what the tests build.
+var programs string
+
 func TestMain(m *testing.M) {
 	testenv.Clear()
+	var err error
+	programs, err = os.MkdirTemp("", "nodejs-tests-")
+	if err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(programs)
 	m.Run()
+}
+
+var buildOnce = sync.OnceValues(func() (string, error) { return daemon.Build(context.Background(), daemon.Product, programs) })
+
+func buildServer(t *testing.T) string {
+	slow.Test(t)
+	server, err := buildOnce()
+	must(t, err)
+	return server
 }
 
 func must(t *testing.T, err error) {
@@ -44,14 +66,50 @@ func newShop(t *testing.T) *shop {
 		t.Skip("not installed: node")
 	}
 	s := &shop{t: t, server: clienttest.NewServer(t), routes: http.NewServeMux()}
-	s.forward = forwardTo(t, s.server)
-	s.routes.Handle("/", s.forward)
+	s.forward = refuseStreams(forwardTo(t, s.server.URL()))
+	s.routes.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { s.forward.ServeHTTP(w, r) })
 	s.serve("TICKETING_URL", s.routes)
 	return s
 }
 
-func forwardTo(t *testing.T, server *clienttest.Server) http.Handler {
-	target, err := url.Parse(server.URL())
+// refuseStreams lets routes see every call. The package logs no fallback after this status.
+func refuseStreams(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/stream" {
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// requireStreams puts a real node behind the proxy. Only a stream can create a reservation there.
+func (s *shop) requireStreams() {
+	node := forwardTo(s.t, "http://"+s.startNode().HTTP)
+	s.forward = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut {
+			w.WriteHeader(http.StatusTooManyRequests)
+			return
+		}
+		node.ServeHTTP(w, r)
+	})
+}
+
+// useNode gives the program a node of its own, without a proxy, which it may stop or kill.
+func useNode(s *shop) {
+	node := s.startNode()
+	s.env = append(s.env, "TICKETING_URL=http://"+node.HTTP, "SERVER_PID="+strconv.Itoa(node.PID))
+}
+
+func (s *shop) startNode() *daemon.Process {
+	node, err := daemon.StartProduct(daemon.Options{Bin: buildServer(s.t), HTTP: true})
+	must(s.t, err)
+	s.t.Cleanup(node.Kill)
+	return node
+}
+
+func forwardTo(t *testing.T, address string) http.Handler {
+	target, err := url.Parse(address)
 	must(t, err)
 	proxy := httputil.NewSingleHostReverseProxy(target)
 	// Closing any test server closes the connections of the default transport.

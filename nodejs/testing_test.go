@@ -6,17 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/internal/testkit/markdown"
-	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
-
-func buildServer(t *testing.T) string {
-	slow.Test(t)
-	server, err := daemon.Build(t.Context(), daemon.Product, t.TempDir())
-	must(t, err)
-	return server
-}
 
 func TestServersForTests(t *testing.T) {
 	t.Parallel()

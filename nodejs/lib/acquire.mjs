@@ -52,7 +52,6 @@ async function awaitGrant(reservation, body, waitEnds, { onWait, signal }) {
     if (reservation.remaining() > 0) return true;
     if (now() >= waitEnds) throw waitTimeout();
     onWait?.();
-    if (reply.batched) continue; // a batch never waits, so the first poll is due at once (H26)
 
     // A loaded server may end a long poll early (H8). A retry has no wait.
     const interval = Math.max(0.1, Math.min(reply.wait, reply.body.poll_after_seconds ?? 0));

@@ -1,8 +1,9 @@
 // Repeats requests across the addresses of a cluster.
-import { Batcher } from "./batcher.mjs";
+import { Channel } from "./channel.mjs";
 import { now, pause } from "./clock.mjs";
 import { TicketingError } from "./errors.mjs";
 import { routeOf, routeSettings, tokenOf } from "./input.mjs";
+import { SILENCE_SECONDS } from "./stream.mjs";
 import { Transport } from "./transport.mjs";
 
 /** @import { Settings } from "../hold.mjs" */
@@ -13,29 +14,33 @@ export const RETRY_SECONDS = 15; // how long a call is retried
 export const ATTEMPT_SECONDS = 7; // the longest wait for a response
 export const FAILOVER_SECONDS = 1.5; // the first wait for a response, if there is another address to try
 const SHORTEST_ATTEMPT_SECONDS = 0.01; // a shorter one would make a healthy address look silent
-const SILENCE_SECONDS = 0.1; // after which an aborted attempt counts against its address (H31)
 
 /**
  * @typedef {object} CallOptions
  * @property {object} [body]
- * @property {string} [serial]
- * @property {{op: string}} [operation] the same call in a batch, which may replace the first attempt and has no `wait`
  * @property {number} [wait] the seconds of a long poll; like `leave`, it applies only to the first attempt (H9)
  * @property {boolean} [leave] lets the server end the wait with this request (H32)
  * @property {number} [slack] the first wait for a response that is due, which doubles after each timeout (H10)
  * @property {number} [retrySeconds] no attempt begins later
  * @property {number} [deadline] no attempt ends later
  * @property {() => number} [longestAttempt] returns a further limit for the next attempt, in seconds
- * @property {(reply: Reply) => void} [onAttempt]
  * @property {AbortSignal} [signal]
+ */
+
+/**
+ * The reservation that a call is about.
+ * @typedef {object} Subject
+ * @property {string} id
+ * @property {string} serial
+ * @property {(method: string, reply: Reply) => void} noteAttempt
  */
 
 /** What all calls with the same route share. */
 class Link {
   // The index of the address at which the next call begins.
   preferred = 0;
-  /** @type {Map<string, Batcher[]>} by token */
-  #batchers = new Map();
+  /** @type {Map<string, Channel[]>} by token */
+  #channels = new Map();
 
   /** @param {Route} route */
   constructor(route) {
@@ -50,59 +55,75 @@ class Link {
     return next;
   }
 
-  /** @param {number} index of an address @param {string} token */
-  batcher(index, token) {
-    const batchers = this.#batchers.get(token) ?? this.route.addresses.map((address) => new Batcher(this.transport, address, token));
-    this.#batchers.set(token, batchers);
-    return batchers[index];
+  /** Returns one for each address. @param {string} token */
+  channels(token) {
+    let channels = this.#channels.get(token);
+    if (!channels) {
+      channels = this.route.addresses.map((address) => new Channel(this.transport, address, token));
+      this.#channels.set(token, channels);
+    }
+    return channels;
   }
 }
 
 /** @type {Map<string, Link>} */
 const links = new Map();
 
+/** @type {ReturnType<typeof routeSettings> & {key: string} | undefined} */
+let latestRoute;
+
+/** Most programs have one route, so this remembers the latest key. @param {Settings} settings */
+function routeKeyOf(settings) {
+  const route = routeSettings(settings);
+  if (route.list !== latestRoute?.list || route.trust !== latestRoute.trust || route.proxy !== latestRoute.proxy) {
+    latestRoute = { ...route, key: JSON.stringify(route) };
+  }
+  return latestRoute.key;
+}
+
 export class Cluster {
   #routeKey;
   #link;
-  #token;
+  #channels;
 
   /** @param {Settings} [settings] */
   constructor(settings) {
-    this.#routeKey = JSON.stringify(routeSettings(settings ?? {}));
+    this.#routeKey = routeKeyOf(settings ?? {});
     this.#link = links.get(this.#routeKey) ?? new Link(routeOf(settings ?? {}));
     links.set(this.#routeKey, this.#link);
-    this.#token = tokenOf(settings ?? {});
+    this.#channels = this.#link.channels(tokenOf(settings ?? {}));
   }
 
   /**
    * Sends a request, and repeats it at the next address while it is unanswered (H3). Every request is safe to repeat.
    * It returns the last reply, and throws only for the signal or an untrusted certificate (H36).
-   * @param {string} method @param {string} path @param {CallOptions} options
+   * @param {string} method @param {string} path @param {CallOptions} options @param {Subject} [subject] makes the path relative to it
    */
-  async call(method, path, options) {
-    const { retrySeconds = RETRY_SECONDS, deadline = Infinity, signal } = options;
+  async call(method, path, options, subject) {
+    const { body, retrySeconds = RETRY_SECONDS, deadline = Infinity, signal } = options;
+    const id = subject?.id;
+    const serial = subject?.serial;
     const link = this.#link;
     const { addresses } = link.route;
-    const lastStart = Math.min(now() + retrySeconds, deadline - SHORTEST_ATTEMPT_SECONDS);
-    let { operation, wait = 0, leave = false, slack = addresses.length > 1 ? FAILOVER_SECONDS : ATTEMPT_SECONDS } = options;
+    let began = now();
+    const lastStart = Math.min(began + retrySeconds, deadline - SHORTEST_ATTEMPT_SECONDS);
+    let { wait = 0, leave = false, slack = addresses.length > 1 ? FAILOVER_SECONDS : ATTEMPT_SECONDS } = options;
     let index = link.preferred;
     let attempts = 0;
     let repeated = false;
-    /** @type {Map<number, Reply>} by address, since the last attempt that got a connection */
-    const untrusted = new Map();
+    /** @type {Map<number, Reply> | undefined} by address, since the last attempt that got a connection */
+    let untrusted;
     for (;;) {
       signal?.throwIfAborted();
-      const seconds = Math.min(wait + slack, deadline - now(), options.longestAttempt?.() ?? Infinity);
-      const reply = operation
-        ? await link.batcher(index, this.#token).attempt(operation, seconds, signal)
-        : await link.transport.attempt(addresses[index], this.#request(method, path, options, wait, leave), seconds, signal);
-      operation = undefined;
-      if (!reply) continue;
+      const timeout = began + Math.min(wait + slack, options.longestAttempt?.() ?? Infinity);
+      const isLimitedByCaller = deadline < timeout;
+      const attempt = { method, path, id, serial, body, wait, leave, began, deadline: Math.min(timeout, deadline), isLimitedByCaller, signal };
+      const reply = await this.#channels[index].attempt(attempt);
       reply.wait = wait;
       reply.repeated = repeated;
-      options.onAttempt?.(reply);
+      subject?.noteAttempt(method, reply);
       if (!reply.transient) return reply;
-      const wasSilent = reply.timedOut && reply.sent.secondsAgo() > wait + SILENCE_SECONDS;
+      const wasSilent = reply.timedOut && now() - began > wait + SILENCE_SECONDS;
       if (signal?.aborted && wasSilent) link.moveOnFrom(index);
       signal?.throwIfAborted();
 
@@ -110,10 +131,9 @@ export class Cluster {
       repeated ||= reply.inDoubt;
       wait = 0;
       leave = false;
-      if (reply.interrupted) continue; // that says nothing about the address (H31)
 
       attempts++;
-      if (reply.connected) untrusted.clear();
+      if (reply.connected || !untrusted) untrusted = new Map();
       if (reply.untrusted && !repeated) untrusted.set(index, reply);
       if (untrusted.size === addresses.length) throw this.#distrust(untrusted);
 
@@ -123,19 +143,11 @@ export class Cluster {
       if (reply.status === 429) rest = 1;
       await pause(Math.min(rest, lastStart - now() + 0.01), { signal });
       signal?.throwIfAborted();
-      if (now() < lastStart) continue;
+      began = now();
+      if (began < lastStart) continue;
       if (untrusted.size > 0 && attempts >= addresses.length) throw this.#distrust(untrusted);
       return reply;
     }
-  }
-
-  /** @param {string} method @param {string} path @param {CallOptions} options @param {number} wait @param {boolean} leave */
-  #request(method, path, { body, serial }, wait, leave) {
-    const query = [];
-    if (serial) query.push(`serial=${encodeURIComponent(serial)}`);
-    if (wait) query.push(`wait=${wait.toFixed(3)}`);
-    const target = query.length === 0 ? path : `${path}?${query.join("&")}`;
-    return { method, target, token: this.#token, leave, body: JSON.stringify(body) };
   }
 
   /** Returns the error for rejected certificates, and lets the next caller read the CA file again. @param {Map<number, Reply>} replies */

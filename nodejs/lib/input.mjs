@@ -96,6 +96,14 @@ export function boundsOf(limits, defaultSeconds) {
   return { signal, deadline: now() + seconds, retrySeconds: Infinity };
 }
 
+/** @param {unknown} id */
+export function checkedId(id) {
+  if (typeof id !== "string" || !/^[!-.0-~]{1,128}$/.test(id) || id === "." || id === "..") {
+    throw invalid("an ID is 1 to 128 printable ASCII characters without a space or /, and not . or ..");
+  }
+  return id;
+}
+
 /** An integer is the same key as its decimal digits. @param {unknown} keys @returns {string[]} */
 export function keyNames(keys) {
   if (!Array.isArray(keys)) throw invalid("the keys must be an array");

@@ -5,15 +5,19 @@ import { TicketingError } from "./errors.mjs";
 
 const MAX_RENEWAL_PAUSE_SECONDS = 10; // bounds how long a forced release goes unnoticed
 
-/** Renews a lease and reports its loss (H14, H30). It never throws, and its timers do not keep the process alive. */
+/** Renews a lease and reports its loss (H14, H30). It never throws, and its timer does not keep the process alive. */
 export class Keeper {
   /** @type {TicketingError | undefined} the reason of `lost` */
   loss;
   #reservation;
-  #lost = new AbortController();
-  // Most holds end before either timer. Clearing one is far cheaper than aborting a pause.
-  /** @type {{renewal?: NodeJS.Timeout, watch?: NodeJS.Timeout}} */
-  #timers = {};
+  #leaseSeconds;
+  #marginSeconds;
+  #renewsUntil;
+  #renewsAt = Infinity;
+  /** @type {AbortController | undefined} */
+  #lost;
+  /** @type {NodeJS.Timeout | undefined} */
+  #timer;
   /** @type {AbortController | undefined} */
   #renewal;
   /** @type {unknown} */
@@ -22,18 +26,23 @@ export class Keeper {
   /** @param {Reservation} reservation @param {number} leaseSeconds @param {number} maxRenewSeconds */
   constructor(reservation, leaseSeconds, maxRenewSeconds) {
     this.#reservation = reservation;
-    this.#planRenewal(leaseSeconds, now() + maxRenewSeconds);
-    this.#watch(Math.min(reservation.remaining() / 10, 1));
+    this.#leaseSeconds = leaseSeconds;
+    const time = now();
+    const remaining = reservation.remaining();
+    this.#marginSeconds = Math.min(remaining / 10, 1);
+    this.#renewsUntil = time + maxRenewSeconds;
+    this.#planRenewal(time, remaining);
   }
 
-  /** Node.js creates the signal at its first use, which is costly. @returns {AbortSignal} */
+  /** Most holds never use the signal, which is costly to create. @returns {AbortSignal} */
   get lost() {
+    this.#lost ??= new AbortController();
+    if (this.loss) this.#lost.abort(this.loss);
     return this.#lost.signal;
   }
 
   stop() {
-    clearTimeout(this.#timers.renewal);
-    clearTimeout(this.#timers.watch);
+    clearTimeout(this.#timer);
     this.#renewal?.abort();
   }
 
@@ -43,38 +52,44 @@ export class Keeper {
     const message = `the lease was lost during the work: ${ended ?? this.#failure ?? "it was not renewed in time"}`;
     this.stop();
     this.loss ??= new TicketingError("lease_lost", message, { ended }, this.#failure);
-    this.#lost.abort(this.loss);
+    this.#lost?.abort(this.loss);
   }
 
-  /** @param {number} leaseSeconds @param {number} until */
-  #planRenewal(leaseSeconds, until) {
-    const seconds = Math.min(this.#reservation.remaining() / 3, this.#failure ? 1 : MAX_RENEWAL_PAUSE_SECONDS);
-    this.#timers.renewal = setTimeout(() => this.#renew(leaseSeconds, until), 1000 * seconds).unref();
+  /** @param {number} time @param {number} remaining */
+  #planRenewal(time, remaining) {
+    this.#renewsAt = time + Math.min(remaining / 3, this.#failure ? 1 : MAX_RENEWAL_PAUSE_SECONDS);
+    this.#watch(time, remaining);
   }
 
-  /** @param {number} leaseSeconds @param {number} until */
-  async #renew(leaseSeconds, until) {
-    if (now() >= until) {
+  async #renew() {
+    this.#renewsAt = Infinity;
+    if (now() >= this.#renewsUntil) {
       this.#failure = new Error("the work has outlasted maxRenewSeconds");
       return;
     }
     this.#renewal = new AbortController();
     const { signal } = this.#renewal;
     try {
-      await this.#reservation.renew(leaseSeconds, { signal });
+      await this.#reservation.renew(this.#leaseSeconds, { signal });
       this.#failure = undefined;
     } catch (error) {
       this.#failure = signal.aborted ? this.#failure : error;
     }
     if (signal.aborted) return;
     if (this.#reservation.over) this.reportLoss();
-    else this.#planRenewal(leaseSeconds, until);
+    else this.#planRenewal(now(), this.#reservation.remaining());
   }
 
-  /** Timers stop during a suspend, so this looks at the clock every second. @param {number} marginSeconds */
-  #watch(marginSeconds) {
-    const left = this.#reservation.remaining() - marginSeconds;
-    if (left <= 0) this.reportLoss();
-    else this.#timers.watch = setTimeout(() => this.#watch(marginSeconds), 1000 * Math.min(left, 1)).unref();
+  /** Timers stop during a suspend, so this looks at the clock every second. @param {number} time @param {number} remaining */
+  #watch(time, remaining) {
+    const left = remaining - this.#marginSeconds;
+    if (left <= 0) {
+      this.reportLoss();
+      return;
+    }
+    if (time >= this.#renewsAt) this.#renew();
+    clearTimeout(this.#timer);
+    const seconds = Math.min(left, this.#renewsAt - time, 1);
+    this.#timer = setTimeout(() => this.#watch(now(), this.#reservation.remaining()), Math.ceil(1000 * seconds)).unref();
   }
 }

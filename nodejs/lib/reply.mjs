@@ -19,10 +19,6 @@ export class Reply {
   untrusted = false;
   // Whether an earlier attempt of the same call may have taken effect.
   repeated = false;
-  // Whether it is one of the results of a batch.
-  batched = false;
-  // Whether its batch was abandoned for one of the callers.
-  interrupted = false;
 
   constructor(sent = new Moment()) {
     this.sent = sent;

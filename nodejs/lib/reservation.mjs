@@ -1,16 +1,18 @@
 import { Moment, now, pause } from "./clock.mjs";
 import { ATTEMPT_SECONDS, FAILOVER_SECONDS } from "./cluster.mjs";
 import { TicketingError } from "./errors.mjs";
-import { invalid, wholeSeconds } from "./input.mjs";
+import { wholeSeconds } from "./input.mjs";
 
 /** @import { CallOptions, Cluster } from "./cluster.mjs" */
 /** @import { Bounds } from "./input.mjs" */
 /** @import { Reply } from "./reply.mjs" */
 
 const SWEEP_PAUSES_SECONDS = [1, 2, 4, 8, 16, 32];
+const NO_LEASE = { from: new Moment(), seconds: 0 };
 
 /** What this process knows of one reservation. */
 export class Reservation {
+  id;
   serial = "";
   /** @type {string[]} */
   keys = [];
@@ -23,22 +25,17 @@ export class Reservation {
   doubtful = false;
   // Whether the release was confirmed only after an attempt that may have taken effect.
   #releasedTwice = false;
-  #lease = { from: new Moment(), seconds: 0 };
+  #lease = NO_LEASE;
   #cluster;
-  #id;
-  #path;
 
-  /** @param {Cluster} cluster @param {string} id */
+  /** @param {Cluster} cluster @param {string} id a valid one */
   constructor(cluster, id) {
-    if (typeof id !== "string" || !/^[!-.0-~]{1,128}$/.test(id) || id === "." || id === "..") {
-      throw invalid("an ID is 1 to 128 printable ASCII characters without a space or /, and not . or ..");
-    }
     this.#cluster = cluster;
-    this.#id = id;
-    this.#path = `/v1/reservations/${encodeURIComponent(id)}`;
+    this.id = id;
   }
 
   leaseLeft() {
+    if (this.#lease === NO_LEASE) return 0;
     return Math.max(0, this.#lease.seconds - this.#lease.from.secondsAgo());
   }
 
@@ -60,24 +57,16 @@ export class Reservation {
     }
   }
 
-  /** @param {string} method @param {string} action @param {CallOptions} [options] */
+  /** @param {string} method @param {string} action @param {CallOptions} options */
   call(method, action, options) {
-    /** @param {Reply} reply */
-    const onAttempt = (reply) => {
-      const rejected = reply.status >= 300 && reply.status !== 410 && !reply.unanswered;
-      if (method === "PUT" && reply.connected && !reply.isReservation && !rejected) this.doubtful = true;
-    };
-    const operation = this.#operation(method, options);
-    return this.#cluster.call(method, this.#path + action, { serial: this.serial, operation, onAttempt, ...options });
+    return this.#cluster.call(method, action, options, this);
   }
 
-  /** Returns a call in the form that a batch needs, unless it must be sent singly. @param {string} method @param {CallOptions} [options] */
-  #operation(method, options) {
-    // A batch cannot let the server end a wait (H32).
-    if (method === "PUT" && !options?.leave) return { op: "create", id: this.#id, ...options?.body };
-    // A deletion without a serial must not outlive its repetition (H27).
-    if (method === "DELETE" && this.serial) return { op: "delete", id: this.#id, serial: this.serial };
-    return undefined;
+  /** @param {string} method @param {Reply} reply */
+  noteAttempt(method, reply) {
+    if (method !== "PUT" || !reply.connected || reply.isReservation) return;
+    const rejected = reply.status >= 300 && reply.status !== 410 && !reply.unanswered;
+    if (!rejected) this.doubtful = true;
   }
 
   /** Records a reply, or throws its error. Replies arrive in any order, so the token and the lease only grow. @param {Reply} reply */
@@ -118,7 +107,7 @@ export class Reservation {
     } finally {
       // The old keys may be free now. A renewal tells which keys the cart has.
       const isInDoubt = reply ? reply.transient : bounds.signal?.aborted;
-      if (isInDoubt) this.#lease = { from: new Moment(), seconds: 0 };
+      if (isInDoubt) this.#lease = NO_LEASE;
     }
     this.accept(reply);
   }
@@ -127,11 +116,11 @@ export class Reservation {
    * Returns whether the server has confirmed the release. A failure must not hide a sale, and the lease ends by itself.
    * @param {Bounds} bounds
    */
-  async release(bounds) {
+  async release({ signal, deadline = Infinity, retrySeconds }) {
     this.over = true;
-    const slack = (bounds.deadline ?? Infinity) === Infinity ? ATTEMPT_SECONDS : FAILOVER_SECONDS;
+    const slack = deadline === Infinity ? ATTEMPT_SECONDS : FAILOVER_SECONDS;
     try {
-      const reply = await this.call("DELETE", "", { slack, ...bounds });
+      const reply = await this.call("DELETE", "", { slack, signal, deadline, retrySeconds });
       if (reply.status !== 204) throw reply.error();
       this.ended ??= reply.ended;
       this.#releasedTwice = reply.repeated;

@@ -1,4 +1,4 @@
-// Sends single requests over HTTP. No other file knows of sockets, TLS or proxies.
+// Sends single requests over HTTP, and asks for streams. No other file knows of TLS or proxies.
 import { Buffer } from "node:buffer";
 import { readFileSync } from "node:fs";
 import http from "node:http";
@@ -9,7 +9,9 @@ import { urlToHttpOptions } from "node:url";
 import { clearTimeout, setTimeout } from "./clock.mjs";
 import { invalid } from "./input.mjs";
 import { Reply } from "./reply.mjs";
+import { offAbort, onAbort } from "./signals.mjs";
 
+/** @import { Socket } from "node:net" */
 /** @import { Route } from "./input.mjs" */
 
 /**
@@ -21,27 +23,27 @@ import { Reply } from "./reply.mjs";
  * @property {string} [body]
  */
 
-const IDLE_SECONDS = 4; // of a kept connection, which a firewall may forget without telling either end
+export const IDLE_SECONDS = 4; // of a kept connection, which a firewall may forget without telling either end
 const TUNNEL_SECONDS = 7; // for a proxy's response to CONNECT
+const STREAM_PROTOCOL = "ticketing-stream";
 
 /**
  * Keeps the connections to one cluster. Its agents have no limit, so no request waits for another (H1).
  * Unlike fetch and the global agents, they never take a proxy from the environment (H35).
  */
 export class Transport {
-  #plain;
-  #secure;
+  #kept;
+  #fresh;
   #proxy;
   #endpoints;
 
   /** @param {Route} route */
   constructor({ addresses, caFile, proxy }) {
-    // Any module can change the defaults of maxSockets and rejectUnauthorized, the latter with NODE_TLS_REJECT_UNAUTHORIZED.
-    const options = { keepAlive: true, maxSockets: Infinity, timeout: 1000 * IDLE_SECONDS };
-    const secureOptions = { ...options, rejectUnauthorized: true, secureContext: caFile ? trustOnly(caFile) : undefined };
+    const secureContext = caFile ? trustOnly(caFile) : undefined;
     this.#proxy = proxy ? new URL(proxy) : undefined;
-    this.#plain = new http.Agent(options);
-    this.#secure = this.#proxy ? new TunnelAgent(this.#proxy, secureOptions) : new https.Agent(secureOptions);
+    this.#kept = agentsOf({ keepAlive: true, timeout: 1000 * IDLE_SECONDS }, secureContext, this.#proxy);
+    // A kept connection may be dead, which would look as if the address refused streams.
+    this.#fresh = agentsOf({ keepAlive: false }, secureContext, this.#proxy);
     this.#endpoints = Object.fromEntries(addresses.map((address) => [address, endpointOf(address)]));
   }
 
@@ -57,14 +59,17 @@ export class Transport {
     try {
       /** @type {http.IncomingMessage} */
       const response = await new Promise((resolve, reject) => {
-        const outgoing = this.#open(address, request);
+        /** @type {Record<string, string>} */
+        const headers = { "Content-Type": "application/json" };
+        if (request.leave) headers["Ticketing-Leave"] = "true";
+        const outgoing = this.#open(address, request, headers, this.#kept);
         abort = () => {
           reply.timedOut = true;
           reject(new Error("timed out"));
           outgoing.destroy();
         };
         timer = setTimeout(abort, Math.max(1, 1000 * seconds));
-        signal?.addEventListener("abort", abort);
+        onAbort(signal, abort);
         observeConnection(outgoing, reply);
         outgoing.on("error", reject);
         outgoing.on("response", (incoming) => {
@@ -80,26 +85,67 @@ export class Transport {
       reply.ended = response.headers["ticketing-ended"]?.toString();
       reply.status = Number(response.statusCode);
     } catch (error) {
-      // The error for a host with several IP addresses has only a code.
-      reply.text = `${address}: ${Object(error).message || Object(error).code}`;
+      reply.text = describe(address, error);
     } finally {
       clearTimeout(timer);
-      signal?.removeEventListener("abort", abort);
+      offAbort(signal, abort);
     }
     return reply;
   }
 
-  /** @param {string} address @param {Request} request */
-  #open(address, { method, target, token, leave }) {
-    /** @type {Record<string, string>} */
-    const headers = { Authorization: `Bearer ${token}`, "Content-Type": "application/json" };
-    if (leave) headers["Ticketing-Leave"] = "true";
+  /**
+   * Asks for a stream on a new connection, which does not keep the process alive. Returns a function that gives up.
+   * @param {string} address @param {string} token @param {() => void} onConnect
+   * @param {(reply: Reply, socket?: Socket) => void} onEnd is called once, with the socket if it now carries a stream
+   */
+  upgrade(address, token, onConnect, onEnd) {
+    const reply = new Reply();
+    const headers = { Connection: "Upgrade", Upgrade: STREAM_PROTOCOL };
+    const outgoing = this.#open(address, { method: "GET", target: "/v1/stream", token }, headers, this.#fresh);
+    let hasEnded = false;
+    /** @param {Partial<Reply>} result @param {Socket} [socket] */
+    const end = (result, socket) => {
+      if (hasEnded) return;
+      hasEnded = true;
+      if (!socket) outgoing.destroy();
+      onEnd(Object.assign(reply, result), socket);
+    };
+    observeConnection(outgoing, reply, onConnect);
+    outgoing.on("socket", (socket) => socket.unref());
+    outgoing.on("error", (error) => end({ text: describe(address, error) }));
+    outgoing.on("response", (incoming) => end({ status: Number(incoming.statusCode) }));
+    outgoing.on("upgrade", (incoming, socket, head) => {
+      const isStream = incoming.headers.upgrade?.toLowerCase() === STREAM_PROTOCOL;
+      if (!isStream) socket.destroy();
+      else if (head.length > 0) socket.unshift(head);
+      end({ connected: true, status: Number(incoming.statusCode) }, isStream ? socket : undefined);
+    });
+    outgoing.end();
+    return () => end({ timedOut: true, text: `${address}: timed out` });
+  }
+
+  /** @param {string} address @param {Request} request @param {Record<string, string>} more headers @param {ReturnType<typeof agentsOf>} agents */
+  #open(address, { method, target, token }, more, { plain, secure }) {
+    const headers = { Authorization: `Bearer ${token}`, ...more };
     const { url, hostname, port, prefix } = this.#endpoints[address];
     const path = prefix + target;
-    if (url.protocol === "https:") return https.request({ hostname, port, method, path, headers, agent: this.#secure });
-    if (!this.#proxy) return http.request({ hostname, port, method, path, headers, agent: this.#plain });
-    return askProxy(this.#proxy, { method, path: url.origin + path, headers: { ...headers, Host: url.host }, agent: this.#plain });
+    if (url.protocol === "https:") return https.request({ hostname, port, method, path, headers, agent: secure });
+    if (!this.#proxy) return http.request({ hostname, port, method, path, headers, agent: plain });
+    return askProxy(this.#proxy, { method, path: url.origin + path, headers: { ...headers, Host: url.host }, agent: plain });
   }
+}
+
+/** @param {http.AgentOptions} reuse @param {import("node:tls").SecureContext | undefined} secureContext @param {URL | undefined} proxy */
+function agentsOf(reuse, secureContext, proxy) {
+  // Any module can change the defaults of maxSockets and rejectUnauthorized, the latter with NODE_TLS_REJECT_UNAUTHORIZED.
+  const options = { ...reuse, maxSockets: Infinity };
+  const secureOptions = { ...options, rejectUnauthorized: true, secureContext };
+  return { plain: new http.Agent(options), secure: proxy ? new TunnelAgent(proxy, secureOptions) : new https.Agent(secureOptions) };
+}
+
+/** The error for a host with several IP addresses has only a code. @param {string} address @param {unknown} error */
+function describe(address, error) {
+  return `${address}: ${Object(error).message || Object(error).code}`;
 }
 
 /** @param {string} address */
@@ -109,11 +155,18 @@ function endpointOf(address) {
   return { url, hostname, port, prefix: url.pathname.replace(/\/$/, "") };
 }
 
-/** Records whether a request has got a connection, and whether the certificate was rejected. @param {http.ClientRequest} outgoing @param {Reply} reply */
-function observeConnection(outgoing, reply) {
+/**
+ * Records whether a request has got a connection, and whether the certificate was rejected.
+ * @param {http.ClientRequest} outgoing @param {Reply} reply @param {() => void} [onConnect]
+ */
+function observeConnection(outgoing, reply, onConnect) {
+  const connect = () => {
+    reply.connected = true;
+    onConnect?.();
+  };
   outgoing.on("socket", (socket) => {
-    if (outgoing.reusedSocket) reply.connected = true;
-    else socket.once(outgoing.protocol === "https:" ? "secureConnect" : "connect", () => (reply.connected = true));
+    if (outgoing.reusedSocket) connect();
+    else socket.once(outgoing.protocol === "https:" ? "secureConnect" : "connect", connect);
   });
   outgoing.on("response", () => (reply.connected = true));
   outgoing.on("error", () => {

@@ -103,7 +103,6 @@ const cases = {
     console.log(cart.remaining());
   },
 
-  // The last ten creations share batches.
   async "abandoned creations"() {
     await createCart("earlier", seat, 600);
     const keys = Array.from({ length: 12 }, (_, number) => `row-${number}`);
@@ -114,10 +113,11 @@ const cases = {
       return outcome(() => createCart(id, [key], 600, limits));
     };
     await whileFrozen(async () => {
+      // The first creations are on the open stream. The later ones find no new stream, and are single requests.
+      await Promise.all(keys.slice(0, 6).map((key, number) => abandon(key, key, number)));
       await abandon("earlier", seat[0], 0);
       await abandon("earlier", seat[0], 1);
-      await Promise.all(keys.slice(0, 2).map((key, number) => abandon(key, key, number)));
-      await Promise.all(keys.slice(2).map((key, number) => abandon(key, key, number)));
+      await Promise.all(keys.slice(6).map((key, number) => abandon(key, key, number)));
     });
     const later = await createCart("later", keys, 600);
     console.log(later.keys.length, (await findCart("earlier")).keys.join());

@@ -75,7 +75,7 @@ var clients = []client{
 	{name: "java", build: javaBuild, run: java + ` -XX:SharedArchiveFile="$BUILD/classes.jsa" JavaDriver`},
 
 	{
-		name: "recipe-node", probe: "command -v node", findsOnlyCarts: true,
+		name: "recipe-node", probe: "command -v node", findsOnlyCarts: true, streams: true,
 		run: "node tests/clientsuite/drivers/node_driver.mjs", leavesOut: beyondRecipes,
 	},
 	{

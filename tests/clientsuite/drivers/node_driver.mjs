@@ -27,7 +27,7 @@ let admin = "";
 // The package reports a failed release only by a warning.
 let warning = "";
 console.warn = (/** @type {string} */ text) => {
-  warning = text;
+  if (text.startsWith("not released")) warning = text;
   console.error(text);
 };
 
@@ -36,10 +36,14 @@ function number(word) {
   return word === undefined ? undefined : Number(word);
 }
 
+/** @param {string | undefined} seconds */
+function signalOf(seconds) {
+  return seconds === undefined ? undefined : AbortSignal.timeout(1000 * Number(seconds));
+}
+
 /** @param {Record<string, string | undefined>} options */
 async function runHold(options) {
   const { semaphore, keys = "" } = options;
-  const limit = number(options.cancel ?? options.deadline);
   const work = async (/** @type {import("../../../nodejs/hold.mjs").ScopedHolder} */ holder) => {
     for (const fence of options.fences?.split(",") ?? []) {
       holder.markFenced(false);
@@ -52,7 +56,7 @@ async function runHold(options) {
   await hold(semaphore ? { semaphore } : keys.split(","), Number(options.lease ?? 30), work, {
     queue: options.queue ? options.queue === "true" : Boolean(semaphore),
     waitSeconds: number(options.wait),
-    signal: limit === undefined ? undefined : AbortSignal.timeout(1000 * limit),
+    signal: signalOf(options.cancel ?? options.deadline),
     claimSeconds: number(options.claim),
     idleSeconds: number(options.idle),
     throwIfLost: options.throw_if_lost === undefined ? undefined : options.throw_if_lost === "true",
@@ -91,7 +95,7 @@ async function execute([command, ...words]) {
     case "hold":
       return runHold(options);
     case "create":
-      cart = await createCart(words[0], options.keys.split(","), lease, { timeoutSeconds: number(options.deadline) });
+      cart = await createCart(words[0], options.keys.split(","), lease, { timeoutSeconds: number(options.deadline), signal: signalOf(options.cancel) });
       return;
     case "get":
       cart = await findCart(words[0]);

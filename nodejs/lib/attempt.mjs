@@ -1,0 +1,56 @@
+// Describes one attempt of a call, and gives it the form of a single request or of a line on a stream.
+
+/** @import { Request } from "./transport.mjs" */
+
+/**
+ * @typedef {object} Attempt
+ * @property {string} method
+ * @property {string} path relative to the reservation, if there is an ID
+ * @property {string | undefined} id of a reservation
+ * @property {string | undefined} serial
+ * @property {object | undefined} body
+ * @property {number} wait the seconds of a long poll
+ * @property {boolean} leave
+ * @property {number} began by the monotonic clock
+ * @property {number} deadline
+ * @property {boolean} isLimitedByCaller whether the deadline is the caller's, and so says nothing about the connection (H31)
+ * @property {AbortSignal | undefined} signal
+ */
+
+const MAX_OPERATION_CHARACTERS = 8000; // fits into a line of 32 KiB, at three bytes for each
+
+const OPERATIONS = new Map([
+  ["PUT", "create"],
+  ["/wait", "wait"],
+  ["GET", "read"],
+  ["/renew", "renew"],
+  ["DELETE", "delete"],
+]);
+
+/** Whether others may be waiting for the call, or a lease depends on it. @param {Attempt} attempt */
+export function isUrgent({ method, path }) {
+  return method === "DELETE" || path === "/renew";
+}
+
+/** @param {Attempt} attempt @param {string} token @returns {Request} */
+export function requestOf({ method, path, id, serial, body, wait, leave }, token) {
+  const query = [];
+  if (serial) query.push(`serial=${encodeURIComponent(serial)}`);
+  if (wait) query.push(`wait=${wait.toFixed(3)}`);
+  const fullPath = id === undefined ? path : `/v1/reservations/${encodeURIComponent(id)}${path}`;
+  const target = query.length === 0 ? fullPath : `${fullPath}?${query.join("&")}`;
+  return { method, target, token, leave, body: JSON.stringify(body) };
+}
+
+/** Returns the part of a line that follows the call's number, or nothing if a stream cannot carry the call. @param {Attempt} attempt */
+export function operationOf({ method, path, id, serial, body, wait, leave }) {
+  const op = id === undefined ? undefined : OPERATIONS.get(path || method);
+  if (op === undefined) return undefined;
+  let text = `"op":"${op}","id":${JSON.stringify(id)}`;
+  if (serial) text += `,"serial":${JSON.stringify(serial)}`;
+  if (wait) text += `,"wait":${Math.round(1000 * wait) / 1000}`;
+  if (leave) text += ',"leave":true';
+  const fields = body === undefined ? "{}" : JSON.stringify(body);
+  text += fields === "{}" ? "}\n" : `,${fields.slice(1)}\n`;
+  return text.length <= MAX_OPERATION_CHARACTERS ? text : undefined;
+}

@@ -1,0 +1,184 @@
+// Carries many calls on one connection, as docs/STREAMS.md describes (H27).
+import { isUrgent } from "./attempt.mjs";
+import { Alarm, Moment, now } from "./clock.mjs";
+import { LineWriter, ReplyReader } from "./lines.mjs";
+import { Reply } from "./reply.mjs";
+import { offAbort, onAbort } from "./signals.mjs";
+import { IDLE_SECONDS } from "./transport.mjs";
+
+/** @import { Socket } from "node:net" */
+/** @import { Attempt } from "./attempt.mjs" */
+
+export const SILENCE_SECONDS = 0.1; // after which an abandoned attempt counts against its connection and its address (H31)
+
+/**
+ * An attempt without a reply yet. It is also its own line.
+ * @typedef {object} Call
+ * @property {number} number
+ * @property {string} text
+ * @property {boolean} isWritten
+ * @property {Attempt} attempt
+ * @property {Reply} reply
+ * @property {(reply: Reply) => void} resolve
+ * @property {(() => void) | undefined} abandon the listener of its signal
+ */
+
+/** It only resolves promises, so each caller continues in its own async context. It keeps the process alive only while a call is open. */
+export class Stream {
+  #socket;
+  #address;
+  #onUseless;
+  #writer;
+  #reader = new ReplyReader((body) => this.#deliver(body));
+  #alarm = new Alarm(() => this.#expire());
+  /** @type {Map<number, Call>} */
+  #calls = new Map();
+  #lastNumber = 0;
+  #isRetired = false;
+  #hasDelivered = false;
+  #lastInput = now();
+  #dueSince = Infinity; // when the reply to an abandoned call was due, if nothing has arrived since
+
+  /** @param {Socket} socket @param {string} address @param {() => void} onUseless is called if it fails a call before it has delivered a line */
+  constructor(socket, address, onUseless) {
+    this.#socket = socket;
+    this.#address = address;
+    this.#onUseless = onUseless;
+    this.#writer = new LineWriter(socket);
+    socket.setEncoding("utf8").setNoDelay().unref();
+    socket.on("data", (text) => this.#read(String(text)));
+    socket.on("error", (error) => this.#close(error.message));
+    socket.on("end", () => this.#close("the stream has ended"));
+    socket.on("close", () => this.#close("the stream has ended"));
+    this.#alarm.ringBy(this.#lastInput + IDLE_SECONDS);
+  }
+
+  /** Returns whether a new call may use this stream, and retires it if it may be dead. @param {number} time */
+  takesCalls(time) {
+    if (this.#isRetired) return false;
+    if (time - this.#dueSince > SILENCE_SECONDS) this.#distrust();
+    else if (this.#calls.size === 0 && time - this.#lastInput >= IDLE_SECONDS) this.retire();
+    return !this.#isRetired;
+  }
+
+  /**
+   * Sends a call once, and reports any failure in the reply.
+   * @param {Attempt} attempt @param {string} operation
+   * @returns {Promise<Reply>}
+   */
+  attempt(attempt, operation) {
+    return new Promise((resolve) => {
+      const number = ++this.#lastNumber;
+      const reply = new Reply(new Moment(attempt.began));
+      /** @type {Call} */
+      const call = { number, text: `{"n":${number},${operation}`, isWritten: false, attempt, reply, resolve, abandon: undefined };
+      if (attempt.signal) {
+        call.abandon = () => this.#abandon(call);
+        onAbort(attempt.signal, call.abandon);
+      }
+      const isAlone = this.#calls.size === 0;
+      this.#calls.set(number, call);
+      this.#writer.add(call, isUrgent(attempt), isAlone);
+      this.#alarm.ringBy(attempt.deadline);
+      if (isAlone) this.#alarm.keepAlive(true);
+    });
+  }
+
+  /** Takes no more calls, and closes when the open ones have ended. */
+  retire() {
+    this.#isRetired = true;
+    if (this.#calls.size === 0) this.#close("the stream has been retired");
+  }
+
+  /** Retires a stream that has failed a call. */
+  #distrust() {
+    if (!this.#hasDelivered && !this.#isRetired) this.#onUseless();
+    this.retire();
+  }
+
+  /** @param {string} text */
+  #read(text) {
+    this.#lastInput = now();
+    this.#dueSince = Infinity;
+    if (!this.#reader.read(text)) this.#close("the stream has a malformed reply");
+  }
+
+  /** @param {Record<string, any>} body */
+  #deliver(body) {
+    this.#hasDelivered = true;
+    if (body.bye === true) this.retire();
+    const call = this.#calls.get(body.n);
+    if (!call) return;
+    if (!Number.isInteger(body.status) || body.status < 200) {
+      this.#fail(call, "the reply has no status");
+      return;
+    }
+    const { reply } = call;
+    reply.status = body.status;
+    reply.body = body;
+    if (reply.status === 204) {
+      reply.ended = body.ended;
+    } else if (!reply.isReservation) {
+      delete body.n; // the caller sees the rest in an error
+      reply.text = JSON.stringify(body);
+    }
+    this.#finish(call);
+  }
+
+  #expire() {
+    const time = now();
+    let next = Infinity;
+    for (const call of this.#calls.values()) {
+      const { deadline, isLimitedByCaller } = call.attempt;
+      if (deadline > time) {
+        next = Math.min(next, deadline);
+        continue;
+      }
+      if (!isLimitedByCaller) this.#distrust(); // the other calls keep their own time limits (H4)
+      this.#abandon(call);
+    }
+    if (this.#calls.size > 0) this.#alarm.ringBy(next);
+    else if (this.takesCalls(time)) this.#alarm.ringBy(this.#lastInput + IDLE_SECONDS);
+  }
+
+  /** Stands for closing the connection of a single request. @param {Call} call */
+  #abandon(call) {
+    // Output that the server does not take would keep the process alive.
+    const isStuck = this.#calls.size === 1 && this.#socket.writableLength > 0;
+    if (isStuck) this.#isRetired = true;
+    if (call.isWritten) {
+      const due = Math.min(call.attempt.began + call.attempt.wait, now());
+      this.#dueSince = Math.min(this.#dueSince, Math.max(due, this.#lastInput));
+      this.#writer.add({ text: `{"n":${call.number},"op":"cancel"}\n`, isWritten: false }, true, false);
+    }
+    call.reply.timedOut = true;
+    this.#fail(call, "timed out");
+  }
+
+  /** @param {string} cause */
+  #close(cause) {
+    if (this.#calls.size > 0) this.#distrust();
+    this.#isRetired = true;
+    this.#socket.destroy();
+    for (const call of this.#calls.values()) this.#fail(call, cause);
+    this.#alarm.stop();
+  }
+
+  /** @param {Call} call @param {string} cause */
+  #fail(call, cause) {
+    call.text = "";
+    call.reply.text = `${this.#address}: ${cause}`;
+    this.#finish(call);
+  }
+
+  /** @param {Call} call */
+  #finish(call) {
+    this.#calls.delete(call.number);
+    if (call.abandon) offAbort(call.attempt.signal, call.abandon);
+    call.reply.connected = call.isWritten;
+    call.resolve(call.reply);
+    if (this.#calls.size > 0) return;
+    this.#alarm.keepAlive(false);
+    if (this.#isRetired) this.retire();
+  }
+}

@@ -1,0 +1,36 @@
+package nodejs
+
+import (
+	"strconv"
+	"testing"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
+)
+
+// The shared suite checks the fallback and its log. These cases need several callers, or look inside the package.
+func TestStreams(t *testing.T) {
+	t.Parallel()
+	seed := func(s *shop) { s.env = append(s.env, "SEED="+strconv.FormatUint(seeds.For(s.t), 10)) }
+	runCases(t, "testdata/streams.mjs", []programCase{
+		{name: "results of their own", prepare: useNode, want: "unavailable invalid invalid held held\ntaken false true"},
+		{name: "shared signal", prepare: useNode, want: "AbortError 0 held"},
+		{name: "async contexts", prepare: useNode, want: "seat-0 seat-1 seat-2"},
+		{name: "dead waiters", prepare: useNode, want: "held"},
+		{name: "cancellation", want: "AbortError found\n1:read 1:read 1:cancel"},
+		{name: "timeout", want: "found found\n1:read 1:read 1:cancel 2:read"},
+		{name: "dead stream and short limits", want: "found\nfound"},
+		{name: "malformed replies", want: "found found found found"},
+		{name: "late upgrade", want: "found 1"},
+		{name: "wait of a fallback", want: "true"},
+		{name: "exit during an upgrade", want: "found"},
+		{name: "full socket", want: "true true false"},
+		{name: "random input", prepare: seed, want: "done"},
+	})
+}
+
+// It is not parallel, because its crowd would stall the other tests' short leases.
+func TestCrowd(t *testing.T) {
+	runCases(t, "testdata/streams.mjs", []programCase{
+		{name: "crowd", prepare: useNode, want: "10000 in order, on a few connections"},
+	})
+}
