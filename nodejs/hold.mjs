@@ -11,6 +11,12 @@ export { TicketingError };
 
 const MAX_LOOKUP_KEYS = 1000; // in one request to the API
 
+// Holders and carts share their getters. One in an object literal would keep each hold's garbage alive until a full collection.
+const SOURCE = Symbol("source");
+const LOST = getterOf("lost");
+const KEYS = getterOf("keys");
+const TOKEN = getterOf("token");
+
 /**
  * An integer is the same key as its decimal digits.
  * @typedef {string | number | bigint} Key
@@ -92,23 +98,22 @@ export async function hold(what, leaseSeconds, work, options) {
   const reservation = await acquire(isPermit ? { semaphore: what.semaphore } : { keys: keyNames(what) }, leaseSeconds, chosen);
   const keeper = new Keeper(reservation, leaseSeconds, chosen.maxRenewSeconds ?? 300);
   let hasCommitted = false;
-  /** @type {ScopedHolder} */
   const holder = {
     keys: reservation.keys,
     token: reservation.token,
-    get lost() {
-      return keeper.lost;
-    },
     remaining: () => reservation.remaining(),
+    /** @type {Holder["renew"]} */
     renew: async (seconds, limits) => reservation.renew(seconds, boundsOf(limits)),
     markFenced: (committed = true) => {
       hasCommitted = committed;
     },
+    [SOURCE]: () => keeper,
   };
+  Object.defineProperty(holder, "lost", LOST);
   let result;
   let needsLease;
   try {
-    result = await work(holder);
+    result = await work(/** @type {typeof holder & ScopedHolder} */ (holder));
     needsLease = !isPermit && !hasCommitted;
   } finally {
     keeper.stop();
@@ -184,19 +189,30 @@ export async function lookup(keys, options) {
 function cartOf(reservation, reply, timeoutSeconds) {
   reservation.accept(reply);
   if (reply.body.state !== "held") throw new TicketingError("not_held", "the reservation is still waiting");
-  return {
-    get keys() {
-      return reservation.keys;
-    },
-    get token() {
-      return reservation.token;
-    },
+  /** @type {Omit<Cart, "keys" | "token"> & {[SOURCE]: () => Reservation}} */
+  const cart = {
     remaining: () => reservation.remaining(),
     renew: async (seconds, limits) => reservation.renew(seconds, boundsOf(limits, timeoutSeconds)),
     change: async (keys, limits) => reservation.change(keyNames(keys), boundsOf(limits, timeoutSeconds)),
     release: async (limits) => {
       await reservation.release(boundsOf(limits, timeoutSeconds));
       return reservation.ended;
+    },
+    [SOURCE]: () => reservation,
+  };
+  Object.defineProperty(cart, "keys", KEYS);
+  Object.defineProperty(cart, "token", TOKEN);
+  return /** @type {typeof cart & Cart} */ (cart);
+}
+
+/** Describes a property whose value is that of its object's source. @param {string} name @returns {PropertyDescriptor} */
+function getterOf(name) {
+  return {
+    enumerable: true,
+    configurable: true,
+    /** @this {{[SOURCE]: () => Record<string, unknown>}} */
+    get() {
+      return this[SOURCE]()[name];
     },
   };
 }

@@ -34,6 +34,7 @@ func TestHold(t *testing.T) {
 			want: "unavailable seat-12\nwait_timeout\nwait_timeout\ninvalid\ninvalid\nunknown_semaphore\nreleased 0\nnot_found released\n" +
 				"TICKETING_CLIENT_TOKEN must be one line of ASCII",
 		},
+		{name: "copied holders", want: "seat-14 true\ntrue false"},
 		{name: "clocks", want: "set back true\nsuspended 0\nlease_lost"},
 		{name: "large tokens", prepare: largeTokens, singly: true, want: "9007199254740993 seat-2"},
 		{name: "unknown change", prepare: loseChanges, want: "no_response 0\nseat-13 true"},

@@ -45,6 +45,13 @@ const cases = {
     console.log((await failure(hold([], 60, async () => {}))).message.slice(0, 9));
   },
 
+  async "copied holders"() {
+    const cart = await createCart("cart", ["seat-13"], 600);
+    await cart.change(["seat-14"]);
+    console.log({ ...cart }.keys.join(), new Proxy(cart, {}).token === cart.token);
+    await hold(seat, 600, (holder) => console.log({ ...holder }.lost === holder.lost, holder.lost.aborted));
+  },
+
   async "work beyond the lease"() {
     await hold(seat, 6, async (holder) => {
       await sleep(7000);

@@ -1,7 +1,7 @@
 // Drives the Node.js package. The suite's README describes the protocol.
 import { env, stdin } from "node:process";
 import { createInterface } from "node:readline";
-import { createCart, findCart, hold, TicketingError } from "../../../nodejs/hold.mjs";
+import { createCart, findCart, hold, lookup, TicketingError } from "../../../nodejs/hold.mjs";
 
 /** @type {Record<string, string>} */
 const outcomes = {
@@ -104,6 +104,8 @@ async function execute([command, ...words]) {
       return cart?.renew(lease);
     case "change":
       return cart?.change(options.keys.split(","));
+    case "lookup":
+      return lookup(options.keys.split(","));
     case "end":
       return endCart();
     default:
