@@ -34,6 +34,7 @@ func TestConnections(t *testing.T) {
 		{name: "single attempt at an untrusted member", prepare: serveTLS, want: "true"},
 		{name: "replaced CA file", prepare: serveTLS, want: "untrusted_server held"},
 		{name: "wrong settings", prepare: serveTLS, want: "invalid invalid invalid invalid invalid invalid invalid invalid"},
+		{name: "idle connections", prepare: namedProxy, want: "held held held\n[]"},
 		{name: "proxy in the environment", prepare: ambientProxy, want: "held held"},
 		{name: "named proxy", prepare: namedProxy, want: "held held untrusted_server untrusted_server"},
 	})

@@ -1,6 +1,6 @@
 // Runs the case of connections_test.go that its argument names.
 import { copyFileSync } from "node:fs";
-import { argv, env } from "node:process";
+import process, { argv, env } from "node:process";
 import { createCart, hold, lookup } from "../hold.mjs";
 import { Cluster } from "../lib/cluster.mjs";
 
@@ -87,6 +87,16 @@ const cases = {
       { token: "one\ntwo" },
     ];
     console.log(...(await Promise.all(settings.map(attempt))));
+  },
+
+  // The list has only what keeps the process alive.
+  async "idle connections"() {
+    const proxy = PROXY_URL.replace("://", "://shop:p%40ss@");
+    const secure = { url: TLS_URL, tls: CA_FILE };
+    await attempt({ proxy, url: TLS_URL }); // fails in its tunnel
+    console.log(await attempt({ proxy, ...secure }), await attempt(secure), await attempt());
+    await new Promise(setImmediate);
+    console.log(process.getActiveResourcesInfo().filter((name) => /TCP|TLS|Timeout/.test(name)));
   },
 
   async "proxy in the environment"() {
