@@ -45,9 +45,15 @@ def while_handling(error, function, *arguments):
 
 
 class Scripted:
-    """Answers each request with the next script, or the last. A script is bytes, or a list of bytes and calls."""
+    """Answers each request with the next script, or the last. A script is bytes, or a list of bytes and calls.
 
-    def __init__(self, *scripts, host="127.0.0.1", tls=None):
+    A request for a stream gets the script `upgrade`. By default that refuses, in the one way that lasts and is not
+    logged. Each line of a stream counts as a request.
+    """
+
+    def __init__(self, *scripts, host="127.0.0.1", tls=None, upgrade=None):
+        self.upgrade = reply(401, b"") if upgrade is None else upgrade
+        self.upgrades = []
         self.requests = []
         self.connections = []
         self.ended = threading.Semaphore(0)  # counts the connections that have ended
@@ -80,17 +86,27 @@ class Scripted:
                 connection = self._tls.wrap_socket(connection, server_side=True)
             self.connections.append(connection)
             while request := read_request(connection):
-                self.requests.append(request.replace(b":%d\r\n" % self.port, b":PORT\r\n"))
-                script = self._scripts.pop(0) if len(self._scripts) > 1 else self._scripts[0]
+                script = self._script_for(request.replace(b":%d\r\n" % self.port, b":PORT\r\n"))
                 for step in script if isinstance(script, list) else [script]:
                     step(connection) if callable(step) else connection.sendall(step)
         connection.close()
         self.ended.release()
 
+    def _script_for(self, request):
+        if b"/v1/stream " in request:
+            self.upgrades.append(request)
+            return self.upgrade
+        self.requests.append(request)
+        return self._scripts.pop(0) if len(self._scripts) > 1 else self._scripts[0]
+
 
 def read_request(connection):
-    request = b""
-    while part := connection.recv(65536):
+    request = connection.recv(1)
+    if request == b"{":
+        while not request.endswith(b"\n") and (byte := connection.recv(1)):
+            request += byte
+        return request
+    while request and (part := connection.recv(65536)):
         request += part
         head, separator, body = request.partition(b"\r\n\r\n")
         length = re.search(rb"Content-Length: (\d+)", head)

@@ -7,6 +7,8 @@ from urllib.parse import quote, urlsplit
 
 import idna
 
+from ._fallback import Fallback
+
 _DEFAULT_PORTS = {"http": 80, "https": 443}
 _FORBIDDEN = re.compile(r"[@?#\x00-\x1f\x7f]")  # credentials, a query, a fragment and control characters
 _AUTHORITY = re.compile(r"(\[[^\]]+\]|[^:\[\]]+)(:\d*)?")  # urlsplit ignores text around the brackets
@@ -39,6 +41,7 @@ class Origin:
             self.authority += f":{self.port}"
         self.prefix = quote(url.path, safe=_SAFE_IN_PATH)
         self.silent_at = -math.inf
+        self.fallback = Fallback(address)
 
 
 def _ascii_host(host: str) -> str:

@@ -1,0 +1,365 @@
+"""Streams, and the fallback to single requests."""
+
+import asyncio
+import contextlib
+import json
+import random
+import socket
+import threading
+import time
+
+import pytest
+from conftest import PATIENCE, TOKEN, Node, certificate, dead_address, eventually, python
+from scripted import HELD, Caller, Scripted, hang_up, reply, reset
+from test_transport import LOOPS, asyncio_only, failed, has_ended
+
+import ticketing_reservations as tr
+from ticketing_reservations import _fallback
+from ticketing_reservations._http import ProtocolError
+from ticketing_reservations._lines import MAX_REPLY_BYTES, Lines
+from ticketing_reservations._sockets import AsyncConnection, Connection
+from ticketing_reservations._transport import Call
+from ticketing_reservations.testing import FakeServer
+
+OPENED = b"HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ticketing-stream\r\n\r\n"
+BYE = b'{"n":0,"bye":true}\n'
+SILENCE = []
+
+
+@pytest.fixture(params=LOOPS)
+def mode(request, monkeypatch):
+    monkeypatch.setenv("SSL_CERT_FILE", "/dev/null")  # loading the system's roots would take longer than the tests
+    return request.param
+
+
+@pytest.fixture
+def call(mode):
+    loop = asyncio.Runner(loop_factory=LOOPS[mode]) if LOOPS[mode] else contextlib.nullcontext()
+    with loop as runner, contextlib.closing(Caller(runner)) as caller:
+        yield caller
+
+
+@pytest.fixture
+def patient(monkeypatch):
+    """A busy machine must not make an upgrade count as unanswered."""
+    monkeypatch.setattr(_fallback, "patience", lambda _: PATIENCE)
+
+
+@pytest.fixture
+def skip(monkeypatch):
+    """Returns a function that moves the monotonic clock."""
+    return lambda seconds: monkeypatch.setattr(time, "monotonic", lambda read=time.monotonic: read() + seconds)
+
+
+def line(number, status=200, **fields):
+    return json.dumps({"n": number, "status": status, **(fields or HELD)}).encode() + b"\n"
+
+
+def streaming(*scripts):
+    return Scripted(*scripts, upgrade=OPENED)
+
+
+def read(client, **options):
+    return client._run(client._servers.call(Call("GET", "", expects=["serial"], id="a", **options)))
+
+
+async def arrival(server, count):
+    await asyncio.to_thread(eventually, lambda: len(server.requests) >= count)
+
+
+@pytest.mark.usefixtures("patient")
+def test_the_bytes_of_calls(call):
+    created = line(1, **HELD | {"keys": ["좌석\n"]})
+    with streaming(created, line(2), line(3), line(4), reply(), line(5, 204, ended="expired")) as server:
+        client = call.client(f"{server.address}/locks", token="secret")
+        cart = call(client.create, 'a%2F"', keys=["좌석\n"], lease=1.5)
+        call(cart.poll)
+        call(cart.renew)
+        call(client.get, "b")
+        call(cart.change, "b")
+        call(cart.end)
+    assert server.upgrades[0].decode().split("\r\n")[:-2] == [
+        "GET /locks/v1/stream HTTP/1.1",
+        "Host: 127.0.0.1:PORT",
+        "Connection: Upgrade",
+        "Upgrade: ticketing-stream",
+        "Authorization: Bearer secret",
+    ]
+    assert server.requests.pop(4).startswith(b"PATCH ")
+    assert b"".join(server.requests).decode().splitlines() == [
+        r'{"n":1,"op":"create","id":"a%2F\"","keys":["좌석\n"],"lease_seconds":2}',
+        r'{"n":2,"op":"wait","id":"a%2F\"","serial":"7"}',
+        r'{"n":3,"op":"renew","id":"a%2F\"","serial":"7"}',
+        r'{"n":4,"op":"read","id":"b"}',
+        r'{"n":5,"op":"delete","id":"a%2F\"","serial":"7"}',
+    ]
+    assert cart.ended == "expired"
+
+
+@pytest.mark.parametrize("server", ["plain", "tls", "fake"])
+@pytest.mark.usefixtures("patient")
+def test_a_waiter_is_served_without_a_single_request(call, program, tmp_path, monkeypatch, caplog, server):
+    settings = certificate(tmp_path) if server == "tls" else {}
+    monkeypatch.setattr("ticketing_reservations._http.Request.encode", lambda _: pytest.fail("a single request"))
+    with FakeServer() if server == "fake" else Node(program, **settings) as node:
+        client = call.client(node.address, tls=settings.get("TLS_CERT", False))
+        first = call(client.create, "first", keys="a")
+        second = call(client.create, "second", keys="a", queue=True)
+        assert call.outcome(client.create, "third", keys="a") == ("UnavailableError", 409, 0, None)
+        with pytest.raises(tr.WaitTimeoutError):
+            call(second.wait, 0.1)
+        call(first.end)
+        call(second.wait)
+        assert (first.ended, second.token > first.token) == ("released", True)
+    assert caplog.messages == []
+
+
+REPLIES = {
+    "byte by byte": ([bytes([byte]) for byte in line(1)], 9),
+    "after others": (line(7, 404, code="not_found") + b'{"n":0}\n' + line(1), 9),
+    "after bye": (BYE + line(1), 9),
+    "busy": (line(1, 429, code="busy", retry_after_seconds=3), ("BusyError", 429, 3, None)),
+    "no leader": (line(1, 503, code="no_leader"), failed("TicketingError")),
+    "nothing": ([hang_up], failed("ProtocolError")),
+    "reset": ([reset], failed("ReadError")),
+    "cut": ([line(1)[:-1], hang_up], failed("ProtocolError")),
+    "no status": (b'{"n":1}\n', failed("ProtocolError")),
+    "nested": (b"[" * 100_000 + b"\n", failed("ProtocolError")),
+    "endless": (b" " * (MAX_REPLY_BYTES + 1), failed("ProtocolError")),
+}
+
+
+@pytest.mark.parametrize("name", REPLIES)
+@pytest.mark.usefixtures("patient")
+def test_a_reply_has_its_outcome(call, name):
+    script, expected = REPLIES[name]
+    with streaming(script) as server:
+        assert call.outcome(call.client(server.address).get, "a") == expected
+
+
+def test_damaged_input_gives_replies_or_a_protocol_error():
+    chance = random.Random(1)
+    intact = line(1) + BYE + line(2, 204, ended="좌석")
+    pieces = [b"", b"\n", b"\xff", b'"', b"[", b"{", b"}", b"null", b"1e999", b"true", b"9" * 5000]
+    for _ in range(5000):
+        at, cut = chance.randrange(len(intact)), chance.randrange(1, len(intact) - 9)
+        data = chance.choice([intact, intact[:at] + chance.choice(pieces) + intact[at + chance.randrange(4) :]])
+        lines = Lines()
+        try:
+            replies = [lines.parse(each) for part in (data[:cut], data[cut:]) for each in lines.split(part)]
+        except ProtocolError:
+            assert data != intact
+            continue
+        assert all(type(each.status) is type(each.number) is int for each in replies if each)
+        assert data != intact or [each and each.number for each in replies] == [1, None, 2]
+
+
+@pytest.mark.parametrize("spoil", [hang_up, lambda connection: connection.sendall(BYE)], ids=["end", "bye"])
+@pytest.mark.usefixtures("patient")
+def test_an_idle_stream_that_has_ended_leaves_no_release_in_doubt(call, spoil):
+    with streaming(line(1), line(1, 204, ended="released")) as server:
+        cart = call(call.client(server.address).get, "a")
+        spoil(server.connections[0])
+        call(cart.end)
+        assert (cart.ended, cart._release_in_doubt, len(server.upgrades)) == ("released", False, 2)
+        assert has_ended(call, server)
+
+
+@pytest.mark.parametrize(
+    ("upgrade", "seconds", "cause"),
+    [
+        (reply(404, b""), 60, "HTTP 404"),
+        (reply(426, b"", b"Connection: close"), 60, "HTTP 426"),
+        (reply(), 60, "HTTP 200"),
+        (OPENED.replace(b"ticketing-stream", b"websocket"), 60, "switched protocols"),
+        ([hang_up], 60, "without a response"),
+        (SILENCE, 60, "timed out"),
+        (reply(401, b""), 60, None),
+        *[(reply(status, b""), 1, None) for status in (408, 429, 503)],
+    ],
+    ids=["404", "426", "200", "other protocol", "closed", "silent", "401", "408", "429", "503"],
+)
+def test_the_fallback_lasts_and_is_logged_once(call, skip, caplog, request, upgrade, seconds, cause):
+    if upgrade is not SILENCE:
+        request.getfixturevalue("patient")
+    with Scripted(upgrade=upgrade) as server:
+        client = call.client(server.address, token="secret")
+        assert call.outcome(client.get, "a") == 9
+        skip(seconds / 10)
+        assert (call.outcome(client.get, "a"), len(server.upgrades)) == (9, 1)
+        skip(seconds)
+        assert (call.outcome(client.get, "a"), len(server.upgrades)) == (9, 2)
+    assert [cause in text and "docs/STREAMS.md" in text for text in caplog.messages] == ([True] if cause else [])
+    assert "secret" not in caplog.text
+
+
+def test_a_frozen_server_gets_one_attempts_time_and_no_warning(call, skip, caplog, monkeypatch):
+    timeouts = []
+
+    def record(kind):
+        def exchange(connection, data, limit, exchange=kind.exchange):
+            timeouts.append(limit if kind is Connection else limit - connection._loop.time())
+            return exchange(connection, data, limit)
+
+        monkeypatch.setattr(kind, "exchange", exchange)
+
+    record(AsyncConnection if call.runner else Connection)
+    with Scripted(SILENCE, line(1), upgrade=SILENCE) as server:
+        client = call.client(server.address)
+        assert call.outcome(read, client, slack=0.9) == failed("AttemptTimeoutError")
+        assert sum(timeouts) < 0.92
+        monkeypatch.undo()
+        server.upgrade = OPENED
+        skip(1)
+        assert call.outcome(client.get, "a") == 9
+    assert caplog.messages == []
+
+
+@pytest.mark.usefixtures("patient")
+def test_a_stream_that_delivers_nothing_gives_way_to_single_requests(call):
+    with streaming([hang_up], reply()) as server:
+        assert call.outcome(call.client(server.address, retry_for=PATIENCE).get, "a") == 9
+        assert [request[:3] for request in server.requests] == [b'{"n', b"GET"]
+
+
+@pytest.mark.usefixtures("patient")
+def test_a_timeout_leaves_the_stream(call):
+    with streaming(line(1), SILENCE) as server:
+        client = call.client(server.address)
+        call(client.get, "a")
+        assert call.outcome(read, client, slack=0.1) == failed("AttemptTimeoutError")
+        assert has_ended(call, server)
+
+
+@asyncio_only
+@pytest.mark.usefixtures("patient")
+def test_a_cancellation_a_timeout_and_bye_cost_other_calls_nothing(call):
+    async def play():
+        await client.get("a")
+        staying, leaving = (asyncio.create_task(client.get(id)) for id in "bc")
+        await arrival(server, 3)
+        leaving.cancel()
+        await arrival(server, 4)
+        with pytest.raises(tr.IndeterminateError):
+            await read(client, slack=0.1)
+        await arrival(server, 6)
+        second = asyncio.create_task(client.get("d"))
+        await arrival(server, 7)
+        server.connections[1].sendall(BYE + line(1))
+        await second
+        await client.get("e")
+        server.connections[0].sendall(line(2))
+        return (await staying).token
+
+    with streaming(line(1), *[SILENCE] * 6, line(1)) as server:
+        client = call.client(server.address)
+        assert call(play) == 9
+        assert [server.requests[i] for i in (3, 5)] == [b'{"n":3,"op":"cancel"}\n', b'{"n":4,"op":"cancel"}\n']
+        assert len(server.upgrades) == 3
+        assert has_ended(call, server)
+        assert has_ended(call, server)
+
+
+@asyncio_only
+@pytest.mark.usefixtures("patient")
+def test_another_task_takes_over_from_one_that_leaves_while_opening(call):
+    async def play():
+        opener, other = (asyncio.create_task(client.get(id)) for id in "ab")
+        await asyncio.to_thread(eventually, lambda: server.upgrades)
+        server.upgrade = OPENED
+        opener.cancel()
+        return (await other).token
+
+    with Scripted(line(1), upgrade=SILENCE) as server:
+        client = call.client(server.address)
+        assert call(play) == 9
+        assert server.requests == [b'{"n":1,"op":"read","id":"b"}\n']
+
+
+@asyncio_only
+def test_callers_who_leave_early_get_past_a_silent_proxy(call):
+    async def play():
+        opener = asyncio.create_task(client.get("a"))
+        await asyncio.to_thread(eventually, lambda: server.upgrades)
+        opener.cancel()
+        await asyncio.wait([opener])
+        return (await client.get("a")).token
+
+    with Scripted(upgrade=SILENCE) as server:
+        client = call.client(server.address)
+        assert (call(play), len(server.upgrades)) == (9, 1)
+
+
+@asyncio_only
+@pytest.mark.usefixtures("patient")
+def test_a_crowd_shares_one_dial(call, node, monkeypatch):
+    dials = []
+
+    def dial(*arguments, dial=AsyncConnection.open):
+        dials.append(arguments)
+        return dial(*arguments)
+
+    async def hold(client):
+        async with client.hold(keys="a", queue=True, claim=30, idle=300) as held:
+            return held.token
+
+    async def crowd(function, argument, size):
+        return await asyncio.gather(*(function(argument) for _ in range(size)), return_exceptions=True)
+
+    monkeypatch.setattr(AsyncConnection, "open", dial)
+    tokens = call(crowd, hold, call.client(node.address, token=TOKEN), 200)
+    assert (len(set(map(int, tokens))), len(dials)) == (200, 1)
+    errors = call(crowd, call.client(dead_address()).get, "a", 10)
+    assert (["Connection refused" in str(error) for error in errors], len(dials)) == ([True] * 10, 2)
+
+
+@asyncio_only
+@pytest.mark.usefixtures("patient")
+def test_a_release_passes_calls_that_the_server_does_not_read(call):
+    resume = threading.Event()
+
+    async def play():
+        cart = await client.get("a")
+        [stream] = client._pool()._streams.values()
+        stream._connection._endpoint.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4096)
+        flood = [asyncio.create_task(client.create("b", keys="k" * 30_000)) for _ in range(300)]
+        await asyncio.to_thread(eventually, lambda: stream.is_congested)
+        await cart.end()
+        for task in flood:
+            task.cancel()
+        await asyncio.wait(flood)
+        return len(stream._unsent)
+
+    with streaming([line(1), lambda _: resume.wait(PATIENCE)], reply(204, b"")) as server:
+        client = call.client(server.address)
+        assert call(play) < 150, "canceled calls are still to be written"
+        assert server.requests[1].startswith(b"DELETE ")
+    resume.set()
+
+
+FORKED = """
+import asyncio, os, sys, uvloop
+import ticketing_reservations as tr
+
+def sockets():
+    paths = [f"/proc/self/fd/{name}" for name in os.listdir("/proc/self/fd")]
+    return {os.readlink(path) for path in paths if os.path.exists(path) and "socket" in os.readlink(path)}
+
+def run(result):
+    return loop.run_until_complete(result) if asyncio.iscoroutine(result) else result
+
+loop = (uvloop if sys.argv[2] == "uvloop" else asyncio).new_event_loop()
+run(asyncio.sleep(0))
+client = (tr.Client if sys.argv[2] == "blocking" else tr.AsyncClient)(sys.argv[1], token=os.environ["TOKEN"])
+tr._fallback.patience = lambda _: 60
+before = sockets()
+cart = run(client.create("a", keys="a"))
+[stream] = sockets() - before
+if not os.fork():
+    os._exit(stream in sockets())
+print(os.wait()[1], run(cart.poll()).state, sockets() - before == {stream})
+"""
+
+
+def test_a_forked_child_does_not_keep_a_stream_open(node, mode):
+    assert python(FORKED, node.address, mode) == "0 held True\n"
