@@ -2,10 +2,15 @@ package io.github.ticketinggo;
 
 import java.net.InetAddress;
 import java.nio.channels.AsynchronousCloseException;
+import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
 /** One try of a call, which runs on the caller's thread. Another thread can abort it, whatever it is blocked on. */
 final class Attempt {
+    /** A shorter delay does not shorten a long poll. */
+    private static final Duration LEAST_DELAY = Duration.ofMillis(50);
+    private static final Duration LEAST_POLL = Duration.ofMillis(1);
+
     final Deadline deadline;
 
     // Guarded by this.
@@ -16,9 +21,18 @@ final class Attempt {
     /** The IP address that it has reached, or is connecting to. */
     @Nullable InetAddress peer;
     @Nullable Connection connection;
+    Duration longPoll;
 
-    Attempt(Deadline deadline) {
+    Attempt(Deadline deadline, Duration longPoll) {
         this.deadline = deadline;
+        this.longPoll = longPoll;
+    }
+
+    /** Deducts a wait for a stream, so that the long poll ends when it would have. */
+    void delayedBy(Duration delay) {
+        if (!longPoll.isZero() && delay.compareTo(LEAST_DELAY) >= 0) {
+            longPoll = Durations.max(longPoll.minus(delay), LEAST_POLL);
+        }
     }
 
     /** Sets the action that ends the next blocking step. If the attempt is already aborted, this runs it and fails. */

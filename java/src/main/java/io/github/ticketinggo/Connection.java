@@ -7,10 +7,14 @@ import java.net.InetAddress;
 import java.net.Socket;
 import java.nio.ByteBuffer;
 import java.nio.channels.SocketChannel;
+import java.time.Duration;
+import java.util.Objects;
+import javax.net.ssl.SSLSocket;
+import org.jspecify.annotations.Nullable;
 
 /**
- * An established connection, which one thread uses at a time. It lies on a blocking channel, because an interrupt ends a read of
- * that and not of a plain socket. Any thread may close it.
+ * An established connection or stream, which one thread uses at a time. It lies on a blocking channel, because an interrupt ends a
+ * read of that and not of a plain socket. Any thread may close it.
  */
 final class Connection {
     private final SocketChannel channel;
@@ -18,6 +22,11 @@ final class Connection {
     private final InputStream input;
     private final OutputStream output;
     private final ResponseReader responses;
+    private final boolean secure;
+    private final ByteBuffer probe = ByteBuffer.allocate(1);
+    /** Present once this is a stream. */
+    private @Nullable ReplyReader replies;
+    private int calls;
 
     /** The socket is the channel's own, or a TLS socket on top of that. */
     Connection(SocketChannel channel, Socket socket) throws IOException {
@@ -26,6 +35,7 @@ final class Connection {
         this.input = socket.getInputStream();
         this.output = socket.getOutputStream();
         this.responses = new ResponseReader(input);
+        this.secure = socket instanceof SSLSocket;
     }
 
     InetAddress peer() {
@@ -37,18 +47,46 @@ final class Connection {
         return responses.read();
     }
 
+    /** Asks for a stream, and returns the status of the response. It throws SocketTimeoutException after a silence of this length. */
+    int upgrade(byte[] request, Duration patience) throws IOException {
+        channel.socket().setSoTimeout((int) Math.max(1, patience.toMillis()));
+        output.write(request);
+        int status = responses.readUpgradeStatus();
+        channel.socket().setSoTimeout(0);
+        if (status == ResponseReader.SWITCHING_PROTOCOLS && responses.reusable()) {
+            replies = new ReplyReader(input);
+        }
+        return status;
+    }
+
+    boolean isStream() {
+        return replies != null;
+    }
+
+    /** Reports whether this is a stream that has not delivered any line. */
+    boolean isUnprovenStream() {
+        return replies != null && !replies.hasDelivered();
+    }
+
+    /** Sends a call on this stream. */
+    Response call(Call call, Duration longPoll) throws IOException {
+        calls++;
+        output.write(Encoder.line(calls, call, longPoll));
+        return Objects.requireNonNull(replies).read(calls);
+    }
+
     boolean reusable() {
-        return responses.reusable();
+        return replies == null ? responses.reusable() : replies.reusable();
     }
 
     /** Reports, without blocking, whether the peer has neither closed the connection nor sent anything since its last response. */
     boolean isQuiet() {
         try {
-            if (input.available() > 0) { // TLS may have decrypted it already
+            if (secure && input.available() > 0) { // TLS may have decrypted it already
                 return false;
             }
             channel.configureBlocking(false);
-            int count = channel.read(ByteBuffer.allocate(1));
+            int count = channel.read(probe.clear());
             channel.configureBlocking(true);
             return count == 0;
         } catch (IOException e) {

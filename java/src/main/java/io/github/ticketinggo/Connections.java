@@ -30,11 +30,13 @@ final class Connections {
 
     final Endpoint endpoint;
     final Silence silence = new Silence();
+    final Fallback fallback;
     private final LeaseClock clock;
 
     // Guarded by this.
     /** The most recently used comes first, so that the surplus of a burst expires. */
     private final Deque<Idle> idle = new ArrayDeque<>();
+    private final Deque<Idle> idleStreams = new ArrayDeque<>();
     /** The result of the last lookup, starting with the address in use. */
     private final List<InetAddress> peers = new ArrayList<>();
     private boolean sweeping;
@@ -42,12 +44,13 @@ final class Connections {
 
     Connections(Endpoint endpoint, LeaseClock clock) {
         this.endpoint = endpoint;
+        this.fallback = new Fallback(endpoint);
         this.clock = clock;
     }
 
-    /** Returns an idle connection or a new one, which an abort of the attempt closes. */
-    Connection take(Attempt attempt) throws IOException, InterruptedException {
-        for (Idle next = nextIdle(); next != null; next = nextIdle()) {
+    /** Returns an idle stream or an idle plain connection, which an abort of the attempt closes, or null if there is none. */
+    @Nullable Connection takeIdle(Attempt attempt, boolean stream) throws IOException {
+        for (Idle next = nextIdle(stream); next != null; next = nextIdle(stream)) {
             Connection connection = next.connection();
             if (isCurrent(connection.peer()) && connection.isQuiet()) {
                 attempt.peer = connection.peer();
@@ -56,7 +59,7 @@ final class Connections {
             }
             connection.close();
         }
-        return open(attempt);
+        return null;
     }
 
     synchronized void keep(Connection connection) {
@@ -64,7 +67,8 @@ final class Connections {
             connection.close();
             return;
         }
-        idle.addFirst(new Idle(connection, Deadline.after(IDLE_TIME)));
+        Deque<Idle> kind = connection.isStream() ? idleStreams : idle;
+        kind.addFirst(new Idle(connection, Deadline.after(IDLE_TIME)));
         if (!sweeping) {
             sweeping = true;
             clock.schedule(IDLE_TIME, this::sweep);
@@ -79,8 +83,10 @@ final class Connections {
     }
 
     synchronized void discardIdle() {
-        idle.forEach(entry -> entry.connection().close());
-        idle.clear();
+        for (Deque<Idle> kind : List.of(idle, idleStreams)) {
+            kind.forEach(entry -> entry.connection().close());
+            kind.clear();
+        }
     }
 
     synchronized void close() {
@@ -88,8 +94,8 @@ final class Connections {
         discardIdle();
     }
 
-    private synchronized @Nullable Idle nextIdle() {
-        return idle.pollFirst();
+    private synchronized @Nullable Idle nextIdle(boolean stream) {
+        return stream ? idleStreams.pollFirst() : idle.pollFirst();
     }
 
     private synchronized boolean isCurrent(InetAddress peer) {
@@ -97,17 +103,22 @@ final class Connections {
     }
 
     private synchronized void sweep() {
-        while (!idle.isEmpty() && idle.getLast().expiry().passed()) {
-            idle.removeLast().connection().close();
+        for (Deque<Idle> kind : List.of(idle, idleStreams)) {
+            while (!kind.isEmpty() && kind.getLast().expiry().passed()) {
+                kind.removeLast().connection().close();
+            }
         }
-        sweeping = !idle.isEmpty();
+        sweeping = !idle.isEmpty() || !idleStreams.isEmpty();
         if (sweeping) {
             clock.schedule(IDLE_TIME, this::sweep);
         }
     }
 
-    /** Tries each IP address. If all fail, a rejected certificate explains more than a refused connection does. */
-    private Connection open(Attempt attempt) throws IOException, InterruptedException {
+    /**
+     * Returns a new connection, which an abort of the attempt closes. It tries each IP address. If all fail, a rejected certificate
+     * explains more than a refused connection does.
+     */
+    Connection open(Attempt attempt) throws IOException, InterruptedException {
         InetSocketAddress hop = endpoint.firstHop();
         List<InetAddress> candidates = adopt(resolve(hop.getHostString(), attempt));
         IOException failure = new IOException("the host has no address");

@@ -12,6 +12,8 @@ import org.jspecify.annotations.Nullable;
 /** Reads and writes JSON (RFC 8259) as maps, lists, strings, numbers, booleans and null. Numbers are read as doubles. */
 final class Json {
     private static final int MAX_DEPTH = 64;
+    /** A double holds any whole number of this length. */
+    private static final int EXACT_DIGITS = 15;
     private static final int END = -1;
     private static final Pattern NUMBER = Pattern.compile("-?(?:0|[1-9][0-9]*+)(?:\\.[0-9]++)?(?:[eE][+-]?[0-9]++)?");
 
@@ -48,7 +50,8 @@ final class Json {
         return out.toString();
     }
 
-    private static void append(StringBuilder out, @Nullable Object value) {
+    /** Like {@link #write}, at the end of a text. */
+    static void append(StringBuilder out, @Nullable Object value) {
         if (value instanceof String string) {
             appendString(out, string);
         } else if (value instanceof Map<?, ?> object) {
@@ -210,7 +213,21 @@ final class Json {
         return (char) unit;
     }
 
+    /** Reads the usual numbers, which are short and whole, without a regular expression. */
     private Double number() throws SyntaxException {
+        int start = offset;
+        long whole = 0;
+        while (offset - start < EXACT_DIGITS && peek() >= '0' && peek() <= '9') {
+            whole = whole * 10 + next() - '0';
+        }
+        if (offset > start && text.charAt(start) != '0' && (peek() == ',' || peek() == '}')) {
+            return (double) whole;
+        }
+        offset = start;
+        return anyNumber();
+    }
+
+    private Double anyNumber() throws SyntaxException {
         Matcher number = NUMBER.matcher(text).region(offset, text.length());
         if (!number.lookingAt()) {
             throw new SyntaxException(offset);

@@ -37,6 +37,22 @@ enum Operation {
         return route.replace("{}", URLEncoder.encode(name, UTF_8)); // no name has a space, which this would turn into +
     }
 
+    /** Returns its {@code op} in a line of a stream, or an empty string if it is always a single request. */
+    String nameOnStream() {
+        return switch (this) {
+            case CREATE -> "create";
+            case READ -> "read";
+            case WAIT -> "wait";
+            case RENEW -> "renew";
+            case END -> "delete";
+            default -> "";
+        };
+    }
+
+    boolean fitsStream() {
+        return !nameOnStream().isEmpty();
+    }
+
     boolean isAdmin() {
         return !route.startsWith("/v1/");
     }

@@ -1,6 +1,7 @@
 package io.github.ticketinggo;
 
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
@@ -8,14 +9,15 @@ import java.util.StringJoiner;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
-/** An HTTP response, which may come from a proxy instead of Ticketing. */
+/** An HTTP response, which may come from a proxy instead of Ticketing, or the reply of a stream that stands for one. */
 final class Response {
+    static final int SERVER_ERROR = 500;
+
     private static final int NO_CONTENT = 204;
     private static final int BAD_REQUEST = 400;
     private static final int NOT_FOUND = 404;
     private static final int REQUEST_TIMEOUT = 408;
     private static final int TOO_MANY_REQUESTS = 429;
-    private static final int SERVER_ERROR = 500;
     private static final Map<Integer, String> ADMIN_CODES = Map.of(
             400, "invalid",
             401, "unauthorized",
@@ -39,6 +41,20 @@ final class Response {
         this.headers = headers;
         this.text = text;
         this.json = text.isEmpty() ? Optional.empty() : Fields.parse(text);
+    }
+
+    Response(int status, Fields reply) {
+        Map<String, String> implied = new HashMap<>();
+        reply.text("ended").ifPresent(cause -> implied.put("ticketing-ended", cause));
+        reply.integer("retry_after_seconds").ifPresent(seconds -> implied.put("retry-after", String.valueOf(seconds)));
+        this.status = status;
+        this.headers = implied;
+        this.text = "";
+        this.json = Optional.of(reply);
+    }
+
+    int status() {
+        return status;
     }
 
     @Nullable String ended() {

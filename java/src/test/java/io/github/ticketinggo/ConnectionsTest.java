@@ -49,9 +49,14 @@ class ConnectionsTest {
     }
 
     private record Peer(Socket socket, BufferedReader input) {
-        /** Returns the request line, and skips the rest of the head. */
+        /** Returns the request line, and skips the rest of the head. It first refuses a request for a stream. */
         String request() throws IOException {
-            return input.lines().takeWhile(line -> !line.isEmpty()).toList().get(0);
+            String first = input.lines().takeWhile(line -> !line.isEmpty()).toList().get(0);
+            if (!first.contains("/v1/stream ")) {
+                return first;
+            }
+            respond("HTTP/1.1 " + SingleRequests.REFUSAL + " No\r\nContent-Length: 0\r\n\r\n");
+            return request();
         }
 
         void respond(String response) throws IOException {

@@ -91,6 +91,7 @@ class LastPathTest {
             }
         });
         server.createContext("/", this::serve);
+        SingleRequests.force(server, "/shop");
         server.start();
     }
 

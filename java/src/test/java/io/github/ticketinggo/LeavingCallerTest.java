@@ -75,6 +75,7 @@ class LeavingCallerTest {
         });
         server.setExecutor(threads);
         server.createContext("/", this::serve);
+        SingleRequests.force(server, "");
         server.start();
     }
 

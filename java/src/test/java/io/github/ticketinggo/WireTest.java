@@ -49,6 +49,7 @@ class WireTest {
         server = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
         server.setExecutor(threads);
         server.createContext("/", this::serve);
+        SingleRequests.force(server, "");
         server.start();
         ticketing = Ticketing.at("localhost:" + server.getAddress().getPort()).build();
     }

@@ -1,0 +1,91 @@
+package io.github.ticketinggo;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.io.EOFException;
+import java.io.IOException;
+import java.io.InputStream;
+import java.net.ProtocolException;
+import java.util.Arrays;
+
+/** Reads the lines of a stream that has one open call at a time. Its errors never quote the input. */
+final class ReplyReader {
+    static final int MAX_LINE_BYTES = 1 << 20;
+
+    private static final int FIRST_BUFFER_BYTES = 1024;
+
+    private final InputStream input;
+    private byte[] buffer = new byte[FIRST_BUFFER_BYTES];
+    private int position;
+    private int limit;
+    private boolean delivered;
+    private boolean ending;
+
+    ReplyReader(InputStream input) {
+        this.input = input;
+    }
+
+    /** Reads up to the reply with this number. After an exception, the stream is unusable. */
+    Response read(int number) throws IOException {
+        while (true) {
+            Fields line = Fields.parse(line()).orElseThrow(ReplyReader::malformed);
+            int found = line.integer("n").orElseThrow(ReplyReader::malformed);
+            if (found == number) {
+                Response reply = new Response(line.integer("status").orElseThrow(ReplyReader::malformed), line);
+                delivered = true;
+                return reply;
+            }
+            delivered = true;
+            ending |= found == 0 && line.flag("bye").orElse(false);
+        }
+    }
+
+    /** Reports whether any line has arrived. */
+    boolean hasDelivered() {
+        return delivered;
+    }
+
+    /** Reports whether the server has not said {@code bye}, and nothing has followed the last reply. */
+    boolean reusable() {
+        return !ending && position == limit;
+    }
+
+    private String line() throws IOException {
+        int length = 0;
+        while (true) {
+            if (position + length == limit) {
+                fill();
+            }
+            if (buffer[position + length] == '\n') {
+                String line = new String(buffer, position, length, UTF_8);
+                position += length + 1;
+                return line;
+            }
+            length++;
+        }
+    }
+
+    /** Moves the unfinished line to the front, and reads at least one more byte. */
+    private void fill() throws IOException {
+        if (position > 0) {
+            System.arraycopy(buffer, position, buffer, 0, limit - position);
+            limit -= position;
+            position = 0;
+        }
+        if (limit == MAX_LINE_BYTES) {
+            throw new ProtocolException("a reply exceeds " + MAX_LINE_BYTES + " bytes");
+        }
+        if (limit == buffer.length) {
+            buffer = Arrays.copyOf(buffer, 2 * limit);
+        }
+        int count = input.read(buffer, limit, buffer.length - limit);
+        if (count <= 0) {
+            throw new EOFException("the stream ended before the reply did");
+        }
+        limit += count;
+    }
+
+    private static ProtocolException malformed() {
+        return new ProtocolException("the stream has an invalid line");
+    }
+}

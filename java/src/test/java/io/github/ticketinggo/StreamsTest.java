@@ -1,0 +1,169 @@
+package io.github.ticketinggo;
+
+import static java.nio.charset.StandardCharsets.US_ASCII;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStreamReader;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Future;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Plays a server with streams by hand. The shared suite checks how long a fallback lasts, and what it logs. */
+class StreamsTest {
+    private static final String OPENED = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ticketing-stream\r\n\r\n";
+    private static final String DELETED = "HTTP/1.1 204 No Content\r\n\r\n";
+    private static final String BYE = "{\"n\":0,\"bye\":true}\n";
+
+    private record Peer(Socket socket, BufferedReader input) {
+        List<String> head() {
+            return input.lines().takeWhile(line -> !line.isEmpty()).toList();
+        }
+
+        void write(String text) throws IOException {
+            socket.getOutputStream().write(text.getBytes(US_ASCII));
+        }
+    }
+
+    private final List<AutoCloseable> opened = new ArrayList<>();
+    private ServerSocket server;
+    private HttpTransport transport;
+
+    /** The transport makes one attempt per call. */
+    @BeforeEach
+    void start() throws IOException {
+        server = new ServerSocket(0, 50, InetAddress.getByName("127.0.0.1"));
+        server.setSoTimeout((int) Waits.PATIENCE.toMillis());
+        transport = new HttpTransport(List.of("http://127.0.0.1:" + server.getLocalPort() + "/locks"), "secret", null, null, Duration.ofNanos(1));
+        opened.add(transport::close);
+        opened.add(server);
+    }
+
+    @AfterEach
+    void stop() throws Exception {
+        for (AutoCloseable resource : opened) {
+            resource.close();
+        }
+    }
+
+    private Peer accept() throws IOException {
+        Socket socket = server.accept();
+        socket.setSoTimeout((int) Waits.PATIENCE.toMillis());
+        socket.setTcpNoDelay(true);
+        opened.add(socket);
+        return new Peer(socket, new BufferedReader(new InputStreamReader(socket.getInputStream(), US_ASCII)));
+    }
+
+    /** It responds before it reads, because the client waits only briefly. */
+    private Peer acceptStream() throws IOException {
+        Peer peer = accept();
+        peer.write(OPENED);
+        assertThat(peer.head()).startsWith("GET /locks/v1/stream HTTP/1.1")
+                .contains("Authorization: Bearer secret", "Connection: Upgrade", "Upgrade: ticketing-stream");
+        return peer;
+    }
+
+    private Future<Reply> send(Call call) {
+        return Waits.inThread(() -> transport.exchange(call));
+    }
+
+    private static Call release() {
+        return new Call(Operation.END, "a").serial("7");
+    }
+
+    private Peer releaseOnNewStream(String before, String after) throws IOException {
+        Call call = release();
+        Future<Reply> reply = send(call);
+        Peer peer = acceptStream();
+        assertThat(peer.input().readLine()).isEqualTo("{\"n\":1,\"op\":\"delete\",\"id\":\"a\",\"serial\":\"7\"}");
+        peer.write(before + "{\"n\":1,\"status\":204,\"ended\":\"released\"}\n" + after);
+        assertThat(Waits.result(reply).ended()).isEqualTo("released");
+        assertThat(call.inDoubt).isFalse();
+        return peer;
+    }
+
+    @Test
+    void aCallAndItsReplyCarryWhatHeadersWould() throws IOException {
+        Peer peer = releaseOnNewStream("", "");
+        Call call = new Call(Operation.CREATE, "a\"%").body(Map.of("semaphore", "é\n")).longPoll(Duration.ofMillis(1500));
+        call.leave = true;
+        call.maxWait = Duration.ofSeconds(2);
+        Future<Reply> reply = send(call);
+        assertThat(Json.write(Fields.parse(peer.input().readLine()).orElseThrow().values())).isEqualTo(
+                "{\"n\":2.0,\"op\":\"create\",\"id\":\"a\\\"%\",\"wait\":1.5,\"leave\":true,\"max_wait\":2.0,\"semaphore\":" + Json.write("é\n") + "}");
+        peer.write("{\"n\":2,\"status\":429,\"code\":\"busy\",\"retry_after_seconds\":3}\n");
+        assertThatThrownBy(() -> Waits.result(reply))
+                .isInstanceOfSatisfying(BusyException.class, busy -> assertThat(busy.retryAfter()).contains(Duration.ofSeconds(3)));
+    }
+
+    @Test
+    void aStreamThatHasEndedOrSaidByeLeavesNoReleaseInDoubt() throws IOException {
+        assertThat(releaseOnNewStream(BYE, "").input().read()).isEqualTo(-1);
+        assertThat(releaseOnNewStream("", BYE).input().read()).isEqualTo(-1);
+        releaseOnNewStream("", "").write(BYE);
+        releaseOnNewStream("", "").socket().close();
+        Peer idle = releaseOnNewStream("", "");
+        transport.close();
+        assertThat(idle.input().read()).isEqualTo(-1);
+    }
+
+    @Test
+    void anInterruptClosesOnlyItsOwnStream() throws IOException {
+        Future<Reply> leaving = send(new Call(Operation.WAIT, "b").longPoll(Duration.ofSeconds(30)));
+        Peer left = acceptStream();
+        left.input().readLine();
+        Future<Reply> staying = send(release());
+        Peer other = acceptStream();
+        other.input().readLine();
+        leaving.cancel(true);
+        assertThat(left.input().read()).isEqualTo(-1);
+        other.write("{\"n\":1,\"status\":204}\n");
+        assertThat(Waits.result(staying).retried()).isFalse();
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"", "HTTP/1.1 101 X\r\nUpgrade: websocket\r\n\r\n", "HTTP/1.1 426 X\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"})
+    void aFailedUpgradeCostsNoAttempt(String response) throws IOException {
+        Future<Reply> reply = send(release());
+        accept().write(response);
+        Peer single = accept();
+        assertThat(single.head()).startsWith("DELETE /locks/v1/reservations/a?serial=7 HTTP/1.1");
+        single.write(DELETED);
+        assertThat(Waits.result(reply).retried()).isFalse();
+    }
+
+    @Test
+    void aLongPollAfterAnUnansweredUpgradeEndsWhenItWouldHave() throws IOException {
+        Future<Reply> unused = send(new Call(Operation.WAIT, "a").longPoll(Duration.ofSeconds(20)));
+        accept();
+        String seconds = accept().head().get(0).split("[= ]", -1)[2];
+        assertThat(Double.parseDouble(seconds)).isLessThan(19.6);
+    }
+
+    @Test
+    void aStreamThatDeliversNothingGivesWayToSingleRequests() throws IOException {
+        Call call = release();
+        call.retryFor = Waits.PATIENCE;
+        Future<Reply> reply = send(call);
+        Peer broken = acceptStream();
+        broken.input().readLine();
+        broken.socket().close();
+        Peer single = accept();
+        assertThat(single.head().get(0)).startsWith("DELETE ");
+        single.write(DELETED);
+        assertThat(Waits.result(reply).retried()).isTrue();
+        assertThat(call.inDoubt).isTrue();
+    }
+}
