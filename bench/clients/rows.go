@@ -61,6 +61,7 @@ var rows = []row{
 	{id: "php-tls", title: "PHP-FPM, TLS ÷ Symfony Lock", ours: "http", theirs: "connect", tls: true},
 	{id: "php-tls-persistent", title: "PHP-FPM, TLS ÷ Symfony Lock, persistent", ours: "http", theirs: "pconnect", tls: true, holdsOnly: true},
 	{id: "python", title: "Python ÷ redis-py", command: python, ours: "http", theirs: "redis"},
+	{id: "asyncio", title: "Python, asyncio ÷ redis-py, asyncio", command: python, ours: "http-asyncio", theirs: "redis-asyncio", holdsOnly: true},
 	{id: "java", title: "Java ÷ Redisson", command: java, ours: "http", theirs: "redis", warmUpShare: 1},
 	{id: "ruby", title: "Ruby ÷ redis-rb", command: ruby, ours: "http", theirs: "redis"},
 	{id: "go", title: "Go ÷ bsm/redislock", command: golang, ours: "http", theirs: "redis"},

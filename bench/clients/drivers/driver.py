@@ -102,6 +102,9 @@ def connect_async(library: str, address: str) -> AsyncLock:
     if library == "redis-asyncio":
         client = redis.asyncio.Redis.from_url(f"redis://{address}", password=TOKEN)
         return lambda key: client.lock(key, timeout=LEASE_SECONDS)
+    if library == "http-asyncio":
+        ours = tr.AsyncClient(address, token=TOKEN)
+        return lambda key: ours.hold(keys=key, queue=True, lease=LEASE_SECONDS)
     broker = saro_ticketing.TicketBroker([address], token=TOKEN)
 
     @asynccontextmanager
