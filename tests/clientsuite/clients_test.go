@@ -36,6 +36,7 @@ func python(mode string) client {
 		probe:    "command -v python3 && bash -c '" + install + "'",
 		run:      interpreter + "tests/clientsuite/drivers/python_driver.py " + mode,
 		simulate: interpreter + "tests/clientsuite/drivers/python_simulator.py " + mode,
+		streams:  true,
 	}
 }
 
@@ -72,7 +73,7 @@ var clients = []client{
 	},
 	python("sync"),
 	python("asyncio"),
-	{name: "java", build: javaBuild, run: java + ` -XX:SharedArchiveFile="$BUILD/classes.jsa" JavaDriver`},
+	{name: "java", build: javaBuild, run: java + ` -XX:SharedArchiveFile="$BUILD/classes.jsa" JavaDriver`, streams: true},
 
 	{
 		name: "recipe-node", probe: "command -v node", findsOnlyCarts: true, streams: true,
