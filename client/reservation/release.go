@@ -79,9 +79,13 @@ func (r *Reservation) planRelease(ctx context.Context) *pendingRelease {
 // run makes the first call in the caller's goroutine, which saves waking a thread twice. If waiting ends first, that call is
 // abandoned, and repeated in the background.
 func (job *pendingRelease) run(waiting context.Context) error {
-	calling, cancel := context.WithCancel(job.background)
-	defer cancel()
-	defer context.AfterFunc(waiting, cancel)()
+	calling := job.background
+	if waiting.Done() != nil {
+		var cancel context.CancelFunc
+		calling, cancel = context.WithCancel(calling)
+		defer cancel()
+		defer context.AfterFunc(waiting, cancel)()
+	}
 	err := job.reservation.delete(calling)
 	switch {
 	case errors.Is(err, context.Canceled) && waiting.Err() != nil:

@@ -53,11 +53,13 @@ func (r *Reservation) keepAlive(ctx context.Context, due time.Time, margin time.
 	pause := time.Until(due)
 	var err error
 	for {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		case <-disturbed:
-			disturbed = lease.Disturbed(r.client.http.Transport)
+		if ctx.Err() == nil { // most holds have ended by now, and need no timer
+			select {
+			case <-time.After(pause):
+			case <-ctx.Done():
+			case <-disturbed:
+				disturbed = lease.Disturbed(r.client.http.Transport)
+			}
 		}
 		expiring := r.Remaining() <= margin
 		switch {
