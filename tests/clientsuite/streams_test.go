@@ -97,17 +97,17 @@ func silentUpgrade(s *stage) { s.fallBack(silence) }
 func closedUpgrade(s *stage) { s.fallBack(cut) }
 
 func busyUpgrade(s *stage) {
+	const mostRounds = 20 // five times busyTime, and load only makes them longer
 	s.onUpgrade(badGateway)
 	d := s.open(s.url)
 	useCart(d)
 	s.onUpgrade(acceptStream)
-	began := time.Now()
-	s.await("a call on a stream", func() bool {
+	for round := 0; len(s.seen(anyKind)) == len(s.singles(anyKind)); round++ {
+		if round == mostRounds {
+			s.t.Fatal("the client has not returned to a stream")
+		}
+		linger(s.t.Context(), busyTime/4)
 		useCart(d)
-		return len(s.seen(anyKind)) > len(s.singles(anyKind))
-	})
-	if took := time.Since(began); took > refusalTime/2 {
-		s.t.Errorf("the client returned to a stream after %v", took)
 	}
 	if upgrades := s.upgrades(); upgrades[1].arrived.Sub(upgrades[0].arrived) < busyTime {
 		s.t.Error("the client asked again within a second")

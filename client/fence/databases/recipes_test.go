@@ -213,7 +213,7 @@ func (r recipe) testFailedRelease(t *testing.T, server string) {
 	routes.HandleFunc("DELETE /", func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, `{"error": "unauthorized"}`, http.StatusUnauthorized)
 	})
-	proxy := httptest.NewServer(routes)
+	proxy := httptest.NewServer(withoutStreams(routes))
 	defer proxy.Close()
 	r.env = append(slices.Clip(r.env), "TICKETING_URL="+proxy.URL)
 	got, err := r.command(t, r.sell, "seat-12", "1").Output()
@@ -255,6 +255,14 @@ func (r recipe) testSameTransaction(t *testing.T) {
 	must(t, err)
 }
 
+// withoutStreams has clients send single requests, so that a proxy sees each call. No client warns of this status.
+func withoutStreams(proxy http.Handler) http.Handler {
+	routes := http.NewServeMux()
+	routes.Handle("/", proxy)
+	routes.HandleFunc("/v1/stream", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNotImplemented) })
+	return routes
+}
+
 // watchQueue returns the URL of a proxy to the node, and a function that waits until a further buyer has been told to wait.
 func watchQueue(t *testing.T, address string) (proxyURL string, awaitQueued func()) {
 	queued := make(chan struct{}, 16) // more than a test has buyers, so that the proxy never waits
@@ -266,7 +274,7 @@ func watchQueue(t *testing.T, address string) (proxyURL string, awaitQueued func
 		}
 		return nil
 	}
-	server := httptest.NewServer(proxy)
+	server := httptest.NewServer(withoutStreams(proxy))
 	t.Cleanup(server.Close)
 	return server.URL, func() {
 		select {

@@ -115,7 +115,10 @@ func (s site) newShop(t *testing.T, name string) *shop {
 	execute(t, sh.db, printed(t, "README.md", "tables"))
 	sh.startNode(t)
 	sh.createSemaphore(t)
-	proxy := httptest.NewServer(&httputil.ReverseProxy{
+	routes := http.NewServeMux()
+	// A stream would hide its DELETEs. No client warns of this status.
+	routes.HandleFunc("/v1/stream", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNotImplemented) })
+	routes.Handle("/", &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			if r.In.Method == http.MethodDelete {
 				sh.releases.RLock()
@@ -125,6 +128,7 @@ func (s site) newShop(t *testing.T, name string) *shop {
 		},
 		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
 	})
+	proxy := httptest.NewServer(routes)
 	t.Cleanup(proxy.Close)
 	sh.arguments = []string{proxy.URL, s.kind, s.server.Port(), name}
 	return sh
