@@ -4,6 +4,8 @@ In an overloaded queue, the first waiter is the one whose time is just ending. I
 would cross that DELETE, and pass on to the next such waiter.
 """
 
+import math
+
 from ._errors import NotFoundError
 from ._transport import Call, now
 
@@ -14,8 +16,10 @@ CLOCK_ERROR_SECONDS = 0.1  # how early a server with a fast clock may end the wa
 
 def adjust(poll: Call, deadline: float) -> None:
     """Make a long poll the last one, if it would end at the deadline or too shortly before it for another."""
+    if not poll.wait or deadline == math.inf:
+        return
     left = round(deadline - now(), 3)
-    if poll.wait and 0 < left <= min(poll.wait + MAX_STRETCH_SECONDS, MAX_POLL_SECONDS):
+    if 0 < left <= min(poll.wait + MAX_STRETCH_SECONDS, MAX_POLL_SECONDS):
         poll.wait = left
         poll.leave = True
 

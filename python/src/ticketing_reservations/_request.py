@@ -1,7 +1,8 @@
 """What a caller asks for, and its encoding."""
 
+import base64
 import math
-import secrets
+import os
 from collections.abc import Iterable
 from datetime import timedelta
 from typing import Any, TypeAlias, TypedDict
@@ -41,7 +42,7 @@ class Request(TypedDict, total=False):
 
 def new_id() -> str:
     """Return a random reservation ID."""
-    return secrets.token_urlsafe(18)
+    return base64.urlsafe_b64encode(os.urandom(18)).decode()
 
 
 def seconds(duration: Duration) -> float:

@@ -3,7 +3,7 @@
 import asyncio
 import math
 import time
-from typing import NamedTuple
+from dataclasses import dataclass
 
 from ._http import AttemptError, AttemptTimeoutError, ReadError, Request
 from ._lines import Lines
@@ -18,7 +18,8 @@ TIMER_SPACING_SECONDS = 0.01  # bounds how often all open calls are searched for
 LOST_TIMER_SECONDS = 1.0  # a timer that is this late was probably ended by a signal handler
 
 
-class _Call(NamedTuple):
+@dataclass(slots=True)
+class _Call:
     outcome: asyncio.Future[Outcome]
     expires: float
 

@@ -40,7 +40,7 @@ class Stream:
 
     def _answer(self, number: int, method: str, action: str, id: str, call: Json) -> None:
         path = ["v1", "reservations", id, *action.split("/")[1:]]
-        query = {name: str(call.pop(name)) for name in ("serial", "wait") if name in call}
+        query: dict[str, str] = {name: str(call.pop(name)) for name in ("serial", "wait") if name in call}
         headers = Message()
         for name, header in _HEADERS.items():
             if name in call:
