@@ -102,7 +102,8 @@ class StreamsTest {
         call.maxWait = Duration.ofSeconds(2);
         Future<Reply> reply = send(call);
         assertThat(Json.write(Fields.parse(peer.input().readLine()).orElseThrow().values())).isEqualTo(
-                "{\"n\":2.0,\"op\":\"create\",\"id\":\"a\\\"%\",\"wait\":1.5,\"leave\":true,\"max_wait\":2.0,\"semaphore\":" + Json.write("é\n") + "}");
+                "{\"n\":2.0,\"op\":\"create\",\"id\":\"a\\\"%\",\"wait\":1.5,\"leave\":true,"
+                        + "\"max_wait\":2.0,\"semaphore\":" + Json.write("é\n") + "}");
         peer.write("{\"n\":2,\"status\":429,\"code\":\"busy\",\"retry_after_seconds\":3}\n");
         assertThatThrownBy(() -> Waits.result(reply))
                 .isInstanceOfSatisfying(BusyException.class, busy -> assertThat(busy.retryAfter()).contains(Duration.ofSeconds(3)));
