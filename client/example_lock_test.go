@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/testnode"
+	"github.com/ticketing-go/ticketing/bench/daemon/testnode"
 	"github.com/ticketing-go/ticketing/client"
 )
 

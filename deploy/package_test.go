@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/frames"
+	"github.com/ticketing-go/ticketing/bench/load/frames"
 	"github.com/ticketing-go/ticketing/internal/settings"
 	"github.com/ticketing-go/ticketing/internal/testkit/markdown"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"

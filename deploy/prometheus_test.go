@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/fleet"
+	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 

@@ -81,7 +81,7 @@ func TestEveryReleasedCommitIsChecked(t *testing.T) {
 	if before := versionsIn(t, "scripts/drill", `BEFORE:-(\w+)`)[0]; before != checked[0] {
 		t.Errorf("the upgrade drill starts from %s, and the latest release is %s", before, checked[0])
 	}
-	mixed := versionsIn(t, "bench/drill/rotation.txt", `^slow-freeze:(\w+) \d+ [1-9]`)
+	mixed := versionsIn(t, "bench/faults/drill/rotation.txt", `^slow-freeze:(\w+) \d+ [1-9]`)
 	if !slices.Contains(mixed, checked[0]) {
 		t.Errorf("CI freezes clusters with members of %q, and the latest release is %s", mixed, checked[0])
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/panjf2000/gnet/v2"
 	gneterrors "github.com/panjf2000/gnet/v2/pkg/errors"
 
-	"github.com/ticketing-go/ticketing/bench/late"
+	"github.com/ticketing-go/ticketing/bench/daemon/late"
 	"github.com/ticketing-go/ticketing/codec"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )

@@ -10,7 +10,7 @@ use_current_postgresql() {
   scripts/database install "$postgresql"
 }
 
-# use_client_peers installs the runtimes of bench/clients and their libraries for Redis.
+# use_client_peers installs the runtimes of bench/tables/clients and their libraries for Redis.
 use_client_peers() {
   use_redis &&
     install_missing php:php-cli "php --ri curl:php-curl" php-fpm:php-fpm haproxy:haproxy ruby:ruby javac:default-jdk-headless &&

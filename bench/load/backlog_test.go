@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/frames"
+	"github.com/ticketing-go/ticketing/bench/load/frames"
 )
 
 // arrivals is a Player whose actors each acquire once.

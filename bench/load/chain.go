@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/history"
+	"github.com/ticketing-go/ticketing/bench/faults/history"
 )
 
 // HotKeys is the load of keys that everybody wants: Waiters acquires queue for each while one holds it, each on a connection of its

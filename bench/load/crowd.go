@@ -7,8 +7,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/frames"
-	"github.com/ticketing-go/ticketing/bench/history"
+	"github.com/ticketing-go/ticketing/bench/faults/history"
+	"github.com/ticketing-go/ticketing/bench/load/frames"
 )
 
 // Answer is what became of a request.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/ticketing-go/ticketing/bench/frames"
+	"github.com/ticketing-go/ticketing/bench/load/frames"
 )
 
 // Dialect is how Arrivals takes and releases an uncontended lock in one protocol.

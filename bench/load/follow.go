@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/frames"
-	"github.com/ticketing-go/ticketing/bench/history"
+	"github.com/ticketing-go/ticketing/bench/faults/history"
+	"github.com/ticketing-go/ticketing/bench/load/frames"
 )
 
 const (

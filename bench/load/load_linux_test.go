@@ -23,7 +23,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/history"
+	"github.com/ticketing-go/ticketing/bench/faults/history"
 	"github.com/ticketing-go/ticketing/bench/internal/ceiling"
 	"github.com/ticketing-go/ticketing/internal/child"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/frames"
+	"github.com/ticketing-go/ticketing/bench/load/frames"
 )
 
 const (

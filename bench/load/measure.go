@@ -6,7 +6,7 @@ import (
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
-	"github.com/ticketing-go/ticketing/bench/history"
+	"github.com/ticketing-go/ticketing/bench/faults/history"
 )
 
 const watchEvery = 250 * time.Millisecond

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/frames"
+	"github.com/ticketing-go/ticketing/bench/load/frames"
 )
 
 // The pace of the Go and Ruby clients.

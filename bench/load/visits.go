@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/history"
+	"github.com/ticketing-go/ticketing/bench/faults/history"
 )
 
 // Visits is the load in which places, Conns × Depth of them, acquire a key, hold it for a time, release it, and begin again: at

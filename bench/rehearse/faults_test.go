@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/fleet"
-	"github.com/ticketing-go/ticketing/bench/frames"
-	"github.com/ticketing-go/ticketing/bench/history"
+	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
+	"github.com/ticketing-go/ticketing/bench/faults/history"
 	"github.com/ticketing-go/ticketing/bench/load"
+	"github.com/ticketing-go/ticketing/bench/load/frames"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )

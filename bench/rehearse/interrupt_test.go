@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/history"
+	"github.com/ticketing-go/ticketing/bench/faults/history"
 	"github.com/ticketing-go/ticketing/bench/load"
 )
 

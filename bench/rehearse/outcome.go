@@ -13,7 +13,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/history"
+	"github.com/ticketing-go/ticketing/bench/faults/history"
 	"github.com/ticketing-go/ticketing/bench/load"
 )
 

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/frames"
 	"github.com/ticketing-go/ticketing/bench/load"
+	"github.com/ticketing-go/ticketing/bench/load/frames"
 )
 
 func TestWhereBuyersWait(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/internal/crowd"
+	"github.com/ticketing-go/ticketing/bench/load/crowd"
 )
 
 // Limits of a waiting room's drill.

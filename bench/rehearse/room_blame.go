@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/internal/crowd"
+	"github.com/ticketing-go/ticketing/bench/load/crowd"
 	"github.com/ticketing-go/ticketing/internal/pause"
 )
 

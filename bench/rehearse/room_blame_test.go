@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/internal/crowd"
+	"github.com/ticketing-go/ticketing/bench/load/crowd"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 

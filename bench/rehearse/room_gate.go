@@ -15,8 +15,8 @@ import (
 	"sync/atomic"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/internal/crowd"
-	"github.com/ticketing-go/ticketing/bench/launch"
+	"github.com/ticketing-go/ticketing/bench/daemon/launch"
+	"github.com/ticketing-go/ticketing/bench/load/crowd"
 	"github.com/ticketing-go/ticketing/gate/codes"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
-	"github.com/ticketing-go/ticketing/bench/internal/crowd"
 	"github.com/ticketing-go/ticketing/bench/load"
+	"github.com/ticketing-go/ticketing/bench/load/crowd"
 )
 
 // Latency describes one kind of request. Each is timed from when it was due until it was served,

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/internal/crowd"
+	"github.com/ticketing-go/ticketing/bench/load/crowd"
 )
 
 // longEstimate separates the estimates that a buyer plans by from the many that it gets in the last seconds.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/internal/crowd"
+	"github.com/ticketing-go/ticketing/bench/load/crowd"
 )
 
 // settledAfter is how long a run must be for most absent buyers to be overdue by the time that they are next.

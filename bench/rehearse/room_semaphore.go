@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/internal/crowd"
+	"github.com/ticketing-go/ticketing/bench/load/crowd"
 	"github.com/ticketing-go/ticketing/internal/answer"
 	"github.com/ticketing-go/ticketing/internal/pause"
 )

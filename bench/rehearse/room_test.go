@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/internal/crowd"
+	"github.com/ticketing-go/ticketing/bench/load/crowd"
 	"github.com/ticketing-go/ticketing/gate/codes"
 	"github.com/ticketing-go/ticketing/internal/answer"
 )

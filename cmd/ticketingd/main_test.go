@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/late"
+	"github.com/ticketing-go/ticketing/bench/daemon/late"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/internal/testkit/testenv"
 )

@@ -12,7 +12,7 @@ import (
 )
 
 // The groups are plain files in a mount namespace, so that a host with cgroup v1 can run this.
-// bench/arm64 uses real ones.
+// bench/faults/arm64 uses real ones.
 func TestFindsTheMemoryLimitOfAParentGroup(t *testing.T) {
 	const group = "/shop.slice/pod:cri-containerd:1"
 	dir := t.TempDir()

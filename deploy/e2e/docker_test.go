@@ -53,7 +53,7 @@ func newDocker(t *testing.T) *shell {
 		s.printed("build"),
 		`docker tag $image ticketing`,
 		`cd "$repository"`,
-		`CGO_ENABLED=0 GOOS=linux go build -ldflags=-s -o "$context/" ./bench/customers`,
+		`CGO_ENABLED=0 GOOS=linux go build -ldflags=-s -o "$context/" ./bench/faults/customers`,
 		`tar -C "$context" -c customers | docker import --change 'ENTRYPOINT ["/customers"]' - `+customersImage)
 	return s
 }

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/bench/fleet"
+	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
 )
 
 func TestAPausedMemberDropsCreationsWhoseCallersHaveLeft(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/late"
+	"github.com/ticketing-go/ticketing/bench/daemon/late"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/late"
+	"github.com/ticketing-go/ticketing/bench/daemon/late"
 )
 
 // A dialogue is a list of lines, one a step, between clients with names of their own and one server. `#` starts a

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/late"
+	"github.com/ticketing-go/ticketing/bench/daemon/late"
 )
 
 // A disk that hangs stops the grants that need it, and nothing else: those that it keeps already, the answers that change

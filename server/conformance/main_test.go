@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/late"
+	"github.com/ticketing-go/ticketing/bench/daemon/late"
 	"github.com/ticketing-go/ticketing/internal/settings"
 	"github.com/ticketing-go/ticketing/internal/testkit/testenv"
 	"github.com/ticketing-go/ticketing/server"

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/late"
+	"github.com/ticketing-go/ticketing/bench/daemon/late"
 )
 
 // child is a daemon in a process of its own.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/late"
+	"github.com/ticketing-go/ticketing/bench/daemon/late"
 )
 
 // SIGHUP reads tokens again: connections of a token that is gone are closed, on every wire, the others stay; a bad file

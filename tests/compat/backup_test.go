@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/bench/fleet"
+	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
 	"github.com/ticketing-go/ticketing/internal/testkit/gatetest"
 )
 

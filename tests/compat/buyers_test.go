@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/fleet"
+	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
 )
 
 var source = flag.String("source", "", "directory with the source of the release; ruby, and python with the dependencies of the client, must be on PATH")

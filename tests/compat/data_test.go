@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/fleet"
-	"github.com/ticketing-go/ticketing/bench/frames"
+	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
+	"github.com/ticketing-go/ticketing/bench/load/frames"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/bench/fleet"
+	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
 )
 
 // A follower of the release refuses these requests, or changes their status, unless the leader announces its versions.

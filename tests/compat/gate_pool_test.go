@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/fleet"
-	"github.com/ticketing-go/ticketing/bench/launch"
+	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
+	"github.com/ticketing-go/ticketing/bench/daemon/launch"
 	"github.com/ticketing-go/ticketing/internal/testkit/gatetest"
 )
 

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/fleet"
-	"github.com/ticketing-go/ticketing/bench/history"
-	"github.com/ticketing-go/ticketing/bench/launch"
-	"github.com/ticketing-go/ticketing/bench/session"
+	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
+	"github.com/ticketing-go/ticketing/bench/daemon/launch"
+	"github.com/ticketing-go/ticketing/bench/faults/history"
+	"github.com/ticketing-go/ticketing/bench/faults/session"
 	"github.com/ticketing-go/ticketing/internal/testkit/gatetest"
 )
 

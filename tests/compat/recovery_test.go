@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/bench/fleet"
+	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
 )
 
 const firstRecoveredToken = 1 << 52 // above a counter that has started from the clock

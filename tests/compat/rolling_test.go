@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/bench/fleet"
+	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
 )
 
 // interventions are requests that a mixed cluster must serve, in an order in which each succeeds.

@@ -31,29 +31,29 @@ var permitted = map[string][]string{
 	".": {},
 
 	"bench": {
-		"bench", "client", "codec", "internal/child", "gate/codes", "bench/internal/crowd", "bench/launch", "internal/visitor", "internal/answer", "internal/chart", // a report draws with it
+		"bench", "client", "codec", "internal/child", "gate/codes", "bench/load/crowd", "bench/daemon/launch", "internal/visitor", "internal/answer", "internal/chart", // a report draws with it
 		"github.com/HdrHistogram/hdrhistogram-go", "github.com/KimMachineGun/automemlimit/memlimit", "github.com/vbauerster/mpb/v8", "golang.org/x/sys/unix", "internal/pause",
 		"internal/adminclient",
 	},
-	"bench/checkout": { // a module of its own
-		"bench", "client", "examples/recipes/hotrow", "bench/launch",
+	"bench/tables/checkout": { // a module of its own
+		"bench", "client", "examples/recipes/hotrow", "bench/daemon/launch",
 		"github.com/go-redsync/redsync/v4", "github.com/gomodule/redigo", "github.com/go-sql-driver/mysql", "github.com/jackc/pgx/v5",
 		"golang.org/x/sys/unix",
 	},
-	"bench/clients":               {"bench", "client/reservation", "bench/launch", "internal/testkit/authority"},
-	"bench/customers":             {"bench/session", "bench/history", "client/reservation", "bench/internal/crowd", "internal/visitor"},
-	"bench/drill":                 {"internal/audit", "bench", "client/reservation", "internal/testkit/authority", "internal/pause"},
-	"bench/history":               {"github.com/anishathalye/porcupine"},
+	"bench/tables/clients":        {"bench", "client/reservation", "bench/daemon/launch", "internal/testkit/authority"},
+	"bench/faults/customers":      {"bench/faults/session", "bench/faults/history", "client/reservation", "bench/load/crowd", "internal/visitor"},
+	"bench/faults/drill":          {"internal/audit", "bench", "client/reservation", "internal/testkit/authority", "internal/pause"},
+	"bench/faults/history":        {"github.com/anishathalye/porcupine"},
 	"bench/internal/ceiling":      {"codec", "github.com/panjf2000/gnet/v2"},
-	"bench/internal/crowd":        {"internal/visitor"},
+	"bench/load/crowd":            {"internal/visitor"},
 	"bench/internal/disk/simdisk": {"bench/internal/disk", "github.com/hanwen/go-fuse/v2", "golang.org/x/sys/unix"}, // a module of its own
 	"bench/internal/slow":         {"bench", "golang.org/x/net/dns/dnsmessage", "internal/pause"},
-	"bench/launch":                {"bench/daemon"},
-	"bench/peers": { // a module of its own
-		"bench", "client", "bench/launch", "internal/testkit/authority", "github.com/bsm/redislock", "github.com/redis/go-redis/v9", "go.etcd.io/etcd/client/v3", "github.com/go-zookeeper/zk", "github.com/jackc/pgx/v5", "go.uber.org/zap",
+	"bench/daemon/launch":         {"bench/daemon"},
+	"bench/tables/peers": { // a module of its own
+		"bench", "client", "bench/daemon/launch", "internal/testkit/authority", "github.com/bsm/redislock", "github.com/redis/go-redis/v9", "go.etcd.io/etcd/client/v3", "github.com/go-zookeeper/zk", "github.com/jackc/pgx/v5", "go.uber.org/zap",
 	},
-	"bench/testnode":  {"bench/daemon"},
-	"bench/webdriver": {"bench/daemon", "bench/launch", "internal/testkit/slow"},
+	"bench/daemon/testnode": {"bench/daemon"},
+	"bench/webdriver":       {"bench/daemon", "bench/daemon/launch", "internal/testkit/slow"},
 
 	"client":             {"client", "codec", "internal/input"},
 	"client/clienttest":  {"client", "codec", "internal/locktable", "internal/answer", "internal/httpapi", "internal/views"},
@@ -220,7 +220,7 @@ var permitted = map[string][]string{
 
 // permittedInTestsOf adds to a line of permitted what only the test files under it may import.
 var permittedInTestsOf = map[string][]string{
-	"bench/internal/ceiling":      {"bench/frames"},
+	"bench/internal/ceiling":      {"bench/load/frames"},
 	"bench/internal/disk/simdisk": {"internal/store", "github.com/hashicorp/raft", "github.com/hashicorp/go-hclog"},
 	"client/fence": {
 		"internal/testkit/testdb", "github.com/jackc/pgx/v5", "github.com/go-sql-driver/mysql",
@@ -258,7 +258,7 @@ var permittedInTestsOf = map[string][]string{
 
 // permittedInTests is what all test files may import besides.
 var permittedInTests = []string{
-	"bench/daemon", "bench/late", "internal/testkit/faulty", "internal/testkit/tables", "internal/testkit/gatetest", "bench/launch", "internal/testkit/markdown", "internal/testkit/slow", "internal/testkit/testdns", "bench/testnode", "internal/visitor", "internal/testkit/authority",
+	"bench/daemon", "bench/daemon/late", "internal/testkit/faulty", "internal/testkit/tables", "internal/testkit/gatetest", "bench/daemon/launch", "internal/testkit/markdown", "internal/testkit/slow", "internal/testkit/testdns", "bench/daemon/testnode", "internal/visitor", "internal/testkit/authority",
 	"internal/testkit/cleanup", "internal/testkit/ondisk", "internal/testkit/realtime", "internal/testkit/seeds", "internal/testkit/testenv",
 	"github.com/lni/goutils/leaktest", "github.com/anishathalye/porcupine", "github.com/prometheus/client_golang/prometheus/testutil",
 	"github.com/prometheus/common", "github.com/prometheus/client_model", "golang.org/x/sys/unix",

@@ -11,7 +11,7 @@ import (
 
 // foldersWithBounds are the folders whose tests only the long steps run, and raftglue, whose bounds are on virtual time.
 var foldersWithBounds = []string{
-	"server/internal/dashboard/browser", "bench/checkout", "bench/internal/disk/simdisk", "bench/peers", "client/fence/databases",
+	"server/internal/dashboard/browser", "bench/tables/checkout", "bench/internal/disk/simdisk", "bench/tables/peers", "client/fence/databases",
 	"deploy/e2e", "deploy/gate/e2e", "examples/django", "examples/recipes/hotrow", "examples/shop",
 	"gate/internal/browser", "tests/compat", "raftglue",
 }

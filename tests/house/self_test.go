@@ -40,7 +40,7 @@ func TestRulesHaveTeeth(t *testing.T) {
 			"package p\nfunc f() { select { case <-done: case <-time.After(1): } }"},
 		{"no sleep in tests", "p/x_test.go", "package p\nfunc f() { for range 3 { <-time.After(1) } }",
 			"package p\nfunc f() { for !done() { <-time.After(1) } }"},
-		{"no sleep in tests", "bench/drill/x_test.go", "package p\nfunc other() { <-time.After(1) }",
+		{"no sleep in tests", "bench/faults/drill/x_test.go", "package p\nfunc other() { <-time.After(1) }",
 			"package p\nfunc request() { <-time.After(1) }"},
 		{"no bound on real time", "p/x_test.go", "package p\nfunc f() { if time.Since(x) > limit { t.Error() } }",
 			"package p\nfunc f() { if time.Since(x) > realtime.Limit(limit) { t.Error() } }"},

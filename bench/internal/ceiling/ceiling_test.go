@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/frames"
+	"github.com/ticketing-go/ticketing/bench/load/frames"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 

@@ -3,7 +3,7 @@ package ceiling
 import (
 	"testing"
 
-	"github.com/ticketing-go/ticketing/bench/frames"
+	"github.com/ticketing-go/ticketing/bench/load/frames"
 )
 
 // A relay has one key, whatever it is called. The next who asks gets it when it is given back, and when its holder has gone.

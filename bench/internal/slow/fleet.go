@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/fleet"
+	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
 )
 
 // leaderWithin is how long awaitLeader looks for a leader.

@@ -9,7 +9,7 @@ import (
 
 	_ "modernc.org/sqlite"
 
-	"github.com/ticketing-go/ticketing/bench/testnode"
+	"github.com/ticketing-go/ticketing/bench/daemon/testnode"
 	"github.com/ticketing-go/ticketing/client"
 	"github.com/ticketing-go/ticketing/client/fence"
 )

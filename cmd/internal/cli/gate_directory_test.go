@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/launch"
+	"github.com/ticketing-go/ticketing/bench/daemon/launch"
 	"github.com/ticketing-go/ticketing/gate/gatedir"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/launch"
+	"github.com/ticketing-go/ticketing/bench/daemon/launch"
 )
 
 // startGateWithFewFiles starts a gate with room for 85 connections, whose shop never responds.

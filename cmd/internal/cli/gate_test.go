@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/fleet"
-	"github.com/ticketing-go/ticketing/bench/launch"
+	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
+	"github.com/ticketing-go/ticketing/bench/daemon/launch"
 	"github.com/ticketing-go/ticketing/internal/testkit/gatetest"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )

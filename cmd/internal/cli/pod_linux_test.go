@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/ticketing-go/ticketing/bench/fleet"
+	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
 )
 
 // hideIPv6 makes the kernel look as if it lacked IPv6, to the calling thread and its children. It

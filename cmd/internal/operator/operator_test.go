@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/frames"
+	"github.com/ticketing-go/ticketing/bench/load/frames"
 	"github.com/ticketing-go/ticketing/internal/answer"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )

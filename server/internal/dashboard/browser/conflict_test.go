@@ -10,7 +10,7 @@ import (
 	"net/url"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/bench/fleet"
+	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
 )
 
 // colleague changes a semaphore while the page is not looking.

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/fleet"
-	"github.com/ticketing-go/ticketing/bench/frames"
+	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
+	"github.com/ticketing-go/ticketing/bench/load/frames"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 

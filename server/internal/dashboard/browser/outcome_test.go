@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/bench/fleet"
+	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
 )
 
 // quorumLoss leads to a node. Each change waits for a value of proceed. True applies it, and loses the response; false refuses it,

@@ -28,7 +28,7 @@ import org.redisson.api.RedissonClient;
 import org.redisson.client.codec.StringCodec;
 import org.redisson.config.Config;
 
-/** The Java driver of bench/clients. bench/clients/turn/turn.go describes its input and output. */
+/** The Java driver of bench/tables/clients. bench/tables/clients/turn/turn.go describes its input and output. */
 public final class Driver {
     private static final Duration LEASE = Duration.ofSeconds(30);
     private static final long WORK_MILLIS = 1;

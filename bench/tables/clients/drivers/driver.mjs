@@ -1,0 +1,148 @@
+// The Node.js driver of bench/tables/clients. ../turn/turn.go describes its input and output.
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { createRequire } from "node:module";
+import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+import { pathToFileURL } from "node:url";
+import { createCart, hold, lookup } from "../../../../nodejs/hold.mjs";
+
+const LEASE_SECONDS = 30;
+const WORK_MILLIS = 1;
+const PAUSE_MILLIS = 2;
+const SEMAPHORE = "checkout";
+const CART = Array.from({ length: 4 }, (_, i) => `cart-${i}`);
+const SEATS = Array.from({ length: 1000 }, (_, i) => `map-${i}`);
+const token = process.env.TICKETING_CLIENT_TOKEN;
+const require = createRequire(import.meta.url); // unlike import, it searches NODE_PATH
+
+/**
+ * @typedef {object} Library
+ * @property {(key: string, work: () => Promise<void>) => Promise<void>} hold
+ * @property {() => Promise<unknown>} [cart]
+ * @property {() => Promise<unknown>} [permit]
+ * @property {() => Promise<unknown>} [map]
+ */
+
+/** @type {(holds: boolean, failure: string) => void} */
+function check(holds, failure) {
+  if (!holds) throw new Error(failure);
+}
+
+/** @type {(states: Record<string, string>) => void} */
+function checkMap(states) {
+  check(SEATS.filter((seat) => states[seat] === "held").length === SEATS.length / 2, "the seat map is wrong");
+}
+
+/** @type {(address: string) => Promise<Library>} */
+async function overHttp(address) {
+  const settings = { url: `http://${address}`, token };
+  const options = { ...settings, throwIfLost: true };
+  return {
+    hold: (key, work) => hold([key], LEASE_SECONDS, work, options),
+    async cart() {
+      const cart = await createCart(randomUUID(), CART, LEASE_SECONDS, settings);
+      await cart.release();
+    },
+    permit: () => hold({ semaphore: SEMAPHORE }, LEASE_SECONDS, () => {}, options),
+    map: async () => checkMap(await lookup(SEATS, settings)),
+  };
+}
+
+/** @type {(address: string) => Promise<Library>} */
+async function overLockProtocol(address) {
+  const { TicketBroker } = await import(pathToFileURL(require.resolve("saro-ticketing")).href);
+  const broker = new TicketBroker({ addrs: [address], token });
+  check(await broker.waitReady(LEASE_SECONDS), "the node is not ready");
+  return {
+    async hold(key, work) {
+      const ticket = await broker.acquire(key, LEASE_SECONDS, LEASE_SECONDS);
+      await work();
+      check(await ticket.release(), "the lease was lost");
+    },
+  };
+}
+
+/** @type {(address: string) => Promise<Library>} */
+async function onRedis(address) {
+  const Redis = require(`${process.env.NODE_PATH}/ioredis`);
+  const { Mutex } = require(`${process.env.NODE_PATH}/redis-semaphore`);
+  const redis = new Redis(`redis://${address}`, { password: token });
+  await once(redis, "ready");
+
+  /** @type {(scripts: (string | undefined)[], keys: string[]) => Promise<void>} */
+  async function evaluate(scripts, keys) {
+    const owner = randomUUID();
+    for (const script of scripts) {
+      check((await redis.evalsha(script, keys.length, keys, owner)) === 1, "a script has refused");
+    }
+  }
+  const cartScripts = [process.env.TAKE_CART, process.env.RELEASE_CART];
+  const permitScripts = [process.env.TAKE_PERMIT, process.env.RELEASE_PERMIT];
+  return {
+    async hold(key, work) {
+      const mutex = new Mutex(redis, key, { lockTimeout: 1000 * LEASE_SECONDS, acquireTimeout: 1000 * LEASE_SECONDS });
+      await mutex.acquire();
+      await work();
+      await mutex.release();
+    },
+    cart: () => evaluate(cartScripts, CART),
+    permit: () => evaluate(permitScripts, [SEMAPHORE]),
+    async map() {
+      const owners = await redis.mget(SEATS);
+      checkMap(Object.fromEntries(SEATS.map((seat, i) => [seat, owners[i] === null ? "free" : "held"])));
+    },
+  };
+}
+
+const now = () => performance.now() / 1000;
+
+/** @type {(library: Library, operation: string, callers: number, seconds: number) => Promise<number[]>} */
+async function takeTurn(library, operation, callers, seconds) {
+  const until = now() + seconds;
+  /** @type {number[]} */
+  const instants = [];
+  /** @type {Record<string, ((caller: number) => Promise<unknown>) | undefined>} */
+  const operations = {
+    ...library,
+    hold: (caller) => library.hold(`seat-${caller}`, async () => {}),
+    async hot() {
+      const called = now();
+      await library.hold("hot", async () => {
+        const granted = now();
+        await sleep(WORK_MILLIS);
+        instants.push(called, granted, now());
+      });
+      await sleep(PAUSE_MILLIS);
+    },
+  };
+  const operate = operations[operation];
+  if (!operate) throw new Error(`this library has no ${operation}`);
+  let count = 0;
+  const running = Array.from({ length: callers }, async (_, caller) => {
+    do {
+      await operate(caller);
+      count++;
+    } while (now() < until);
+  });
+  await Promise.all(running);
+  return [count, ...instants];
+}
+
+// A release that fails is only a warning in our client.
+console.warn = (...words) => {
+  console.error(...words);
+  process.exit(1);
+};
+
+/** @type {Record<string, (address: string) => Promise<Library>>} */
+const connectors = { http: overHttp, protocol: overLockProtocol, redis: onRedis };
+/** @type {Record<string, Library>} */
+const libraries = {};
+for await (const order of createInterface({ input: process.stdin })) {
+  const [operation, callers, seconds, address] = order.split(" ");
+  libraries[address] ??= await connectors[process.argv[2]](address);
+  const tally = await takeTurn(libraries[address], operation, Number(callers), Number(seconds));
+  console.log(tally.join(" "));
+}
+process.exit(0);

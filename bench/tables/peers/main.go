@@ -1,0 +1,308 @@
+// Command peers measures Ticketing beside the locks that people build on other services, each in the way that its documents advise,
+// on one machine, one after the other. It decides what is compared and how; a peer is asked only for what it is good at too. Unless their
+// name says otherwise, servers have their data in memory. They are ended with this command, which is a module of its own so that nobody
+// else needs the peers' clients.
+//
+//	scripts/peers            # installs them, compares, prints
+//	scripts/peers --write BENCHMARKS.md
+//	scripts/peers --clients  # compares clients for Go instead
+//	scripts/peers --faults   # compares gaps in grants with etcd's when the cloud gets slow
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/ticketing-go/ticketing/bench/load"
+	"github.com/ticketing-go/ticketing/bench/tables/internal/idle"
+	"github.com/ticketing-go/ticketing/bench/tables/internal/marks"
+	"github.com/ticketing-go/ticketing/bench/tables/internal/paper"
+)
+
+// The places of the tables in a document.
+const (
+	placeOfPeers   = "peers: written by scripts/peers"
+	placeOfClients = "clients: written by scripts/peers"
+)
+
+// defaultRuns makes it unlikely that one of two equal services wins every run: 1 in 256.
+const defaultRuns = 9
+
+// peer is one lock service at work.
+type peer interface {
+	name() string
+	version() string
+	// how says in a few words what is done for a lock.
+	how() string
+	start(ctx context.Context, dir string) error
+	stop() // also after a start that failed, and may be followed by another one
+	// pairs acquires and releases own keys on conns connections with depth under way on each.
+	pairs(conns, depth int, d time.Duration) (load.Result, error)
+	// handOvers hands one key from one to the next of so many who wait.
+	handOvers(waiters int, d time.Duration) (load.Result, error)
+}
+
+// errNot says that a peer has no such thing.
+var errNot = errors.New("not offered")
+
+// measure is one column of the comparison.
+type measure struct {
+	name  string
+	queue bool // for one key
+	run   func(p peer, d time.Duration) (load.Result, error)
+}
+
+// measures are those whose name contains a word, or the one that has exactly that name.
+func measures(word string) []measure {
+	word = strings.Replace(word, "hand-over", "handoff", 1) // --figures accepts both spellings
+	pairs := func(name string, conns, depth int) measure {
+		return measure{name, false, func(p peer, d time.Duration) (load.Result, error) { return p.pairs(conns, depth, d) }}
+	}
+	hot := func(name string, waiters int) measure {
+		return measure{name, true, func(p peer, d time.Duration) (load.Result, error) { return p.handOvers(waiters, d) }}
+	}
+	all := []measure{
+		pairs("pairs/s, 64 × 16", 64, 16), pairs("pairs/s, 64 × 1", 64, 1), pairs("pairs/s, 1 × 1", 1, 1), pairs("pairs/s, 1,024 × 1", 1024, 1),
+		hot("handoffs/s, 64 waiters", 64), hot("handoffs/s, 1,000 waiters", 1000),
+	}
+	if i := slices.IndexFunc(all, func(m measure) bool { return m.name == word }); i >= 0 {
+		return all[i : i+1]
+	}
+	return slices.DeleteFunc(all, func(m measure) bool { return !strings.Contains(m.name, word) })
+}
+
+func main() {
+	programs := flag.String("programs", "", "`DIR` with the peers' programs, as scripts/peers makes it (required)")
+	server := flag.String("server", "", "ticketingd, with the program ceiling beside it (required)")
+	runs := flag.Int("runs", defaultRuns, "runs of each measurement")
+	length := flag.Duration("measure", time.Second, "time of one measurement")
+	only := flag.String("only", "", "only peers whose name contains one of these `WORDS`, with commas")
+	figures := flag.String("figures", "", "only figures whose name contains this `WORD`: pairs, handoffs; or the full name of one column; with -pauses, words of the states, with commas")
+	libraries := flag.Bool("clients", false, "compare clients for Go, with many callers on each")
+	crowd := flag.Bool("crowd", false, "compare our Go client with bsm/redislock under growing crowds of impatient callers")
+	isCrowd := flag.Bool("be-crowd", false, "used by -crowd itself: be the process of the callers")
+	overHTTP := flag.Bool("http", false, "compare creating reservations with etcd's HTTP put")
+	direct := flag.Bool("direct", false, "compare the direct HTTP path with HTTP_DIRECT=off")
+	onDisks := flag.Bool("disks", false, "compare three durable nodes with etcd, Redis and PostgreSQL on simulated slow disks; with -old, with that release, also on this machine's disk")
+	unawaited := flag.Bool("unawaited", false, "like -disks, but with the Go client, and no caller waits for a release")
+	underFaults := flag.Bool("faults", false, "compare the longest gap in grants with etcd's under slow disks, links, DNS and CPUs; with -old, also with that release's")
+	housekeeping := flag.Bool("pauses", false, "compare the longest waits for a grant, and the peak memory, with those of Redis and etcd; with -old, also with that release's")
+	atRandom := flag.Bool("arrivals", false, "compare waits, CPU time and memory with Redis's, for locks that arrive at random")
+	network := flag.String("network", "", "used by -faults itself: the network it runs in")
+	old := flag.String("old", "", "compare with the ticketingd `BIN` of an earlier release")
+	idleWait := flag.Duration("idle-wait", 10*time.Second, "longest wait for an idle machine before each measurement; 0: do not wait")
+	write := flag.String("write", "", "put the tables between their marks in `FILE`, instead of printing them; fails unless the machine becomes idle within TICKETING_IDLE_WAIT")
+	picture := flag.String("picture", "", "draw the main figures to `FILE`, as SVG")
+	flag.Parse()
+	if *isCrowd {
+		exitOn(beCrowd())
+		return
+	}
+	if *programs == "" || *server == "" {
+		fmt.Fprintln(os.Stderr, "peers: want -programs and -server: see scripts/peers")
+		os.Exit(2)
+	}
+	if *runs < 1 || *length <= 0 || flag.NArg() > 0 {
+		fmt.Fprintln(os.Stderr, "peers: --runs and --measure must be positive, and every argument needs a flag")
+		os.Exit(2)
+	}
+	if *direct && (*libraries || *overHTTP || *onDisks || *underFaults || *old != "" || *picture != "") {
+		exitOn(errors.New("--direct takes no other comparison, and draws no picture"))
+	}
+	if *unawaited && (*direct || *libraries || *overHTTP || *onDisks || *underFaults || *old != "" || *picture != "") {
+		exitOn(errors.New("--unawaited takes no other comparison, and draws no picture"))
+	}
+	if *crowd && (*unawaited || *direct || *libraries || *overHTTP || *onDisks || *underFaults || *old+*picture+*only+*figures != "") {
+		exitOn(errors.New("--crowd takes no other comparison or selection, and draws no picture"))
+	}
+	compared := []bool{*crowd, *housekeeping, *unawaited, *direct, *libraries, *overHTTP, *onDisks, *underFaults}
+	if *atRandom && (slices.Contains(compared, true) || *old+*picture+*only+*figures != "") {
+		exitOn(errors.New("--arrivals takes no other comparison or selection, and draws no picture"))
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if *crowd {
+		exitOn(compareCrowds(ctx, *server, *programs, *runs, *length, *write))
+		return
+	}
+	if *atRandom {
+		t := &arrivalTable{rows: arrivalRows(*server, *programs), warm: arrivalWarmUp, length: *length, idleWait: *idleWait}
+		exitOn(t.run(ctx, *runs, *write))
+		return
+	}
+	if *housekeeping {
+		t := &pauseTable{scenarios: scenarios(fullScale), services: pausedServices(*server, *old, *programs), idleWait: *idleWait}
+		exitOn(t.choose(*only, *figures))
+		exitOn(t.run(ctx, *runs, *write))
+		return
+	}
+	if *underFaults {
+		f := &faultTable{server: *server, old: *old, programs: *programs, network: *network, idleWait: *idleWait}
+		exitOn(f.run(ctx, *runs, *write))
+		return
+	}
+	began := time.Now()
+	peers, columns, place := all(*server, *programs), measures(*figures), placeOfPeers
+	if *libraries {
+		peers, columns, place = clients(*server, *programs), callers(), placeOfClients
+	}
+	if *overHTTP {
+		peers, columns, place = creators(*server, *programs), creations(), placeOfHTTP
+	}
+	if *direct {
+		peers, columns, place = httpPaths(*server), unpipelined(columns), placeOfDirect
+	}
+	if *old != "" {
+		peers, columns, place = releases(*server, *old), append(columns, fewClients()), placeOfEarlier
+	}
+	if *onDisks {
+		peers, columns, place = onSlowDisks(*server, *programs), commitBound(columns), placeOfSlowDisk
+	}
+	if *onDisks && *old != "" {
+		peers, place = releasesOnDisks(*server, *old), placeOfEarlierDisks
+	}
+	if *unawaited {
+		peers, columns, place = withoutAwaiting(*server, *programs), commitBound(columns), placeOfUnawaited
+	}
+	t := &table{peers: chosen(peers, *only), measures: columns, idleWait: *idleWait, paired: *direct || *old != "", latency: *onDisks || *old != ""}
+	if *write != "" || *picture != "" {
+		exitOn(t.checkSelection(*only, *figures))
+	}
+	err := readyToWrite(ctx, *write, place)
+	if err == nil {
+		err = t.compare(ctx, *runs, *length)
+	}
+	if err == nil && *picture != "" {
+		err = os.WriteFile(*picture, []byte(paper.Bars(t.bars())), 0o644)
+	}
+	if err == nil {
+		err = t.publish(*write, place, paper.Caption(typedCommand(), began, *runs))
+	}
+	exitOn(err)
+}
+
+var errNoMatch = errors.New("matches nothing, so no file is written")
+
+// checkSelection keeps a mistyped --only or --figures from replacing a table or picture.
+func (t *table) checkSelection(only, figures string) error {
+	if len(t.measures) == 0 || len(measures(figures)) == 0 {
+		return fmt.Errorf("--figures %w", errNoMatch)
+	}
+	for word := range strings.SplitSeq(strings.ToLower(only), ",") {
+		matches := func(p peer) bool { return strings.Contains(strings.ToLower(p.name()), word) }
+		if !slices.ContainsFunc(t.peers, matches) {
+			return fmt.Errorf("--only %q %w", word, errNoMatch)
+		}
+	}
+	return nil
+}
+
+// readyToWrite checks that file has the place, and waits for an idle machine. Without a file, it does nothing.
+func readyToWrite(ctx context.Context, file, place string) error {
+	if file == "" {
+		return nil
+	}
+	if err := marks.Check(file, place); err != nil {
+		return err
+	}
+	return idle.Require(ctx)
+}
+
+func exitOn(err error) {
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "peers:", err)
+		os.Exit(1)
+	}
+}
+
+// typedCommand is what the user has typed: the arguments after those that scripts/peers adds.
+func typedCommand() string {
+	typed := os.Args[slices.Index(os.Args, "-server")+2:]
+	return strings.Join(append([]string{"scripts/peers"}, typed...), " ")
+}
+
+// publish prints the results, or writes them to their place in file.
+func (t *table) publish(file, place, caption string) error {
+	fmt.Fprint(os.Stderr, "\n", t.details(), "\n", t.method(), "\n")
+	if file == "" {
+		fmt.Print(caption, t.markdown())
+		return nil
+	}
+	return paper.Replace(file, place, caption+t.markdown())
+}
+
+// all are the peers, Ticketing first: the others are divided by it.
+func all(server, programs string) []peer {
+	single := &ours{bin: server, nodes: 1}
+	peers := []peer{
+		single, &baseline{bin: filepath.Join(filepath.Dir(server), "ceiling"), beside: single},
+		&redis{programs: programs, recipe: plain}, &redis{programs: programs, recipe: fenced}, &redis{programs: programs, recipe: valkey},
+		&redis{programs: programs, recipe: fair},
+		&redis{programs: programs, recipe: lean}, &redis{programs: programs, recipe: list},
+		&postgres{programs: programs}, &etcd{programs: programs, nodes: 1}, &zookeeper{programs: programs},
+		&ours{bin: server, nodes: 3}, &etcd{programs: programs, nodes: 3},
+		&httpLocks{ours{bin: server, nodes: 1}}, &httpLocks{ours{bin: server, nodes: 3}},
+	}
+	return slices.DeleteFunc(peers, func(p peer) bool { // scripts/peers has said that it did not find it
+		r, is := p.(*redis)
+		return is && r.recipe == valkey && !exists(r.bin())
+	})
+}
+
+func exists(file string) bool {
+	_, err := os.Stat(file)
+	return err == nil
+}
+
+// chosen are the peers whose name contains one of the words, each with what it is held against.
+func chosen(peers []peer, only string) []peer {
+	wanted := map[peer]bool{}
+	for _, p := range peers {
+		for word := range strings.SplitSeq(strings.ToLower(only), ",") {
+			if strings.Contains(strings.ToLower(p.name()), word) {
+				wanted[p], wanted[reference(peers, p)] = true, true
+			}
+		}
+	}
+	if len(wanted) == 0 {
+		return peers[:1]
+	}
+	return slices.DeleteFunc(slices.Clone(peers), func(p peer) bool { return !wanted[p] })
+}
+
+func isDurable(p peer) bool {
+	switch p := p.(type) {
+	case earlier:
+		return isDurable(p.peer)
+	case *httpLocks:
+		return p.durable
+	case *ours:
+		return p.durable
+	case *replicatedRedis, *replicatedPostgres, fastestForm:
+		return true
+	}
+	return false
+}
+
+// diskHome, unlike /tmp, is never a tmpfs.
+const diskHome = "/var/tmp"
+
+// dataHome returns the folder for a peer's files. It is in memory, except for the durable clusters, which show the cost of fsync.
+func dataHome(p peer) string {
+	if isDurable(p) {
+		return diskHome
+	}
+	if exists("/dev/shm") {
+		return "/dev/shm"
+	}
+	return os.TempDir()
+}
