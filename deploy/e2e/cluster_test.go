@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -66,6 +67,15 @@ func (c cluster) awaitRollout() {
 	c.run("kubectl rollout status statefulset,deployment --timeout 10m")
 	c.await(`test -z "$(kubectl get` + allPods + `-o 'jsonpath={..deletionTimestamp}')"
 		kubectl wait` + allPods + `--for condition=Ready`)
+}
+
+// checkImages requires this number of members and gates, all with one image.
+func (c cluster) checkImages(image string, pods int) {
+	c.t.Helper()
+	images := strings.Fields(c.run("kubectl get" + allPods + "-o 'jsonpath={..spec..image}'"))
+	if !slices.Equal(images, slices.Repeat([]string{image}, pods)) {
+		c.t.Errorf("the pods run %q, want %d with %s", images, pods, image)
+	}
 }
 
 // checkLock takes a lock, whose token must exceed that of the last call.

@@ -16,9 +16,7 @@ func TestScenarioWithoutHelm(t *testing.T) {
 	c.run(editManifest, c.printed("secrets"), c.printed("apply"), c.printed("bootstrap"))
 	c.await(c.printed("door"))
 	c.awaitRollout()
-	if images := c.run("kubectl get" + allPods + "-o 'jsonpath={..spec..image}'"); strings.Count(images, imageName()) != 5 {
-		t.Errorf("the pods run %s", images)
-	}
+	c.checkImages(imageName(), 5)
 
 	c.useValues(c.printed("gates"))
 	c.run(c.printed("template"), customers+"enter http://ticketing-gate-reserved:8080/")
@@ -31,9 +29,7 @@ func TestScenarioRollingUpgrade(t *testing.T) {
 	next := imageName() + "-next"
 	c.run("docker tag $image "+next, loadImage(next), `echo "image: {tag: ${image#*:}-next}" >>values.yaml`)
 	c.underLoad("rolling upgrade", func() { c.run(c.printed("upgrade")) })
-	if images := c.run("kubectl get" + allPods + "-o 'jsonpath={..spec..image}'"); strings.Count(images, next) != 6 {
-		t.Errorf("the pods run %s", images)
-	}
+	c.checkImages(next, 6)
 }
 
 func TestScenarioLeaderDeleted(t *testing.T) {

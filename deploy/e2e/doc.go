@@ -1,10 +1,10 @@
 // Package e2e tests the image, compose.yaml, the chart and docs/KUBERNETES.md on real engines. It
 // has only tests, which the script ./run starts in a sandbox.
 //
-// They run on Kubernetes 1.34 with Helm 4.2, over IPv4. The installation and the upgrade from 1.11.0
-// also run with Helm 3.19. The disruptions run under load, with the history checker. In an upgrade,
-// a drain or a rotation, no request of an admitted buyer may fail. A sync is tested as
-// `helm template | kubectl apply`.
+// They run on Kubernetes 1.34 with Helm 4.2, over IPv4. The installation, the upgrade from the latest
+// release and its rollback also run with Helm 3.19. The disruptions run under load, with the history
+// checker. In an upgrade, a drain or a rotation, no request of an admitted buyer may fail. A sync is
+// tested as `helm template | kubectl apply`.
 //
 // The tests never use the default Docker socket or kubeconfig, and skip unless these are set:
 //

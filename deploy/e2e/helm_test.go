@@ -6,10 +6,7 @@ import (
 	"testing"
 )
 
-// firstChartRelease is 1.11.0.
-const firstChartRelease = "44ea6eef"
-
-var loadFirstChartImage sharedStep
+var loadReleasedImage sharedStep
 
 // withEachHelm runs a test with Helm 3 and with Helm 4, which apply changes in different ways.
 func withEachHelm(t *testing.T, test func(cluster)) {
@@ -28,27 +25,53 @@ func (c cluster) checkHelmTest() {
 	c.find(c.run("helm test ticketing --logs"), `token": ?"?(\d+)`)
 }
 
-func TestScenarioUpgradeFromTheFirstChart(t *testing.T) {
-	const archive = `git -C "$repository" archive ` + firstChartRelease
-	const oldImage = "${image%:*}:1.11.0"
+// latestRelease returns the last commit that scripts/compat lists.
+func (s *shell) latestRelease() string {
+	s.t.Helper()
+	return s.find(s.run(`cat "$repository/scripts/compat"`), `^releases=\(.* (\w+)\)`)
+}
+
+// unpackReleasedChart writes the chart of the latest release to a directory.
+func (s *shell) unpackReleasedChart(dir string) {
+	s.t.Helper()
+	s.run(fmt.Sprintf(`git -C "$repository" archive --prefix %s/ %s:deploy/chart | tar -x`, dir, s.latestRelease()))
+}
+
+// installRelease installs a trial with the chart and the image of the latest release, and returns
+// that image. Its tag names the commit, because this tree can have the release's version.
+func (c cluster) installRelease() (image string) {
+	c.t.Helper()
+	commit := c.latestRelease()
+	tag := "release-" + commit
+	image = c.run("echo ${image%:*}:" + tag)
+	build := `git -C "$repository" archive ` + commit + " | DOCKER_BUILDKIT=0 docker build -f deploy/Dockerfile -t " + image + " -"
+	loadReleasedImage.run(c.shell, build, loadImage(image))
+	c.unpackReleasedChart("released")
+	c.run("helm package released --app-version "+tag,
+		"helm install ticketing ticketing-*.tgz --values released/values-trial.yaml --set gate.replicas=1,backup.claimName=backups",
+		"kubectl create -f deploy/e2e/testdata/backups.yaml")
+	c.await(c.printed("door"))
+	c.awaitRollout()
+	return image
+}
+
+func TestScenarioUpgradeAndRollback(t *testing.T) {
 	withEachHelm(t, func(c cluster) {
-		loadFirstChartImage.run(c.shell, archive+" | DOCKER_BUILDKIT=0 docker build -f deploy/Dockerfile -t "+oldImage+" -", loadImage(oldImage))
-		c.run(archive+" --prefix old/ deploy/chart | tar -x",
-			"helm install ticketing old/deploy/chart --values old/deploy/chart/values-trial.yaml --set gate.replicas=1,backup.claimName=backups",
-			"kubectl create -f deploy/e2e/testdata/backups.yaml")
-		c.await(c.printed("door"))
-		c.awaitRollout()
+		releasedImage := c.installRelease()
 		secrets := c.run(secretVersions)
 
 		c.refuses("helm upgrade"+trialChart+"--set fullnameOverride=other", "its name cannot change")
-		c.underLoad("upgrade from 1.11.0", func() {
+		c.underLoad("upgrade from the latest release", func() {
 			if notes := c.run("helm upgrade ticketing deploy/chart --reuse-values"); strings.Contains(notes, "has not bootstrapped") {
 				c.t.Errorf("an upgrade prints:\n%s", notes)
 			}
 		})
-		if images := c.run("kubectl get" + allPods + "-o 'jsonpath={..spec..image}'"); strings.Count(images, imageName()) != 4 {
-			c.t.Errorf("the pods run %s", images)
-		}
+		c.checkImages(imageName(), 4)
+		c.checkSecrets(secrets)
+		c.checkHelmTest()
+
+		c.underLoad("rollback to the latest release", func() { c.run("helm rollback ticketing") })
+		c.checkImages(releasedImage, 4)
 		c.checkSecrets(secrets)
 		c.checkHelmTest()
 	})
@@ -58,7 +81,7 @@ func TestScenarioAliasKeepsItsName(t *testing.T) {
 	const addAlias = `echo '- {name: ticketing, version: "*", alias: %s}' >>shop/Chart.yaml`
 	const rename = "helm upgrade shop ./shop --set rock.fullnameOverride=rock"
 	c := newCluster(t)
-	c.run(`git -C "$repository" archive --prefix shop/charts/ticketing/ ` + firstChartRelease + ":deploy/chart | tar -x")
+	c.unpackReleasedChart("shop/charts/ticketing")
 	c.write("shop/Chart.yaml", "apiVersion: v2\nname: shop\nversion: 1.0.0\ndependencies:\n")
 	c.run("kubectl create quota hold --hard pods=0", fmt.Sprintf(addAlias, "rock"), "helm install shop ./shop",
 		"rm -r shop/charts/ticketing", "cp -R deploy/chart shop/charts/ticketing")
@@ -97,11 +120,9 @@ func TestScenarioPlatformValues(t *testing.T) {
 	c.run("kubectl create priorityclass $id --value 1", "kubectl create quota cores --hard limits.cpu=100",
 		"kubectl create -f deploy/e2e/testdata/backups.yaml", "helm install"+release)
 	c.await(c.printed("door"))
-	c.run(customers+"enter "+gateURL, c.printed("backup-job"), "kubectl scale deployment ticketing-{archive,recovery} --replicas 1")
+	c.run(customers+"enter "+gateURL, c.printed("backup-job"), "kubectl scale deployment ticketing-archive --replicas 1")
 	c.awaitRollout()
-	for _, reader := range []string{"archive", "recovery"} {
-		c.run("kubectl exec deployment/ticketing-" + reader + " -- /ticketingd recover /backups | grep -F .tgz")
-	}
+	c.run("kubectl exec deployment/ticketing-archive -- /ticketingd recover /backups | grep -F .tgz")
 	c.refuses("helm upgrade"+release+"--set nameOverride=other", "its name cannot change")
 
 	c.checkHelmTest()

@@ -175,9 +175,4 @@ func TestScenarioRecoverFromAScheduledBackup(t *testing.T) {
 		return c.fetch("", c.printed("recover-claim"))
 	})
 	c.run(c.printed("backup-job"))
-
-	// The procedure of 1.11.0 writes a directory through this Deployment.
-	const former = "kubectl exec deployment/ticketing-recovery -- /ticketingd recover "
-	c.run("kubectl scale deployment ticketing-recovery --replicas 1", "kubectl rollout status deployment ticketing-recovery",
-		former+`"$(`+former+`/backups | tail -n 1)" /data/raft-new`)
 }

@@ -1,4 +1,4 @@
-{{/* An alias is not part of the name, because that would rename the objects of 1.11.0. */}}
+{{/* An alias is not part of the name, because that would rename the objects of installed releases. */}}
 {{- define "ticketing.name" -}}
 {{- $suffix := .Values.nameOverride | default "ticketing" }}
 {{- if .Values.fullnameOverride }}

@@ -73,13 +73,9 @@
 {{- $isMembers := eq (first .spec.template.spec.containers).name "ticketingd" }}
 {{- $ofRelease := dig "annotations" "meta.helm.sh/release-name" "" .metadata | eq $.Release.Name }}
 {{- $chart := dig "labels" "helm.sh/chart" "" .metadata }}
-{{- $refusal := printf "fullnameOverride: this cluster is named %s, and its name cannot change" .metadata.name }}
-{{- if and $isMembers $ofRelease }}
-{{- if not $chart }}
-{{- fail (print $refusal "; to add a second alias, first upgrade from 1.11.0 without it") }}
-{{- else if regexMatch (printf `^%s-\d+\.` $.Chart.Name) $chart }}
-{{- fail $refusal }}
-{{- end }}
+{{- $ofAlias := regexMatch (printf `^%s-\d+\.` $.Chart.Name) $chart }}
+{{- if and $isMembers $ofRelease $ofAlias }}
+{{- fail (printf "fullnameOverride: this cluster is named %s, and its name cannot change" .metadata.name) }}
 {{- end }}
 {{- end }}
 {{- end }}
