@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 )
 
 const maxLookupKeys = 1000 // per request; Lookup splits longer lists
@@ -24,11 +25,14 @@ func (c *Client) Lookup(ctx context.Context, keys []string) (map[string]KeyState
 	if err := checkNames(keys); err != nil {
 		return nil, err
 	}
-	states := make(map[string]KeyState, len(keys))
+	states := map[string]KeyState{}
 	for batch := range slices.Chunk(keys, maxLookupKeys) {
-		found := lookupBody{Keys: make(map[string]KeyState, len(batch))}
+		var found lookupBody
 		if _, err := c.do(ctx, call{method: http.MethodPost, path: "/v1/keys/lookup", body: requestBody{Keys: batch}}, &found); err != nil {
 			return nil, err
+		}
+		if len(batch) == len(keys) {
+			return found.Keys, nil
 		}
 		maps.Copy(states, found.Keys)
 	}
@@ -41,3 +45,19 @@ type lookupBody struct {
 }
 
 func (b *lookupBody) complete() bool { return len(b.Keys) > 0 }
+
+// readPlain decodes a response that has only plain texts and no white space. Reflection would take half of a lookup's time.
+// It reports false, and leaves b alone, for any other response.
+func (b *lookupBody) readPlain(body []byte) bool {
+	in := plainReader{rest: string(body)}
+	states := make(map[string]KeyState, min(strings.Count(in.rest, ",")+1, maxLookupKeys))
+	for before := `{"keys":{"`; strings.HasPrefix(in.rest, before); before = `,"` {
+		key := in.text(before)
+		states[key] = KeyState(in.text(`:"`))
+	}
+	if len(states) == 0 || in.rest != "}}\n" {
+		return false
+	}
+	b.Keys = states
+	return true
+}
