@@ -215,3 +215,19 @@ func TestAClientThatDoesNotReadStopsOnlyItself(t *testing.T) {
 	deaf.conn.Close()
 	eventually(t, "the backlog is freed", func() bool { return a.backlogBytes.Load() == 0 })
 }
+
+func TestAPollWithoutAWorkerIsRefusedAndACreationIsNot(t *testing.T) {
+	a := startAPI(t, keepWaiting)
+	for range cap(a.streamWorkers) {
+		a.streamWorkers.tryTake()
+	}
+	s := a.newStream(nil, (&http.Request{}).WithContext(context.WithValue(t.Context(), callerKey{}, a.credentials.Load().anonymous)))
+	defer s.end()
+	for op, want := range map[Op]*problem{Poll: errManyCalls, Create: nil} {
+		c := &streamCall{stream: s, request: &Request{Op: op}, wait: QueryWait{Wait: 1}}
+		c.Finish(Result{Outcome: Waiting})
+		if c.problem != want {
+			t.Errorf("operation %d: got %v, want %v", op, c.problem, want)
+		}
+	}
+}
