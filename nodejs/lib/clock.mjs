@@ -35,7 +35,7 @@ export class Alarm {
   /** @type {NodeJS.Timeout | undefined} */
   #timer;
 
-  /** @param {() => void} onRing must read the clock, and ask for the next ring */
+  /** @param {(time: number) => void} onRing gets a time up to which all input has been read, and must ask for the next ring */
   constructor(onRing) {
     this.#onRing = onRing;
   }
@@ -45,8 +45,9 @@ export class Alarm {
     if (time >= this.#at) return;
     clearTimeout(this.#timer);
     this.#at = time;
-    // After a stall of this process, the input that has arrived is read first.
-    this.#timer = setTimeout(() => setImmediate(() => this.#ring()), Math.max(1, Math.ceil(1000 * (time - now()))));
+    // Input is read between a timer and its immediate. The process may stall after that, so the timer reads the clock.
+    const ringAfterInput = () => setImmediate((firedAt) => this.#ring(firedAt), now());
+    this.#timer = setTimeout(ringAfterInput, Math.max(1, Math.ceil(1000 * (time - now()))));
     this.keepAlive(this.#keepsAlive);
   }
 
@@ -57,17 +58,18 @@ export class Alarm {
     else this.#timer?.unref();
   }
 
-  /** Ends it for good. */
+  /** It never rings again. */
   stop() {
     clearTimeout(this.#timer);
     this.#at = -Infinity;
   }
 
-  #ring() {
+  /** @param {number} time */
+  #ring(time) {
     if (this.#at === -Infinity) return;
     clearTimeout(this.#timer);
     this.#at = Infinity;
-    this.#onRing();
+    this.#onRing(time);
   }
 }
 

@@ -25,7 +25,7 @@ export class Opening {
   #endsAt = Infinity;
   #share;
   #abort;
-  #alarm = new Alarm(() => this.#expire());
+  #alarm = new Alarm((time) => this.#expire(time));
   /** @type {Map<() => void, Attempt>} by the function that ends its wait */
   #waiters = new Map();
 
@@ -103,8 +103,8 @@ export class Opening {
     return next;
   }
 
-  #expire() {
-    const time = now();
+  /** @param {number} time */
+  #expire(time) {
     for (const [release, attempt] of this.#waiters) {
       if (this.#patienceEnds(attempt) <= time) release();
     }

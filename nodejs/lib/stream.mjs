@@ -30,13 +30,14 @@ export class Stream {
   #onUseless;
   #writer;
   #reader = new ReplyReader((body) => this.#deliver(body));
-  #alarm = new Alarm(() => this.#expire());
+  #alarm = new Alarm((time) => this.#expire(time));
   /** @type {Map<number, Call>} */
   #calls = new Map();
   #lastNumber = 0;
   #isRetired = false;
   #hasDelivered = false;
   #lastInput = now();
+  #readUntil = 0; // input that arrived before has been read, so a stall of this process does not pass for silence
   #dueSince = Infinity; // when the reply to an abandoned call was due, if nothing has arrived since
 
   /** @param {Socket} socket @param {string} address @param {() => void} onUseless is called if it fails a call before it has delivered a line */
@@ -56,7 +57,7 @@ export class Stream {
   /** Returns whether a new call may use this stream, and retires it if it may be dead. @param {number} time */
   takesCalls(time) {
     if (this.#isRetired) return false;
-    if (time - this.#dueSince > SILENCE_SECONDS) this.#distrust();
+    if (this.#readUntil - this.#dueSince > SILENCE_SECONDS) this.#distrust();
     else if (this.#calls.size === 0 && time - this.#lastInput >= IDLE_SECONDS) this.retire();
     return !this.#isRetired;
   }
@@ -79,7 +80,7 @@ export class Stream {
       const isAlone = this.#calls.size === 0;
       this.#calls.set(number, call);
       this.#writer.add(call, isUrgent(attempt), isAlone);
-      this.#alarm.ringBy(attempt.deadline);
+      this.#alarm.ringBy(Math.min(attempt.deadline, attempt.began + SILENCE_SECONDS));
       if (isAlone) this.#alarm.keepAlive(true);
     });
   }
@@ -122,12 +123,15 @@ export class Stream {
       delete body.n; // the caller sees the rest in an error
       reply.text = JSON.stringify(body);
     }
+    // A member that is cut off from its cluster fails every call. Only a new stream lets a balancer choose another.
+    if (reply.unanswered) this.retire();
     this.#finish(call);
   }
 
-  #expire() {
-    const time = now();
-    let next = Infinity;
+  /** @param {number} time */
+  #expire(time) {
+    this.#readUntil = time;
+    let next = time + SILENCE_SECONDS;
     for (const call of this.#calls.values()) {
       const { deadline, isLimitedByCaller } = call.attempt;
       if (deadline > time) {
@@ -137,8 +141,9 @@ export class Stream {
       if (!isLimitedByCaller) this.#distrust(); // the other calls keep their own time limits (H4)
       this.#abandon(call);
     }
-    if (this.#calls.size > 0) this.#alarm.ringBy(next);
-    else if (this.takesCalls(time)) this.#alarm.ringBy(this.#lastInput + IDLE_SECONDS);
+    if (this.#calls.size === 0 && !this.takesCalls(time)) return;
+    const awaitsInput = this.#calls.size > 0 || this.#dueSince < Infinity;
+    this.#alarm.ringBy(awaitsInput ? next : this.#lastInput + IDLE_SECONDS);
   }
 
   /** Stands for closing the connection of a single request. @param {Call} call */

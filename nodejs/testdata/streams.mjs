@@ -56,6 +56,11 @@ async function enqueue({ count = 1, reports = 1, work = (/** @type {number} */ n
   return outcomes;
 }
 
+/** Blocks the event loop. @param {number} milliseconds */
+function stall(milliseconds) {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, milliseconds);
+}
+
 /** Returns a seeded source of integers below a limit. */
 function randomIntegers() {
   let count = 0;
@@ -158,6 +163,46 @@ const cases = {
       while (result !== "found") result = await find(member, "cart", limits());
       console.log(result);
     }
+  },
+
+  async "member without a leader"() {
+    const member = await streamingMember();
+    const cutOff = member.upgrades;
+    member.onCall = (call) => (call.stream > cutOff ? call.answer() : call.socket.write(`{"n":${call.n},"status":503}\n`));
+    console.log(await find(member, "cart"));
+  },
+
+  // The first call's limit passes in one turn, so that the alarm rings at the end of the next.
+  async "reply during a stall"() {
+    const member = await streamingMember();
+    member.onCall = () => {};
+    const calls = [find(member, "first", { timeoutSeconds: 0.5 }), find(member, "second", { timeoutSeconds: 3 })];
+    const second = await member.arrival((call) => call.id === "second");
+    await nextTurn();
+    stall(500);
+    await nextTurn();
+    second.answer();
+    stall(3000);
+    console.log(await calls[1]);
+  },
+
+  // A slow machine can make the member silent indeed, so there are several rounds.
+  async "abort during a stall"() {
+    let result = "";
+    for (let round = 0; round < 10 && result !== "1:read 1:cancel 1:read"; round++) {
+      const member = await streamingMember();
+      const buyer = new AbortController();
+      member.onCall = (call) => {
+        member.onCall = (next) => next.answer();
+        call.answer();
+        stall(300);
+        buyer.abort();
+      };
+      await find(member, "leaver", { signal: buyer.signal });
+      await find(member, "next");
+      result = traffic(member);
+    }
+    console.log(result);
   },
 
   async "malformed replies"() {
