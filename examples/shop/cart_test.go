@@ -1,7 +1,6 @@
 package main
 
 import (
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -11,7 +10,7 @@ import (
 
 func TestAWindowChangesOnlyTheCartThatItShows(t *testing.T) {
 	t.Parallel()
-	url, _ := deploy(t, 1, filepath.Join(t.TempDir(), "db")).webServer("-capacity 0 -cart 15m")
+	url, _ := deploy(t).webServer("-capacity 0 -cart 15m")
 	current := newVisitor(t, url)
 	withoutCart := current.anotherWindow()
 	current.expect("cart", "", "reserve", 1, 2)
@@ -34,7 +33,7 @@ func TestAWindowChangesOnlyTheCartThatItShows(t *testing.T) {
 
 func TestAnEmptiedCartShowsItsSeatsAsFree(t *testing.T) {
 	t.Parallel()
-	url, _ := deploy(t, 1, filepath.Join(t.TempDir(), "db")).webServer("-capacity 0 -seats 2 -cart 15m")
+	url, _ := deploy(t).webServer("-capacity 0 -seats 2 -cart 15m")
 	v := newVisitor(t, url)
 	v.expect("cart", "", "reserve", 0, 1)
 	newVisitor(t, url).await("all-in-carts", "view")
@@ -45,7 +44,7 @@ func TestAnEmptiedCartShowsItsSeatsAsFree(t *testing.T) {
 
 func TestACartStaysVisibleInTheQueue(t *testing.T) {
 	t.Parallel()
-	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	d := deploy(t)
 	url, _ := d.webServer("-capacity 1 -open-in 0 -cart 15m")
 	v := newVisitor(t, url)
 	v.await("seats", "join")
@@ -61,7 +60,7 @@ func TestACartStaysVisibleInTheQueue(t *testing.T) {
 
 func TestAnExpiredCartIsExplainedOnceAfterASellout(t *testing.T) {
 	t.Parallel()
-	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	d := deploy(t)
 	url, _ := d.webServer("-capacity 0 -seats 1")
 	slow, rival := newVisitor(t, url), newVisitor(t, url)
 	short := reservation.Request{Keys: d.keysOf([]int{0}), Lease: time.Second}

@@ -11,8 +11,10 @@ import (
 	"time"
 )
 
-// crowdConnections is the limit per web server. Further requests wait for a connection, as behind a load balancer.
-const crowdConnections = 512
+const (
+	crowdConnections = 512             // further requests wait for a connection, as behind a load balancer
+	thinkTime        = 2 * time.Second // a bot's mean time per decision
+)
 
 var crowdClient = &http.Client{
 	Transport: &http.Transport{MaxConnsPerHost: crowdConnections, MaxIdleConnsPerHost: crowdConnections, IdleConnTimeout: 30 * time.Second},
@@ -22,23 +24,17 @@ var crowdClient = &http.Client{
 // A bot is a simulated buyer. It sends the same requests as the page.
 type bot struct {
 	cookie   string
-	servers  []string
-	server   int
-	wants    int           // tickets
-	stands   bool          // prefers standing tickets
-	think    time.Duration // mean time per decision
-	abandons string        // the stage at which it walks away, if any
-	cart     string        // the version that it last saw
-	observe  func(action string, sent time.Time, v view, err error)
+	url      string // of the shop
+	wants    int    // tickets
+	stands   bool   // prefers standing tickets
+	abandons string // the stage at which it walks away, if any
+	cart     string // the version that it last saw
 }
 
 // newBot returns the nth buyer. One in ten abandons the sale: half of those in the queue, if there is one, and the rest with a cart.
-func newBot(n int, servers []string, think time.Duration) *bot {
+func newBot(n int, url string) *bot {
 	abandons := map[int]string{9: "queue", 18: "cart"}[n%20]
-	return &bot{
-		cookie: cryptorand.Text(), servers: servers, server: n, wants: 1 + n%maxCartSeats, stands: n%3 == 1, think: think, abandons: abandons,
-		observe: func(string, time.Time, view, error) {},
-	}
+	return &bot{cookie: cryptorand.Text(), url: url, wants: 1 + n%maxCartSeats, stands: n%3 == 1, abandons: abandons}
 }
 
 // shop returns the last view, once the bot has bought, abandoned or seen the sale end.
@@ -54,13 +50,13 @@ func (b *bot) shop(ctx context.Context) view {
 			if b.abandons != "" && v.Free == 0 {
 				return v
 			}
-			sleep(ctx, b.think/2+rand.N(b.think))
+			sleep(ctx, thinkTime/2+rand.N(thinkTime))
 			v = b.order(ctx, v)
 		case "cart":
 			if b.abandons != "" {
 				return v
 			}
-			sleep(ctx, b.think/2+rand.N(b.think))
+			sleep(ctx, thinkTime/2+rand.N(thinkTime))
 			v = b.send(ctx, "pay", v.Seats)
 		default:
 			sleep(ctx, time.Duration(v.PollAfter*float64(time.Second)))
@@ -89,12 +85,10 @@ func (b *bot) choose(seatMap string) (seats []int) {
 	return seats
 }
 
-// send repeats a request, moving to the next web server, until it succeeds or ctx ends.
+// send repeats a request until it succeeds or ctx ends.
 func (b *bot) send(ctx context.Context, action string, seats []int) view {
-	for ; ; b.server++ {
-		sent := time.Now()
+	for {
 		v, err := b.post(ctx, action, seats)
-		b.observe(action, sent, v, err)
 		if err == nil || !sleep(ctx, rand.N(time.Second)) {
 			return v
 		}
@@ -103,7 +97,7 @@ func (b *bot) send(ctx context.Context, action string, seats []int) view {
 
 func (b *bot) post(ctx context.Context, action string, seats []int) (v view, err error) {
 	body, _ := json.Marshal(seats)
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, b.servers[b.server%len(b.servers)]+"/api/"+action, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, b.url+"/api/"+action, bytes.NewReader(body))
 	if err != nil {
 		return v, err
 	}

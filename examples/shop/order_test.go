@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -16,7 +15,7 @@ import (
 
 func TestRepeatedAndWrongOrders(t *testing.T) {
 	t.Parallel()
-	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	d := deploy(t)
 	url, _ := d.webServer("-capacity 0 -seats 5 -standing 9")
 	seated, standing, late := newVisitor(t, url), newVisitor(t, url), newVisitor(t, url)
 	seated.expect("cart", "", "reserve", 1, 2)
@@ -67,20 +66,20 @@ func TestRepeatedAndWrongOrders(t *testing.T) {
 // The first web server dies after the commit, and Ticketing is down when the request comes again.
 func TestAResentOrderNeedsNoTicketing(t *testing.T) {
 	t.Parallel()
-	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	d := deploy(t)
 	web := httptest.NewUnstartedServer(d.routes())
 	defer web.Close()
-	v := newVisitor(t)
+	v := newVisitor(t, "")
 	owner := buyerOf(d.name, v.cookie)
 	cart, err := d.reservations.Create(t.Context(), owner.cart(), reservation.Request{Keys: d.keysOf([]int{7}), Lease: patience})
 	must(t, err)
 	must(t, d.store.sell(t.Context(), cart, []int{7}, owner))
-	d.cluster.Kill()
+	d.node.kill()
 
 	d.reservations, err = reservation.New(d.ticketing, reservation.Options{RetryFor: 100 * time.Millisecond})
 	must(t, err)
 	web.Start()
-	v.servers = []string{web.URL}
+	v.url = web.URL
 	got, err := v.post(t.Context(), "pay", []int{7})
 	if err != nil || got.Stage != "bought" || !slices.Equal(got.Seats, []int{7}) || got.Notice != "" {
 		t.Errorf("got %+v and error %v, want seat 7", got, err)

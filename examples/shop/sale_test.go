@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,20 +17,20 @@ func TestOneCommand(t *testing.T) {
 	url, shop := startShop(t, strings.Fields("-crowd 1 -seats 1 -open-in 0"))
 	newVisitor(t, url).await("sold-out", "join")
 
-	printed := regexp.MustCompile(`Dashboard: (\S+)\n.*admin token.*: (\S+)\n`).FindStringSubmatch(shop.Log())
+	printed := regexp.MustCompile(`Dashboard: (\S+)\n.*admin token.*: (\S+)\n`).FindStringSubmatch(shop.log())
 	if printed == nil {
-		t.Fatalf("no dashboard address and admin token in %q", shop.Log())
+		t.Fatalf("no dashboard address and admin token in %q", shop.log())
 	}
 	operator, err := reservation.NewAdmin(printed[1], reservation.Options{Token: printed[2]})
 	must(t, err)
 	defer operator.Close()
 	must(t, operator.CloseSemaphore(t.Context(), "concert", "sold out"))
-	must(t, shop.Stop())
+	must(t, shop.stop())
 }
 
 func TestRulesOfTheSale(t *testing.T) {
 	t.Parallel()
-	url, _ := deploy(t, 1, filepath.Join(t.TempDir(), "db")).webServer("-seats 5 -capacity 2 -open-in 0")
+	url, _ := deploy(t).webServer("-seats 5 -capacity 2 -open-in 0")
 	a, b, c := newVisitor(t, url), newVisitor(t, url), newVisitor(t, url)
 	a.expect("welcome", errNotAdmitted, "reserve", 0)
 	a.await("seats", "join")
@@ -65,7 +64,7 @@ func TestRulesOfTheSale(t *testing.T) {
 
 func TestACartChangesInPlace(t *testing.T) {
 	t.Parallel()
-	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	d := deploy(t)
 	url, _ := d.webServer("-capacity 0 -cart 15m")
 	a, rival, done := newVisitor(t, url), newVisitor(t, url), newVisitor(t, url)
 	done.expect("cart", "", "reserve", 9)
@@ -107,7 +106,7 @@ func TestACartChangesInPlace(t *testing.T) {
 
 func TestABuyerLearnsWhyAPlaceEnded(t *testing.T) {
 	t.Parallel()
-	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	d := deploy(t)
 	url, _ := d.webServer("-capacity 1 -open-in 0")
 	for cause, request := range map[reservation.Cause]reservation.Request{
 		reservation.CauseExpired: {Semaphore: d.name, Lease: time.Second},
@@ -135,7 +134,7 @@ func TestABuyerLearnsWhyAPlaceEnded(t *testing.T) {
 // The test plays a web server that freezes between reading the cart and recording the sale.
 func TestFenceStopsAFrozenWebServer(t *testing.T) {
 	t.Parallel()
-	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	d := deploy(t)
 	url, _ := d.webServer("-capacity 0")
 	a, b := newVisitor(t, url), newVisitor(t, url)
 	a.expect("cart", "", "reserve", 7, 8)

@@ -5,23 +5,22 @@ import (
 	"crypto/rand"
 	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/daemon"
-	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
 	"github.com/ticketing-go/ticketing/client/reservation"
-	"github.com/ticketing-go/ticketing/internal/testkit/testenv"
 )
 
 const patience = 3 * time.Minute
 
-var daemonProgram func() (string, error)
+var serverProgram func() (string, error)
 
-// TestMain lets the test binary double as the shop, so that web servers are processes that can be killed.
+// TestMain lets the test binary double as the shop, so that web servers are processes of their own.
 func TestMain(m *testing.M) {
 	if os.Getenv("RUN_AS_SHOP") != "" {
 		main()
@@ -32,8 +31,7 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	defer os.RemoveAll(dir)
-	daemonProgram = sync.OnceValues(func() (string, error) { return buildDaemon(context.Background(), dir) })
-	testenv.Clear()
+	serverProgram = sync.OnceValues(func() (string, error) { return findServer(context.Background(), dir) })
 	m.Run()
 }
 
@@ -53,98 +51,107 @@ func eventually(t testing.TB, what string, done func() bool) {
 	}
 }
 
-// A deployment is a cluster and a database. The embedded sale gives a test its own access to both.
+// A deployment is a node and a database. The embedded sale gives a test its own access to both.
 type deployment struct {
 	sale
-	t       testing.TB
-	cluster *fleet.Fleet
+	t    testing.TB
+	node *node
 }
 
-func deploy(t testing.TB, nodes int, database string) *deployment {
+func deploy(t testing.TB) *deployment {
 	t.Helper()
-	program, err := daemonProgram()
+	return deployOn(t, filepath.Join(t.TempDir(), "db"))
+}
+
+func deployOn(t testing.TB, database string) *deployment {
+	t.Helper()
+	program, err := serverProgram()
 	must(t, err)
 	d := &deployment{t: t}
-	d.config = config{name: "concert", capacity: 1, database: database, adminToken: rand.Text()}
-	d.cluster, err = fleet.New(fleet.Options{Bin: program, Nodes: nodes, Dir: t.TempDir(), HTTP: true, Env: []string{"ADMIN_TOKEN=" + d.adminToken}})
+	d.config = config{name: "concert", capacity: 1, database: database, clientToken: rand.Text(), adminToken: rand.Text()}
+	d.node, err = startNode(context.Background(), program, d.config)
 	must(t, err)
-	t.Cleanup(d.cluster.Kill)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	must(t, d.cluster.Start(ctx))
-	for _, node := range d.cluster.Nodes {
-		d.ticketing += node.HTTP + ","
-		d.admin += node.Admin + ","
-	}
-	d.reservations, err = reservation.New(d.ticketing, reservation.Options{Token: d.cluster.Token, RetryFor: patience})
+	t.Cleanup(d.node.kill)
+	d.ticketing, d.admin = d.node.http, d.node.admin
+	d.reservations, err = reservation.New(d.ticketing, reservation.Options{Token: d.clientToken, RetryFor: patience})
 	must(t, err)
 	d.operator, err = reservation.NewAdmin(d.admin, reservation.Options{Token: d.adminToken, RetryFor: patience})
 	must(t, err)
-	d.store, err = openStore(ctx, database, d.name)
+	d.store, err = openStore(t.Context(), database, d.name)
 	must(t, err)
 	t.Cleanup(func() { d.store.db.Close() })
 	return d
 }
 
-func (d *deployment) webServer(flags string) (url string, p *daemon.Process) {
+func (d *deployment) webServer(flags string) (url string, p *process) {
 	d.t.Helper()
-	return awaitShop(d.t, d.launch(flags))
+	args := append(strings.Fields(flags), "-ticketing", d.ticketing, "-admin", d.admin, "-database", d.database)
+	return startShop(d.t, args, "TICKETING_CLIENT_TOKEN="+d.clientToken, "TICKETING_ADMIN_TOKEN="+d.adminToken)
 }
 
-// refusal returns what a web server prints that must not start.
-func (d *deployment) refusal(flags string) string {
-	d.t.Helper()
-	p := d.launch(flags)
-	eventually(d.t, "the web server's exit", func() bool {
-		if strings.Contains(p.Log(), "Shop: ") {
-			d.t.Fatalf("the shop has started with %s", flags)
-		}
-		return p.EndedByItself() != nil
-	})
-	return p.Log()
+// A process is a running shop.
+type process struct {
+	cmd     *exec.Cmd
+	logFile string
+	exited  chan struct{}
+	exitErr error // valid once exited is closed
 }
 
-func (d *deployment) launch(flags string) *daemon.Process {
-	d.t.Helper()
-	return launchShop(d.t, append(strings.Fields(flags), "-ticketing", d.ticketing, "-admin", d.admin, "-database", d.database),
-		"TICKETING_CLIENT_TOKEN="+d.cluster.Token, "TICKETING_ADMIN_TOKEN="+d.adminToken)
-}
-
-func (d *deployment) killLeader() {
-	d.t.Helper()
-	var leader *fleet.Node
-	eventually(d.t, "a leader", func() bool { leader = d.cluster.Leader(); return leader != nil })
-	leader.Kill()
-}
-
-func startShop(t testing.TB, args []string) (url string, p *daemon.Process) {
+// startShop returns once the shop listens. Its only variables are env, and a PATH with ticketingd.
+func startShop(t testing.TB, args []string, env ...string) (url string, p *process) {
 	t.Helper()
-	return awaitShop(t, launchShop(t, args))
-}
-
-func launchShop(t testing.TB, args []string, env ...string) *daemon.Process {
-	t.Helper()
-	env = append(append(os.Environ(), "RUN_AS_SHOP=1"), env...)
-	p, err := daemon.Start(daemon.Options{Bin: os.Args[0], Args: append(args, "-listen", "127.0.0.1:0"), Env: env})
+	server, err := serverProgram()
 	must(t, err)
+	dir := t.TempDir()
+	log, err := os.Create(filepath.Join(dir, "log"))
+	must(t, err)
+	defer log.Close()
+
+	p = &process{cmd: exec.Command(os.Args[0], append(args, "-listen", "127.0.0.1:0")...), logFile: log.Name(), exited: make(chan struct{})}
+	p.cmd.Env = append(env, "RUN_AS_SHOP=1", "PATH="+filepath.Dir(server), "TMPDIR="+dir)
+	p.cmd.Stdout, p.cmd.Stderr = log, log
+	p.cmd.SysProcAttr = nodeAttributes()
+	must(t, p.cmd.Start())
+	go func() { // ends with the shop
+		p.exitErr = p.cmd.Wait()
+		close(p.exited)
+	}()
 	t.Cleanup(func() {
-		p.Stop()
+		p.stop()
 		if t.Failed() {
-			t.Logf("web server:\n%.3000s", p.Log())
+			t.Logf("web server:\n%.3000s", p.log())
 		}
 	})
-	return p
+	return p.awaitURL(t), p
 }
 
-func awaitShop(t testing.TB, p *daemon.Process) (url string, _ *daemon.Process) {
+func (p *process) awaitURL(t testing.TB) string {
 	t.Helper()
 	var match []string
 	eventually(t, "the web server", func() bool {
-		must(t, p.EndedByItself())
-		match = regexp.MustCompile(`Shop: +(\S+)\n`).FindStringSubmatch(p.Log())
+		select {
+		case <-p.exited:
+			t.Fatalf("the shop has ended: %v", p.exitErr)
+		default:
+		}
+		match = regexp.MustCompile(`Shop: +(\S+)\n`).FindStringSubmatch(p.log())
 		return match != nil
 	})
-	return match[1], p
+	return match[1]
+}
+
+func (p *process) log() string {
+	text, _ := os.ReadFile(p.logFile)
+	return string(text)
+}
+
+// stop interrupts the shop, and returns how it has ended.
+func (p *process) stop() error {
+	_ = p.cmd.Process.Signal(os.Interrupt) // it may have ended
+	timeout := time.AfterFunc(patience, func() { _ = p.cmd.Process.Kill() })
+	defer timeout.Stop()
+	<-p.exited
+	return p.exitErr
 }
 
 // A visitor is a bot that a test steers.
@@ -153,7 +160,7 @@ type visitor struct {
 	t testing.TB
 }
 
-func newVisitor(t testing.TB, urls ...string) visitor { return visitor{newBot(0, urls, 0), t} }
+func newVisitor(t testing.TB, url string) visitor { return visitor{newBot(0, url), t} }
 
 // anotherWindow returns the same buyer in a second window, which shows what this one does.
 func (v visitor) anotherWindow() visitor { return visitor{new(*v.bot), v.t} }

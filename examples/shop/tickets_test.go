@@ -24,7 +24,7 @@ func TestARestartContinuesTheSale(t *testing.T) {
 	owner.expect("bought", "", "pay", 0, 1)
 	late.await("seats", "join")
 	late.expect("cart", "", "reserve", 2)
-	must(t, shop.Stop())
+	must(t, shop.stop())
 
 	url, shop = startShop(t, append(flags, "-open-in", "1h"))
 	next := newVisitor(t, url)
@@ -32,11 +32,11 @@ func TestARestartContinuesTheSale(t *testing.T) {
 	next.expect("seats", errTaken, "reserve", 1)
 	next.expect("cart", "", "reserve", 2)
 	next.expect("bought", "", "pay", 2)
-	must(t, shop.Stop())
+	must(t, shop.stop())
 
 	url, _ = startShop(t, flags)
 	newVisitor(t, url).expect("sold-out", "", "join")
-	owner.servers = []string{url}
+	owner.url = url
 	if got := owner.do("view"); !slices.Equal(got.Seats, []int{0, 1}) {
 		t.Errorf("the first buyer sees %+v, want seats 0 and 1", got)
 	}
@@ -45,7 +45,7 @@ func TestARestartContinuesTheSale(t *testing.T) {
 func TestTwoWindowsPlaceOneOrder(t *testing.T) {
 	t.Parallel()
 	const buyers = 20
-	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	d := deploy(t)
 	url, _ := d.webServer("-capacity 0 -standing 100")
 	for seat := range buyers {
 		seated := newVisitor(t, url)
@@ -68,7 +68,7 @@ func TestTwoWindowsPlaceOneOrder(t *testing.T) {
 // The buyer never sees the confirmation, joins a full shop from an older window, and reloads while Ticketing is down.
 func TestBoughtTicketsStayVisible(t *testing.T) {
 	t.Parallel()
-	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	d := deploy(t)
 	url, _ := d.webServer("-capacity 1 -open-in 0")
 	jar, err := cookiejar.New(nil)
 	must(t, err)
@@ -96,7 +96,7 @@ func TestBoughtTicketsStayVisible(t *testing.T) {
 	if got := stageAfter("join"); got != "bought" {
 		t.Errorf("after another join, the buyer sees %q", got)
 	}
-	d.cluster.Kill()
+	d.node.kill()
 	if got := stageAfter("view"); got != "bought" {
 		t.Errorf("without Ticketing, the buyer sees %q", got)
 	}
@@ -104,7 +104,7 @@ func TestBoughtTicketsStayVisible(t *testing.T) {
 
 func TestAWaiterSeesTheSelloutOfAnotherWebServer(t *testing.T) {
 	t.Parallel()
-	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	d := deploy(t)
 	url, _ := d.webServer("-capacity 1 -open-in 1h")
 	waiter := newVisitor(t, url)
 	waiter.expect("countdown", "", "join")
@@ -114,7 +114,7 @@ func TestAWaiterSeesTheSelloutOfAnotherWebServer(t *testing.T) {
 
 func TestABuyerLearnsOfACartThatOutlivedTheVisit(t *testing.T) {
 	t.Parallel()
-	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	d := deploy(t)
 	url, _ := d.webServer("-capacity 1 -open-in 0")
 	v := newVisitor(t, url)
 	owner := buyerOf(d.name, v.cookie)

@@ -1,9 +1,8 @@
-package main
+package shop_test
 
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 
@@ -99,7 +98,7 @@ func (p phone) retryPauses() (pauses []float64) {
 }
 
 func TestBrowserBacksOffAndOutlastsTheCountdown(t *testing.T) {
-	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	d := deploy(t, 1, sqliteFile(t))
 	url, _ := d.webServer("-capacity 1 -open-in 10m")
 	p := openPhone(t, url)
 	p.shows("welcome")
@@ -117,7 +116,7 @@ func TestBrowserBacksOffAndOutlastsTheCountdown(t *testing.T) {
 
 func TestBrowserKeepsItsPositionAndBuys(t *testing.T) {
 	const flags = "-capacity 4 -open-in 10m -cart 10m -claim 5m"
-	d := deploy(t, 3, filepath.Join(t.TempDir(), "db"))
+	d := deploy(t, 3, sqliteFile(t))
 	first, firstServer := d.webServer(flags)
 	second, _ := d.webServer(flags)
 	var ahead []visitor
@@ -132,7 +131,7 @@ func TestBrowserKeepsItsPositionAndBuys(t *testing.T) {
 	p.Text("#countdown .timer", `^[5-9]:\d\d$`)
 	behind := newVisitor(t, second)
 	behind.expect("countdown", "", "join")
-	must(t, d.operator.SetSemaphore(t.Context(), d.name, reservation.Controls{OpenNow: true}))
+	must(t, d.operator.SetSemaphore(t.Context(), saleName, reservation.Controls{OpenNow: true}))
 	for _, admitted := range ahead[:4] { // an unclaimed offer counts in the position
 		admitted.await("seats", "view")
 	}
@@ -183,16 +182,16 @@ func TestBrowserKeepsItsPositionAndBuys(t *testing.T) {
 	p.Click("[data-action=pay]")
 	p.shows("bought")
 	p.Text("#bought", "5D.*5E.*5F")
-	if sold, err := d.store.sold(t.Context()); err != nil || !slices.Contains(sold, 45) || slices.Contains(sold, 42) {
-		t.Errorf("sold %v, error %v", sold, err)
+	if sold := d.soldSeats(); !slices.Contains(sold, 45) || slices.Contains(sold, 42) {
+		t.Errorf("sold %v", sold)
 	}
 	behind.await("seats", "view")
 }
 
 func TestBrowserShowsWhatTheOperatorDoes(t *testing.T) {
-	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	d := deploy(t, 1, sqliteFile(t))
 	url, _ := d.webServer("-capacity 1 -open-in 0")
-	must(t, d.operator.PauseSemaphore(t.Context(), d.name))
+	must(t, d.operator.PauseSemaphore(t.Context(), saleName))
 	p := openPhone(t, url)
 	p.shows("welcome")
 	p.Click("[data-action=join]")
@@ -202,25 +201,25 @@ func TestBrowserShowsWhatTheOperatorDoes(t *testing.T) {
 	p.Shoot("shop-paused")
 
 	const reason = "<b>Postponed</b> & moved to June"
-	must(t, d.operator.CloseSemaphore(t.Context(), d.name, reason))
+	must(t, d.operator.CloseSemaphore(t.Context(), saleName, reason))
 	p.Text("#reason", "^"+reason+"$")
 	p.shows("closed")
 	if got := newVisitor(t, url).do("join"); got.Stage != "closed" || got.Reason != reason {
 		t.Errorf("a newcomer sees %+v", got)
 	}
 
-	must(t, d.operator.ResumeSemaphore(t.Context(), d.name))
+	must(t, d.operator.ResumeSemaphore(t.Context(), saleName))
 	p.visit(url)
 	p.Text("#seats .visit", "^Your visit ends in")
-	must(t, d.operator.PurgeSemaphore(t.Context(), d.name, reservation.Purge{Holders: true}))
-	p.Text("#notice", "^"+string(lostPlace[reservation.CauseRemoved])+"$")
+	must(t, d.operator.PurgeSemaphore(t.Context(), saleName, reservation.Purge{Holders: true}))
+	p.Text("#notice", "^"+noticeRemoved+"$")
 	p.Shoot("shop-removed")
 	p.Click("[data-action=join]")
 	p.Await("!document.getElementById('seats').hidden && !document.getElementById('notice').textContent")
 }
 
 func TestBrowserCannotPayForAnExpiredCart(t *testing.T) {
-	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	d := deploy(t, 1, sqliteFile(t))
 	short, _ := d.webServer("-capacity 0 -seats 2 -cart 4s")
 	long, _ := d.webServer("-capacity 0 -seats 2")
 	p := openPhone(t, short)
@@ -233,7 +232,7 @@ func TestBrowserCannotPayForAnExpiredCart(t *testing.T) {
 	rival := newVisitor(t, long)
 	rival.await("cart", "reserve", 0, 1)
 	p.Click("[data-action=pay]")
-	p.Text("#notice", string(errExpired))
+	p.Text("#notice", noticeExpired)
 	p.visit(short)
 	p.shows("all-in-carts")
 	rival.expect("bought", "", "pay", 0, 1)

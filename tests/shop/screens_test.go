@@ -1,7 +1,6 @@
-package main
+package shop_test
 
 import (
-	"path/filepath"
 	"testing"
 )
 
@@ -39,7 +38,7 @@ func openCart(t *testing.T, url string) phone {
 }
 
 func TestBrowserNamesTheSeatOfALostTie(t *testing.T) {
-	url, _ := deploy(t, 1, filepath.Join(t.TempDir(), "db")).webServer("-capacity 0 -seats 2")
+	url, _ := deploy(t, 1, sqliteFile(t)).webServer("-capacity 0 -seats 2")
 	p := openPhone(t, url)
 	p.shows("seats")
 	p.suspend()
@@ -58,7 +57,7 @@ func TestBrowserNamesTheSeatOfALostTie(t *testing.T) {
 }
 
 func TestBrowserKeepsTheCartWhileAPaymentIsRetried(t *testing.T) {
-	url, server := deploy(t, 1, filepath.Join(t.TempDir(), "db")).webServer("-capacity 0 -seats 5")
+	url, server := deploy(t, 1, sqliteFile(t)).webServer("-capacity 0 -seats 5")
 	p := openCart(t, url)
 	server.Kill()
 	p.Click("[data-action=pay]")
@@ -68,7 +67,7 @@ func TestBrowserKeepsTheCartWhileAPaymentIsRetried(t *testing.T) {
 }
 
 func TestBrowserForgetsTheSeatsOfAnEndedCart(t *testing.T) {
-	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	d := deploy(t, 1, sqliteFile(t))
 	url, _ := d.webServer("-capacity 0 -seats 5 -standing 5 -cart 15m")
 	p := openCart(t, url)
 
@@ -79,15 +78,15 @@ func TestBrowserForgetsTheSeatsOfAnEndedCart(t *testing.T) {
 }
 
 func TestBrowserBuysByKeyboardAfterAPause(t *testing.T) {
-	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	d := deploy(t, 1, sqliteFile(t))
 	url, _ := d.webServer("-capacity 2 -open-in 0")
 	rival := newVisitor(t, url)
 	rival.await("seats", "join")
 	rival.expect("cart", "", "reserve", 1)
-	must(t, d.operator.PauseSemaphore(t.Context(), d.name))
+	must(t, d.operator.PauseSemaphore(t.Context(), saleName))
 	p := openPhone(t, url)
 	p.shows("paused")
-	must(t, d.operator.ResumeSemaphore(t.Context(), d.name))
+	must(t, d.operator.ResumeSemaphore(t.Context(), saleName))
 	p.Await("document.getElementById('paused').hidden")
 
 	p.press(keyTab, keyEnter)
@@ -98,4 +97,29 @@ func TestBrowserBuysByKeyboardAfterAPause(t *testing.T) {
 	p.shows("cart")
 	p.press(keyTab, keyEnter)
 	p.Text("#bought .tickets", "^Seat 2C$")
+}
+
+func TestBrowserBuysStandingTickets(t *testing.T) {
+	url, _ := deploy(t, 1, sqliteFile(t)).webServer("-capacity 0 -standing 7")
+	p := openPhone(t, url)
+	p.Text("#standing-left", "^7 left$")
+	p.choose(0)
+	p.Await("document.querySelector('[data-action=stand]').disabled") // it would not pay for that seat
+	p.choose(0)
+	p.Click("#quantity :nth-child(4)")
+	p.Text("[data-action=stand]", `^Pay \$120$`)
+	p.Await("document.documentElement.scrollWidth <= 390")
+	p.Shoot("shop-standing")
+	p.suspend()
+	rival := newVisitor(t, url)
+	rival.expect("bought", "", "stand", 4)
+	observer := newVisitor(t, url)
+	eventually(t, "the new stock", func() bool { return observer.do("view").StandingLeft == 3 })
+	p.Click("[data-action=stand]")
+	p.Text("#notice", noticeFewStanding)
+	p.Await("document.querySelector('#quantity :nth-child(4)').disabled && document.querySelector('[data-action=stand]').disabled")
+	p.Click("#quantity :nth-child(3)")
+	p.Click("[data-action=stand]")
+	p.Text("#bought .tickets", `^(Standing\s*){3}$`)
+	p.Shoot("shop-standing-bought")
 }

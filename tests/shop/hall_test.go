@@ -1,8 +1,6 @@
-package main
+package shop_test
 
 import (
-	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -12,7 +10,7 @@ import (
 func onBothDatabases(t *testing.T, test func(*testing.T, *deployment)) {
 	t.Run("sqlite", func(t *testing.T) {
 		t.Parallel()
-		test(t, deploy(t, 1, filepath.Join(t.TempDir(), "db")))
+		test(t, deploy(t, 1, sqliteFile(t)))
 	})
 	t.Run("postgresql", func(t *testing.T) {
 		t.Parallel()
@@ -34,11 +32,11 @@ func (d *deployment) beginSale() {
 func (d *deployment) finishSale() {
 	url, _ := d.webServer("-capacity 0")
 	seated, standing := newVisitor(d.t, url), newVisitor(d.t, url)
-	seated.expect("seats", errUnknownSeat, "reserve", 3)
+	seated.expect("seats", noticeUnknownSeat, "reserve", 3)
 	seated.expect("cart", "", "reserve", 0, 1)
 	seated.expect("bought", "", "pay", 0, 1)
 	eventually(d.t, "only standing tickets", func() bool { return standing.do("view").Map == "sss" })
-	standing.expect("seats", errFewStanding, "stand", 4)
+	standing.expect("seats", noticeFewStanding, "stand", 4)
 	standing.expect("bought", "", "stand", 3)
 	newVisitor(d.t, url).await("sold-out", "view")
 }
@@ -46,7 +44,7 @@ func (d *deployment) finishSale() {
 func (d *deployment) expectRefusal(want string, flags ...string) {
 	d.t.Helper()
 	for _, flag := range flags {
-		if got := d.refusal("-capacity 0 " + flag); !strings.Contains(got, want) {
+		if got := awaitRefusal(d.t, d.launch("-capacity 0 "+flag)); !strings.Contains(got, want) {
 			d.t.Errorf("with %q, the shop says %q, want %q", flag, got, want)
 		}
 	}
@@ -56,7 +54,8 @@ func TestARestartKeepsTheHall(t *testing.T) {
 	t.Parallel()
 	onBothDatabases(t, func(t *testing.T, d *deployment) {
 		d.beginSale()
-		d.expectRefusal("-seats 3 -standing 5", "-seats 2", fmt.Sprint("-seats ", defaultSeats), "-standing 0", "-seats 3 -standing 6")
+		// 200 seats are the default.
+		d.expectRefusal("-seats 3 -standing 5", "-seats 2", "-seats 200", "-standing 0", "-seats 3 -standing 6")
 
 		url, _ := d.webServer("-capacity 0 -sale matinee -seats 1")
 		if got := newVisitor(t, url).do("view"); got.Map != "f" || got.StandingLeft != 0 {
@@ -71,7 +70,7 @@ func TestASaleWithoutAHallNeedsItsSeatsOnce(t *testing.T) {
 	t.Parallel()
 	onBothDatabases(t, func(t *testing.T, d *deployment) {
 		d.beginSale()
-		_, err := d.store.db.Exec(`DROP TABLE halls`)
+		_, err := d.db.Exec(`DROP TABLE halls`)
 		must(t, err)
 		d.expectRefusal("at least 3; start once with the -seats", "", "-standing 5", "-seats 2")
 

@@ -1,4 +1,4 @@
-package main
+package shop_test
 
 import (
 	"fmt"
@@ -6,7 +6,6 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	neturl "net/url"
-	"path/filepath"
 	"regexp"
 	"testing"
 )
@@ -63,7 +62,7 @@ func (p phone) expectIgnored(selector string) {
 }
 
 func TestBrowserBuysNothingUnseen(t *testing.T) {
-	url, _ := deploy(t, 1, filepath.Join(t.TempDir(), "db")).webServer("-capacity 0 -seats 9 -cart 15m")
+	url, _ := deploy(t, 1, sqliteFile(t)).webServer("-capacity 0 -seats 9 -cart 15m")
 	p := openPhone(t, url)
 	p.shows("seats")
 	p.suspend()
@@ -74,7 +73,7 @@ func TestBrowserBuysNothingUnseen(t *testing.T) {
 	other.expect("cart", "", "reserve", 1)
 	p.freeze()
 	p.Click(reserveButton)
-	p.Text("#notice", string(errOtherCart))
+	p.Text("#notice", noticeOtherCart)
 	p.Text("#cart .tickets", "^Seat 1B$")
 	p.expectIgnored(payButton)
 	p.expectIgnored("[data-action=cancel]")
@@ -109,7 +108,7 @@ func TestBrowserBuysNothingUnseen(t *testing.T) {
 }
 
 func TestBrowserIgnoresPressesOnButtonsThatHaveMoved(t *testing.T) {
-	url, server := deploy(t, 1, filepath.Join(t.TempDir(), "db")).webServer("-capacity 0 -seats 5 -cart 15m")
+	url, server := deploy(t, 1, sqliteFile(t)).webServer("-capacity 0 -seats 5 -cart 15m")
 	p := openPhone(t, url)
 	p.shows("seats")
 	p.choose(0)
@@ -126,7 +125,7 @@ func TestBrowserIgnoresPressesOnButtonsThatHaveMoved(t *testing.T) {
 }
 
 func TestBrowserKeepsTheNoticeOfALostSeat(t *testing.T) {
-	url, _ := deploy(t, 1, filepath.Join(t.TempDir(), "db")).webServer("-capacity 0 -standing 5 -cart 15m")
+	url, _ := deploy(t, 1, sqliteFile(t)).webServer("-capacity 0 -standing 5 -cart 15m")
 	p := openPhone(t, url)
 	p.shows("seats")
 	p.suspend()
@@ -147,7 +146,7 @@ func TestBrowserKeepsTheNoticeOfALostSeat(t *testing.T) {
 }
 
 func TestBrowserBuysNothingThroughANotice(t *testing.T) {
-	url, _ := deploy(t, 1, filepath.Join(t.TempDir(), "db")).webServer("-capacity 0 -standing 5 -cart 15m")
+	url, _ := deploy(t, 1, sqliteFile(t)).webServer("-capacity 0 -standing 5 -cart 15m")
 	p := openPhone(t, url)
 	p.shows("seats")
 	p.choose(0)
@@ -164,33 +163,33 @@ func TestBrowserBuysNothingThroughANotice(t *testing.T) {
 }
 
 func TestBrowserKeepsTheMapStillWhenACartExpires(t *testing.T) {
-	url, _ := deploy(t, 1, filepath.Join(t.TempDir(), "db")).webServer("-capacity 0 -standing 5 -cart 4s")
+	url, _ := deploy(t, 1, sqliteFile(t)).webServer("-capacity 0 -standing 5 -cart 4s")
 	p := openCart(t, url)
 	p.Click("#change")
 	p.Shoot("shop-change-with-standing")
 	before := p.middle("#map")
 	p.anotherWindow(t, url).await("seats", "view")
 	p.suspend()
-	p.Text("#notice", string(errExpired))
+	p.Text("#notice", noticeExpired)
 	if after := p.middle("#map"); after != before {
 		t.Errorf("the map has moved from %v to %v", before, after)
 	}
 }
 
 func TestBrowserExplainsAnExpiredCartOnce(t *testing.T) {
-	url, _ := deploy(t, 1, filepath.Join(t.TempDir(), "db")).webServer("-capacity 0 -seats 5 -cart 3s")
+	url, _ := deploy(t, 1, sqliteFile(t)).webServer("-capacity 0 -seats 5 -cart 3s")
 	p := openCart(t, url)
 	p.anotherWindow(t, url).await("seats", "view")
 
-	for _, want := range []notice{errExpired, ""} {
+	for _, want := range []string{noticeExpired, ""} {
 		p.visit(url)
 		p.shows("seats")
-		p.Text("#notice", "^"+regexp.QuoteMeta(string(want))+"$")
+		p.Text("#notice", "^"+regexp.QuoteMeta(want)+"$")
 	}
 }
 
 func TestBrowserAsksForCookies(t *testing.T) {
-	d := deploy(t, 1, filepath.Join(t.TempDir(), "db"))
+	d := deploy(t, 1, sqliteFile(t))
 	url, _ := d.webServer("-capacity 1 -open-in 0")
 	target, err := neturl.Parse(url)
 	must(t, err)
@@ -205,8 +204,8 @@ func TestBrowserAsksForCookies(t *testing.T) {
 	p := openPhone(t, withoutCookies.URL)
 	p.shows("welcome")
 	p.Click("[data-action=join]")
-	p.Text("#notice", string(errNoCookie))
-	room, err := d.reservations.Semaphore(t.Context(), d.name)
+	p.Text("#notice", noticeNoCookie)
+	room, err := d.reservations.Semaphore(t.Context(), saleName)
 	must(t, err)
 	if room.Inside+room.Waiting != 0 {
 		t.Errorf("a place that nobody can use was taken: %+v", room)

@@ -1,4 +1,4 @@
-package main
+package shop_test
 
 import (
 	"context"
@@ -60,9 +60,9 @@ func (v *visit) record(action string, sent time.Time, got view, err error) {
 		v.failures++
 	case v.queued.IsZero():
 		v.queued = time.Now()
-	case got.Notice == string(errTaken):
+	case got.Notice == noticeTaken:
 		v.conflicts++
-	case got.Notice == string(errExpired):
+	case got.Notice == noticeExpired:
 		v.expired++
 	}
 }
@@ -75,7 +75,7 @@ func (d *deployment) tracePermit(v *visit) {
 			return
 		}
 		v.observe = v.record
-		switch door, err := d.reservations.Get(d.t.Context(), buyerOf(d.name, v.cookie).door()); {
+		switch door, err := d.reservations.Get(d.t.Context(), "door-"+v.id()); {
 		case got.Stage == "welcome":
 			d.t.Errorf("a buyer who followed the poll hint lost the position; the last poll took %v", time.Since(sent))
 		case errors.Is(err, reservation.ErrClosed):
@@ -90,7 +90,7 @@ func (d *deployment) tracePermit(v *visit) {
 func (s scenario) play(t testing.TB) []*visit {
 	d := deploy(t, 3, testdb.Start(t, "postgresql").String())
 	// Without the constraints, a double sale shows up as two rows.
-	_, err := d.store.db.Exec(`ALTER TABLE tickets DROP CONSTRAINT tickets_pkey; CREATE INDEX ON tickets (sale, seat);
+	_, err := d.db.Exec(`ALTER TABLE tickets DROP CONSTRAINT tickets_pkey; CREATE INDEX ON tickets (sale, seat);
 		ALTER TABLE standing_orders DROP CONSTRAINT standing_orders_pkey; CREATE INDEX ON standing_orders (sale, buyer)`)
 	must(t, err)
 	flags := fmt.Sprintf("-open-in 0 -seats %d -standing %d -capacity %d -cart %v", s.seats, s.standing, s.capacity, s.cart)
@@ -122,13 +122,12 @@ func (s scenario) play(t testing.TB) []*visit {
 	}
 	if s.faults {
 		for i, kill := range []func(){d.killLeader, firstServer.Kill} {
-			var sold []int
-			eventually(t, "sales", func() bool { sold, _ = d.store.sold(ctx); return len(sold) >= (i+1)*s.seats/4 })
+			eventually(t, "sales", func() bool { return len(d.soldSeats()) >= (i+1)*s.seats/4 })
 			kill()
-			if left, err := queryNumber(ctx, d.store.db, selectStanding, d.name); left == 0 {
-				t.Errorf("no standing ticket is left to sell after the fault; error %v", err)
+			if d.standingLeft() == 0 {
+				t.Error("no standing ticket is left to sell after the fault")
 			}
-			t.Logf("killed %s after %.1f s, with %d seats sold", []string{"the leader", "a web server"}[i], time.Since(start).Seconds(), len(sold))
+			t.Logf("killed %s after %.1f s, with %d seats sold", []string{"the leader", "a web server"}[i], time.Since(start).Seconds(), len(d.soldSeats()))
 		}
 	}
 	crowd.Wait()
@@ -155,10 +154,26 @@ func (d *deployment) checkSoldOnce(seats int, visits []*visit) {
 		}
 	}
 	slices.Sort(confirmed)
-	recorded, err := d.store.sold(d.t.Context())
-	must(d.t, err)
+	recorded := d.soldSeats()
 	if !slices.Equal(recorded, want) || !slices.Equal(confirmed, want) {
 		d.t.Errorf("not every seat was sold exactly once: %d seats, %d recorded, %d confirmed", seats, len(recorded), len(confirmed))
+	}
+}
+
+// checkStanding requires that all standing tickets are sold, and that each buyer has exactly those that were confirmed.
+func (d *deployment) checkStanding(total int, visits []*visit) {
+	confirmed := 0
+	for _, v := range visits {
+		confirmed += v.last.Standing
+		stored := d.queryNumber(`SELECT coalesce(sum(quantity), 0) FROM standing_orders WHERE sale = $1 AND buyer = $2`, saleName, v.id())
+		if stored != v.last.Standing {
+			d.t.Errorf("a buyer has %d standing tickets, and saw %d", stored, v.last.Standing)
+		}
+	}
+	recorded := d.queryNumber(`SELECT sum(quantity) FROM standing_orders`)
+	left := d.standingLeft()
+	if confirmed != total || recorded != total || left != 0 {
+		d.t.Errorf("of %d standing tickets, %d are confirmed, %d recorded and %d left", total, confirmed, recorded, left)
 	}
 }
 
@@ -242,8 +257,8 @@ func TestCrowd(t *testing.T) {
 // BenchmarkAdmission plays the full sale without faults, with and without the waiting room. A sale that has not sold out
 // within its limit is a result, not a failure: see seats-sold.
 func BenchmarkAdmission(b *testing.B) {
-	_, err := daemonProgram() // the build must not count as server time
-	must(b, err)
+	program(b, buildServer) // the builds must not count as server time
+	program(b, buildShop)
 	for _, capacity := range []int{fullSale.capacity, 0} {
 		b.Run(fmt.Sprint("capacity=", capacity), func(b *testing.B) {
 			s := fullSale
