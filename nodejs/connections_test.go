@@ -2,7 +2,6 @@ package nodejs
 
 import (
 	"crypto/tls"
-	"errors"
 	"io"
 	"log"
 	"net"
@@ -11,12 +10,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/ticketing-go/ticketing/internal/testkit/authority"
+	"github.com/ticketing-go/ticketing/internal/testkit/proxied"
 )
 
 func TestConnections(t *testing.T) {
@@ -43,18 +42,18 @@ func TestConnections(t *testing.T) {
 // countConnections expects twenty holds to share a connection. A stall may outlast its idle time.
 func countConnections(s *shop) {
 	var connections atomic.Int64
-	server := httptest.NewUnstartedServer(s.routes)
+	server := httptest.NewUnstartedServer(s.Routes)
 	server.Config.ConnState = func(_ net.Conn, state http.ConnState) {
 		if state == http.StateNew {
 			connections.Add(1)
 		}
 	}
 	server.Start()
-	s.env = append(s.env, "TICKETING_URL="+server.URL)
-	s.t.Cleanup(func() {
+	s.Env = append(s.Env, "TICKETING_URL="+server.URL)
+	s.T.Cleanup(func() {
 		server.Close()
 		if got := connections.Load(); got > 5 {
-			s.t.Errorf("twenty holds have opened %d connections", got)
+			s.T.Errorf("twenty holds have opened %d connections", got)
 		}
 	})
 }
@@ -62,11 +61,11 @@ func countConnections(s *shop) {
 // closeConnections drops every third request with its connection, as a server does that closes an idle one too late.
 func closeConnections(s *shop) {
 	var requests atomic.Int64
-	s.serve("TICKETING_URL", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s.ServeAs("TICKETING_URL", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if requests.Add(1)%3 == 0 {
 			panic(http.ErrAbortHandler)
 		}
-		s.forward.ServeHTTP(w, r)
+		s.Forward.ServeHTTP(w, r)
 	}))
 }
 
@@ -75,29 +74,29 @@ func serveTLS(s *shop) {
 	ca := authority.New()
 	cert, key := ca.FilesUntil("node", time.Now().Add(-time.Minute))
 	expired, err := tls.X509KeyPair(cert, key)
-	must(s.t, err)
+	must(s.T, err)
 	for variable, pair := range map[string]tls.Certificate{"TLS_URL": ca.Pair("node"), "EXPIRED_URL": expired} {
-		server := httptest.NewUnstartedServer(s.routes)
+		server := httptest.NewUnstartedServer(s.Routes)
 		server.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
 		server.Config.ErrorLog = log.New(io.Discard, "", 0)
 		server.StartTLS()
-		s.t.Cleanup(server.Close)
-		s.env = append(s.env, variable+"="+server.URL)
+		s.T.Cleanup(server.Close)
+		s.Env = append(s.Env, variable+"="+server.URL)
 	}
 	s.saveFile("CA_FILE", ca.File())
 	s.saveFile("OTHER_CA_FILE", authority.New().File())
 }
 
 func (s *shop) saveFile(variable string, content []byte) {
-	path := filepath.Join(s.t.TempDir(), "file")
-	must(s.t, os.WriteFile(path, content, 0o600))
-	s.env = append(s.env, variable+"="+path)
+	path := filepath.Join(s.T.TempDir(), "file")
+	must(s.T, os.WriteFile(path, content, 0o600))
+	s.Env = append(s.Env, variable+"="+path)
 }
 
 // variable returns the value that the program gets.
 func (s *shop) variable(name string) string {
 	var value string
-	for _, entry := range s.env {
+	for _, entry := range s.Env {
 		if rest, found := strings.CutPrefix(entry, name+"="); found {
 			value = rest
 		}
@@ -107,19 +106,19 @@ func (s *shop) variable(name string) string {
 
 func trustThroughNode(s *shop) {
 	serveTLS(s)
-	s.env = append(s.env, "NODE_EXTRA_CA_CERTS="+s.variable("CA_FILE"))
+	s.Env = append(s.Env, "NODE_EXTRA_CA_CERTS="+s.variable("CA_FILE"))
 }
 
 func ambientProxy(s *shop) {
 	serveTLS(s)
-	s.serve("PROXY_URL", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s.t.Errorf("the proxy gets %s %s", r.Method, r.URL)
+	s.ServeAs("PROXY_URL", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		s.T.Errorf("the proxy gets %s %s", r.Method, r.URL)
 		w.WriteHeader(http.StatusForbidden)
 	}))
 	for _, name := range []string{"http_proxy", "https_proxy", "all_proxy", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"} {
-		s.env = append(s.env, name+"="+s.variable("PROXY_URL"))
+		s.Env = append(s.Env, name+"="+s.variable("PROXY_URL"))
 	}
-	s.env = append(s.env, "no_proxy=", "NO_PROXY=", "NODE_USE_ENV_PROXY=1", "NODE_NO_WARNINGS=1")
+	s.Env = append(s.Env, "no_proxy=", "NO_PROXY=", "NODE_USE_ENV_PROXY=1", "NODE_NO_WARNINGS=1")
 }
 
 // namedProxy is the only way to the host ticketing.test, which no certificate names. It must also carry the TLS connections.
@@ -127,45 +126,23 @@ func namedProxy(s *shop) {
 	serveTLS(s)
 	secure := strings.TrimPrefix(s.variable("TLS_URL"), "https://")
 	var tunnels atomic.Int64
-	s.serve("PROXY_URL", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s.ServeAs("PROXY_URL", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.Header.Get("Proxy-Authorization") != "Basic c2hvcDpwQHNz": // shop:p@ss
 			w.WriteHeader(http.StatusProxyAuthRequired)
 		case r.Method == http.MethodConnect && (r.Host == secure || r.Host == "ticketing.test:443") && r.Header.Get("Authorization") == "":
 			tunnels.Add(1)
-			tunnel(s.t, w, secure)
+			proxied.Tunnel(s.T, w, secure)
 		case r.URL.Host == "ticketing.test":
 			r.Host = "localhost" // a server without a token accepts no other name
-			s.forward.ServeHTTP(w, r)
+			s.Forward.ServeHTTP(w, r)
 		default:
 			w.WriteHeader(http.StatusForbidden)
 		}
 	}))
-	s.t.Cleanup(func() {
+	s.T.Cleanup(func() {
 		if got := tunnels.Load(); got < 2 {
-			s.t.Errorf("the proxy has opened %d tunnels for two TLS settings", got)
+			s.T.Errorf("the proxy has opened %d tunnels for two TLS settings", got)
 		}
 	})
-}
-
-// tunnel copies bytes in both directions until the client closes.
-func tunnel(t *testing.T, w http.ResponseWriter, address string) {
-	server, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
-	if err != nil {
-		t.Error(err)
-		return
-	}
-	client, _, err := http.NewResponseController(w).Hijack()
-	if err != nil {
-		t.Error(errors.Join(err, server.Close()))
-		return
-	}
-	// Either side may close at any time, and the program's output shows whether that did harm.
-	_, _ = io.WriteString(client, "HTTP/1.1 200 OK\r\n\r\n")
-	var copying sync.WaitGroup
-	copying.Go(func() { _, _ = io.Copy(client, server) }) // ends when the server's connection closes
-	_, _ = io.Copy(server, client)
-	_ = server.Close()
-	copying.Wait()
-	_ = client.Close()
 }

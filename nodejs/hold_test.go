@@ -2,16 +2,12 @@ package nodejs
 
 import (
 	"fmt"
-	"io"
 	"net/http"
-	"net/http/httptest"
 	"slices"
-	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/ticketing-go/ticketing/client/clienttest"
+	"github.com/ticketing-go/ticketing/internal/testkit/proxied"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
@@ -25,6 +21,13 @@ type programCase struct {
 	streams bool   // is set by runBothWays
 }
 
+func (c programCase) String() string {
+	if c.streams {
+		return c.name + " on streams"
+	}
+	return c.name
+}
+
 func TestHold(t *testing.T) {
 	t.Parallel()
 	runBothWays(t, "testdata/cases.mjs", []programCase{
@@ -36,8 +39,8 @@ func TestHold(t *testing.T) {
 		},
 		{name: "copied holders", want: "seat-14 true\ntrue false"},
 		{name: "clocks", want: "set back true\nsuspended 0\nlease_lost"},
-		{name: "large tokens", prepare: largeTokens, singly: true, want: "9007199254740993 seat-2"},
-		{name: "unknown change", prepare: loseChanges, want: "no_response 0\nseat-13 true"},
+		{name: "large tokens", prepare: (*shop).LargeTokens, singly: true, want: "9007199254740993 seat-2"},
+		{name: "unknown change", prepare: (*shop).LoseChanges, want: "no_response 0\nseat-13 true"},
 		{name: "repeated creation", want: "true\nconflict true\nconflict true\nconflict true\ntrue"},
 		{name: "media type", prepare: capitalizedMediaType, singly: true, want: "free"},
 		{name: "faked timers", want: "sold"},
@@ -71,104 +74,51 @@ func runBothWays(t *testing.T, program string, cases []programCase) {
 	runCases(t, program, all)
 }
 
-// runCases runs all cases at once, because they mostly wait.
 func runCases(t *testing.T, program string, cases []programCase) {
 	slow.Test(t)
-	var running sync.WaitGroup
-	for _, c := range cases {
-		name := c.name
+	proxied.RunAtOnce(t, cases, func(t *testing.T, c programCase) {
+		s := newShop(t)
 		if c.streams {
-			name += " on streams"
+			s.requireStreams()
 		}
-		running.Go(func() { // ends with the program, which has a timeout
-			t.Run(name, func(t *testing.T) { c.check(newShop(t), program) })
-		})
-	}
-	running.Wait()
-}
-
-func (c programCase) check(s *shop, program string) {
-	if c.streams {
-		s.requireStreams()
-	}
-	if c.prepare != nil {
-		c.prepare(s)
-	}
-	out, log := s.run(program, c.name)
-	if out != c.want+"\n" {
-		s.t.Errorf("the program printed\n%swant\n%s", out, c.want)
-	}
-	if !strings.Contains(log, c.log) || (c.log == "" && log != "") {
-		s.t.Errorf("the log is %q, want %q", log, c.log)
-	}
-}
-
-// largeTokens changes a cart behind its holder's back. The two tokens are the same as floating-point numbers.
-func largeTokens(s *shop) {
-	held := func(token int64, key string) http.HandlerFunc {
-		return func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Content-Type", "application/json")
-			fmt.Fprintf(w, `{"id":"cart","serial":"1","state":"held","keys":[%q],"token":"%d","expires_in_seconds":60}`, key, token)
+		if c.prepare != nil {
+			c.prepare(s)
 		}
-	}
-	s.routes.Handle("GET /v1/reservations/cart", held(1<<53, "seat-1"))
-	s.routes.Handle("POST /v1/reservations/cart/renew", held(1<<53+1, "seat-2"))
-}
-
-// loseChanges lets each change take effect, and loses its response.
-func loseChanges(s *shop) {
-	s.routes.HandleFunc("PATCH /v1/reservations/cart", func(w http.ResponseWriter, r *http.Request) {
-		s.forward.ServeHTTP(httptest.NewRecorder(), r)
-		w.WriteHeader(http.StatusBadGateway)
+		s.Expect(proxied.Outcome{Output: c.want, Log: c.log}, program, c.name)
 	})
 }
 
 // frozenMember must cost only the first of five holds an upgrade and a request. A stall may make the other member look frozen once.
-func frozenMember(s *shop) {
-	var requests atomic.Int64
-	s.serve("FROZEN_URL", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		if requests.Add(1) > 4 {
-			s.t.Error("the program keeps waiting for the frozen member")
-		}
-		// The server notices a departure only after the body.
-		_, _ = io.Copy(io.Discard, r.Body)
-		<-r.Context().Done()
-	}))
-}
+func frozenMember(s *shop) { s.ServeAs("FROZEN_URL", proxied.Silent(s.T, 4)) }
 
 // expireBeforeRelease ends each reservation just before its release arrives.
 func expireBeforeRelease(s *shop) {
 	s.server.SetSemaphore("checkout", 1)
-	s.routes.HandleFunc("DELETE /v1/reservations/{id}", func(w http.ResponseWriter, r *http.Request) {
+	s.Routes.HandleFunc("DELETE /v1/reservations/{id}", func(w http.ResponseWriter, r *http.Request) {
 		s.server.ExpireReservation(r.PathValue("id"))
-		s.forward.ServeHTTP(w, r)
+		s.Forward.ServeHTTP(w, r)
 	})
 }
 
 func capitalizedMediaType(s *shop) {
-	s.routes.HandleFunc("POST /v1/keys/lookup", func(w http.ResponseWriter, _ *http.Request) {
+	s.Routes.HandleFunc("POST /v1/keys/lookup", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "Application/JSON")
 		fmt.Fprint(w, `{"keys":{"seat-12":"free"}}`)
 	})
 }
 
 func silentCart(s *shop) {
-	s.routes.HandleFunc("GET /v1/reservations/silent", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	s.Routes.HandleFunc("GET /v1/reservations/silent", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 }
 
-func foreignLookups(s *shop) {
-	s.routes.HandleFunc("POST /v1/keys/lookup", func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", "application/json")
-		fmt.Fprint(w, `{"keys":{}}`)
-	})
-}
+func foreignLookups(s *shop) { s.Answer("POST /v1/keys/lookup", `{"keys":{}}`) }
 
 // secondCluster accepts only its own token.
 func secondCluster(s *shop) {
-	other := refuseStreams(forwardTo(s.t, clienttest.NewServer(s.t).URL()))
-	s.serve("OTHER_URL", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	other := refuseStreams(proxied.ForwardTo(s.T, clienttest.NewServer(s.T).URL()))
+	s.ServeAs("OTHER_URL", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if got := r.Header.Get("Authorization"); got != "Bearer other" {
-			s.t.Errorf("the second cluster gets %q", got)
+			s.T.Errorf("the second cluster gets %q", got)
 		}
 		other.ServeHTTP(w, r)
 	}))

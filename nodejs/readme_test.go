@@ -21,7 +21,7 @@ func TestExamples(t *testing.T) {
 			s := newShop(t)
 			program := filepath.Join(newProject(t), "shop.mjs")
 			must(t, os.WriteFile(program, []byte(code), 0o600))
-			if out, log := s.run(program); out != want || log != "" {
+			if out, log := s.Run(program); out != want || log != "" {
 				t.Errorf("the program printed %q and %q, want %q", out, log, want)
 			}
 		})

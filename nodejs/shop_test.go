@@ -4,20 +4,16 @@ package nodejs
 import (
 	"context"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync"
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/client/clienttest"
-	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
+	"github.com/ticketing-go/ticketing/internal/testkit/proxied"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 	"github.com/ticketing-go/ticketing/internal/testkit/testenv"
 )
@@ -54,21 +50,17 @@ func must(t *testing.T, err error) {
 
 // shop is a server, and a proxy to it through which a program runs.
 type shop struct {
-	t       *testing.T
-	server  *clienttest.Server
-	forward http.Handler
-	routes  *http.ServeMux // a more specific route than "/" injects a fault
-	env     []string
+	*proxied.Shop
+	server *clienttest.Server
 }
 
 func newShop(t *testing.T) *shop {
 	if _, err := exec.LookPath("node"); err != nil {
 		t.Skip("not installed: node")
 	}
-	s := &shop{t: t, server: clienttest.NewServer(t), routes: http.NewServeMux()}
-	s.forward = refuseStreams(forwardTo(t, s.server.URL()))
-	s.routes.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { s.forward.ServeHTTP(w, r) })
-	s.serve("TICKETING_URL", s.routes)
+	server := clienttest.NewServer(t)
+	s := &shop{proxied.NewShop(t, server.URL(), "node"), server}
+	s.Forward = refuseStreams(s.Forward)
 	return s
 }
 
@@ -85,8 +77,8 @@ func refuseStreams(next http.Handler) http.Handler {
 
 // requireStreams puts a real node behind the proxy. Only a stream can create a reservation there.
 func (s *shop) requireStreams() {
-	node := forwardTo(s.t, "http://"+s.startNode().HTTP)
-	s.forward = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	node := proxied.ForwardTo(s.T, "http://"+s.startNode().HTTP)
+	s.Forward = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPut {
 			w.WriteHeader(http.StatusTooManyRequests)
 			return
@@ -98,48 +90,14 @@ func (s *shop) requireStreams() {
 // useNode gives the program a node of its own, without a proxy, which it may stop or kill.
 func useNode(s *shop) {
 	node := s.startNode()
-	s.env = append(s.env, "TICKETING_URL=http://"+node.HTTP, "SERVER_PID="+strconv.Itoa(node.PID))
+	s.Env = append(s.Env, "TICKETING_URL=http://"+node.HTTP, "SERVER_PID="+strconv.Itoa(node.PID))
 }
 
 func (s *shop) startNode() *daemon.Process {
-	node, err := daemon.StartProduct(daemon.Options{Bin: buildServer(s.t), HTTP: true})
-	must(s.t, err)
-	s.t.Cleanup(node.Kill)
+	node, err := daemon.StartProduct(daemon.Options{Bin: buildServer(s.T), HTTP: true})
+	must(s.T, err)
+	s.T.Cleanup(node.Kill)
 	return node
-}
-
-func forwardTo(t *testing.T, address string) http.Handler {
-	target, err := url.Parse(address)
-	must(t, err)
-	proxy := httputil.NewSingleHostReverseProxy(target)
-	// Closing any test server closes the connections of the default transport.
-	proxy.Transport = &http.Transport{DisableKeepAlives: true}
-	return proxy
-}
-
-// serve starts a server, and gives the program its URL in a variable.
-func (s *shop) serve(variable string, handler http.Handler) {
-	server := httptest.NewServer(handler)
-	s.t.Cleanup(server.Close)
-	s.env = append(s.env, variable+"="+server.URL)
-}
-
-// run returns what a program prints on its standard output and on its standard error.
-func (s *shop) run(args ...string) (stdout, stderr string) {
-	ctx, cancel := context.WithTimeout(s.t.Context(), 2*realtime.Hang)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, "node", args...)
-	cmd.Env = append(os.Environ(), s.env...)
-	var log strings.Builder
-	cmd.Stderr = &log
-	out, err := cmd.Output()
-	if err != nil {
-		s.t.Errorf("the program ended with %v", err)
-	}
-	if s.server.Held("seat-12") {
-		s.t.Error("after the program, the seat is held")
-	}
-	return string(out), log.String()
 }
 
 // newProject returns a directory in which the package is installed as a link to this checkout.

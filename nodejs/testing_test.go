@@ -12,7 +12,7 @@ import (
 func TestServersForTests(t *testing.T) {
 	t.Parallel()
 	server := buildServer(t)
-	name := func(s *shop) { s.env = append(s.env, "TICKETINGD="+server) }
+	name := func(s *shop) { s.Env = append(s.Env, "TICKETINGD="+server) }
 	runCases(t, "testdata/servers.mjs", []programCase{
 		{name: "servers of their own", prepare: name, want: "true false true"},
 		{name: "semaphores", prepare: name, want: "unavailable invalid"},
@@ -36,8 +36,8 @@ func TestVitest(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(dir, "shop.test.ts"), []byte(code), 0o600))
 
 	s := newShop(t)
-	s.env = []string{"PATH=" + filepath.Dir(server) + ":" + os.Getenv("PATH"), "HOME=" + dir, "NO_COLOR=1"}
-	out, log := s.run(vitest, "run", "--root", dir, "--testTimeout=60000", "--hookTimeout=60000")
+	s.Env = []string{"PATH=" + filepath.Dir(server) + ":" + os.Getenv("PATH"), "HOME=" + dir, "NO_COLOR=1"}
+	out, log := s.Run(vitest, "run", "--root", dir, "--testTimeout=60000", "--hookTimeout=60000")
 	if !strings.Contains(out, "2 passed (2)") {
 		t.Errorf("Vitest printed\n%s%s", out, log)
 	}

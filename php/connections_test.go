@@ -5,7 +5,6 @@ import (
 	"encoding/pem"
 	"io"
 	"log"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -14,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/client/clienttest"
+	"github.com/ticketing-go/ticketing/internal/testkit/proxied"
 )
 
 const plainRefusal = "TLS is on, but the address of 0.0.0.0 is plain HTTP; begin it with https://, or set tls or TICKETING_TLS to off"
@@ -39,28 +39,28 @@ func (s *shop) serveTLS(handler http.Handler) (address, caFile string) {
 	server := httptest.NewUnstartedServer(handler)
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	server.StartTLS()
-	s.t.Cleanup(server.Close)
-	caFile = filepath.Join(s.t.TempDir(), "ca.crt")
-	must(s.t, os.WriteFile(caFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
+	s.T.Cleanup(server.Close)
+	caFile = filepath.Join(s.T.TempDir(), "ca.crt")
+	must(s.T, os.WriteFile(caFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
 	return server.URL, caFile
 }
 
 func withTLS(s *shop) {
-	address, caFile := s.serveTLS(s.routes)
+	address, caFile := s.serveTLS(s.Routes)
 	var requests atomic.Int64
-	restarting := s.serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	restarting := s.Serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if requests.Add(1) <= 2 {
 			panic(http.ErrAbortHandler)
 		}
-		s.forward.ServeHTTP(w, r)
+		s.Forward.ServeHTTP(w, r)
 	}))
-	s.env = append(s.env, "TLS_URL="+address, "CA_FILE="+caFile, "RESTARTING_URL="+restarting, "no_proxy=*")
+	s.Env = append(s.Env, "TLS_URL="+address, "CA_FILE="+caFile, "RESTARTING_URL="+restarting, "no_proxy=*")
 }
 
 // stallFirstHandshake serves TLS, but lets the first caller give up before its handshake.
 func stallFirstHandshake(s *shop) {
 	var stalled atomic.Bool
-	server := httptest.NewUnstartedServer(s.routes)
+	server := httptest.NewUnstartedServer(s.Routes)
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	server.TLS = &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		if stalled.Swap(true) {
@@ -70,8 +70,8 @@ func stallFirstHandshake(s *shop) {
 		return nil, io.EOF
 	}}
 	server.StartTLS()
-	s.t.Cleanup(server.Close)
-	s.env = append(s.env, "TLS_URL="+server.URL)
+	s.T.Cleanup(server.Close)
+	s.Env = append(s.Env, "TLS_URL="+server.URL)
 }
 
 // secondCluster also checks that each cluster sees only its own token.
@@ -79,14 +79,14 @@ func secondCluster(s *shop) {
 	require := func(token string, next http.Handler) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			if got := r.Header.Get("Authorization"); got != "Bearer "+token {
-				s.t.Errorf("the cluster of the token %q got %q", token, got)
+				s.T.Errorf("the cluster of the token %q got %q", token, got)
 			}
 			r.Header.Del("Authorization")
 			next.ServeHTTP(w, r)
 		}
 	}
-	second := s.serve(require("second", proxyTo(s.t, clienttest.NewServer(s.t))))
-	s.env = append(s.env, "TICKETING_URL="+s.serve(require("first", s.routes)), "TICKETING_CLIENT_TOKEN=first", "SECOND_URL="+second)
+	second := s.Serve(require("second", proxied.ForwardTo(s.T, clienttest.NewServer(s.T).URL())))
+	s.Env = append(s.Env, "TICKETING_URL="+s.Serve(require("first", s.Routes)), "TICKETING_CLIENT_TOKEN=first", "SECOND_URL="+second)
 }
 
 // withProxy names a forward proxy in the environment. It must read and tunnel as often as given.
@@ -94,38 +94,20 @@ func withProxy(wantReads, wantTunnels int64) func(*shop) {
 	return func(s *shop) {
 		withTLS(s)
 		var reads, tunnels atomic.Int64
-		proxy := s.serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		proxy := s.Serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.Method == http.MethodConnect {
 				tunnels.Add(1)
-				tunnel(s.t, w, r)
+				proxied.Tunnel(s.T, w, r.Host)
 				return
 			}
 			reads.Add(1)
-			s.forward.ServeHTTP(w, r)
+			s.Forward.ServeHTTP(w, r)
 		}))
-		s.env = append(s.env, "PROXY_URL="+proxy, "http_proxy="+proxy, "https_proxy="+proxy, "all_proxy="+proxy, "no_proxy=", "NO_PROXY=")
-		s.t.Cleanup(func() {
+		s.Env = append(s.Env, "PROXY_URL="+proxy, "http_proxy="+proxy, "https_proxy="+proxy, "all_proxy="+proxy, "no_proxy=", "NO_PROXY=")
+		s.T.Cleanup(func() {
 			if reads.Load() != wantReads || tunnels.Load() != wantTunnels {
-				s.t.Errorf("the proxy has read %d requests and carried %d tunnels, want %d and %d", reads.Load(), tunnels.Load(), wantReads, wantTunnels)
+				s.T.Errorf("the proxy has read %d requests and carried %d tunnels, want %d and %d", reads.Load(), tunnels.Load(), wantReads, wantTunnels)
 			}
 		})
 	}
-}
-
-func tunnel(t *testing.T, w http.ResponseWriter, r *http.Request) {
-	server, err := new(net.Dialer).DialContext(r.Context(), "tcp", r.Host)
-	if err != nil {
-		t.Error(err)
-		return
-	}
-	defer server.Close()
-	client, _, err := http.NewResponseController(w).Hijack()
-	if err != nil {
-		t.Error(err)
-		return
-	}
-	defer client.Close()
-	_, _ = io.WriteString(client, "HTTP/1.1 200 OK\r\n\r\n")
-	go func() { _, _ = io.Copy(client, server) }() // ends when this function closes both connections
-	_, _ = io.Copy(server, client)
 }

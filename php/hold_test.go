@@ -1,12 +1,9 @@
 package php
 
 import (
-	"fmt"
-	"io"
-	"net/http"
-	"net/http/httptest"
-	"sync/atomic"
 	"testing"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/proxied"
 )
 
 var holdCases = []programCase{
@@ -25,9 +22,9 @@ var holdCases = []programCase{
 	{name: "seat map", want: "true 2500,1 0"},
 	{name: "foreign seat map", prepare: foreignPage, want: "unexpected_response"},
 	{name: "clocks", want: "set back true\nsuspended 0", log: "the lease was lost"},
-	{name: "large tokens", prepare: largeTokens, want: "9007199254740993 seat-2"},
+	{name: "large tokens", prepare: (*shop).LargeTokens, want: "9007199254740993 seat-2"},
 	{name: "oversized token", prepare: oversizedToken, want: "the token does not fit an integer of 64 bits; tokens need a 64-bit PHP"},
-	{name: "unknown change", prepare: loseChanges, want: "no_response 0\nseat-13 true"},
+	{name: "unknown change", prepare: (*shop).LoseChanges, want: "no_response 0\nseat-13 true"},
 	{name: "frozen member", prepare: frozenMember, want: "sold"},
 	{name: "patient job", want: "done"},
 
@@ -52,62 +49,15 @@ var holdCases = []programCase{
 
 func TestHold(t *testing.T) { runCases(t, "testdata/cases.php", holdCases) }
 
-func foreignPage(s *shop) {
-	s.routes.HandleFunc("POST /v1/keys/lookup", func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", "application/json")
-		fmt.Fprint(w, `{"keys":"none"}`)
-	})
-}
+func foreignPage(s *shop) { s.Answer("POST /v1/keys/lookup", `{"keys":"none"}`) }
 
 // oversizedToken stands for what any token is to a 32-bit PHP.
-func oversizedToken(s *shop) {
-	s.routes.HandleFunc("GET /v1/reservations/cart", func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", "application/json")
-		fmt.Fprint(w, `{"id":"cart","serial":"1","state":"held","keys":["a"],"token":"9223372036854775808","expires_in_seconds":60}`)
-	})
-}
-
-// largeTokens changes a cart behind its holder's back. The two tokens are the same as floating-point numbers.
-func largeTokens(s *shop) {
-	held := func(token int64, key string) http.HandlerFunc {
-		return func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Content-Type", "application/json")
-			fmt.Fprintf(w, `{"id":"cart","serial":"1","state":"held","keys":[%q],"token":"%d","expires_in_seconds":60}`, key, token)
-		}
-	}
-	s.routes.Handle("GET /v1/reservations/cart", held(1<<53, "seat-1"))
-	s.routes.Handle("POST /v1/reservations/cart/renew", held(1<<53+1, "seat-2"))
-}
-
-// loseChanges lets each change take effect, and loses its response.
-func loseChanges(s *shop) {
-	s.routes.HandleFunc("PATCH /v1/reservations/cart", func(w http.ResponseWriter, r *http.Request) {
-		s.forward.ServeHTTP(httptest.NewRecorder(), r)
-		w.WriteHeader(http.StatusBadGateway)
-	})
-}
-
-// silent returns a handler that never responds. The test fails if it gets more requests than the limit.
-func silent(t *testing.T, limit int64) http.HandlerFunc {
-	var requests atomic.Int64
-	return func(_ http.ResponseWriter, r *http.Request) {
-		if requests.Add(1) > limit {
-			t.Errorf("the program waits for more than %d responses that never come", limit)
-		}
-		// The server notices a departure only after the body.
-		_, _ = io.Copy(io.Discard, r.Body)
-		<-r.Context().Done()
-	}
-}
+func oversizedToken(s *shop) { s.Answer("GET /v1/reservations/cart", proxied.HeldCart("a", 1<<63)) }
 
 // frozenMember must cost only the first of five holds a request. A stall may make the other member look frozen once.
-func frozenMember(s *shop) {
-	member := httptest.NewServer(silent(s.t, 2))
-	s.t.Cleanup(member.Close)
-	s.env = append(s.env, "FROZEN_URL="+member.URL)
-}
+func frozenMember(s *shop) { s.ServeAs("FROZEN_URL", proxied.Silent(s.T, 2)) }
 
 // ignoreReleases checks that eight holds share the time of the exit, which suffices for two attempts.
 func ignoreReleases(s *shop) {
-	s.routes.Handle("DELETE /", silent(s.t, 2))
+	s.Routes.Handle("DELETE /", proxied.Silent(s.T, 2))
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/proxied"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
@@ -28,10 +29,10 @@ var poolCases = []programCase{
 // usePool runs the newer PHP without pcntl_fork, as PHP-FPM does.
 func (s *shop) usePool() {
 	if _, err := exec.LookPath(newerPHP); err != nil {
-		s.t.Skip("needs PHP 8.5 with curl 8.17 as " + newerPHP)
+		s.T.Skip("needs PHP 8.5 with curl 8.17 as " + newerPHP)
 	}
-	s.php = newerPHP
-	s.flags = append(s.flags, "-d", "disable_functions=pcntl_fork")
+	s.Interpreter = newerPHP
+	s.Flags = append(s.Flags, "-d", "disable_functions=pcntl_fork")
 }
 
 func withPool(cases []programCase) (changed []programCase) {
@@ -78,27 +79,27 @@ func TestPoolOutlastsAWebRequest(t *testing.T) {
 // cutAndGrantCreation closes the connection of the second creation, which might thus still arrive under another serial (H16).
 func cutAndGrantCreation(s *shop) {
 	var creations atomic.Int64
-	s.routes.HandleFunc("PUT /", func(w http.ResponseWriter, r *http.Request) {
+	s.Routes.HandleFunc("PUT /", func(w http.ResponseWriter, r *http.Request) {
 		if creations.Add(1) == 2 {
 			panic(http.ErrAbortHandler)
 		}
-		s.forward.ServeHTTP(w, r)
+		s.Forward.ServeHTTP(w, r)
 	})
-	s.routes.HandleFunc("DELETE /", func(w http.ResponseWriter, r *http.Request) {
+	s.Routes.HandleFunc("DELETE /", func(w http.ResponseWriter, r *http.Request) {
 		if creations.Load() > 2 && r.URL.Query().Has("serial") {
-			s.t.Error("the release after a repeated creation has a serial")
+			s.T.Error("the release after a repeated creation has a serial")
 		}
-		s.forward.ServeHTTP(w, r)
+		s.Forward.ServeHTTP(w, r)
 	})
 }
 
 // cutAndForgetRelease closes the connection after the release has taken effect, and then knows nothing of it (H20).
 func cutAndForgetRelease(s *shop) {
-	s.env = append(s.env, "CURL_VERSION=081200") // which checks a connection before each use
+	s.Env = append(s.Env, "CURL_VERSION=081200") // which checks a connection before each use
 	var released atomic.Bool
-	s.routes.HandleFunc("DELETE /", func(w http.ResponseWriter, r *http.Request) {
+	s.Routes.HandleFunc("DELETE /", func(w http.ResponseWriter, r *http.Request) {
 		if !released.Swap(true) {
-			s.forward.ServeHTTP(httptest.NewRecorder(), r)
+			s.Forward.ServeHTTP(httptest.NewRecorder(), r)
 			panic(http.ErrAbortHandler)
 		}
 		w.Header().Set("Ticketing-Ended", "unknown")
@@ -110,14 +111,14 @@ func cutAndForgetRelease(s *shop) {
 // and its repetition finds nothing.
 func forgetOnUncheckedConnection(s *shop) {
 	cutAndForgetRelease(s)
-	s.env = append(s.env, "CURL_VERSION=081700")
+	s.Env = append(s.Env, "CURL_VERSION=081700")
 }
 
 // addTrailers responds as a proxy may: in chunks, with a trailer, and with a media type in capitals.
 func addTrailers(s *shop) {
-	s.routes.HandleFunc("PUT /", func(w http.ResponseWriter, r *http.Request) {
+	s.Routes.HandleFunc("PUT /", func(w http.ResponseWriter, r *http.Request) {
 		response := httptest.NewRecorder()
-		s.forward.ServeHTTP(response, r)
+		s.Forward.ServeHTTP(response, r)
 		w.Header().Set("Content-Type", "Application/JSON")
 		w.Header().Set("Trailer", "Server-Timing")
 		_, _ = w.Write(response.Body.Bytes())
@@ -128,18 +129,18 @@ func addTrailers(s *shop) {
 // ignoreFirstCreation checks that a timeout also retires the idle connection to another address (H4).
 func ignoreFirstCreation(s *shop) {
 	other := s.serveExpecting("new POST", "new POST close")
-	s.env = append(s.env, "OTHER_URL="+other)
+	s.Env = append(s.Env, "OTHER_URL="+other)
 	var ignored atomic.Bool
-	s.routes.HandleFunc("PUT /", func(w http.ResponseWriter, r *http.Request) {
+	s.Routes.HandleFunc("PUT /", func(w http.ResponseWriter, r *http.Request) {
 		if !ignored.Swap(true) {
-			silent(s.t, 1)(w, r)
+			proxied.Silent(s.T, 1)(w, r)
 			return
 		}
-		s.forward.ServeHTTP(w, r)
+		s.Forward.ServeHTTP(w, r)
 	})
 }
 
 func withOldCurl(s *shop) {
 	expectConnections("new PUT", "kept DELETE close", "new PUT", "kept DELETE close")(s)
-	s.env = append(s.env, "CURL_VERSION=081000")
+	s.Env = append(s.Env, "CURL_VERSION=081000")
 }

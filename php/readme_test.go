@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/internal/testkit/markdown"
+	"github.com/ticketing-go/ticketing/internal/testkit/proxied"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
@@ -46,7 +47,7 @@ func TestExampleOfTimeLimits(t *testing.T) {
 	t.Parallel()
 	const before = "<?php require __DIR__ . '/vendor/autoload.php'; Ticketing\\createCart($id = 'cart', ['seat-12'], 600);"
 	s := newShop(t)
-	s.routes.Handle("DELETE /v1/reservations/cart", silent(t, 1))
+	s.Routes.Handle("DELETE /v1/reservations/cart", proxied.Silent(t, 1))
 	const after = `echo "left\n"; Ticketing\findCart($id)->change(['seat-13']);`
 	programCase{want: "left", log: "not released: no_response"}.check(s, saveProgram(t, before+printedProgram(t, "limits")+after))
 }
@@ -54,9 +55,9 @@ func TestExampleOfTimeLimits(t *testing.T) {
 func TestExampleOfSettings(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)
-	address, caFile := s.serveTLS(s.routes)
+	address, caFile := s.serveTLS(s.Routes)
 	fragment := strings.NewReplacer("https://tickets.example.com:5290", address, "/etc/shop/ca.crt", caFile).Replace(printedProgram(t, "settings"))
 	const before = "<?php require __DIR__ . '/vendor/autoload.php'; $secret = ''; $sell = fn () => 'sold';"
-	s.env = append(s.env, "TICKETING_URL=unusable://")
+	s.Env = append(s.Env, "TICKETING_URL=unusable://")
 	programCase{want: "sold"}.check(s, saveProgram(t, before+fragment+`echo "$result\n";`))
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/proxied"
 )
 
 // safetyCases must pass however connections are kept.
@@ -50,7 +52,7 @@ func TestNothingIsKeptWherePHPCanFork(t *testing.T) {
 func expectConnections(want ...string) func(*shop) {
 	return func(s *shop) {
 		address := s.serveExpecting(want...)
-		s.env = append(s.env, "TICKETING_URL="+address)
+		s.Env = append(s.Env, "TICKETING_URL="+address)
 	}
 }
 
@@ -60,15 +62,15 @@ func (s *shop) serveExpecting(want ...string) (address string) {
 	var mu sync.Mutex
 	var got []string
 	known := map[any]bool{}
-	s.env = append(s.env, "STOPPED_CLOCKS=yes")
-	s.t.Cleanup(func() {
+	s.Env = append(s.Env, "STOPPED_CLOCKS=yes")
+	s.T.Cleanup(func() {
 		mu.Lock()
 		defer mu.Unlock()
 		if !slices.Equal(got, want) {
-			s.t.Errorf("the requests are %q, want %q", got, want)
+			s.T.Errorf("the requests are %q, want %q", got, want)
 		}
 	})
-	return s.serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return s.Serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		connection := r.Context().Value(http.LocalAddrContextKey) // a pointer for each connection, whereas ports recur
 		request := "new " + r.Method
@@ -81,7 +83,7 @@ func (s *shop) serveExpecting(want ...string) (address string) {
 		got = append(got, request)
 		known[connection] = true
 		mu.Unlock()
-		s.forward.ServeHTTP(w, r)
+		s.Forward.ServeHTTP(w, r)
 	}))
 }
 
@@ -89,14 +91,14 @@ func (s *shop) serveExpecting(want ...string) (address string) {
 func awaitDeparture(s *shop) {
 	var creations atomic.Int64
 	var left atomic.Bool
-	s.routes.HandleFunc("PUT /", func(w http.ResponseWriter, r *http.Request) {
+	s.Routes.HandleFunc("PUT /", func(w http.ResponseWriter, r *http.Request) {
 		count := creations.Add(1)
 		switch {
 		case count == 2:
-			silent(s.t, 1)(w, r)
+			proxied.Silent(s.T, 1)(w, r)
 			left.Store(true)
 		case count == 1 || left.Load():
-			s.forward.ServeHTTP(w, r)
+			s.Forward.ServeHTTP(w, r)
 		default:
 			w.WriteHeader(http.StatusBadGateway)
 		}
@@ -106,12 +108,12 @@ func awaitDeparture(s *shop) {
 // cutCreation closes the connection after the second creation has taken effect, and rejects its repetition.
 func cutCreation(s *shop) {
 	var creations atomic.Int64
-	s.routes.HandleFunc("PUT /", func(w http.ResponseWriter, r *http.Request) {
+	s.Routes.HandleFunc("PUT /", func(w http.ResponseWriter, r *http.Request) {
 		switch creations.Add(1) {
 		case 1:
-			s.forward.ServeHTTP(w, r)
+			s.Forward.ServeHTTP(w, r)
 		case 2:
-			s.forward.ServeHTTP(httptest.NewRecorder(), r)
+			s.Forward.ServeHTTP(httptest.NewRecorder(), r)
 			panic(http.ErrAbortHandler)
 		default:
 			w.Header().Set("Content-Type", "application/json")
@@ -124,26 +126,26 @@ func cutCreation(s *shop) {
 // cutRelease closes the connection after the release has taken effect.
 func cutRelease(s *shop) {
 	var released atomic.Bool
-	s.routes.HandleFunc("DELETE /", func(w http.ResponseWriter, r *http.Request) {
+	s.Routes.HandleFunc("DELETE /", func(w http.ResponseWriter, r *http.Request) {
 		if !released.Swap(true) {
-			s.forward.ServeHTTP(httptest.NewRecorder(), r)
+			s.Forward.ServeHTTP(httptest.NewRecorder(), r)
 			panic(http.ErrAbortHandler)
 		}
-		s.forward.ServeHTTP(w, r)
+		s.Forward.ServeHTTP(w, r)
 	})
 }
 
 // forgetAfterCreation closes the kept connection during the work, and knows nothing at the release, as after a restart.
 func forgetAfterCreation(s *shop) {
 	routes := http.NewServeMux()
-	routes.Handle("/", s.forward)
+	routes.Handle("/", s.Forward)
 	routes.HandleFunc("DELETE /", func(w http.ResponseWriter, r *http.Request) {
-		s.forward.ServeHTTP(httptest.NewRecorder(), r)
+		s.Forward.ServeHTTP(httptest.NewRecorder(), r)
 		w.Header().Set("Ticketing-Ended", "unknown")
 		w.WriteHeader(http.StatusNoContent)
 	})
 	server := httptest.NewServer(routes)
-	s.t.Cleanup(server.Close)
-	restart := s.serve(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { server.CloseClientConnections() }))
-	s.env = append(s.env, "TICKETING_URL="+server.URL, "RESTART_URL="+restart)
+	s.T.Cleanup(server.Close)
+	restart := s.Serve(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { server.CloseClientConnections() }))
+	s.Env = append(s.Env, "TICKETING_URL="+server.URL, "RESTART_URL="+restart)
 }

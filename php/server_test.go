@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
@@ -23,15 +24,13 @@ var serverCases = []programCase{
 func TestTestingServer(t *testing.T) {
 	slow.Test(t) // builds the server
 	t.Parallel()
-	program := filepath.Join(t.TempDir(), "ticketingd")
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", program, "../cmd/ticketingd")
-	build.Stderr = t.Output()
-	must(t, build.Run())
+	program, err := daemon.Build(t.Context(), daemon.Product, t.TempDir())
+	must(t, err)
 	for _, c := range serverCases {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			s := newShop(t)
-			s.env = append(s.env, "TICKETINGD="+program)
+			s.Env = append(s.Env, "TICKETINGD="+program)
 			c.check(s, "testdata/server.php")
 		})
 	}
@@ -50,8 +49,8 @@ func runPrintedTest(t *testing.T, programs string) {
 	test := filepath.Join(t.TempDir(), "CartTest.php")
 	must(t, os.WriteFile(test, []byte(printedProgram(t, "phpunit")), 0o600))
 	s := newShop(t)
-	s.env = append(s.env, "TICKETINGD=", "PATH="+programs+string(filepath.ListSeparator)+os.Getenv("PATH"))
-	out, err := s.command("-d", "auto_prepend_file=hold.php", phpunit, "--no-configuration", "--do-not-cache-result",
+	s.Env = append(s.Env, "TICKETINGD=", "PATH="+programs+string(filepath.ListSeparator)+os.Getenv("PATH"))
+	out, err := s.Command("-d", "auto_prepend_file=hold.php", phpunit, "--no-configuration", "--do-not-cache-result",
 		"--bootstrap", "src/Testing/Server.php", test).CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "OK (1 test, 1 assertion)") {
 		t.Errorf("PHPUnit ended with %v:\n%s", err, out)

@@ -15,8 +15,8 @@ import (
 
 // servePage starts PHP's web server with one worker, and returns a function that requests web.php with a query.
 func (s *shop) servePage() func(query string) string {
-	t := s.t
-	cmd := s.command("-q", "-S", "127.0.0.1:0", "testdata/web.php")
+	t := s.T
+	cmd := s.Command("-q", "-S", "127.0.0.1:0", "testdata/web.php")
 	log, err := cmd.StderrPipe()
 	must(t, err)
 	must(t, cmd.Start())
@@ -43,7 +43,7 @@ func TestWorkersOfOctaneAndRoadRunnerServeWebRequests(t *testing.T) {
 	for variables, want := range map[string]string{
 		"": "INF", "LARAVEL_OCTANE=1": "10", "RR_MODE=http": "10", "RR_MODE=jobs": "INF", "LARAVEL_OCTANE=1 RR_MODE=jobs": "INF",
 	} {
-		cmd := s.command("-r", `require 'hold.php'; echo Ticketing\Waiter::defaultSeconds();`)
+		cmd := s.Command("-r", `require 'hold.php'; echo Ticketing\Waiter::defaultSeconds();`)
 		cmd.Env = slices.Concat(cmd.Env, []string{"LARAVEL_OCTANE=", "RR_MODE="}, strings.Fields(variables))
 		got, err := cmd.CombinedOutput()
 		if string(got) != want || err != nil {
@@ -62,5 +62,5 @@ func TestWebRequestStopsWaiting(t *testing.T) {
 	if took := time.Since(began); page != "wait_timeout" || took < 10*time.Second || took > 30*time.Second {
 		t.Errorf("the page says %q after %v, want wait_timeout after 10 s", page, took)
 	}
-	s.expectFreeSeat()
+	s.ExpectFreeSeat()
 }
