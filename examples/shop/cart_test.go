@@ -49,7 +49,7 @@ func TestACartStaysVisibleInTheQueue(t *testing.T) {
 	v := newVisitor(t, url)
 	v.await("seats", "join")
 	v.expect("cart", "", "reserve", 0)
-	must(t, d.reservations.Ref(buyerOf(d.name, v.cookie).door(), "").End(t.Context()))
+	must(t, d.reservations.Ref(buyerOf(d.name, v.Cookie).door(), "").End(t.Context()))
 	newVisitor(t, url).await("seats", "join")
 
 	if got := v.do("join"); got.Stage != "cart" || !slices.Equal(got.Seats, []int{0}) {
@@ -64,15 +64,15 @@ func TestAnExpiredCartIsExplainedOnceAfterASellout(t *testing.T) {
 	url, _ := d.webServer("-capacity 0 -seats 1")
 	slow, rival := newVisitor(t, url), newVisitor(t, url)
 	short := reservation.Request{Keys: d.keysOf([]int{0}), Lease: time.Second}
-	cart, err := d.reservations.Create(t.Context(), buyerOf(d.name, slow.cookie).cart(), short)
+	cart, err := d.reservations.Create(t.Context(), buyerOf(d.name, slow.Cookie).cart(), short)
 	must(t, err)
-	slow.cart = d.versionOf(cart)
+	slow.Cart = d.versionOf(cart)
 	rival.await("cart", "reserve", 0)
 	rival.expect("bought", "", "pay", 0)
 	newVisitor(t, url).await("sold-out", "view")
 
 	for _, want := range []notice{errExpired, ""} {
-		if got := slow.do("view"); got.Stage != "sold-out" || got.Lost != want {
+		if got := slow.do("view"); got.Stage != "sold-out" || got.Lost != string(want) {
 			t.Errorf("got %+v, want the loss %q", got, want)
 		}
 	}

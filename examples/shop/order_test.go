@@ -48,7 +48,7 @@ func TestRepeatedAndWrongOrders(t *testing.T) {
 	}
 
 	late.expect("seats", errTaken, "reserve", 2, 3)
-	_, err = d.reservations.Get(t.Context(), buyerOf(d.name, late.cookie).cart())
+	_, err = d.reservations.Get(t.Context(), buyerOf(d.name, late.Cookie).cart())
 	if !errors.Is(err, reservation.ErrNotFound) || responseOf(err).Ended != "" {
 		t.Errorf("a sold seat has been in a cart: %v", err)
 	}
@@ -70,7 +70,7 @@ func TestAResentOrderNeedsNoTicketing(t *testing.T) {
 	web := httptest.NewUnstartedServer(d.routes())
 	defer web.Close()
 	v := newVisitor(t, "")
-	owner := buyerOf(d.name, v.cookie)
+	owner := buyerOf(d.name, v.Cookie)
 	cart, err := d.reservations.Create(t.Context(), owner.cart(), reservation.Request{Keys: d.keysOf([]int{7}), Lease: patience})
 	must(t, err)
 	must(t, d.store.sell(t.Context(), cart, []int{7}, owner))
@@ -79,8 +79,8 @@ func TestAResentOrderNeedsNoTicketing(t *testing.T) {
 	d.reservations, err = reservation.New(d.ticketing, reservation.Options{RetryFor: 100 * time.Millisecond})
 	must(t, err)
 	web.Start()
-	v.url = web.URL
-	got, err := v.post(t.Context(), "pay", []int{7})
+	v.Servers = []string{web.URL}
+	got, err := v.Post(t.Context(), "pay", []int{7})
 	if err != nil || got.Stage != "bought" || !slices.Equal(got.Seats, []int{7}) || got.Notice != "" {
 		t.Errorf("got %+v and error %v, want seat 7", got, err)
 	}

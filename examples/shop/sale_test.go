@@ -71,7 +71,7 @@ func TestACartChangesInPlace(t *testing.T) {
 	done.expect("bought", "", "pay", 9)
 	rival.expect("cart", "", "reserve", 8)
 	a.expect("cart", "", "reserve", 1, 2)
-	owner := buyerOf(d.name, a.cookie)
+	owner := buyerOf(d.name, a.Cookie)
 	first, err := d.reservations.Get(t.Context(), owner.cart())
 	must(t, err)
 
@@ -118,14 +118,14 @@ func TestABuyerLearnsWhyAPlaceEnded(t *testing.T) {
 			must(t, d.operator.ResumeSemaphore(t.Context(), d.name))
 		}
 		v := newVisitor(t, url)
-		id := buyerOf(d.name, v.cookie).door()
+		id := buyerOf(d.name, v.Cookie).door()
 		_, err := d.reservations.Create(t.Context(), id, request)
 		must(t, err)
 		eventually(t, "the ending", func() bool {
 			_, err := d.reservations.Get(t.Context(), id)
 			return errors.Is(err, reservation.ErrNotFound)
 		})
-		if got := v.do("view"); got.Stage != "welcome" || got.Lost != lostPlace[cause] {
+		if got := v.do("view"); got.Stage != "welcome" || got.Lost != string(lostPlace[cause]) {
 			t.Errorf("%s: got %+v", cause, got)
 		}
 	}
@@ -138,7 +138,7 @@ func TestFenceStopsAFrozenWebServer(t *testing.T) {
 	url, _ := d.webServer("-capacity 0")
 	a, b := newVisitor(t, url), newVisitor(t, url)
 	a.expect("cart", "", "reserve", 7, 8)
-	first := buyerOf(d.name, a.cookie)
+	first := buyerOf(d.name, a.Cookie)
 	cart, err := d.reservations.Get(t.Context(), first.cart())
 	must(t, err)
 	a.do("cancel")

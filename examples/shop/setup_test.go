@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/client/reservation"
+	"github.com/ticketing-go/ticketing/examples/shop/bot"
 )
 
 const patience = 3 * time.Minute
@@ -156,19 +157,19 @@ func (p *process) stop() error {
 
 // A visitor is a bot that a test steers.
 type visitor struct {
-	*bot
+	*bot.Bot
 	t testing.TB
 }
 
-func newVisitor(t testing.TB, url string) visitor { return visitor{newBot(0, url), t} }
+func newVisitor(t testing.TB, url string) visitor { return visitor{bot.New(0, []string{url}, 0), t} }
 
 // anotherWindow returns the same buyer in a second window, which shows what this one does.
-func (v visitor) anotherWindow() visitor { return visitor{new(*v.bot), v.t} }
+func (v visitor) anotherWindow() visitor { return visitor{new(*v.Bot), v.t} }
 
-func (v visitor) do(action string, seats ...int) view {
+func (v visitor) do(action string, seats ...int) bot.View {
 	ctx, cancel := context.WithTimeout(v.t.Context(), patience)
 	defer cancel()
-	return v.send(ctx, action, seats)
+	return v.Send(ctx, action, seats)
 }
 
 func (v visitor) expect(stage string, message notice, action string, seats ...int) {

@@ -23,7 +23,7 @@ func TestRulesOfStandingTickets(t *testing.T) {
 	}
 	a.expect("bought", "", "stand", 3)
 	a.expect("bought", "", "stand", 3)
-	err := d.store.sellStanding(t.Context(), buyerOf(d.name, a.cookie), 1) // a repeat that was already admitted
+	err := d.store.sellStanding(t.Context(), buyerOf(d.name, a.Cookie), 1) // a repeat that was already admitted
 	if !errors.Is(err, errOtherOrder) {
 		t.Fatalf("got %v, want %v", err, errOtherOrder)
 	}
@@ -32,14 +32,14 @@ func TestRulesOfStandingTickets(t *testing.T) {
 	b.expect("bought", "", "pay", 0)
 
 	restarted, _ := d.webServer(flags)
-	c.url = restarted
+	c.Servers = []string{restarted}
 	c.await("seats", "join")
 	c.expect("seats", errFewStanding, "stand", 3)
 	c.expect("bought", "", "stand", 2)
 	newVisitor(t, url).await("sold-out", "view")
 
 	for v, want := range map[visitor]int{a: 3, c: 2} {
-		stored, err := d.store.standingOf(t.Context(), d.store.db, buyerOf(d.name, v.cookie))
+		stored, err := d.store.standingOf(t.Context(), d.store.db, buyerOf(d.name, v.Cookie))
 		must(t, err)
 		if seen := v.do("view").Standing; stored != want || seen != want {
 			t.Errorf("a buyer has %d standing tickets and sees %d, want %d", stored, seen, want)
@@ -93,12 +93,12 @@ func TestADatabaseWithOnlySeatsOpens(t *testing.T) {
 	must(t, err)
 	owner := newVisitor(t, "")
 	_, err = db.Exec(`CREATE TABLE tickets (sale text NOT NULL, seat integer NOT NULL, buyer text NOT NULL, PRIMARY KEY (sale, seat));
-		INSERT INTO tickets VALUES ('concert', 7, $1)`, buyerOf("concert", owner.cookie))
+		INSERT INTO tickets VALUES ('concert', 7, $1)`, buyerOf("concert", owner.Cookie))
 	must(t, err)
 	must(t, db.Close())
 
 	url, _ := deployOn(t, file).webServer("-capacity 0 -seats 9")
-	owner.url = url
+	owner.Servers = []string{url}
 	owner.expect("bought", "", "view")
 	next := newVisitor(t, url)
 	next.expect("seats", errTaken, "reserve", 7)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/client/reservation"
+	"github.com/ticketing-go/ticketing/examples/shop/bot"
 )
 
 func TestARestartContinuesTheSale(t *testing.T) {
@@ -36,7 +37,7 @@ func TestARestartContinuesTheSale(t *testing.T) {
 
 	url, _ = startShop(t, flags)
 	newVisitor(t, url).expect("sold-out", "", "join")
-	owner.url = url
+	owner.Servers = []string{url}
 	if got := owner.do("view"); !slices.Equal(got.Seats, []int{0, 1}) {
 		t.Errorf("the first buyer sees %+v, want seats 0 and 1", got)
 	}
@@ -52,12 +53,12 @@ func TestTwoWindowsPlaceOneOrder(t *testing.T) {
 		standing := seated.anotherWindow()
 		seated.expect("cart", "", "reserve", seat)
 		var windows sync.WaitGroup
-		var first, second view
+		var first, second bot.View
 		windows.Go(func() { first = seated.do("pay", seat) })
 		windows.Go(func() { second = standing.do("stand", 1) })
 		windows.Wait()
 
-		stored, err := d.store.orderOf(t.Context(), buyerOf(d.name, seated.cookie))
+		stored, err := d.store.orderOf(t.Context(), buyerOf(d.name, seated.Cookie))
 		must(t, err)
 		if len(stored.seats)+stored.standing != 1 || first.Notice+second.Notice != string(errOtherOrder) {
 			t.Fatalf("stored %+v; the windows show %+v and %+v", stored, first, second)
@@ -81,7 +82,7 @@ func TestBoughtTicketsStayVisible(t *testing.T) {
 		for _, cookie := range response.Cookies() {
 			if cookie.Name == cookieName {
 				lostWindow = newVisitor(t, url)
-				lostWindow.cookie = cookie.Value
+				lostWindow.Cookie = cookie.Value
 			}
 		}
 		var v view
@@ -117,14 +118,14 @@ func TestABuyerLearnsOfACartThatOutlivedTheVisit(t *testing.T) {
 	d := deploy(t)
 	url, _ := d.webServer("-capacity 1 -open-in 0")
 	v := newVisitor(t, url)
-	owner := buyerOf(d.name, v.cookie)
+	owner := buyerOf(d.name, v.Cookie)
 	_, err := d.reservations.Create(t.Context(), owner.door(), reservation.Request{Semaphore: d.name, Lease: time.Second})
 	must(t, err)
 	_, err = d.reservations.Create(t.Context(), owner.cart(), reservation.Request{Keys: d.keysOf([]int{0}), Lease: time.Second})
 	must(t, err)
 	want := errExpired + " " + lostPlace[reservation.CauseExpired]
 	eventually(t, "both endings", func() bool {
-		v.cart = "the last one that a sleeping page saw"
-		return v.do("view").Lost == want
+		v.Cart = "the last one that a sleeping page saw"
+		return v.do("view").Lost == string(want)
 	})
 }

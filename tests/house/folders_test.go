@@ -51,6 +51,7 @@ func TestImportsAgainstTheArchitectureAreFound(t *testing.T) {
 		{"server/x_test.go", "client", true},
 		{"server/recovery/x.go", "client", true},
 		{"examples/shop/x.go", "internal/input", false},
+		{"examples/recipes/x.go", "bench/daemon", false},
 		{"deploy/x.go", "internal/input", false},
 	} {
 		s, err := parseSource(c.file, "package p\nimport _ \""+module+c.imported+"\"")

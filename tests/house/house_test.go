@@ -92,7 +92,7 @@ var permitted = map[string][]string{
 	"examples/recipes":              {"client/fence", "client/reservation", "gorm.io"}, // GORM only in a program that the build ignores
 	"examples/recipes/hotrow":       {"client/reservation"},                            // a module of its own
 	"examples/shop": {
-		"client/fence", "client/reservation", "bench", "github.com/jackc/pgx/v5", "modernc.org/sqlite",
+		"client/fence", "client/reservation", "examples/shop/bot", "github.com/jackc/pgx/v5", "modernc.org/sqlite",
 	}, // a module of its own
 
 	// The gate imports its parts, and no part imports the gate.
@@ -168,6 +168,7 @@ var permitted = map[string][]string{
 	"internal/testkit/gatetest":  {"internal/visitor"},
 	"internal/testkit/markdown":  {"github.com/yuin/goldmark", "internal/testkit/testenv"},
 	"internal/testkit/ondisk":    {"golang.org/x/sys/unix"},
+	"internal/testkit/proxied":   {"internal/testkit/realtime"},
 	"internal/testkit/realtime":  {},
 	"internal/testkit/seeds":     {},
 	"internal/testkit/slow":      {},
@@ -216,6 +217,7 @@ var permitted = map[string][]string{
 	"tests/faulty":      {"internal/testkit/faulty"},
 	"tests/house":       {},
 	"tests/manual":      {},
+	"tests/shop":        {}, // a module of its own
 }
 
 // permittedInTestsOf adds to a line of permitted what only the test files under it may import.
@@ -236,7 +238,6 @@ var permittedInTestsOf = map[string][]string{
 	"examples/recipes/hotrow": {
 		"client/fence", "internal/testkit/testdb", "github.com/jackc/pgx/v5", "github.com/go-sql-driver/mysql",
 	},
-	"examples/shop":                     {"internal/testkit/testdb", "bench/webdriver"},
 	"gate":                              {"client/clienttest"},
 	"gate/internal/browser":             {"gate", "client/reservation", "client/clienttest", "bench/webdriver"},
 	"gate/internal/load":                {"internal/locktable"},
@@ -244,8 +245,8 @@ var permittedInTestsOf = map[string][]string{
 	"gate/sitecheck":                    {"client/clienttest", "client/reservation", "gate"},
 	"internal/httpapi":                  {"bench"},
 	"internal/peers":                    {"internal/peers"},
-	"nodejs":                            {"client/clienttest", "internal/testkit/authority"},
-	"php":                               {"client/clienttest", "client/reservation"},
+	"nodejs":                            {"client/clienttest", "internal/testkit/authority", "internal/testkit/proxied"},
+	"php":                               {"client/clienttest", "internal/testkit/proxied"},
 	"server":                            {"internal/answer", "internal/peers", "client/reservation", "server/recovery", "github.com/hashicorp/raft-wal"},
 	"server/conformance":                {"server", "internal/settings", "codec"},
 	"server/internal/dashboard/browser": {"bench", "client", "internal/settings", "bench/webdriver"},
@@ -254,6 +255,10 @@ var permittedInTestsOf = map[string][]string{
 	},
 	"tests/clientsuite": {"client/clienttest"},
 	"tests/compat":      {"bench", "internal/answer"},
+	"tests/shop": {
+		"bench/daemon/fleet", "bench/webdriver", "client/reservation", "examples/shop/bot", "internal/testkit/testdb",
+		"github.com/jackc/pgx/v5", "modernc.org/sqlite",
+	},
 }
 
 // permittedInTests is what all test files may import besides.

@@ -13,7 +13,7 @@ import (
 var foldersWithBounds = []string{
 	"server/internal/dashboard/browser", "bench/tables/checkout", "bench/internal/disk/simdisk", "bench/tables/peers", "client/fence/databases",
 	"deploy/e2e", "deploy/gate/e2e", "examples/django", "examples/recipes/hotrow", "examples/shop",
-	"gate/internal/browser", "tests/compat", "raftglue",
+	"gate/internal/browser", "tests/compat", "tests/shop", "raftglue",
 }
 
 // permittedBounds names the test functions that may have an upper bound on time, each with its reason.

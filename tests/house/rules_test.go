@@ -22,6 +22,7 @@ type rule struct {
 
 var rules = []rule{
 	{"imports", importsOutsideTable},
+	{"the shop imports only the client", shopImportsBeyondClient},
 	{"purity", impurities},
 	{"names", bannedNames},
 	{"no sleep in tests", sleepsInTests},
@@ -62,6 +63,20 @@ func importsOutsideTable(s *source) (bad []string) {
 			continue
 		}
 		bad = append(bad, s.at(spec.Pos(), "%s may not import %s: see the table in tests/house/house_test.go", s.dir(), name))
+	}
+	return bad
+}
+
+// shopImportsBeyondClient also applies to the example shop's tests, because users copy its whole folder.
+func shopImportsBeyondClient(s *source) (bad []string) {
+	if !s.in("examples/shop") {
+		return nil
+	}
+	for _, spec := range s.tree.Imports {
+		name, isOurs := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), module)
+		if isOurs && !covers("client", name) && !covers("examples/shop", name) {
+			bad = append(bad, s.at(spec.Pos(), "a copy of the shop must not depend on %s: a test that needs it belongs in tests/shop", name))
+		}
 	}
 	return bad
 }

@@ -27,6 +27,8 @@ func TestRulesHaveTeeth(t *testing.T) {
 		{"imports", "codec/x_test.go", "package codec\nimport _ \"" + module + "server\"", "package codec_test\nimport _ \"" + module + "codec\""},
 		{"imports", "cmd/internal/cli/x.go", "package cli\nimport _ \"" + module + "raftglue\"", "package cli\nimport _ \"" + module + "internal/peers\""},
 		{"imports", "eventloop/x.go", "package eventloop\nimport _ \"github.com/panjf2000/gnet/v23\"", "package eventloop\n" + gnet},
+		{"the shop imports only the client", "examples/shop/x_test.go", "package main\nimport _ \"" + module + "bench/daemon\"",
+			"package main\nimport _ \"" + module + "client/clienttest\""},
 		{"purity", "codec/x.go", "package codec\nfunc f() { go f() }", "package codec\nfunc f() { f() }"},
 		{"purity", "internal/locktable/x.go", "package locktable\nimport \"time\"\nvar x = time.Now()", "package locktable\nimport \"time\"\nvar x = time.Second"},
 		{"purity", "internal/locktable/x.go", "package locktable\nimport _ \"sync\"", "package locktable\nimport _ \"sort\""},

@@ -50,7 +50,7 @@ func (p phone) anotherWindow(t *testing.T, url string) visitor {
 	window := newVisitor(t, url)
 	for _, cookie := range jar.Cookies {
 		if cookie.Name == cookieName {
-			window.cookie = cookie.Value
+			window.Cookie = cookie.Value
 		}
 	}
 	window.do("view")

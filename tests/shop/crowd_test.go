@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/client/reservation"
+	"github.com/ticketing-go/ticketing/examples/shop/bot"
 	"github.com/ticketing-go/ticketing/internal/testkit/testdb"
 )
 
@@ -37,8 +38,8 @@ var (
 
 // A visit is what one bot experienced.
 type visit struct {
-	*bot
-	last                          view
+	*bot.Bot
+	last                          bot.View
 	arrived, queued, finished     time.Time     // the first join was sent; it was answered; the bot left
 	permit                        uint64        // fencing token of the first admission; 0 if unknown
 	checkout                      time.Duration // spent waiting for payments, failed attempts included
@@ -49,7 +50,7 @@ type visit struct {
 
 const neverAdmitted = math.MaxUint64
 
-func (v *visit) record(action string, sent time.Time, got view, err error) {
+func (v *visit) record(action string, sent time.Time, got bot.View, err error) {
 	v.requests++
 	if action == "pay" {
 		v.checkout += time.Since(sent)
@@ -69,13 +70,13 @@ func (v *visit) record(action string, sent time.Time, got view, err error) {
 
 // tracePermit reads the buyer's permit from Ticketing when the buyer first leaves the queue. The shop does not reveal it.
 func (d *deployment) tracePermit(v *visit) {
-	v.observe = func(action string, sent time.Time, got view, err error) {
+	v.Observe = func(action string, sent time.Time, got bot.View, err error) {
 		v.record(action, sent, got, err)
 		if err != nil || got.Stage == "queue" {
 			return
 		}
-		v.observe = v.record
-		switch door, err := d.reservations.Get(d.t.Context(), "door-"+v.id()); {
+		v.Observe = v.record
+		switch door, err := d.reservations.Get(d.t.Context(), "door-"+buyerID(v.Bot)); {
 		case got.Stage == "welcome":
 			d.t.Errorf("a buyer who followed the poll hint lost the position; the last poll took %v", time.Since(sent))
 		case errors.Is(err, reservation.ErrClosed):
@@ -89,13 +90,13 @@ func (d *deployment) tracePermit(v *visit) {
 // play runs the sale on PostgreSQL, two web servers and three nodes. It returns the visits in order of arrival.
 func (s scenario) play(t testing.TB) []*visit {
 	d := deploy(t, 3, testdb.Start(t, "postgresql").String())
+	flags := fmt.Sprintf("-open-in 0 -seats %d -standing %d -capacity %d -cart %v", s.seats, s.standing, s.capacity, s.cart)
+	first, firstServer := d.webServer(flags)
+	second, _ := d.webServer(flags)
 	// Without the constraints, a double sale shows up as two rows.
 	_, err := d.db.Exec(`ALTER TABLE tickets DROP CONSTRAINT tickets_pkey; CREATE INDEX ON tickets (sale, seat);
 		ALTER TABLE standing_orders DROP CONSTRAINT standing_orders_pkey; CREATE INDEX ON standing_orders (sale, buyer)`)
 	must(t, err)
-	flags := fmt.Sprintf("-open-in 0 -seats %d -standing %d -capacity %d -cart %v", s.seats, s.standing, s.capacity, s.cart)
-	first, firstServer := d.webServer(flags)
-	second, _ := d.webServer(flags)
 
 	var confirmed atomic.Int64
 	var crowd sync.WaitGroup
@@ -104,16 +105,16 @@ func (s scenario) play(t testing.TB) []*visit {
 	defer cancel()
 	visits, start := make([]*visit, s.buyers), time.Now()
 	for i := range visits {
-		v := &visit{bot: newBot(i, []string{first, second}, s.think)}
-		visits[i], v.observe = v, v.record
+		v := &visit{Bot: bot.New(i, []string{first, second}, s.think)}
+		visits[i], v.Observe = v, v.record
 		v.stopped = ctx.Err
 		if s.faults {
 			d.tracePermit(v)
 		}
 		crowd.Go(func() {
-			sleep(ctx, time.Until(start.Add(s.arrival*time.Duration(i)/time.Duration(s.buyers))))
+			bot.Sleep(ctx, time.Until(start.Add(s.arrival*time.Duration(i)/time.Duration(s.buyers))))
 			v.arrived = time.Now()
-			v.last = v.shop(ctx)
+			v.last = v.Shop(ctx)
 			v.finished = time.Now()
 			if v.last.Stage == "bought" && confirmed.Add(int64(len(v.last.Seats))) == int64(s.seats) && !s.faults {
 				cancel() // a measurement need not wait a minute for the whole queue to see "sold out"
@@ -165,7 +166,7 @@ func (d *deployment) checkStanding(total int, visits []*visit) {
 	confirmed := 0
 	for _, v := range visits {
 		confirmed += v.last.Standing
-		stored := d.queryNumber(`SELECT coalesce(sum(quantity), 0) FROM standing_orders WHERE sale = $1 AND buyer = $2`, saleName, v.id())
+		stored := d.queryNumber(`SELECT coalesce(sum(quantity), 0) FROM standing_orders WHERE sale = $1 AND buyer = $2`, saleName, buyerID(v.Bot))
 		if stored != v.last.Standing {
 			d.t.Errorf("a buyer has %d standing tickets, and saw %d", stored, v.last.Standing)
 		}
@@ -213,7 +214,7 @@ func figures(visits []*visit) map[string]float64 {
 		if v.checkout > 0 {
 			checkouts = append(checkouts, v.checkout)
 		}
-		if v.abandons == "" {
+		if v.Abandons == "" {
 			patient = append(patient, v)
 		}
 		if v.last.Stage == "bought" {
@@ -249,7 +250,7 @@ func TestCrowd(t *testing.T) {
 	admitted, overtook := overtakers(visits)
 	t.Logf("%d buyers, %d seats, %d admitted, %d out of order", s.buyers, s.seats, admitted, overtook)
 	t.Log(figures(visits))
-	if overtook > 0 || admitted < s.seats/maxCartSeats {
+	if overtook > 0 || admitted < s.seats/bot.MostTickets {
 		t.Error("admission was out of order, or too few admissions were traced")
 	}
 }

@@ -6,9 +6,12 @@ toolchain go1.26.8
 
 replace github.com/ticketing-go/ticketing => ../..
 
+replace github.com/ticketing-go/ticketing/examples/shop => ../../examples/shop
+
 require (
 	github.com/jackc/pgx/v5 v5.13.0
 	github.com/ticketing-go/ticketing v0.0.0-00010101000000-000000000000
+	github.com/ticketing-go/ticketing/examples/shop v0.0.0-00010101000000-000000000000
 	modernc.org/sqlite v1.64.0
 )
 
