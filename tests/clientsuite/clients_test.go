@@ -12,7 +12,7 @@ type client struct {
 	recipe   bool   // it is its own driver
 	margin   bool   // its holds leave the queue before their deadline (H32)
 	streams  bool   // it has streams (H27), so its scenarios and exits are played both ways
-	// leavesOut names the scenarios of the rules that a recipe with a driver does not follow.
+	// leavesOut names the scenarios of the rules that a client does not follow.
 	leavesOut []string
 	// findsOnlyCarts says that `get` rejects a reservation that is not held.
 	findsOnlyCarts bool
@@ -51,7 +51,7 @@ const (
 
 // The manuals of Node.js and PHP list the rules behind these scenarios. None of them concerns two holders, a waiter's place or the count of a lease.
 var (
-	beyondRecipes = []string{
+	beyondNodeAndPHP = []string{
 		"unreachable", "lock-port", "missing-tls", "lost-then-unreachable", // H28
 		"low-lease-limit",       // H12
 		"close", "last-release", // H18
@@ -76,19 +76,19 @@ var clients = []client{
 	{name: "java", build: javaBuild, run: java + ` -XX:SharedArchiveFile="$BUILD/classes.jsa" JavaDriver`, streams: true},
 
 	{
-		name: "recipe-node", probe: "command -v node", findsOnlyCarts: true, streams: true,
-		run: "node tests/clientsuite/drivers/node_driver.mjs", leavesOut: beyondRecipes,
+		name: "node", probe: "command -v node", findsOnlyCarts: true, streams: true,
+		run: "node tests/clientsuite/drivers/node_driver.mjs", leavesOut: beyondNodeAndPHP,
 	},
 	{
-		name: "recipe-php", probe: "php --ri curl", findsOnlyCarts: true,
+		name: "php", probe: "php --ri curl", findsOnlyCarts: true,
 		// As under PHP-FPM, it cannot fork, and so keeps connections.
 		run:       "php -d error_reporting=-1 -d display_errors=1 -d disable_functions=pcntl_fork tests/clientsuite/drivers/php_driver.php",
-		leavesOut: slices.Concat(beyondRecipes, beyondPHP),
+		leavesOut: slices.Concat(beyondNodeAndPHP, beyondPHP),
 	},
 	{
-		name: "recipe-php-pool", probe: "newer-php --ri curl", findsOnlyCarts: true,
+		name: "php-pool", probe: "newer-php --ri curl", findsOnlyCarts: true,
 		run:       "newer-php -d error_reporting=-1 -d display_errors=1 -d disable_functions=pcntl_fork tests/clientsuite/drivers/php_driver.php",
-		leavesOut: slices.Concat(beyondRecipes, beyondPHP),
+		leavesOut: slices.Concat(beyondNodeAndPHP, beyondPHP),
 	},
 	{name: "recipe-curl", recipe: true, probe: "command -v curl && command -v jq", run: "bash examples/recipes/reserve.sh"},
 	{
