@@ -40,7 +40,7 @@ var isolated = []string{"unshare", "--map-root-user", "--net", "--pid", "--fork"
 //	sh downloads   also run it beforehand with the network, to fill the module cache
 //	sh skip        do not run it
 //	go file=NAME   save it
-//	text           the previous block must print these lines in order; … matches anything within a line
+//	text           the previous block must print these lines in order; … matches anything within a line, and a token of 16 digits any other
 func TestTutorials(t *testing.T) {
 	slow.Test(t) // builds the programs
 	needsNamespaces(t)

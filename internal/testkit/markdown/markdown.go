@@ -29,9 +29,11 @@ type Block struct {
 	Code     string
 }
 
-// Matches reports whether output has the block's lines in their order. … matches anything within a line.
+// Matches reports whether output has the block's lines in their order. … matches anything within a line, and a
+// fencing token of 16 digits matches any other.
 func (b Block) Matches(output string) bool {
 	pattern := strings.NewReplacer("…", ".*", "\n", "$(?s:.*)^").Replace(regexp.QuoteMeta(strings.TrimSpace(b.Code)))
+	pattern = wholeToken.ReplaceAllLiteralString(pattern, wholeToken.String())
 	return regexp.MustCompile("(?m)^" + pattern + "$").MatchString(output)
 }
 
@@ -43,6 +45,7 @@ type Snippet struct {
 }
 
 var (
+	wholeToken  = regexp.MustCompile(`\b[1-9]\d{15}\b`)
 	htmlTarget  = regexp.MustCompile(`\b(?:src|href)="([^"]*)"`)
 	htmlAnchor  = regexp.MustCompile(`<a id="([^"]*)"`)
 	notInAnchor = regexp.MustCompile(`[^\pL\pN_ -]`)
