@@ -116,8 +116,8 @@ func (c *appendConn) serve(log followerLog, rpcs chan<- raft.RPC, stop <-chan st
 	}
 }
 
-// appendConns are a leader's connections to the members that accept peers.KindAppend. All other members, and any whose
-// connection has just failed, are served by Raft's own transport: so releases can be mixed, and failover waits for no dial.
+// appendConns are a leader's connections of kind peers.KindAppend, to the members that answer its pings. All other members, and any whose
+// connection has just failed, are served by Raft's own transport: so failover waits for no dial.
 type appendConns struct {
 	dial    func(raft.ServerAddress) (net.Conn, error)
 	timeout time.Duration
@@ -128,7 +128,7 @@ type appendConns struct {
 	idle map[raft.ServerAddress]*appendConn // has a key for each such member; nil: not connected, or in use
 }
 
-// setMembers replaces the set of members that accept peers.KindAppend.
+// setMembers replaces the set of members that answer pings.
 func (a *appendConns) setMembers(members []raft.ServerAddress) {
 	a.mu.Lock()
 	former := a.idle
@@ -145,7 +145,7 @@ func (a *appendConns) setMembers(members []raft.ServerAddress) {
 	}
 }
 
-// call performs one AppendEntries, unless the member is not known to accept it on these connections.
+// call performs one AppendEntries, unless the member is not in that set.
 func (a *appendConns) call(to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (tried bool, err error) {
 	c, accepted := a.swap(to, nil)
 	if !accepted {
@@ -183,7 +183,7 @@ func (a *appendConns) swap(member raft.ServerAddress, c *appendConn) (*appendCon
 	return idle, true
 }
 
-// forget drops a member until its next ping: it may have restarted as an older release.
+// forget drops a member until its next ping.
 func (a *appendConns) forget(member raft.ServerAddress) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -99,20 +99,6 @@ func lastIndexOf(req *raft.AppendEntriesRequest) uint64 {
 	return req.PrevLogEntry + uint64(len(req.Entries))
 }
 
-// remainder returns the part of a rejected request that follows the end of the follower's log, or nil if the log does not end
-// within the request. A follower of a release without skipCompacted accepts it when it has stored the other part before.
-func remainder(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) *raft.AppendEntriesRequest {
-	rejected := !resp.Success && resp.Term == req.Term
-	if !rejected || resp.LastLog <= req.PrevLogEntry || resp.LastLog > lastIndexOf(req) {
-		return nil
-	}
-	stored := resp.LastLog - req.PrevLogEntry
-	rest := *req
-	rest.PrevLogEntry, rest.PrevLogTerm = resp.LastLog, req.Entries[stored-1].Term
-	rest.Entries = req.Entries[stored:]
-	return &rest
-}
-
 // discardSupersededLog completes a snapshot installation that was interrupted before it removed a conflicting log. It must run
 // before Raft starts.
 func discardSupersededLog(st *store.State) error {

@@ -152,7 +152,7 @@ func TestCatchUpSurvivesLateAndLostReplies(t *testing.T) {
 	}
 }
 
-// Leaders of earlier releases repeat a request as it was, on either kind of connection.
+// A leader repeats a request as it was, on either kind of connection.
 func TestFollowerAcceptsRepeatedEntriesThatStartInItsSnapshot(t *testing.T) {
 	t.Parallel()
 	inBothStores(t, func(t *testing.T, w *world) {
@@ -296,31 +296,5 @@ func TestFollowerLogKeepsWhatItHas(t *testing.T) {
 	}
 	if err := log.GetLog(7, new(raft.Log)); !errors.Is(err, raft.ErrLogNotFound) {
 		t.Errorf("an entry beyond the log: %v", err)
-	}
-}
-
-// A follower of an earlier release rejects a request that starts in its snapshot, and reports where its log ends.
-func TestRemainderOfARejectedRequest(t *testing.T) {
-	req := &raft.AppendEntriesRequest{
-		Term: 3, PrevLogEntry: 10, PrevLogTerm: 1, Entries: []*raft.Log{{Index: 11, Term: 2}, {Index: 12, Term: 3}},
-	}
-	for _, c := range []struct {
-		resp raft.AppendEntriesResponse
-		want string
-	}{
-		{raft.AppendEntriesResponse{Term: 3, LastLog: 11}, "1 after 11 of term 2"},
-		{raft.AppendEntriesResponse{Term: 3, LastLog: 12}, "0 after 12 of term 3"},
-		{raft.AppendEntriesResponse{Term: 3, LastLog: 10}, ""},
-		{raft.AppendEntriesResponse{Term: 3, LastLog: 13}, ""},
-		{raft.AppendEntriesResponse{Term: 4, LastLog: 11}, ""},
-		{raft.AppendEntriesResponse{Term: 3, LastLog: 11, Success: true}, ""},
-	} {
-		got := ""
-		if rest := remainder(req, &c.resp); rest != nil {
-			got = fmt.Sprintf("%d after %d of term %d", len(rest.Entries), rest.PrevLogEntry, rest.PrevLogTerm)
-		}
-		if got != c.want {
-			t.Errorf("%+v: %q, want %q", c.resp, got, c.want)
-		}
 	}
 }

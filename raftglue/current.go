@@ -41,7 +41,7 @@ func (n *Node) AwaitCurrent() error {
 	return nil
 }
 
-// confirmedCommitIndex uses only requests that leaders of every release answer.
+// confirmedCommitIndex returns the commit index of a leader that has just proved that it leads.
 func (n *Node) confirmedCommitIndex() (uint64, error) {
 	leader := n.leaderPeer()
 	if leader == "" {

@@ -21,21 +21,12 @@ type incomingSnapshots struct {
 	hangUp   func()
 }
 
-// A follower's error crosses the network as text, and each release matches one of these. Neither may change.
-const (
-	lateText      = "raftglue: the snapshot is already applied"
-	lateTextFirst = "raftglue: a snapshot of what is applied already" // up to 5c904c3
-)
+// errLate crosses the network as text, which a leader of another release matches too. It may not change.
+var errLate = errors.New("raftglue: the snapshot is already applied")
 
-// errLate contains both texts, so that a leader of any release understands it.
-var errLate = errors.New(lateText + " (" + lateTextFirst + ")")
-
-// isLate reports whether a follower of any release has refused a snapshot because it does not need it.
+// isLate reports whether a follower has refused a snapshot because it does not need it.
 func isLate(err error) bool {
-	if err == nil {
-		return false
-	}
-	return strings.Contains(err.Error(), lateText) || strings.Contains(err.Error(), lateTextFirst)
+	return err != nil && strings.Contains(err.Error(), errLate.Error())
 }
 
 // Create is part of raft.SnapshotStore.

@@ -16,7 +16,7 @@ import (
 const (
 	defaultElection = 300 * time.Millisecond
 	defaultLease    = 200 * time.Millisecond
-	earlierElection = 200 * time.Millisecond // up to 1.15.0
+	shorterElection = 200 * time.Millisecond // on a member that sets it
 )
 
 func withDefaults(_ int, c *Config) { c.Election, c.LeaderLease = defaultElection, defaultLease }
@@ -26,7 +26,7 @@ func TestTheLeaseEndsBeforeMembersWithAShorterTimeoutElect(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		w.edit = func(slot int, c *Config) {
-			c.Election = earlierElection
+			c.Election = shorterElection
 			if slot == 0 {
 				withDefaults(slot, c)
 			}

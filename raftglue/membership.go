@@ -64,7 +64,7 @@ type sight struct {
 	reads    uint8 // the newest version of a record that it reads; 0: it has not said
 
 	skew       time.Duration // by how much its wall clock is ahead of the leader's
-	clockKnown bool          // its release reports the clock
+	clockKnown bool          // it has reported its clock, which a node outside a cluster does not
 	skewLogged bool
 }
 
@@ -236,7 +236,7 @@ func (n *Node) probe(c *consensus) (*view, error) {
 	pongs := n.pingAll(c, cfg)
 	var appending []raft.ServerAddress
 	for i, s := range cfg.Servers {
-		if r := pongs[i].reply; r != nil && r.Appends {
+		if r := pongs[i].reply; r != nil && r.Error == "" {
 			appending = append(appending, s.Address)
 		}
 	}

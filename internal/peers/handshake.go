@@ -29,7 +29,7 @@ const (
 	KindAsk  = 'A' // one question, one answer
 	// KindVisit is for HTTP requests to the admin pages, from a member that has let in whoever asks, until one side closes.
 	KindVisit = 'V'
-	// KindAppend is for Raft's AppendEntries in a compact encoding. Only a peer whose Reply has Appends set accepts it.
+	// KindAppend is for Raft's AppendEntries in a compact encoding.
 	KindAppend = 'E'
 )
 

@@ -69,16 +69,12 @@ type Reply struct {
 	Applied uint64    `json:"applied,omitempty"`
 	Agreed  uint64    `json:"settled,omitempty"`
 	Reads   uint8     `json:"reads,omitempty"`   // the newest version of a record that who answers reads; 0: 1
-	Appends bool      `json:"appends,omitempty"` // the peer accepts KindAppend
+	Appends bool      `json:"appends,omitempty"` // always set in a reply to OpPing: without it, a leader of 1.20.0 avoids KindAppend
 	Yes     bool      `json:"yes,omitempty"`
 	Status  *Status   `json:"status,omitempty"`
 
 	// Send, in the first reply to OpRecover, asks for the state.
 	Send bool `json:"send,omitempty"`
-	// ReportsReplay, in a reply to OpMembers, is for the command of 1.19.0. Delete it after the next release.
-	ReportsReplay bool `json:"reports_replay,omitempty"`
-	// RemovesByIncarnation, in a reply to OpMembers, is for the command of 1.19.0. Delete it after the next release.
-	RemovesByIncarnation bool `json:"removes_by_inc,omitempty"`
 	// Clock, in a reply to OpPing, is the peer's wall clock in nanoseconds since 1970.
 	Clock int64 `json:"clock_ns,omitempty"`
 	// Stalled, in a reply to OpPing or OpCheckDisk, says that a write to the disk is overdue.

@@ -81,7 +81,7 @@ type MemberStatus struct {
 	SinceAnswer time.Duration `json:"since_answer_ns"`
 	// ClockSkew is by how much a live member's wall clock is at least ahead of the leader's, or behind it if negative.
 	ClockSkew time.Duration `json:"clock_skew_ns"`
-	// ClockKnown is false for a member that is down, or whose release does not report its clock.
+	// ClockKnown is false for a member that is down, or that has not reported its clock.
 	ClockKnown bool `json:"clock_known"`
 }
 

@@ -177,7 +177,6 @@ func ExitCode(err error) int {
 }
 
 // LeaderLease is how long a leader may rely on an acknowledgment. It must not outlast any member's election timeout.
-// Members of every release agree on an ELECTION_MS that is set, but not on its default.
 func (s *Settings) LeaderLease() time.Duration {
 	if s.electionUnset && s.Election == defaultElectionMs*time.Millisecond {
 		return defaultLeaseMs * time.Millisecond

@@ -26,7 +26,7 @@ const (
 	minElectionMs     = 20    // heartbeats are sent ten times as often
 	maxElectionMs     = 60000
 	defaultElectionMs = 300 // outlasts one retransmission, which TCP sends after 200 ms
-	defaultLeaseMs    = 200 // the default election timeout up to 1.15.0
+	defaultLeaseMs    = 200 // ends before a member with ELECTION_MS=200 can elect a successor
 	maxPortOffset     = 60000
 	maxEventLoops     = 64
 	maxAddressBytes   = 180 // an M frame of 192 bytes must hold it
