@@ -19,8 +19,7 @@ func claim(dir *os.File, offset int64) {
 func hasOtherClaim(dir *os.File, offset int64) bool {
 	conflict := unix.Flock_t{Type: unix.F_WRLCK, Start: offset, Len: 1}
 	err := unix.FcntlFlock(dir.Fd(), unix.F_OFD_GETLK, &conflict)
-	// Release 1.19.0 locks every byte of its own directory, which says nothing about the paths below.
-	return err == nil && conflict.Type != unix.F_UNLCK && conflict.Start == offset
+	return err == nil && conflict.Type != unix.F_UNLCK
 }
 
 // isRemovable reports whether the entry at path is missing, or is known not to be a mount point.

@@ -69,20 +69,6 @@ func TestNeighborsDoNotExcludeEachOther(t *testing.T) {
 	}
 }
 
-// Release 1.19.0 claims every byte of its directory.
-func TestAClaimOnEveryByteCoversOnlyThatDirectory(t *testing.T) {
-	root := t.TempDir()
-	earlier, err := os.Open(root)
-	must(t, err, unix.FcntlFlock(earlier.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_RDLCK}))
-	defer func() { must(t, earlier.Close()) }()
-	if _, err := lockDir(root); !errors.Is(err, ErrDirInUse) {
-		t.Errorf("a start in that directory returns %v", err)
-	}
-	below, err := lockDir(filepath.Join(root, "server"))
-	must(t, err)
-	must(t, below.Close())
-}
-
 // Containers may share their root directory, and have different volumes at one path.
 func TestVolumesAtOnePathDoNotExcludeEachOther(t *testing.T) {
 	onSmallDisk(t, 1<<20, func(t *testing.T, dir string) {
