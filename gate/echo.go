@@ -107,7 +107,6 @@ func (r *room) describe(q *request) *echo.Seen {
 		LimitsPlaces:    r.cfg.PlacesPerAddress > 0,
 		PageIsOpen:      open,
 		Preset:          r.cfg.Preset,
-		Signs:           true,
 		ShopIsPublic:    r.shop.isPublic(),
 		Host:            q.hostname(),
 		HTTPS:           q.isHTTPS(),

@@ -134,9 +134,9 @@ func TestPresetsOpenNoUsualRoom(t *testing.T) {
 	}
 }
 
-func TestAGateThatDoesNotReportItsOpenPaths(t *testing.T) {
+func TestOpenPathsOfAnEndedRoomDoNotCount(t *testing.T) {
 	report := seasonReport{Rooms: []roomReport{{Room: "old", State: roomEnded}, {Room: "rock"}}}
-	report.addOpenPaths("gate:9100", gateMetrics{`room_on{room="rock"}`: 1})
+	report.addOpenPaths("gate:9100", gateMetrics{`room_paths_open{room="old"}`: 1, `room_paths_open{room="rock"}`: 1})
 	if got := verdictOf(&report.Rooms[0]) + " " + verdictOf(&report.Rooms[1]); got != "passes warns" {
 		t.Errorf("got %s: %+v", got, report.Rooms)
 	}

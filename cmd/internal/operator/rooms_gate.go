@@ -22,7 +22,6 @@ const (
 )
 
 // gateMetrics has the values of a gate's series, by their names with labels and without the prefix.
-// Gates of every release with rooms export those that compareWith needs.
 type gateMetrics map[string]float64
 
 // gateAddresses returns where the gates have their metrics, or nothing if that is unknown.
@@ -61,11 +60,8 @@ func (r *seasonReport) askGates(ctx context.Context, addresses []string, deadlin
 // addOpenPaths only warns, because an event's first page may be open on purpose.
 func (r *seasonReport) addOpenPaths(address string, metrics gateMetrics) {
 	for i, room := range r.Rooms {
-		switch open, isKnown := metrics[`room_paths_open{room="`+room.Room+`"}`]; {
-		case room.State == roomEnded:
-		case !isKnown:
-			r.Rooms[i].addWarning("the gate at %s does not report whether its --open covers this room; upgrade it, or rehearse", address)
-		case open > 0:
+		isOpen := metrics[`room_paths_open{room="`+room.Room+`"}`] > 0
+		if isOpen && room.State != roomEnded {
 			r.Rooms[i].addWarning("the gate at %s lets anyone pass at a path of this room; narrow its --open", address)
 		}
 	}

@@ -80,7 +80,6 @@ type Seen struct {
 	LimitsPlaces bool   `json:"limits_places"`
 	PageIsOpen   bool   `json:"page_is_open"`
 	Preset       string `json:"preset"`
-	Signs        bool   `json:"signs"` // for the site check of 1.19.0; delete it after the next release
 	ShopIsPublic bool   `json:"shop_is_public"`
 
 	Host  string `json:"host"`

@@ -281,7 +281,6 @@ func (p *pages) forMembers() http.Handler {
 		mux.Handle(pattern, h)
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set(semaphoresHeader, saleRoutesVersion)
 		if !p.source.Leads() {
 			http.Error(w, "this member is not the leader; retry", http.StatusServiceUnavailable)
 			return

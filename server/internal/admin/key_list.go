@@ -6,9 +6,6 @@ import (
 	"github.com/ticketing-go/ticketing/internal/answer"
 )
 
-// finishedHeader keeps a follower of 1.19.0 from rewriting the list. Delete it after the next release.
-const finishedHeader = "Ticketing-Marks-Samples"
-
 // finishList returns the response for the first keys of an order. sampled says that they were chosen
 // from all keys that are waited for, but from only some of the others.
 func finishList(keys []answer.Key, order string, limit int, sampled bool) answer.Keys {

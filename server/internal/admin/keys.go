@@ -51,7 +51,6 @@ func (p *pages) keys(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	w.Header().Set(finishedHeader, "true")
 	progress := &progressLines{w: w, source: p.source, wanted: wantsProgress(r)}
 	about := subject{filter: readKeyFilter(q), allKeys: needsAllKeys(sort), quick: isQuick(q)}
 	s, err := p.surveys.of(r.Context(), about, limit, progress.report)

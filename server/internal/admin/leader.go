@@ -51,10 +51,6 @@ func newLeaderProxy(source Source, failures *log.Logger) *leaderProxy {
 				r.Out.Header.Del("Authorization") // was for this member
 				r.Out.Header.Set(askedBy, r.In.RemoteAddr)
 			},
-			ModifyResponse: func(r *http.Response) error {
-				r.Header.Del(semaphoresHeader)
-				return nil
-			},
 			ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
 				if errors.As(err, new(*http.MaxBytesError)) {
 					http.Error(w, fmt.Sprintf("the body exceeds %d bytes", maxBodyBytes), http.StatusRequestEntityTooLarge)
@@ -69,12 +65,6 @@ func newLeaderProxy(source Source, failures *log.Logger) *leaderProxy {
 		},
 	}
 }
-
-// Without semaphoresHeader, a follower of 1.19.0 turns the leader's 404 into a 503. Delete it after the next release.
-const (
-	semaphoresHeader  = "Ticketing-Semaphores"
-	saleRoutesVersion = "3"
-)
 
 // errNotAsked marks the error of a request that has not reached the leader.
 type errNotAsked struct{ error }
