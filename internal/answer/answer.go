@@ -49,7 +49,7 @@ type KeyWithQueue struct {
 	Key
 	Queue []Waiter `json:"queue"` // the first 100 connected waiters and reservations, in order
 
-	AlsoHeld []string `json:"also_held,omitempty"` // the other keys that a release frees; a leader up to 1.19.0 omits it
+	AlsoHeld []string `json:"also_held,omitempty"` // the other keys that a release frees
 }
 
 // Holds answers GET /holds.

@@ -25,7 +25,7 @@ type Semaphore struct {
 	// Decision says why it awaits an operator, who decides by resuming, resetting, pausing or closing it. Buyers do not see this.
 	Decision string `json:"decision,omitempty"`
 
-	// Revision is for the IfRevision of a change. It also changes when other semaphores do. A leader up to 1.19.0 omits it.
+	// Revision is for the IfRevision of a change. It also changes when other semaphores do.
 	Revision uint64 `json:"revision,omitempty"`
 
 	Held    int `json:"held"`
@@ -95,8 +95,7 @@ const (
 	MaybeApplied = "unknown" // the leader does not remember, or another change has interrupted a reset
 )
 
-// Condition may be part of the body of any change of a semaphore. It is a field, not a header, so
-// that a leader up to 1.19.0 rejects it instead of ignoring it.
+// Condition may be part of the body of any change of a semaphore.
 type Condition struct {
 	IfRevision uint64 `json:"if_revision,omitempty"` // 412 if the semaphore has changed since that revision, and 404 if it is gone
 }

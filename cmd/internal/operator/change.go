@@ -76,9 +76,7 @@ func (p *pages) attempt(ctx context.Context, c *change) (*answer.Semaphore, erro
 		return p.settle(ctx, c, err)
 	case statusOf(err) == http.StatusPreconditionFailed:
 		return nil, errOutdated
-	case strings.Contains(err.Error(), `unknown field "if_revision"`): // a member of an older release has become leader
-		return nil, errOutdated
-	case statusOf(err) == http.StatusNotFound && c.method == http.MethodPatch && c.condition.IfRevision != 0:
+	case statusOf(err) == http.StatusNotFound && c.method == http.MethodPatch:
 		return nil, errOutdated // set also creates
 	}
 	return nil, err
@@ -93,21 +91,16 @@ func (p *pages) complete(ctx context.Context, c *change) (*answer.Semaphore, err
 	return after, nil
 }
 
-// sendChange sends c, with the results of repeatWhileUnknown. Without a revision, a repeat could undo a later change, so there is none.
+// sendChange sends c, with the results of repeatWhileUnknown.
 func (p *pages) sendChange(ctx context.Context, c *change) (after *answer.Semaphore, unsure bool, err error) {
 	path, _ := semaphorePath(c.name) // prepare has found any error
-	send := func() error {
+	unsure, err = repeatWhileUnknown(func() error {
 		after = new(answer.Semaphore)
 		if c.method == http.MethodDelete {
 			return p.exchange(ctx, c.method, path, c.body, nil)
 		}
 		return p.exchange(ctx, c.method, path+c.action, c.body, after)
-	}
-	if c.condition.IfRevision == 0 {
-		err = send()
-		return after, responseLost(err), err
-	}
-	unsure, err = repeatWhileUnknown(send)
+	})
 	return after, unsure, err
 }
 

@@ -120,7 +120,6 @@ function purge(s, apply) {
     removes: now => now.waiting + now.offered + (field('holders').checked ? now.held : 0),
     fields: {confirmation: '', holders: false, why: ''},
     preview: () => ({note: field('holders').checked ? `Also ends every visit, now ${number(s.held)}.` : ''}),
-    ifUnknown: s.revision ? undefined : 'check the queue first, because another purge also ends newer arrivals',
     async send() {
       if (field('confirmation').value !== s.name) throw new Invalid('the name does not match')
       await apply('POST', '/purge', {holders: field('holders').checked, why: field('why').value})
@@ -135,7 +134,6 @@ function reset(s, apply) {
     verb: 'Reset', effect: `Clears a rehearsal and schedules the sale. It removes ${crowd}${s.message ? ', and the message' : ''}, and cannot be undone.`, destructive: true,
     removes: now => now.waiting + now.offered + now.held,
     fields: {opening: scheduledOpening(s), shuffle: s.shuffle, confirmation: '', why: ''},
-    ifUnknown: s.revision ? undefined : 'check the queue first, because another reset also ends newer arrivals',
     preview() {
       const at = enteredOpening()
       return {note: at ? `Opens ${inFull(at)}.` : ''}

@@ -10,7 +10,6 @@ import {write} from './format.js'
  * @property {string} effect
  * @property {Record<string, string | number | boolean>} [fields] the inputs to show, by name, with their initial values
  * @property {boolean} [destructive]
- * @property {string} [ifUnknown] what to do if the outcome is unknown; by default, retry
  * @property {() => boolean} [unsure] whether an earlier attempt may have taken effect; by default, any that was lost may have
  * @property {() => Change} [current] returns the change to confirm after an Outdated
  * @property {() => {note?: string, warning?: string}} [preview] describes what is entered
@@ -128,7 +127,7 @@ function outcomeOf(change, error) {
   const lost = !(error instanceof Invalid) && mayBeApplied(error)
   if (lost && !change.unsure) unsettled.add(titleOf(change))
   const unknown = lost || change.unsure?.() || unsettled.has(titleOf(change))
-  return unknown ? `Outcome unknown; ${change.ifUnknown ?? 'it is safe to retry'}` : 'Not changed'
+  return unknown ? 'Outcome unknown; it is safe to retry' : 'Not changed'
 }
 
 /** @type {(change: Change, error: unknown) => void} */

@@ -39,7 +39,7 @@ export class Condition {
 
   /**
    * @param {string} name
-   * @param {{seen?: Semaphore, revision?: number}} read seen is absent for a creation, and revision under an older leader
+   * @param {{seen?: Semaphore, revision: number}} read seen is absent for a creation
    */
   constructor(name, {seen, revision}) {
     this.name = name
@@ -82,8 +82,7 @@ export class Condition {
         if (!(error instanceof Refusal)) throw error
         const deleted = method === 'DELETE' && error.status === 404
         if (deleted || (this.unsure && error.applied === 'yes')) return null
-        const olderLeader = error.message.includes('unknown field "if_revision"')
-        if (error.status !== 412 && !olderLeader) throw error
+        if (error.status !== 412) throw error
         // A browser repeats a request unnoticed when a reused connection breaks, so even a first attempt may have been applied.
         const applied = error.applied ?? (this.unsure ? 'unknown' : 'no')
         await this.#catchUp(applied, attempt < maxAttempts, overwritten)
@@ -93,15 +92,14 @@ export class Condition {
 
   /** @param {string} method @param {string} action @param {object} [body] */
   #request(method, action, body) {
-    const request = async () => {
+    return repeatIfLost(async () => {
       try {
         return await changeSemaphore(method, this.name, action, {...body, if_revision: this.revision})
       } catch (error) {
         this.unsure ||= isLost(error)
         throw error
       }
-    }
-    return this.revision ? repeatIfLost(request) : request()
+    })
   }
 
   /**
