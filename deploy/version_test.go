@@ -78,8 +78,16 @@ func TestEveryReleasedCommitIsChecked(t *testing.T) {
 	if !slices.Equal(named, checked) {
 		t.Errorf("the changelog's headings name %q, and scripts/compat checks %q", named, checked)
 	}
-	if before := versionsIn(t, "scripts/drill", `BEFORE:-(\w+)`)[0]; before != checked[0] {
-		t.Errorf("the upgrade drill starts from %s, and the latest release is %s", before, checked[0])
+	for path, pattern := range map[string]string{
+		"scripts/drill":                       `BEFORE:-(\w+)`,
+		"bench/faults/drill/rotation.txt":     `^[\w-]+:(\w+) `,
+		"deploy/gate/e2e/forwardauth_test.go": `latestRelease = "(\w+)"`,
+	} {
+		for _, before := range versionsIn(t, path, pattern) {
+			if before != checked[0] {
+				t.Errorf("%s starts from %s, and the latest release is %s", path, before, checked[0])
+			}
+		}
 	}
 	mixed := versionsIn(t, "bench/faults/drill/rotation.txt", `^slow-freeze:(\w+) \d+ [1-9]`)
 	if !slices.Contains(mixed, checked[0]) {

@@ -10,7 +10,7 @@ import (
 	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
 )
 
-// A follower of the release refuses these requests, or changes their status, unless the leader announces its versions.
+// A follower of the release must pass on these requests, and keep the status of the leader's responses.
 func TestFollowerOfTheReleaseForwardsToThisTree(t *testing.T) {
 	needsLatest(t)
 	t.Parallel()

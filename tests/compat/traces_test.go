@@ -59,7 +59,9 @@ const lastWithEmptyLock = "1.18.0"
 
 // TestTracesOfAKilledFirstStart kills the first start of the release at each of its syncs, and starts this tree.
 func TestTracesOfAKilledFirstStart(t *testing.T) {
-	needsExactly(t, lastWithEmptyLock)
+	if !isLatest(t) {
+		needsExactly(t, lastWithEmptyLock)
+	}
 	t.Parallel()
 	first, second := filepath.Join(*released, "ticketingd"), filepath.Join(*current, "ticketingd")
 	for mode, env := range modes(t) {

@@ -16,6 +16,9 @@ import (
 	"github.com/ticketing-go/ticketing/internal/testkit/gatetest"
 )
 
+// latestRelease is the commit whose proxy files a site still has while it upgrades its gates.
+const latestRelease = "593c082d"
+
 // sale is a site with the stand-in shop, whose room is full.
 type sale struct {
 	*site
@@ -44,8 +47,8 @@ func TestForwardAuth(t *testing.T) {
 	}
 	fronts := maps.Clone(forwardAuthFronts)
 	for name, f := range forwardAuthFronts {
-		f.release = "3d3a095"
-		fronts[name+" as configured for 1.2.0"] = f
+		f.release = latestRelease
+		fronts[name+" as configured for the latest release"] = f
 	}
 	for name, f := range fronts {
 		t.Run(name, func(t *testing.T) {
