@@ -52,7 +52,6 @@ type Crowd struct {
 	actors  []actor
 	keys    []string
 	log     Log              // nil: none
-	joins   bool             // Target.Joins
 	holding map[uint64]int32 // whose release of a token is under way
 	under   int              // requests under way
 	timers  timers
@@ -104,7 +103,7 @@ func NewCrowd(t Target, conns, actors int, keys []string, log Log) (*Crowd, erro
 	if err != nil {
 		return nil, err
 	}
-	c := &Crowd{poller: p, actors: make([]actor, actors), keys: keys, log: log, joins: t.Joins, holding: make(map[uint64]int32, conns)}
+	c := &Crowd{poller: p, actors: make([]actor, actors), keys: keys, log: log, holding: make(map[uint64]int32, conns)}
 	for i := range c.actors {
 		c.actors[i].conn = none
 	}
@@ -212,11 +211,7 @@ func (c *Crowd) Acquire(actor, key int, wait, lease uint8) bool {
 	if k == nil {
 		return false
 	}
-	send := frames.AppendAcquire[string]
-	if c.joins {
-		send = frames.AppendJoin[string]
-	}
-	k.out = send(k.out, wait, lease, uint64(a.tries)<<32|uint64(actor), c.keys[key])
+	k.out = frames.AppendAcquire(k.out, wait, lease, uint64(a.tries)<<32|uint64(actor), c.keys[key])
 	c.begin(k, actor)
 	return true
 }

@@ -38,7 +38,6 @@ type Target struct {
 	Token  []byte      // client token; empty for an open server
 	TLS    *tls.Config // nil: plain
 	CPU    CPU         // of the server; nil: not known
-	Joins  bool        // acquires are sent as joins (PROTOCOL.md section 9)
 	Watch  Watch       // nil: nobody
 
 	// Greet is how a connection to another service begins, for a Talk; nil: with the challenge and its answer.
@@ -110,14 +109,4 @@ func (r Result) String() string {
 		s += "  VOID: " + r.Void
 	}
 	return s
-}
-
-// Ballast is what is present on a server while something else is measured. It holds for the longest lease and wait of
-// the wire, 250 s.
-type Ballast struct {
-	Keys     int // keys held
-	Waiters  int // acquires that wait, spread evenly over HotKeys held keys
-	HotKeys  int // at least 1 if there are waiters
-	Conns    int // connections that carry it
-	KeyBytes int // MinKeyBytes..128
 }

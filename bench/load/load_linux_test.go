@@ -60,7 +60,7 @@ func startCeiling(t *testing.T, o ceiling.Options) Target {
 	})
 	target := Target{Addr: addr, Token: []byte(testToken), CPU: CPUOf(os.Getpid())}
 	for deadline := time.Now().Add(realtime.Hang); ; {
-		p, err := Connect(target, 1)
+		p, err := newPoller(target, 1)
 		if err == nil {
 			p.Close()
 			return target

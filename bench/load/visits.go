@@ -245,3 +245,15 @@ func newKeys(n, bytes int) []string {
 	}
 	return keys
 }
+
+// uniquePrefix tells the keys of one run from those of any other.
+func uniquePrefix() string { return fmt.Sprintf("%010x", rand.Uint64()&(1<<40-1)) }
+
+// numberedKey is key number i of n bytes.
+func numberedKey(prefix string, i, n int) []byte {
+	key := fmt.Appendf(nil, "%s%07x", prefix, i)
+	for len(key) < n {
+		key = append(key, '.')
+	}
+	return key
+}

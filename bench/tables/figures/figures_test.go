@@ -1,47 +1,11 @@
 package main
 
 import (
-	"context"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/ticketing-go/ticketing/bench/tables/internal/idle"
 	"github.com/ticketing-go/ticketing/bench/tables/internal/paper"
-	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
-
-// The whole command, short: every figure of the table is there, and no run was void.
-func TestQuick(t *testing.T) {
-	slow.Test(t) // measures with all that the machine has
-	t.Setenv(idle.WaitVariable, "0")
-	for _, part := range []struct {
-		only, place string
-		rows        []*definition
-	}{
-		{"", place, []*definition{rate16, rate48, cpu16, acquire1, handOver, relayedRate, relayedCrowd, relayRate, relayCrowd, ballastCPU, perWaiter, perConnection, cluster16, cluster1}},
-		{"places", "places: written by scripts/bench", []*definition{placesRate, placesCPU, placesHotRate, placesHotCPU}},
-		{"operator", "operator: written by scripts/bench", []*definition{pageRate, pageCPU, mapRate, mapCPU, saleRate, saleCPU, allRate, allCPU, lookedAt}},
-	} {
-		c := command{runs: 1, scale: quick, only: part.only, readBuffer: 64 << 10, write: filepath.Join(t.TempDir(), "figures.md")}
-		if err := os.WriteFile(c.write, []byte("# Before\n<!-- "+part.place+" -->\nold\n<!-- end of "+part.place+" -->\nafter\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if err := c.run(context.Background()); err != nil {
-			t.Fatal(err)
-		}
-		text, err := os.ReadFile(c.write)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, d := range part.rows {
-			if !strings.Contains(string(text), "| "+d.load+" | "+d.figure+" | ") {
-				t.Errorf("no row for %s, %s in\n%s", d.load, d.figure, text)
-			}
-		}
-	}
-}
 
 func TestBaselineColumnsAppearOnlyWhenFilled(t *testing.T) {
 	r := newReport(false)

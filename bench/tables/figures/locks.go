@@ -29,7 +29,7 @@ func (c *command) locks(r *report, _ int) error {
 	return withFleetOf(options, func(f *fleet.Fleet, leader *fleet.Node) error {
 		s := &sale{Fleet: f}
 		due := time.Now().Add(c.scale.lease)
-		if err := leader.Lock("stadium/seat-%010d", c.scale.ballastKeys, due); err != nil {
+		if err := leader.Lock("stadium/seat-%010d", c.scale.lockedKeys, due); err != nil {
 			return err
 		}
 		peakBefore, err := s.catchUpFollower()
@@ -41,7 +41,7 @@ func (c *command) locks(r *report, _ int) error {
 			return err
 		}
 		r.add(locksFailover, millis, 0)
-		last, slowest, err := s.expireAmongHolders(c.scale.ballastKeys, due)
+		last, slowest, err := s.expireAmongHolders(c.scale.lockedKeys, due)
 		if err != nil {
 			return err
 		}

@@ -1,10 +1,8 @@
-// Command figures measures a product daemon against the ceiling server, or an old daemon against a new one, and prints a
-// table with its head (machine, commit, command) as markdown. Both sides are fresh processes in every run and alternate
-// load by load, so that what else the machine does meets both; the figure is the median of the runs' ratios.
+// Command figures measures the server and the gate, and prints the tables of BENCHMARKS.md that scripts/bench writes, each with its
+// machine, commit and command. Where it compares two sides, they alternate, and the figure is the median of the runs' ratios.
 //
-//	go run ./bench/tables/figures --runs 5                    # builds both
-//	go run ./bench/tables/figures --server BIN --write FILE
-//	go run ./bench/tables/figures --old BIN --server BIN      # paired, old against new
+//	go run ./bench/tables/figures --only capacity --write FILE
+//	go run ./bench/tables/figures --only gate --old BIN    # paired, old against new
 //
 // It refuses to know the server's insides: sockets, /proc and the admin page are all that it reads.
 package main
@@ -23,64 +21,54 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/tables/internal/idle"
-	"github.com/ticketing-go/ticketing/bench/tables/internal/marks"
 	"github.com/ticketing-go/ticketing/bench/tables/internal/paper"
 )
 
 // token is the client token of the servers that this command starts; it guards nothing.
 const token = "bench-figures-client-token"
 
-// place is where the table stands in a document.
-const place = "figures: written by scripts/bench"
+// published are the tables of BENCHMARKS.md, as a value of --only.
+const published = "capacity,failover,waiting-room,tls,overload"
 
-// ownTables are the parts that have a table of their own, and are measured when they are asked for.
-var ownTables = []string{
-	"growth", "commit", "places", "operator", "http", "reservations", "absent", "batches", "crowd", "gate", "codes", "routes",
-	"costs", "opening", "overload", "tls", "include",
-	"waiters", "waiters-10x", "waiters-return", "leader-kill", "recovery", "locks",
+// parts are the measurements. Most contribute rows to a section, and each has a table of its own.
+var parts = []string{
+	"waiters", "batches", "crowd", "leader-kill", "waiters-return", "reservations", "locks", "recovery",
+	"gate", "costs", "codes", "opening", "tls", "overload", "http",
 }
 
-// placeOf returns the place of a part or section, or "" if there is none of that name.
-func placeOf(name string) string {
-	switch {
-	case sections[name] != nil, slices.Contains(ownTables, name):
-		return name + ": written by scripts/bench"
-	case slices.Contains([]string{"", "loads", onlyShallow, "ballast", "memory", "cluster"}, name):
-		return place
-	}
-	return ""
-}
+// partsWithOld are the parts that can compare two releases.
+var partsWithOld = []string{"leader-kill", "gate", "costs", "opening"}
+
+// placeOf returns the place of a part's or section's table in a document.
+func placeOf(name string) string { return name + ": written by scripts/bench" }
 
 // scale is how large and long a measurement is.
 type scale struct {
-	warm, measure  time.Duration // of a run, whatever its rounds
-	rounds         int           // of a run, in which the two sides alternate: an odd number, the middle one counts
-	ballastKeys    int
-	ballastWaiters int
-	idle           int // connections
-	waiters        int // resumable ones
-	pollers        int
-	kills          int // of a leader, each in a new cluster
-	reservations   int
-	crowd          int // waiting reservations of a standalone node
-	heapWait       time.Duration
-	lease          time.Duration // of the part locks, whose faults must fit into it
-	costs          costScale
-	opening        openingScale
-	overload       overloadScale
-	tls, include   tlsScale
+	warm, measure time.Duration // of a run, whatever its rounds
+	rounds        int           // of a run, in which the two sides alternate: an odd number, the middle one counts
+	waiters       int           // resumable ones
+	lockedKeys    int
+	pollers       int
+	kills         int // of a leader, each in a new cluster
+	reservations  int
+	crowd         int           // waiting reservations of a standalone node
+	lease         time.Duration // of the part locks, whose faults must fit into it
+	costs         costScale
+	opening       openingScale
+	overload      overloadScale
+	tls           tlsScale
 }
 
 var (
 	whole = scale{
 		warm: time.Second, measure: 3 * time.Second, rounds: 9, kills: 40, waiters: 1_000_000, lease: 2 * time.Minute,
-		ballastKeys: 1_000_000, ballastWaiters: 58_000, idle: 4000, pollers: 10_000, reservations: 1_000_000, crowd: 10_000_000, heapWait: time.Minute,
-		costs: wholeCosts, opening: wholeOpening, overload: wholeOverload, tls: wholeTLS, include: wholeInclude,
+		lockedKeys: 1_000_000, pollers: 10_000, reservations: 1_000_000, crowd: 10_000_000,
+		costs: wholeCosts, opening: wholeOpening, overload: wholeOverload, tls: wholeTLS,
 	}
 	quick = scale{
 		warm: 100 * time.Millisecond, measure: 300 * time.Millisecond, rounds: 1, kills: 1, waiters: 20_000, lease: time.Minute,
-		ballastKeys: 20_000, ballastWaiters: 2000, idle: 500, pollers: 500, reservations: 20_000, crowd: 20_000, heapWait: time.Minute,
-		costs: quickCosts, opening: quickOpening, overload: quickOverload, tls: quickTLS, include: quickInclude,
+		lockedKeys: 20_000, pollers: 500, reservations: 20_000, crowd: 20_000,
+		costs: quickCosts, opening: quickOpening, overload: quickOverload, tls: quickTLS,
 	}
 )
 
@@ -89,7 +77,6 @@ type command struct {
 	server, old, ceiling string // programs; empty: built here, but old, which is then not part of it
 	cli                  string // `ticketing`; empty: built here
 	runs                 int
-	readBuffer           int
 	only                 string
 	proxy                string // of the part overload; empty: all
 	scale                scale
@@ -101,16 +88,14 @@ func main() {
 	var c command
 	short := flag.Bool("quick", false, "smoke test: one short run, at smaller sizes than the row labels state")
 	flag.StringVar(&c.server, "server", "", "ticketingd to measure, `BIN`; built from this tree if not given")
-	flag.StringVar(&c.old, "old", "", "older ticketingd to compare with, `BIN`, instead of the no-op baseline; the parts gate, costs and opening also take the ticketing beside it")
+	flag.StringVar(&c.old, "old", "", "older ticketingd to compare with, `BIN`, with its ticketing beside it; for the parts "+strings.Join(partsWithOld, ", "))
 	flag.StringVar(&c.cli, "cli", "", "ticketing whose gate to measure, `BIN`; built from this tree if not given")
 	flag.StringVar(&c.ceiling, "ceiling", "", "no-op baseline server, `BIN`; built from this tree if not given")
-	flag.IntVar(&c.runs, "runs", 5, "runs of each measurement")
-	flag.IntVar(&c.readBuffer, "read-buffer", 64<<10, "read buffer of the no-op baseline in `bytes`; the default matches ticketingd")
-	flag.StringVar(&c.only, "only", "", "only these `PARTS`, with commas: the tables of BENCHMARKS.md, which are capacity, waiting-room and failover; or "+
-		"loads, 64x1, waiters, waiters-10x, waiters-return, ballast, memory, cluster, commit, growth, http, reservations, absent, batches, crowd, gate, costs, opening, overload, tls, include, codes, routes, leader-kill, locks, recovery, places or operator")
+	flag.IntVar(&c.runs, "runs", 3, "runs of each measurement")
+	flag.StringVar(&c.only, "only", published, "the `TABLES` to measure, with commas; or these parts: "+strings.Join(parts, ", "))
 	flag.StringVar(&c.proxy, "proxy", "", "in the part overload, only this `PROXY`: nginx, haproxy, caddy or traefik")
 	flag.StringVar(&c.write, "write", "", "put the table between the marks in `FILE`, instead of printing it")
-	waiting := flag.Int("waiting", 0, "waiting buyers in the parts absent, batches, crowd, opening and tls; 0: 1,000,000, but 10,000,000 in crowd, 100,000 in opening and 1,000 in tls")
+	waiting := flag.Int("waiting", 0, "waiting buyers in the parts batches, crowd, opening and tls; 0: 1,000,000, but 10,000,000 in crowd, 100,000 in opening and 30,000 in tls")
 	flag.Usage = func() {
 		fmt.Fprintln(os.Stderr, "scripts/bench [FLAG...] benchmarks this tree. It prints Markdown tables, and its progress to stderr.")
 		flag.PrintDefaults()
@@ -161,12 +146,12 @@ func (c *command) run(ctx context.Context) error {
 // check finds what would otherwise fail only after the measurement.
 func (c *command) check(name string) error {
 	switch {
-	case placeOf(name) == "":
+	case sections[name] == nil && !slices.Contains(parts, name):
 		return fmt.Errorf("--only: unknown part %q; --help lists the parts", name)
-	case c.old != "" && (sections[name] != nil || name == "overload" || name == "tls" || name == "include"):
+	case c.old != "" && !slices.Contains(partsWithOld, name):
 		return fmt.Errorf("--only %s does not take --old", name)
 	case c.write != "":
-		return marks.Check(c.write, placeOf(name))
+		return paper.CheckMarks(c.write, placeOf(name))
 	}
 	return nil
 }
@@ -187,14 +172,10 @@ func (c *command) show(ctx context.Context, dir, name string) error {
 	}
 	started := time.Now()
 	switch c.only {
-	case "growth":
-		return c.showGrowth(ctx, started)
 	case "opening":
 		return c.showOpening(ctx, started)
 	case "overload":
 		return c.showOverload(ctx, started)
-	case "include":
-		return c.showInclude(ctx, started)
 	case "tls":
 		return c.showTLS(ctx, started)
 	}
@@ -215,20 +196,6 @@ func (c *command) say(place string, started time.Time, runs int, table string) e
 	return err
 }
 
-func (c *command) showGrowth(ctx context.Context, started time.Time) error {
-	points := c.growthPoints()
-	for run := range c.runs {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		step := fmt.Sprintf("growth, run %d of %d", run+1, c.runs)
-		if err := withProgress(os.Stderr, step, func() error { return c.growth(points, run) }); err != nil {
-			return err
-		}
-	}
-	return c.say(placeOf("growth"), started, c.runs, growthTable(points))
-}
-
 // inRounds is the command with runs that are so many times shorter, for two sides that alternate: what is at work besides changes
 // from one second to the next, and must meet both.
 func (c *command) inRounds(n int) *command {
@@ -245,46 +212,34 @@ func (c *command) build(ctx context.Context, dir string) (err error) {
 			return err
 		}
 	}
-	if c.cli == "" && slices.Contains([]string{"gate", "costs", "opening", "overload", "tls", "include", "codes", "recovery"}, c.only) {
+	if c.cli == "" && slices.Contains([]string{"gate", "costs", "opening", "overload", "tls", "codes", "recovery"}, c.only) {
 		c.cli, err = daemon.Build(ctx, daemon.CLI, dir)
 		if err != nil {
 			return err
 		}
 	}
-	byDefault := c.old == "" && !slices.Contains(ownTables, c.only)
-	needed := byDefault || slices.Contains([]string{"http", "gate", "costs", "opening", "overload", "tls", "include"}, c.only)
+	needed := slices.Contains([]string{"http", "gate", "costs", "opening", "overload", "tls"}, c.only)
 	if c.ceiling == "" && needed {
 		c.ceiling, err = daemon.Build(ctx, daemon.Ceiling, dir)
 	}
 	return err
 }
 
-// measure runs all parts that were asked for.
+// measure runs the part that c.only names.
 func (c *command) measure(ctx context.Context, runs int) (*report, error) {
-	r, only := newReport(c.old != ""), c.only
-	if only == onlyShallow {
-		only = "loads"
-	}
+	part := map[string]func(*report, int) error{
+		"waiters": c.waiters, "batches": c.batches, "crowd": c.crowd,
+		"leader-kill": c.leaderKill, "waiters-return": c.waitersReturn, "reservations": c.reservations, "locks": c.locks, "recovery": c.recovery,
+		"gate": c.gate, "costs": c.costs, "codes": c.codes, "http": c.httpAPI,
+	}[c.only]
+	r := newReport(c.old != "")
 	for i := range runs {
-		for _, part := range []struct {
-			name string
-			run  func(*report, int) error
-		}{{"loads", c.loads}, {"ballast", c.ballast}, {"memory", c.memory}, {"cluster", c.cluster}, {"commit", c.commit}, {"places", c.places}, {"operator", c.operator},
-			{"http", c.httpAPI}, {"reservations", c.reservations}, {"absent", c.absent}, {"batches", c.batches}, {"crowd", c.crowd}, {"gate", c.gate}, {"costs", c.costs}, {"codes", c.codes}, {"routes", c.routes},
-			{"waiters", c.waiters}, {"waiters-10x", c.tenfold}, {"waiters-return", c.waitersReturn}, {"leader-kill", c.leaderKill}, {"locks", c.locks}, {"recovery", c.recovery}} {
-			byDefault := c.only == "" && !slices.Contains(ownTables, part.name)
-			asked := only == part.name || byDefault
-			possible := c.old == "" || slices.Contains([]string{"loads", "cluster", "commit", "routes", "gate", "costs", "leader-kill"}, part.name)
-			if !asked || !possible {
-				continue
-			}
-			if err := ctx.Err(); err != nil {
-				return nil, err
-			}
-			step := fmt.Sprintf("%s, run %d of %d", part.name, i+1, runs)
-			if err := withProgress(os.Stderr, step, func() error { return part.run(r, i) }); err != nil {
-				return nil, fmt.Errorf("%s: %w", step, err)
-			}
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		step := fmt.Sprintf("%s, run %d of %d", c.only, i+1, runs)
+		if err := withProgress(os.Stderr, step, func() error { return part(r, i) }); err != nil {
+			return nil, fmt.Errorf("%s: %w", step, err)
 		}
 	}
 	return r, nil

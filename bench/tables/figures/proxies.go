@@ -19,7 +19,6 @@ import (
 const (
 	shippedDir     = "deploy/gate/reserved"
 	shopDir        = "deploy/gate/shop"
-	includeDir     = "deploy/gate/include"
 	deploymentPage = "docs/GATE-DEPLOYMENT.md"
 )
 

@@ -19,10 +19,9 @@ func TestTheManualsConfigurationsCanBeAdapted(t *testing.T) {
 			t.Errorf("%s: the same with and without a reserved gate: %v; %v", proxy.name, same, m.err)
 		}
 	}
-	size := tlsScale{buyers: 30_000}
-	o := tlsOpening{tlsScale: size, connections: size.formerConnections()}
+	o := tlsOpening{tlsScale: wholeTLS}
 	files, err := o.configure([]daemon.Ports{{Client: 443}})
-	for _, want := range []string{"worker_processes 3;", "worker_connections 2457;", ":443 ssl"} {
+	for _, want := range []string{"worker_processes 3;", "worker_connections 19166;", ":443 ssl"} {
 		if err != nil || !strings.Contains(files["nginx.conf"], want) {
 			t.Errorf("%v, or no %q in\n%s", err, want, files["nginx.conf"])
 		}
@@ -77,18 +76,16 @@ func TestEachCheckOfAnOpeningWithTLSCanFail(t *testing.T) {
 		row, failure string
 		spoil        func(*tlsOpening)
 	}{
-		{"waits | 0.200 | 1.000 |", "", func(*tlsOpening) {}},
-		{"waits | 0.300", "while the crowd waits", func(o *tlsOpening) { o.readings[periods].proxyCPU += time.Second / 10 }},
-		{"buyer | 2.00", "handshakes per buyer", func(o *tlsOpening) { o.drills[0].Connections *= 2 }},
-		{"not pass | 1 | 0", "did not pass", func(o *tlsOpening) { o.drills[0].Passed = false }},
+		{"waits | 0.20 |", "", func(*tlsOpening) {}},
+		{"buyer | 2.00 |", "handshakes per buyer", func(o *tlsOpening) { o.drills[0].Connections *= 2 }},
+		{"not pass | 1 |", "did not pass", func(o *tlsOpening) { o.drills[0].Passed = false }},
 	} {
 		kept := using(time.Second / 5)
 		c.spoil(kept)
-		rows := tlsRows(kept, using(time.Second))
-		if table := tableRows(rows); !strings.Contains(table, c.row) {
+		if table := kept.table(); !strings.Contains(table, c.row) {
 			t.Errorf("want %q in\n%s", c.row, table)
 		}
-		if err := failedChecks(rows); !isFailure(err, c.failure) {
+		if err := kept.figures().check(); !isFailure(err, c.failure) {
 			t.Errorf("want %q, got %v", c.failure, err)
 		}
 	}

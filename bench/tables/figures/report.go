@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/ticketing-go/ticketing/bench/tables/internal/paper"
-	"github.com/ticketing-go/ticketing/bench/tables/internal/ratio"
 )
 
 // definition describes one row of a table.
@@ -17,31 +16,6 @@ type definition struct {
 	absolute     bool   // there is no baseline
 	digits       int
 }
-
-var (
-	rate1         = &definition{load: "64 × 1", figure: "replies/s"}
-	cpu1          = &definition{load: "64 × 1", figure: "server CPU per reply, µs", digits: 3}
-	rate16        = &definition{load: "64 × 16", figure: "replies/s"}
-	rate48        = &definition{load: "64 × 48", figure: "replies/s"}
-	cpu16         = &definition{load: "64 × 16", figure: "server CPU per reply, µs", digits: 3}
-	acquire1      = &definition{load: "1 × 1", figure: "acquire p50, µs", digits: 1}
-	handOver      = &definition{load: "one hot key, 64 waiters", figure: "handoff p50, µs", reference: "no-op round trip at 1 × 1", digits: 1}
-	hotRate       = &definition{load: "one hot key, 64 waiters", figure: "handoffs/s", reference: "Ticketing's replies/s at 1 × 1"}
-	crowdedRate   = &definition{load: "one hot key, 1,000 waiters", figure: "handoffs/s", reference: "Ticketing's replies/s at 1 × 1"}
-	relayedRate   = &definition{load: "one hot key, 64 waiters", figure: "handoffs/s", reference: "no-op relay"}
-	relayedCrowd  = &definition{load: "one hot key, 1,000 waiters", figure: "handoffs/s", reference: "no-op relay"}
-	relayRate     = &definition{load: "no-op relay, 64 waiters", figure: "handoffs/s", reference: "Ticketing's replies/s at 1 × 1"}
-	relayCrowd    = &definition{load: "no-op relay, 1,000 waiters", figure: "handoffs/s", reference: "Ticketing's replies/s at 1 × 1"}
-	cluster16     = &definition{load: "3 nodes, 64 × 16", figure: "replies/s"}
-	cluster1      = &definition{load: "3 nodes, 1 × 1", figure: "acquire p50, µs"}
-	ballastCPU    = &definition{load: "64 × 16, with 1,000,000 held keys and 58,000 waiters", figure: "server CPU per reply, µs", reference: "with 64 of each", digits: 3}
-	perWaiter     = &definition{load: "waiters", figure: "heap bytes per waiter, key included", absolute: true, digits: 1}
-	placesRate    = &definition{load: "64 × 16", figure: "replies/s"}
-	placesCPU     = &definition{load: "64 × 16", figure: "server CPU per reply, µs", digits: 3}
-	placesHotRate = &definition{load: "one hot key, 64 waiters", figure: "handoffs/s"}
-	placesHotCPU  = &definition{load: "one hot key, 64 waiters", figure: "server CPU per reply, µs", digits: 3}
-	perConnection = &definition{load: "idle connections", figure: "resident bytes per connection", absolute: true}
-)
 
 // row is what the runs have shown of one figure.
 type row struct {
@@ -54,7 +28,6 @@ type report struct {
 	paired bool      // old against new
 	sides  [2]string // what is measured, and what it is compared with
 	rows   []*row
-	voids  int // runs that were void and repeated
 }
 
 const productSide = "Ticketing"
@@ -91,7 +64,6 @@ func (r *report) middle(rounds int, round func(r *report, n int) error) error {
 			return err
 		}
 	}
-	r.voids += all.voids
 	for _, o := range all.rows {
 		if o.absolute {
 			r.add(o.definition, paper.Median(o.products), 0)
@@ -123,16 +95,9 @@ func (r *report) markdown() string {
 		if !r.paired && o.reference != "" {
 			compared += ", " + o.reference
 		}
-		line(o.load, o.figure, paper.Spread(o.products, o.digits), compared, ratio.Format(o.ratios, 2))
+		line(o.load, o.figure, paper.Spread(o.products, o.digits), compared, paper.Ratio(o.ratios, 2))
 	}
-	return b.String() + voidsNote(r.voids)
-}
-
-func voidsNote(voids int) string {
-	if voids == 0 {
-		return ""
-	}
-	return fmt.Sprintf("\nInvalid measurements repeated: %d.\n", voids)
+	return b.String()
 }
 
 func (r *report) runs() int {

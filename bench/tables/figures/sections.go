@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/tables/internal/paper"
-	"github.com/ticketing-go/ticketing/bench/tables/internal/ratio"
 )
 
 // sectionPart is a part that contributes rows to a section. The part's own name for --only prints all of its rows.
@@ -50,7 +49,6 @@ const sectionHead = "| workload | metric | result |\n| --- | --- | --- |\n"
 func (c *command) showSection(ctx context.Context, dir, name string) error {
 	started := time.Now()
 	table := sectionHead
-	voids := 0
 	for _, part := range sections[name] {
 		c.only = part.name
 		if err := c.build(ctx, dir); err != nil {
@@ -65,9 +63,8 @@ func (c *command) showSection(ctx context.Context, dir, name string) error {
 			return err
 		}
 		table += r.sectionRows(part)
-		voids += r.voids
 	}
-	return c.say(placeOf(name), started, c.runs, table+voidsNote(voids))
+	return c.say(placeOf(name), started, c.runs, table)
 }
 
 // sectionRows names the sides in each row, because the parts of a section share their column heads. A repeated workload is left blank.
@@ -103,8 +100,8 @@ func (r *report) sectionRows(part sectionPart) string {
 }
 
 func relativeTo(reference string, ratios []float64) string {
-	if ratio.Level(ratios) {
-		return ratio.Format(ratios, 2) + " with " + reference
+	if paper.Level(ratios) {
+		return paper.Ratio(ratios, 2) + " with " + reference
 	}
 	return spread(ratios, 2) + " relative to " + reference
 }
@@ -126,4 +123,11 @@ func number(value float64, digits int) string {
 		return strconv.FormatFloat(value, 'f', digits, 64)
 	}
 	return grouped(int(math.Round(value)))
+}
+
+func grouped(n int) string {
+	if n < 1000 {
+		return fmt.Sprint(n)
+	}
+	return fmt.Sprintf("%s,%03d", grouped(n/1000), n%1000)
 }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -34,9 +35,9 @@ func TestSectionRowsNameTheirSides(t *testing.T) {
 }
 
 func TestSectionsConsistOfKnownParts(t *testing.T) {
-	for name, parts := range sections {
-		for _, part := range parts {
-			if !slices.Contains(ownTables, part.name) {
+	for name, section := range sections {
+		for _, part := range section {
+			if !slices.Contains(parts, part.name) {
 				t.Errorf("%s: unknown part %q", name, part.name)
 			}
 		}
@@ -72,4 +73,18 @@ func TestALongStepShowsItsProgress(t *testing.T) {
 			t.Errorf("got %q, %v; want %q and the step's error", shown.String(), err, want)
 		}
 	})
+}
+
+func TestTheDefaultIsThePublishedTables(t *testing.T) {
+	page, err := os.ReadFile("../../../BENCHMARKS.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var marked []string
+	for _, mark := range regexp.MustCompile(`<!-- end of `+placeOf(`(\S+)`)+` -->`).FindAllStringSubmatch(string(page), -1) {
+		marked = append(marked, mark[1])
+	}
+	if got := strings.Join(marked, ","); got != published {
+		t.Errorf("BENCHMARKS.md has the tables %s, and the default of --only is %s", got, published)
+	}
 }

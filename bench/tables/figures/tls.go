@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/rsa"
@@ -28,8 +27,6 @@ const (
 	// The sale has 200,000 buyers, and is scaled down to the crowd.
 	exampleBuyers = 200_000
 	exampleRate   = 600 // admissions per minute
-	// formerLimit is the connections of three workers with the limit that release 1.10.0 advised.
-	formerLimit = 3 * 16_384
 
 	// processBuyers is the most for one drill or worker of nginx, which then need under 20,000 files.
 	processBuyers = 10_000
@@ -50,17 +47,15 @@ const (
 	periods
 )
 
-// tlsScale is the size and the timetable of the parts tls and include.
+// tlsScale is the size and the timetable of the part tls.
 type tlsScale struct {
 	buyers    int
-	rate      int // admissions per minute; 0 for the example's
 	countdown time.Duration
 	ends      [periods]time.Duration
 }
 
 var (
-	// A larger crowd saturates two cores with handshakes, on the side that closes connections.
-	wholeTLS = tlsScale{buyers: 1000, countdown: 4 * time.Minute, ends: [periods]time.Duration{3 * time.Minute, 5 * time.Minute, 7 * time.Minute}}
+	wholeTLS = tlsScale{buyers: 30_000, countdown: 4 * time.Minute, ends: [periods]time.Duration{3 * time.Minute, 5 * time.Minute, 7 * time.Minute}}
 	quickTLS = tlsScale{buyers: 1000, countdown: 20 * time.Second, ends: [periods]time.Duration{15 * time.Second, 25 * time.Second, 45 * time.Second}}
 )
 
@@ -72,40 +67,29 @@ func (t tlsScale) advisedConnections() int {
 	return max((t.buyers*5/4+2*10_000)/t.processes(), 16_384)
 }
 
-func (t tlsScale) formerConnections() int {
-	return formerLimit * t.buyers / exampleBuyers / t.processes()
-}
-
-func (t tlsScale) perMinute() int { return cmp.Or(t.rate, exampleRate*t.buyers/exampleBuyers, 1) }
+func (t tlsScale) perMinute() int { return max(exampleRate*t.buyers/exampleBuyers, 1) }
 
 // tlsOpening is one sale through nginx with TLS, whose browsers are those of `ticketing drill`.
 type tlsOpening struct {
 	tlsScale
-	connections int // of each worker
 
 	readings [periods + 1]siteReading // at the start, and at the end of each period
 	drills   []rehearse.RoomOutcome
 }
 
-// showTLS plays an opening with room in nginx for every buyer's connection, and one without. It
-// publishes the table also if a check has failed, and then returns that failure.
+// showTLS plays an opening with room in nginx for every buyer's connection.
+// It publishes the table also if a check has failed, and then returns that failure.
 func (c *command) showTLS(ctx context.Context, started time.Time) error {
 	version, err := nginxProxy.version(ctx)
 	if err != nil {
 		return err
 	}
-	size := c.scale.tls
-	kept := &tlsOpening{tlsScale: size, connections: size.advisedConnections()}
-	closed := &tlsOpening{tlsScale: size, connections: size.formerConnections()}
-	for _, o := range []*tlsOpening{kept, closed} {
-		step := fmt.Sprintf("tls, %d connections per worker", o.connections)
-		if err := withProgress(os.Stderr, step, func() error { return c.playTLS(ctx, o) }); err != nil {
-			return fmt.Errorf("%s: %w", step, err)
-		}
+	o := &tlsOpening{tlsScale: c.scale.tls}
+	if err := withProgress(os.Stderr, "tls", func() error { return c.playTLS(ctx, o) }); err != nil {
+		return fmt.Errorf("tls: %w", err)
 	}
-	rows := tlsRows(kept, closed)
-	table := size.head("room for every buyer", "room for a quarter") + tableRows(rows) + "\nVersions: " + version + ".\n"
-	return errors.Join(c.say(placeOf("tls"), started, 1, table), failedChecks(rows))
+	table := o.table() + "\nVersions: " + version + ".\n"
+	return errors.Join(c.say(placeOf("tls"), started, 1, table), o.figures().check())
 }
 
 func (c *command) playTLS(ctx context.Context, o *tlsOpening) error {
@@ -153,7 +137,7 @@ func (o *tlsOpening) configure(ports []daemon.Ports) (configFiles, error) {
 	tls.WriteString(nginxTLS)
 	var m manual
 	server := m.change(m.read(shippedDir, "nginx.conf"), `listen 127\.0\.0\.1:8000.*\n`, "${0}"+tls.String())
-	limits := m.change(m.printed("nginx", "worker_connections"), `worker_connections \d+`, fmt.Sprint("worker_connections ", o.connections))
+	limits := m.change(m.printed("nginx", "worker_connections"), `worker_connections \d+`, fmt.Sprint("worker_connections ", o.advisedConnections()))
 	files := nginxWith(fmt.Sprintf("worker_processes %d;\n%s", o.processes(), limits), server)
 	return files, errors.Join(m.err, addCertificate(files))
 }

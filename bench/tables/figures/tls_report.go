@@ -13,11 +13,8 @@ import (
 	"github.com/ticketing-go/ticketing/bench/tables/internal/idle"
 )
 
-// What a proxy that keeps the buyers' connections must reach.
-const (
-	maxHandshakes = 1.1  // per buyer
-	maxCPUShare   = 0.25 // of one that does not keep them, while the crowd waits
-)
+// maxHandshakes is the most per buyer that a proxy may need if it keeps the buyers' connections.
+const maxHandshakes = 1.1
 
 // siteReading is what nginx's workers, the gates and the whole machine have used until one time.
 type siteReading struct {
@@ -87,39 +84,38 @@ func (o *tlsOpening) figures() (f tlsFigures) {
 	return f
 }
 
-func (t tlsScale) head(left, right string) string {
-	return fmt.Sprintf("| %s browsers, %s admissions a minute | %s | %s |\n", grouped(t.buyers), grouped(t.perMinute()), left, right)
+// check returns an error for each check that the opening has failed.
+func (f tlsFigures) check() (err error) {
+	if f.handshakes > maxHandshakes {
+		err = fmt.Errorf("the opening needed %.2f handshakes per buyer", f.handshakes)
+	}
+	if f.failedDrills > 0 {
+		err = errors.Join(err, fmt.Errorf("%d of the opening's drills did not pass", f.failedDrills))
+	}
+	return err
 }
 
-// tlsRows checks only the opening with kept connections.
-func tlsRows(keptOpening, closedOpening *tlsOpening) []openingRow {
-	kept, closed := keptOpening.figures(), closedOpening.figures()
-	row := func(figure string, digits int, left, right float64) openingRow {
-		return openingRow{figure: figure, left: number(left, digits), right: number(right, digits)}
+func (o *tlsOpening) table() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "| %s browsers, %s admissions a minute | result |\n| --- | --- |\n", grouped(o.buyers), grouped(o.perMinute()))
+	row := func(figure string, digits int, value float64) {
+		fmt.Fprintf(&b, "| %s | %s |\n", figure, number(value, digits))
 	}
-	count := func(figure string, left, right int) openingRow { return row(figure, 0, float64(left), float64(right)) }
-
-	handshakes := row("handshakes per buyer", 2, kept.handshakes, closed.handshakes)
-	handshakes.failed = kept.handshakes > maxHandshakes
-	whileWaiting := row("nginx's cores while the crowd waits", 3, kept.proxyCores[waitPeriod], closed.proxyCores[waitPeriod])
-	whileWaiting.failed = kept.proxyCores[waitPeriod] > maxCPUShare*closed.proxyCores[waitPeriod]
-	drills := count("drills that did not pass", kept.failedDrills, closed.failedDrills)
-	drills.failed = kept.failedDrills > 0
-	arrivals := float64(keptOpening.buyers) / keptOpening.ends[arrivalPeriod].Seconds()
-	return []openingRow{
-		count(fmt.Sprintf("`worker_connections`, with `worker_processes %d`", keptOpening.processes()), keptOpening.connections, closedOpening.connections),
-		handshakes,
-		row(fmt.Sprintf("nginx's cores while %.0f buyers arrive per second", arrivals), 3, kept.proxyCores[arrivalPeriod], closed.proxyCores[arrivalPeriod]),
-		row("nginx's cores around the opening", 3, kept.proxyCores[openingPeriod], closed.proxyCores[openingPeriod]),
-		whileWaiting,
-		row("the gates' cores while the crowd waits", 3, kept.gateCores[waitPeriod], closed.gateCores[waitPeriod]),
-		row("all busy cores around the opening", 2, kept.machineCores[openingPeriod], closed.machineCores[openingPeriod]),
-		row("all busy cores while the crowd waits", 2, kept.machineCores[waitPeriod], closed.machineCores[waitPeriod]),
-		row("nginx's RSS per buyer at the end, KiB", 1, kept.kibPerBuyer, closed.kibPerBuyer),
-		row("p99 of arrivals, ms", 0, kept.arrivalP99, closed.arrivalP99),
-		row("p99 of polls, ms", 0, kept.pollP99, closed.pollP99),
-		count("failed requests", kept.failed, closed.failed),
-		count("buyers without a place", kept.placeless, closed.placeless),
-		drills,
-	}
+	f := o.figures()
+	arrivals := float64(o.buyers) / o.ends[arrivalPeriod].Seconds()
+	row(fmt.Sprintf("`worker_connections`, with `worker_processes %d`", o.processes()), 0, float64(o.advisedConnections()))
+	row("handshakes per buyer", 2, f.handshakes)
+	row(fmt.Sprintf("nginx's cores while %.0f buyers arrive per second", arrivals), 2, f.proxyCores[arrivalPeriod])
+	row("nginx's cores around the opening", 2, f.proxyCores[openingPeriod])
+	row("nginx's cores while the crowd waits", 2, f.proxyCores[waitPeriod])
+	row("the gates' cores while the crowd waits", 2, f.gateCores[waitPeriod])
+	row("all busy cores around the opening", 2, f.machineCores[openingPeriod])
+	row("all busy cores while the crowd waits", 2, f.machineCores[waitPeriod])
+	row("nginx's RSS per buyer at the end, KiB", 1, f.kibPerBuyer)
+	row("p99 of arrivals, ms", 0, f.arrivalP99)
+	row("p99 of polls, ms", 0, f.pollP99)
+	row("failed requests", 0, float64(f.failed))
+	row("buyers without a place", 0, float64(f.placeless))
+	row("drills that did not pass", 0, float64(f.failedDrills))
+	return b.String()
 }

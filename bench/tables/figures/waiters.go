@@ -42,8 +42,6 @@ var (
 	waitingCPU    = &definition{load: "1,000,000 idle waiters", figure: "server CPU, % of a core", absolute: true, digits: 1}
 	disconnectP99 = &definition{load: "1,000,000 waiters disconnect", figure: "another client's p99, ms", absolute: true, digits: 1}
 	longQueueRate = &definition{load: "1,000,000 waiters, 1 key, 1 connection", figure: "handoffs/s", reference: "1,000 waiters"}
-	tenfoldTime   = &definition{load: "10,000,000 waiters, 1 key", figure: "time to queue one, µs", reference: "with 1,000,000", digits: 2}
-	tenfoldMemory = &definition{load: "10,000,000 waiters, 1 key", figure: "peak RSS per waiter, bytes", reference: "with 1,000,000"}
 	returnTime    = &definition{load: "leader killed, 1,000,000 waiters, 64 keys", figure: "time until all have resumed, none lost, s", absolute: true, digits: 2}
 	returnOrder   = &definition{load: "leader killed, keys held for 1 ms", figure: "grants out of FIFO order, worst key", absolute: true}
 )
@@ -145,29 +143,6 @@ func (c *command) longQueue(r *report, run int) error {
 			})
 		})
 	})
-}
-
-// tenfold compares ten million waiters with one million.
-func (c *command) tenfold(r *report, _ int) error {
-	var micros, bytes [2]float64
-	for side, waiters := range [2]int{c.scale.waiters, 10 * c.scale.waiters} {
-		err := c.withQueues(c.clients(), 1, waiters, func(server *daemon.Process, q *load.Queues) error {
-			began := time.Now()
-			if err := q.Arrive(); err != nil {
-				return err
-			}
-			micros[side] = float64(time.Since(began).Microseconds()) / float64(waiters)
-			peak, err := server.PeakRSS()
-			bytes[side] = float64(peak) / float64(waiters)
-			return err
-		}, "MAX_RESUMABLE_WAITERS=16000000")
-		if err != nil {
-			return err
-		}
-	}
-	r.add(tenfoldTime, micros[1], micros[0])
-	r.add(tenfoldMemory, bytes[1], bytes[0])
-	return nil
 }
 
 // waitersReturn kills the leader of three nodes under a million waiters.

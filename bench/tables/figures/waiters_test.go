@@ -13,7 +13,7 @@ func TestWaiters(t *testing.T) {
 	if err := c.build(t.Context(), t.TempDir()); err != nil {
 		t.Fatal(err)
 	}
-	for _, part := range []func(*report, int) error{c.waiters, c.tenfold, c.waitersReturn} {
+	for _, part := range []func(*report, int) error{c.waiters, c.waitersReturn} {
 		if err := part(r, 0); err != nil {
 			t.Fatal(err)
 		}
