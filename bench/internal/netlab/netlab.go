@@ -217,9 +217,6 @@ func (l *Lab) Throttle(node, bitsPerSecond int) (end func() error, err error) {
 	return end, tc("add dev n%d root tbf rate %dbit burst 16k latency 50ms", node, bitsPerSecond)
 }
 
-// SetRoundTrip is SetLink with only a delay.
-func (l *Lab) SetRoundTrip(d time.Duration) error { return l.SetLink(Link{Delay: d / 2}) }
-
 // SetLink delays or loses the packets between nodes, also on open connections, but not those of the clients. The network must have been
 // made without a Link. From the first call until Close, this process relays those packets.
 func (l *Lab) SetLink(link Link) error {

@@ -76,7 +76,7 @@ func TestRelayLoses(t *testing.T) {
 func TestRoundTripDelaysTheLinksBetweenNodes(t *testing.T) {
 	l := newLab(t, Link{})
 	const roundTrip = 300 * time.Millisecond
-	if err := errors.Join(l.SetRoundTrip(time.Hour), l.SetRoundTrip(roundTrip)); err != nil {
+	if err := errors.Join(l.SetLink(Link{Delay: time.Hour}), l.SetLink(Link{Delay: roundTrip / 2})); err != nil {
 		t.Fatal(err)
 	}
 	began := time.Now()

@@ -1,5 +1,4 @@
-// Package slow makes the disks, links, name server and processors of a cluster slow, as a cloud does. It does not know which service
-// runs there, so the drills and the comparison with etcd inject the same faults.
+// Package slow makes the disks, links, name server and processors of a cluster slow, as a cloud does.
 package slow
 
 import (
@@ -24,21 +23,20 @@ type Cluster interface {
 // Fault is one way of being slow.
 type Fault struct {
 	Name   string // of its drill
-	Title  string // of its row in a table
 	inject func(*Site, Cluster) error
 }
 
-// Faults are all faults, in the order of the published table.
+// Faults are all faults.
 var Faults = []*Fault{
-	{"slow-freeze", "all disks frozen for 5 s", freeze(5 * time.Second)},
-	{"slow-stalls", "all disks stall twice for 2 s", stallTwice},
-	{"slow-link-70", "round trip of 70 ms", relay(netlab.Link{Delay: 35 * time.Millisecond}, exposure)},
-	{"slow-link-100", "round trip of 100 ms", relay(netlab.Link{Delay: 50 * time.Millisecond}, exposure)},
-	{"slow-loss", "3% of packets are lost", losePackets},
-	{"slow-loss-down", "3% are lost, and a follower is down", losePacketsWithoutAFollower},
-	{"slow-sync", "100 ms per sync, and the leader dies", slowSync},
-	{"slow-dns", "DNS is down, and the leader dies", nameServerDown},
-	{"slow-cpu", "CPU throttled by 80 %", throttleCPU},
+	{"slow-freeze", freeze(5 * time.Second)},
+	{"slow-stalls", stallTwice},
+	{"slow-link-70", relay(netlab.Link{Delay: 35 * time.Millisecond}, exposure)},
+	{"slow-link-100", relay(netlab.Link{Delay: 50 * time.Millisecond}, exposure)},
+	{"slow-loss", losePackets},
+	{"slow-loss-down", losePacketsWithoutAFollower},
+	{"slow-sync", slowSync},
+	{"slow-dns", nameServerDown},
+	{"slow-cpu", throttleCPU},
 }
 
 // Named returns the fault of that name, or nil.

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/ticketing-go/ticketing/bench/tables/internal/paper"
-	"github.com/ticketing-go/ticketing/bench/tables/internal/ratio"
 )
 
 const (
@@ -89,7 +88,7 @@ func (row *arrivalRow) compared(side int, figure func(arrivalRun) float64) strin
 	for run := range ratios {
 		ratios[run] /= values[run]
 	}
-	return paper.Spread(values, 0) + "<br>" + ratio.Format(ratios, 2)
+	return paper.Spread(values, 0) + "<br>" + paper.Ratio(ratios, 2)
 }
 
 // delays returns the generator's delays, and marks the runs in which it fell behind.

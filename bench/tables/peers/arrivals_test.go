@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/load"
-	"github.com/ticketing-go/ticketing/bench/tables/internal/marks"
+	"github.com/ticketing-go/ticketing/bench/tables/internal/paper"
 )
 
 // Each kind of row runs on real servers, with fewer connections. The last row is left out, because its simulated disks need root.
@@ -88,7 +88,7 @@ func TestArrivalTableHasRatiosAndMarksALateGenerator(t *testing.T) {
 }
 
 func TestTheManualHasAPlaceForArrivals(t *testing.T) {
-	if err := marks.Check("../../../BENCHMARKS.md", placeOfArrivals); err != nil {
+	if err := paper.CheckMarks("../../../BENCHMARKS.md", placeOfArrivals); err != nil {
 		t.Error(err)
 	}
 }

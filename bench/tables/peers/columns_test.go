@@ -7,9 +7,8 @@ import (
 
 func TestCostsArePrintedButNotPublished(t *testing.T) {
 	for want, columns := range map[string][]measure{
-		"| server CPU per grant, µs | 64 × 16 | 64 × 1 |":             measures(""),
-		"| server CPU per grant, µs | 64 callers | 1,024 callers |\n": callers(),
-		"| p99 of an acquire, ms | 64 callers | 1,024 callers |\n":    callers(),
+		"| server CPU per grant, µs | 64 × 16 | 64 × 1 |": measures(""),
+		"| p99 of an acquire, ms | 64 × 16 | 64 × 1 |":    measures(""),
 	} {
 		all := table{measures: columns, latency: true}
 		if got := all.details(); !strings.Contains(got, want) {

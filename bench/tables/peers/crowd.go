@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -101,4 +102,21 @@ func measureCrowd(ctx context.Context, p crowded, callers int, length time.Durat
 	}
 	err = json.Unmarshal(output, &result)
 	return result, err
+}
+
+// lockLibrary is bsm/redislock, the lock on Redis that programs in Go use most, with the connections that its client opens by
+// itself.
+type lockLibrary struct{ redis }
+
+func (l *lockLibrary) name() string { return "bsm/redislock" }
+
+func (l *lockLibrary) version() string {
+	if build, ok := debug.ReadBuildInfo(); ok {
+		for _, module := range build.Deps {
+			if module.Path == "github.com/bsm/redislock" {
+				return module.Version + " on Redis " + l.redis.version()
+			}
+		}
+	}
+	return "unknown"
 }

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -55,7 +53,7 @@ func (e *etcd) start(ctx context.Context, dir string) error {
 	}
 	members := make([]etcdMember, e.nodes)
 	for i, p := range ports {
-		members[i] = etcdMember{ports: p, host: "127.0.0.1", hostName: "127.0.0.1", data: filepath.Join(dir, fmt.Sprintf("n%d", i))}
+		members[i] = etcdMember{ports: p, data: filepath.Join(dir, fmt.Sprintf("n%d", i))}
 		if err := e.disks.mount(members[i].data); err != nil {
 			return err
 		}
@@ -65,28 +63,25 @@ func (e *etcd) start(ctx context.Context, dir string) error {
 
 // etcdMember says where a member runs.
 type etcdMember struct {
-	ports    daemon.Ports
-	host     string // its IP address
-	hostName string // by which the other members reach it
-	data     string
-	prefix   []string
+	ports daemon.Ports
+	data  string
 }
 
-func httpURL(host string, port int) string {
-	return "http://" + net.JoinHostPort(host, strconv.Itoa(port))
+func httpURL(port int) string {
+	return "http://" + daemon.Loopback(port)
 }
 
 // launch starts the members with default settings, and opens the sessions.
 func (e *etcd) launch(ctx context.Context, members []etcdMember) error {
 	var cluster, endpoints []string
 	for i, m := range members {
-		cluster = append(cluster, fmt.Sprintf("n%d=%s", i, httpURL(m.hostName, m.ports.Peer)))
-		endpoints = append(endpoints, httpURL(m.host, m.ports.Client))
+		cluster = append(cluster, fmt.Sprintf("n%d=%s", i, httpURL(m.ports.Peer)))
+		endpoints = append(endpoints, httpURL(m.ports.Client))
 	}
 	for i, m := range members {
-		started, err := daemon.Start(daemon.Options{Bin: e.bin(), Prefix: m.prefix, Args: []string{"--name", fmt.Sprintf("n%d", i),
+		started, err := daemon.Start(daemon.Options{Bin: e.bin(), Args: []string{"--name", fmt.Sprintf("n%d", i),
 			"--data-dir", m.data, "--log-level", "error", "--initial-cluster", strings.Join(cluster, ","),
-			"--listen-peer-urls", httpURL(m.host, m.ports.Peer), "--initial-advertise-peer-urls", httpURL(m.hostName, m.ports.Peer),
+			"--listen-peer-urls", httpURL(m.ports.Peer), "--initial-advertise-peer-urls", httpURL(m.ports.Peer),
 			"--listen-client-urls", endpoints[i], "--advertise-client-urls", endpoints[i]}})
 		if err != nil {
 			return err

@@ -5,8 +5,6 @@
 //
 //	scripts/peers            # installs them, compares, prints
 //	scripts/peers --write BENCHMARKS.md
-//	scripts/peers --clients  # compares clients for Go instead
-//	scripts/peers --faults   # compares gaps in grants with etcd's when the cloud gets slow
 package main
 
 import (
@@ -24,15 +22,11 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/load"
 	"github.com/ticketing-go/ticketing/bench/tables/internal/idle"
-	"github.com/ticketing-go/ticketing/bench/tables/internal/marks"
 	"github.com/ticketing-go/ticketing/bench/tables/internal/paper"
 )
 
-// The places of the tables in a document.
-const (
-	placeOfPeers   = "peers: written by scripts/peers"
-	placeOfClients = "clients: written by scripts/peers"
-)
+// placeOfPeers is the place of the main table in a document.
+const placeOfPeers = "peers: written by scripts/peers"
 
 // defaultRuns makes it unlikely that one of two equal services wins every run: 1 in 256.
 const defaultRuns = 9
@@ -87,17 +81,12 @@ func main() {
 	length := flag.Duration("measure", time.Second, "time of one measurement")
 	only := flag.String("only", "", "only peers whose name contains one of these `WORDS`, with commas")
 	figures := flag.String("figures", "", "only figures whose name contains this `WORD`: pairs, handoffs; or the full name of one column; with -pauses, words of the states, with commas")
-	libraries := flag.Bool("clients", false, "compare clients for Go, with many callers on each")
 	crowd := flag.Bool("crowd", false, "compare our Go client with bsm/redislock under growing crowds of impatient callers")
 	isCrowd := flag.Bool("be-crowd", false, "used by -crowd itself: be the process of the callers")
-	overHTTP := flag.Bool("http", false, "compare creating reservations with etcd's HTTP put")
-	direct := flag.Bool("direct", false, "compare the direct HTTP path with HTTP_DIRECT=off")
 	onDisks := flag.Bool("disks", false, "compare three durable nodes with etcd, Redis and PostgreSQL on simulated slow disks; with -old, with that release, also on this machine's disk")
 	unawaited := flag.Bool("unawaited", false, "like -disks, but with the Go client, and no caller waits for a release")
-	underFaults := flag.Bool("faults", false, "compare the longest gap in grants with etcd's under slow disks, links, DNS and CPUs; with -old, also with that release's")
 	housekeeping := flag.Bool("pauses", false, "compare the longest waits for a grant, and the peak memory, with those of Redis and etcd; with -old, also with that release's")
 	atRandom := flag.Bool("arrivals", false, "compare waits, CPU time and memory with Redis's, for locks that arrive at random")
-	network := flag.String("network", "", "used by -faults itself: the network it runs in")
 	old := flag.String("old", "", "compare with the ticketingd `BIN` of an earlier release")
 	idleWait := flag.Duration("idle-wait", 10*time.Second, "longest wait for an idle machine before each measurement; 0: do not wait")
 	write := flag.String("write", "", "put the tables between their marks in `FILE`, instead of printing them; fails unless the machine becomes idle within TICKETING_IDLE_WAIT")
@@ -115,16 +104,13 @@ func main() {
 		fmt.Fprintln(os.Stderr, "peers: --runs and --measure must be positive, and every argument needs a flag")
 		os.Exit(2)
 	}
-	if *direct && (*libraries || *overHTTP || *onDisks || *underFaults || *old != "" || *picture != "") {
-		exitOn(errors.New("--direct takes no other comparison, and draws no picture"))
-	}
-	if *unawaited && (*direct || *libraries || *overHTTP || *onDisks || *underFaults || *old != "" || *picture != "") {
+	if *unawaited && (*onDisks || *old != "" || *picture != "") {
 		exitOn(errors.New("--unawaited takes no other comparison, and draws no picture"))
 	}
-	if *crowd && (*unawaited || *direct || *libraries || *overHTTP || *onDisks || *underFaults || *old+*picture+*only+*figures != "") {
+	if *crowd && (*unawaited || *onDisks || *old+*picture+*only+*figures != "") {
 		exitOn(errors.New("--crowd takes no other comparison or selection, and draws no picture"))
 	}
-	compared := []bool{*crowd, *housekeeping, *unawaited, *direct, *libraries, *overHTTP, *onDisks, *underFaults}
+	compared := []bool{*crowd, *housekeeping, *unawaited, *onDisks}
 	if *atRandom && (slices.Contains(compared, true) || *old+*picture+*only+*figures != "") {
 		exitOn(errors.New("--arrivals takes no other comparison or selection, and draws no picture"))
 	}
@@ -145,22 +131,8 @@ func main() {
 		exitOn(t.run(ctx, *runs, *write))
 		return
 	}
-	if *underFaults {
-		f := &faultTable{server: *server, old: *old, programs: *programs, network: *network, idleWait: *idleWait}
-		exitOn(f.run(ctx, *runs, *write))
-		return
-	}
 	began := time.Now()
 	peers, columns, place := all(*server, *programs), measures(*figures), placeOfPeers
-	if *libraries {
-		peers, columns, place = clients(*server, *programs), callers(), placeOfClients
-	}
-	if *overHTTP {
-		peers, columns, place = creators(*server, *programs), creations(), placeOfHTTP
-	}
-	if *direct {
-		peers, columns, place = httpPaths(*server), unpipelined(columns), placeOfDirect
-	}
 	if *old != "" {
 		peers, columns, place = releases(*server, *old), append(columns, fewClients()), placeOfEarlier
 	}
@@ -173,7 +145,7 @@ func main() {
 	if *unawaited {
 		peers, columns, place = withoutAwaiting(*server, *programs), commitBound(columns), placeOfUnawaited
 	}
-	t := &table{peers: chosen(peers, *only), measures: columns, idleWait: *idleWait, paired: *direct || *old != "", latency: *onDisks || *old != ""}
+	t := &table{peers: chosen(peers, *only), measures: columns, idleWait: *idleWait, paired: *old != "", latency: *onDisks || *old != ""}
 	if *write != "" || *picture != "" {
 		exitOn(t.checkSelection(*only, *figures))
 	}
@@ -211,7 +183,7 @@ func readyToWrite(ctx context.Context, file, place string) error {
 	if file == "" {
 		return nil
 	}
-	if err := marks.Check(file, place); err != nil {
+	if err := paper.CheckMarks(file, place); err != nil {
 		return err
 	}
 	return idle.Require(ctx)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -12,13 +13,14 @@ import (
 
 const keyBytes = 24
 
+var errNoLeader = errors.New("no leader")
+
 // ours is Ticketing, with one node or three.
 type ours struct {
 	bin     string
 	nodes   int
 	library bool     // locks are taken with the client for Go instead of the load generator
 	closes  bool     // with library: a caller does not wait for its release
-	http    bool     // reservations are created through the HTTP API
 	durable bool     // with DATA_DIR
 	env     []string // further settings
 	disks   slowDisks
@@ -45,17 +47,11 @@ func (o *ours) name() string {
 func (o *ours) version() string { return "this tree" }
 
 func (o *ours) how() string {
-	if o.http {
-		return "`PUT` of a new waiting reservation, with `DATA_DIR`"
-	}
 	return "acquire, release; FIFO, with lease and fencing token"
 }
 
 func (o *ours) start(ctx context.Context, dir string) (err error) {
 	options := fleet.Options{Bin: o.bin, Nodes: o.nodes, Dir: dir, Durable: o.durable, Env: []string{"LOG_LEVEL=error", "MAX_CONNECTIONS=8192"}}
-	if o.http {
-		options = withReservations(options)
-	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	if err := o.startFleet(ctx, options); err != nil || !o.library {
@@ -139,3 +135,6 @@ func (o *ours) share(callers int, key func(caller int) string, d time.Duration) 
 		return 1, ticket.Release(context.Background())
 	})
 }
+
+// ownKey is the key of a caller, as long as those of the load generator.
+func ownKey(caller int) string { return fmt.Sprintf("%0*d", keyBytes, caller) }

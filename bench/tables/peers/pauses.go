@@ -12,7 +12,6 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/tables/internal/idle"
 	"github.com/ticketing-go/ticketing/bench/tables/internal/paper"
-	"github.com/ticketing-go/ticketing/bench/tables/internal/pauses"
 )
 
 const placeOfPauses = "pauses: written by scripts/peers"
@@ -181,7 +180,7 @@ func (t *pauseTable) measure(ctx context.Context, s scenario, p paused) error {
 
 func commonEvents(ctx context.Context, s scenario, p paused) []event {
 	if s.keys+s.carts+s.waiters == 0 {
-		return []event{{name: "nothing", cause: pauses.Nothing}}
+		return []event{{name: "nothing", cause: doNothing}}
 	}
 	events := []event{{name: "filling", cause: func() error { return p.fill(ctx, s) }}}
 	if s.durable {
@@ -198,7 +197,7 @@ func (t *pauseTable) probe(ctx context.Context, s scenario, p paused, events []e
 				return fmt.Errorf("before %s: %w", e.name, err)
 			}
 		}
-		longest, err := pauses.Probe(acquire, e.cause)
+		longest, err := probePauses(acquire, e.cause)
 		if err != nil {
 			return fmt.Errorf("%s: %w", e.name, err)
 		}

@@ -15,6 +15,11 @@ import (
 	"github.com/ticketing-go/ticketing/client"
 )
 
+const (
+	waitFields = `"semaphore":"door","idle_seconds":3600`
+	adminToken = "bench-peers-admin-token"
+)
+
 // probeTerms let an acquire outlast a pause, so that it is measured instead of failing.
 var probeTerms = []client.AcquireOption{client.Wait(20 * time.Second), client.Lease(30 * time.Second), client.Work(0)}
 

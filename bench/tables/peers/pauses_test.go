@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/load/frames"
-	"github.com/ticketing-go/ticketing/bench/tables/internal/marks"
+	"github.com/ticketing-go/ticketing/bench/tables/internal/paper"
 )
 
 // A comparison of memory means nothing unless both services store all that its row names.
@@ -119,7 +119,7 @@ func TestAMistypedSelectionOfPausesIsRejected(t *testing.T) {
 }
 
 func TestTheManualHasAPlaceForPauses(t *testing.T) {
-	if err := marks.Check("../../../BENCHMARKS.md", placeOfPauses); err != nil {
+	if err := paper.CheckMarks("../../../BENCHMARKS.md", placeOfPauses); err != nil {
 		t.Error(err)
 	}
 }

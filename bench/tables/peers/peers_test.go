@@ -13,6 +13,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/load"
 )
 
@@ -176,4 +177,24 @@ func TestPublishWritesRatesCPUAndVersions(t *testing.T) {
 			t.Errorf("no %q in\n%s", want, text)
 		}
 	}
+}
+
+// builtServer builds ticketingd in the main module, which has its dependencies.
+func builtServer(t *testing.T) string {
+	t.Helper()
+	t.Chdir("../../..")
+	bin, err := daemon.Build(t.Context(), daemon.Product, t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return bin
+}
+
+func mustStart(t *testing.T, p peer) {
+	t.Helper()
+	stop, err := startPeer(t.Context(), p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(stop)
 }

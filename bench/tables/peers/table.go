@@ -12,7 +12,6 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/load"
 	"github.com/ticketing-go/ticketing/bench/tables/internal/paper"
-	"github.com/ticketing-go/ticketing/bench/tables/internal/ratio"
 )
 
 // table is what was measured, by peer and measure.
@@ -20,7 +19,7 @@ type table struct {
 	peers    []peer
 	measures []measure
 	idleWait time.Duration // before each measurement, at most
-	paired   bool          // with an earlier release, or with other settings
+	paired   bool          // with an earlier release
 	latency  bool          // p99 is printed too
 
 	results    map[string]map[string][]load.Result
@@ -313,7 +312,7 @@ func (t *table) ratio(p peer, m measure) string {
 	if limited || void > len(ratios) {
 		return invalidRatio
 	}
-	if more && len(ratios) > 0 && !isBaseline(p) && !ratio.Level(ratios) {
+	if more && len(ratios) > 0 && !isBaseline(p) && !paper.Level(ratios) {
 		return "≥ " + spread(ratios)
 	}
 	return spread(ratios)
@@ -337,9 +336,9 @@ func (t *table) ratios(p peer, m measure, value func(load.Result) float64) (rati
 // spread gives a close result a second decimal: 0.95 must not read as 1.0.
 func spread(ratios []float64) string {
 	if len(ratios) > 0 && paper.Median(ratios) < 2 {
-		return ratio.Format(ratios, 2)
+		return paper.Ratio(ratios, 2)
 	}
-	return ratio.Format(ratios, 1)
+	return paper.Ratio(ratios, 1)
 }
 
 // reference is the Ticketing that a peer is held against: the last one in front of it.

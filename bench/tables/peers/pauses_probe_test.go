@@ -1,4 +1,4 @@
-package pauses
+package main
 
 import (
 	"errors"
@@ -10,7 +10,7 @@ import (
 
 func TestProbeKeepsAskingDuringAStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		stall := time.Now().Add(margin + 100*time.Millisecond)
+		stall := time.Now().Add(probeMargin + 100*time.Millisecond)
 		var keys sync.Map
 		acquire := func(key string) error {
 			if _, used := keys.LoadOrStore(key, true); used {
@@ -21,7 +21,7 @@ func TestProbeKeepsAskingDuringAStall(t *testing.T) {
 			}
 			return nil
 		}
-		got, err := Probe(acquire, func() error {
+		got, err := probePauses(acquire, func() error {
 			time.Sleep(time.Second)
 			return nil
 		})
@@ -34,7 +34,7 @@ func TestProbeKeepsAskingDuringAStall(t *testing.T) {
 func TestProbeFailsIfACallDoes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		refused := errors.New("refused")
-		_, err := Probe(func(string) error { return refused }, func() error { return nil })
+		_, err := probePauses(func(string) error { return refused }, func() error { return nil })
 		if !errors.Is(err, refused) {
 			t.Errorf("got %v, want %v", err, refused)
 		}
