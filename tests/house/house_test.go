@@ -36,7 +36,7 @@ var permitted = map[string][]string{
 		"internal/adminclient",
 	},
 	"bench/tables/checkout": { // a module of its own
-		"bench", "client", "examples/recipes/hotrow", "bench/daemon/launch",
+		"bench", "client", "bench/daemon/launch",
 		"github.com/go-redsync/redsync/v4", "github.com/gomodule/redigo", "github.com/go-sql-driver/mysql", "github.com/jackc/pgx/v5",
 		"golang.org/x/sys/unix",
 	},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"sync"
@@ -42,12 +43,11 @@ type sale struct {
 }
 
 func checkDjangoOptions(o options) error {
-	hasOtherTable := o.overload || o.model
 	switch {
 	case !o.django && (o.hall != 0 || o.database != job.PostgreSQL):
 		return errors.New("--database and --seats need --django")
-	case o.django && (hasOtherTable || o.old != "" || o.picture != ""):
-		return errors.New("--django takes none of --overload, --model, --old and --picture")
+	case o.django && (o.old != "" || o.picture != ""):
+		return errors.New("--django takes neither --old nor --picture")
 	case !slices.Contains(databases, o.database):
 		return errors.New("--database must be postgresql or mariadb")
 	case o.hall < 0 || o.hall > maxHall:
@@ -74,7 +74,16 @@ func (s sale) arrivals(peak, seconds float64) []float64 {
 	if s.burst > 0 {
 		return make([]float64, s.burst)
 	}
-	return job.Crowd{Rate: s.multiple * peak}.Schedule(seconds)
+	return poisson(s.multiple*peak, seconds)
+}
+
+// poisson returns the times of random arrivals at a rate per second, in seconds since the start. They are the same in every run.
+func poisson(rate, seconds float64) (arrivals []float64) {
+	random := rand.New(rand.NewPCG(0, 0))
+	for due := random.ExpFloat64() / rate; due < seconds; due += random.ExpFloat64() / rate {
+		arrivals = append(arrivals, due)
+	}
+	return arrivals
 }
 
 // measureSales prints the Django shop's table.

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -180,5 +181,21 @@ func TestTheGuideAndTheShopHaveWhatTheBenchmarkReads(t *testing.T) {
 				t.Errorf("%s does not match %v", file, pattern)
 			}
 		}
+	}
+}
+
+func TestArrivalsAreARepeatablePoissonProcess(t *testing.T) {
+	arrivals := poisson(1000, 10)
+	if !slices.Equal(arrivals, poisson(1000, 10)) {
+		t.Error("two runs have different arrivals")
+	}
+	longGaps := 0
+	for i := 1; i < len(arrivals); i++ {
+		if arrivals[i]-arrivals[i-1] > 0.001 {
+			longGaps++
+		}
+	}
+	if len(arrivals) < 9700 || len(arrivals) > 10300 || longGaps < 3500 || longGaps > 3850 {
+		t.Errorf("got %d arrivals and %d gaps above the mean, want about 10000 and 10000/e", len(arrivals), longGaps)
 	}
 }

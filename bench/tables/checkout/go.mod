@@ -10,7 +10,6 @@ require (
 	github.com/gomodule/redigo v1.9.3
 	github.com/jackc/pgx/v5 v5.13.0
 	github.com/ticketing-go/ticketing v0.0.0
-	github.com/ticketing-go/ticketing/examples/recipes/hotrow v0.0.0
 	golang.org/x/sys v0.51.0
 )
 
@@ -24,5 +23,3 @@ require (
 )
 
 replace github.com/ticketing-go/ticketing => ../../..
-
-replace github.com/ticketing-go/ticketing/examples/recipes/hotrow => ../../../examples/recipes/hotrow

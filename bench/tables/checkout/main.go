@@ -4,7 +4,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -39,10 +38,8 @@ type options struct {
 	budget                 time.Duration
 	permits, updatePermits int
 	only                   regexp.Regexp
-	interpolate, model     bool
+	interpolate            bool
 	picture, old           string
-	overload               bool
-	multiples              []float64
 	django                 bool
 	database               string
 	hall                   int
@@ -60,17 +57,11 @@ func main() {
 	flag.IntVar(&o.updatePermits, "update-permits", 8, "permits around the conditional UPDATE")
 	flag.TextVar(&o.only, "only", regexp.MustCompile(""), "measure only the rows whose \"WORKLOAD: SIDE\" matches this `REGEX`")
 	flag.BoolVar(&o.interpolate, "interpolate", false, "the Go shop does not prepare statements on MariaDB")
-	flag.StringVar(&o.picture, "picture", "", "draw the rates of many buyers, or the curve of an overload, to `FILE`, as SVG")
+	flag.StringVar(&o.picture, "picture", "", "draw the rates of many buyers to `FILE`, as SVG")
 	flag.StringVar(&o.old, "old", "", "compare with the ticketingd `BIN` of an earlier release")
-	flag.BoolVar(&o.model, "model", false, "measure a model of separate hosts")
-	flag.BoolVar(&o.overload, "overload", false, "measure buyers who arrive at a given rate and give up")
 	flag.BoolVar(&o.django, "django", false, "measure whole purchases in the Django shop")
 	flag.StringVar(&o.database, "database", job.PostgreSQL, "the Django shop's database: postgresql or mariadb")
 	flag.IntVar(&o.hall, "seats", 0, "the Django shop's buyers also compete for this many seats")
-	flag.Func("multiples", "the arrival rates of an overload, as a `LIST` of multiples of the capacity", func(list string) (err error) {
-		o.multiples, err = parseMultiples(list)
-		return err
-	})
 	flag.Parse()
 	if o.build == "" || o.rounds < 1 || o.measure <= 0 || o.roundTrip < 0 || flag.NArg() > 0 {
 		fmt.Fprintln(os.Stderr, "checkout: invalid arguments; see scripts/checkout --help")
@@ -78,18 +69,6 @@ func main() {
 	}
 	if min(o.permits, o.updatePermits) < 1 || max(o.permits, o.updatePermits) > maxPermits {
 		fmt.Fprintln(os.Stderr, "checkout: the permits must be from 1 to", maxPermits)
-		os.Exit(2)
-	}
-	if o.model && (o.old != "" || o.picture != "") {
-		fmt.Fprintln(os.Stderr, "checkout: --model takes neither --old nor --picture")
-		os.Exit(2)
-	}
-	if o.overload && (o.old != "" || o.model) {
-		fmt.Fprintln(os.Stderr, "checkout: --overload takes neither --old nor --model")
-		os.Exit(2)
-	}
-	if o.multiples != nil && !o.overload {
-		fmt.Fprintln(os.Stderr, "checkout: --multiples needs --overload")
 		os.Exit(2)
 	}
 	if err := checkDjangoOptions(o); err != nil {
@@ -104,17 +83,13 @@ func main() {
 
 func run(o options) error {
 	var workloads []workload
-	var curves []curve
 	var sales []sale
-	switch {
-	case o.django:
+	if o.django {
 		sales = planSales(o)
-	case o.overload:
-		curves = planCurves(o)
-	default:
+	} else {
 		workloads = plan(o)
 	}
-	if len(workloads)+len(curves)+len(sales) == 0 {
+	if len(workloads)+len(sales) == 0 {
 		return errors.New("--only matches no row; see scripts/checkout --help")
 	}
 	interruptible, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -122,9 +97,9 @@ func run(o options) error {
 	ctx, cancel := context.WithCancelCause(interruptible)
 	defer cancel(nil)
 	c := &comparison{
-		options: o, workloads: workloads, curves: curves, began: time.Now(),
+		options: o, workloads: workloads, began: time.Now(),
 		stage: stage{
-			programs: o.build, postgresqlKind: o.postgresql, separate: o.model,
+			programs: o.build, postgresqlKind: o.postgresql,
 			databases: map[string]*sql.DB{}, locations: map[string]*url.URL{}, shops: map[string]*program{},
 		},
 		watchdog: time.AfterFunc(turnLimit, func() { cancel(errStuck) }),
@@ -144,25 +119,18 @@ type comparison struct {
 	options
 	stage
 	workloads []workload
-	curves    []curve // instead, with --overload
 	began     time.Time
 	watchdog  *time.Timer
 }
 
 func (c *comparison) compare(ctx context.Context) error {
-	if err := c.calibrate(c.roundTrip * time.Duration(c.slowdown())); err != nil {
+	if err := c.calibrate(c.roundTrip); err != nil {
 		return err
-	}
-	if c.overload {
-		return c.compareCurves(ctx)
 	}
 	for _, w := range c.workloads {
 		for _, kind := range databases {
 			w.job.Database = kind
 			if err := c.warmUp(ctx, w); err != nil {
-				return err
-			}
-			if err := c.applyRule(ctx, w); err != nil {
 				return err
 			}
 		}
@@ -190,17 +158,13 @@ func (c *comparison) repeat(play func(round int) error) (title string, err error
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("Rounds: %d. Round trip: %.2f ms", round, 1000*measured.Seconds()/c.slowdown()), nil
+	return fmt.Sprintf("Rounds: %d. Round trip: %.2f ms", round, 1000*measured.Seconds()), nil
 }
 
 // report prints what limits each side to standard error, and the table to publish to standard output.
 func (c *comparison) report(title string) error {
 	fmt.Fprintln(os.Stderr, table(title, diagnosticColumns, c.workloads))
-	columns := publishedColumns
-	if c.model {
-		columns = modelColumns
-	}
-	return c.publish(table(title, columns, c.workloads), chart(c.workloads))
+	return c.publish(table(title, publishedColumns, c.workloads), chart(c.workloads))
 }
 
 func (c *comparison) publish(markdown, svg string) error {
@@ -261,11 +225,8 @@ func (c *comparison) round(ctx context.Context, reversed bool) error {
 }
 
 func (c *comparison) turn(ctx context.Context, w workload, s side, units int) (o outcome, err error) {
-	c.watchdog.Reset(c.measure*time.Duration(c.slowdown()) + turnLimit)
+	c.watchdog.Reset(c.measure + turnLimit)
 	w.job.Method = s.method
-	w.job.Permits = cmp.Or(s.ruled[w.job.Database], s.method.Permits)
-	w.job.Seconds *= c.slowdown()
-	w.job.Arrival *= c.slowdown()
 	if s.deployment.nodes > 0 {
 		o, err = c.playWithNodes(ctx, s.deployment, c.shops[w.language], w.job, units)
 	} else {
@@ -274,7 +235,5 @@ func (c *comparison) turn(ctx context.Context, w workload, s side, units int) (o
 	if err != nil {
 		return o, fmt.Errorf("%s: %s, on %s: %w", w.name, s.name, databaseNames[w.job.Database], err)
 	}
-	o.permits = w.job.Permits
-	speedUp(o.Orders, c.slowdown())
 	return o, nil
 }

@@ -45,11 +45,6 @@ func (s *stage) playWithNodes(ctx context.Context, d deployment, shop *program, 
 	if err != nil {
 		return outcome{}, err
 	}
-	var nodeDisks disks
-	defer nodeDisks.close()
-	if err := s.separateNodes(nodes, &nodeDisks); err != nil {
-		return outcome{}, err
-	}
 	defer nodes.Kill()
 	if err := nodes.Start(ctx); err != nil {
 		return outcome{}, fmt.Errorf("starting Ticketing: %w", err)
@@ -65,9 +60,6 @@ func (s *stage) playWithNodes(ctx context.Context, d deployment, shop *program, 
 	connect := j
 	connect.Connect = true
 	if _, err := shop.run(connect); err != nil {
-		return outcome{}, err
-	}
-	if err := nodeDisks.slowDown(); err != nil {
 		return outcome{}, err
 	}
 	o, err := s.play(ctx, shop, j, units)

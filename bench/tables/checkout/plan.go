@@ -34,7 +34,6 @@ type side struct {
 	name       string
 	method     job.Method
 	deployment deployment
-	ruled      map[string]int     // unless it is nil, applyRule stores the permits for each kind of database here
 	results    map[string]*result // by kind of database
 }
 
@@ -88,9 +87,6 @@ func againstRelease(workloads []workload, old string) (pairs []workload) {
 }
 
 func allWorkloads(o options) []workload {
-	if o.model {
-		return []workload{modelWorkload(o)}
-	}
 	seconds := o.measure.Seconds()
 	many := job.Job{Buyers: manyBuyers, Seconds: arrivalSeconds + seconds, Arrival: arrivalSeconds, Probe: true}
 	few := job.Job{Buyers: fewBuyers, Seconds: seconds}

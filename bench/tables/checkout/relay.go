@@ -22,12 +22,7 @@ type network struct {
 
 // route returns an address that leads to target. It adds each request that follows a response to roundTrips.
 func (n *network) route(target string, roundTrips *atomic.Int64) (string, error) {
-	return n.routeFrom("127.0.0.1:0", target, roundTrips)
-}
-
-// routeFrom is route with a given address to listen on.
-func (n *network) routeFrom(address, target string, roundTrips *atomic.Int64) (string, error) {
-	listener, err := net.Listen("tcp", address)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return "", err
 	}

@@ -14,7 +14,6 @@ const orderToleranceSeconds = 0.01
 // outcome is what a shop reports of a turn, and what the turn has cost.
 type outcome struct {
 	job.Report
-	permits    int
 	roundTrips int // of the orders, to the database
 	cpu        split
 }
@@ -25,7 +24,6 @@ type result struct {
 	latencies []float64 // of every order
 	probes    []float64 // latencies of the unrelated query
 	peak      int       // the most transactions that were open at once
-	permits   int
 
 	// Totals of all orders.
 	overtaken, roundTrips  int
@@ -37,7 +35,6 @@ func (r *result) add(o outcome, from, until float64) {
 	r.rates = append(r.rates, rate(o.Orders, from, until))
 	r.probes = append(r.probes, o.Probes...)
 	r.peak = max(r.peak, peakTransactions(o.Orders))
-	r.permits = o.permits
 	r.overtaken += overtaken(o.Orders)
 	r.roundTrips += o.roundTrips
 	for p := range parts {

@@ -35,7 +35,6 @@ const (
 type stage struct {
 	programs       string // the directory of ticketingd and the Go shop
 	postgresqlKind string // of scripts/database
-	separate       bool   // whether it models separate hosts
 	network        network
 	roundTrips     atomic.Int64        // from the shops to the databases
 	databases      map[string]*sql.DB  // by kind; these bypass the network
@@ -125,13 +124,7 @@ func (s *stage) startDatabase(ctx context.Context, kind string) (address string,
 	if kind == job.PostgreSQL {
 		served = s.postgresqlKind
 	}
-	var logDisk disks
-	logDir, err := s.separateLog(&logDisk)
-	if err != nil {
-		return "", err
-	}
-	server, err := s.launch(ctx, "env", fmt.Sprint("DATABASE_CONNECTIONS=", databaseConnections), "DATABASE_LOG_DIR="+logDir,
-		"scripts/database", "start", served)
+	server, err := s.launch(ctx, "env", fmt.Sprint("DATABASE_CONNECTIONS=", databaseConnections), "scripts/database", "start", served)
 	if err != nil {
 		return "", err
 	}
@@ -153,7 +146,7 @@ func (s *stage) startDatabase(ctx context.Context, kind string) (address string,
 	if err := createTables(ctx, db, kind); err != nil {
 		return "", err
 	}
-	return location.Host, logDisk.slowDown()
+	return location.Host, nil
 }
 
 // startShops takes the routes to the databases, and last that to Redis.

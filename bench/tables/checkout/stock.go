@@ -32,11 +32,6 @@ func createTables(ctx context.Context, db *sql.DB, kind string) error {
 		analyze)
 }
 
-// admitRecipe makes PostgreSQL's table of orders take the recipe's rows too, so that all sides write the same table and index.
-func admitRecipe(ctx context.Context, db *sql.DB) error {
-	return execAll(ctx, db, "ALTER TABLE orders ALTER id TYPE varchar(64), ALTER item DROP NOT NULL, ADD stock_id int, ADD quantity int")
-}
-
 func restock(ctx context.Context, db *sql.DB, hotUnits int) error {
 	return execAll(ctx, db,
 		"DELETE FROM orders",

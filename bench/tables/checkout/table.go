@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/ticketing-go/ticketing/bench/tables/internal/paper"
-	"github.com/ticketing-go/ticketing/bench/tables/internal/ratio"
 )
 
 const noValue = "–"
@@ -18,22 +17,18 @@ type column struct {
 	cell func(r, first *result) string
 }
 
-var (
-	publishedColumns = slices.Concat(orderColumns, []column{{"unrelated query, ms", probeCell}})
-	modelColumns     = slices.Concat([]column{{"permits", permitsCell}}, orderColumns)
-)
-
-var orderColumns = []column{
+var publishedColumns = []column{
 	{"orders/s", func(r, _ *result) string { return fmt.Sprintf("%.0f", paper.Median(r.rates)) }},
 	{"÷ first", func(r, first *result) string {
 		if r == first {
 			return noValue
 		}
-		return ratio.Format(r.ratios(first), 2)
+		return paper.Ratio(r.ratios(first), 2)
 	}},
 	{"p99, ms", func(r, _ *result) string { return fmt.Sprintf("%.0f", 1000*p99(r.latencies)) }},
 	{"connections", func(r, _ *result) string { return strconv.Itoa(r.peak) }},
 	{"overtaken, %", func(r, _ *result) string { return fmt.Sprintf("%.1f", 100*r.perOrder(float64(r.overtaken))) }},
+	{"unrelated query, ms", probeCell},
 }
 
 func probeCell(r, _ *result) string {
@@ -41,13 +36,6 @@ func probeCell(r, _ *result) string {
 		return noValue
 	}
 	return fmt.Sprintf("%.1f", 1000*paper.Median(r.probes))
-}
-
-func permitsCell(r, _ *result) string {
-	if r.permits == 0 {
-		return noValue
-	}
-	return strconv.Itoa(r.permits)
 }
 
 // diagnosticColumns show what limits a side. They are means per order.

@@ -109,3 +109,5 @@ func saleTable(title string, results []saleResult) string {
 	}
 	return text.String()
 }
+
+func percent(part, whole int) float64 { return 100 * float64(part) / float64(max(whole, 1)) }

@@ -4,7 +4,6 @@ package job
 
 import (
 	"database/sql"
-	"math/rand/v2"
 	"strconv"
 
 	_ "github.com/go-sql-driver/mysql"
@@ -18,14 +17,12 @@ type Lock string
 const (
 	Fenced Lock = "fenced" // Ticketing's exclusive keys, with the fence
 	Permit Lock = "permit" // a permit of Semaphore
-	Recipe Lock = "recipe" // the same permit, taken by the hot-row recipe, which has its own transaction
-	FIFO   Lock = "fifo"   // a connection of pgxpool, which serves its waiters in order
 	Local  Lock = "local"  // a permit of a semaphore in the Go shop's memory
 	Redis  Lock = "redis"  // one lock per key, with the library's default polling
 	None   Lock = "none"
 )
 
-// Semaphore is the name of Ticketing's semaphore. The recipe derives it from the hot row's ID.
+// Semaphore is the name of Ticketing's semaphore.
 const Semaphore = "stock-0"
 
 // Sale is how a transaction changes the stock.
@@ -56,7 +53,7 @@ const (
 type Job struct {
 	Method
 	Database  string  `json:"database"`
-	Ticketing string  `json:"ticketing"` // the address of the HTTP API for Permit and Recipe, and of the lock protocol for Fenced
+	Ticketing string  `json:"ticketing"` // the address of the HTTP API for Permit, and of the lock protocol for Fenced
 	Show      string  `json:"show"`      // makes the keys differ from those of earlier turns
 	Buyers    int     `json:"buyers"`
 	Seats     int     `json:"seats"` // new seats per order, from row 1 up; with 0, each order takes one unit of row 0
@@ -66,53 +63,12 @@ type Job struct {
 	// Connect makes the shop only open its buyers' connections to Ticketing, which the next job
 	// uses and closes. A turn then does not pay for the start of its nodes.
 	Connect bool `json:"connect"`
-	// Crowd, if set, replaces the Go shop's patient buyers.
-	Crowd Crowd `json:"crowd,omitzero"`
-}
-
-// Crowd is buyers who arrive at random times, whether or not earlier ones have been served. Each tries one order.
-type Crowd struct {
-	Rate float64 `json:"rate"` // arrivals per second
-	Wait float64 `json:"wait"` // seconds from a buyer's scheduled arrival until it gives up
-	Seed uint64  `json:"seed"`
-}
-
-// Schedule returns the arrivals of a Poisson process that lasts so many seconds. They are seconds since its start.
-func (c Crowd) Schedule(seconds float64) (arrivals []float64) {
-	random := rand.New(rand.NewPCG(c.Seed, 0))
-	for due := random.ExpFloat64() / c.Rate; due < seconds; due += random.ExpFloat64() / c.Rate {
-		arrivals = append(arrivals, due)
-	}
-	return arrivals
 }
 
 // Report is the result of a Job.
 type Report struct {
 	Orders []Order   `json:"orders"`
 	Probes []float64 `json:"probes"` // latencies of the unrelated query, in seconds
-
-	// Only for a Crowd.
-	Visits    []Visit `json:"visits"`
-	CartsLost int     `json:"cartsLost"` // of those that the recipe's client held meanwhile
-}
-
-// Answer is what a buyer of a Crowd is told.
-type Answer string
-
-// The answers.
-const (
-	Served   Answer = "served"
-	Refused  Answer = "refused" // because the wait would be too long
-	TimedOut Answer = "timed out"
-	Failed   Answer = "failed" // Ticketing was at a limit, or seemed to be down
-)
-
-// Visit is one buyer of a Crowd. Times are in seconds since the start of its turn.
-type Visit struct {
-	Due      float64 `json:"due"`     // the scheduled arrival
-	Started  float64 `json:"started"` // later than Due if the shop lacks CPU time
-	Answered float64 `json:"answered"`
-	Answer   Answer  `json:"answer"`
 }
 
 // Order holds the times of a confirmed order, in seconds since the start of its turn.
@@ -123,16 +79,11 @@ type Order struct {
 	Released  float64 `json:"released"`
 }
 
-// PostgreSQLURL returns the URL of the PostgreSQL that scripts/database serves at this address.
-func PostgreSQLURL(address string) string {
-	return "postgresql://postgres@" + address + "/postgres?sslmode=disable"
-}
-
 // Open returns a pool for the database that scripts/database serves at this address. With interpolate, MariaDB's driver does not
 // prepare statements.
 func Open(kind, address string, interpolate bool) (*sql.DB, error) {
 	if kind == PostgreSQL {
-		return sql.Open("pgx", PostgreSQLURL(address))
+		return sql.Open("pgx", "postgresql://postgres@"+address+"/postgres?sslmode=disable")
 	}
 	return sql.Open("mysql", "root@tcp("+address+")/shop?interpolateParams="+strconv.FormatBool(interpolate))
 }

@@ -4,7 +4,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"database/sql"
 	"encoding/json"
@@ -18,28 +17,23 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/go-redsync/redsync/v4"
 	"github.com/go-redsync/redsync/v4/redis/redigo"
 	"github.com/gomodule/redigo/redis"
-	"github.com/jackc/pgx/v5/pgxpool"
-	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/ticketing-go/ticketing/bench/tables/checkout/job"
 	"github.com/ticketing-go/ticketing/client"
 	"github.com/ticketing-go/ticketing/client/fence"
 	"github.com/ticketing-go/ticketing/client/reservation"
-	"github.com/ticketing-go/ticketing/examples/recipes/hotrow"
 )
 
 const (
-	idleConnections = 300  // per pool; more than there are patient buyers, so that nobody pays for a reconnect
+	idleConnections = 300  // per pool; more than there are buyers, so that nobody pays for a reconnect
 	redisTries      = 1000 // by default redsync gives up on a starved buyer after about 5 s
 	probeInterval   = 20 * time.Millisecond
 	permitLease     = 5 * time.Second // as in the recipes
-	patientWait     = time.Minute     // longer than any queue of patient buyers
 )
 
 var (
@@ -53,11 +47,10 @@ type poolID struct {
 }
 
 type shop struct {
-	postgresql string // its address
-	pools      map[poolID]*sql.DB
-	redis      *redsync.Redsync
-	broker     *client.Broker      // for one turn with job.Fenced
-	permits    *reservation.Client // for one turn with job.Permit or job.Recipe
+	pools   map[poolID]*sql.DB
+	redis   *redsync.Redsync
+	broker  *client.Broker      // for one turn with job.Fenced
+	permits *reservation.Client // for one turn with job.Permit
 }
 
 func main() {
@@ -67,12 +60,10 @@ func main() {
 		log.Fatal("usage: shop [-interpolate] POSTGRESQL MARIADB REDIS")
 	}
 	dial := func() (redis.Conn, error) { return redis.Dial("tcp", flag.Arg(2)) }
-	// Without a limit, a crowd that polls would use up the ports and file descriptors.
 	redisPool := &redis.Pool{MaxIdle: idleConnections, MaxActive: idleConnections, Wait: true, Dial: dial}
 	s := &shop{
-		postgresql: flag.Arg(0),
-		pools:      map[poolID]*sql.DB{},
-		redis:      redsync.New(redigo.NewPool(redisPool)),
+		pools: map[poolID]*sql.DB{},
+		redis: redsync.New(redigo.NewPool(redisPool)),
 	}
 	err := errors.Join(
 		s.openPools(job.PostgreSQL, flag.Arg(0), *interpolate),
@@ -117,36 +108,22 @@ func (s *shop) serve(ctx context.Context) error {
 type turn struct {
 	*shop
 	job.Job
-	db       *sql.DB
-	local    chan struct{} // the semaphore in memory, with a slot per permit
-	start    time.Time
-	orderIDs atomic.Int64
+	db    *sql.DB
+	local chan struct{} // the semaphore in memory, with a slot per permit
+	start time.Time
 }
 
 func (s *shop) play(ctx context.Context, j job.Job) (job.Report, error) {
 	if j.Connect {
 		return job.Report{}, s.connect(ctx, j)
 	}
-	if j.Lock == job.Permit || j.Lock == job.Recipe {
+	if j.Lock == job.Permit {
 		defer s.permits.Close()
 	}
 	if j.Lock == job.Fenced {
 		defer func() { _ = s.broker.Close() }()
 	}
-	t := s.newTurn(j)
-	if j.Lock == job.FIFO {
-		pool, err := pgxpool.New(ctx, fmt.Sprint(job.PostgreSQLURL(s.postgresql), "&pool_max_conns=", j.Permits))
-		if err != nil {
-			return job.Report{}, err
-		}
-		defer pool.Close()
-		t.db = stdlib.OpenDBFromPool(pool)
-		defer func() { _ = t.db.Close() }()
-	}
-	if j.Crowd.Rate > 0 {
-		return t.runCrowd(ctx)
-	}
-	return t.run(ctx)
+	return s.newTurn(j).run(ctx)
 }
 
 func (s *shop) connect(ctx context.Context, j job.Job) (err error) {
@@ -243,14 +220,13 @@ func (t *turn) rows(n int) []any {
 	return rows
 }
 
-// order gives up if ctx ends during the wait. A transaction that has begun is finished.
 func (t *turn) order(ctx context.Context, rows []any) (job.Order, error) {
 	var keys []string
 	for _, row := range rows {
 		keys = append(keys, fmt.Sprint(t.Show, "-", row))
 	}
 	order := job.Order{Asked: t.now()}
-	commit := func() error { return t.transact(context.WithoutCancel(ctx), &order, rows) }
+	commit := func() error { return t.transact(ctx, &order, rows) }
 	var err error
 	switch t.Lock {
 	case job.Fenced:
@@ -258,15 +234,13 @@ func (t *turn) order(ctx context.Context, rows []any) (job.Order, error) {
 	case job.Permit:
 		permit := reservation.Request{Semaphore: job.Semaphore, Lease: permitLease}
 		err = t.permits.Hold(ctx, permit, func(context.Context, *reservation.Reservation) error { return commit() })
-	case job.Recipe:
-		err = t.byRecipe(ctx, &order)
 	case job.Local:
 		t.local <- struct{}{}
 		err = commit()
 		<-t.local
 	case job.Redis:
 		err = t.underRedis(ctx, keys, commit)
-	case job.None, job.FIFO:
+	case job.None:
 		err = t.transact(ctx, &order, rows)
 	}
 	order.Released = t.now()
@@ -282,14 +256,6 @@ func (t *turn) underFence(ctx context.Context, keys []string, order *job.Order, 
 	err = dialects[t.Database].Transact(ctx, t.db, nil, ticket, func(tx *sql.Tx) error { return t.sell(ctx, tx, rows) })
 	order.Committed = t.now()
 	return errors.Join(err, ticket.Release(ctx))
-}
-
-// byRecipe cannot see the transaction, so the order counts as committed when the recipe returns.
-func (t *turn) byRecipe(ctx context.Context, order *job.Order) error {
-	sale := hotrow.Sale{Ticketing: t.permits, DB: t.db, Wait: cmp.Or(duration(t.Crowd.Wait), patientWait)}
-	err := sale.Sell(ctx, fmt.Sprint(t.Show, "-", t.orderIDs.Add(1)), 1)
-	order.Committed = t.now()
-	return err
 }
 
 func (t *turn) underRedis(ctx context.Context, keys []string, work func() error) error {
@@ -311,7 +277,6 @@ func (t *turn) transact(ctx context.Context, order *job.Order, rows []any) error
 		return err
 	}
 	defer func() { _ = connection.Close() }()
-	ctx = context.WithoutCancel(ctx)
 	order.Begun = t.now()
 	tx, err := connection.BeginTx(ctx, nil)
 	if err != nil {
