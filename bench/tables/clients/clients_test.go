@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/tables/clients/turn"
-	"github.com/ticketing-go/ticketing/bench/tables/internal/marks"
+	"github.com/ticketing-go/ticketing/bench/tables/internal/paper"
 )
 
 func paired(rates ...float64) (rounds []round) {
@@ -140,7 +140,7 @@ func TestTheBalancerReachesOnlyTheNode(t *testing.T) {
 }
 
 func TestTheBenchmarksHaveAPlaceForTheTable(t *testing.T) {
-	if err := marks.Check("../../../BENCHMARKS.md", place); err != nil {
+	if err := paper.CheckMarks("../../../BENCHMARKS.md", place); err != nil {
 		t.Error(err)
 	}
 }

@@ -15,7 +15,6 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/tables/internal/idle"
-	"github.com/ticketing-go/ticketing/bench/tables/internal/marks"
 	"github.com/ticketing-go/ticketing/bench/tables/internal/paper"
 )
 
@@ -84,7 +83,7 @@ func run(p plan) error {
 		return err
 	}
 	if p.file != "" {
-		if err := marks.Check(p.file, place); err != nil {
+		if err := paper.CheckMarks(p.file, place); err != nil {
 			return err
 		}
 		if err := idle.Require(ctx); err != nil {

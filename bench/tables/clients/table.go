@@ -6,7 +6,6 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/tables/clients/turn"
 	"github.com/ticketing-go/ticketing/bench/tables/internal/paper"
-	"github.com/ticketing-go/ticketing/bench/tables/internal/ratio"
 )
 
 // position names a cell by the IDs of its row and column.
@@ -69,7 +68,7 @@ func cell(rounds []round, c column) string {
 		return "–"
 	}
 	ratios := valuesOf(rounds, func(r round) float64 { return ourRate(r) / theirRate(r) })
-	text := fmt.Sprintf("%s<br>%s / %s", ratio.Format(ratios, 2), rate(median(rounds, ourRate)), rate(median(rounds, theirRate)))
+	text := fmt.Sprintf("%s<br>%s / %s", paper.Ratio(ratios, 2), rate(median(rounds, ourRate)), rate(median(rounds, theirRate)))
 	if c.operation == turn.Hot {
 		ours := median(rounds, func(r round) float64 { return r[0].p99Millis })
 		theirs := median(rounds, func(r round) float64 { return r[1].p99Millis })

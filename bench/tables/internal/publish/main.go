@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/tables/internal/idle"
-	"github.com/ticketing-go/ticketing/bench/tables/internal/marks"
 	"github.com/ticketing-go/ticketing/bench/tables/internal/paper"
 )
 
@@ -38,7 +37,7 @@ func publish(args []string, shown io.Writer) error {
 	script := args[1]
 	file := args[3]
 	place := args[0] + ": written by " + script
-	if err := marks.Check(file, place); err != nil {
+	if err := paper.CheckMarks(file, place); err != nil {
 		return err
 	}
 	if err := idle.Require(context.Background()); err != nil {
