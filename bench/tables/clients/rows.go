@@ -40,7 +40,7 @@ type row struct {
 	command      []string // of the driver, without its argument; nil: PHP-FPM
 	ours, theirs string   // the driver's arguments
 	warmUpShare  float64  // of --warm-up, for a runtime that compiles what has run often
-	listener     string   // the setting for the client's version of the lock protocol; empty: it uses HTTP
+	lockProtocol bool     // instead of HTTP
 	tls          bool
 	holdsOnly    bool
 }
@@ -65,16 +65,8 @@ var rows = []row{
 	{id: "java", title: "Java ÷ Redisson", command: java, ours: "http", theirs: "redis", warmUpShare: 1},
 	{id: "ruby", title: "Ruby ÷ redis-rb", command: ruby, ours: "http", theirs: "redis"},
 	{id: "go", title: "Go ÷ bsm/redislock", command: golang, ours: "http", theirs: "redis"},
-	{
-		id: "node-protocol", title: "saro-lab's Node.js, lock protocol ÷ redis-semaphore", command: node, ours: "protocol", theirs: "redis",
-		warmUpShare: 0.1, listener: "LISTEN_0_1", holdsOnly: true,
-	},
-	{
-		id: "python-protocol", title: "saro-lab's Python, lock protocol ÷ redis-py, asyncio", command: python, ours: "protocol", theirs: "redis-asyncio",
-		listener: "LISTEN_0_3", holdsOnly: true,
-	},
-	{id: "ruby-protocol", title: "Ruby, lock protocol ÷ redis-rb", command: ruby, ours: "protocol", theirs: "redis", listener: "BIND", holdsOnly: true},
-	{id: "go-protocol", title: "Go, lock protocol ÷ bsm/redislock", command: golang, ours: "protocol", theirs: "redis", listener: "BIND", holdsOnly: true},
+	{id: "ruby-protocol", title: "Ruby, lock protocol ÷ redis-rb", command: ruby, ours: "protocol", theirs: "redis", lockProtocol: true, holdsOnly: true},
+	{id: "go-protocol", title: "Go, lock protocol ÷ bsm/redislock", command: golang, ours: "protocol", theirs: "redis", lockProtocol: true, holdsOnly: true},
 }
 
 // among returns those of the columns that the row has.

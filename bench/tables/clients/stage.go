@@ -106,8 +106,8 @@ func (s *stage) startNode(ctx context.Context, where storage) (string, error) {
 	locks := daemon.Loopback(ports[0].Client)
 	admin := daemon.Loopback(ports[0].Admin)
 	settings := []string{"BIND=off", "ADMIN_BIND=" + admin, "CLIENT_TOKENS=" + token, "ADMIN_TOKEN=admin-" + token, daemon.InMemory}
-	if s.row.listener != "" {
-		settings = append(settings, s.row.listener+"="+locks)
+	if s.row.lockProtocol {
+		settings = append(settings, "BIND="+locks)
 	}
 	if where == onDisk {
 		settings = append(settings, "DATA_DIR="+s.path("node"))
@@ -126,7 +126,7 @@ func (s *stage) startNode(ctx context.Context, where storage) (string, error) {
 		return "", fmt.Errorf("%w\n%s", err, node.Log())
 	}
 	switch {
-	case s.row.listener != "":
+	case s.row.lockProtocol:
 		return locks, nil
 	case s.row.tls:
 		return s.startBalancer(ctx, node.Addr)

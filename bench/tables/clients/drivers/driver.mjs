@@ -4,7 +4,6 @@ import { once } from "node:events";
 import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { pathToFileURL } from "node:url";
 import { createCart, hold, lookup } from "../../../../nodejs/hold.mjs";
 
 const LEASE_SECONDS = 30;
@@ -19,9 +18,9 @@ const require = createRequire(import.meta.url); // unlike import, it searches NO
 /**
  * @typedef {object} Library
  * @property {(key: string, work: () => Promise<void>) => Promise<void>} hold
- * @property {() => Promise<unknown>} [cart]
- * @property {() => Promise<unknown>} [permit]
- * @property {() => Promise<unknown>} [map]
+ * @property {() => Promise<unknown>} cart
+ * @property {() => Promise<unknown>} permit
+ * @property {() => Promise<unknown>} map
  */
 
 /** @type {(holds: boolean, failure: string) => void} */
@@ -46,20 +45,6 @@ async function overHttp(address) {
     },
     permit: () => hold({ semaphore: SEMAPHORE }, LEASE_SECONDS, () => {}, options),
     map: async () => checkMap(await lookup(SEATS, settings)),
-  };
-}
-
-/** @type {(address: string) => Promise<Library>} */
-async function overLockProtocol(address) {
-  const { TicketBroker } = await import(pathToFileURL(require.resolve("saro-ticketing")).href);
-  const broker = new TicketBroker({ addrs: [address], token });
-  check(await broker.waitReady(LEASE_SECONDS), "the node is not ready");
-  return {
-    async hold(key, work) {
-      const ticket = await broker.acquire(key, LEASE_SECONDS, LEASE_SECONDS);
-      await work();
-      check(await ticket.release(), "the lease was lost");
-    },
   };
 }
 
@@ -136,7 +121,7 @@ console.warn = (...words) => {
 };
 
 /** @type {Record<string, (address: string) => Promise<Library>>} */
-const connectors = { http: overHttp, protocol: overLockProtocol, redis: onRedis };
+const connectors = { http: overHttp, redis: onRedis };
 /** @type {Record<string, Library>} */
 const libraries = {};
 for await (const order of createInterface({ input: process.stdin })) {

@@ -6,17 +6,12 @@ import os
 import sys
 import time
 import uuid
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import (
-    AbstractAsyncContextManager,
-    AbstractContextManager,
-    asynccontextmanager,
-)
+from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from functools import cache
 
 import redis.asyncio  # type: ignore[import-not-found, unused-ignore]
-import saro_ticketing  # type: ignore[import-not-found, import-untyped, unused-ignore]
 import ticketing_reservations as tr
 
 LEASE_SECONDS = 30
@@ -102,18 +97,8 @@ def connect_async(library: str, address: str) -> AsyncLock:
     if library == "redis-asyncio":
         client = redis.asyncio.Redis.from_url(f"redis://{address}", password=TOKEN)
         return lambda key: client.lock(key, timeout=LEASE_SECONDS)
-    if library == "http-asyncio":
-        ours = tr.AsyncClient(address, token=TOKEN)
-        return lambda key: ours.hold(keys=key, queue=True, lease=LEASE_SECONDS)
-    broker = saro_ticketing.TicketBroker([address], token=TOKEN)
-
-    @asynccontextmanager
-    async def lock(key: str) -> AsyncIterator[None]:
-        ticket = await broker.acquire(key, LEASE_SECONDS, LEASE_SECONDS)
-        yield
-        check(await ticket.release(), "the lease was lost")
-
-    return lock
+    ours = tr.AsyncClient(address, token=TOKEN)
+    return lambda key: ours.hold(keys=key, queue=True, lease=LEASE_SECONDS)
 
 
 def on_threads(client: OverHttp | OnRedis, operation: str, callers: int, until: float) -> list[float]:
