@@ -23,9 +23,9 @@ const (
 
 	bootTimeout = 25 * time.Minute
 
-	// The package of this source gets a version above every release.
-	newVersion            = "99.0.0"
-	oldVersion, oldCommit = "1.7.0", "e83a21e4"
+	// The packages of the latest release and of this source get these versions, because both sources can name the same.
+	oldVersion = "98.0.0"
+	newVersion = "99.0.0"
 )
 
 // testUnit takes the suite, and the pattern of the subtests to run.
@@ -52,7 +52,8 @@ func TestUnitsUnderSystemd(t *testing.T) {
 	packages, old := t.TempDir(), t.TempDir()
 	release(t, "..", newVersion, packages)
 	run(t, "git", "clone", "--quiet", "--no-checkout", "..", old)
-	run(t, "git", "-C", old, "checkout", "--quiet", oldCommit)
+	latestRelease := onlyMatch(t, "../scripts/compat", `^releases=\(.* (\w+)\)`)
+	run(t, "git", "-C", old, "checkout", "--quiet", latestRelease)
 	release(t, old, oldVersion, packages)
 	for _, suite := range []string{"bookworm", "trixie"} { // one at a time, because they share this process's cgroup
 		t.Run(suite, func(t *testing.T) { boot(t, suite, packages) })

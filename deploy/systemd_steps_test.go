@@ -7,28 +7,33 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
 
-// upgrade starts with release 1.7.0, a drop-in and a waiter. It ends with that release's whole unit
-// as the operator's own.
+// upgrade starts with the latest release, a drop-in and a waiter. It then makes that release's whole
+// unit the operator's own, and ends with a rollback.
 func upgrade(t *testing.T, flags string) {
 	install(t, oldVersion)
 	defer purge(t)
 	oldUnit := read(t, "/lib/systemd/system/"+gateUnit)
+	oldCommand := regexp.MustCompile(`(?m)^ExecStart=(.*\\\n)*.*`).Find(oldUnit)
 	setFlags(t, flags)
-	override(t, gateUnit, "ExecStartPre=+/bin/sh -c 'echo >>/run/starts'", "ExecStart=",
-		"ExecStart=/usr/bin/ticketing gate --data-dir ${STATE_DIRECTORY} \\", "  $GATE_FLAGS")
+	override(t, gateUnit, "ExecStartPre=+/bin/sh -c 'echo >>/run/starts'", "ExecStart=", string(oldCommand))
 	run(t, "systemctl", "enable", "--now", gateUnit)
 	awaitGate(t)
 	buyer := joinPaused(t)
 	run(t, "ticketingd", "backup", gateDir, "/var/backups/old")
+	token := expectHigherToken(t, 0)
 
 	install(t, newVersion)
+	expectRunning(t, oldVersion)
 	shell(t, applyCommand(t, "ticketing.conf"))
 	applyFlags(t, flags)
+	expectRunning(t, newVersion)
+	token = expectHigherToken(t, token)
 	buyer.expectPlace(t)
 	if starts := len(read(t, "/run/starts")); starts != 2 {
 		t.Errorf("the operator's command ran %d times in two starts and a check", starts)
@@ -41,6 +46,35 @@ func upgrade(t *testing.T, flags string) {
 	applyFlags(t, flags)
 	awaitGate(t)
 	buyer.expectPlace(t)
+
+	restartNode := openPage(t, "UPGRADING.md", "rollback-restart").next(t, "rollback-restart")
+	install(t, oldVersion)
+	applyFlags(t, flags)
+	shell(t, restartNode)
+	expectRunning(t, oldVersion)
+	expectHigherToken(t, token)
+	buyer.expectPlace(t)
+}
+
+// expectRunning requires that the processes of both services have this version.
+func expectRunning(t *testing.T, version string) {
+	t.Helper()
+	for _, unit := range []string{nodeUnit, gateUnit} {
+		program := "/proc/" + property(t, unit, "MainPID") + "/exe"
+		if said := run(t, program, "--version"); !strings.Contains(said, version) {
+			t.Errorf("%s runs %s, want %s", unit, said, version)
+		}
+	}
+}
+
+// expectHigherToken takes a lock from the node, and returns its fencing token.
+func expectHigherToken(t *testing.T, last uint64) uint64 {
+	t.Helper()
+	token := lock(t, strings.TrimSpace(string(read(t, "/etc/ticketing/client-tokens"))))
+	if token <= last {
+		t.Errorf("the token %d follows %d", token, last)
+	}
+	return token
 }
 
 func mistypeFlags(t *testing.T, flags string) {
