@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/codec"
+	"github.com/ticketing-go/ticketing/internal/busypoll"
 )
 
 // step is one read: whose it is, how long after the previous reply it comes, and how many replies it produces.
@@ -73,12 +74,12 @@ func TestMissedPollsCostLittle(t *testing.T) {
 			}
 			polls++
 			if polls%c.missEvery != 0 {
-				k.hit()
+				k.Hit()
 				continue
 			}
 			now += timeSlice
 			lost += timeSlice
-			k.missed(now)
+			k.Missed(now)
 		}
 		if share := float64(lost) / float64(now); share == 0 || share > c.most {
 			t.Errorf("%s: %.4f of the time was lost, want some and at most %v", name, share, c.most)
@@ -103,9 +104,9 @@ func handoffs(hold func(i int) time.Duration, stranger func(i int) bool) (polls,
 			polls++
 			if hold(i) > busyPollWindow {
 				lost += busyPollWindow
-				k.missed(now + busyPollWindow)
+				k.Missed(now + busyPollWindow)
 			} else {
-				k.hit()
+				k.Hit()
 			}
 		}
 		now += hold(i)
@@ -131,27 +132,14 @@ func TestOnlyPromptHoldersArePolled(t *testing.T) {
 	if polls, _ := handoffs(prompt, func(i int) bool { return i%10 == 0 }); polls != 0 {
 		t.Errorf("beside another client, holders were polled after %.3f of the handoffs, want never", polls)
 	}
-	for n := 1; n <= lockstepReads; n++ {
+	for n := 1; n <= busypoll.LockstepReads; n++ {
 		if polls, _ := handoffs(slowEvery(n), alone); polls != 0 {
 			t.Errorf("one holder in %d is slow: polled after %.3f of the handoffs, want never", n, polls)
 		}
 	}
 	for _, n := range []int{17, 20, 33, 100, 1000} {
-		if _, wasted := handoffs(slowEvery(n), alone); wasted > 1.0/missPenalty {
+		if _, wasted := handoffs(slowEvery(n), alone); wasted > 1.0/busypoll.MissPenalty {
 			t.Errorf("one holder in %d is slow: missed polls took %.3f of the time", n, wasted)
-		}
-	}
-}
-
-func TestARarePreemptionDoesNotPausePolling(t *testing.T) {
-	const timeSlice = 3 * time.Millisecond
-	var k lockstep
-	for now := time.Second; now < time.Minute; now += 100 * time.Millisecond {
-		k.hit()
-		k.answered = now
-		k.missed(now + timeSlice)
-		if pause := k.resumeAt - now - timeSlice; pause > 0 {
-			t.Fatalf("at %v, polling pauses for %v", now, pause)
 		}
 	}
 }
@@ -180,7 +168,7 @@ func TestBusyPollingStarvesNobody(t *testing.T) {
 	other := r.dial()
 	var overtaken []uint64
 	for round := range uint64(rounds) {
-		before := lone.lockstep(4 * lockstepReads)
+		before := lone.lockstep(4 * busypoll.LockstepReads)
 		other.send(acquire(round, "other"))
 		lone.lockstep(2 * mostOvertaken)
 		overtaken = append(overtaken, other.granted(round, "other")-before-1) // the host's tokens count its grants
@@ -233,7 +221,7 @@ func TestPollingHoldersStarvesNobody(t *testing.T) {
 	other := r.dial()
 	var overtaken []uint64
 	for round := range uint64(rounds) {
-		before := relay(ring, lockstepReads)
+		before := relay(ring, busypoll.LockstepReads)
 		other.send(acquire(round, "other"))
 		relay(ring, 2*mostOvertaken/holders)
 		overtaken = append(overtaken, other.granted(round, "other")-before-1)
@@ -270,14 +258,18 @@ func TestAPollReadsOnlyAHolderThatIsNotPaused(t *testing.T) {
 			close(occupied)
 			<-sent
 			for !readable(holder.c.Fd()) {
-				yieldCore()
+				busypoll.YieldCore()
 			}
 			now, before := l.now, l.n.bytesIn.Load()
 			l.now += time.Hour
 			if c.overtime {
 				l.now = now - time.Hour
 			}
-			l.lockstep = lockstep{expected: releaser.id, grantee: holder.id, answered: l.now, reads: lockstepReads}
+			l.lockstep = lockstep{expected: releaser.id}
+			for range busypoll.LockstepReads + 1 {
+				l.lockstep.observe(releaser.id, 1, l.now, l.now)
+			}
+			l.lockstep.grantee = holder.id
 			l.turns.replies = 2
 			c.pause(holder, true)
 			l.busyPoll(releaser)
@@ -307,7 +299,7 @@ func TestAPipelineAfterLockstepStaysInOrder(t *testing.T) {
 		pipeline = append(pipeline, acquire(owner, "piped")...)
 	}
 	for range 20 {
-		c.lockstep(4 * lockstepReads)
+		c.lockstep(4 * busypoll.LockstepReads)
 		c.send(pipeline)
 		for owner := range uint64(requests) {
 			c.granted(owner, "piped")
@@ -324,7 +316,7 @@ func TestAnEndInLockstepIsNoticed(t *testing.T) {
 		if i%2 == 0 {
 			_ = c.Conn.(*net.TCPConn).SetLinger(0)
 		}
-		c.lockstep(4 * lockstepReads)
+		c.lockstep(4 * busypoll.LockstepReads)
 		c.Close()
 	}
 	until(t, "all sessions have ended", time.Minute, func() bool { return len(r.h.all("disconnected")) == clients })

@@ -26,7 +26,7 @@ type gathering struct {
 // leaveRead is leave after a read of so many bytes.
 func (l *loop) leaveRead(bytes int) {
 	g := &l.gathering
-	if g.singly > 0 || !l.handed || bytes > gatherBytes || l.lockstep.established() {
+	if g.singly > 0 || !l.handed || bytes > gatherBytes || l.lockstep.Established() {
 		g.singly = max(g.singly-1, 0)
 		l.leave()
 		return

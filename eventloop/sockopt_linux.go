@@ -31,9 +31,6 @@ func readNow(fd int, buf []byte) (n int, ready bool) {
 	return int(read), true
 }
 
-// yieldCore lets any other runnable thread have this core first.
-func yieldCore() { _, _, _ = unix.RawSyscall(unix.SYS_SCHED_YIELD, 0, 0, 0) }
-
 func pollNow(fd int, events int16) bool {
 	poll := unix.PollFd{Fd: int32(fd), Events: events}
 	var now unix.Timespec

@@ -18,8 +18,6 @@ func readable(int) bool { return true }
 
 func readNow(int, []byte) (n int, ready bool) { return 0, true }
 
-func yieldCore() {}
-
 // openFiles counts the descriptors of this process.
 func openFiles() int {
 	e, err := os.ReadDir("/dev/fd")

@@ -13,6 +13,7 @@ func (s *Server) listenHTTP(loops int) error {
 	cfg := httpapi.Config{
 		Addr: s.settings.HTTPBind, Clients: httpClients(s.settings.Clients), Hosts: []string{s.settings.NodeName},
 		MaxLease: s.settings.MaxReservationLease, Ready: s.serving, Log: s.log, Standard: s.settings.HTTPStandard,
+		BusyPoll: s.settings.BusyPoll,
 	}
 	for _, at := range []string{s.settings.HTTPBind, s.settings.Advertise} {
 		if host, _, err := net.SplitHostPort(at); err == nil && host != "" {

@@ -135,7 +135,7 @@ func keepWaiting(ctx context.Context, r *Request) Result {
 func startAPI(t testing.TB, execute func(context.Context, *Request) Result, clients ...Client) *API {
 	a, err := Listen(Config{
 		Addr: "127.0.0.1:0", Connections: 40, Clients: clients, Hosts: []string{"node-1"}, MaxLease: 30 * time.Minute,
-		Log: slog.New(slog.DiscardHandler),
+		Log: slog.New(slog.DiscardHandler), BusyPoll: true,
 	}, fakeBackend{execute: execute})
 	if err != nil {
 		t.Fatal(err)

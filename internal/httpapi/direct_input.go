@@ -20,8 +20,9 @@ type directInput struct {
 	buffer           *bufio.Reader   // reads from this input
 	connected        context.Context // ends when a read finds that the caller has left
 	hangUp           context.CancelFunc
-	due              time.Time // unless zero, overrides the read deadline
-	recorded, unread []byte    // recorded is nil except while a header is read
+	due              time.Time                 // unless zero, overrides the read deadline
+	recorded, unread []byte                    // recorded is nil except while a header is read
+	await            func([]byte) (int, error) // unless nil, reads in place of Conn
 }
 
 func newDirectInput(conn net.Conn) *directInput {
@@ -56,7 +57,7 @@ func (in *directInput) Read(b []byte) (int, error) {
 	case !in.due.IsZero():
 		_ = in.Conn.SetReadDeadline(in.due) // only now, because an earlier timer may wake a thread
 	}
-	n, err := in.Conn.Read(b)
+	n, err := in.readConn(b)
 	if in.recorded != nil {
 		in.recorded = append(in.recorded, b[:n]...)
 	}
@@ -64,6 +65,13 @@ func (in *directInput) Read(b []byte) (int, error) {
 		in.hangUp()
 	}
 	return n, err
+}
+
+func (in *directInput) readConn(b []byte) (int, error) {
+	if in.await != nil {
+		return in.await(b)
+	}
+	return in.Conn.Read(b)
 }
 
 // readOrdinary reads the header of a request. Unless that is ordinary, it unreads it and returns nil.

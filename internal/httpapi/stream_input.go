@@ -34,6 +34,9 @@ type streamInput struct {
 
 	caughtUp  time.Time // when no input was last found unread
 	sinceThen int       // bytes read
+
+	poller   poller
+	lastTurn int // calls that have been started since the reader last waited
 }
 
 // awaitInput blocks until there is input, or an inquiry.
@@ -41,11 +44,16 @@ func (s *stream) awaitInput() {
 	s.mu.Lock()
 	s.awaitsData = len(s.inquiries) == 0
 	blocks := s.awaitsData
+	replies := s.input.lastTurn
+	if len(s.open) > 0 {
+		replies = 0
+	}
 	s.mu.Unlock()
 	if !blocks {
 		return
 	}
-	s.receive(s.conn.Read)
+	s.input.lastTurn = 0
+	s.receive(func(b []byte) (int, error) { return s.input.poller.read(s.api, s.conn, b, replies) })
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -194,6 +202,7 @@ func (s *stream) takeTurn() []*streamCall {
 	} else {
 		in.backlog = in.backlog[len(calls):]
 	}
+	in.lastTurn += len(calls)
 	freed := 0
 	for _, c := range calls {
 		freed += c.backlogBytes

@@ -22,6 +22,15 @@ func ReadArrived(c net.Conn, b []byte) (int, error) {
 	return 0, nil
 }
 
+// ReadsArrived reports whether ReadArrived can read from c.
+func ReadsArrived(c net.Conn) bool {
+	switch c.(type) {
+	case *rawConn, *tlsConn:
+		return true
+	}
+	return false
+}
+
 func (c *rawConn) readArrived(b []byte) (int, error) {
 	t := &c.in
 	t.mu.Lock()

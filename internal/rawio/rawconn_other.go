@@ -16,5 +16,8 @@ func WrapTLS(c *tls.Conn) net.Conn { return c }
 // ReadArrived reads nothing.
 func ReadArrived(net.Conn, []byte) (int, error) { return 0, nil }
 
+// ReadsArrived reports false.
+func ReadsArrived(net.Conn) bool { return false }
+
 // ClosedByAlert reports false.
 func ClosedByAlert(net.Conn) bool { return false }

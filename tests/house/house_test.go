@@ -86,6 +86,7 @@ var permitted = map[string][]string{
 
 	"eventloop": {
 		"codec", "internal/input", "internal/penalty", "github.com/panjf2000/gnet/v2", "github.com/valyala/bytebufferpool", "golang.org/x/sys/unix",
+		"internal/busypoll",
 	},
 
 	"examples/django/tests/browser": {},
@@ -130,6 +131,7 @@ var permitted = map[string][]string{
 	"internal/answer":      {},
 	"internal/audit":       {"internal/locktable", "internal/durable", "internal/fsblock", "internal/input"},
 	"internal/autotoken":   {},
+	"internal/busypoll": {},
 	"internal/chart":       {},
 	"internal/child":       {},
 	"internal/connlimit":   {},
@@ -139,7 +141,7 @@ var permitted = map[string][]string{
 	"internal/httpapi": {
 		"internal/connlimit", "internal/input", "internal/keylimit", "internal/rawio", "internal/locktable", "internal/penalty",
 		"github.com/danielgtaylor/huma/v2", "golang.org/x/net/http/httpguts", "golang.org/x/sys/unix", "internal/pause",
-		"github.com/go-json-experiment/json/jsontext",
+		"github.com/go-json-experiment/json/jsontext", "internal/busypoll",
 	},
 	"internal/input":     {"golang.org/x/text/encoding/unicode", "golang.org/x/text/transform"},
 	"internal/keylimit":  {},

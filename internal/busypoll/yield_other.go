@@ -1,0 +1,6 @@
+//go:build !linux
+
+package busypoll
+
+// YieldCore does nothing.
+func YieldCore() {}
