@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"runtime"
 	"time"
@@ -20,18 +19,17 @@ const (
 	alarmSpacing = 10 * time.Millisecond
 	// maxSpareCalls bounds the calls that a stream keeps for reuse.
 	maxSpareCalls = 1024
-	readBytes     = 32 << 10
 )
 
 var errRetired = errors.New("the stream was retired")
 
 // stream carries many calls on one connection, as docs/STREAMS.md describes. streams.mu guards it.
 //
-// One goroutine reads, and hands each reply to its caller. A lone caller writes its own line, which saves waking a thread.
-// Otherwise a second goroutine writes all lines that are ready at once.
+// A lone caller writes its own line, which saves waking a thread. Otherwise a goroutine writes all lines that are ready at once.
 type stream struct {
 	*streams
 	upgrade
+	streamInput
 	end   context.CancelCauseFunc // closes the connection
 	users int                     // callers, including those who wait for the upgrade
 
@@ -65,51 +63,22 @@ type streamCall struct {
 }
 
 func newStream(ss *streams, end context.CancelCauseFunc) *stream {
-	return &stream{streams: ss, end: end, calls: map[uint64]*streamCall{}, wakeWriter: make(chan struct{}, 1)}
+	// Each channel holds one signal, so that its sender never blocks.
+	s := &stream{streams: ss, end: end, calls: map[uint64]*streamCall{}, wakeWriter: make(chan struct{}, 1)}
+	s.turnToRead = make(chan struct{}, 1)
+	s.wakeReader = make(chan struct{}, 1)
+	return s
 }
 
 // serve returns when ctx or the connection has ended.
 func (s *stream) serve(ctx context.Context, conn io.ReadWriteCloser) {
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
 	go s.writeWhenWoken(ctx) // ends with ctx, which fail ends
-	err := s.read(conn)
+	s.lines = bufio.NewReaderSize(conn, readBytes)
+	err := s.read(ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.fail(fmt.Errorf("the stream has ended: %w", err))
-}
-
-func (s *stream) read(conn io.Reader) error {
-	lines := bufio.NewScanner(conn)
-	lines.Buffer(make([]byte, readBytes), maxResponseBytes)
-	lines.Split(scanWholeLines)
-	for lines.Scan() {
-		number, isBye, err := readNumber(lines.Bytes())
-		if err != nil {
-			return err
-		}
-		s.deliver(number, isBye, lines.Text())
-	}
-	if err := lines.Err(); err != nil {
-		return err
-	}
-	return io.EOF
-}
-
-func (s *stream) deliver(number uint64, isBye bool, line string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.hasDelivered = true
-	if isBye {
-		s.retire()
-	}
-	if number > 0 && number <= s.lastNumber {
-		s.unanswered--
-	}
-	if c := s.calls[number]; c != nil && c.isWritten {
-		delete(s.calls, number)
-		c.reply = line
-		c.done <- struct{}{}
-	}
+	s.failReading(err)
 }
 
 func (s *stream) writeWhenWoken(ctx context.Context) {
@@ -177,11 +146,9 @@ func (s *stream) exchange(ctx context.Context, op string, fields []byte, deadlin
 	}
 	s.startWriter()
 
+	s.readIfNobodyDoes(ctx, number, c)
 	if !s.awaitReply(ctx, c) {
-		if s.calls[number] == c {
-			s.abandon(number, c, ctx.Err())
-			s.startWriter()
-		}
+		s.cancel(number, ctx.Err())
 		<-c.done
 	}
 	reply, err := c.reply, c.err
@@ -219,6 +186,14 @@ func (s *stream) awaitReply(ctx context.Context, c *streamCall) bool {
 	}
 }
 
+// cancel abandons a call, unless it has ended.
+func (s *stream) cancel(number uint64, err error) {
+	if c := s.calls[number]; c != nil {
+		s.abandon(number, c, err)
+		s.startWriter()
+	}
+}
+
 // abandon fails an open call, and queues its cancellation.
 func (s *stream) abandon(number uint64, c *streamCall, err error) {
 	delete(s.calls, number)
@@ -229,6 +204,7 @@ func (s *stream) abandon(number uint64, c *streamCall, err error) {
 		c.err = &miss{address: s.address, err: err}
 	}
 	c.done <- struct{}{}
+	s.interruptReading(c)
 }
 
 // ringBy has expire run no later than at.

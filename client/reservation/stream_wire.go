@@ -106,15 +106,6 @@ func appendSeconds(b []byte, before string, d time.Duration) []byte {
 	return strconv.AppendFloat(append(b, before...), d.Seconds(), 'f', -1, 64)
 }
 
-// scanWholeLines is a bufio.SplitFunc that drops a truncated last line.
-func scanWholeLines(data []byte, _ bool) (advance int, line []byte, _ error) {
-	line, _, isWhole := bytes.Cut(data, []byte("\n"))
-	if !isWhole {
-		return 0, nil, nil
-	}
-	return len(line) + 1, line, nil
-}
-
 // readNumber returns the number of the call that a line answers, or 0 for a notice of the server.
 func readNumber(line []byte) (number uint64, isBye bool, _ error) {
 	head, _, _ := bytes.Cut(line, []byte(","))

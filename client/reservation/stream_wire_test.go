@@ -77,7 +77,9 @@ func TestABadLineEndsAStream(t *testing.T) {
 		"{}\n":                                  errNoReply,
 		strings.Repeat("x", maxResponseBytes+1): bufio.ErrTooLong,
 	} {
-		if err := newStream(&streams{}, nil).read(strings.NewReader(input)); !errors.Is(err, want) {
+		s := newStream(&streams{}, nil)
+		s.lines = bufio.NewReader(strings.NewReader(input))
+		if err := s.read(t.Context()); !errors.Is(err, want) {
 			t.Errorf("%.20q: got %v, want %v", input, err, want)
 		}
 	}

@@ -207,9 +207,10 @@ func (ss *streams) open(now time.Time) *stream {
 func (s *stream) requestUpgrade(ctx context.Context) (*http.Response, error) {
 	limit := time.AfterFunc(attemptTimeout, func() { s.end(context.DeadlineExceeded) })
 	defer limit.Stop()
-	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) {
+	trace := &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
+		s.socket = got.Conn
 		if s.connectedAt.IsZero() { // net/http tries another connection if a kept one is closed
 			limit.Reset(attemptTimeout)
 			s.connectedAt = time.Now()
