@@ -3,6 +3,7 @@ package reservation
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/authority"
 	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
 )
 
@@ -76,10 +78,30 @@ func TestAReadingCallerTimesOut(t *testing.T) {
 	})
 }
 
-// scriptedStream returns a client with a resting reader, and the server's end of its stream. That end answers only the ID "a" itself.
+// halting is a connection that can stop in the middle of a write.
+type halting struct {
+	net.Conn
+	midway func()
+}
+
+func (h *halting) Write(b []byte) (int, error) {
+	if h.midway == nil {
+		return h.Conn.Write(b)
+	}
+	h.Conn.Write(b[:len(b)/2])
+	h.midway()
+	_, err := h.Conn.Write(b[len(b)/2:])
+	return len(b), err
+}
+
 func scriptedStream(t *testing.T) (*Client, *stream, net.Conn) {
 	near, far := net.Pipe()
-	c := connect(t, "server:1", Options{})
+	return scriptedOn(t, Options{}, near, far)
+}
+
+// scriptedOn returns a client with a resting reader, and the server's end of its stream. That end answers only the ID "a" itself.
+func scriptedOn(t *testing.T, options Options, near, far net.Conn) (*Client, *stream, net.Conn) {
+	c := connect(t, "127.0.0.1:1", options)
 	c.http.Transport.(*http.Transport).DialContext = func(context.Context, string, string) (net.Conn, error) { return near, nil }
 	t.Cleanup(func() { far.Close() })
 	go func() { // ends with far
@@ -118,20 +140,33 @@ func TestACallerThatHasItsReplyWakesTheReaderForTheOthers(t *testing.T) {
 }
 
 func TestTheReaderContinuesTheLineOfAnInterruptedCaller(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, s, server := scriptedStream(t)
-		ctx, cancel := context.WithCancel(t.Context())
-		first := startRead(ctx, c, "first")
-		wantReadingCaller(t, s)
-		second := startRead(t.Context(), c, "second")
-		synctest.Wait()
-		reply := heldReply(loneReplies + 2)
-		io.WriteString(server, reply[:20])
-		cancel()
-		wantResults(t, context.Canceled, first)
-		io.WriteString(server, reply[20:])
-		wantResults(t, nil, second)
-	})
+	for _, isSecured := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			near, far := net.Pipe()
+			socket := &halting{Conn: far}
+			var server net.Conn = socket
+			var options Options
+			if isSecured {
+				ca := authority.New()
+				options.TLS = &tls.Config{RootCAs: ca.Roots()}
+				server = tls.Server(socket, &tls.Config{Certificates: []tls.Certificate{ca.Pair("server")}})
+			}
+			c, s, _ := scriptedOn(t, options, near, server)
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			first := startRead(ctx, c, "first")
+			wantReadingCaller(t, s)
+			second := startRead(t.Context(), c, "second")
+			synctest.Wait()
+			socket.midway = func() {
+				socket.midway = nil
+				cancel()
+				wantResults(t, context.Canceled, first)
+			}
+			io.WriteString(server, heldReply(loneReplies+2))
+			wantResults(t, nil, second)
+		})
+	}
 }
 
 func TestTheEndOfAStreamFailsAReadingCallerAndTheOthers(t *testing.T) {
