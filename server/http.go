@@ -13,8 +13,9 @@ func (s *Server) listenHTTP(loops int) error {
 	cfg := httpapi.Config{
 		Addr: s.settings.HTTPBind, Clients: httpClients(s.settings.Clients), Hosts: []string{s.settings.NodeName},
 		MaxLease: s.settings.MaxReservationLease, Ready: s.serving, Log: s.log, Standard: s.settings.HTTPStandard,
-		BusyPoll: s.settings.BusyPoll,
 	}
+	hasLog := s.settings.Clustered() || s.settings.PersistAll
+	cfg.BusyPoll = s.settings.BusyPoll && !hasLog // a poll could delay the commits of others
 	for _, at := range []string{s.settings.HTTPBind, s.settings.Advertise} {
 		if host, _, err := net.SplitHostPort(at); err == nil && host != "" {
 			cfg.Hosts = append(cfg.Hosts, host)

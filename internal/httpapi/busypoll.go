@@ -15,7 +15,7 @@ import (
 const (
 	// busyPollWindow is the longest poll, and the longest time from a response to a prompt request. It suits an interpreted client.
 	busyPollWindow = 250 * time.Microsecond
-	// maxAwake is how long a connection goes on polling before it sleeps once. Meanwhile, Go may not notice any other connection.
+	// maxAwake is how long a connection polls before its next ordinary read. Go may notice no other socket until one of those waits.
 	maxAwake = time.Millisecond
 )
 
@@ -68,6 +68,9 @@ func (p *poller) poll(a *API, conn net.Conn, b []byte) (int, error) {
 		}
 	}
 }
+
+// endLockstep records a caller whose requests no poller reads.
+func (a *API) endLockstep() { a.lastSpeaker.Store(nil) }
 
 func (p *poller) heard(a *API) {
 	p.arrived = time.Since(a.started)

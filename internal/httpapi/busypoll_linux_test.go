@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"runtime"
 	"testing"
 	"time"
 
@@ -56,21 +57,56 @@ func TestOnlyALoneCallerInLockstepIsPolled(t *testing.T) {
 	}
 }
 
-func TestAPollFindsInputAndItsEnd(t *testing.T) {
+// connected returns both ends of a connection.
+func connected(t *testing.T) (caller, conn net.Conn) {
 	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	must(t, err)
 	defer listener.Close()
-	caller := dialPlain(t, listener.Addr().String())
+	caller = dialPlain(t, listener.Addr().String())
+	t.Cleanup(func() { caller.Close() })
 	socket, err := listener.Accept()
 	must(t, err)
-	defer socket.Close()
-	a, conn, b := &API{started: time.Now()}, rawio.Wrap(socket), make([]byte, 8)
+	t.Cleanup(func() { socket.Close() })
+	return caller, rawio.Wrap(socket)
+}
+
+func TestPollsAndOrdinaryReadsAlternateUntilAnotherCallerSpeaks(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	caller, conn := connected(t)
+	a := &API{cfg: Config{BusyPoll: true}, started: time.Now()}
+	var p poller
+	isPolled := func() bool {
+		_, err := io.WriteString(caller, "x")
+		must(t, err)
+		_, err = p.read(a, conn, make([]byte, 1), 1)
+		must(t, err)
+		return p.woke != p.arrived
+	}
+	for _, want := range []bool{true, false, true} {
+		for deadline := time.Now().Add(patience); isPolled() != want; {
+			if time.Now().After(deadline) {
+				t.Fatalf("polled is never %v", want)
+			}
+		}
+	}
+	a.endLockstep()
+	isPolled() // notices the other caller
+	for range busypoll.LockstepReads {
+		if isPolled() {
+			t.Fatal("polling goes on after another caller")
+		}
+	}
+}
+
+func TestAPollFindsInputAndItsEnd(t *testing.T) {
+	caller, conn := connected(t)
+	a, b := &API{started: time.Now()}, make([]byte, 8)
 
 	var p poller
 	if n, err := p.poll(a, conn, b); n != 0 || err != nil {
 		t.Fatalf("without input, got %d bytes and %v", n, err)
 	}
-	_, err = io.WriteString(caller, "GET ")
+	_, err := io.WriteString(caller, "GET ")
 	must(t, err)
 	must(t, caller.Close())
 	eventually(t, "the input is found", func() bool {
@@ -83,23 +119,28 @@ func TestAPollFindsInputAndItsEnd(t *testing.T) {
 	})
 }
 
-// A connection that polled for ever could keep Go from noticing the other one.
-func TestBusyPollingAnswersEveryConnection(t *testing.T) {
+func TestALoneCallerDoesNotStarveAnother(t *testing.T) {
 	a := startAPI(t, grantAll)
 	lone, other := openStream(t, a.Addr(), ""), openStream(t, a.Addr(), "")
-	single := newClient(t, a.Addr())
+	read := func() {
+		if got := lone.call(`{"op":"read","id":"a"}`); got["state"] != "held" {
+			t.Fatalf("got %v", got)
+		}
+	}
 	for range 10 {
 		for range 4 * busypoll.LockstepReads {
-			single.do("GET /v1/reservations/a").want(200)
+			read()
 		}
-		for i := range 8 * busypoll.LockstepReads {
-			if i == 4*busypoll.LockstepReads {
-				other.send(numbered(1, `{"op":"read","id":"b"}`))
-			}
-			if got := lone.call(`{"op":"read","id":"a"}`); got["state"] != "held" {
-				t.Fatalf("got %v", got)
-			}
+		other.send(numbered(1, `{"op":"read","id":"b"}`))
+		answered := make(chan error, 1) // the goroutine must not outlive a failed test
+		go func() {                     // ends with the reply, or the deadline of the connection
+			_, err := other.in.Peek(1)
+			answered <- err
+		}()
+		for len(answered) == 0 {
+			read()
 		}
+		must(t, <-answered)
 		other.expect("1 200 held")
 	}
 }

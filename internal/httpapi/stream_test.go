@@ -223,7 +223,7 @@ func TestAPollWithoutAWorkerIsRefusedAndACreationIsNot(t *testing.T) {
 	}
 	s := a.newStream(nil, (&http.Request{}).WithContext(context.WithValue(t.Context(), callerKey{}, a.credentials.Load().anonymous)))
 	defer s.end()
-	for op, want := range map[Op]*problem{Poll: errManyCalls, Create: nil} {
+	for op, want := range map[Op]*problem{Poll: errManyParked, Create: nil} {
 		c := &streamCall{stream: s, request: &Request{Op: op}, wait: QueryWait{Wait: 1}}
 		c.Finish(Result{Outcome: Waiting})
 		if c.problem != want {

@@ -131,7 +131,7 @@ var permitted = map[string][]string{
 	"internal/answer":      {},
 	"internal/audit":       {"internal/locktable", "internal/durable", "internal/fsblock", "internal/input"},
 	"internal/autotoken":   {},
-	"internal/busypoll": {},
+	"internal/busypoll":    {},
 	"internal/chart":       {},
 	"internal/child":       {},
 	"internal/connlimit":   {},
