@@ -15,6 +15,8 @@ module Ticketing
     TIMEOUT_SECONDS = (0.001..)
     # The fields that mark a response as a reservation.
     RESERVATION = %w[serial state].freeze
+    # A text that needs no escaping.
+    DIGITS = /\A\d+\z/
 
     attr_reader :verb, :path, :body, :expects, :deadline, :timeout, :max_pause, :max_idle, :retries, :attempts
     # When the last attempt began.
@@ -28,8 +30,9 @@ module Ticketing
 
     # How long a waiter with these times can afford to be without a response.
     def self.slack(times)
-      times = Reservation::DEFAULT_TIMES.merge(times)
-      [RESPONSE_SECONDS, times[:claim_seconds] / 2.0, times[:idle_seconds] / 4.0].min
+      claim = times[:claim_seconds] || Reservation::DEFAULT_TIMES[:claim_seconds]
+      idle = times[:idle_seconds] || Reservation::DEFAULT_TIMES[:idle_seconds]
+      [RESPONSE_SECONDS, claim / 2.0, idle / 4.0].min
     end
 
     # [expects]  the fields that mark a success as Ticketing's; without any, only 204 does
@@ -67,14 +70,17 @@ module Ticketing
 
     # The path and query of the next attempt.
     def target
-      parameters = @query.nil? || @query.empty? ? [] : [@query]
-      parameters << "serial=#{URI.encode_www_form_component(@serial)}" if @serial
-      parameters << "wait=#{wait.round(3)}" if wait.round(3).positive?
-      parameters.empty? ? @path : "#{@path}?#{parameters.join("&")}"
+      target = @query.nil? || @query.empty? ? @path : "#{@path}?#{@query}"
+      target = with_parameter(target, "serial", escape(@serial.to_s)) if @serial
+      seconds = wait.round(3)
+      seconds.positive? ? with_parameter(target, "wait", seconds) : target
     end
 
     # The header lines that the next attempt adds to the client's.
-    def headers = "#{"Ticketing-Leave: true\r\n" if leaves?}#{"Ticketing-Max-Wait: #{@max_wait}\r\n" if @max_wait}"
+    def headers
+      lines = leaves? ? "Ticketing-Leave: true\r\n" : ""
+      @max_wait ? "#{lines}Ticketing-Max-Wait: #{@max_wait}\r\n" : lines
+    end
 
     # Whether the server ends the reservation if the next attempt's long poll runs out.
     def leaves? = @leave && wait.positive?
@@ -115,5 +121,11 @@ module Ticketing
     def count_timeout
       @timeouts += 1
     end
+
+    private
+
+    def with_parameter(target, name, value) = "#{target}#{target.include?("?") ? "&" : "?"}#{name}=#{value}"
+
+    def escape(text) = DIGITS.match?(text) ? text : URI.encode_www_form_component(text)
   end
 end

@@ -77,7 +77,7 @@ module Ticketing
     # The patience counts by the clock of the system's own waits, so that a suspend does not discard a response.
     def await(event)
       began = Process.clock_gettime(Process::CLOCK_MONOTONIC)
-      raise TimedOut, "no response in time" unless @socket.to_io.public_send(event, [@patience, 0].max)
+      raise TimedOut, "no response in time" unless @socket.to_io.public_send(event, [@patience, 0.0].max)
 
       @patience -= Process.clock_gettime(Process::CLOCK_MONOTONIC) - began
     end
