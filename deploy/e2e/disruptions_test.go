@@ -29,7 +29,7 @@ func TestScenarioRollingUpgrade(t *testing.T) {
 	next := imageName() + "-next"
 	c.run("docker tag $image "+next, loadImage(next), `echo "image: {tag: ${image#*:}-next}" >>values.yaml`)
 	c.underLoad("rolling upgrade", func() { c.run(c.printed("upgrade")) })
-	c.checkImages(next, 6)
+	c.checkImages(next, 7)
 }
 
 func TestScenarioLeaderDeleted(t *testing.T) {

@@ -137,10 +137,10 @@ func TestScenarioMembersPreferDifferentZones(t *testing.T) {
 	c.run(`for node in a-64 a-65 a-66 b-4 c-4; do
 			sed "s/TEST/$id/g; s/ZONE/${node%-*}/g; s/SIZE/${node#*-}/g" deploy/e2e/testdata/node.yaml | kubectl create -f -
 		done`,
-		// Without claims, the pods do not depend on the cluster's storage.
+		// Without claims, the pods do not depend on the cluster's storage. The chart refuses an extra volume named data.
 		`helm template ticketing deploy/chart --show-only templates/cluster.yaml \
-			--set "nodeSelector.test=$id,tolerations[0].operator=Exists,extraVolumes[0].name=data" |
-			sed '/volumeClaimTemplates:/,/storage:/d' | kubectl create -f -`)
+			--set "nodeSelector.test=$id,tolerations[0].operator=Exists,extraVolumes[0].name=unclaimed" |
+			sed '/volumeClaimTemplates:/,/storage:/d; s/unclaimed/data/' | kubectl create -f -`)
 	c.await("kubectl wait pod ticketing-{0,1,2} --for condition=PodScheduled")
 	nodes := c.run("kubectl get pod -l app=ticketing -o 'jsonpath={..nodeName}'")
 	for _, zone := range []string{"-a-", "-b-", "-c-"} {

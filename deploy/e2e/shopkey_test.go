@@ -27,7 +27,7 @@ func (c cluster) usePHPShop() {
 		loadImage(phpImage),
 		"kubectl create -f deploy/e2e/testdata/php-shop.yaml",
 		"kubectl wait pod php-shop --for condition=Ready --timeout 5m",
-		writeInShop("ticketing-signature.php")+"<php/signature.php",
+		writeInShop("ticketing-signature.php")+`<"$repository/php/signature.php"`,
 		writeInShop("index.php")+"<deploy/testdata/site/index.php",
 		"kubectl set selector service shop app=php-shop")
 }
