@@ -363,3 +363,34 @@ print(os.wait()[1], run(cart.poll()).state, sockets() - before == {stream})
 
 def test_a_forked_child_does_not_keep_a_stream_open(node, mode):
     assert python(FORKED, node.address, mode) == "0 held True\n"
+
+
+FORKED_WHILE_DIALING = """
+import asyncio, os, sys
+import ticketing_reservations as tr
+from ticketing_reservations import _sockets
+
+def fork_once(descriptor, check=_sockets._input_check):
+    _sockets._input_check = check
+    if not os.fork():
+        os._exit(0)
+    os.wait()
+    return check(descriptor)
+
+async def main():
+    kind = tr.Client if sys.argv[2] == "blocking" else tr.AsyncClient
+    client = kind(sys.argv[1], retry_for=0)
+    result = client.get("a")
+    print((await result if asyncio.iscoroutine(result) else result).token)
+
+tr._fallback.patience = lambda _: 60
+_sockets._input_check = fork_once
+asyncio.run(main())
+"""
+
+
+@pytest.mark.parametrize("kind", ["blocking", "asyncio"])
+def test_a_stream_that_a_child_got_during_the_dial_carries_no_call(kind):
+    with streaming(reply()) as server:
+        assert python(FORKED_WHILE_DIALING, server.address, kind) == "9\n"
+    assert (len(server.upgrades), [request[:3] for request in server.requests]) == (1, [b"GET"])

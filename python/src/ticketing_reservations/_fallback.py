@@ -50,7 +50,7 @@ class Fallback:
 
     def refused(self, status: int) -> None:
         """Record the response to an upgrade that has opened no stream."""
-        if status in (101, 408, 429) or status >= 500:  # after a 101, the stream has ended at once
+        if status in (101, 408, 429) or status >= 500:  # after a 101, only this one stream is unusable
             self.failed()
         else:
             self._last("" if status == 401 else f"the upgrade got HTTP {status}", was_silent=False)

@@ -16,11 +16,27 @@ class _Owner(Protocol):
 
 # By descriptor. A weak set would run a callback, in which Python discards what a signal handler raises.
 _owners: dict[int, weakref.ref[_Owner]] = {}
+_epoch = 0
 
 
-def withhold(owner: _Owner) -> None:
-    """Keep a connection from children, for as long as its `fileno` stays the same."""
+def epoch() -> int:
+    """Return a number that changes at each fork."""
+    return _epoch
+
+
+def withhold(owner: _Owner, dialed_in: int) -> bool:
+    """Keep a connection from children, for as long as its `fileno` stays the same.
+
+    Return False if a child may have it already. `dialed_in` is the epoch from before its socket was created.
+    """
     _owners[owner.fileno()] = weakref.ref(owner)
+    return dialed_in == _epoch
+
+
+def _advance() -> None:
+    """Runs on both sides of a fork, because other threads can run between either hook and the fork itself."""
+    global _epoch
+    _epoch += 1
 
 
 def _replace_descriptors() -> None:
@@ -35,4 +51,4 @@ def _replace_descriptors() -> None:
 
 
 if sys.platform != "win32":
-    os.register_at_fork(after_in_child=_replace_descriptors)
+    os.register_at_fork(before=_advance, after_in_parent=_advance, after_in_child=_replace_descriptors)

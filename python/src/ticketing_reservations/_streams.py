@@ -15,22 +15,30 @@ from ._sockets import AsyncConnection, Connection
 class Upgrade:
     """The context of one request for a stream. It records the result, and suppresses what calls for a fallback."""
 
-    def __init__(self, request: Request, connection: Connection | AsyncConnection) -> None:
+    def __init__(self, request: Request, connection: Connection | AsyncConnection, fork_epoch: int) -> None:
         self.patience = _fallback.patience(request.connect_timeout)
         self.response: Response | None = None  # the caller sets this
         self._request = request
         self._began = time.monotonic()
-        _forks.withhold(connection)
+        self._is_private = _forks.withhold(connection, fork_epoch)
 
     @property
     def has_opened(self) -> bool:
-        """Whether the connection has become a stream."""
-        return self.response is not None and self.response.status == 101 and self.response.reusable
+        """Whether the connection has become a stream that no other process has."""
+        return self._is_private and self._is_reusable and self._has_switched
 
     @property
     def leaves_connection(self) -> bool:
         """Whether the connection can take a single request."""
-        return self.response is not None and self.response.status != 101 and self.response.reusable
+        return self._is_reusable and not self._has_switched
+
+    @property
+    def _is_reusable(self) -> bool:
+        return self.response is not None and self.response.reusable
+
+    @property
+    def _has_switched(self) -> bool:
+        return self.response is not None and self.response.status == 101
 
     def __enter__(self) -> None:
         return None
