@@ -36,6 +36,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.logging.Logger;
 import java.util.stream.Collectors;
 
 /** Drives the Java client for the suite. */
@@ -108,10 +109,13 @@ public final class JavaDriver {
             exchange.getResponseBody().write(held);
             exchange.close();
         });
+        Logger log = Logger.getLogger(Ticketing.class.getName());
+        log.setFilter(warning -> false); // this server has no streams, and scenarios count the warnings about that
         server.start();
         try (Ticketing client = Ticketing.at("localhost:" + server.getAddress().getPort()).build()) {
             client.lock("warm-up", Duration.ofMinutes(1)).close();
         } finally {
+            log.setFilter(null);
             server.stop(0);
         }
     }
