@@ -15,7 +15,7 @@ from test_transport import LOOPS, asyncio_only, failed, has_ended
 
 import ticketing_reservations as tr
 from ticketing_reservations import _fallback
-from ticketing_reservations._http import ProtocolError
+from ticketing_reservations._http import ProtocolError, Request
 from ticketing_reservations._lines import MAX_REPLY_BYTES, Lines
 from ticketing_reservations._sockets import AsyncConnection, Connection
 from ticketing_reservations._transport import Call
@@ -99,9 +99,13 @@ def test_the_bytes_of_calls(call):
 @pytest.mark.parametrize("server", ["plain", "tls", "fake"])
 @pytest.mark.usefixtures("patient")
 def test_a_waiter_is_served_without_a_single_request(call, program, tmp_path, monkeypatch, caplog, server):
+    def encode(request, encode=Request.encode):
+        assert node.address not in request.origin.address, "a single request"
+        return encode(request)  # for the background releases of earlier tests
+
     settings = certificate(tmp_path) if server == "tls" else {}
-    monkeypatch.setattr("ticketing_reservations._http.Request.encode", lambda _: pytest.fail("a single request"))
     with FakeServer() if server == "fake" else Node(program, **settings) as node:
+        monkeypatch.setattr(Request, "encode", encode)
         client = call.client(node.address, tls=settings.get("TLS_CERT", False))
         first = call(client.create, "first", keys="a")
         second = call(client.create, "second", keys="a", queue=True)
