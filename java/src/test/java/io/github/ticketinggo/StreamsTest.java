@@ -44,7 +44,7 @@ class StreamsTest {
     /** The transport makes one attempt per call. */
     @BeforeEach
     void start() throws IOException {
-        server = new ServerSocket(0, 50, InetAddress.getByName("127.0.0.1"));
+        server = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
         server.setSoTimeout((int) Waits.PATIENCE.toMillis());
         transport = new HttpTransport(List.of("http://127.0.0.1:" + server.getLocalPort() + "/locks"), "secret", null, null, Duration.ofNanos(1));
         opened.add(transport::close);
