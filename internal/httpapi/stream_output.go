@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync"
 )
@@ -23,6 +24,8 @@ type streamOutput struct {
 	mu     sync.Mutex // held during a write, and taken before stream.mu
 	spare  []*streamCall
 	buffer []byte
+
+	hasFailedOver bool // a call has found no leader, and the client has been asked to leave
 }
 
 // finish has the reply to c written. It does not block.
@@ -91,6 +94,11 @@ func (s *stream) flush(last string) {
 func (s *stream) write(last string) {
 	calls, isIdle := s.takeFinished()
 	out := s.output.buffer[:0]
+	// Only a new stream lets a balancer choose another member. The farewell leads, so that no retry uses this one.
+	if !s.output.hasFailedOver && slices.ContainsFunc(calls, (*streamCall).foundNoLeader) {
+		s.output.hasFailedOver = true
+		out = append(out, farewell...)
+	}
 	for _, c := range calls {
 		out = c.appendReply(out)
 	}

@@ -231,3 +231,22 @@ func TestAPollWithoutAWorkerIsRefusedAndACreationIsNot(t *testing.T) {
 		}
 	}
 }
+
+func TestAMemberWithoutALeaderSendsItsCallersAwayOnce(t *testing.T) {
+	a := startAPI(t, func(ctx context.Context, r *Request) Result {
+		if r.ID == "canceled" {
+			<-ctx.Done()
+		}
+		return Result{Outcome: Unknown}
+	})
+	s := openStream(t, a.Addr(), "")
+	s.send(numbered(1, `{"op":"create","id":"canceled","keys":["k"]}`))
+	awaitStats(t, a, "the call has started", func(stats Stats) bool { return stats.StreamCalls == 1 })
+	s.send(cancellation(1))
+	s.expect("1 503")
+	s.send(numbered(2, `{"op":"renew","id":"a","lease_seconds":30}`))
+	s.expect("bye")
+	s.expect("2 503")
+	s.send(numbered(3, `{"op":"renew","id":"a","lease_seconds":30}`))
+	s.expect("3 503")
+}

@@ -123,8 +123,6 @@ export class Stream {
       delete body.n; // the caller sees the rest in an error
       reply.text = JSON.stringify(body);
     }
-    // A member that is cut off from its cluster fails every call. Only a new stream lets a balancer choose another.
-    if (reply.unanswered) this.retire();
     this.#finish(call);
   }
 

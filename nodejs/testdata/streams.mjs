@@ -168,7 +168,7 @@ const cases = {
   async "member without a leader"() {
     const member = await streamingMember();
     const cutOff = member.upgrades;
-    member.onCall = (call) => (call.stream > cutOff ? call.answer() : call.socket.write(`{"n":${call.n},"status":503}\n`));
+    member.onCall = (call) => (call.stream > cutOff ? call.answer() : call.socket.write(`{"n":0,"bye":true}\n{"n":${call.n},"status":503}\n`));
     console.log(await find(member, "cart"));
   },
 
