@@ -25,18 +25,26 @@ func (c *Client) Lookup(ctx context.Context, keys []string) (map[string]KeyState
 	if err := checkNames(keys); err != nil {
 		return nil, err
 	}
-	states := map[string]KeyState{}
-	for batch := range slices.Chunk(keys, maxLookupKeys) {
-		var found lookupBody
-		if _, err := c.do(ctx, call{method: http.MethodPost, path: "/v1/keys/lookup", body: requestBody{Keys: batch}}, &found); err != nil {
+	if len(keys) > 0 && len(keys) <= maxLookupKeys {
+		return c.lookUpAtOnce(ctx, keys)
+	}
+	states := make(map[string]KeyState, len(keys))
+	for part := range slices.Chunk(keys, maxLookupKeys) {
+		found, err := c.lookUpAtOnce(ctx, part)
+		if err != nil {
 			return nil, err
 		}
-		if len(batch) == len(keys) {
-			return found.Keys, nil
-		}
-		maps.Copy(states, found.Keys)
+		maps.Copy(states, found)
 	}
 	return states, nil
+}
+
+func (c *Client) lookUpAtOnce(ctx context.Context, keys []string) (map[string]KeyState, error) {
+	var found lookupBody
+	if _, err := c.do(ctx, call{method: http.MethodPost, path: "/v1/keys/lookup", body: requestBody{Keys: keys}}, &found); err != nil {
+		return nil, err
+	}
+	return found.Keys, nil
 }
 
 // lookupBody is the response to a lookup.
