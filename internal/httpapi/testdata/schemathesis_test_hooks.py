@@ -27,6 +27,9 @@ def before_call(_context, case, _kwargs):
         path["name"] = "door" if re.fullmatch(r"[A-Za-z0-9]{1,8}", name) else fit(name, 120)
     if re.fullmatch(r"[0-9]+(\.[0-9]+)?", str(query.get("wait"))) and float(query["wait"]) <= 30:
         query["wait"] = 0.01
+    # Schemathesis lets a server ignore an unknown header, but not beside a valid number, which it takes for a string.
+    if "x-schemathesis-unknown-property" in (case.headers or {}):
+        case.headers.pop("Ticketing-Max-Wait", None)
     if not isinstance(body, dict):
         return
     for total, part in ("responses", "failures"), ("counted_responses", "counted_failures"):
