@@ -55,7 +55,7 @@ func (q *request) forward(v verdict) {
 			q.reject(http.StatusBadRequest, load.ErrUpload.Error())
 			return
 		}
-		r.Body = body
+		r.Body = io.NopCloser(body) // a failing transport would close it, and drainBody could not read the rest
 	}
 
 	x := &exchange{request: q, verdict: v, cancel: cancel}
