@@ -92,6 +92,7 @@ func playStalled(t *testing.T, text string, directly bool) (received string) {
 		io.Copy(tr, conn)
 		header, _, _ := strings.Cut(tr.String(), "\r\n\r\n")
 		received = fmt.Sprint(header, " closed at ", time.Since(began))
+		time.Sleep(time.Second) // http.Server closes its reading side later
 	})
 	return received
 }

@@ -2,12 +2,11 @@ package httpapi
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"io"
 	"net/http"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // huma decodes a body twice and matches a pattern against each key, and encoding/json sorts a map by reflection. So a valid lookup

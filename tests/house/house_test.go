@@ -141,7 +141,7 @@ var permitted = map[string][]string{
 	"internal/httpapi": {
 		"internal/connlimit", "internal/input", "internal/keylimit", "internal/rawio", "internal/locktable", "internal/penalty",
 		"github.com/danielgtaylor/huma/v2", "golang.org/x/net/http/httpguts", "golang.org/x/sys/unix", "internal/pause",
-		"github.com/go-json-experiment/json/jsontext", "internal/busypoll",
+		"internal/busypoll",
 	},
 	"internal/input":     {"golang.org/x/text/encoding/unicode", "golang.org/x/text/transform"},
 	"internal/keylimit":  {},
