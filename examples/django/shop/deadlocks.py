@@ -2,7 +2,6 @@
 
 import logging
 from collections.abc import Callable
-from typing import TypeVar
 
 from django import db
 
@@ -10,12 +9,10 @@ RETRIES = 2
 MARIADB_DEADLOCK = 1213
 POSTGRESQL_DEADLOCK = "40P01"
 
-Result = TypeVar("Result")
-
 log = logging.getLogger(__name__)
 
 
-def retry_deadlocks(step: Callable[[], Result]) -> Result:
+def retry_deadlocks[Result](step: Callable[[], Result]) -> Result:
     """Run the step, and again if the database rolls it back for a deadlock. Call this outside a transaction."""
     for _ in range(RETRIES):
         try:

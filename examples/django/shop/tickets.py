@@ -2,15 +2,12 @@
 
 from collections.abc import Collection
 from dataclasses import dataclass
-from typing import TypeVar
 
 from django.core.validators import slug_re
 
 from .models import Line, Order, Seat, Tier
 
 MAX_QUANTITY = 16  # seats, or tickets of one tier; a cart cannot hold more keys
-
-Stock = TypeVar("Stock", Seat, Tier)
 
 
 class BadOrderError(Exception):
@@ -50,7 +47,7 @@ def refuse_sold_out(tickets: Tickets) -> None:
             raise SoldOutError(f"Too few tickets are left for {tier.name}.")
 
 
-def load(model: type[Stock], names: Collection[str]) -> list[Stock]:
+def load[Stock: (Seat, Tier)](model: type[Stock], names: Collection[str]) -> list[Stock]:
     rows = model.objects.using("default").in_bulk([name for name in names if slug_re.match(name)])
     for name in names:
         if name not in rows:

@@ -5,7 +5,7 @@ import math
 import os
 from collections.abc import Iterable
 from datetime import timedelta
-from typing import Any, TypeAlias, TypedDict
+from typing import Any, TypedDict
 
 from ._errors import InvalidError
 
@@ -17,7 +17,7 @@ SCOPED_SECONDS = {"idle_seconds": 6, "claim_seconds": 3}
 LEAST_MAX_WAIT_SECONDS = 0.001
 MOST_MAX_WAIT_SECONDS = 604_800
 
-Duration: TypeAlias = float | timedelta
+type Duration = float | timedelta
 
 
 class Request(TypedDict, total=False):

@@ -15,21 +15,17 @@ from contextlib import _GeneratorContextManager
 from functools import partial, wraps
 from inspect import GEN_CREATED, currentframe, getgeneratorstate
 from types import FrameType
-from typing import Any, ParamSpec, TypeVar, cast
+from typing import Any, cast
 
 from ._decorator import checked
 
-P = ParamSpec("P")
-T = TypeVar("T")
-F = TypeVar("F", bound=Callable[..., Any])
-
-# Up to Python 3.13, and from 3.14. With any other instruction, a scope is a plain `contextmanager`.
-_WITH_INSTRUCTIONS = ("BEFORE_WITH", "LOAD_SPECIAL")
+# With any other instruction, a scope is a plain `contextmanager`.
+_WITH_INSTRUCTION = "LOAD_SPECIAL"
 
 
 def _is_called_by_with(frame: FrameType | None) -> bool:
     caller = frame.f_back if frame else None
-    return caller is not None and dis.opname[caller.f_code.co_code[caller.f_lasti]] in _WITH_INSTRUCTIONS
+    return caller is not None and dis.opname[caller.f_code.co_code[caller.f_lasti]] == _WITH_INSTRUCTION
 
 
 def _close_if_entered(generator: Generator[Any, Any, Any]) -> None:
@@ -39,7 +35,7 @@ def _close_if_entered(generator: Generator[Any, Any, Any]) -> None:
 
 
 class _ExitLookup:
-    def __get__(self, scope: "_Scope[Any] | None", _owner: object = None) -> Callable[..., bool | None]:
+    def __get__(self, scope: _Scope[Any] | None, _owner: object = None) -> Callable[..., bool | None]:
         if scope is None:  # ExitStack looks in the class
             return _Scope.exit
         method = partial(scope.exit)  # the interpreter would drop a bound method before calling it
@@ -49,12 +45,12 @@ class _ExitLookup:
         return method
 
 
-class _Scope(_GeneratorContextManager[T]):
+class _Scope[T](_GeneratorContextManager[T]):
     watch: weakref.ref[Any] | None = None
 
     __exit__ = _ExitLookup()
 
-    def __call__(self, func: F) -> F:
+    def __call__[F: Callable[..., Any]](self, func: F) -> F:
         return cast(F, super().__call__(checked(func)))
 
     def exit(self, *failure: Any) -> bool | None:
@@ -65,7 +61,7 @@ class _Scope(_GeneratorContextManager[T]):
             self.watch = None  # Python would discard what a signal handler raises in the callback
 
 
-def scoped(function: Callable[P, Iterator[T]]) -> Callable[P, _GeneratorContextManager[T]]:
+def scoped[**P, T](function: Callable[P, Iterator[T]]) -> Callable[P, _GeneratorContextManager[T]]:
     """Decorate a generator function as `contextlib.contextmanager` does."""
 
     @wraps(function)

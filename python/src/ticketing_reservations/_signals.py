@@ -14,7 +14,7 @@ from typing import Any
 class SafeLock:
     """Wraps a Lock or an RLock, so that a `with` statement releases it wherever a signal handler raises.
 
-    Python 3.14 runs handlers after an `__enter__` that is written in C, and then skips `__exit__`.
+    Python 3.15.0 runs handlers after an `__enter__` that is written in C, and then skips `__exit__`.
     """
 
     def __init__(self, lock: Any) -> None:

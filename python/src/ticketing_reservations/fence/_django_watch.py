@@ -13,7 +13,7 @@ _NEVER = -1  # precedes every fence's number
 
 
 class _Thread(threading.local):
-    watches: tuple["ref[Watch]", ...] = ()
+    watches: tuple[ref[Watch], ...] = ()
 
 
 _thread = _Thread()
@@ -22,7 +22,7 @@ _thread = _Thread()
 class Outcome:
     """How a fenced transaction has ended. Instances keep it, so it must not keep the watch."""
 
-    def __init__(self, watch: "Watch") -> None:
+    def __init__(self, watch: Watch) -> None:
         self.committed = False
         self._watch = ref(watch)
 

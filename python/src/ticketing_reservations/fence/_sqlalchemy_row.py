@@ -13,7 +13,7 @@ from sqlalchemy.util import await_only, greenlet_spawn
 from . import _row_version, _second_connection
 from ._second_connection import BusyError, Committed, Row, Run
 
-_tasks: set["asyncio.Task[Any]"] = set()  # the event loop refers to them only weakly
+_tasks: set[asyncio.Task[Any]] = set()  # the event loop refers to them only weakly
 
 
 class MappedRow:
@@ -81,7 +81,7 @@ def _in_task(read: Callable[[], Committed | None]) -> Committed | None:
     return task.result()
 
 
-def _forget(task: "asyncio.Task[Any]") -> None:
+def _forget(task: asyncio.Task[Any]) -> None:
     _tasks.discard(task)
     if not task.cancelled():
         task.exception()  # asyncio would log the failure of a late task

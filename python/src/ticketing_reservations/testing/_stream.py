@@ -5,13 +5,12 @@ import threading
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from email.message import Message
-from typing import TypeAlias
 
 from .._lines import OPERATIONS
 from ._routes import Json
 
 # Takes a method, path, query, headers and content. Returns a status, fields, and the seconds of Retry-After.
-Execute: TypeAlias = Callable[[str, list[str], dict[str, str], Message, bytes], tuple[int, Json, int]]
+type Execute = Callable[[str, list[str], dict[str, str], Message, bytes], tuple[int, Json, int]]
 
 _ROUTES = {operation: route for route, operation in OPERATIONS.items()}
 _HEADERS = {"leave": "Ticketing-Leave", "max_wait": "Ticketing-Max-Wait"}
