@@ -52,14 +52,11 @@ final class Json {
 
     /** Like {@link #write}, at the end of a text. */
     static void append(StringBuilder out, @Nullable Object value) {
-        if (value instanceof String string) {
-            appendString(out, string);
-        } else if (value instanceof Map<?, ?> object) {
-            appendObject(out, object);
-        } else if (value instanceof List<?> array) {
-            appendArray(out, array);
-        } else {
-            out.append(value);
+        switch (value) {
+            case String string -> appendString(out, string);
+            case Map<?, ?> object -> appendObject(out, object);
+            case List<?> array -> appendArray(out, array);
+            case null, default -> out.append(value);
         }
     }
 

@@ -124,7 +124,7 @@ class ConnectionsTest {
         pool.execute(() -> {
             Thread caller = Thread.currentThread();
             Runnable other = () -> ranInsideTheCall.complete(calling.get() && caller.equals(Thread.currentThread()));
-            Future<?> unused = CompletableFuture.runAsync(other, pool);
+            Future<?> _ = CompletableFuture.runAsync(other, pool);
             calling.set(true);
             ticketing.get("a");
             calling.set(false);
@@ -192,7 +192,7 @@ class ConnectionsTest {
         String origin = "http://127.0.0.1:" + listen("127.0.0.1", 0).getLocalPort() + "/locks";
         Ticketing proxied = Ticketing.at(origin).proxy(ProxySelector.of((InetSocketAddress) server.getLocalSocketAddress())).build();
         opened.add(proxied);
-        Future<?> unused = Waits.inThread(() -> proxied.get("a"));
+        Future<?> _ = Waits.inThread(() -> proxied.get("a"));
         assertThat(accept(server).request()).isEqualTo("GET " + origin + "/v1/reservations/a HTTP/1.1");
     }
 

@@ -147,7 +147,7 @@ class StreamsTest {
 
     @Test
     void aLongPollAfterAnUnansweredUpgradeEndsWhenItWouldHave() throws IOException {
-        Future<Reply> unused = send(new Call(Operation.WAIT, "a").longPoll(Duration.ofSeconds(20)));
+        Future<Reply> _ = send(new Call(Operation.WAIT, "a").longPoll(Duration.ofSeconds(20)));
         accept();
         String seconds = accept().head().get(0).split("[= ]", -1)[2];
         assertThat(Double.parseDouble(seconds)).isLessThan(19.6);

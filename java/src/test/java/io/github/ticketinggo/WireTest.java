@@ -291,7 +291,7 @@ class WireTest {
     }
 
     private static long pausesOfThisThread() {
-        return ManagementFactory.getThreadMXBean().getThreadInfo(Thread.currentThread().getId()).getWaitedCount();
+        return ManagementFactory.getThreadMXBean().getThreadInfo(Thread.currentThread().threadId()).getWaitedCount();
     }
 
     @Test

@@ -9,8 +9,6 @@ final class IdleLimit {
     private static final String PREVIOUS = "COALESCE(@ticketing_{}, @@{})";
     private static final String LOWER = "@ticketing_{} = " + PREVIOUS + ", SESSION {} = CAST(LEAST(@@{}, {seconds}) AS UNSIGNED)";
     private static final String RESTORE = "SESSION {} = CAST(" + PREVIOUS + " AS UNSIGNED), @ticketing_{} = NULL";
-    /** Only MariaDB has the timeouts in the comment. They override wait_timeout inside a transaction, unless they are 0. */
-    private static final String SET = "SET %s /*M! , %s, %s, %s */";
 
     private IdleLimit() {}
 
@@ -22,8 +20,9 @@ final class IdleLimit {
         sql.execute(setAll(RESTORE));
     }
 
+    /** Only MariaDB has the timeouts in the comment. They override wait_timeout inside a transaction, unless they are 0. */
     private static String setAll(String assignment) {
-        return SET.formatted(
+        return "SET %s /*M! , %s, %s, %s */".formatted(
                 assignment.replace("{}", "wait_timeout"),
                 assignment.replace("{}", "idle_transaction_timeout"),
                 assignment.replace("{}", "idle_write_transaction_timeout"),

@@ -14,10 +14,6 @@ import java.sql.SQLException;
  * for the next {@code setAutoCommit(true)} to commit.
  */
 final class ReplayTrap {
-    private static final String FAIL_IN_MARIADB = "IF @ticketing_run <> '%s' THEN ROLLBACK; SIGNAL SQLSTATE '40000' SET MESSAGE_TEXT = "
-            + "'the connection was lost, and a fenced transaction cannot be replayed; retry it from its start'; END IF";
-    private static final String CHOOSE_IN_MYSQL = "SET @ticketing_step = IF(@ticketing_run = '%s', 'DO 0', 'KILL CONNECTION_ID()')";
-
     private ReplayTrap() {}
 
     /** Sends nothing unless the driver replays. That records statements only once the transaction has used a table. */
@@ -29,9 +25,10 @@ final class ReplayTrap {
         }
         String run = sql.text("SELECT @ticketing_run := UUID()");
         if (database.getDatabaseProductVersion().contains("MariaDB")) {
-            sql.execute(FAIL_IN_MARIADB.formatted(run));
+            sql.execute("IF @ticketing_run <> '" + run + "' THEN ROLLBACK; SIGNAL SQLSTATE '40000' SET MESSAGE_TEXT = "
+                    + "'the connection was lost, and a fenced transaction cannot be replayed; retry it from its start'; END IF");
         } else { // MySQL has no IF outside stored programs
-            sql.execute(CHOOSE_IN_MYSQL.formatted(run));
+            sql.execute("SET @ticketing_step = IF(@ticketing_run = '" + run + "', 'DO 0', 'KILL CONNECTION_ID()')");
             sql.execute("PREPARE ticketing_step FROM @ticketing_step");
             sql.execute("EXECUTE ticketing_step");
         }

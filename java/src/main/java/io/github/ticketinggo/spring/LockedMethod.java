@@ -102,7 +102,7 @@ final class LockedMethod {
 
     Request request(Object target, @Nullable Object[] arguments, LockKeys lockKeys, KeySources sources) {
         StandardEvaluationContext context = new MethodBasedEvaluationContext(target, method, arguments, PARAMETER_NAMES) {
-            /** SpEL reads an unknown variable as null, so 'seat-' + #typo would put all calls under the key seat-null. */
+            // SpEL reads an unknown variable as null, so 'seat-' + #typo would put all calls under the key seat-null.
             @Override
             public Object lookupVariable(String name) {
                 Object value = super.lookupVariable(name);

@@ -41,7 +41,7 @@ final class LockedMethodCheck implements BeanPostProcessor {
         if (locked == null) {
             return;
         }
-        LockedMethod unused = new LockedMethod(method, locked, placeholders);
+        LockedMethod _ = new LockedMethod(method, locked, placeholders);
         List<String> callers = locked.fenced() ? DirectCalls.of(method, bean) : List.of();
         if (!callers.isEmpty()) {
             throw new IllegalStateException("cannot apply @Locked to " + method + ": " + String.join(", ", callers)

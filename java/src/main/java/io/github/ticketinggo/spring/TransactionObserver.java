@@ -10,7 +10,7 @@ import org.springframework.transaction.TransactionExecutionListener;
 final class TransactionObserver implements TransactionExecutionListener {
     @Override
     public void afterBegin(TransactionExecution transaction, @Nullable Throwable failure) {
-        LeaseLostException unused = DeferredRelease.takeLoss(); // of an earlier transaction, under another manager
+        LeaseLostException _ = DeferredRelease.takeLoss(); // of an earlier transaction, under another manager
         LockedCall call = LockedCall.innermost();
         if (call != null && failure == null) {
             UnfencedCommit.watch(call);

@@ -73,7 +73,7 @@ class FenceStatementsTest {
             }));
             TransactionSynchronization callback = new TransactionSynchronization() {};
             Consumer<TransactionStatus> listen = status -> TransactionSynchronizationManager.registerSynchronization(callback);
-            int unused = count.applyAsInt(listen); // a driver may ask for settings at first
+            int _ = count.applyAsInt(listen); // a driver may ask for settings at first
             int commit = count.applyAsInt(status -> {});
             assertThat(count.applyAsInt(listen)).isEqualTo(commit + 2);
             assertThat(count.applyAsInt(listen.andThen(TransactionStatus::setRollbackOnly))).isEqualTo(commit - 1);

@@ -109,7 +109,7 @@ class ReconnectTest {
             new SpringFence(source).guard(FixedHolder.of(seat, 1));
             stall(DataSourceUtils.getConnection(source));
             assertThatThrownBy(() -> sellInSpring(seat));
-            Throwable unused = catchThrowable(() -> sellInSpring(seat));
+            Throwable _ = catchThrowable(() -> sellInSpring(seat));
         })).isInstanceOf(TransactionLostException.class);
         assertThat(database.buyer(seat)).isEqualTo("successor");
     }

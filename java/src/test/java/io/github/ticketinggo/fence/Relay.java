@@ -25,7 +25,7 @@ final class Relay {
         int port = URI.create(database.url().substring("jdbc:".length())).getPort();
         InetAddress loopback = InetAddress.getLoopbackAddress();
         try (ServerSocket listener = new ServerSocket(0, 1, loopback)) {
-            var unused = Waits.inThread(() -> {
+            var _ = Waits.inThread(() -> {
                 try (Socket driver = listener.accept(); Socket server = new Socket(loopback, port)) {
                     var unusedResponses = Waits.inThread(() -> forward(server, driver, this::respond));
                     return forward(driver, server, rewrite.andThen(this::request)::apply);
