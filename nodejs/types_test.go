@@ -26,9 +26,12 @@ func npmTool(t *testing.T, folder, name string) (program, modules string) {
 }
 
 // tsc runs the TypeScript compiler in a directory.
-func tsc(t *testing.T, dir string, args ...string) {
-	compiler, modules := npmTool(t, "recipe-types", "tsc")
+func tsc(t *testing.T, dir string, args ...string) { tscOf(t, "recipe-types", dir, args...) }
+
+func tscOf(t *testing.T, folder, dir string, args ...string) {
+	compiler, modules := npmTool(t, folder, "tsc")
 	cmd := exec.CommandContext(t.Context(), compiler, "--strict", "--target", "es2022", "--lib", "es2022", "--typeRoots", filepath.Join(modules, "@types"))
+	cmd.Args = append(cmd.Args, "--types", "node")
 	cmd.Args = append(cmd.Args, args...)
 	cmd.Dir = dir
 	out, err := cmd.CombinedOutput()
@@ -51,7 +54,7 @@ func TestDeclarationsMatchTheSource(t *testing.T) {
 		must(t, os.RemoveAll(filepath.Join(dir, declarationOf(source))))
 	}
 	flags := []string{"--module", "nodenext", "--allowJs", "--checkJs", "--skipLibCheck", "--declaration", "--emitDeclarationOnly"}
-	tsc(t, dir, append(flags, public...)...)
+	tscOf(t, "older-types", dir, append(flags, public...)...) // TypeScript 7 writes an invalid declaration for the verifier
 	for _, source := range public {
 		name := declarationOf(source)
 		generated, err := os.ReadFile(filepath.Join(dir, name))
@@ -68,7 +71,7 @@ func TestDeclarationsMatchTheSource(t *testing.T) {
 	}
 }
 
-// The second form resolves modules as older CommonJS projects do, without the manifest's exports.
+// The second form resolves modules as older CommonJS projects do, without the manifest's exports. TypeScript 7 cannot.
 func TestTypeScriptNeedsNoAllowJs(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
@@ -77,5 +80,5 @@ func TestTypeScriptNeedsNoAllowJs(t *testing.T) {
 	dir := newProject(t)
 	must(t, os.WriteFile(filepath.Join(dir, "user.mts"), program, 0o600))
 	tsc(t, dir, "--noEmit", "--module", "nodenext", "user.mts")
-	tsc(t, dir, "--noEmit", "--skipLibCheck", "--module", "es2022", "--moduleResolution", "node10", "--esModuleInterop", "user.mts")
+	tscOf(t, "older-types", dir, "--noEmit", "--skipLibCheck", "--module", "es2022", "--moduleResolution", "node10", "--esModuleInterop", "user.mts")
 }

@@ -1,4 +1,4 @@
-// Queues for two seats, renews the lease and releases them. Needs Node.js 18.
+// Queues for two seats, renews the lease and releases them. Needs Node.js 26.
 import { hold } from "../../nodejs/hold.mjs";
 
 await hold(["seat-12", "seat-13"], 60, async (holder) => {
