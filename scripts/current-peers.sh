@@ -13,8 +13,8 @@ use_current_postgresql() {
 # use_client_peers installs the runtimes of bench/tables/clients and their libraries for Redis.
 use_client_peers() {
   use_redis &&
-    install_missing php:php-cli "php --ri curl:php-curl" php-fpm:php-fpm haproxy:haproxy ruby:ruby javac:default-jdk-headless &&
-    node_tools bench-clients ioredis@6.2.0 redis-semaphore@5.8.0 &&
+    install_missing php:php-cli "php --ri curl:php-curl" php-fpm:php-fpm haproxy:haproxy ruby:ruby && use_jdk &&
+    node_tools bench-clients ioredis@6.2.0 redis-semaphore@6.0.0 &&
     python_client_tools bench-clients-python redis==8.2.1 hiredis==3.5.0 &&
     use_debian_peers &&
     use_redisson

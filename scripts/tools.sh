@@ -13,6 +13,8 @@ export GOFLAGS
 # Unlike a plain `go test`, the scripts run the slow tests, unless they pass -short.
 export TICKETING_SLOW_TESTS=1
 
+dependency_plugin=org.apache.maven.plugins:maven-dependency-plugin:3.11.0
+
 # Debian starts these at every boot once they are installed, so they are only unpacked. Add every such package that a test needs.
 servers='haproxy mariadb-server-core nginx nginx-light pgbouncer pgpool2 php-fpm postgresql prometheus redis-server uwsgi-plugin-python3 varnish'
 [[ $PATH == *"$tools/debian/bin"* ]] || PATH=$PATH:/usr/sbin:/sbin:$tools/debian/bin
@@ -144,7 +146,7 @@ python_tools() {
   shift
   [ -z "${UNPINNED-}" ] || set -- "${@%%[<=>]*}"
   if [ "$(cat "$venv/installed" 2>/dev/null)" != "$*" ]; then
-    install_missing python3:python3 "python3 -m ensurepip --version:python3-venv" && python3 -m venv "$venv" &&
+    use_python3 && python3 -m venv --clear "$venv" &&
       "$venv/bin/pip" install --quiet --disable-pip-version-check "$@" && echo "$*" >"$venv/installed" || return
   fi
   PATH=$venv/bin:$PATH
@@ -157,8 +159,9 @@ python_client_tools() { python_tools "$@" 'anyio==4.*' 'httptools==0.9.*' 'idna=
 node_tools() {
   local prefix=$tools/$1
   shift
+  use_node || return
   if [ "$(cat "$prefix/installed" 2>/dev/null)" != "$*" ]; then
-    install_missing node:nodejs npm:npm && mkdir -p "$prefix" &&
+    mkdir -p "$prefix" &&
       npm install --prefix "$prefix" --loglevel error --no-audit --no-fund "$@" >/dev/null && echo "$*" >"$prefix/installed" || return
   fi
   export NODE_PATH=$prefix/node_modules
@@ -174,6 +177,35 @@ conda_tools() {
     micromamba create -q -y -p "$prefix" --override-channels -c conda-forge "$@" && echo "$*" >"$prefix/installed" || return
   fi
   PATH=$prefix/bin:$PATH
+}
+
+# is_at_least VERSION COMMAND... succeeds if the first version that the command prints is not older.
+is_at_least() {
+  local least=$1 found
+  shift
+  found=$("$@" 2>/dev/null | grep -oE '[0-9]+(\.[0-9]+)*' | sed -n 1p)
+  [ -n "$found" ] && printf '%s\n' "$least" "$found" | sort -V -C
+}
+
+# These put the runtime that our clients require on PATH, unless it is there. Debian's are too old.
+use_python3() { is_at_least 3.15 python3 --version || conda_tools python3 python=3.15; }
+use_node() { is_at_least 26 node --version || conda_tools nodejs nodejs=26; }
+use_jdk() {
+  is_at_least 25 javac --version && return
+  conda_tools jdk openjdk=25 && export JAVA_HOME=$tools/jdk/lib/jvm
+}
+
+# use_maven puts a JDK and Maven on PATH. Neither Debian nor conda-forge has Maven 3.10, so an older Maven downloads it.
+use_maven() {
+  local version=3.10.3
+  use_jdk || return
+  is_at_least 3.10 mvn --quiet --version && return
+  if [ ! -d "$tools/maven/apache-maven-$version" ]; then
+    install_missing mvn:maven && mvn --batch-mode --quiet "$dependency_plugin:copy" \
+      "-Dartifact=org.apache.maven:apache-maven:$version:tar.gz:bin" "-DoutputDirectory=$tools/maven" || return
+    tar -x -C "$tools/maven" -f "$tools/maven/apache-maven-$version-bin.tar.gz" || return
+  fi
+  PATH=$tools/maven/apache-maven-$version/bin:$PATH
 }
 
 # without_ca_bundle COMMAND... spares Python the system's file of CAs, which PyMySQL parses for each
@@ -228,13 +260,13 @@ use_engines() {
 
 # use_frameworks installs what the examples of docs/ORDERS.md need. PGlite is PostgreSQL inside Node.js.
 use_frameworks() {
-  python_tools django 'Django==5.2.*' && node_tools express express@5.3.0 @electric-sql/pglite@0.6.4
+  python_tools django 'Django==6.1.*' && node_tools express express@5.3.0 @electric-sql/pglite@0.6.4
 }
 
 # use_django_shop installs what examples/django, its tests and the Python client need.
 use_django_shop() {
   # shellcheck disable=SC2046 # one word for each package
-  python_client_tools django-shop $(cat examples/django/requirements.txt) 'pytest==8.4.*'
+  python_client_tools django-shop $(cat examples/django/requirements.txt) 'pytest==9.2.*'
 }
 
 # use_cargo puts Rust on PATH, unless it is there. Debian's is too old for the published crates.
@@ -242,14 +274,14 @@ use_cargo() { command -v cargo >/dev/null || conda_tools rust 'rust>=1.90'; }
 
 # maven ARGUMENT... runs Maven in java/, and installs it and a JDK first if needed.
 maven() {
-  install_missing javac:default-jdk-headless mvn:maven && (cd java && mvn --batch-mode --no-transfer-progress "$@")
+  use_maven && (cd java && mvn --batch-mode --no-transfer-progress "$@")
 }
 
 # maven_classpath FILE ARGUMENT... downloads a project's dependencies, and writes their class path to FILE in its directory.
 maven_classpath() {
   local file=$1
   shift
-  maven --quiet org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath "-Dmdep.outputFile=$file" "$@"
+  maven --quiet "$dependency_plugin:build-classpath" "-Dmdep.outputFile=$file" "$@"
 }
 
 # need_commit COMMIT fails with advice if a shallow clone lacks the commit.

@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 300
     container:
       # The tests install Debian packages, and create network and mount namespaces as root.
-      image: golang:1.26.8-bookworm
+      image: golang:1.27.5-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v6
@@ -29,7 +29,7 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-node@v6
         with:
-          node-version: "20"
+          node-version: "26"
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

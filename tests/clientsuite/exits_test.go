@@ -104,7 +104,7 @@ const (
 	exitingPy    = `env PYTHONPATH=python/src "$PYTHON" -B ` + testdata + "exiting.py "
 	jvmOptions   = ` -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xlog:disable `
 	exitingBoot3 = `java` + jvmOptions + `-cp "$BUILD/exiting.jar:$(cat "$BUILD/boot3")" `
-	exitingBoot4 = `"$NEW_JDK/bin/java"` + jvmOptions + `-cp "$BUILD/exiting.jar:$(cat "$BUILD/boot4")" `
+	exitingBoot4 = `java` + jvmOptions + `-cp "$BUILD/exiting.jar:$(cat "$BUILD/boot4")" `
 
 	// As in javaBuild, an archive of one run spares each JVM much of its start. That run has no server.
 	exitingBuild = `for boot in boot3 boot4; do
