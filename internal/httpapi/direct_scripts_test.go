@@ -3,6 +3,7 @@ package httpapi
 import (
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"strings"
 	"time"
 )
@@ -42,6 +43,7 @@ var ordinaryRequests = []string{
 	withBody("POST /v1/batch", "["+strings.Repeat(`{"op":"x"},`, 99)+`{"op":"delete","id":"a"}]`),
 	bare(getA, "Accept: text/html", "Accept: */*"),
 	bare(getA, "Cookie: "+strings.Repeat("x", maxHeaderBytes/2)),
+	bare(getA, strings.Repeat("a:b\r\n", http.DefaultMaxHeaderValueCount)+"a:b"),
 	bare(getA, "Origin: https://elsewhere.example"),
 	bare("DELETE /v1/reservations/a?serial=7"),
 	bare("GET /v1/semaphores/s"),
