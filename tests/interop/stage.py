@@ -103,14 +103,15 @@ class Packages:
 
     def certificate(self):
         """Paths of a CA, and of a certificate of localhost and 127.0.0.1 with its key."""
-        at = os.path.join(self.cache, "tls")
+        at = os.path.join(self.cache, "certificates")
         ca, cert, key = (os.path.join(at, name) for name in ("ca.pem", "cert.pem", "key.pem"))
         if not os.path.exists(cert):
             os.makedirs(at, exist_ok=True)
             new = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"]
             with open(at + "/extensions", "w") as f:
                 f.write("basicConstraints=CA:FALSE\nsubjectAltName=DNS:localhost,IP:127.0.0.1\n")
-            run(["openssl", "req", "-x509", *new, "-days", "3650", "-subj", "/CN=interop CA", "-keyout", at + "/ca.key", "-out", ca])
+            run(["openssl", "req", "-x509", *new, "-days", "3650", "-subj", "/CN=interop CA",
+                 "-addext", "keyUsage=critical,keyCertSign", "-keyout", at + "/ca.key", "-out", ca])
             run(["openssl", "req", *new, "-subj", "/CN=localhost", "-keyout", key, "-out", at + "/request"])
             run(["openssl", "x509", "-req", "-in", at + "/request", "-CA", ca, "-CAkey", at + "/ca.key", "-CAcreateserial",
                  "-days", "3650", "-extfile", at + "/extensions", "-out", cert])
