@@ -90,7 +90,10 @@ func TestTheDemoLeavesNothingBehind(t *testing.T) {
 				t.Skip("only Linux ends a child with its parent")
 			}
 			if ending == syscall.SIGHUP && signal.Ignored(ending) {
-				t.Skip("the shop would inherit that the signal is ignored")
+				// Under nohup, the shop would inherit that the signal is ignored. It inherits no handler.
+				handled := make(chan os.Signal, 1) // signal.Notify does not block
+				signal.Notify(handled, ending)
+				defer signal.Stop(handled)
 			}
 			shop := launchDemo(t, program(t, buildShop), serverDirectory(t))
 			awaitShop(t, shop.Process)
