@@ -142,12 +142,14 @@ go_tool() {
 # python_tools NAME REQUIREMENT... installs packages into the virtual environment NAME once, and puts it on PATH. If UNPINNED is
 # set, it ignores their versions.
 python_tools() {
-  local venv=${PYTHON_ENVIRONMENTS:-$tools}/$1
+  local venv=${PYTHON_ENVIRONMENTS:-$tools}/$1 contents
   shift
+  use_python3 || return
   [ -z "${UNPINNED-}" ] || set -- "${@%%[<=>]*}"
-  if [ "$(cat "$venv/installed" 2>/dev/null)" != "$*" ]; then
-    use_python3 && python3 -m venv --clear "$venv" &&
-      "$venv/bin/pip" install --quiet --disable-pip-version-check "$@" && echo "$*" >"$venv/installed" || return
+  contents="$(python3 --version) $*"
+  if [ "$(cat "$venv/installed" 2>/dev/null)" != "$contents" ]; then
+    python3 -m venv --clear "$venv" && "$venv/bin/pip" install --quiet --disable-pip-version-check "$@" &&
+      echo "$contents" >"$venv/installed" || return
   fi
   PATH=$venv/bin:$PATH
 }
@@ -191,8 +193,16 @@ is_at_least() {
 use_python3() { is_at_least 3.15 python3 --version || conda_tools python3 python=3.15; }
 use_node() { is_at_least 26 node --version || conda_tools nodejs nodejs=26; }
 use_jdk() {
-  is_at_least 25 javac --version && return
-  conda_tools jdk openjdk=25 && export JAVA_HOME=$tools/jdk/lib/jvm
+  is_at_least 25 "${JAVA_HOME-}/bin/javac" --version || unset JAVA_HOME # Maven would prefer it to PATH
+  is_at_least 25 javac --version || use_conda_jdk jdk openjdk=25
+}
+
+# use_conda_jdk NAME PACKAGE makes a JDK from conda-forge the default. Maven gets the system's trust store, which a mirror may need.
+use_conda_jdk() {
+  local store=/etc/ssl/certs/java/cacerts
+  conda_tools "$@" || return
+  export JAVA_HOME=$tools/$1/lib/jvm
+  [ ! -e "$store" ] || export MAVEN_OPTS="${MAVEN_OPTS-} -Djavax.net.ssl.trustStore=$store"
 }
 
 # use_maven puts a JDK and Maven on PATH. Neither Debian nor conda-forge has Maven 3.10, so an older Maven downloads it.
@@ -217,7 +227,9 @@ use_python() { conda_tools "$@" && export PYTHON_ENVIRONMENTS=$tools/$1/environm
 
 # use_proxies installs the proxies that deploy/gate/e2e tests, and puts them on PATH. Debian's older Caddy is named debian-caddy.
 use_proxies() {
-  install_missing nginx:nginx-light haproxy:haproxy varnishd:varnish && conda_tools proxies traefik=3.7.1 caddy=2.11.2 || return
+  install_missing nginx:nginx-light haproxy:haproxy varnishd:varnish && conda_tools proxies traefik=3.7.1 || return
+  local caddy=github.com/caddyserver/caddy/v2 version=v2.11.9 # forward-auth needs 2.11.5, which conda-forge lacks
+  GOFLAGS="$GOFLAGS -ldflags=-X=$caddy.CustomVersion=$version" go_tool "$caddy/cmd/caddy@$version" || return
   if [ ! -d "$tools/debian/caddy" ]; then
     apt_update
     extract_packages "$tools/debian/caddy" caddy || return
