@@ -14,6 +14,8 @@ func TestCaddyPassesNoRequestWhoseCheckHasReachedTheShop(t *testing.T) {
 	s := startEmptySale(t, f)
 	stranger := gatetest.Browser{T: t, URL: "http://" + s.front}
 	gatetest.Equal(t, "a page", stranger.Send(http.MethodGet, "/").Status, http.StatusServiceUnavailable)
-	forged := stranger.Send(http.MethodGet, "/", "Ticketing-Entry: staff")
-	gatetest.Equal(t, "a page with a forged entry", forged.Status, http.StatusServiceUnavailable)
+	for _, forged := range []string{"Ticketing-Entry: staff", "Ticketing-Gate: open", "Ticketing-Gate: private"} {
+		got := stranger.Send(http.MethodGet, "/", forged)
+		gatetest.Equal(t, "a page with "+forged, got.Status, http.StatusServiceUnavailable)
+	}
 }
