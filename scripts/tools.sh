@@ -144,7 +144,7 @@ go_tool() {
 python_tools() {
   local venv=${PYTHON_ENVIRONMENTS:-$tools}/$1 contents
   shift
-  use_python3 || return
+  [ -n "${PYTHON_ENVIRONMENTS-}" ] || use_python3 || return # unless use_python has chosen one
   [ -z "${UNPINNED-}" ] || set -- "${@%%[<=>]*}"
   contents="$(python3 --version) $*"
   if [ "$(cat "$venv/installed" 2>/dev/null)" != "$contents" ]; then
