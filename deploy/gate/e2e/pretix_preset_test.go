@@ -20,7 +20,7 @@ func views(names ...string) *regexp.Regexp {
 var (
 	sellingViews = views(`presale:event\.(cart\.(add|create|remove|voucher|clear|extend)|checkout(\.start)?)`)
 	waitingViews = views(
-		`presale:(index|organizer\.(index|accessibility)|event\.(index|redeem|seatingplan|timemachine|cart\.download\.answer))`,
+		`presale:(index|organizer\.(index|accessibility)|event\.(index|redeem|seatingplan|timemachine|(cart\.)?download\.answer))`,
 		`presale:(event|organizer)\.(ical.*|widget\.productlist|customer\..*)`, `presale:event\.payment\.unlock`,
 	)
 	neededViews = views(
