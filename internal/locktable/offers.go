@@ -17,6 +17,7 @@ type semaphoreEpoch struct {
 	releasing  int           // releases in flight; a grant behind them may take their permits
 	lastGrant  time.Duration // when the latest interval started
 	late       time.Duration // how long after it was due
+	fullUntil  time.Duration // when a grant last left a full window
 	listed     bool          // in salesEpoch.semaphores
 	timer      time.Duration // its earliest entry in salesEpoch.timers; 0 if none is known
 

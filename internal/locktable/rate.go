@@ -19,8 +19,7 @@ func (s *semaphore) rateAllows(now time.Duration) bool {
 	group, _, _ := s.grantRate().spacing()
 	due := now >= s.nextGrant()
 	groupFull := s.grouped >= group
-	windowFull := s.granting >= s.window()
-	return due && !groupFull && !windowFull
+	return due && !groupFull && !s.windowIsFull()
 }
 
 // nextGrant returns the earliest time that the rate allows. It counts from the last grant, so unused time never accumulates.
@@ -64,8 +63,9 @@ func (s *semaphore) startInterval(now time.Duration) {
 	if now == s.lastGrant { // the same group
 		return
 	}
-	late := now - s.nextGrant()
-	if late < 0 || late > exactSpacing { // not a timer's latency
+	due := s.nextGrant()
+	late := now - due
+	if late < 0 || late > exactSpacing || s.fullUntil > due { // not a timer's latency
 		late = 0
 	}
 	s.lastGrant, s.late = now, late

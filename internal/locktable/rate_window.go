@@ -62,6 +62,8 @@ func (s *semaphore) window() int {
 	return group * max(1, int(minWindow/interval))
 }
 
+func (s *semaphore) windowIsFull() bool { return s.rate.Grants > 0 && s.granting >= s.window() }
+
 // within returns the most evenly spaced grants that fall into a span of that length.
 func (r Rate) within(span time.Duration) int {
 	return int((time.Duration(r.Grants)*span + r.Per - 1) / r.Per)

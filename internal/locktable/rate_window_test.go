@@ -266,7 +266,12 @@ func TestTheWindowFollowsTheLog(t *testing.T) {
 
 func TestNoBurstExceedsHalfASecond(t *testing.T) {
 	first := seedOf(t)
-	for seed := first; seed < first+20; seed++ {
+	// In these histories, a full window delays a grant by no more than a late timer could.
+	played := []uint64{1332238540, 1332239913}
+	for i := range uint64(20) {
+		played = append(played, first+i)
+	}
+	for _, seed := range played {
 		random := rand.New(rand.NewPCG(seed, 0))
 		upTo := func(d time.Duration) time.Duration { return 1 + time.Duration(random.Int64N(int64(d))) }
 		rate := oneOf(random, 1, 3, 7, 100, 300)

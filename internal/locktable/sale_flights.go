@@ -197,6 +197,9 @@ func (e *engine) settleSales(now time.Duration, f *flight, committed bool) {
 	for i, entry := range f.saleEntries {
 		kind := f.record.Entries[i].Kind
 		done := committed && e.table.results.ended[i]
+		if entry.paced != nil && entry.paced.windowIsFull() {
+			entry.paced.fullUntil = now
+		}
 		e.plan(kind, entry, -1)
 		if entry.paced != nil && f.record.Seq == 0 {
 			entry.paced.leaveBatch()
