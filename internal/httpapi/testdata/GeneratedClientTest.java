@@ -15,9 +15,9 @@ class GeneratedClientTest {
     client.setBearerToken(System.getenv("TICKETING_CLIENT_TOKEN"));
     var api = new DefaultApi(client);
 
-    expect("held", api.createReservation("visit", new NewReservation().semaphore("door"), null).getState());
-    var cart = api.createReservation("cart", new NewReservation().addKeysItem("seat").leaseSeconds(600), null);
-    var waiter = api.createReservation("next", new NewReservation().addKeysItem("seat").queue(true), null);
+    expect("held", api.createReservation("visit", new NewReservation().semaphore("door"), null, null, null).getState());
+    var cart = api.createReservation("cart", new NewReservation().addKeysItem("seat").leaseSeconds(600), null, null, null);
+    var waiter = api.createReservation("next", new NewReservation().addKeysItem("seat").queue(true), null, null, null);
     expect("waiting", waiter.getState());
     expect("held", api.lookupKeys(new KeyList().addKeysItem("seat")).getKeys().get("seat"));
     expect(cart.getToken(), api.renewReservation("cart", null, null).getToken());
@@ -25,7 +25,7 @@ class GeneratedClientTest {
     expect("[other]", api.changeReservation("cart", new CartChange().addKeysItem("other"), null).getKeys());
     expect("1", api.getSemaphore("door").getInside());
     api.deleteReservation("cart", cart.getSerial());
-    expect("held", api.waitForReservation("next", waiter.getSerial(), BigDecimal.TEN).getState());
+    expect("held", api.waitForReservation("next", waiter.getSerial(), BigDecimal.TEN, null).getState());
     var results = api.runBatch(List.of(
         new BatchOperation().op(BatchOperation.OpEnum.CREATE).id("late").addKeysItem("seat"),
         new BatchOperation().op(BatchOperation.OpEnum.WAIT).id("visit"),
