@@ -97,9 +97,14 @@ func mistypeFlags(t *testing.T, flags string) {
 	if after := property(t, gateUnit, "MainPID"); after != before || fetch(http.MethodGet, "/open/") != "the shop" {
 		t.Errorf("the checks have disturbed the gate: process %s is now %s", before, after)
 	}
-	if left := shell(t, "ls /run /run/systemd/system; systemctl list-units --all"); strings.Contains(left, "ticketing_check") {
+	left := shell(t, "ls /run /run/credentials /run/systemd/system; cat /proc/1/mountinfo; systemctl list-units --all --type service")
+	if strings.Contains(left, "ticketing_check") {
 		t.Errorf("the checks have left something: %s", left)
 	}
+	// After a burst of mounts, systemd pauses before it reads the mount table again.
+	await(t, "systemd lists no unit of a check", func() bool {
+		return !strings.Contains(run(t, "systemctl", "list-units", "--all"), "ticketing_check")
+	})
 
 	setFlags(t, flags+" --rat 5/s")
 	fails(t, "systemctl restart "+gateUnit, "failed")
