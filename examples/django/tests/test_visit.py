@@ -348,7 +348,8 @@ def persist(shop, request, *arguments):
 
     def is_answered():
         outcomes.append(request(*arguments))
-        return outcomes[-1] not in (NO_RESPONSE, BUSY)
+        was_turned_away = outcomes[-1].startswith("503 Too many buyers")  # it names a varying time
+        return not was_turned_away and outcomes[-1] not in (NO_RESPONSE, BUSY)
 
     try:
         shop.wait_until("the shop answers", is_answered)
