@@ -101,7 +101,7 @@ func mistypeFlags(t *testing.T, flags string) {
 	if strings.Contains(left, "ticketing_check") {
 		t.Errorf("the checks have left something: %s", left)
 	}
-	// After a burst of mounts, systemd pauses before it reads the mount table again.
+	// The mount units of systemd may lag behind the kernel's table.
 	await(t, "systemd lists no unit of a check", func() bool {
 		return !strings.Contains(run(t, "systemctl", "list-units", "--all"), "ticketing_check")
 	})
