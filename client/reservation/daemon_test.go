@@ -67,7 +67,7 @@ func TestAgainstTheDaemon(t *testing.T) {
 	must(t, err)
 	for name, test := range map[string]func(*testing.T, *daemon.Process, *Client){
 		"by ID": testByID, "errors": testErrors, "semaphore": testSemaphore, "hold": testHold, "TLS": testTLS, "install": testInstall,
-		"stream": testSharedStream,
+		"stream": testSharedStream, "seat map": testSeatMap,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
