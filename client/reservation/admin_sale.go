@@ -14,6 +14,7 @@ type Sale struct {
 	Semaphore
 	Rate    string // such as "50/s" or "600/m"; empty if unlimited
 	Away    int    // part of Waiting
+	Offered int    // part of Inside: offers that nobody has claimed yet
 	Purging int    // reservations that a purge has yet to end
 	Funnel  Funnel
 	Visit   time.Duration // how long permits have recently been held; zero if unknown
@@ -55,6 +56,7 @@ func (b *saleBody) sale() Sale {
 	s := Sale{Semaphore: b.Semaphore, Away: b.Away, Purging: b.Purging, Funnel: b.Funnel, Visit: duration(b.Visit), DrainIn: duration(b.Drain)}
 	s.Rate = b.Rate
 	s.Decision = b.Decision
+	s.Offered = b.Offered
 	s.Inside = b.Held + b.Offered
 	return s
 }
