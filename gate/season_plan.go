@@ -133,6 +133,9 @@ func (s *season) roomFor(row *calendar.Room) (*room, error) {
 		return nil, err
 	}
 	r := newRoom(e, presale, memory)
+	if former := findRoom(s.plan.Load().rooms, row.Name); former != nil {
+		r.names.Inherit(former.names)
+	}
 	s.built[blueprintOf(row)] = r
 	return r, nil
 }

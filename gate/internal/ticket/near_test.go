@@ -60,7 +60,7 @@ func TestOnlyAWholeVisitNameIsParsed(t *testing.T) {
 		_, _, ok := ParseVisitName(text + ".812")
 		return ok
 	}, func(text string) bool { return text == reference })
-	for _, end := range []string{"", ".", ".0", ".0812", "x812", ".812x", ".812.", ".812\n", "..812", "." + strings.Repeat("1", 21)} {
+	for _, end := range []string{"", ".", ".0", ".0812", "x812", ".812x", ".812.", ".812\n", "..812", ".s", ".s0", ".S812", ".ss812", "." + strings.Repeat("1", 21)} {
 		if _, _, ok := ParseVisitName(reference + end); ok {
 			t.Errorf("%q is parsed", reference+end)
 		}
