@@ -8,6 +8,8 @@ const (
 	Interval = time.Second
 	// Window is the time over which the brake sums reports.
 	Window = 10 * time.Second
+	// RollCallWindow is how long the leader lists a gate after its latest roll call.
+	RollCallWindow = 3 * Interval
 	// FailureWeight is how many times the threshold of slowness a request may take before it fails, and what a failure counts for.
 	FailureWeight = 10
 
