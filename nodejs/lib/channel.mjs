@@ -73,7 +73,7 @@ export class Channel {
     const reply = await this.#transport.attempt(this.#address, request, attempt.deadline - attempt.began, attempt.signal);
     if (!reply.unanswered) this.#opening?.overtake();
     else if (!attempt.signal?.aborted) this.#refusal = undefined;
-    if (this.#refusal && (reply.isReservation || reply.status === 204)) this.#fallBack(this.#refusal);
+    if (this.#refusal && (reply.isReservation || reply.isMap || reply.status === 204)) this.#fallBack(this.#refusal);
     return reply;
   }
 

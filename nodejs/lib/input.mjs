@@ -104,15 +104,25 @@ export function checkedId(id) {
   return id;
 }
 
-/** An integer is the same key as its decimal digits. @param {unknown} keys @returns {string[]} */
+/** An integer is the same key as its decimal digits. @param {unknown} key */
+export function keyName(key) {
+  if (typeof key === "string") return key;
+  if (typeof key !== "bigint" && !Number.isSafeInteger(key)) throw invalid("a key must be a string, a BigInt or a safe integer");
+  return String(key);
+}
+
+/** @param {unknown} keys @returns {string[]} */
 export function keyNames(keys) {
   if (!Array.isArray(keys)) throw invalid("the keys must be an array");
-  return [...keys].map((key) => {
-    if (typeof key !== "string" && typeof key !== "bigint" && !Number.isSafeInteger(key)) {
-      throw invalid("a key must be a string, a BigInt or a safe integer");
-    }
-    return String(key);
-  });
+  return [...keys].map(keyName);
+}
+
+/** Returns the fields that say what a new cart is to hold. @param {unknown} wanted @returns {{keys?: string[], pick?: number, from?: string[][]}} */
+export function targetOf(wanted) {
+  if (typeof wanted !== "object" || wanted === null || !("pick" in wanted)) return { keys: keyNames(wanted) };
+  const { pick, from } = Object(wanted);
+  if (!Number.isInteger(pick) || !Array.isArray(from)) throw invalid("pick must be an integer, and from an array of lists of keys");
+  return { pick, from: [...from].map(keyNames) };
 }
 
 /** An absent duration leaves the server's default. @param {number | undefined} seconds */

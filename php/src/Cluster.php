@@ -28,7 +28,7 @@ final class Cluster
     /**
      * Sends a request, and repeats it at the next address while it is unanswered (H3). Every request is safe to repeat.
      *
-     * @param array<string, mixed> $body
+     * @param array<string, mixed>|string $body a string is JSON already
      * @param string $serial of the reservation, once that is known
      * @param bool $acquires whether the request can acquire keys or a permit
      * @param bool $followed whether another request is to be expected, for which the connection stays open
@@ -43,7 +43,7 @@ final class Cluster
     public function call(
         string $method,
         string $path,
-        array $body = [],
+        array|string $body = [],
         string $serial = '',
         bool $acquires = false,
         bool $followed = false,

@@ -13,6 +13,8 @@ use Stringable;
  */
 final class Holder
 {
+    private const RETIRED_SECONDS = 30; // until no pick can still have a cart's seats among its candidates
+
     /** @var list<string> */
     public array $keys = [];
     /** The fencing token. */
@@ -84,6 +86,23 @@ final class Holder
         $this->releasedInTime ??= $this->remaining() > 0;
         $this->reservation->release(INF, $timeoutSeconds);
         return $this->reservation->ended;
+    }
+
+    /**
+     * Ends a cart whose seats are sold, in place of release. The cart lasts at least 30 more seconds, so that no pick
+     * with an older list of sold seats gets them, and then expires. If it fails, it only logs a warning.
+     */
+    public function retire(?float $timeoutSeconds = null): void
+    {
+        $timeoutSeconds = $this->reservation->timeLimit($timeoutSeconds) ?? Reservation::CLEANUP_SECONDS;
+        if ($this->reservation->over || $this->remaining() >= self::RETIRED_SECONDS) {
+            return;
+        }
+        try {
+            $this->renew(self::RETIRED_SECONDS, $timeoutSeconds);
+        } catch (TicketingError $error) {
+            error_log("the sold cart was not extended: {$error->getMessage()}");
+        }
     }
 
     /**

@@ -53,14 +53,19 @@ final class Reply
         return $rejected || $this->unsent || $this->isReservation();
     }
 
+    /** Returns the code of the API's error, if this is one. */
+    public function code(): ?string
+    {
+        return is_string($this->body['code'] ?? null) ? $this->body['code'] : null;
+    }
+
     public function error(): TicketingError
     {
         if ($this->untrusted) {
             $cure = 'set tls or TICKETING_TLS to the file of its CA, and use a host that the certificate names';
             return new TicketingError('untrusted_server', "$this->text; $cure");
         }
-        $reason = match (true) {
-            is_string($this->body['code'] ?? null) => $this->body['code'],
+        $reason = $this->code() ?? match (true) {
             $this->status === 429 => 'busy',
             $this->isUnanswered() => 'no_response',
             default => 'unexpected_response',

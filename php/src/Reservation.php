@@ -71,7 +71,7 @@ final class Reservation
     /** Records a reply, or throws its error. */
     public function accept(Reply $reply): void
     {
-        if (($reply->body['code'] ?? null) === 'not_found') {
+        if ($reply->code() === 'not_found') {
             $this->over = true;
             $this->ended ??= $reply->body['ended'] ?? null;
         }
@@ -88,7 +88,7 @@ final class Reservation
      */
     public function release(float $seconds, ?float $timeoutSeconds = null): void
     {
-        $timeoutSeconds = $this->cluster()->settings->timeLimit($timeoutSeconds);
+        $timeoutSeconds = $this->timeLimit($timeoutSeconds);
         $this->over = true;
         $deadline = Moment::now() + min($seconds, $timeoutSeconds ?? INF);
         $limits = [
@@ -107,6 +107,12 @@ final class Reservation
             $error = $reply->error();
             error_log("not released: $error->reason: {$error->getMessage()}");
         }
+    }
+
+    /** Returns the seconds that a call may take: its own limit, or else that of the settings, or null. */
+    public function timeLimit(?float $own): ?float
+    {
+        return $this->cluster()->settings->timeLimit($own);
     }
 
     /** Ends a reservation whose ID is random, if it may exist. */

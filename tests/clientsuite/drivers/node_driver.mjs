@@ -1,7 +1,7 @@
 // Drives the Node.js package. The suite's README describes the protocol.
 import { env, stdin } from "node:process";
 import { createInterface } from "node:readline";
-import { createCart, findCart, hold, lookup, TicketingError } from "../../../nodejs/hold.mjs";
+import { createCart, findCart, hold, lookup, seatMap, TicketingError } from "../../../nodejs/hold.mjs";
 
 /** @type {Record<string, string>} */
 const outcomes = {
@@ -23,6 +23,11 @@ const lines = createInterface({ input: stdin })[Symbol.asyncIterator]();
 let cart;
 let ended = "";
 let admin = "";
+/** @type {string[]} */
+let seats = [];
+let map = seatMap(seats);
+/** @type {string | undefined} */
+let states;
 
 // The package reports a failed release only by a warning.
 let warning = "";
@@ -63,6 +68,23 @@ async function runHold(options) {
   });
 }
 
+/** @param {string | undefined} word */
+function listOf(word) {
+  return word ? word.split(",") : [];
+}
+
+/** @param {string} word */
+function listsOf(word) {
+  return word.split("/").map(listOf);
+}
+
+/** @param {Record<string, string | undefined>} options */
+function rowsOf({ rows = "", row_length }) {
+  if (row_length === undefined) return listsOf(rows);
+  const length = Number(row_length);
+  return Array.from({ length: Math.ceil(seats.length / length) }, (_, row) => seats.slice(row * length, (row + 1) * length));
+}
+
 async function endCart() {
   warning = "";
   ended = (await cart?.release()) ?? "";
@@ -82,7 +104,9 @@ async function setSemaphore(name, capacity) {
 async function execute([command, ...words]) {
   const options = Object.fromEntries(words.map((word) => word.split("=")));
   const lease = Number(options.lease ?? 30);
+  const limits = () => ({ timeoutSeconds: number(options.deadline), signal: signalOf(options.cancel) });
   ended = "";
+  states = undefined;
   switch (command) {
     case "open":
       env.TICKETING_URL = words[0];
@@ -94,9 +118,23 @@ async function execute([command, ...words]) {
       return setSemaphore(words[0], Number(options.capacity));
     case "hold":
       return runHold(options);
-    case "create":
-      cart = await createCart(words[0], options.keys.split(","), lease, { timeoutSeconds: number(options.deadline), signal: signalOf(options.cancel) });
+    case "create": {
+      const wanted = options.pick ? { pick: Number(options.pick), from: listsOf(options.from ?? "") } : options.keys.split(",");
+      cart = await createCart(words[0], wanted, lease, limits());
       return;
+    }
+    case "map":
+      seats = options.seats ? Array.from({ length: Number(options.seats) }, (_, seat) => `seat-${seat}`) : listOf(options.keys);
+      map = seatMap(seats);
+      return;
+    case "states":
+      states = await map.states(limits());
+      return;
+    case "pick":
+      cart = await map.pick(words[0], Number(options.count), lease, { rows: rowsOf(options), sold: () => listOf(options.sold), ...limits() });
+      return;
+    case "retire":
+      return cart?.retire();
     case "get":
       cart = await findCart(words[0]);
       return;
@@ -128,5 +166,5 @@ for (let line = await lines.next(); !line.done; line = await lines.next()) {
     }
   }
   const fields = cart ? `token=${cart.token} keys=${cart.keys} expires_in_seconds=${cart.remaining()}` : "";
-  console.log(`done ${outcome} ${fields} ended=${ended} ${detail}`);
+  console.log(states === undefined ? `done ${outcome} ${fields} ended=${ended} ${detail}` : `done ok states=${states}`);
 }

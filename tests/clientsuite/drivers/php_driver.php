@@ -8,11 +8,13 @@ namespace Ticketing\Suite;
 
 use RuntimeException;
 use Ticketing\Holder;
+use Ticketing\SeatMap;
 use Ticketing\TicketingError;
 
 use function Ticketing\createCart;
 use function Ticketing\findCart;
 use function Ticketing\hold;
+use function Ticketing\seatMap;
 
 require __DIR__ . '/../../../php/hold.php';
 
@@ -36,6 +38,10 @@ final class Session
     private ?Holder $cart = null;
     private string $ended = '';
     private string $admin = '';
+    /** @var list<string> */
+    private array $seats = [];
+    private ?SeatMap $map = null;
+    private ?string $states = null;
 
     /** Executes a command, and returns the line that reports it. */
     public function report(string $line): string
@@ -43,6 +49,7 @@ final class Session
         $outcome = 'ok';
         $detail = '';
         $this->ended = '';
+        $this->states = null;
         try {
             $this->execute(...explode(' ', trim($line)));
         } catch (TicketingError $error) {
@@ -52,6 +59,9 @@ final class Session
         } catch (RuntimeException $error) {
             $outcome = 'error';
             $detail = json_encode($error->getMessage());
+        }
+        if ($this->states !== null) {
+            return "done ok states=$this->states\n";
         }
         $fields = '';
         if ($this->cart !== null) {
@@ -71,18 +81,57 @@ final class Session
         $lease = (int) ($options['lease'] ?? 30);
         $keys = explode(',', $options['keys'] ?? '');
         $deadline = isset($options['deadline']) ? (float) $options['deadline'] : null;
+        $wanted = $keys;
+        if (isset($options['pick'])) {
+            $wanted = ['pick' => (int) $options['pick'], 'from' => self::listsOf($options['from'] ?? '')];
+        }
         match ($command) {
             'open' => putenv("TICKETING_URL=$words[0]"),
             'admin' => $this->admin = $words[0],
             'set' => $this->setSemaphore($words[0], (int) $options['capacity']),
             'hold' => $this->hold($keys, $lease, $options),
-            'create' => $this->cart = createCart($words[0], $keys, $lease, timeoutSeconds: $deadline),
+            'create' => $this->cart = createCart($words[0], $wanted, $lease, timeoutSeconds: $deadline),
             'get' => $this->cart = findCart($words[0]),
             'renew' => $this->cart->renew($lease),
             'change' => $this->cart->change($keys),
+            'map' => $this->makeMap($options),
+            'states' => $this->states = $this->map->states($deadline),
+            'pick' => $this->cart = $this->pick($words[0], $lease, $deadline, $options),
+            'retire' => $this->cart->retire(),
             'end' => $this->endCart(),
             default => throw new RuntimeException("the package has no $command"),
         };
+    }
+
+    /** @return list<string> */
+    private static function listOf(string $word): array
+    {
+        return $word === '' ? [] : explode(',', $word);
+    }
+
+    /** @return list<list<string>> */
+    private static function listsOf(string $word): array
+    {
+        return array_map(self::listOf(...), explode('/', $word));
+    }
+
+    /** @param array<string, string> $options */
+    private function makeMap(array $options): void
+    {
+        $this->seats = self::listOf($options['keys'] ?? '');
+        for ($seat = 0; $seat < (int) ($options['seats'] ?? 0); $seat++) {
+            $this->seats[] = "seat-$seat";
+        }
+        $this->map = seatMap($this->seats);
+    }
+
+    /** @param array<string, string> $options */
+    private function pick(string $id, int $lease, ?float $deadline, array $options): Holder
+    {
+        $length = (int) ($options['row_length'] ?? 0);
+        $rows = $length > 0 ? array_chunk($this->seats, $length) : self::listsOf($options['rows'] ?? '');
+        $sold = fn (): array => self::listOf($options['sold'] ?? '');
+        return $this->map->pick($id, (int) $options['count'], $lease, $rows, $sold, $deadline);
     }
 
     /**
