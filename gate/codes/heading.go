@@ -2,8 +2,10 @@ package codes
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 )
 
 // A heading that passed for a code would admit anyone who guesses it, and a code that passed for a heading would lock out its owner.
@@ -20,6 +22,10 @@ var (
 	unnamedColumn = regexp.MustCompile(`(?i)^column ?1$`)
 	// capitalized matches text that begins as a sentence or a name does, such as "Members 2027" and "AccessKey".
 	capitalized = regexp.MustCompile(`^(\p{Lu}\p{Ll}{2,})+([ _:].*)?$`)
+	// captionPart matches a word or a number.
+	captionPart = regexp.MustCompile(`\pL+|\d+`)
+	// year matches a year, or a date without separators.
+	year = regexp.MustCompile(`^20\d\d([01]\d[0-3]\d)?$`)
 )
 
 // namesColumn reports whether a cell is certainly the heading of the codes. A code may contain that word too, as MY-SECRET-CODE and
@@ -68,6 +74,15 @@ func isTitle(cell, normal string) bool {
 	isGrouped := len(words) > 2 && len(words[0]) == len(words[1]) && len(words[1]) == len(words[2])
 	isPhrase := len(words) > 1 || strings.Contains(cell, "_") || capitalized.MatchString(cell)
 	return flaw(normal) != "" || (isPhrase && !isGrouped)
+}
+
+// isCaption reports whether a cell reads like the name of an event or an export, such as Presale-2027-Gala: it has a capitalized word
+// or a year, and none of the single letters that most random codes have between their digits.
+func isCaption(cell string) bool {
+	parts := captionPart.FindAllString(cell, -1)
+	isLetter := func(part string) bool { return utf8.RuneCountInString(part) == 1 && isOneWord(part) }
+	isTelling := func(part string) bool { return capitalized.MatchString(part) || year.MatchString(part) }
+	return slices.ContainsFunc(parts, isTelling) && !slices.ContainsFunc(parts, isLetter) && !strings.Contains(cell, "@")
 }
 
 // isSentence reports whether a cell among the codes is text, such as "Member number". It is stricter than isTitle, because a large

@@ -35,6 +35,8 @@ func TestIssue(t *testing.T) {
 		"a@example.com\n\nb@example.com":          "code,link,reference\nNEW,/#NEW,REF,a@example.com\nNEW,/#NEW,REF,b@example.com\n",
 		"Ann\nBob":                                "code,link,reference\nNEW,/#NEW,REF,Ann\nNEW,/#NEW,REF,Bob\n",
 		"Wer;Wohin\nM\xfcller, Ann;a@example.com": "code;link;reference;Wer;Wohin\nNEW;/#NEW;REF;M\xfcller, Ann;a@example.com\n",
+		"```csv\nname\nAnn\n```":                  "code,link,reference,name\nNEW,/#NEW,REF,Ann\n",
+		"name|id\n---|---\nAnn|1":                 "code|link|reference|name|id\nNEW|/#NEW|REF|Ann|1\n",
 		"Club 2027\nE-Mail\na@example.com":        "#,,,Club 2027\ncode,link,reference,E-Mail\nNEW,/#NEW,REF,a@example.com\n",
 		inUTF16("name\tid\r\nÄnn\t1"):             "\ufeffcode\tlink\treference\tname\tid\nNEW\t/#NEW\tREF\tÄnn\t1\n",
 		"name,=a,b,c,d\n\" =1+1\",+49,@x,-1,a;=1": "code,link,reference,name,'=a,b,c,d\nNEW,/#NEW,REF,'=1+1,'+49,'@x,'-1,a;'=1\n",
@@ -97,6 +99,7 @@ func TestAMisplacedMemberLosesNoCell(t *testing.T) {
 func TestCodesThatTheResultDoesNotUseAreReported(t *testing.T) {
 	for text, want := range map[string]int{
 		"name,code\nDee,\nAnn,ANN":                                         3,
+		"Member ID,code\nM-2027-00000123,H8RN2VEY5PGSQ6FJ":                 2,
 		"link,name\nLINK,Ann":                                              2,
 		"Voucher code,name\nH8RN2VEY5PGSQ6FJ,Ann":                          2,
 		"member,name\nMB23-4567-2345-6782,Ann":                             2,

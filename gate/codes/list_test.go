@@ -95,7 +95,7 @@ func TestAHeadingDoesNotReplaceTheLastCode(t *testing.T) {
 }
 
 func TestTooManyCodes(t *testing.T) {
-	r := reader{path: "list.csv", add: func(string) {}, variety: variety{codes: MaxCodes - 1}}
+	r := reader{path: "list.csv", add: func(string) {}, inBody: true, variety: variety{codes: MaxCodes - 1}}
 	must(t, r.take(cell{1, ann, ann}))
 	if err := r.take(cell{2, bob, bob}); fmt.Sprint(err) != "list.csv: file exceeds 2000000 codes" {
 		t.Error(err)

@@ -102,7 +102,8 @@ func (m *members) findHeader() (header []string, err error) {
 
 // findCodes recognizes an edited result by a generated code in its first column. Otherwise it notes any other sign of codes.
 func (m *members) findCodes(header []string) error {
-	namesCodes := false
+	namesFirst := false
+	column, _ := findCodeHeading(header)
 	namesMembers := len(header) > 0 && memberColumn.MatchString(header[0]) // their numbers may look like codes
 	return m.each(func(row input.Row) error {
 		first := withoutTextMark(row.Cells[0])
@@ -115,8 +116,9 @@ func (m *members) findCodes(header []string) error {
 			return errEnough
 		case m.unusedLine > 0:
 		case row.Line <= max(m.headerLine, 1) && namesColumn(first, normalize(first)):
-			namesCodes = true
-		case namesCodes && flaw(normalize(first)) == "", slices.ContainsFunc(row.Cells, hasGenerated):
+			namesFirst = true
+		case row.Line <= m.headerLine:
+		case namesFirst && flaw(normalize(first)) == "", flaw(normalize(cellAt(row, column))) == "", slices.ContainsFunc(row.Cells, hasGenerated):
 			m.unusedLine = row.Line
 		}
 		return nil

@@ -59,6 +59,8 @@ func TestAListReadsTheSameHoweverItIsSaved(t *testing.T) {
 		"7k3m-9qxa-b2cd-w4tz\n h8rn 2vey 5pgs q6fj ", "７Ｋ３Ｍ‑9QXA\u00a0B2CD\u200bW4TZ\nBOB", "'ANN\n\"=\"\"BOB\"\"\"",
 		"Members 2027,\nExported on 2027-01-05,\n,\nINVITATION CODE,NAME\nANN,Ann\nBOB,Bob",
 		"# first tier\nANN\n#" + New() + "\nBOB", "Column1\nANN\nBOB",
+		"```csv\ncode\nANN\nBOB\n```", "~~~\nANN\nBOB\n~~~", "ANN\ncode\nBOB", "ANN\nBOB\ncode", "#,,,Presale codes\ncode\nANN\nBOB",
+		"code,link,reference,name,code\nANN,,,Ann," + New() + "\nBOB", "Voucher code,Postal code\nANN,10115\nBOB,code", "ANN,Kodak\nBOB,Codes",
 		"code,name\nANN,Ann\n\ufeff\"Voucher code\";\"Tag\"\nBOB;x",
 	}
 	// pretix translates the heading, and quotes every cell. Its comments may have several lines.
@@ -72,6 +74,47 @@ func TestAListReadsTheSameHoweverItIsSaved(t *testing.T) {
 	for _, text := range texts {
 		if codes, warnings, err := readText(text); !slices.Equal(codes, []string{ann, bob}) || warnings != "" || err != nil {
 			t.Errorf("%q: got %q, %q, %v", text, codes, warnings, err)
+		}
+	}
+}
+
+func TestCodesInAnotherColumnAreRefused(t *testing.T) {
+	const number = "M-2027-00000123"
+	for text, want := range map[string]string{
+		"Member ID,code\n" + number + ",ANN":                   "line 1: the codes seem to be in column 2",
+		"MITGLIEDSNUMMER;NAME;CODE\n" + number + ";Ann;ANN":    "line 1: the codes seem to be in column 3",
+		"Club 2027\nNr.\tGutscheincode\n" + number + "\tANN":   "line 2: the codes seem to be in column 2",
+		"Member code,Presale code\n" + number + ",ANN":         "line 1: the codes seem to be in column 2",
+		"Barcode,Código\n" + number + ",ANN":                   "line 1: the codes seem to be in column 2",
+		"name,code\nAnn,ANN":                                   "line 1: the codes seem to be in column 2",
+		",code\n,ANN":                                          "line 1: the codes seem to be in column 2",
+		"#,code\n" + number + ",ANN":                           "line 1: the codes seem to be in column 2",
+		"code\nBOB\nMembershipNumber,code\n" + number + ",ANN": "line 3: the codes seem to be in column 2",
+		number + "," + New():                                   "line 1: the codes seem to be in column 2",
+		"Wer,Wohin\n" + number + "," + FormPath + "#" + New():  "line 2: the codes seem to be in column 2",
+	} {
+		if _, _, err := readText(text); !strings.HasPrefix(fmt.Sprint(err), "list.csv "+want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestOtherColumnsMayBeCalledCodes(t *testing.T) {
+	for _, text := range []string{"Zugang,Postal code\nANN,10115", "Zugang,Discount code\n" + New() + ",SPRING", New() + "," + New()} {
+		if codes, _, err := readText(text); len(codes) != 1 || err != nil {
+			t.Errorf("%q: got %q, %v", text, codes, err)
+		}
+	}
+}
+
+func TestATitleIsNoCode(t *testing.T) {
+	titles := []string{"Presale-2027-Gala", "Presale-2027-Galas", "PRESALE-2027-GALA", "Presale2027Gala", "members_20270105.csv", "2027-01-05 10:00:00"}
+	for _, title := range titles {
+		for _, rest := range []string{"\ncode\nANN", ",\nWinter-Season-2027,\n,\nCode,Name\nANN,Ann", "\n" + New()} {
+			codes, warnings, err := readText(title + rest)
+			if len(codes) != 1 || !strings.HasPrefix(warnings, "line 1 is taken for a heading") || err != nil {
+				t.Errorf("%q: got %q, %q, %v", title+rest, codes, warnings, err)
+			}
 		}
 	}
 }
@@ -168,6 +211,7 @@ func TestMistakes(t *testing.T) {
 		"ANN\nS-E-C-R-E-T-2-3-4-5-6":        "line 2: the first column must have a code of at least 12",
 		"name\nSecret Smith\nANN":           "line 2: this is neither a code",
 		"ANN\n1.23456789E+15":               "line 2: a spreadsheet has rounded",
+		"SECRET-Q3-A1-LIST\ncode\nANN":      "line 1: this is above the header",
 		"ANN\n#REF!":                        "line 2: a formula has failed",
 		"ANN\nSECRET-M\xdcNCHEN-2345":       "line 2: unknown encoding",
 		"ANN\n\"SECRET,ANN\"":               "line 2: a code has only",
@@ -185,7 +229,10 @@ func TestMistakes(t *testing.T) {
 
 // FuzzRead checks that every code that a list yields is valid, and has the same ID when a buyer types it.
 func FuzzRead(f *testing.F) {
-	for _, seed := range []string{"code,name\nANN,\"a\nb\"\n", "Title\n\nxkqwzhrnveypgsfj;x\r\n'BOB", inUTF16(ann), "ǅİßſ-ANN"} {
+	for _, seed := range []string{
+		"code,name\nANN,\"a\nb\"\n", "Title\n\nxkqwzhrnveypgsfj;x\r\n'BOB", inUTF16(ann), "ǅİßſ-ANN",
+		"```\nPresale-2027-Gala\nBOB\ncode\nANN\n```", "id,code\n7K3M-9QXA-B2CD-W4TZ,ANN",
+	} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -26,7 +27,7 @@ type Row struct {
 }
 
 // Table streams the rows of a CSV file as spreadsheets save it. It reads the encodings and line endings that Scanner does, skips
-// Excel's "sep=" line, and allows white space around a quoted cell and quotes within an unquoted one.
+// Excel's "sep=" line and Markdown's fences and rules, and allows white space around a quoted cell and quotes within an unquoted one.
 //
 // It does not use encoding/csv, which either rejects such quotes, or lets an unclosed one swallow the rest of the file.
 type Table struct {
@@ -49,7 +50,7 @@ func (t *Table) Next() (Row, error) {
 			return Row{}, err
 		}
 		line := t.scanner.line.Number
-		if isDelimiterHint(Trim(text)) {
+		if isDelimiterHint(Trim(text)) || isMarkup(Trim(text)) {
 			continue
 		}
 		if err := t.split(text); err != nil {
@@ -65,6 +66,13 @@ func isDelimiterHint(line string) bool {
 	const hint = "sep="
 	line = strings.Trim(line, `"`)
 	return len(line) >= len(hint) && len(line) <= len(hint)+1 && strings.EqualFold(line[:len(hint)], hint)
+}
+
+// markup matches a fence of Markdown, or the rule below the header of its table.
+var markup = regexp.MustCompile("^(?:(?:```+|~~~+) ?[a-zA-Z]{0,9}|[|: -]*---[|: -]*)[,;\t]*$")
+
+func isMarkup(line string) bool {
+	return strings.IndexAny(line, "`~|:-") == 0 && markup.MatchString(line)
 }
 
 // nextLine keeps white space, because a leading tab stands for an empty cell.
