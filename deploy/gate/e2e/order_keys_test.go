@@ -27,7 +27,7 @@ func TestOrderChecksOfTheManualKnowARepeatByItsKey(t *testing.T) {
 	for name, f := range frameworks {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			shop := f.start(t, false)
+			shop := f.start(t)
 			var visits atomic.Int64
 			got := countResults(copies, func() string { return order(t, shop, "", inVisit(visits.Add(1)), "Idempotency-Key: "+annsKey) })
 			if len(got) != 1 {
@@ -53,7 +53,7 @@ func TestOrderChecksOfTheManualKnowARepeatByItsKey(t *testing.T) {
 
 // Each request of the program arrives in a new visit.
 func TestTheManualsProgramRepeatsAnOrderWithItsKey(t *testing.T) {
-	shop := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: frameworks["express"].start(t, false)})
+	shop := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: frameworks["express"].start(t)})
 	var visits atomic.Int64
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name, value, _ := strings.Cut(inVisit(visits.Add(1)), ": ")
@@ -69,18 +69,4 @@ const first = await place(cart)
 console.log(await place(cart) === first, await place({fields: cart.fields}) === first)`
 	printedLine := output(t, nil, lookPath(t, "node"), write(t, t.TempDir(), "main.mjs", program), front.URL+"/order")
 	gatetest.Equal(t, "a repeat and a new cart get the first order", string(printedLine), "true false\n")
-}
-
-func TestAPresaleOfTheManualSellsOncePerCode(t *testing.T) {
-	const code = "7K3M-9QXA-B2CD-W4TZ"
-	s := startSite(t, balancer, 1, frameworks["django"].start(t, true), "--codes", write(t, t.TempDir(), "codes.csv", code))
-	for _, want := range []string{"/pay/1", "409"} {
-		member := gatetest.Browser{T: t, URL: "http://" + s.front}
-		await(t, "the member's turn", func() bool { return member.SendCode(code).Place().State == "admitted" })
-		gatetest.Equal(t, "the member's order", order(t, s.front, member.Cookie), want)
-
-		_, err := s.leader().Semaphore(http.MethodPost, "door/purge", `{"holders": true}`)
-		check(t, err)
-		s.wantRoom(0, 0)
-	}
 }

@@ -43,7 +43,7 @@ func seasonOfTheManual(t *testing.T) (path string, rooms []calendar.Room) {
 // after each time at which a room goes on or off.
 func TestTheSeasonOfTheManualSells(t *testing.T) {
 	t.Parallel()
-	orders := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: frameworks["django"].start(t, false)})
+	orders := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: frameworks["django"].start(t)})
 	shop := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
 			r.URL.Path = "/order"
