@@ -19,8 +19,8 @@ const (
 	uncountedRefusals = "clients repeat each refusal without asking the server, so more buyers are refused than it counts"
 )
 
-// addRefusals gives the status of a follower the refusals, which only the leader counts.
-func (p *pages) addRefusals(ctx context.Context, s *nodeStatus) {
+// addLeadersView gives the status of a follower what only the leader knows: the refusals, and the reports of gates.
+func (p *pages) addLeadersView(ctx context.Context, s *nodeStatus) {
 	if p.json || !s.Ready || s.Semaphores == 0 || s.countsWaiters() {
 		return
 	}
@@ -30,7 +30,7 @@ func (p *pages) addRefusals(ctx context.Context, s *nodeStatus) {
 	if err := p.get(ctx, "/status?of=leader", &leader); err != nil {
 		fmt.Fprintln(p.errs, "ticketing: warning: the leader's count of refusals is unknown:", err)
 	}
-	s.WaitTooLong = leader.WaitTooLong
+	s.WaitTooLong, s.LackCodes, s.StrayCodes = leader.WaitTooLong, leader.LackCodes, leader.StrayCodes
 }
 
 // refusalLines describes the semaphores whose counts have risen most since before. It includes rates unless elapsed is 0.

@@ -22,6 +22,7 @@ import (
 	"github.com/ticketing-go/ticketing/client/reservation"
 	"github.com/ticketing-go/ticketing/gate"
 	"github.com/ticketing-go/ticketing/gate/calendar"
+	"github.com/ticketing-go/ticketing/internal/adminclient"
 	"github.com/ticketing-go/ticketing/internal/answer"
 	"github.com/ticketing-go/ticketing/internal/testkit/gatetest"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
@@ -321,15 +322,15 @@ func pasteCure(t *testing.T, env console, room *roomReport) {
 		return
 	}
 	opening := before.OpenAt
-	if strings.Contains(command, ownOpening) {
+	if strings.Contains(command, adminclient.OwnOpening) {
 		first, _, _ := strings.Cut(command, " && ")
-		words := strings.Fields(strings.Replace(first, ownOpening, "", 1))
+		words := strings.Fields(strings.Replace(first, adminclient.OwnOpening, "", 1))
 		code, _, errs := env.ask("", append(words[1:], "--open-at", "YYYY-MM-DD HH:MM ZONE")...)
 		if code == exitGood || !reflect.DeepEqual(read(), before) {
 			t.Errorf("%s has run unedited: %s", command, errs)
 		}
 		opening = time.Now().Add(24 * time.Hour).Truncate(time.Second)
-		command = strings.Replace(command, ownOpening, "--open-at "+opening.Format(time.RFC3339), 1)
+		command = strings.Replace(command, adminclient.OwnOpening, "--open-at "+opening.Format(time.RFC3339), 1)
 	}
 	for step := range strings.SplitSeq(command, " && ") {
 		env.must(t, room.Room+"\n", strings.TrimPrefix(step, "ticketing "), exitGood)
