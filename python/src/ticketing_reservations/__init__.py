@@ -4,7 +4,7 @@ import importlib
 from typing import TYPE_CHECKING
 
 from ._admin import Admin, AsyncAdmin, Controls
-from ._async import AsyncClient, AsyncReservation
+from ._async import AsyncClient, AsyncReservation, AsyncSeatMap
 from ._core import KeyState, Status
 from ._errors import (
     BusyError,
@@ -28,7 +28,7 @@ from ._errors import (
 from ._records import Record
 from ._request import Request, new_id
 from ._semaphore import Brake, Funnel, Semaphore, Shop
-from ._sync import Client, Reservation
+from ._sync import Client, Reservation, SeatMap
 
 if TYPE_CHECKING:
     from . import fence
@@ -46,6 +46,7 @@ __all__ = [
     "AsyncAdmin",
     "AsyncClient",
     "AsyncReservation",
+    "AsyncSeatMap",
     "Brake",
     "BusyError",
     "Client",
@@ -63,6 +64,7 @@ __all__ = [
     "Record",
     "Request",
     "Reservation",
+    "SeatMap",
     "Semaphore",
     "Shop",
     "Status",

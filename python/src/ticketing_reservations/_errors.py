@@ -35,7 +35,7 @@ class ConflictError(TicketingError):
 
 
 class UnavailableError(TicketingError):
-    """A request that does not queue cannot be granted. `keys` names the taken keys."""
+    """A request that does not queue cannot be granted. `keys` names the taken keys, except for a pick."""
 
 
 class NotHeldError(TicketingError):
@@ -113,6 +113,14 @@ _BY_ADMIN_STATUS: dict[int, type[TicketingError]] = {
     413: InvalidError,
     429: BusyError,
 }
+
+
+def local_refusal(code: str, message: str) -> TicketingError:
+    """Return the exception for a 409 that the client has decided itself."""
+    error = _BY_CODE[code](message)
+    error.status = HTTPStatus.CONFLICT
+    error.code = code
+    return error
 
 
 def _from_admin_text(status: int, text: str) -> TicketingError:

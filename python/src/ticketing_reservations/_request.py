@@ -17,11 +17,16 @@ SCOPED_SECONDS = {"idle_seconds": 6, "claim_seconds": 3}
 LEAST_MAX_WAIT_SECONDS = 0.001
 MOST_MAX_WAIT_SECONDS = 604_800
 
+MAX_KEYS = 16  # of one reservation
+
 type Duration = float | timedelta
 
 
 class Request(TypedDict, total=False):
     """What to reserve: `keys` (1 to 16, all or none) or one permit of `semaphore`.
+
+    Instead of `keys`, `pick` (1 to 16) asks for the first that many consecutive available keys in one of the lists of
+    `from_`, which have at most 1,000 keys in all. A pick does not queue. For seats, use `SeatMap.pick`.
 
     `lease` (30 s) is how long the grant lasts, `idle` (300 s) how long a waiter may go without polling, and `claim`
     (30 s) how long an offer is kept. In a client's `hold`, `idle` defaults to 6 s and `claim` to 3 s. `queue` defaults
@@ -32,6 +37,8 @@ class Request(TypedDict, total=False):
     """
 
     keys: str | Iterable[str]
+    pick: int
+    from_: Iterable[Iterable[str]]
     semaphore: str
     queue: bool
     lease: Duration
@@ -67,6 +74,8 @@ def encode(request: Request) -> dict[str, Any]:
             continue
         if name == "keys":
             body[name] = key_list(value)
+        elif name == "from_":
+            body["from"] = [key_list(keys) for keys in value]
         elif name in ("lease", "idle", "claim"):
             body[f"{name}_seconds"] = math.ceil(seconds(value))
         else:

@@ -4,12 +4,15 @@ import asyncio
 import os
 import signal
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from datetime import datetime
+from itertools import batched
 from typing import Any
 
 import ticketing_reservations as tr
+
+MAX_COMMAND_BYTES = 1024 * 1024  # a pick may list 1,000 long keys
 
 
 class BlockError(Exception):
@@ -40,6 +43,8 @@ class Session:
         self.admin_class = admin_class
         self.admin: Any = None
         self.current: Any = None
+        self.seats: list[str] = []
+        self.seat_map: Any = None
         self.result: object = None
 
     def call(self, words: list[str]) -> object:
@@ -49,10 +54,18 @@ class Session:
                 return self.client.create(id, **parse(options))
             case "get", id:
                 return self.client.get(id)
-            case "renew" | "change" | "end" as command, *options:
+            case "renew" | "change" | "end" | "retire" as command, *options:
                 return getattr(self.current, command)(**parse(options))
             case "lookup", *options:
                 return self.client.lookup(**parse(options))
+            case "map", option:
+                self.seats = parse([option])["keys"]
+                self.seat_map = self.client.seat_map(self.seats)
+                return None
+            case ["states"]:
+                return self.seat_map.states()
+            case "pick", id, *options:
+                return self._pick(id, **parse(options))
             case "semaphore", name:
                 return self.client.semaphore(name)
             case "admin", address:
@@ -61,6 +74,11 @@ class Session:
             case command, name, *options:
                 return getattr(self.admin, f"{command}_semaphore")(name, **parse(options))
         raise ValueError(f"unknown command {words}")
+
+    def _pick(self, id: str, row_length: int = 0, sold: Sequence[str] = (), **options: Any) -> object:
+        if row_length:
+            options["rows"] = batched(self.seats, row_length, strict=False)
+        return self.seat_map.pick(id, sold=lambda: sold, **options)
 
     @contextmanager
     def reported(self, command: str) -> Iterator[None]:
@@ -72,7 +90,7 @@ class Session:
             outcome = next(name for kind, name in OUTCOMES.items() if isinstance(error, kind))
             print("done", outcome, *self._fields(command), *describe_error(error), repr(error), flush=True)
         else:
-            if command in ("create", "get"):
+            if command in ("create", "get", "pick"):
                 self.current = self.result
             print("done ok", *self._fields(command), flush=True)
 
@@ -81,7 +99,9 @@ class Session:
             return describe(vars(self.result))
         if isinstance(self.result, dict):
             return describe({"keys": list(self.result.values())})
-        if self.current is None or command not in ("create", "get", "renew", "change", "end"):
+        if isinstance(self.result, str):
+            return describe({"states": self.result})
+        if self.current is None or command not in ("create", "get", "pick", "renew", "change", "end"):
             return []
         status = self.current.status
         own = {name: getattr(self.current, name) for name in ("id", "serial", "token", "keys", "semaphore", "ended")}
@@ -137,8 +157,14 @@ def parse(words: list[str]) -> dict[str, Any]:
     options: dict[str, Any] = {}
     for word in words:
         match word.split("=", 1):
-            case "keys", keys:
-                options["keys"] = keys.split(",")
+            case "keys" | "sold" as name, keys:
+                options[name] = keys.split(",") if keys else []
+            case "seats", count:
+                options["keys"] = [f"seat-{number}" for number in range(int(count))]
+            case "from" | "rows" as name, lists:
+                options["from_" if name == "from" else name] = [keys.split(",") for keys in lists.split("/")]
+            case "pick" | "count" | "row_length" as name, value:
+                options[name] = int(value)
             case "semaphore" | "rate" | "reason" | "message" as name, value:
                 options[name] = value
             case "queue", value:
@@ -227,7 +253,7 @@ async def hold_asyncio(client: tr.AsyncClient, words: list[str], commands: async
 
 async def drive_asyncio() -> None:
     """Execute the commands with the asyncio client."""
-    commands = asyncio.StreamReader()
+    commands = asyncio.StreamReader(limit=MAX_COMMAND_BYTES)
     await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(commands), sys.stdin)
     first = await commands.readline()
     async with tr.AsyncClient(**client_options(first.decode())) as client:

@@ -12,7 +12,8 @@ from ._routes import Json
 # Takes a method, path, query, headers and content. Returns a status, fields, and the seconds of Retry-After.
 type Execute = Callable[[str, list[str], dict[str, str], Message, bytes], tuple[int, Json, int]]
 
-_ROUTES = {operation: route for route, operation in OPERATIONS.items()}
+_ROUTES = {operation: (method, "reservations", action) for (method, action), operation in OPERATIONS.items()}
+_ROUTES["map"] = "GET", "maps", ""
 _HEADERS = {"leave": "Ticketing-Leave", "max_wait": "Ticketing-Max-Wait"}
 
 
@@ -37,8 +38,8 @@ class Stream:
                 else:
                     self._answer(*arguments)
 
-    def _answer(self, number: int, method: str, action: str, id: str, call: Json) -> None:
-        path = ["v1", "reservations", id, *action.split("/")[1:]]
+    def _answer(self, number: int, method: str, collection: str, action: str, id: str, call: Json) -> None:
+        path = ["v1", collection, id, *action.split("/")[1:]]
         query: dict[str, str] = {name: str(call.pop(name)) for name in ("serial", "wait") if name in call}
         headers = Message()
         for name, header in _HEADERS.items():
