@@ -12,6 +12,9 @@ import (
 // If the codes are not in the first column, its member numbers would admit anyone who knows one, and no mailed code would work. Such a
 // list is refused rather than read from the other column, because gates of earlier releases would still read the first.
 
+// rowNumbers begins a comment, but also heads a column of row numbers.
+const rowNumbers = "#"
+
 // certainty is how surely a heading names the column of the codes.
 type certainty int
 
@@ -61,39 +64,47 @@ type columnCheck struct {
 	doubt    error // a heading says that they are not, which only a generated code below it can refute
 }
 
-// check reports whether row is a header that names another column, and so no code. Above the body, every heading counts. Within it,
-// only "code" does, as in the header of an appended file.
+// check takes each row with its first cell. It reports whether the row is a header that names another column, and so no code.
+// Above the body, every heading counts. Within it, only "code" does, as in the header of an appended file.
 func (c *columnCheck) check(row input.Row, first string, inBody bool) (isHeader bool, err error) {
-	mayBeHeader := !inBody || slices.ContainsFunc(row.Cells, func(text string) bool { return strings.EqualFold(text, "code") })
-	isComment := strings.HasPrefix(first, "#") && first != "#" // a lone # heads a column of row numbers
-	switch {
-	case isComment, c.isHeaded && !mayBeHeader:
-		return false, nil
-	case c.doubt == nil && !mayBeHeader && !slices.ContainsFunc(row.Cells[1:], hasGenerated):
-		return false, nil
-	case isGenerated(first):
-		c.doubt = nil
+	if strings.HasPrefix(first, "#") && first != rowNumbers {
 		return false, nil
 	}
-	column, sure := findCodeHeading(row.Cells)
-	isText := first == "" || first == "#" || isTitle(first, normalize(first))
-	switch {
-	case !mayBeHeader:
-	case column == 0 && sure > namesNoCodes:
-		c.isHeaded, c.doubt = true, nil
-		return false, nil
-	case c.doubt != nil:
-	case column > 0 && (isText || (sure >= namesCodes && isWords(first))):
-		c.isHeaded, c.doubt = false, c.misplaced(row.Line, column)
-		return true, nil
+	isCode := func(text string) bool { return strings.EqualFold(text, "code") }
+	mayBeHeader := !inBody || slices.ContainsFunc(row.Cells, isCode)
+	if mayBeHeader && !isGenerated(first) {
+		column, sure := findCodeHeading(row.Cells)
+		if column == 0 && sure > namesNoCodes {
+			c.isHeaded, c.doubt = true, nil
+			return false, nil
+		}
+		if column > 0 && c.doubt == nil && beginsHeader(first, sure) {
+			c.isHeaded, c.doubt = false, c.misplaced(row.Line, column)
+			return true, nil
+		}
 	}
-	if c.doubt != nil || c.isHeaded || first == "" || first == "#" {
-		return false, c.doubt
+	return false, c.checkCells(row, first)
+}
+
+// beginsHeader reports whether a first cell is a heading rather than a code, given how surely another cell of its row names the codes.
+func beginsHeader(first string, sure certainty) bool {
+	isText := first == "" || first == rowNumbers || isTitle(first, normalize(first))
+	return isText || (sure >= namesCodes && isWords(first))
+}
+
+// checkCells takes a row that is no header.
+func (c *columnCheck) checkCells(row input.Row, first string) error {
+	if c.doubt != nil && !isGenerated(first) {
+		return c.doubt
 	}
-	if column := slices.IndexFunc(row.Cells, hasGenerated); column > 0 {
-		return false, c.misplaced(row.Line, column)
+	c.doubt = nil
+	if c.isHeaded || first == "" || first == rowNumbers {
+		return nil
 	}
-	return false, nil
+	if other := slices.IndexFunc(row.Cells[1:], hasGenerated); other >= 0 && !isGenerated(first) {
+		return c.misplaced(row.Line, other+1)
+	}
+	return nil
 }
 
 func (c *columnCheck) misplaced(line, column int) error {

@@ -205,19 +205,20 @@ func TestGuessableLists(t *testing.T) {
 
 func TestMistakes(t *testing.T) {
 	for text, want := range map[string]string{
-		"secret@example.com\nANN":           "line 1: an e-mail address",
-		"email\nsecret@example.com":         "line 2: an e-mail address",
-		"SECRET-1\nANN":                     "line 1: the first column must have a code of at least 12",
-		"ANN\nS-E-C-R-E-T-2-3-4-5-6":        "line 2: the first column must have a code of at least 12",
-		"name\nSecret Smith\nANN":           "line 2: this is neither a code",
-		"ANN\n1.23456789E+15":               "line 2: a spreadsheet has rounded",
-		"SECRET-Q3-A1-LIST\ncode\nANN":      "line 1: this is above the header",
-		"ANN\n#REF!":                        "line 2: a formula has failed",
-		"ANN\nSECRET-M\xdcNCHEN-2345":       "line 2: unknown encoding",
-		"ANN\n\"SECRET,ANN\"":               "line 2: a code has only",
-		"ANN\nhttps://example.com/SECRET":   "line 2: a link",
-		"ANN\n" + strings.Repeat("ANN", 16): "line 2: a code has at most 255",
-		"ANN,\"Secret\nBOB,Bob":             "line 1: a quote is never closed",
+		"secret@example.com\nANN":                                  "line 1: an e-mail address",
+		"email\nsecret@example.com":                                "line 2: an e-mail address",
+		"SECRET-1\nANN":                                            "line 1: the first column must have a code of at least 12",
+		"ANN\nS-E-C-R-E-T-2-3-4-5-6":                               "line 2: the first column must have a code of at least 12",
+		"name\nSecret Smith\nANN":                                  "line 2: this is neither a code",
+		"ANN\n1.23456789E+15":                                      "line 2: a spreadsheet has rounded",
+		"SECRET-Q3-A1-LIST\ncode\nANN":                             "line 1: this is above the header",
+		"Member ID,name\nM-2027-00000123,Ann\nM-2027-00000124,Bob": "line 1: the first column seems to have member numbers",
+		"ANN\n#REF!":                                               "line 2: a formula has failed",
+		"ANN\nSECRET-M\xdcNCHEN-2345":                              "line 2: unknown encoding",
+		"ANN\n\"SECRET,ANN\"":                                      "line 2: a code has only",
+		"ANN\nhttps://example.com/SECRET":                          "line 2: a link",
+		"ANN\n" + strings.Repeat("ANN", 16):                        "line 2: a code has at most 255",
+		"ANN,\"Secret\nBOB,Bob":                                    "line 1: a quote is never closed",
 	} {
 		_, _, err := readText(text)
 		message := fmt.Sprint(err)

@@ -27,7 +27,8 @@ type Row struct {
 }
 
 // Table streams the rows of a CSV file as spreadsheets save it. It reads the encodings and line endings that Scanner does, skips
-// Excel's "sep=" line and Markdown's fences and rules, and allows white space around a quoted cell and quotes within an unquoted one.
+// Excel's "sep=" line and Markdown's fences and rules, and allows white space around a quoted cell and quotes
+// within an unquoted one.
 //
 // It does not use encoding/csv, which either rejects such quotes, or lets an unclosed one swallow the rest of the file.
 type Table struct {
