@@ -42,12 +42,13 @@ type command struct {
 }
 
 func (c command) seconds(option string) time.Duration {
-	n, _ := strconv.Atoi(c.options[option])
-	return time.Duration(n) * time.Second
+	return time.Duration(c.number(option)) * time.Second
 }
 
-func (c command) list(option string) []string {
-	return strings.FieldsFunc(c.options[option], func(r rune) bool { return r == ',' })
+func (c command) list(option string) []string { return splitKeys(c.options[option]) }
+
+func splitKeys(list string) []string {
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' })
 }
 
 func (c command) keys() []string { return c.list("keys") }
@@ -55,7 +56,7 @@ func (c command) keys() []string { return c.list("keys") }
 func (c command) request() reservation.Request {
 	req := reservation.Request{
 		Keys: c.keys(), Semaphore: c.options["semaphore"], Lease: c.seconds("lease"), Idle: c.seconds("idle"), Claim: c.seconds("claim"),
-		MaxWait: c.seconds("max_wait"),
+		MaxWait: c.seconds("max_wait"), Pick: c.number("pick"), From: c.lists("from"),
 	}
 	if queue, ok := c.options["queue"]; ok {
 		req.Queue = new(queue == "true")
@@ -68,6 +69,8 @@ type driver struct {
 	client  *reservation.Client
 	admin   *reservation.Admin
 	current *reservation.Reservation
+	seatMap *reservation.SeatMap
+	seats   []string // the keys of seatMap
 }
 
 func main() {
@@ -131,7 +134,7 @@ func (d *driver) execute(c command) (fields string, err error) {
 		d.admin, err = reservation.NewAdmin(c.words[1], reservation.Options{Token: os.Getenv("TICKETING_ADMIN_TOKEN")})
 	case "hold":
 		err = d.client.Hold(ctx, c.request(), func(_ context.Context, r *reservation.Reservation) error { return d.block(c, r) })
-	case "create", "get", "renew", "change", "end":
+	case "create", "pick", "get", "renew", "change", "end":
 		err = d.reserve(ctx, c)
 		if d.current != nil {
 			fields = describeReservation(d.current)
@@ -140,6 +143,14 @@ func (d *driver) execute(c command) (fields string, err error) {
 		var states map[string]reservation.KeyState
 		states, err = d.client.Lookup(ctx, c.keys())
 		fields = "keys=" + string(states[c.keys()[0]])
+	case "map":
+		d.makeMap(c)
+	case "states":
+		var states string
+		states, err = d.seatMap.States(ctx)
+		fields = "states=" + states
+	case "retire":
+		d.current.Retire()
 	case "semaphore":
 		var s reservation.Semaphore
 		s, err = d.client.Semaphore(ctx, c.words[1])
@@ -172,6 +183,9 @@ func (d *driver) reserve(ctx context.Context, c command) (err error) {
 	switch c.words[0] {
 	case "create":
 		d.current, err = d.client.Create(ctx, c.words[1], c.request())
+		return err
+	case "pick":
+		d.current, err = d.seatMap.Pick(ctx, c.words[1], d.pickRequest(c))
 		return err
 	case "get":
 		d.current, err = d.client.Get(ctx, c.words[1])
