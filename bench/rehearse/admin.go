@@ -22,6 +22,15 @@ func authorizeAdmin(r *http.Request, trust *tls.Config, token string) error {
 	return nil
 }
 
+// adminClient returns a client like c for requests with the admin token.
+func adminClient(c *http.Client, acceptsPlain bool) *http.Client {
+	protected := *c
+	if !acceptsPlain {
+		protected.Transport = adminclient.Protect(c.Transport.(*http.Transport))
+	}
+	return &protected
+}
+
 // metricsReader reads the metrics of one node. It is not safe for concurrent use.
 type metricsReader struct {
 	address string // host:port or a URL; a URL once the node has responded
@@ -30,13 +39,13 @@ type metricsReader struct {
 	client  *http.Client
 }
 
-func newMetricsReader(address, token string, trust *tls.Config) *metricsReader {
+func newMetricsReader(address, token string, trust *tls.Config, acceptsPlain bool) *metricsReader {
 	client := &http.Client{
 		Transport:     &http.Transport{TLSClientConfig: trust, DisableCompression: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Timeout:       adminTimeout,
 	}
-	return &metricsReader{address: address, token: token, trust: trust, client: client}
+	return &metricsReader{address: address, token: token, trust: trust, client: adminClient(client, acceptsPlain)}
 }
 
 func (m *metricsReader) read(ctx context.Context) (daemon.Metrics, error) {

@@ -28,7 +28,7 @@ func TestMetricsAreReadWithTheToken(t *testing.T) {
 	defer node.Close()
 	trust := node.Client().Transport.(*http.Transport).TLSClientConfig
 	for _, address := range []string{node.URL, node.URL + "/", node.Listener.Addr().String()} {
-		metrics, err := newMetricsReader(address, "secret", trust).read(t.Context())
+		metrics, err := newMetricsReader(address, "secret", trust, false).read(t.Context())
 		if err != nil || metrics["ticketing_waiters"] != 7 {
 			t.Errorf("%s: got %v, %v", address, metrics, err)
 		}

@@ -49,6 +49,7 @@ type RoomOptions struct {
 	Servers, Admins   []string // HTTP_BIND and ADMIN_BIND addresses of a running cluster
 	Token, AdminToken string
 	TLS               *tls.Config
+	AcceptsPlain      bool // AdminToken may go to a public address without TLS
 
 	URLs  []string // a protected page, at each gate
 	Enter bool     // with URLs: admitted browsers load that page from the shop
@@ -200,9 +201,10 @@ func (o *RoomOptions) client() *http.Client {
 // roomDrill is a drill in progress.
 type roomDrill struct {
 	RoomOptions
-	http    *http.Client
-	service *running
-	gates   []*daemon.Process // that were started here
+	http      *http.Client
+	adminHTTP *http.Client
+	service   *running
+	gates     []*daemon.Process // that were started here
 
 	stopwatch *stopwatch
 	stalls    stalls
@@ -227,6 +229,8 @@ func Room(ctx context.Context, o RoomOptions) (*RoomOutcome, error) {
 	defer service.stop()
 	d := &roomDrill{RoomOptions: o, http: o.client(), service: service, stopwatch: newStopwatch(o.MaxP99)}
 	defer d.http.CloseIdleConnections()
+	d.adminHTTP = adminClient(d.http, o.AcceptsPlain)
+	defer d.adminHTTP.CloseIdleConnections()
 	if service.fleet != nil {
 		d.Token = service.fleet.Token
 		for _, n := range service.fleet.Nodes {

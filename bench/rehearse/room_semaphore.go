@@ -258,7 +258,7 @@ func (d *roomDrill) exchange(ctx context.Context, method, url string, body []byt
 	if err := authorizeAdmin(request, d.TLS, d.AdminToken); err != nil {
 		return 0, nil, err
 	}
-	response, err := d.http.Do(request)
+	response, err := d.adminHTTP.Do(request)
 	if err != nil {
 		return 0, nil, err
 	}

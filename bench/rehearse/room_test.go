@@ -137,7 +137,7 @@ func TestRoomLeavesARunningClusterAsItWas(t *testing.T) {
 	defer server.Kill()
 	o := smallRoom()
 	o.Servers, o.Admins, o.Token, o.AdminToken = []string{server.HTTP}, []string{server.Admin}, clientToken, adminToken
-	op := operator{&roomDrill{RoomOptions: o, http: o.client()}, t}
+	op := operator{&roomDrill{RoomOptions: o, http: o.client(), adminHTTP: o.client()}, t}
 	if err := op.createSemaphore(t.Context(), "sale"); err != nil {
 		t.Fatal(err)
 	}

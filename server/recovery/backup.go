@@ -31,7 +31,7 @@ the owner of DIR can read it. Nothing is overwritten, and a failure leaves no DE
 
 With --from, the copy comes over the network, and is one file. DEST is a new file, or a directory in which the file is named after
 the time and the cluster. This needs ADMIN_TOKEN_FILE or TICKETING_ADMIN_TOKEN, and room in TMPDIR to verify the copy. For TLS,
-set TICKETING_TLS to a CA file or to system-roots.
+set TICKETING_TLS to a CA file or to system-roots. Without TLS, a public address needs TICKETING_TLS=off.
 
   --from HOST:PORT,...   admin listeners; the first ready node that yields a verified copy is used
   --keep N               after a success, delete all but the newest N backups of the same cluster in DEST

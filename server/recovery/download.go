@@ -34,7 +34,7 @@ var (
 
 // downloader reads data directories from admin listeners.
 type downloader struct {
-	transport *http.Transport // without an http.Client, so no redirect is followed
+	transport http.RoundTripper // without an http.Client, so no redirect is followed
 	token     string
 	needsTLS  bool
 }
@@ -59,11 +59,12 @@ func newDownloader(serverName string, silence time.Duration, errs io.Writer) (*d
 	}
 	config := cmp.Or(trust, new(tls.Config))
 	config.ServerName = serverName
-	return &downloader{
-		transport: &http.Transport{DialContext: impatientDialer{silence}.dial, TLSClientConfig: config, DisableKeepAlives: true},
-		token:     token,
-		needsTLS:  trust != nil || serverName != "",
-	}, nil
+	transport := &http.Transport{DialContext: impatientDialer{silence}.dial, TLSClientConfig: config, DisableKeepAlives: true}
+	d := &downloader{transport: transport, token: token, needsTLS: trust != nil || serverName != ""}
+	if !adminclient.AcceptsPlain(variable("TICKETING_TLS")) {
+		d.transport = adminclient.Protect(transport)
+	}
+	return d, nil
 }
 
 // download copies the tar archive of a node to w. node is host:port or a URL.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/rehearse"
 	"github.com/ticketing-go/ticketing/client"
+	"github.com/ticketing-go/ticketing/internal/adminclient"
 	"github.com/ticketing-go/ticketing/internal/input"
 )
 
@@ -187,6 +188,7 @@ func (w *World) roomTarget(f *roomFlags, stage *stageFlags, admins string) (err 
 	}
 	f.Servers, f.Admins = httpAddresses(stage.servers), httpAddresses(admins)
 	f.Token, f.TLS = string(f.Stage.Target.Token), f.Stage.Target.TLS
+	f.AcceptsPlain = w.acceptsPlain(stage)
 	f.AdminToken, err = w.drillAdminToken()
 	if err != nil {
 		return exit{err, exitUsage}
@@ -200,6 +202,10 @@ func httpAddresses(list string) []string {
 		addresses[i] = input.Address(addresses[i], -1)
 	}
 	return addresses
+}
+
+func (w *World) acceptsPlain(f *stageFlags) bool {
+	return adminclient.AcceptsPlain(cmp.Or(f.tls, w.setting("TICKETING_TLS")))
 }
 
 // drillAdminToken finds the admin token where the operator's commands do.

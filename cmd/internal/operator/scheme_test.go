@@ -61,7 +61,7 @@ func readWithTLS(t *testing.T, node string, proxy *witness, schemes string) erro
 	w.Trust = func() (*tls.Config, error) { return &tls.Config{InsecureSkipVerify: true}, nil }
 	p := w.pages("", false)
 	p.nodes = []string{node}
-	p.client.Transport.(*http.Transport).Proxy = func(r *http.Request) (*url.URL, error) {
+	p.transport.Proxy = func(r *http.Request) (*url.URL, error) {
 		if !strings.Contains(schemes, r.URL.Scheme+":") {
 			return nil, nil
 		}

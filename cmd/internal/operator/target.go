@@ -60,6 +60,7 @@ func (w *World) targetPages(t *target) (*pages, error) {
 	}
 	p := w.pages(access.Admin, t.json)
 	p.ofGate = true
+	p.setTransport(p.transport)
 	p.token = func() (string, error) { return access.Token, nil }
 	return p, nil
 }

@@ -66,6 +66,9 @@ func isHTTPAPI(response *http.Response, body []byte) bool {
 // do sends a request, and explains a response that is not HTTP.
 func (p *pages) do(r *http.Request) (*http.Response, error) {
 	resp, err := p.client.Do(r)
+	if errors.Is(err, adminclient.ErrPublic) {
+		return nil, usage("%v", errors.Unwrap(err))
+	}
 	_, wrongName := errors.AsType[x509.HostnameError](err)
 	if wrongName && p.localName != "" && settings.OnLoopback(r.URL.Host) {
 		return p.doAsLocal(r)
@@ -84,7 +87,7 @@ func (p *pages) do(r *http.Request) (*http.Response, error) {
 // doAsLocal repeats a request whose handshake has failed, and verifies the certificate for
 // p.localName. Dialing that name instead would depend on DNS, which is stale in a new pod.
 func (p *pages) doAsLocal(r *http.Request) (*http.Response, error) {
-	transport := p.client.Transport.(*http.Transport).Clone()
+	transport := p.transport.Clone()
 	transport.DisableKeepAlives = true
 	transport.TLSClientConfig = cmp.Or(transport.TLSClientConfig, new(tls.Config))
 	transport.TLSClientConfig.ServerName = p.localName

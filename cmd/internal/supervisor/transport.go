@@ -22,12 +22,15 @@ const (
 	idleTimeout        = time.Minute
 	// probeTimeout outlasts the 8 s by which a server delays the rejection of a repeated wrong token.
 	probeTimeout = 10 * time.Second
+	// lookupTimeout bounds the delay of a start while DNS is down.
+	lookupTimeout = time.Second
 )
 
 // transport sends a client's requests with a token that can be replaced, and notes whether the
 // server rejects it.
 type transport struct {
 	*http.Transport
+	send       http.RoundTripper // Transport, or see protectAdminToken
 	token      atomic.Pointer[string]
 	mayBePlain []string // see allowPlainOnLoopback
 
@@ -40,6 +43,7 @@ func newTransport(token string, trust *atomic.Pointer[tls.Config]) *transport {
 	var protocols http.Protocols
 	protocols.SetHTTP1(true) // HTTP/2 would keep using a silent connection after a timeout
 	t := &transport{Transport: &http.Transport{Protocols: &protocols, MaxIdleConnsPerHost: maxIdleConnections, IdleConnTimeout: idleTimeout}}
+	t.send = t.Transport
 	t.token.Store(&token)
 	t.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		dialer := tls.Dialer{Config: trust.Load()}
@@ -67,6 +71,24 @@ func (t *transport) allowPlainOnLoopback(list string) string {
 	return strings.Join(addresses, ",")
 }
 
+// protectAdminToken keeps the token from a cluster's public addresses without TLS. It fails if --admin has one already.
+func (s *Supervisor) protectAdminToken() error {
+	cfg := &s.cfg
+	if cfg.Cluster == "" || cfg.AdminToken == "" || s.trust.Load() != nil || adminclient.AcceptsPlain(cfg.TLS) {
+		return nil
+	}
+	s.adminTransport.send = adminclient.Protect(s.adminTransport.Transport)
+
+	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
+	defer cancel()
+	for _, node := range input.List(cfg.Admin) {
+		if err := adminclient.ForeseePublic(ctx, node); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // RoundTrip implements http.RoundTripper.
 func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	token := *t.token.Load()
@@ -74,7 +96,7 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		r = r.Clone(r.Context())
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
-	response, err := t.Transport.RoundTrip(r)
+	response, err := t.send.RoundTrip(r)
 	if err != nil || response.StatusCode == http.StatusTooManyRequests {
 		t.unanswered.Store(r.URL)
 		return response, err
