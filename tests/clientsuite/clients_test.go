@@ -60,7 +60,7 @@ var (
 		"semaphores", "fields", // H23, H24
 	}
 	beyondPHP = []string{
-		"late-creation", "release-outage", // H16 and H18 need a background
+		"late-creation", "release-outage", "retired-cart-ends", // H16, H18 and H43 need a background
 		"server-ends-wait", // it expects a poll to reuse a connection
 	}
 )

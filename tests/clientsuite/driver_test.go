@@ -42,7 +42,9 @@ func startDriver(t *testing.T, cmd *exec.Cmd, recipe bool) *driver {
 
 func (d *driver) read(output io.Reader) {
 	defer close(d.lines)
-	for lines := bufio.NewScanner(output); lines.Scan(); {
+	lines := bufio.NewScanner(output)
+	lines.Buffer(nil, 1<<20) // for the letters of a large map
+	for lines.Scan() {
 		token, held := strings.CutPrefix(lines.Text(), "held with token ")
 		switch {
 		case !d.recipe:

@@ -83,6 +83,17 @@ var scenarios = []scenario{
 	{name: "semaphores", play: semaphores},
 	{name: "fields", play: fields},
 
+	{name: "seat-map", play: seatMap},
+	{name: "forgotten-map", play: forgottenMap},
+	{name: "incomplete-map", play: incompleteMap},
+	{name: "large-map", play: largeMap},
+	{name: "raw-pick", play: rawPick},
+	{name: "best-seats", play: bestSeats},
+	{name: "overtaken-pick", play: overtakenPick, frozen: true},
+	{name: "retired-cart", play: retiredCart, frozen: true},
+	{name: "retired-in-outage", play: retiredInOutage, slow: true},
+	{name: "retired-cart-ends", play: retiredCartEnds, slow: true},
+
 	{name: "late-replies", play: lateReplies},
 	{name: "no-lease", play: noLease, slow: true},
 	{name: "late-renewal", play: lateRenewal, slow: true},

@@ -52,12 +52,13 @@ func (w way) upgrade() fault {
 var callNumber = regexp.MustCompile(`^\{"n": ?[1-9]\d{0,14},`)
 
 // routes has the single request of each operation.
-var routes = map[string]struct{ method, suffix string }{
-	"create": {http.MethodPut, ""},
-	"wait":   {http.MethodPost, "/wait"},
-	"read":   {http.MethodGet, ""},
-	"renew":  {http.MethodPost, "/renew"},
-	"delete": {http.MethodDelete, ""},
+var routes = map[string]struct{ method, path string }{
+	"create": {http.MethodPut, "/v1/reservations/%s"},
+	"wait":   {http.MethodPost, "/v1/reservations/%s/wait"},
+	"read":   {http.MethodGet, "/v1/reservations/%s"},
+	"renew":  {http.MethodPost, "/v1/reservations/%s/renew"},
+	"delete": {http.MethodDelete, "/v1/reservations/%s"},
+	"map":    {http.MethodGet, mapsPath + "/%s"},
 }
 
 // onUpgrade applies a fault to every later request for a stream. Other rules do not apply to those requests.
@@ -223,7 +224,7 @@ func (f callFields) take(name string) string {
 
 // request returns the single request that a call stands for.
 func (f callFields) request(ctx context.Context, op string) *http.Request {
-	target := "/v1/reservations/" + url.PathEscape(f.take("id")) + routes[op].suffix
+	target := fmt.Sprintf(routes[op].path, url.PathEscape(f.take("id")))
 	query := url.Values{}
 	for _, name := range []string{"serial", "wait"} {
 		if f[name] != nil {
