@@ -139,9 +139,28 @@ func (b *buyer) fillCart(fickle bool) {
 		b.cart.Semaphore = b.door
 		return
 	}
+	if b.number > doorBuyers+seatBuyers {
+		b.cart.Pick, b.cart.From = 1+b.rnd.IntN(2), b.candidates()
+		return
+	}
 	for _, seat := range b.rnd.Perm(saleSeats)[:1+b.rnd.IntN(4)] {
 		b.cart.Keys = append(b.cart.Keys, b.seat(seat))
 	}
+}
+
+// candidates returns the seats for which others queue, a row for all pickers, and one for this cart's ID, so that no pick may be refused.
+func (b *buyer) candidates() [][]string {
+	row := func(prefix string, seats int) (keys []string) {
+		for n := range seats {
+			keys = append(keys, fmt.Sprint(prefix, n))
+		}
+		return keys
+	}
+	var contended []string
+	for n := range saleSeats {
+		contended = append(contended, b.seat(n))
+	}
+	return [][]string{contended, row(b.door+"/picked-", pickers), row(b.door+"/own-"+b.cart.ID+"-", 3)}
 }
 
 // insist repeats a request until the response reports a state, or ctx ends.
@@ -190,9 +209,12 @@ func (b *buyer) route(verb history.Verb, serial uint64) (method, suffix string, 
 	switch verb {
 	case history.Put:
 		body = object{"queue": true, "lease_seconds": c.Lease.Seconds(), "idle_seconds": c.Idle.Seconds(), "claim_seconds": c.Claim.Seconds()}
-		if c.Semaphore != "" {
+		switch {
+		case c.Semaphore != "":
 			body["semaphore"] = c.Semaphore
-		} else {
+		case c.Pick > 0:
+			body = object{"pick": c.Pick, "from": c.From, "lease_seconds": c.Lease.Seconds()}
+		default:
 			body["keys"] = c.Keys
 		}
 		return http.MethodPut, "", body

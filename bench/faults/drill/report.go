@@ -42,7 +42,7 @@ type result struct {
 	notes      []string
 	failures   []string
 
-	requests, batched, streamed, reservations, returns, cartChanges, controls, purges int // of the sale
+	requests, batched, streamed, reservations, returns, picks, cartChanges, controls, purges int // of the sale
 }
 
 func (r *result) add(d *drill, h *history.History, report *history.Report, stopped time.Duration) {
@@ -50,6 +50,7 @@ func (r *result) add(d *drill, h *history.History, report *history.Report, stopp
 	r.requests += len(h.Requests)
 	r.reservations += report.Reservations
 	r.returns += report.Returns
+	r.picks += report.Picks
 	r.cartChanges += report.CartChanges
 	r.controls += len(h.Controls)
 	r.purges += len(h.Purges)
@@ -295,8 +296,8 @@ func (d *drill) verdict() bool {
 			r.joins, r.overtook, 100*float64(r.overtook)/float64(r.joins), r.turnedAway, r.rules[history.PlaceLost])
 	}
 	if d.reservations {
-		fmt.Fprintf(&b, "sale: %d requests (%d in batches, %d on streams), %d reservations held (%d after being passed over), %d cart changes, %d semaphore changes, %d purges\n",
-			r.requests, r.batched, r.streamed, r.reservations, r.returns, r.cartChanges, r.controls, r.purges)
+		fmt.Fprintf(&b, "sale: %d requests (%d in batches, %d on streams), %d reservations held (%d after being passed over), %d picks, %d cart changes, %d semaphore changes, %d purges\n",
+			r.requests, r.batched, r.streamed, r.reservations, r.returns, r.picks, r.cartChanges, r.controls, r.purges)
 	}
 	if r.amid > 0 {
 		fmt.Fprintf(&b, "answers that came while a fault did, and had to last: %d\n", r.amid)

@@ -24,6 +24,7 @@ const (
 	doorBuyers  = 20 // who queue at the semaphore
 	sleepers    = 3  // of those, who are absent for a while in every purchase
 	seatBuyers  = 8  // who queue for key sets
+	pickers     = 3  // who pick among those seats and others
 	saleSeats   = 12
 	doorRate    = 50 // permits per second; at the larger capacities it is the tighter limit
 	minCapacity = 2  // permits
@@ -53,7 +54,7 @@ type sale struct {
 // startSale starts the load, which runs until stop.
 func (d *drill) startSale(prefix string, seed uint64) *sale {
 	ctx, cancel := context.WithCancel(context.Background())
-	transport := &http.Transport{MaxIdleConnsPerHost: doorBuyers + seatBuyers}
+	transport := &http.Transport{MaxIdleConnsPerHost: doorBuyers + seatBuyers + pickers}
 	s := &sale{
 		door: prefix + "-door", nodes: d.fleet.Nodes, token: d.fleet.Token, adminToken: d.adminToken, rec: d.rec, cancel: cancel,
 		http: &http.Client{Transport: transport}, tap: &tap{next: transport, rec: d.rec, purchases: map[string]*purchase{}},
@@ -68,7 +69,11 @@ func (d *drill) startSale(prefix string, seed uint64) *sale {
 	if d.fault != nil {
 		balanced = s.startBalancer(ctx)
 	}
-	for i := 1; i <= doorBuyers+seatBuyers; i++ {
+	buyers := doorBuyers + seatBuyers
+	if d.before == "" { // the previous release has no picks
+		buyers += pickers
+	}
+	for i := 1; i <= buyers; i++ {
 		b := &buyer{sale: s, number: i, rnd: rand.New(rand.NewPCG(seed, uint64(i)))}
 		if i%2 == 0 {
 			b.balancer = balanced

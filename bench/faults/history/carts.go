@@ -25,7 +25,7 @@ func checkCart(r *Report, v *reservation) {
 		}
 	}
 	for i, g := range v.grants {
-		original := i == 0 && (v.cart.Semaphore != "" || sameKeys(g.seen.Keys, v.cart.Keys))
+		original := i == 0 && v.cart.accepts(g.seen.Keys)
 		cause := slices.IndexFunc(changes, func(q *Request) bool { return q.Call <= g.at.To && sameKeys(q.Want, g.seen.Keys) })
 		patched := slices.ContainsFunc(v.requests, func(q *Request) bool { return q.Verb == Patch })
 		switch {

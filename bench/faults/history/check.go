@@ -82,6 +82,7 @@ type Report struct {
 
 	Reservations int // that were seen held
 	Returns      int // of these, how many had been overtaken while they were absent
+	Picks        int // of those reservations
 	CartChanges  int // that were seen with their new token
 
 	// Unlisted counts the violations of each rule that Violations leaves out.

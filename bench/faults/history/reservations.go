@@ -27,6 +27,17 @@ type grant struct {
 	at   Window   // contains the instant of the grant
 }
 
+// queues returns the names of the queues whose waiters a reservation's first grant must not overtake.
+func (g *grant) queues() []string {
+	switch {
+	case g.cart.Semaphore != "":
+		return []string{g.cart.Semaphore}
+	case g.seen.Verb == Put && g.cart.Pick > 0:
+		return g.seen.Keys
+	}
+	return g.cart.Keys
+}
+
 // holdsAt reports whether the reservation, once granted, cannot have ended by the instant t.
 func (v *reservation) holdsAt(t time.Duration) bool {
 	return t < min(v.heldUntil, v.deleted, v.removed)
@@ -60,6 +71,7 @@ func checkReservations(r *Report, h *History) {
 	}
 	checkReservedKeys(r, grants)
 	checkStrictOrder(r, firstGrants)
+	checkPicks(r, h.Requests, firstGrants)
 	checkSemaphores(r, h.Controls, firstGrants)
 }
 
@@ -194,7 +206,7 @@ func dateGrants(r *Report, h *History, grants []*grant) {
 func checkStrictOrder(r *Report, grants []*grant) {
 	newest := map[string]*grant{} // by queue: the latest arrival granted so far
 	for _, g := range grants {
-		for _, queue := range g.cart.queues() {
+		for _, queue := range g.queues() {
 			n := newest[queue]
 			overtaken := n != nil && g.first.Return < n.cart.Since
 			isNewest := n == nil || n.cart.Since < g.cart.Since

@@ -45,6 +45,13 @@ func (s *saleScript) cart(serial, token uint64, keys ...string) {
 	q.Cart.Semaphore, q.Cart.Keys = "", keys
 }
 
+// pick asks for a pair of a, b, c or of x, y, and holds keys.
+func (s *saleScript) pick(serial, token uint64, keys ...string) {
+	s.cart(serial, token, keys...)
+	c := s.carts[serial]
+	c.Keys, c.Pick, c.From = nil, 2, [][]string{{"a", "b", "c"}, {"x", "y"}}
+}
+
 func (s *saleScript) patch(serial uint64, state State, token uint64, keys ...string) *Request {
 	q := s.ask(Patch, serial, state)
 	q.Want = keys
@@ -209,6 +216,17 @@ var saleCases = []struct {
 	{"change keeps the token", WrongCart, func(s *saleScript) { s.cart(1, 1, "a"); s.patch(1, Held, 1, "b") }},
 	{"change to other keys", WrongCart, func(s *saleScript) { s.cart(1, 1, "a"); s.patch(1, Held, 2, "b", "c").Keys = []string{"b"} }},
 	{"change undone", WrongCart, func(s *saleScript) { s.cart(1, 1, "a"); s.patch(1, Held, 2, "b"); s.cart(1, 1, "a") }},
+	{"picks", "", func(s *saleScript) { s.cart(1, 1, "a"); s.pick(2, 2, "b", "c"); s.pick(3, 3, "x", "y") }},
+	{"pick with a gap", WrongCart, func(s *saleScript) { s.pick(1, 1, "a", "c") }},
+	{"pick across lists", WrongCart, func(s *saleScript) { s.pick(1, 1, "c", "x") }},
+	{"pick of a held key", DoubleHolder, func(s *saleScript) { s.cart(1, 1, "b"); s.pick(2, 2, "a", "b") }},
+	{"pick of worse seats", WorseRun, func(s *saleScript) { s.cart(1, 1, "a"); s.pick(2, 2, "x", "y") }},
+	{"pick overtakes a waiter", OutOfOrder, func(s *saleScript) {
+		s.ask(Put, 1, Waiting)
+		s.pick(2, 1, "a", "b")
+		s.ask(Delete, 2, Ended)
+		s.cart(1, 2, "a")
+	}},
 	{"late claim", "", func(s *saleScript) { s.ask(Put, 1, Waiting); s.hold(2, 2, "a"); s.hold(1, 1, "b") }},
 	{"at capacity", "", func(s *saleScript) { s.control(OverCapacity, 2); s.hold(1, 1, "a"); s.hold(2, 2, "b") }},
 	{"lowered capacity", OverCapacity, func(s *saleScript) {

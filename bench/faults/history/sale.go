@@ -54,22 +54,16 @@ const lateness = 10 * time.Second
 // Cart is what a buyer asks for. All requests for one purchase share it.
 type Cart struct {
 	ID                 string
-	Semaphore          string // or else Keys
+	Semaphore          string // or else Keys, or else Pick
 	Keys               []string
+	Pick               int // this many adjacent keys of one list in From
+	From               [][]string
 	Lease, Idle, Claim time.Duration
 	Since              time.Duration // no Put sent before this instant can have created its reservation
 }
 
 // mayBeAway reports whether the cart is passed over when it is absent. Queues of keys and waiting lists keep strict order.
 func (c *Cart) mayBeAway() bool { return c.Semaphore != "" && c.Idle <= time.Hour }
-
-// queues returns the names of the queues that the cart waits in.
-func (c *Cart) queues() []string {
-	if c.Semaphore != "" {
-		return []string{c.Semaphore}
-	}
-	return c.Keys
-}
 
 // Request is one HTTP request about a reservation, as its client saw it.
 type Request struct {
@@ -134,6 +128,7 @@ const (
 	PromotionIgnored Rule = "promoted waiter overtaken"
 	WrongCause       Rule = "ending with an impossible cause"
 	WrongCart        Rule = "cart with the wrong keys or token"
+	WorseRun         Rule = "pick passed over free seats"
 	KeptKeyFreed     Rule = "key freed during a cart change"
 	PurgeIgnored     Rule = "reservation outlived its purge"
 )
