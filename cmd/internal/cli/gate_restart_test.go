@@ -19,7 +19,7 @@ import (
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/client/reservation"
-	"github.com/ticketing-go/ticketing/cmd/internal/supervisor"
+	"github.com/ticketing-go/ticketing/cmd/internal/startrule"
 	"github.com/ticketing-go/ticketing/gate/gatedir"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
@@ -174,7 +174,7 @@ func TestServerCrashKeepsTheControls(t *testing.T) {
 	g.operate("closed", "semaphore close door")
 	g.crashServer()
 	awaitPlace(t, waiting, "closed")
-	g.wantControls("30/m", supervisor.DefaultCapacity)
+	g.wantControls("30/m", startrule.DefaultCapacity)
 	g.operate("not_open", "semaphore resume door")
 	if after := awaitPlace(t, waiting, "countdown"); after.ID != before.ID {
 		t.Errorf("the place was %+v, and is %+v", before, after)
@@ -189,7 +189,7 @@ func TestServerThatLostItsStateAdmitsNobody(t *testing.T) {
 	waiting := g.join()
 	g.crashServer()
 	awaitPlace(t, waiting, "paused")
-	eventually(t, "the capacity is back", realtime.Hang, func() bool { return g.sale().Capacity == supervisor.DefaultCapacity })
+	eventually(t, "the capacity is back", realtime.Hang, func() bool { return g.sale().Capacity == startrule.DefaultCapacity })
 	if admitted := g.sale().Funnel.Admitted; admitted != 0 {
 		t.Errorf("%d were admitted", admitted)
 	}

@@ -30,6 +30,7 @@ func Check(ctx context.Context, cfg Config) (cookieSecrets []string, err error) 
 	if err := s.inspectDir(); err != nil {
 		return nil, UsageError{dirError(err)}
 	}
+	s.compareFlags()
 	secrets, err := s.peekSecret(cfg.CookieSecrets, gatedir.SecretFile)
 	if err := errors.Join(err, cfg.checkControls()); err != nil {
 		return nil, UsageError{err}
@@ -129,6 +130,9 @@ func (s *Supervisor) checkCluster(ctx context.Context) error {
 	if err == nil && !s.cfg.Rooms {
 		err = s.checkSemaphore(ctx)
 	}
+	if err == nil && !s.cfg.Rooms && s.change.NeedsAdmin() {
+		err = s.checkAdmin(ctx)
+	}
 	if err == nil && !s.cfg.Rooms {
 		s.previewStart(ctx)
 	}
@@ -140,21 +144,6 @@ func (s *Supervisor) checkCluster(ctx context.Context) error {
 		return UsageError{err}
 	}
 	return err
-}
-
-// checkSemaphore requires that the room's semaphore exists, or that the gate can create it.
-func (s *Supervisor) checkSemaphore(ctx context.Context) error {
-	_, err := s.Client.Semaphore(ctx, s.cfg.Semaphore)
-	isMissing := errors.Is(err, reservation.ErrUnknownSemaphore)
-	switch {
-	case err != nil && !isMissing:
-		return fmt.Errorf("semaphore %q: %w", s.cfg.Semaphore, err)
-	case s.changesControls():
-		return s.checkAdmin(ctx)
-	case isMissing:
-		return noSemaphoreError(s.cfg.Semaphore)
-	}
-	return nil
 }
 
 // checkAdmin sends an invalid change, which the server rejects only after it has accepted the
