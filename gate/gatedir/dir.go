@@ -19,6 +19,7 @@ const (
 	SecretFile     = "gate-secret"
 	AdminTokenFile = "admin-token"
 	StateFile      = "gate-state.json"
+	SaleFile       = "gate-sale.json"
 	AccessFile     = "admin-access.json"
 	PlacesFile     = "gate-places"
 	ServerDir      = "server"

@@ -12,19 +12,24 @@ func (d *decision) offer(text string, command ...string) {
 	d.Choices = append(d.Choices, Note{text, command})
 }
 
+// reset returns the command for a new sale that opens at that time, in the order that the flags describe.
+func (d *decision) reset(at time.Time) []string {
+	command := []string{"reset", "--open-at", at.Format(time.RFC3339)}
+	switch {
+	case d.given.Shuffle:
+		return append(command, "--shuffle")
+	case d.door.Shuffle:
+		return append(command, "--shuffle=false")
+	}
+	return command
+}
+
 // offerOpening adds the ways to get the opening that the flags describe.
 func (d *decision) offerOpening(at time.Time) {
 	door, opening := d.door, at.Format(time.RFC3339)
-	reset := []string{"reset", "--open-at", opening}
-	switch {
-	case d.given.Shuffle:
-		reset = append(reset, "--shuffle")
-	case door.Shuffle:
-		reset = append(reset, "--shuffle=false")
-	}
 	// The door is shut by now, so nobody can claim an offer.
 	waiting, inside := door.Waiting+door.Offered, door.Inside-door.Offered
-	d.offer(fmt.Sprintf("to start a new sale, which removes %d waiting and %d inside, run", waiting, inside), reset...)
+	d.offer(fmt.Sprintf("to start a new sale, which removes %d waiting and %d inside, run", waiting, inside), d.reset(at)...)
 
 	isSecondDraw := door.Shuffle && door.Waiting > 0 // the server rejects that
 	if !d.hasOpened() || waiting+inside == 0 || isSecondDraw {

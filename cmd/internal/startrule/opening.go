@@ -107,6 +107,9 @@ func (d *decision) noteSchedule() {
 	case !d.Schedule.OpenAt.Equal(door.OpenAt): // another gate or an operator may have set it already
 		add(notef("--open-at %s replaced the semaphore's opening at %s", openAt, door.OpenAt.Format(time.RFC3339)))
 	}
+	if d.given.Codes && d.hasOpened() && door.Funnel.Admitted > 0 {
+		add(Note{"codes that have ordered in the stored sale cannot order again; for a new event, run", d.reset(d.Schedule.OpenAt)})
+	}
 	if door.Message != "" {
 		add(Note{fmt.Sprintf("buyers still see the message %q; to remove it, run", door.Message), []string{"set", "--message", "''"}})
 	}

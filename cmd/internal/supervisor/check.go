@@ -35,13 +35,14 @@ func Check(ctx context.Context, cfg Config) (cookieSecrets []string, err error) 
 	if err := errors.Join(err, cfg.checkControls()); err != nil {
 		return nil, UsageError{err}
 	}
+	s.CookieSecrets = gatedir.SplitSecrets(secrets)
 	if cfg.Cluster == "" {
 		err = s.checkOwn(ctx)
 		s.previewOwn(ctx)
 	} else {
 		err = s.checkCluster(ctx)
 	}
-	return gatedir.SplitSecrets(secrets), err
+	return s.CookieSecrets, err
 }
 
 // inspectDir is openDir without its writes.
@@ -124,17 +125,12 @@ func (s *Supervisor) checkCluster(ctx context.Context) error {
 		return UsageError{err}
 	}
 	defer s.Close()
-	ctx, cancel := context.WithTimeout(ctx, serverPatience)
-	defer cancel()
 	err := s.checkClient(ctx)
-	if err == nil && !s.cfg.Rooms {
-		err = s.checkSemaphore(ctx)
-	}
-	if err == nil && !s.cfg.Rooms && s.change.NeedsAdmin() {
-		err = s.checkAdmin(ctx)
+	if err == nil {
+		err = s.previewSecrets(ctx)
 	}
 	if err == nil && !s.cfg.Rooms {
-		s.previewStart(ctx)
+		err = s.checkDoor(ctx)
 	}
 	switch {
 	case errors.Is(err, reservation.ErrIndeterminate):
@@ -144,6 +140,22 @@ func (s *Supervisor) checkCluster(ctx context.Context) error {
 		return UsageError{err}
 	}
 	return err
+}
+
+// checkDoor is prepare without its changes.
+func (s *Supervisor) checkDoor(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, serverPatience)
+	defer cancel()
+	if err := s.checkSemaphore(ctx); err != nil {
+		return err
+	}
+	if s.change.NeedsAdmin() {
+		if err := s.checkAdmin(ctx); err != nil {
+			return err
+		}
+	}
+	s.previewStart(ctx)
+	return nil
 }
 
 // checkAdmin sends an invalid change, which the server rejects only after it has accepted the

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"time"
 
 	"github.com/ticketing-go/ticketing/gate/gatedir"
 )
@@ -15,6 +16,11 @@ import (
 func (s *Supervisor) checkDir(dir gatedir.Dir) error {
 	if err := dir.CheckStart(s.cfg.Cluster == ""); err != nil {
 		return err
+	}
+	if s.cfg.IsDefaultDir && s.cfg.Cluster == "" {
+		if err := dir.CheckOtherPorts(s.cfg.Site, time.Now()); err != nil {
+			return err
+		}
 	}
 	err := dir.CheckSecret(s.cfg.CookieSecrets)
 	if errors.Is(err, gatedir.ErrUnknownSecret) {
