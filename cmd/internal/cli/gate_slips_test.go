@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
@@ -51,7 +52,10 @@ func TestGatesCompareSecretsWithTokensOfTheirOwn(t *testing.T) {
 	at := freeNodePorts(t, 1)[0]
 	lockServer(t, at, "HTTP_BIND="+daemon.Loopback(at.HTTP()), "ADMIN_TOKEN="+gateAdminToken, "CLIENT_TOKENS_FILE="+tokens)
 	operator := console{"TICKETING_ADMIN_TOKEN": gateAdminToken}
-	operator.exits(t, exitGood, "open", "semaphore set shop/door --capacity 9 --admin "+daemon.Loopback(at.Admin))
+	eventually(t, "the door exists", realtime.Hang, func() bool {
+		code, _, _ := operator.run("semaphore", "set", "shop/door", "--capacity", "9", "--admin", daemon.Loopback(at.Admin))
+		return code == exitGood
+	})
 
 	args := "--forward-auth --semaphore shop/door --ticketing " + daemon.Loopback(at.HTTP())
 	startGate(t, args, "TICKETING_GATE_SECRET="+gateSecret, "TICKETING_CLIENT_TOKEN="+firstToken)

@@ -15,6 +15,9 @@ func (d *decision) offer(text string, command ...string) {
 // reset returns the command for a new sale that opens at that time, in the order that the flags describe.
 func (d *decision) reset(at time.Time) []string {
 	command := []string{"reset", "--open-at", at.Format(time.RFC3339)}
+	if d.stored.IsPublic && !d.given.Codes { // a reset without it would let a stray gate with codes start a presale
+		command = append(command, "--public")
+	}
 	switch {
 	case d.given.Shuffle:
 		return append(command, "--shuffle")

@@ -73,6 +73,8 @@ func storedOf(text string) (stored Stored) {
 			door.Offered = 12
 		case "used":
 			door.Funnel.Admitted = 5
+		case "public":
+			stored.IsPublic = true
 		case "former":
 			stored.FormerState = reservation.SemaphoreState(value)
 		case "former-presale":

@@ -15,7 +15,8 @@ const DefaultCapacity = locktable.MaxSemaphoreCapacity
 
 // Stored is the stored sale, as a start finds it.
 type Stored struct {
-	Door *reservation.Sale // nil if the semaphore does not exist
+	Door     *reservation.Sale // nil if the semaphore does not exist
+	IsPublic bool              // an operator has said so with --public
 
 	// These describe the door of the last start, if Change.Lost is SemaphoreFlag.
 	FormerState     reservation.SemaphoreState // empty if it does not exist
@@ -59,13 +60,14 @@ func notef(format string, args ...any) Note { return Note{Text: fmt.Sprintf(form
 type decision struct {
 	*Change
 	Plan
-	door *reservation.Sale
-	now  time.Time
+	stored Stored
+	door   *reservation.Sale // stored.Door
+	now    time.Time
 }
 
 // Decide returns the plan for a start at the time now.
 func (c *Change) Decide(stored Stored, now time.Time) Plan {
-	d := decision{Change: c, door: stored.Door, now: now}
+	d := decision{Change: c, stored: stored, door: stored.Door, now: now}
 	if d.door == nil {
 		d.createDoor()
 	} else {
@@ -75,7 +77,7 @@ func (c *Change) Decide(stored Stored, now time.Time) Plan {
 	d.checkCapacity()
 
 	lost := ""
-	if d.lossAdmitsOthers(&stored) {
+	if d.lossAdmitsOthers() {
 		lost = c.Lost
 		d.addLoss()
 	}
@@ -105,8 +107,8 @@ func (d *decision) createDoor() {
 }
 
 // lossAdmitsOthers reports whether the lost flag would let in people whom the last start kept out.
-func (d *decision) lossAdmitsOthers(stored *Stored) bool {
-	switch d.Lost {
+func (d *decision) lossAdmitsOthers() bool {
+	switch stored := &d.stored; d.Lost {
 	case ClusterFlag: // this gate can no longer read that door
 		return true
 	case RoomsFlag:

@@ -11,6 +11,7 @@ import (
 	"github.com/ticketing-go/ticketing/cmd/internal/startrule"
 	"github.com/ticketing-go/ticketing/gate/calendar"
 	"github.com/ticketing-go/ticketing/internal/pause"
+	"github.com/ticketing-go/ticketing/internal/presale"
 )
 
 // lookUp returns nil if the semaphore does not exist. Unless the flags need admin access, it reads only what buyers may know.
@@ -58,9 +59,11 @@ func (s *Supervisor) leaderLacksSemaphore(ctx context.Context) bool {
 	return errors.Is(err, reservation.ErrUnknownSemaphore)
 }
 
-// readStored adds to door what a lost flag has left behind. It changes nothing.
+// readStored adds to door its mark, and what a lost flag has left behind. It changes nothing.
 func (s *Supervisor) readStored(ctx context.Context, door *reservation.Sale, now time.Time) (startrule.Stored, error) {
 	stored, last := startrule.Stored{Door: door}, s.state.Flags
+	audience, _ := s.readAudience(ctx, s.cfg.Semaphore) // only advice depends on it
+	stored.IsPublic = audience == presale.Public
 	switch s.change.Lost {
 	case startrule.RoomsFlag:
 		path := last.Calendar
