@@ -11,6 +11,7 @@ import io.github.ticketinggo.LeaseLostException;
 import io.github.ticketinggo.NotFoundException;
 import io.github.ticketinggo.Request;
 import io.github.ticketinggo.Reservation;
+import io.github.ticketinggo.SeatMap;
 import io.github.ticketinggo.SemaphoreClosedException;
 import io.github.ticketinggo.SemaphoreDetails;
 import io.github.ticketinggo.SemaphoreStatus;
@@ -38,10 +39,13 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.logging.Logger;
 import java.util.stream.Collectors;
+import java.util.stream.Gatherers;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
 
 /** Drives the Java client for the suite. */
 public final class JavaDriver {
-    private static final Set<String> RESERVATION_COMMANDS = Set.of("create", "get", "renew", "change", "end");
+    private static final Set<String> RESERVATION_COMMANDS = Set.of("create", "pick", "get", "renew", "change", "end");
     private static final List<Map.Entry<Class<?>, String>> OUTCOMES = List.of(
             Map.entry(BlockException.class, "raised"),
             Map.entry(LeaseLostException.class, "lost"),
@@ -87,6 +91,8 @@ public final class JavaDriver {
     private Ticketing ticketing;
     private TicketingAdmin admin;
     private Reservation current;
+    private List<String> seats;
+    private SeatMap map;
 
     private JavaDriver() {}
 
@@ -147,6 +153,12 @@ public final class JavaDriver {
                 return "keys=" + ticketing.lookup(keys(options)).get(keys(options).get(0));
             }
             case "end" -> current.end();
+            case "retire" -> current.retire();
+            case "map" -> openMap(options);
+            case "states" -> {
+                return "states=" + map.states();
+            }
+            case "pick" -> current = pick(name, options);
             case "semaphore" -> {
                 return describe(ticketing.semaphoreDetails(name));
             }
@@ -165,6 +177,22 @@ public final class JavaDriver {
         TicketingBuilder builder = Ticketing.at(addresses).token(System.getenv("TICKETING_CLIENT_TOKEN"));
         seconds(options, "retry").ifPresent(builder::retryFor);
         ticketing = builder.build();
+    }
+
+    private void openMap(Map<String, String> options) {
+        seats = options.containsKey("seats")
+                ? IntStream.range(0, Integer.parseInt(options.get("seats"))).mapToObj(i -> "seat-" + i).toList()
+                : keys(options);
+        map = ticketing.seatMap(seats);
+    }
+
+    private Reservation pick(String id, Map<String, String> options) {
+        List<List<String>> rows = options.containsKey("row_length")
+                ? seats.stream().gather(Gatherers.windowFixed(Integer.parseInt(options.get("row_length")))).toList()
+                : lists(options.get("rows"));
+        List<String> sold = list(options.getOrDefault("sold", ""));
+        Duration lease = seconds(options, "lease").orElse(Duration.ofSeconds(30));
+        return map.pick(id, Integer.parseInt(options.get("count")), rows, () -> sold, lease);
     }
 
     private void hold(Map<String, String> options) throws IOException, InterruptedException {
@@ -189,11 +217,8 @@ public final class JavaDriver {
         }
     }
 
-    /** In the driver protocol, keys queue only if asked to. */
     private static Request request(Map<String, String> options) {
-        Request request = options.containsKey("semaphore")
-                ? Request.semaphore(options.get("semaphore"))
-                : Request.keys(keys(options)).queue(false);
+        Request request = target(options);
         if (options.containsKey("queue")) {
             request = request.queue(Boolean.parseBoolean(options.get("queue")));
         }
@@ -203,8 +228,24 @@ public final class JavaDriver {
         return seconds(options, "lease").map(request::lease).orElse(request);
     }
 
+    /** In the driver protocol, keys queue only if asked to. */
+    private static Request target(Map<String, String> options) {
+        if (options.containsKey("pick")) {
+            return Request.pick(Integer.parseInt(options.get("pick")), lists(options.get("from")));
+        }
+        return options.containsKey("semaphore") ? Request.semaphore(options.get("semaphore")) : Request.keys(keys(options)).queue(false);
+    }
+
     private static List<String> keys(Map<String, String> options) {
-        return List.of(options.get("keys").split(","));
+        return list(options.get("keys"));
+    }
+
+    private static List<String> list(String text) {
+        return text.isEmpty() ? List.of() : List.of(text.split(","));
+    }
+
+    private static List<List<String>> lists(String text) {
+        return Stream.of(text.split("/")).map(JavaDriver::list).toList();
     }
 
     private static Controls controls(Map<String, String> options) {

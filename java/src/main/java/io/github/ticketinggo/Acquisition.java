@@ -84,7 +84,7 @@ final class Acquisition {
     }
 
     private Granted queueOnce(Request terms) throws InterruptedException {
-        Reservation reservation = new Reservation(transport, clock, UUID.randomUUID().toString(), terms.fields());
+        Reservation reservation = new Reservation(transport, clock, UUID.randomUUID().toString(), terms.fields(), Reservation::end);
         Call creation = reservation.call(Operation.CREATE)
                 .creating(terms)
                 .longPoll(queues ? deadline.cap(FIRST_POLL) : Duration.ZERO)

@@ -16,21 +16,26 @@ final class Client implements Ticketing {
     private final Transport transport;
     private final LeaseClock clock;
     private final Locks locks;
+    private final Retirements retirements;
 
     Client(Transport transport, LeaseClock clock, Refusals refusals) {
         this.transport = transport;
         this.clock = clock;
         this.locks = new Locks(transport, clock, refusals);
+        this.retirements = new Retirements(transport, clock);
     }
 
     @Override
     public Hold lock(Request request, Duration waitFor) throws InterruptedException {
+        if (request.body().containsKey("pick")) {
+            throw new InvalidRequestException("a lock cannot pick, because it frees sold seats at once; use create or SeatMap.pick");
+        }
         return locks.lock(request, waitFor);
     }
 
     @Override
     public Reservation create(String id, Request request) {
-        Reservation reservation = new Reservation(transport, clock, id, request.fields());
+        Reservation reservation = new Reservation(transport, clock, id, request.fields(), retirements::retire);
         reservation.updateOrFail(reservation.call(Operation.CREATE).creating(request));
         boolean holdsKeys = !request.keyList().isEmpty() && reservation.state() == Reservation.State.HELD;
         if (holdsKeys && !Set.copyOf(reservation.keys()).equals(Set.copyOf(request.keyList()))) {
@@ -41,7 +46,7 @@ final class Client implements Ticketing {
 
     @Override
     public Optional<Reservation> get(String id) {
-        Reservation reservation = new Reservation(transport, clock, id, Fields.NONE);
+        Reservation reservation = new Reservation(transport, clock, id, Fields.NONE, retirements::retire);
         try {
             reservation.updateOrFail(reservation.call(Operation.READ));
             return Optional.of(reservation);
@@ -63,6 +68,11 @@ final class Client implements Ticketing {
             }
         }
         return Collections.unmodifiableMap(states);
+    }
+
+    @Override
+    public SeatMap seatMap(Collection<String> keys) {
+        return new SeatMap(this, transport, keys);
     }
 
     @Override

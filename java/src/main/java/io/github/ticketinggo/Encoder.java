@@ -5,7 +5,6 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.net.URLEncoder;
 import java.time.Duration;
-import java.util.Map;
 import java.util.StringJoiner;
 
 /**
@@ -26,7 +25,7 @@ final class Encoder {
     byte[] request(Endpoint endpoint, Call call, Duration longPoll) {
         String method = call.operation.method();
         boolean hasBody = !call.body.isEmpty() || call.operation == Operation.SET_SEMAPHORE;
-        String body = hasBody ? Json.write(call.body) : "";
+        String body = hasBody ? call.json() : "";
         StringBuilder request = head(endpoint, method, target(call, longPoll)).append("Content-Type: application/json\r\n");
         if (call.leave) {
             request.append("Ticketing-Leave: true\r\n");
@@ -58,11 +57,11 @@ final class Encoder {
         if (call.maxWait != null) {
             line.append(",\"max_wait\":").append(call.maxWait.toNanos() / 1e9);
         }
-        for (Map.Entry<String, Object> field : call.body.entrySet()) {
-            Json.append(line.append(','), field.getKey());
-            Json.append(line.append(':'), field.getValue());
+        if (call.body.isEmpty()) {
+            return bytes(line.append("}\n"));
         }
-        return bytes(line.append("}\n"));
+        String bodyWithoutOpeningBrace = call.json().substring(1);
+        return bytes(line.append(',').append(bodyWithoutOpeningBrace).append('\n'));
     }
 
     /** Returns the path and query of a single request. */

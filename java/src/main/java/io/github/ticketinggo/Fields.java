@@ -54,7 +54,11 @@ record Fields(Map<?, ?> values) {
     }
 
     List<String> texts(String name) {
-        return elements(name).filter(String.class::isInstance).map(String.class::cast).toList();
+        return textsOf(elements(name));
+    }
+
+    List<List<String>> lists(String name) {
+        return elements(name).filter(List.class::isInstance).map(list -> textsOf(((List<?>) list).stream())).toList();
     }
 
     List<Fields> objects(String name) {
@@ -78,6 +82,10 @@ record Fields(Map<?, ?> values) {
         } catch (NumberFormatException e) {
             throw new UnexpectedResponseException("the response has a malformed token");
         }
+    }
+
+    private static List<String> textsOf(Stream<?> elements) {
+        return elements.filter(String.class::isInstance).map(String.class::cast).toList();
     }
 
     private Stream<?> elements(String name) {

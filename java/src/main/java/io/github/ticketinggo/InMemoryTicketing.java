@@ -7,7 +7,7 @@ import java.util.Optional;
 
 /**
  * A {@link Ticketing} for tests, which needs no server. It runs the real client against an in-memory lock table, with FIFO queues,
- * tokens, cart changes and semaphores.
+ * tokens, cart changes, seat maps, picks and semaphores.
  *
  * <p>Leases follow a manual clock, which only {@link #advance} moves. The time that a call waits for a grant is real. Waiters never
  * idle out or miss an offer, and semaphores have no rate, opening time or shuffle. It estimates no waits, so to test
@@ -26,7 +26,7 @@ public final class InMemoryTicketing implements Ticketing {
         return new TicketingAdmin(transport);
     }
 
-    /** Lets time pass. Reservations expire when their lease ends, and open locks are renewed on the calling thread. */
+    /** Lets time pass. Reservations expire when their lease ends. The calling thread renews open locks, and releases retired carts. */
     public void advance(Duration time) {
         transport.advance(Durations.requirePositive("the time to advance", time));
     }
@@ -74,6 +74,11 @@ public final class InMemoryTicketing implements Ticketing {
     @Override
     public Map<String, KeyState> lookup(Collection<String> keys) {
         return client.lookup(keys);
+    }
+
+    @Override
+    public SeatMap seatMap(Collection<String> keys) {
+        return client.seatMap(keys);
     }
 
     @Override

@@ -69,6 +69,11 @@ final class MemoryTransport implements Transport {
     }
 
     @Override
+    public Duration retryFor() {
+        return Call.DEFAULT_RETRY_FOR;
+    }
+
+    @Override
     public synchronized void acceptOnlyReleases() {
         onlyReleases = true;
         failures.clear();
@@ -95,13 +100,15 @@ final class MemoryTransport implements Transport {
         Fields body = new Fields(call.body);
         table.settle();
         Map<String, Object> result = switch (call.operation) {
-            case CREATE -> table.create(call.name, body);
+            case CREATE -> body.integer("pick").isPresent() ? table.pick(call.name, body) : table.create(call.name, body);
             case READ -> table.read(call.name, call.serial);
             case WAIT -> table.poll(call.name, call.serial);
             case RENEW -> table.renew(call.name, call.serial, body);
             case CHANGE -> table.change(call.name, call.serial, body.texts("keys"));
             case END -> table.end(call.name, call.serial);
             case LOOKUP -> table.lookup(body.texts("keys"));
+            case POST_MAP -> table.postMap(body.texts("keys"));
+            case READ_MAP -> table.readMap(call.name);
             case READ_SEMAPHORE -> table.describeSemaphore(call.name);
             case SET_SEMAPHORE -> table.setSemaphore(call.name, body);
             case PAUSE_SEMAPHORE -> table.switchSemaphore(call.name, "paused", "");

@@ -52,6 +52,13 @@ final class Names {
         return name;
     }
 
+    static int checkPickSize(int count) {
+        if (count < 1 || count > MAX_KEYS) {
+            throw new InvalidRequestException("a pick takes 1 to " + MAX_KEYS + " keys, not " + count + "; use several carts for more");
+        }
+        return count;
+    }
+
     /** Returns the distinct keys in their order. */
     static List<String> checkKeySet(Collection<String> keys) {
         List<String> distinct = keys.stream().map(Names::checkKey).distinct().toList();

@@ -1,7 +1,9 @@
 package io.github.ticketinggo;
 
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
@@ -14,11 +16,11 @@ record PrefixedTransport(Transport server, String prefix) implements Transport {
 
     @Override
     public Reply exchange(Call call) throws InterruptedException {
-        if (call.body.containsKey("keys")) {
-            Map<String, Object> body = new LinkedHashMap<>(call.body);
-            body.put("keys", new Fields(body).texts("keys").stream().map(key -> Names.checkKey(prefix + key)).toList());
-            call.body(body);
-        }
+        Fields given = new Fields(call.body);
+        Map<String, Object> body = new LinkedHashMap<>(call.body);
+        body.computeIfPresent("keys", (name, _) -> serverKeys(given.texts(name)));
+        body.computeIfPresent("from", (name, _) -> given.lists(name).stream().map(this::serverKeys).toList());
+        call.body(body);
         try {
             Reply reply = server.exchange(call);
             return new Reply(withoutPrefix(reply.body()), reply.ended(), reply.sent(), reply.took(), reply.retried());
@@ -30,6 +32,16 @@ record PrefixedTransport(Transport server, String prefix) implements Transport {
     }
 
     @Override
+    public Duration retryFor() {
+        return server.retryFor();
+    }
+
+    @Override
+    public String serverKey(String key) {
+        return Names.checkKey(prefix + key);
+    }
+
+    @Override
     public void acceptOnlyReleases() {
         server.acceptOnlyReleases();
     }
@@ -37,6 +49,10 @@ record PrefixedTransport(Transport server, String prefix) implements Transport {
     @Override
     public void close() {
         server.close();
+    }
+
+    private List<String> serverKeys(List<String> keys) {
+        return keys.stream().map(this::serverKey).toList();
     }
 
     private Fields withoutPrefix(Fields response) {

@@ -56,13 +56,23 @@ final class ReplyReader {
             if (position + length == limit) {
                 fill();
             }
-            if (buffer[position + length] == '\n') {
+            length = endOfLine(position + length) - position;
+            if (position + length < limit) {
                 String line = new String(buffer, position, length, UTF_8);
                 position += length + 1;
                 return line;
             }
-            length++;
         }
+    }
+
+    /** Returns the offset of the next line feed, or the limit. The reply for a seat map can have 300 KB. */
+    private int endOfLine(int start) {
+        for (int i = start; i < limit; i++) {
+            if (buffer[i] == '\n') {
+                return i;
+            }
+        }
+        return limit;
     }
 
     /** Moves the unfinished line to the front, and reads at least one more byte. */

@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalInt;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -30,6 +31,7 @@ public final class Reservation implements Holder {
     private final LeaseClock clock;
     private final String id;
     private final Fields terms;
+    private final Consumer<Reservation> retirement;
 
     // Guarded by this.
     private Fields last = Fields.NONE;
@@ -39,11 +41,12 @@ public final class Reservation implements Holder {
     private @Nullable IndeterminateException outage;
 
     /** The terms are those of the creation, or empty if another process made it. */
-    Reservation(Transport transport, LeaseClock clock, String id, Fields terms) {
+    Reservation(Transport transport, LeaseClock clock, String id, Fields terms, Consumer<Reservation> retirement) {
         this.transport = transport;
         this.clock = clock;
         this.id = Names.checkId(id);
         this.terms = terms;
+        this.retirement = retirement;
     }
 
     /** Returns the ID that the creator chose. */
@@ -181,6 +184,17 @@ public final class Reservation implements Holder {
                 Thread.currentThread().interrupt();
             }
         }
+    }
+
+    /**
+     * Ends a cart whose seats have been sold, in place of {@link #end}. It keeps them held for another 30 s, so that a pick that has
+     * not yet learned of the sale cannot get them, and then releases them in the background. The ID stays in use until then.
+     *
+     * <p>If less than 30 s of the lease are known to be left, it renews the lease, and waits up to 1 s for the response. It never
+     * fails, because the sale stands: a cart that cannot be released, or that is left when the client closes or the JVM exits, expires.
+     */
+    public void retire() {
+        retirement.accept(this);
     }
 
     @Override

@@ -49,7 +49,7 @@ public interface Ticketing extends AutoCloseable {
      * @throws WaitTooLongException at once, if the wait would exceed {@link Request#maxWait}
      * @throws LeaseLostException if the thread already has the keys, but their lease is lost
      * @throws NotFoundException if the reservation ended before the call could return it, for example in an outage
-     * @throws InvalidRequestException if the thread already has only some of the keys
+     * @throws InvalidRequestException if the thread already has only some of the keys, or the request is a {@link Request#pick}
      */
     Hold lock(Request request, Duration waitFor) throws InterruptedException;
 
@@ -86,8 +86,11 @@ public interface Ticketing extends AutoCloseable {
     /** Reads a reservation, if it exists. This neither keeps a waiter alive nor claims an offer; {@link Reservation#poll} does. */
     Optional<Reservation> get(String id);
 
-    /** Returns the state of any number of keys, for a seat map. The result may be stale. */
+    /** Returns the state of any number of keys. The result may be stale. For keys that are read repeatedly, use {@link #seatMap}. */
     Map<String, KeyState> lookup(Collection<String> keys);
+
+    /** Returns a map of any number of seats, in the order of the keys. It copies them, and sends nothing yet. */
+    SeatMap seatMap(Collection<String> keys);
 
     /**
      * Reads a semaphore. The result may be stale.

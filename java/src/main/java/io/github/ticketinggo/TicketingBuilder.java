@@ -46,8 +46,8 @@ public final class TicketingBuilder {
     }
 
     /**
-     * Sets a prefix of up to 62 bytes for all keys of locks, reservations and lookups. The client adds and removes it, so only
-     * {@link Holder#serverKeys} shows it. It counts toward a key's 128 bytes, and does not apply to semaphores or IDs.
+     * Sets a prefix of up to 62 bytes for all keys of locks, reservations, lookups and seat maps. The client adds and removes it, so
+     * only {@link Holder#serverKeys} shows it. It counts toward a key's 128 bytes, and does not apply to semaphores or IDs.
      */
     public TicketingBuilder keyPrefix(String prefix) {
         this.keyPrefix = LockKeys.checkPrefix(prefix);

@@ -1,5 +1,7 @@
 package io.github.ticketinggo;
 
+import java.time.Duration;
+
 /** Carries calls to a server: over HTTP, or to the in-memory double. */
 interface Transport {
     /**
@@ -18,6 +20,14 @@ interface Transport {
             Thread.currentThread().interrupt();
             throw IndeterminateException.interrupted(e);
         }
+    }
+
+    /** Returns how long a call is retried. */
+    Duration retryFor();
+
+    /** Returns a key as the server knows it. */
+    default String serverKey(String key) {
+        return key;
     }
 
     /** Fails all current and future calls, except those that end a reservation. */

@@ -20,7 +20,7 @@ public class UnavailableException extends TicketingException {
         this.keys = keys.toArray(String[]::new);
     }
 
-    /** Returns the taken keys. After a timeout these are all the requested ones, and for a semaphore there are none. */
+    /** Returns the taken keys. After a timeout these are all the requested ones, and for a semaphore or a pick there are none. */
     public final List<String> keys() {
         return List.of(keys);
     }
