@@ -29,7 +29,7 @@ OUTCOMES = {
 
 # Executes the suite's commands.
 class Driver
-  RESERVATION_COMMANDS = %w[create get renew change end].freeze
+  RESERVATION_COMMANDS = %w[create pick get renew change end].freeze
   RESERVATION_FIELDS = %w[
     id serial state token keys semaphore ended ahead away_ahead eta_seconds poll_after_seconds expires_in_seconds blocked open_at
   ].freeze
@@ -76,11 +76,28 @@ class Driver
     when "change" then @current.change(request(parse(arguments))[:keys])
     when "lookup" then @client.lookup(request(parse(arguments))[:keys])
     when "end" then @current.release
+    when "retire" then @current.retire
+    when "map", "states", "pick" then use_map(command, name, parse(arguments.grep(/=/)))
     when "semaphore" then @client.semaphore(name)
     when "admin" then @admin = Ticketing::AdminClient.new(name, token: ENV.fetch("TICKETING_ADMIN_TOKEN"))
     else control(command, name, parse(options))
     end
   end
+
+  def use_map(command, id, options)
+    case command
+    when "map"
+      @seats = options["keys"]&.split(",") || Array.new(options["seats"].to_i) { |number| "seat-#{number}" }
+      @map = @client.seat_map(@seats)
+    when "states" then @map.states
+    else
+      rows = lists(options["rows"]) || @seats.each_slice(options["row_length"].to_i).to_a
+      sold = -> { options.fetch("sold", "").split(",") }
+      @current = @map.pick(id, options["count"].to_i, rows: rows, sold: sold, lease: options["lease"]&.to_i)
+    end
+  end
+
+  def lists(text) = text&.split("/")&.map { |list| list.split(",") }
 
   def control(command, name, options)
     controls = {capacity: options["capacity"]&.to_i, rate: options["rate"], reason: options["reason"], message: options["message"]}.compact
@@ -89,8 +106,8 @@ class Driver
 
   def request(options)
     queue = options["queue"] == "true" if options.key?("queue")
-    times = options.slice("lease", "idle", "claim", "max_wait", "wait").to_h { |name, seconds| [name.to_sym, seconds.to_i] }
-    {keys: options["keys"]&.split(","), semaphore: options["semaphore"], queue: queue, **times}.compact
+    numbers = options.slice("pick", "lease", "idle", "claim", "max_wait", "wait").to_h { |name, text| [name.to_sym, text.to_i] }
+    {keys: options["keys"]&.split(","), semaphore: options["semaphore"], from: lists(options["from"]), queue: queue, **numbers}.compact
   end
 
   def hold(options)
@@ -108,6 +125,7 @@ class Driver
 
   def fields(command, result)
     return describe(result, SEMAPHORE_FIELDS) if result.is_a?(Ticketing::Semaphore)
+    return "states=#{result}" if result && command == "states"
     return "keys=#{notation(result.values)}" if result.is_a?(Hash)
 
     describe(@current, RESERVATION_FIELDS) if @current && RESERVATION_COMMANDS.include?(command)

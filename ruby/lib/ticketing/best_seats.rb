@@ -1,0 +1,69 @@
+# frozen_string_literal: true
+
+require_relative "candidates"
+
+module Ticketing
+  # One call of SeatMap#pick.
+  class BestSeats # :nodoc:
+    def initialize(client, id, count, rows, lease)
+      @client = client
+      @id = id
+      @count = count
+      @rows = rows
+      @lease = lease
+    end
+
+    # Returns the cart. The block returns the map's states with the sold seats marked. No attempt starts after +seconds+.
+    def take(limit, seconds)
+      @deadline = Clock.now + seconds.to_f
+      cart = nil
+      cart = attempt(yield, limit) until cart
+      cart
+    end
+
+    private
+
+    # Returns nil if another attempt may succeed.
+    def attempt(states, limit)
+      candidates = Candidates.new(@rows, @count, states)
+      return create(candidates, states, limit) unless candidates.lists.empty?
+
+      earlier_cart(states, limit) || raise(rejection("unavailable", "no row has #{@count} adjacent free seats"))
+    end
+
+    def create(candidates, states, limit)
+      @client.create(id: @id, pick: @count, from: candidates.lists, lease: @lease, timeout: limit.left)
+    rescue ReservationError::Unavailable
+      raise unless candidates.cut_off? && Clock.now < @deadline
+    rescue ReservationError::Conflict
+      cart = earlier_cart(states, limit)
+      raise unless cart || Clock.now < @deadline
+
+      cart
+    end
+
+    # Returns the cart of an earlier call, or nil. Its seats show as held, so they are never among the candidates.
+    def earlier_cart(states, limit)
+      cart = @client.find(@id, timeout: limit.left)
+      return cart if cart.state == :held && unsold_run?(cart.keys, states)
+
+      raise rejection("conflict", "the ID is in use for other seats, or for sold ones; use a new ID")
+    rescue ReservationError::NotFound
+      nil
+    end
+
+    def unsold_run?(keys, states)
+      return false unless keys.size == @count
+
+      @rows.seats.zip(@rows.positions).any? do |seats, positions|
+        next false unless seats.include?(keys.first)
+
+        start = seats.index { |seat| keys.include?(seat) }
+        adjacent = seats[start, @count].sort == keys.sort
+        adjacent && positions[start, @count].none? { |position| states.getbyte(position) == SeatIndex::SOLD }
+      end
+    end
+
+    def rejection(code, detail) = ReservationError.from(409, {"code" => code, "detail" => detail}, nil, nil)
+  end
+end
