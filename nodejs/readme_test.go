@@ -14,7 +14,7 @@ func TestExamples(t *testing.T) {
 	slow.Test(t)
 	page, err := markdown.Read("README.md")
 	must(t, err)
-	for name, want := range map[string]string{"carts": "sold seat-12,seat-14\n", "lookup": "free\n"} {
+	for name, want := range map[string]string{"carts": "sold seat-12,seat-14\n", "lookup": "free\n", "maps": "picked A3,A4\nffhhfff\n"} {
 		t.Run(name, func(t *testing.T) {
 			code, err := page.Named(name)
 			must(t, err)

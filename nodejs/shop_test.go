@@ -75,9 +75,13 @@ func refuseStreams(next http.Handler) http.Handler {
 	})
 }
 
-// requireStreams puts a real node behind the proxy. Only a stream can create a reservation there.
+// passStreams puts a real node behind the proxy.
+func (s *shop) passStreams() { s.Forward = proxied.ForwardTo(s.T, "http://"+s.startNode().HTTP) }
+
+// requireStreams passes streams, and lets nothing else create a reservation.
 func (s *shop) requireStreams() {
-	node := proxied.ForwardTo(s.T, "http://"+s.startNode().HTTP)
+	s.passStreams()
+	node := s.Forward
 	s.Forward = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPut {
 			w.WriteHeader(http.StatusTooManyRequests)

@@ -7,10 +7,11 @@ import (
 	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
 )
 
+func seed(s *shop) { s.Env = append(s.Env, "SEED="+strconv.FormatUint(seeds.For(s.T), 10)) }
+
 // The shared suite checks the fallback and its log. These cases need several callers, or look inside the package.
 func TestStreams(t *testing.T) {
 	t.Parallel()
-	seed := func(s *shop) { s.Env = append(s.Env, "SEED="+strconv.FormatUint(seeds.For(s.T), 10)) }
 	runCases(t, "testdata/streams.mjs", []programCase{
 		{name: "results of their own", prepare: useNode, want: "unavailable invalid invalid held held\ntaken false true"},
 		{name: "shared signal", prepare: useNode, want: "AbortError 0 held"},

@@ -53,7 +53,7 @@ func TestDeclarationsMatchTheSource(t *testing.T) {
 		// The compiler would prefer a declaration to its source.
 		must(t, os.RemoveAll(filepath.Join(dir, declarationOf(source))))
 	}
-	flags := []string{"--module", "nodenext", "--allowJs", "--checkJs", "--skipLibCheck", "--declaration", "--emitDeclarationOnly"}
+	flags := []string{"--lib", "esnext", "--module", "nodenext", "--allowJs", "--checkJs", "--skipLibCheck", "--declaration", "--emitDeclarationOnly"}
 	tscOf(t, "older-types", dir, append(flags, public...)...) // TypeScript 7 writes an invalid declaration for the verifier
 	for _, source := range public {
 		name := declarationOf(source)

@@ -36,6 +36,7 @@ func TestExamples(t *testing.T) {
 	t.Parallel()
 	for _, c := range []programCase{
 		{name: "cart", want: "sold seat-12,seat-14"},
+		{name: "map", want: "picked A3,A4\nffhhfff"},
 		{name: "lookup", want: "seat-12 is held\nseat-13 is free"},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.check(newShop(t), saveProgram(t, printedProgram(t, c.name))) })

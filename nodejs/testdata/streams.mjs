@@ -2,15 +2,15 @@
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { fork } from "node:child_process";
-import { createHash } from "node:crypto";
 import { subscribe } from "node:diagnostics_channel";
 import { getEventListeners, once } from "node:events";
-import { argv, env } from "node:process";
+import { argv } from "node:process";
 import { Writable } from "node:stream";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { createCart, findCart, hold } from "../hold.mjs";
 import { LineWriter, MAX_REPLY_CHARACTERS, ReplyReader } from "../lib/lines.mjs";
 import { Member } from "./member.mjs";
+import { randomIntegers } from "./random.mjs";
 
 const LEASE_SECONDS = 600;
 const seat = ["seat-12"];
@@ -59,12 +59,6 @@ async function enqueue({ count = 1, reports = 1, work = (/** @type {number} */ n
 /** Blocks the event loop. @param {number} milliseconds */
 function stall(milliseconds) {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, milliseconds);
-}
-
-/** Returns a seeded source of integers below a limit. */
-function randomIntegers() {
-  let count = 0;
-  return (/** @type {number} */ limit) => createHash("sha256").update(`${env.SEED} ${count++}`).digest().readUInt32BE() % limit;
 }
 
 /** @type {Record<string, () => Promise<unknown>>} */

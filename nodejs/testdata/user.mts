@@ -1,6 +1,6 @@
 // A strict TypeScript program. Each expected error shows that a type is not `any`.
-import { createCart, findCart, hold, lookup, TicketingError } from "@ticketing-go/ticketing";
-import type { Cart, Holder, HoldOptions, Settings } from "@ticketing-go/ticketing";
+import { createCart, findCart, hold, lookup, seatMap, TicketingError } from "@ticketing-go/ticketing";
+import type { Cart, Holder, HoldOptions, SeatMap, Settings } from "@ticketing-go/ticketing";
 import { FenceError } from "@ticketing-go/ticketing/fence";
 import verify, { entry } from "@ticketing-go/ticketing/gate";
 import { start } from "@ticketing-go/ticketing/testing";
@@ -27,6 +27,13 @@ try {
   console.log(code, taken);
 }
 
+const rows = [["A1", "A2"], [12, 13]] as const;
+const hall: SeatMap = seatMap(rows.flat(), settings);
+const letters: string = await hall.states({ timeoutSeconds: 1 });
+const best: Cart = await hall.pick(letters, 2, 600, { rows, sold: async () => new Set(["A1"]), timeoutSeconds: 5 });
+await best.retire();
+await createCart("cart", { pick: 2, from: rows }, 600);
+
 const server: TestServer = await start({ semaphores: { checkout: 4 } });
 await server.expire("cart");
 createServer((request, response) => verify(request, response, () => response.end()));
@@ -38,5 +45,7 @@ entry(verified);
 await hold(["seat-12"], 30, (holder): number => holder.token);
 // @ts-expect-error There is no such option.
 await hold(["seat-12"], 30, () => {}, { timeout: 10 });
+// @ts-expect-error A pick needs the sold seats.
+await hall.pick("cart", 2, 600, { rows });
 // @ts-expect-error Keys are a list.
 await hold("seat-12", 30, () => {});

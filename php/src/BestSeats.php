@@ -173,7 +173,7 @@ final class BestSeats
     }
 
     /**
-     * A mistaken result, such as the rows of a query, must not pass for a hall without sales.
+     * A mistaken result, such as the rows of a query or a flipped array, must not pass for a hall without sales.
      *
      * @return array<string|int, int> with the seats as its keys
      */
@@ -181,6 +181,9 @@ final class BestSeats
     {
         if (!is_iterable($sold)) {
             throw new TicketingError('invalid', 'sold must return a list of keys, not ' . get_debug_type($sold));
+        }
+        if (is_array($sold) && is_string(array_key_first($sold))) {
+            throw new TicketingError('invalid', 'sold must return a list whose values are the seats, without names');
         }
         return array_flip(Keys::strings(iterator_to_array($sold, preserve_keys: false)));
     }
