@@ -25,9 +25,10 @@ export class BestSeats {
     if (!Number.isInteger(count) || count < 1 || count > MAX_CART_KEYS) throw invalid(`a pick takes 1 to ${MAX_CART_KEYS} seats`);
     if (!Array.isArray(choice?.rows)) throw invalid("rows must be an array of rows, the best first");
     if (typeof choice.sold !== "function") throw invalid("sold must be a function that returns the sold seats");
+    for (const row of choice.rows) seats.check(row);
     this.#seats = seats;
     this.#count = count;
-    this.#rows = Array.from(choice.rows, (row) => seats.positionsOf(row));
+    this.#rows = choice.rows;
     this.#readSold = choice.sold;
   }
 
@@ -80,7 +81,8 @@ export class BestSeats {
   /** Yields each stretch of available seats that is long enough. @param {string} letters @param {Set<string>} sold */
   *#runs(letters, sold) {
     const { names } = this.#seats;
-    for (const row of this.#rows) {
+    for (const keys of this.#rows) {
+      const row = this.#seats.positionsOf(keys);
       let start = 0;
       for (let end = 0; end <= row.length; end++) {
         const isAvailable = end < row.length && letters[row[end]] === "f" && !sold.has(names[row[end]]);
@@ -107,11 +109,11 @@ export class BestSeats {
     throw new TicketingError("conflict", "the reservation with this ID has other seats, or sold ones; release it, or use a new ID");
   }
 
-  /** @param {Set<string>} keys @param {number[]} row */
+  /** @param {Set<string>} keys @param {readonly unknown[]} row */
   #areAdjacent(keys, row) {
     let found = 0;
-    for (const position of row) {
-      found = keys.has(this.#seats.names[position]) ? found + 1 : 0;
+    for (const seat of row) {
+      found = keys.has(keyName(seat)) ? found + 1 : 0;
       if (found === keys.size) return true;
     }
     return false;

@@ -32,23 +32,28 @@ export class Seats {
     return Promise.all(reads).then((letters) => letters.join(""));
   }
 
-  /** Returns where the map has each seat of a row, or fails with the code "invalid". @param {unknown} row @returns {number[]} */
-  positionsOf(row) {
+  /** Fails with the code "invalid" unless this is a list of the map's seats. @param {unknown} row */
+  check(row) {
     if (!Array.isArray(row)) throw invalid("each row must be an array of keys");
-    const { names } = this;
-    const positions = new Array(row.length);
     let position = -1;
-    for (let seat = 0; seat < row.length; seat++) {
-      // Most rows are in the order of the map, and so need only one search.
-      const follows = position + 1 < names.length && names[position + 1] === row[seat];
-      position = follows ? position + 1 : this.#find(keyName(row[seat]));
-      positions[seat] = position;
+    for (const key of row) position = this.#locate(key, position + 1);
+  }
+
+  /** Returns where the map has each seat of a row. @param {readonly unknown[]} row */
+  positionsOf(row) {
+    const positions = [];
+    let position = -1;
+    for (const key of row) {
+      position = this.#locate(key, position + 1);
+      positions.push(position);
     }
     return positions;
   }
 
-  /** @param {string} name */
-  #find(name) {
+  /** Most rows are in the order of the map, and so need only one search. @param {unknown} key @param {number} guess */
+  #locate(key, guess) {
+    if (guess < this.names.length && this.names[guess] === key) return guess;
+    const name = keyName(key);
     this.#index ??= new Map(this.names.map((each, position) => [each, position]));
     const position = this.#index.get(name);
     if (position === undefined) throw invalid(`the seat ${JSON.stringify(name)} is in a row, but not in the map`);

@@ -16,35 +16,18 @@ final class BestSeats
     private const MAX_CART_KEYS = 16;
     private const MAX_CANDIDATE_KEYS = 1000; // in all lists of one creation
 
-    private readonly Reservation $reservation;
-    /** @var list<list<string>> */
-    private readonly array $rows;
-
     /**
-     * @param array<mixed> $rows
-     * @param array<string|int, int> $positions of the seats in the map
+     * @param list<Row> $rows
      * @param array{deadline: float, timeoutSeconds: ?float} $limits named arguments of Cluster::call
      */
     public function __construct(
-        Cluster $cluster,
-        string $id,
+        private readonly Reservation $reservation,
         private readonly int $count,
-        array $rows,
-        private readonly array $positions,
+        private readonly array $rows,
         private readonly array $limits,
     ) {
         if ($count < 1 || $count > self::MAX_CART_KEYS) {
             throw new TicketingError('invalid', 'a pick takes 1 to ' . self::MAX_CART_KEYS . ' seats');
-        }
-        $this->reservation = new Reservation($cluster, $id);
-        $this->rows = Keys::lists($rows);
-        foreach ($this->rows as $row) {
-            foreach ($row as $seat) {
-                if (!isset($positions[$seat])) {
-                    $quoted = json_encode($seat, JSON_INVALID_UTF8_SUBSTITUTE);
-                    throw new TicketingError('invalid', "the seat $quoted is in a row, but not in the map");
-                }
-            }
         }
     }
 
@@ -115,20 +98,20 @@ final class BestSeats
      */
     private function runs(string $letters, array $sold): Generator
     {
-        $positions = $this->positions;
         foreach ($this->rows as $row) {
+            $own = $row->lettersIn($letters);
             $start = 0;
-            foreach ($row as $end => $seat) {
-                if ($letters[$positions[$seat]] === 'f' && !isset($sold[$seat])) {
+            foreach ($row->seats as $end => $seat) {
+                if ($own[$end] === 'f' && !isset($sold[$seat])) {
                     continue;
                 }
                 if ($end - $start >= $this->count) {
-                    yield array_slice($row, $start, $end - $start);
+                    yield array_slice($row->seats, $start, $end - $start);
                 }
                 $start = $end + 1;
             }
-            if (count($row) - $start >= $this->count) {
-                yield array_slice($row, $start);
+            if (count($row->seats) - $start >= $this->count) {
+                yield array_slice($row->seats, $start);
             }
         }
     }
@@ -162,7 +145,7 @@ final class BestSeats
     {
         foreach ($this->rows as $row) {
             $found = 0;
-            foreach ($row as $seat) {
+            foreach ($row->seats as $seat) {
                 $found = isset($keys[$seat]) ? $found + 1 : 0;
                 if ($found === count($keys)) {
                     return true;

@@ -59,9 +59,15 @@ final class SeatMap
         ?float $timeoutSeconds = null,
     ): Holder {
         $limits = $this->limits($timeoutSeconds);
-        $this->positions ??= array_flip($this->names);
-        $best = new BestSeats($this->cluster, $id, $count, $rows, $this->positions, $limits);
+        $located = Row::locateAll($rows, $this->names, $this->positions(...));
+        $best = new BestSeats(new Reservation($this->cluster, $id), $count, $located, $limits);
         return $best->reserve(fn (): string => $this->read($limits), $sold, $leaseSeconds);
+    }
+
+    /** @return array<string|int, int> */
+    private function positions(): array
+    {
+        return $this->positions ??= array_flip($this->names);
     }
 
     /** @return array{deadline: float, timeoutSeconds: ?float} named arguments of Cluster::call */

@@ -237,7 +237,9 @@ $cases = [
         for ($round = 0; $round < 60; $round++) {
             $seats = numbered(mt_rand(1, 30), "hall-$round-");
             $rows = array_chunk(mt_rand(0, 1) ? $seats : array_reverse($seats), mt_rand(1, 9));
-            shuffle($rows);
+            if (mt_rand(0, 1)) {
+                shuffle($rows);
+            }
             $held = array_filter($seats, $isOneInFive);
             $sold = array_filter($seats, $isOneInFive);
             $count = mt_rand(1, 4);
