@@ -74,10 +74,18 @@ func (s *sale) ticketsFirst(respond responder) responder {
 }
 
 // finish ends the reservations of a buyer whose order has committed, and confirms the order. If they
-// cannot be ended, they expire.
+// cannot be ended, they expire. The end of ctx stops only the wait for that, because the next buyer needs the permit.
 func (s *sale) finish(ctx context.Context, b buyer, o order) view {
-	if err := s.leave(ctx, b); err != nil {
-		slog.Warn("cannot end the reservations of a stored order", "error", err)
+	left := make(chan struct{})
+	go func() { // ends when the client stops retrying, at the latest
+		defer close(left)
+		if err := s.leave(context.WithoutCancel(ctx), b); err != nil {
+			slog.Warn("cannot end the reservations of a stored order", "error", err)
+		}
+	}()
+	select {
+	case <-left:
+	case <-ctx.Done():
 	}
 	return view{Stage: "bought", Seats: o.seats, Standing: o.standing}
 }

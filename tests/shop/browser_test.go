@@ -75,7 +75,7 @@ func (p phone) shows(stage string) {
 
 func (p phone) choose(seats ...int) {
 	for _, seat := range seats {
-		p.Click(fmt.Sprintf("#map :nth-child(%d)", seat+1))
+		p.Click(seatButton(seat))
 	}
 }
 

@@ -110,6 +110,7 @@ func (s scenario) play(t testing.TB) []*visit {
 		v.stopped = ctx.Err
 		if s.faults {
 			d.tracePermit(v)
+			v.AsksForBest = i%5 < 2
 		}
 		crowd.Go(func() {
 			bot.Sleep(ctx, time.Until(start.Add(s.arrival*time.Duration(i)/time.Duration(s.buyers))))

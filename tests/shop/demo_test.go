@@ -115,7 +115,7 @@ func TestTheDemoExplainsAMissingOrFailingServer(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(failing, "ticketingd"), []byte("#!/bin/sh\necho unknown flag >&2\nexit 2\n"), 0o700))
 	for path, want := range map[string]string{
 		t.TempDir(): "ticketingd is not on PATH; run `go install ./cmd/ticketingd`",
-		failing:     "ticketingd has not started; the shop needs release 1.20.0 or later. Its log:\nunknown flag",
+		failing:     "ticketingd has not started; the shop needs release 1.22.0 or later. Its log:\nunknown flag",
 	} {
 		shop := launchDemo(t, program(t, buildShop), path)
 		if got := awaitRefusal(t, shop.Process); !strings.Contains(got, want) {

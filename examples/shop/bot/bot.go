@@ -38,6 +38,8 @@ type Bot struct {
 	Servers  []string // the URLs of the web servers
 	Abandons string   // the stage at which it walks away, if any
 	Cart     string   // the version that it last saw
+	// AsksForBest makes it ask for the best available seats. It turns to the map after a refusal.
+	AsksForBest bool
 	// Observe, if set, is called after each request of Send.
 	Observe func(action string, sent time.Time, v View, err error)
 
@@ -88,6 +90,9 @@ func (b *Bot) order(ctx context.Context, v View) View {
 	wouldStand := b.Abandons == "" && (b.stands || v.Free == 0)
 	if wouldStand && v.StandingLeft > 0 {
 		return b.Send(ctx, "stand", []int{min(b.wants, v.StandingLeft)})
+	}
+	if b.AsksForBest && v.Notice == "" {
+		return b.Send(ctx, "best", []int{b.wants})
 	}
 	return b.Send(ctx, "reserve", b.choose(v.Map))
 }
