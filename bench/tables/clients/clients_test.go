@@ -22,23 +22,27 @@ func paired(rates ...float64) (rounds []round) {
 
 func TestTheTableShowsPairedMedians(t *testing.T) {
 	results := table{
-		{inMemory, "go", "1"}:    paired(1000, 4000, 2000, 2500, 9000, 10000), // the ratio of the medians would be 0.50
-		{inMemory, "ruby", "64"}: paired(90, 100, 110, 100),
-		{onDisk, "go", "1"}:      paired(500, 250),
-		{onDisk, "go", "hot"}:    paired(600, 200),
+		{inMemory, "go", "1"}:         paired(1000, 4000, 2000, 2500, 9000, 10000), // the ratio of the medians would be 0.50
+		{inMemory, "ruby", "64"}:      paired(90, 100, 110, 100),
+		{viaFollower, "go", "pick-1"}: paired(300, 100),
+		{onDisk, "go", "1"}:           paired(500, 250),
+		{onDisk, "go", "hot"}:         paired(600, 200),
 	}
-	want := `| Ticketing ÷ Redis<br>our rate / theirs, per second | hold, 1 caller | hold, 64 callers | hot key | cart | permit | seat map |
-| --- | --- | --- | --- | --- | --- | --- |
-| **In memory** | | | | | | |
-| Ruby ÷ redis-rb | – | level (0.90–1.10)<br>100 / 100 | – | – | – | – |
-| Go ÷ bsm/redislock | 0.80 (0.25–0.90)<br>2 k / 4 k | – | – | – | – | – |
-| **With a data directory** | | | | | | |
-| Go ÷ bsm/redislock | 2.00 (2.00–2.00)<br>500 / 250 | – | 3.00 (3.00–3.00)<br>600 / 200<br>p99 12 / 700 ms | – | – | – |
+	want := `| Ticketing ÷ Redis<br>our rate / theirs, per second | hold, 1 caller | hold, 64 callers | hot key | cart | permit |
+| --- | --- | --- | --- | --- | --- |
+| **In memory** | | | | | |
+| Ruby ÷ redis-rb | – | level (0.90–1.10)<br>100 / 100 | – | – | – |
+| Go ÷ bsm/redislock | 0.80 (0.25–0.90)<br>2 k / 4 k | – | – | – | – |
+| **With a data directory** | | | | | |
+| Go ÷ bsm/redislock | 2.00 (2.00–2.00)<br>500 / 250 | – | 3.00 (3.00–3.00)<br>600 / 200<br>p99 12 / 700 ms | – | – |
 
 A lone HTTP caller in Go makes 2000 holds per second in memory, and 500 with the default ` + "`PERSIST`" + `. A hold takes 0.50 ms and 2.00 ms.
 `
-	if got := results.markdown(); got != want {
+	if got := results.locks(); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+	if got := results.seats(); !strings.HasSuffix(got, "--- |\n| **Through a follower** | | | | | |\n| Go | – | – | – | 3.00 (3.00–3.00)<br>300 / 100 | – |\n") {
+		t.Errorf("the table of seats is\n%s", got)
 	}
 }
 
@@ -140,7 +144,9 @@ func TestTheBalancerReachesOnlyTheNode(t *testing.T) {
 }
 
 func TestTheBenchmarksHaveAPlaceForTheTable(t *testing.T) {
-	if err := paper.CheckMarks("../../../BENCHMARKS.md", place); err != nil {
-		t.Error(err)
+	for _, place := range []string{locksPlace, seatsPlace} {
+		if err := paper.CheckMarks("../../../BENCHMARKS.md", place); err != nil {
+			t.Error(err)
+		}
 	}
 }

@@ -18,7 +18,11 @@ import (
 	"github.com/ticketing-go/ticketing/bench/tables/internal/paper"
 )
 
-const place = "clients: written by scripts/bench-clients"
+// The marks of the two tables in a file.
+const (
+	locksPlace = "clients: written by scripts/bench-clients"
+	seatsPlace = "seats: written by scripts/bench-clients"
+)
 
 // plan is what to measure, and for how long.
 type plan struct {
@@ -56,18 +60,24 @@ func parsePlan(args []string) (plan, error) {
 	flags.StringVar(&p.file, "write", "", "wait for an idle machine, and put the table into this file")
 	only := flags.String("only", ids(rows), "rows")
 	memory := flags.String("in-memory", ids(columns), "columns to measure in memory")
-	stored := flags.String("on-disk", "1,64,hot,cart,permit", "columns to measure with a data directory")
+	stored := flags.String("on-disk", ids(lockColumns), "columns to measure with a data directory")
+	forwarded := flags.String("follower", ids(seatColumns), "columns to measure through a follower")
+	onlySeats := flags.Bool("seats", false, "measure only seat maps and picks")
 	if err := flags.Parse(args); err != nil {
 		return p, err
 	}
 	if p.rounds < 1 || p.length <= 0 || flags.NArg() > 0 {
 		return p, errors.New("--rounds and --measure must be positive, and every argument must be a flag")
 	}
-	var rowError, memoryError, diskError error
+	if *onlySeats {
+		*memory, *stored = ids(seatColumns), ""
+	}
+	var rowError, memoryError, diskError, followerError error
 	p.rows, rowError = choose(rows, *only)
 	p.columns[inMemory], memoryError = choose(columns, *memory)
-	p.columns[onDisk], diskError = choose(columns, *stored)
-	return p, errors.Join(rowError, memoryError, diskError)
+	p.columns[onDisk], diskError = choose(lockColumns, *stored)
+	p.columns[viaFollower], followerError = choose(seatColumns, *forwarded)
+	return p, errors.Join(rowError, memoryError, diskError, followerError)
 }
 
 func run(p plan) error {
@@ -83,7 +93,7 @@ func run(p plan) error {
 		return err
 	}
 	if p.file != "" {
-		if err := paper.CheckMarks(p.file, place); err != nil {
+		if err := errors.Join(paper.CheckMarks(p.file, locksPlace), paper.CheckMarks(p.file, seatsPlace)); err != nil {
 			return err
 		}
 		if err := idle.Require(ctx); err != nil {
@@ -103,10 +113,21 @@ func run(p plan) error {
 			break
 		}
 	}
-	text := caption + results.markdown() + "\nVersions: " + os.Getenv("PEER_VERSIONS") + ".\n"
-	fmt.Print(text)
+	texts := map[string]string{}
+	if results.has(lockColumns) {
+		texts[locksPlace] = caption + results.locks() + "\nVersions: " + os.Getenv("PEER_VERSIONS") + ".\n"
+	}
+	if results.has(seatColumns) {
+		texts[seatsPlace] = caption + results.seats()
+	}
+	fmt.Print(texts[locksPlace], texts[seatsPlace])
 	if len(failures) > 0 || p.file == "" {
 		return errors.Join(failures...)
 	}
-	return paper.Replace(p.file, place, text)
+	for place, text := range texts {
+		if err := paper.Replace(p.file, place, text); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -24,7 +24,7 @@ func (s *stage) newWebsite(library string) (*website, error) {
 		scheme = "tls"
 	}
 	settings := append(driverSettings(), "LIBRARY="+library, "REDIS_SCHEME="+scheme, "SSL_CERT_FILE="+s.path(caFile),
-		"PHP_INI_SCAN_DIR="+os.Getenv("PHP_INI_SCAN_DIR"))
+		"CACHE_DIR="+s.dir, "PHP_INI_SCAN_DIR="+os.Getenv("PHP_INI_SCAN_DIR"))
 	page, err := filepath.Abs("bench/tables/clients/drivers/page.php")
 	return &website{s.dir, page, settings, map[int]*fpm.Pool{}}, err
 }

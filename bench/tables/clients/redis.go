@@ -14,7 +14,7 @@ import (
 	"github.com/ticketing-go/ticketing/bench/tables/clients/turn"
 )
 
-// scripts are Redis's carts and permits, the same in every language. Each takes keys and a random owner, and returns 1 if it succeeds.
+// scripts are Redis's carts, picks and permits, the same in every language. Each takes keys and a random owner, and returns 1 if it succeeds.
 // A driver finds a script's hash in the environment variable of its name.
 var scripts = map[string]string{
 	"TAKE_CART": fmt.Sprintf(`
@@ -27,6 +27,22 @@ var scripts = map[string]string{
 		end
 		redis.call("DEL", unpack(KEYS))
 		return 1`,
+	// It returns the position of the first key that it has taken, counted from 1. One taken key rules out a whole run, as on our server.
+	"PICK": fmt.Sprintf(`
+		local size, row = %d, %d
+		for last = row, #KEYS, row do
+			local first = last - row + 1
+			while first + size - 1 <= last do
+				local i = first + size - 1
+				while i >= first and redis.call("EXISTS", KEYS[i]) == 0 do i = i - 1 end
+				if i < first then
+					for j = first, first + size - 1 do redis.call("SET", KEYS[j], ARGV[1], "PX", %d) end
+					return first
+				end
+				first = i + 1
+			end
+		end
+		return redis.error_reply("no seats are free")`, turn.CartSeats, turn.RowSeats, turn.Lease.Milliseconds()),
 	"TAKE_PERMIT": fmt.Sprintf(`
 		local now = tonumber(redis.call("TIME")[1])
 		redis.call("ZREMRANGEBYSCORE", KEYS[1], "-inf", now)

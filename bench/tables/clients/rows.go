@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/ticketing-go/ticketing/bench/tables/clients/turn"
@@ -14,10 +15,13 @@ type storage int
 const (
 	inMemory storage = iota
 	onDisk
+	viaFollower // of three members in memory; Redis is still one server
 	storages
 )
 
-func (s storage) String() string { return [...]string{"In memory", "With a data directory"}[s] }
+func (s storage) String() string {
+	return [...]string{"In memory", "With a data directory", "Through a follower"}[s]
+}
 
 type column struct {
 	id, title string
@@ -25,13 +29,24 @@ type column struct {
 	callers   int
 }
 
-var columns = []column{
+var columns = slices.Concat(lockColumns, seatColumns)
+
+var lockColumns = []column{
 	{"1", "hold, 1 caller", turn.Hold, 1},
 	{"64", "hold, 64 callers", turn.Hold, 64},
 	{"hot", "hot key", turn.Hot, 8},
 	{"cart", "cart", turn.Cart, 1},
 	{"permit", "permit", turn.Permit, 1},
-	{"map", "seat map", turn.SeatMap, 1},
+}
+
+const mostSeats = 30_000 // of a map
+
+var seatColumns = []column{
+	{"map-300", "map of 300", turn.SeatMap + "300", 1},
+	{"map-2500", "map of 2,500", turn.SeatMap + "2500", 1},
+	{"map-30000", "map of 30,000", turn.SeatMap + strconv.Itoa(mostSeats), 1},
+	{"pick-1", "pick, 1 caller", turn.Pick, 1},
+	{"pick-64", "pick, 64 callers", turn.Pick, 64},
 }
 
 // row is one of our clients and its peer.
@@ -72,7 +87,8 @@ var rows = []row{
 // among returns those of the columns that the row has.
 func (r row) among(columns []column) []column {
 	return slices.DeleteFunc(slices.Clone(columns), func(c column) bool {
-		return r.holdsOnly && c.operation != turn.Hold && c.operation != turn.Hot
+		isHold := c.operation == turn.Hold || c.operation == turn.Hot
+		return (r.holdsOnly && !isHold) || (r.tls && slices.Contains(seatColumns, c))
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
 	"github.com/ticketing-go/ticketing/bench/daemon/launch"
 	"github.com/ticketing-go/ticketing/bench/tables/clients/turn"
 	"github.com/ticketing-go/ticketing/client/reservation"
@@ -40,6 +41,7 @@ type stage struct {
 	trust   *tls.Config // nil without TLS
 	drivers []driver    // ours and the peer's
 	servers []*daemon.Process
+	cluster *fleet.Fleet // nil until a column needs a follower
 }
 
 func (s *stage) path(name string) string { return filepath.Join(s.dir, name) }
@@ -51,6 +53,9 @@ func (s *stage) close() {
 	}
 	for _, server := range s.servers {
 		server.Kill()
+	}
+	if s.cluster != nil {
+		s.cluster.Kill()
 	}
 	_ = os.RemoveAll(s.dir)
 }
@@ -78,7 +83,11 @@ func (s *stage) startServers(ctx context.Context, where storage) (ours, theirs s
 			return "", "", err
 		}
 	}
-	ours, err = s.startNode(ctx, where)
+	if where == viaFollower {
+		ours, err = s.startFollower(ctx)
+	} else {
+		ours, err = s.startNode(ctx, where)
+	}
 	if err != nil {
 		return "", "", err
 	}
@@ -97,7 +106,7 @@ func (s *stage) issueCertificate() error {
 	)
 }
 
-// startNode returns the address at which the row's client reaches a node that has the semaphore and the seat map.
+// startNode returns the address at which the row's client reaches a node that has the semaphore, and in memory the held seats.
 func (s *stage) startNode(ctx context.Context, where storage) (string, error) {
 	ports, err := daemon.FreePorts(1)
 	if err != nil {
@@ -122,7 +131,11 @@ func (s *stage) startNode(ctx context.Context, where storage) (string, error) {
 		return "", err
 	}
 	s.servers = append(s.servers, node)
-	if err := errors.Join(s.holdSeats(ctx, node.Addr), createSemaphore(ctx, admin)); err != nil {
+	err = createSemaphore(ctx, admin)
+	if err == nil && where == inMemory {
+		err = s.holdSeats(ctx, node.Addr)
+	}
+	if err != nil {
 		return "", fmt.Errorf("%w\n%s", err, node.Log())
 	}
 	switch {
@@ -134,10 +147,10 @@ func (s *stage) startNode(ctx context.Context, where storage) (string, error) {
 	return node.Addr, nil
 }
 
-// heldSeats returns every second seat of the map.
+// heldSeats returns every second seat of the largest map.
 func heldSeats() []string {
 	var held []string
-	for pair := range slices.Chunk(turn.Keys("map", turn.MapSeats), 2) {
+	for pair := range slices.Chunk(turn.Keys("map", mostSeats), 2) {
 		held = append(held, pair[0])
 	}
 	return held

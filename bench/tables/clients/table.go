@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/ticketing-go/ticketing/bench/tables/clients/turn"
@@ -17,8 +18,31 @@ type position struct {
 // table has the rounds of each measured cell.
 type table map[position][]round
 
+// has reports whether any of these columns has a cell.
+func (t table) has(columns []column) bool {
+	for at := range t {
+		if slices.ContainsFunc(columns, func(c column) bool { return c.id == at.column }) {
+			return true
+		}
+	}
+	return false
+}
+
+// locks returns the table of lockColumns.
+func (t table) locks() string {
+	return t.markdown(lockColumns, func(r row) string { return r.title }) + t.costOfPersistence()
+}
+
+// seats returns the table of seatColumns. They use no lock library, so a row names only its language.
+func (t table) seats() string {
+	return t.markdown(seatColumns, func(r row) string {
+		language, _, _ := strings.Cut(r.title, " ÷")
+		return language
+	})
+}
+
 // markdown leaves out the rows that have no cell.
-func (t table) markdown() string {
+func (t table) markdown(columns []column, title func(row) string) string {
 	text := "| Ticketing ÷ Redis<br>our rate / theirs, per second |"
 	for _, c := range columns {
 		text += " " + c.title + " |"
@@ -27,17 +51,17 @@ func (t table) markdown() string {
 	for where := range storages {
 		var lines strings.Builder
 		for _, r := range rows {
-			lines.WriteString(t.line(where, r))
+			lines.WriteString(t.line(where, r, title(r), columns))
 		}
 		if lines.Len() > 0 {
 			text += fmt.Sprintf("| **%s** |%s\n%s", where, strings.Repeat(" |", len(columns)), &lines)
 		}
 	}
-	return text + t.costOfPersistence()
+	return text
 }
 
-func (t table) line(where storage, r row) string {
-	cells := []string{r.title}
+func (t table) line(where storage, r row, title string, columns []column) string {
+	cells := []string{title}
 	measured := false
 	for _, c := range columns {
 		rounds := t[position{where, r.id, c.id}]

@@ -4,14 +4,18 @@ import { once } from "node:events";
 import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { createCart, hold, lookup } from "../../../../nodejs/hold.mjs";
+import { createCart, hold, seatMap } from "../../../../nodejs/hold.mjs";
 
 const LEASE_SECONDS = 30;
 const WORK_MILLIS = 1;
 const PAUSE_MILLIS = 2;
 const SEMAPHORE = "checkout";
-const CART = Array.from({ length: 4 }, (_, i) => `cart-${i}`);
-const SEATS = Array.from({ length: 1000 }, (_, i) => `map-${i}`);
+const ROW_SEATS = 40;
+/** @type {(prefix: string, length: number) => string[]} */
+const keysOf = (prefix, length) => Array.from({ length }, (_, i) => `${prefix}-${i}`);
+const CART = keysOf("cart", 4);
+const CANDIDATES = [...keysOf("map", 12 * ROW_SEATS), ...keysOf("pick", 13 * ROW_SEATS)];
+const ROWS = Array.from({ length: CANDIDATES.length / ROW_SEATS }, (_, i) => CANDIDATES.slice(i * ROW_SEATS, (i + 1) * ROW_SEATS));
 const token = process.env.TICKETING_CLIENT_TOKEN;
 const require = createRequire(import.meta.url); // unlike import, it searches NODE_PATH
 
@@ -20,7 +24,9 @@ const require = createRequire(import.meta.url); // unlike import, it searches NO
  * @property {(key: string, work: () => Promise<void>) => Promise<void>} hold
  * @property {() => Promise<unknown>} cart
  * @property {() => Promise<unknown>} permit
- * @property {() => Promise<unknown>} map
+ * @property {() => Promise<unknown>} pick
+ * @property {Map<string, () => Promise<void>>} maps those that have been read, by operation
+ * @property {(seats: string[]) => () => Promise<number>} seatMap returns a function that counts the taken seats
  */
 
 /** @type {(holds: boolean, failure: string) => void} */
@@ -28,9 +34,20 @@ function check(holds, failure) {
   if (!holds) throw new Error(failure);
 }
 
-/** @type {(states: Record<string, string>) => void} */
-function checkMap(states) {
-  check(SEATS.filter((seat) => states[seat] === "held").length === SEATS.length / 2, "the seat map is wrong");
+/** @type {<T>(seats: ArrayLike<T>, free: T) => number} */
+function countTaken(seats, free) {
+  let taken = 0;
+  for (let i = 0; i < seats.length; i++) {
+    if (seats[i] !== free) taken++;
+  }
+  return taken;
+}
+
+/** @type {(library: Library, operation: string) => () => Promise<void>} */
+function mapReader(library, operation) {
+  const seats = Number(operation.slice("map-".length));
+  const count = library.seatMap(keysOf("map", seats));
+  return async () => check((await count()) === seats / 2, "the seat map is wrong");
 }
 
 /** @type {(address: string) => Promise<Library>} */
@@ -38,13 +55,21 @@ async function overHttp(address) {
   const settings = { url: `http://${address}`, token };
   const options = { ...settings, throwIfLost: true };
   return {
+    maps: new Map(),
     hold: (key, work) => hold([key], LEASE_SECONDS, work, options),
     async cart() {
       const cart = await createCart(randomUUID(), CART, LEASE_SECONDS, settings);
       await cart.release();
     },
     permit: () => hold({ semaphore: SEMAPHORE }, LEASE_SECONDS, () => {}, options),
-    map: async () => checkMap(await lookup(SEATS, settings)),
+    async pick() {
+      const cart = await createCart(randomUUID(), { pick: CART.length, from: ROWS }, LEASE_SECONDS, settings);
+      await cart.release();
+    },
+    seatMap(seats) {
+      const hall = seatMap(seats, settings);
+      return async () => countTaken(await hall.states(), "f");
+    },
   };
 }
 
@@ -65,6 +90,7 @@ async function onRedis(address) {
   const cartScripts = [process.env.TAKE_CART, process.env.RELEASE_CART];
   const permitScripts = [process.env.TAKE_PERMIT, process.env.RELEASE_PERMIT];
   return {
+    maps: new Map(),
     async hold(key, work) {
       const mutex = new Mutex(redis, key, { lockTimeout: 1000 * LEASE_SECONDS, acquireTimeout: 1000 * LEASE_SECONDS });
       await mutex.acquire();
@@ -73,10 +99,12 @@ async function onRedis(address) {
     },
     cart: () => evaluate(cartScripts, CART),
     permit: () => evaluate(permitScripts, [SEMAPHORE]),
-    async map() {
-      const owners = await redis.mget(SEATS);
-      checkMap(Object.fromEntries(SEATS.map((seat, i) => [seat, owners[i] === null ? "free" : "held"])));
+    async pick() {
+      const owner = randomUUID();
+      const first = (await redis.evalsha(process.env.PICK, CANDIDATES.length, CANDIDATES, owner)) - 1;
+      await redis.evalsha(process.env.RELEASE_CART, CART.length, CANDIDATES.slice(first, first + CART.length), owner);
     },
+    seatMap: (seats) => async () => countTaken(await redis.mget(seats), null),
   };
 }
 
@@ -89,7 +117,9 @@ async function takeTurn(library, operation, callers, seconds) {
   const instants = [];
   /** @type {Record<string, ((caller: number) => Promise<unknown>) | undefined>} */
   const operations = {
-    ...library,
+    cart: library.cart,
+    permit: library.permit,
+    pick: library.pick,
     hold: (caller) => library.hold(`seat-${caller}`, async () => {}),
     async hot() {
       const called = now();
@@ -101,8 +131,7 @@ async function takeTurn(library, operation, callers, seconds) {
       await sleep(PAUSE_MILLIS);
     },
   };
-  const operate = operations[operation];
-  if (!operate) throw new Error(`this library has no ${operation}`);
+  const operate = operations[operation] ?? library.maps.getOrInsertComputed(operation, () => mapReader(library, operation));
   let count = 0;
   const running = Array.from({ length: callers }, async (_, caller) => {
     do {

@@ -6,7 +6,7 @@ import os
 import sys
 import time
 import uuid
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from functools import cache
@@ -19,7 +19,9 @@ WORK_SECONDS = 0.001
 PAUSE_SECONDS = 0.002
 SEMAPHORE = "checkout"
 CART = [f"cart-{i}" for i in range(4)]
-SEATS = [f"map-{i}" for i in range(1000)]
+ROW_SEATS = 40
+CANDIDATES = [f"map-{i}" for i in range(12 * ROW_SEATS)] + [f"pick-{i}" for i in range(13 * ROW_SEATS)]
+ROWS = [CANDIDATES[i : i + ROW_SEATS] for i in range(0, len(CANDIDATES), ROW_SEATS)]
 TOKEN = os.environ["TICKETING_CLIENT_TOKEN"]
 
 AsyncLock = Callable[[str], AbstractAsyncContextManager[object]]
@@ -50,9 +52,14 @@ class OverHttp:
         with self.client.hold(semaphore=SEMAPHORE, lease=LEASE_SECONDS, raise_if_lost=True):
             pass
 
-    def states(self) -> Mapping[str, str]:
-        """Return the seat map."""
-        return self.client.lookup(SEATS)
+    def pick(self) -> None:
+        """Pick and release a cart."""
+        self.client.create(uuid.uuid4().hex, pick=len(CART), from_=ROWS, lease=LEASE_SECONDS).end()
+
+    def seat_map(self, seats: list[str]) -> Callable[[], int]:
+        """Return a function that counts the free seats."""
+        hall = self.client.seat_map(seats)
+        return lambda: hall.states().count("f")
 
 
 class OnRedis:
@@ -74,10 +81,15 @@ class OnRedis:
         """Take and return a permit."""
         self._evaluate(["TAKE_PERMIT", "RELEASE_PERMIT"], [SEMAPHORE])
 
-    def states(self) -> Mapping[str, str]:
-        """Return the seat map."""
-        owners = self.client.mget(SEATS)
-        return {seat: "free" if owner is None else "held" for seat, owner in zip(SEATS, owners, strict=True)}
+    def pick(self) -> None:
+        """Pick and release a cart."""
+        owner = uuid.uuid4().hex
+        first = self.client.evalsha(os.environ["PICK"], len(CANDIDATES), *CANDIDATES, owner) - 1
+        self.client.evalsha(os.environ["RELEASE_CART"], len(CART), *CANDIDATES[first : first + len(CART)], owner)
+
+    def seat_map(self, seats: list[str]) -> Callable[[], int]:
+        """Return a function that counts the free seats."""
+        return lambda: list(self.client.mget(seats)).count(None)
 
     def _evaluate(self, scripts: list[str], keys: list[str]) -> None:
         owner = uuid.uuid4().hex
@@ -89,6 +101,14 @@ class OnRedis:
 def connect(library: str, address: str) -> OverHttp | OnRedis:
     """Return the client that all threads share."""
     return OverHttp(address) if library == "http" else OnRedis(address)
+
+
+@cache
+def map_reader(client: OverHttp | OnRedis, operation: str) -> Callable[[str], None]:
+    """Return the operation that reads and checks one seat map."""
+    seats = int(operation.removeprefix("map-"))
+    count_free = client.seat_map([f"map-{i}" for i in range(seats)])
+    return lambda _: check(count_free() == seats // 2, "the seat map is wrong")
 
 
 @cache
@@ -117,21 +137,19 @@ def on_threads(client: OverHttp | OnRedis, operation: str, callers: int, until: 
             instants.extend([called, granted, time.monotonic()])
         time.sleep(PAUSE_SECONDS)
 
-    def seat_map(_key: str) -> None:
-        check(list(client.states().values()).count("held") == len(SEATS) // 2, "the seat map is wrong")
-
     operations: dict[str, Callable[[str], None]] = {
         "hold": hold,
         "hot": hot,
         "cart": lambda _: client.cart(),
         "permit": lambda _: client.permit(),
-        "map": seat_map,
+        "pick": lambda _: client.pick(),
     }
+    operate = operations.get(operation) or map_reader(client, operation)
 
     def repeat(caller: int) -> int:
         count = 0
         while count == 0 or time.monotonic() < until:
-            operations[operation](f"seat-{caller}")
+            operate(f"seat-{caller}")
             count += 1
         return count
 

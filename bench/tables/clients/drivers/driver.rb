@@ -12,7 +12,9 @@ PAUSE_SECONDS = 0.002
 POLL_SECONDS = 0.1
 SEMAPHORE = "checkout"
 CART = Array.new(4) { |i| "cart-#{i}" }.freeze
-SEATS = Array.new(1000) { |i| "map-#{i}" }.freeze
+ROW_SEATS = 40
+CANDIDATES = (Array.new(12 * ROW_SEATS) { |i| "map-#{i}" } + Array.new(13 * ROW_SEATS) { |i| "pick-#{i}" }).freeze
+ROWS = CANDIDATES.each_slice(ROW_SEATS).to_a.freeze
 TOKEN = ENV.fetch("TICKETING_CLIENT_TOKEN")
 
 # Ends the driver when a release fails, which our clients only log.
@@ -40,8 +42,15 @@ class OverHttp
   # @rbs () -> void
   def permit = @client.hold(semaphore: SEMAPHORE, lease: LEASE_SECONDS, raise_if_lost: true) { nil }
 
-  # @rbs () -> Hash[String, Symbol]
-  def states = @client.lookup(SEATS)
+  # @rbs () -> void
+  def pick = @client.create(pick: CART.size, from: ROWS, id: SecureRandom.hex, lease: LEASE_SECONDS).release
+
+  # Returns a lambda that counts the free seats.
+  # @rbs (Array[String]) -> ^() -> Integer
+  def seat_map(seats)
+    hall = @client.seat_map(seats)
+    -> { hall.states.count("f") }
+  end
 end
 
 # Our client of the lock protocol, which all threads share.
@@ -79,8 +88,15 @@ class OnRedis
   # @rbs () -> void
   def permit = evaluate(ENV.values_at("TAKE_PERMIT", "RELEASE_PERMIT"), [SEMAPHORE], SecureRandom.hex)
 
-  # @rbs () -> Hash[String, Symbol]
-  def states = @redis.mapped_mget(*SEATS).transform_values { |owner| owner ? :held : :free }
+  # @rbs () -> void
+  def pick
+    owner = SecureRandom.hex
+    first = @redis.evalsha(ENV.fetch("PICK"), keys: CANDIDATES, argv: [owner]) - 1
+    evaluate([ENV.fetch("RELEASE_CART")], CANDIDATES[first, CART.size], owner)
+  end
+
+  # @rbs (Array[String]) -> ^() -> Integer
+  def seat_map(seats) = -> { @redis.mget(seats).count(nil) }
 
   private
 
@@ -106,6 +122,13 @@ def hold_hot_key(client, instants)
   sleep(PAUSE_SECONDS)
 end
 
+MAPS = Hash.new { |known, (client, seats)| known[[client, seats]] = client.seat_map(Array.new(seats) { |i| "map-#{i}" }) }
+
+# @rbs (untyped, Integer) -> void
+def check_map(client, seats)
+  raise "the seat map is wrong" unless MAPS[[client, seats]].call == seats / 2
+end
+
 # @rbs (untyped, String, String, Array[Float]) -> void
 def operate(client, operation, key, instants)
   case operation
@@ -113,7 +136,8 @@ def operate(client, operation, key, instants)
   when "hot" then hold_hot_key(client, instants)
   when "cart" then client.cart
   when "permit" then client.permit
-  else raise "the seat map is wrong" unless client.states.values.count(:held) == SEATS.size / 2
+  when "pick" then client.pick
+  else check_map(client, Integer(operation.delete_prefix("map-")))
   end
 end
 

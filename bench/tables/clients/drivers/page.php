@@ -13,7 +13,7 @@ const LEASE_SECONDS = 30;
 const WORK_MICROS = 1000;
 const SEMAPHORE = 'checkout';
 const CART = ['cart-0', 'cart-1', 'cart-2', 'cart-3'];
-const MAP_SEATS = 1000;
+const ROW_SEATS = 40;
 
 function check(bool $holds, string $failure): void
 {
@@ -22,16 +22,35 @@ function check(bool $holds, string $failure): void
     }
 }
 
-/** @return list<string> */
-function seats(): array
+/**
+ * Stands for a shop's cached list of seats. The first request writes it, and the others get it from OPcache.
+ *
+ * @return list<string>
+ */
+function keys(string $prefix, int $count): array
 {
-    return array_map(fn (int $i): string => "map-$i", range(0, MAP_SEATS - 1));
+    $file = getenv('CACHE_DIR') . "/$prefix-$count.php";
+    if (!is_file($file)) {
+        $keys = array_map(fn (int $i): string => "$prefix-$i", range(0, $count - 1));
+        $draft = "$file." . getmypid();
+        file_put_contents($draft, '<?php return ' . var_export($keys, true) . ';');
+        touch($draft, time() - 60); // OPcache ignores a file that has just changed
+        rename($draft, $file);
+    }
+    return require $file;
 }
 
-/** @param array<string, string> $states */
-function checkMap(array $states): void
+/** @return list<string> */
+function candidates(): array
 {
-    check(array_count_values($states)['held'] === MAP_SEATS / 2, 'the seat map is wrong');
+    return [...keys('map', 12 * ROW_SEATS), ...keys('pick', 13 * ROW_SEATS)];
+}
+
+/** @param Closure(list<string>): int $countFree */
+function checkMap(string $operation, Closure $countFree): void
+{
+    $seats = (int) substr($operation, strlen('map-'));
+    check($countFree(keys('map', $seats)) === $seats / 2, 'the seat map is wrong');
 }
 
 function overHttp(string $address, string $operation, string $key, Closure $work): void
@@ -42,7 +61,16 @@ function overHttp(string $address, string $operation, string $key, Closure $work
         'hold', 'hot' => Ticketing\hold([$key], LEASE_SECONDS, $work, url: $url),
         'cart' => Ticketing\createCart(bin2hex(random_bytes(16)), CART, LEASE_SECONDS, url: $url)->release(),
         'permit' => Ticketing\hold(['semaphore' => SEMAPHORE], LEASE_SECONDS, $work, throwIfLost: true, url: $url),
-        'map' => checkMap(Ticketing\lookup(seats(), url: $url)),
+        'pick' => Ticketing\createCart(
+            bin2hex(random_bytes(16)),
+            ['pick' => count(CART), 'from' => array_chunk(candidates(), ROW_SEATS)],
+            LEASE_SECONDS,
+            url: $url,
+        )->release(),
+        default => checkMap($operation, function (array $seats) use ($operation, $url): int {
+            $hall = Ticketing\seatMap($seats, cache: getenv('CACHE_DIR') . "/$operation.id", url: $url);
+            return substr_count($hall->states(), 'f');
+        }),
     };
 }
 
@@ -57,7 +85,8 @@ function onRedis(string $connect, string $address, string $operation, string $ke
         'hold', 'hot' => holdWithSymfony($redis, $key, $work),
         'cart' => evaluate($redis, ['TAKE_CART', 'RELEASE_CART'], CART),
         'permit' => evaluate($redis, ['TAKE_PERMIT', 'RELEASE_PERMIT'], [SEMAPHORE]),
-        'map' => checkMap(statesOnRedis($redis, seats())),
+        'pick' => pickOnRedis($redis),
+        default => checkMap($operation, fn (array $seats): int => count(array_keys($redis->mget($seats), false, true))),
     };
 }
 
@@ -82,17 +111,13 @@ function evaluate(Redis $redis, array $scripts, array $keys): void
     }
 }
 
-/**
- * @param list<string> $seats
- * @return array<string, string>
- */
-function statesOnRedis(Redis $redis, array $seats): array
+function pickOnRedis(Redis $redis): void
 {
-    $states = [];
-    foreach ($redis->mget($seats) as $i => $owner) {
-        $states[$seats[$i]] = $owner === false ? 'free' : 'held';
-    }
-    return $states;
+    $owner = bin2hex(random_bytes(16));
+    $candidates = candidates();
+    $first = $redis->evalSha(getenv('PICK'), [...$candidates, $owner], count($candidates)) - 1;
+    $cart = array_slice($candidates, $first, count(CART));
+    check($redis->evalSha(getenv('RELEASE_CART'), [...$cart, $owner], count($cart)) === 1, 'the pick has failed');
 }
 
 $called = hrtime(true);

@@ -20,7 +20,8 @@ const (
 	Hot     = "hot"    // holds the key "hot" for Work, and then waits for Pause
 	Cart    = "cart"   // takes and releases CartSeats keys at once
 	Permit  = "permit" // takes and returns a permit of Semaphore
-	SeatMap = "map"    // maps each of MapSeats keys to its state, and checks that half are held
+	SeatMap = "map-"   // is followed by a number of seats; reads them, and checks in one pass that half are taken
+	Pick    = "pick"   // takes the first CartSeats adjacent free keys of Candidates, and releases them
 )
 
 // Terms of the operations.
@@ -31,7 +32,7 @@ const (
 	Poll      = 100 * time.Millisecond // of a lock on Redis that has no default
 	Semaphore = "checkout"
 	CartSeats = 4
-	MapSeats  = 1000
+	RowSeats  = 40
 )
 
 // Keys returns the keys PREFIX-0, PREFIX-1 and so on. The prefix of a cart is "cart", and that of the seat map "map".
@@ -42,6 +43,9 @@ func Keys(prefix string, count int) []string {
 	}
 	return keys
 }
+
+// Candidates returns the 1,000 keys of a pick, in rows of RowSeats. In the first 12 rows, every second seat is held.
+func Candidates() []string { return append(Keys("map", 12*RowSeats), Keys("pick", 13*RowSeats)...) }
 
 // Order is one turn of one library. Its line is "OPERATION CALLERS SECONDS HOST:PORT".
 type Order struct {

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/bsm/redislock"
 	"github.com/redis/go-redis/v9"
@@ -40,9 +41,19 @@ func overHTTP(address string) (*library, error) {
 		permit: func(ctx context.Context) error {
 			return hold(ctx, reservation.Request{Semaphore: turn.Semaphore, Lease: turn.Lease}, func() {})
 		},
-		held: func(ctx context.Context) (int, error) {
-			states, err := api.Lookup(ctx, seats)
-			return countHeld(states), err
+		pick: func(ctx context.Context) error {
+			held, err := api.Reserve(ctx, reservation.Request{Pick: turn.CartSeats, From: rows, Lease: turn.Lease})
+			if err != nil {
+				return err
+			}
+			return held.End(ctx)
+		},
+		seatMap: func(seats []string) countTaken {
+			hall := api.SeatMap(seats)
+			return func(ctx context.Context) (int, error) {
+				states, err := hall.States(ctx)
+				return len(states) - strings.Count(states, "f"), err
+			}
 		},
 	}, nil
 }
@@ -94,26 +105,24 @@ func onRedis(address string) (*library, error) {
 		permit: func(ctx context.Context) error {
 			return evaluate(ctx, []string{turn.Semaphore}, "TAKE_PERMIT", "RELEASE_PERMIT")
 		},
-		held: func(ctx context.Context) (int, error) {
-			owners, err := peer.MGet(ctx, seats...).Result()
-			states := make(map[string]reservation.KeyState, len(owners))
-			for i, owner := range owners {
-				states[seats[i]] = reservation.KeyHeld
-				if owner == nil {
-					states[seats[i]] = reservation.KeyFree
-				}
+		pick: func(ctx context.Context) error {
+			owner := rand.Text()
+			first, err := peer.EvalSha(ctx, os.Getenv("PICK"), candidates, owner).Int()
+			if err != nil {
+				return err
 			}
-			return countHeld(states), err
+			return peer.EvalSha(ctx, os.Getenv("RELEASE_CART"), candidates[first-1:][:turn.CartSeats], owner).Err()
+		},
+		seatMap: func(seats []string) countTaken {
+			return func(ctx context.Context) (taken int, err error) {
+				owners, err := peer.MGet(ctx, seats...).Result()
+				for _, owner := range owners {
+					if owner != nil {
+						taken++
+					}
+				}
+				return taken, err
+			}
 		},
 	}, nil
-}
-
-func countHeld(states map[string]reservation.KeyState) int {
-	held := 0
-	for _, state := range states {
-		if state == reservation.KeyHeld {
-			held++
-		}
-	}
-	return held
 }

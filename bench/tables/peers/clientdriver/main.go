@@ -8,6 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/tables/clients/turn"
@@ -16,19 +19,26 @@ import (
 var (
 	errSeatMap = errors.New("the seat map is wrong")
 
-	token  = os.Getenv("TICKETING_CLIENT_TOKEN")
-	cart   = turn.Keys("cart", turn.CartSeats)
-	seats  = turn.Keys("map", turn.MapSeats)
-	origin = time.Now()
+	token      = os.Getenv("TICKETING_CLIENT_TOKEN")
+	cart       = turn.Keys("cart", turn.CartSeats)
+	candidates = turn.Candidates()
+	rows       = slices.Collect(slices.Chunk(candidates, turn.RowSeats))
+	origin     = time.Now()
 )
 
 // library has the operations of one client, which all callers share. The lock protocol has only hold.
 type library struct {
-	hold   func(ctx context.Context, key string, work func()) error
-	cart   func(ctx context.Context) error
-	permit func(ctx context.Context) error
-	held   func(ctx context.Context) (int, error) // builds the seat map, and counts its held seats
+	hold    func(ctx context.Context, key string, work func()) error
+	cart    func(ctx context.Context) error
+	permit  func(ctx context.Context) error
+	pick    func(ctx context.Context) error
+	seatMap func(seats []string) countTaken
+
+	maps map[int]countTaken // by their number of seats; only a lone caller reads them
 }
+
+// countTaken reads a seat map.
+type countTaken func(ctx context.Context) (int, error)
 
 var connectors = map[string]func(address string) (*library, error){"http": overHTTP, "protocol": overLockProtocol, "redis": onRedis}
 
@@ -81,12 +91,28 @@ func (l *library) operate(ctx context.Context, operation, key string) ([]turn.Te
 		return nil, l.cart(ctx)
 	case turn.Permit:
 		return nil, l.permit(ctx)
+	case turn.Pick:
+		return nil, l.pick(ctx)
 	}
-	held, err := l.held(ctx)
-	if err == nil && held != turn.MapSeats/2 {
-		return nil, errSeatMap
+	seats, err := strconv.Atoi(strings.TrimPrefix(operation, turn.SeatMap))
+	if err != nil {
+		return nil, err
 	}
-	return nil, err
+	return nil, l.checkMap(ctx, seats)
+}
+
+func (l *library) checkMap(ctx context.Context, seats int) error {
+	if l.maps == nil {
+		l.maps = map[int]countTaken{}
+	}
+	if l.maps[seats] == nil {
+		l.maps[seats] = l.seatMap(turn.Keys("map", seats))
+	}
+	taken, err := l.maps[seats](ctx)
+	if err == nil && taken != seats/2 {
+		return errSeatMap
+	}
+	return err
 }
 
 func now() float64 { return time.Since(origin).Seconds() }

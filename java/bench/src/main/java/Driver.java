@@ -1,8 +1,8 @@
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.github.ticketinggo.Hold;
-import io.github.ticketinggo.KeyState;
 import io.github.ticketinggo.Request;
+import io.github.ticketinggo.SeatMap;
 import io.github.ticketinggo.Ticketing;
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
@@ -20,8 +20,11 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.locks.Lock;
+import java.util.function.LongSupplier;
 import java.util.logging.Logger;
+import java.util.stream.Gatherers;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.redisson.Redisson;
 import org.redisson.api.RScript;
 import org.redisson.api.RedissonClient;
@@ -35,7 +38,11 @@ public final class Driver {
     private static final long PAUSE_MILLIS = 2;
     private static final String SEMAPHORE = "checkout";
     private static final List<String> CART = keys("cart", 4);
-    private static final List<String> SEATS = keys("map", 1000);
+    private static final int ROW_SEATS = 40;
+    private static final List<String> CANDIDATES =
+            Stream.concat(keys("map", 12 * ROW_SEATS).stream(), keys("pick", 13 * ROW_SEATS).stream()).toList();
+    private static final List<List<String>> ROWS = CANDIDATES.stream().gather(Gatherers.windowFixed(ROW_SEATS)).toList();
+    private static final Map<List<Object>, LongSupplier> MAPS = new HashMap<>(); // by library and size; only a lone caller reads them
     private static final String TOKEN = System.getenv("TICKETING_CLIENT_TOKEN");
     private static final long ORIGIN_NANOS = System.nanoTime();
     private static final Logger CLIENT_LOG = Logger.getLogger(Ticketing.class.getName());
@@ -48,7 +55,10 @@ public final class Driver {
 
         void permit() throws InterruptedException;
 
-        Map<String, KeyState> states();
+        void pick();
+
+        /** Returns a function that counts the taken seats. */
+        LongSupplier seatMap(List<String> seats);
     }
 
     private record OverHttp(Ticketing ticketing) implements Library {
@@ -72,8 +82,14 @@ public final class Driver {
         }
 
         @Override
-        public Map<String, KeyState> states() {
-            return ticketing.lookup(SEATS);
+        public void pick() {
+            ticketing.create(UUID.randomUUID().toString(), Request.pick(CART.size(), ROWS).lease(LEASE)).end();
+        }
+
+        @Override
+        public LongSupplier seatMap(List<String> seats) {
+            SeatMap hall = ticketing.seatMap(seats);
+            return () -> hall.states().chars().filter(letter -> letter != 'f').count();
         }
     }
 
@@ -102,13 +118,19 @@ public final class Driver {
         }
 
         @Override
-        public Map<String, KeyState> states() {
-            Map<String, String> owners = redisson.getBuckets(StringCodec.INSTANCE).get(SEATS.toArray(String[]::new));
-            Map<String, KeyState> states = new HashMap<>();
-            for (String seat : SEATS) {
-                states.put(seat, owners.containsKey(seat) ? KeyState.HELD : KeyState.FREE);
-            }
-            return states;
+        public void pick() {
+            String owner = UUID.randomUUID().toString();
+            RScript scripts = redisson.getScript(StringCodec.INSTANCE);
+            List<Object> keys = Collections.unmodifiableList(CANDIDATES);
+            Long first = scripts.evalSha(RScript.Mode.READ_WRITE, System.getenv("PICK"), RScript.ReturnType.LONG, keys, owner);
+            List<Object> cart = keys.subList(first.intValue() - 1, first.intValue() - 1 + CART.size());
+            scripts.evalSha(RScript.Mode.READ_WRITE, System.getenv("RELEASE_CART"), RScript.ReturnType.BOOLEAN, cart, owner);
+        }
+
+        @Override
+        public LongSupplier seatMap(List<String> seats) {
+            String[] names = seats.toArray(String[]::new);
+            return () -> redisson.getBuckets(StringCodec.INSTANCE).get(names).size();
         }
 
         private void evaluate(List<String> scripts, List<Object> keys) {
@@ -173,8 +195,14 @@ public final class Driver {
             case "hot" -> tenures.add(holdHotKey(library));
             case "cart" -> library.cart();
             case "permit" -> library.permit();
-            default -> check(Collections.frequency(library.states().values(), KeyState.HELD) == SEATS.size() / 2, "the seat map is wrong");
+            case "pick" -> library.pick();
+            default -> checkMap(library, Integer.parseInt(operation.substring("map-".length())));
         }
+    }
+
+    private static void checkMap(Library library, int seats) {
+        LongSupplier taken = MAPS.computeIfAbsent(List.of(library, seats), _ -> library.seatMap(keys("map", seats)));
+        check(taken.getAsLong() == seats / 2, "the seat map is wrong");
     }
 
     private static String holdHotKey(Library library) throws Exception {
