@@ -34,7 +34,7 @@ func seatMap(s *stage) {
 	d.do("states", "ok states=fffff")
 	first := s.take("a")
 	s.take(`é"\`)
-	_, err := s.direct.Create(s.t.Context(), "waiter", reservation.Request{Keys: []string{"c", `é"\`}, Queue: true})
+	_, err := s.direct.Create(s.t.Context(), "waiter", reservation.Request{Keys: []string{"c", `é"\`}, Queue: new(true)})
 	must(s.t, err)
 	d.do("states", "ok states=hfqhh")
 	must(s.t, first.End(s.t.Context()))
