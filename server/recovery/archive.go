@@ -149,7 +149,7 @@ func isAuditOrSecret(name string) bool {
 }
 
 func isOwnEntry(name string) bool {
-	return store.IsNodeEntry(name) || slices.Contains([]string{gatedir.StateFile, gatedir.AccessFile, gatedir.PlacesFile}, name)
+	return store.IsNodeEntry(name) || slices.Contains([]string{gatedir.StateFile, gatedir.SaleFile, gatedir.AccessFile, gatedir.PlacesFile}, name)
 }
 
 // renamedError shows a name that the operator knows in place of a temporary directory.
