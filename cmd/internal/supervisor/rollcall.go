@@ -49,9 +49,16 @@ func agree(a, b string) bool {
 	return slices.Contains(first, second[0]) && slices.Contains(second, first[0])
 }
 
-// isOutsider reports whether gates run, of which none agrees with tag. If some do, they differ already, and this gate may be the cure.
+// isOutsider reports whether gates run, and none has a secret of tag. A gate that shares one is part of a rotation, or of the cure
+// for gates that differ already.
 func isOutsider(tag string, running []string) bool {
-	return len(running) > 0 && !slices.ContainsFunc(running, func(other string) bool { return agree(tag, other) })
+	own := strings.Split(tag, tagSeparator)
+	for secret := range strings.SplitSeq(strings.Join(running, tagSeparator), tagSeparator) {
+		if slices.Contains(own, secret) {
+			return false
+		}
+	}
+	return len(running) > 0
 }
 
 // doors returns the semaphores of this gate.
@@ -115,7 +122,7 @@ func (s *Supervisor) previewSecrets(ctx context.Context) error {
 	if s.dir != nil && !s.keepsItsSecret() && !slices.ContainsFunc(running, signedLast) {
 		return s.compareSecrets(ctx)
 	}
-	s.cfg.Warnf("a gate of this door runs with a different secret; unless this start replaces that gate, %s", sameSecretAdvice)
+	s.cfg.Warnf("a gate of this door runs with a different secret, and a start may fail unless it replaces that gate; %s", sameSecretAdvice)
 	return nil
 }
 

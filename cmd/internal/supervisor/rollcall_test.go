@@ -2,15 +2,18 @@ package supervisor
 
 import (
 	"errors"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ticketing-go/ticketing/client/reservation"
 	"github.com/ticketing-go/ticketing/gate/gatedir"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
@@ -56,8 +59,14 @@ func TestWhichSecretsAgree(t *testing.T) {
 			t.Errorf("%s should agree: %t", pair, want)
 		}
 	}
-	if isOutsider(tag("a"), nil) || isOutsider(tag("a"), []string{tag("b"), tag("a")}) || !isOutsider(tag("a"), []string{tag("b"), "", "."}) {
-		t.Error("only a gate that agrees with none of the running ones is an outsider")
+	for lists, want := range map[string]bool{"a": false, "a b a": false, "new,old old": false, "a b c,d": true} {
+		var tags []string
+		for list := range strings.FieldsSeq(lists) {
+			tags = append(tags, tag(list))
+		}
+		if isOutsider(tags[0], tags[1:]) != want {
+			t.Errorf("the first of %s should be an outsider: %t", lists, want)
+		}
 	}
 	if long := tag(strings.Repeat(oldSecret+",", 99)); len(long) > 128 || strings.Contains(long, oldSecret) {
 		t.Errorf("the tag is %q", long)
@@ -85,8 +94,38 @@ func TestGateWithAnotherSecretChangesNothing(t *testing.T) {
 	// The only gate may replace its secret at once. Its check cannot know that it is the only one.
 	first.base.CookieSecrets = newSecret
 	first.check("")
-	first.wantSaid("unless this start replaces that gate", true)
+	first.wantSaid("a start may fail unless it replaces that gate", true)
 	first.restart("")
+}
+
+// logLines passes on the first line of a log.
+type logLines chan string
+
+func (l logLines) Write(line []byte) (int, error) {
+	select {
+	case l <- string(line):
+	default:
+	}
+	return len(line), nil
+}
+
+func TestGateThatSkipsAStepOfARotationIsReported(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	server := pool(t)
+	lines := make(logLines, 1) // for the first line
+	first := server.gateWith(oldSecret)
+	first.base.Log = slog.New(slog.NewTextHandler(lines, nil))
+	first.restart("")
+	server.gateWith(newSecret + "," + oldSecret).restart("")
+	select {
+	case line := <-lines:
+		if !strings.Contains(line, "the gates have different secrets") {
+			t.Error(line)
+		}
+	case <-time.After(realtime.Hang):
+		t.Error("the running gate has logged nothing")
+	}
 }
 
 func TestRollCallObstructsNoCorrectStart(t *testing.T) {
