@@ -69,7 +69,8 @@ export function showSale(rows, draw) {
 function showSettings(s) {
   const scheduled = s.open_at && secondsUntil(s.open_at) > 0
   const state = s.reason ? `${states[s.state]}: ${s.reason}` : states[s.state]
-  const facts = [state, scheduled && `opens ${inFull(s.open_at ?? '')}`, scheduled && s.shuffle && 'shuffled']
+  const audience = s.presale ? 'presale' : s.public && 'public'
+  const facts = [state, audience, scheduled && `opens ${inFull(s.open_at ?? '')}`, scheduled && s.shuffle && 'shuffled']
   write(find('#sale-state'), facts.filter(Boolean).join(' · '))
   write(find('#sale-posted'), s.message ? `Everyone who waits sees: “${s.message}”` : '')
 
