@@ -303,6 +303,9 @@ tests:
       - {series: 'ticketing_semaphore_stalled{job="t", instance="a", semaphore="vip"}', values: '0x40'}
       - {series: 'ticketing_semaphore_awaits_decision{job="t", instance="a", semaphore="door"}', values: '0x40'}
       - {series: 'ticketing_semaphore_awaits_decision{job="t", instance="a", semaphore="vip"}', values: '1x40'}
+      - {series: 'ticketing_semaphore_lacks_codes{job="t", instance="a", semaphore="members"}', values: '1x40'}
+      - {series: 'ticketing_semaphore_lacks_codes{job="t", instance="follower", semaphore="members"}', values: '0x40'}
+      - {series: 'ticketing_semaphore_lacks_codes{job="t", instance="a", semaphore="restarting"}', values: '0x37 1x2'}
       - {series: 'ticketing_reservation_budget_ratio{job="t", instance="a"}', values: '0.95x40'}
       - {series: 'ticketing_resumable_waiters{job="t", instance="a"}', values: '1900000x40'}
       - {series: 'ticketing_resumable_waiters_limit{job="t", instance="a"}', values: '2000000x40'}
@@ -319,6 +322,7 @@ tests:
           - {labels: '{alertname="TicketingReservationsFull"}', value: 1}
           - {labels: '{alertname="TicketingSemaphoreStalled", semaphore="door"}', value: 1}
           - {labels: '{alertname="TicketingDoorAwaitsDecision", semaphore="vip"}', value: 1}
+          - {labels: '{alertname="TicketingGateLacksCodes", semaphore="members"}', value: 1}
           - {labels: '{alertname="TicketingWaitersFull"}', value: 1}
           - {labels: '{alertname="TicketingWrongTokens"}', value: 1}
 

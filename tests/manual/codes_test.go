@@ -28,6 +28,7 @@ var presaleChecks = []struct{ block, check string }{
 	{",Dee", `await_reread; want_state countdown enter Dee codes.csv`},
 	{"/bob@", `await_reread; want_state code poll Bob`},
 	{"/,Sam/", `await_reread; want 'status 429' browse Sam /`},
+	{"--public", `want_state code browse stranger /; until grep -q 'only this gate asks for codes' gate.log; do kill -0 $!; sleep 0.05; done`},
 	{"--shop", `want_state countdown browse stranger /; want_state admitted enter Kim staff.csv; want 'status 200' browse Kim /
 		want 'Continue to join the queue' browse Ann '/.gate/code?to=/event'`},
 }

@@ -194,6 +194,15 @@ func (s *scenario) recoverGate() {
 	s.add("check_visitors 4 3 2 1 0")
 	s.add("bash %s", s.file(places.Replace(s.printed("gate-resume"))))
 
+	// A backup from a presale keeps the public out, until the operator ends that presale again.
+	s.add(`stop_gate; echo 7K3M-9QXA-B2CD-W4TZ >"$lab/gate/codes.csv"; start_gate --codes "$lab/gate/codes.csv"`)
+	s.add(`ticketingd backup "$lab/gate" "$lab/presale"; ticketingd recover "$lab/presale" | grep -E '^semaphores: +1 kept'`)
+	s.add(`ticketing semaphore set door --data-dir "$lab/gate" --public`)
+	followPage("backup=$lab/presale\n")
+	s.add(`visit anna | grep outage; grep 'run: ticketing semaphore set door .* --public' "$lab/gate.log"`)
+	s.add("bash %s", s.file(places.Replace(s.printed("gate-public"))))
+	s.add("check_visitors 4 3 2 1 0")
+
 	s.add(`stop_gate; rm "$lab"/gate/server/raft/wal/*.wal; next_second; fails bash %s`, s.file(backUp))
 	s.add(`test "$(ls -A "$lab/backups" | wc -l)" = 2`)
 	s.add(`for backup in "$lab"/backups/*; do ticketingd recover --strict "$backup"; done`)

@@ -120,7 +120,7 @@ visit() {
 is_at() { visit "$1" | grep "\"ahead\":$2[,}]"; }
 
 start_gate() {
-  ticketing gate --shop http://127.0.0.1:8345 --listen 127.0.0.1:8080 --capacity 0 --data-dir "$lab/gate" >>"$lab/gate.log" 2>&1 &
+  ticketing gate --shop http://127.0.0.1:8345 --listen 127.0.0.1:8080 --capacity 0 --data-dir "$lab/gate" "$@" >>"$lab/gate.log" 2>&1 &
   echo $! >"$lab/gate.pid"
   await curl -fsS http://127.0.0.1:8080/.gate/health
 }
