@@ -21,7 +21,7 @@ const (
 
 type change = func(*testing.T, *gate.Config)
 
-func presale(t *testing.T, cfg *gate.Config) { cfg.Codes = writeFile(t, presaleCode) }
+func asksForCodes(t *testing.T, cfg *gate.Config) { cfg.Codes = writeFile(t, presaleCode) }
 
 func secrets(list ...string) change {
 	return func(_ *testing.T, cfg *gate.Config) { cfg.Secrets = list }
@@ -40,11 +40,11 @@ func TestAnOpenDoorPasses(t *testing.T) { scenario{}.run(t) }
 func TestCorrectSitesPass(t *testing.T) {
 	runAll(t, map[string]scenario{
 		"paused":        {paused: true},
-		"presale":       {gates: presale},
+		"presale":       {gates: asksForCodes},
 		"two rooms":     {gates: calendar("room,paths\ndoor,/tickets\nother,/cart\n")},
 		"rotation":      {gates: secrets(gateSecret, otherSecret), secondGate: secrets(otherSecret, gateSecret)},
 		"single-page":   {page: challengePage},
-		"hidden state":  {rule: edits("Ticketing-Gate", ".+", ""), gates: presale},
+		"hidden state":  {rule: edits("Ticketing-Gate", ".+", ""), gates: asksForCodes},
 		"one cut":       {rule: at(echo.DelayHeader, once(timesOut))},
 		"no Purpose":    {rule: sets("Purpose")},
 		"stored 404":    {rule: stores(404)},
@@ -125,7 +125,7 @@ func TestFaultyRoutesFail(t *testing.T) {
 		"bypass by query":    {rule: at(`^/cart\?`, toShop), fails: "/cart: a newcomer bypasses"},
 		"429 replaced":       {rule: at(pages, replaces429(answers(429, "Sorry"))), fails: "429 is replaced"},
 		"429 becomes 200":    {rule: at(pages, replaces429(answers(200, "Sorry"))), fails: "429 is replaced"},
-		"429 in a presale":   {rule: replaces429(answers(429, "Sorry")), gates: presale, fails: "429 is replaced"},
+		"429 in a presale":   {rule: replaces429(answers(429, "Sorry")), gates: asksForCodes, fails: "429 is replaced"},
 	})
 }
 
@@ -164,7 +164,7 @@ func TestFaultyGatesFail(t *testing.T) {
 		"hasty rotation":  {secondGate: secrets(otherSecret, gateSecret), fails: "TICKETING_GATE_SECRET"},
 		"other semaphore": {secondGate: func(_ *testing.T, cfg *gate.Config) { cfg.Semaphore = "other" }, fails: "--semaphore"},
 		"other staff":     {secondGate: func(t *testing.T, cfg *gate.Config) { cfg.Staff = writeFile(t, presaleCode) }, fails: "--staff"},
-		"presale code":    {gates: presale, options: func(opts *Options) { opts.Code = presaleCode }, fails: "as a staff code"},
+		"presale code":    {gates: asksForCodes, options: func(opts *Options) { opts.Code = presaleCode }, fails: "as a staff code"},
 	})
 }
 
