@@ -204,3 +204,29 @@ func TestOperatorOfTheDouble(t *testing.T) {
 	_, err = admin.Reservation(ctx, reservation.Target{ID: "nobody"})
 	is(t, reservation.ErrNotFound, err)
 }
+
+func TestSeatMapsAndPicks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clienttest.NewServer(t).Reservations()
+		seats := []string{"a1", "a2", "a3", "a4", "a5"}
+		hall := c.SeatMap(seats)
+		wantStates := func(want string) {
+			t.Helper()
+			if got, err := hall.States(t.Context()); got != want || err != nil {
+				t.Fatalf("got %q and %v, want %q", got, err, want)
+			}
+		}
+		wantStates("fffff")
+		create(t, c, "first", cart("a2"))
+		create(t, c, "waiter", cart("a2", "a3"))
+		pair := reservation.Request{Pick: 2, From: [][]string{seats}, Lease: time.Minute}
+		if got := create(t, c, "pair", pair).Keys(); !slices.Equal(got, seats[3:]) {
+			t.Errorf("picked %q", got)
+		}
+		wantStates("fhqhh")
+		_, err := c.Create(t.Context(), "late", pair)
+		is(t, reservation.ErrUnavailable, err)
+		time.Sleep(2 * time.Minute)
+		wantStates("fhqff")
+	})
+}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ticketing-go/ticketing/client/reservation"
+	"github.com/ticketing-go/ticketing/internal/httpapi"
 	"github.com/ticketing-go/ticketing/internal/locktable"
 	"github.com/ticketing-go/ticketing/internal/views"
 )
@@ -92,4 +93,17 @@ func readControls(body io.Reader, q *locktable.SemaphoreRequest) error {
 		q.Rate = &locktable.Rate{Grants: grants, Per: per}
 	}
 	return nil
+}
+
+// markPresale creates the mark that r names, if its door has none.
+func (s *Server) markPresale(r *httpapi.Request) (err error) {
+	s.update(func(now time.Duration) {
+		var change *locktable.SemaphoreRequest
+		change, err = r.MarkChange(func(name string) (locktable.SemaphoreView, bool) { return s.table.Semaphore(now, name) })
+		if change != nil {
+			change.Done = func(_ locktable.SemaphoreView, failure error) { err = failure }
+			s.table.SubmitSemaphore(now, change)
+		}
+	})
+	return err
 }
