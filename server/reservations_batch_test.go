@@ -87,3 +87,59 @@ func TestARoundDecidesOnePartOfAllBatches(t *testing.T) {
 	cancel()
 	running.Wait()
 }
+
+func fullPick(id string) *httpapi.Request {
+	r := cartRequest(id)
+	r.Keys, r.Timeout = nil, time.Minute
+	r.Pick.Size, r.Candidates = 1, 1000
+	for i := range r.Candidates {
+		r.Pick.From = r.Pick.From.Append(fmt.Sprint(id, "/", i))
+	}
+	return r
+}
+
+func TestPicksWaitForACommitByTheirWeight(t *testing.T) {
+	const fitting = 3
+	l := newStalledLeader(t)
+	d := l.server.decider
+	l.do(fullPick("committed"), httpapi.Held) // returns only once its whole weight is free again
+
+	d.reservationRequests = maxReservationRequests - fitting*fullPick("").Weight() - 1
+	for i := range fitting {
+		if answers := l.send(t.Context(), fullPick(fmt.Sprint(i))); len(answers) > 0 {
+			t.Fatalf("pick %d got %+v before its commit", i, <-answers)
+		}
+	}
+	if answers := l.send(t.Context(), fullPick("excess")); len(answers) == 0 || (<-answers).Outcome != httpapi.Busy {
+		t.Error("a pick beyond the limit was not refused")
+	}
+	if answers := l.send(t.Context(), cartRequest("light")); len(answers) > 0 {
+		t.Errorf("a cart that fits got %+v before its commit", <-answers)
+	}
+}
+
+func TestARoundDecidesFewPicksOfABatch(t *testing.T) {
+	const size = 20
+	l := newStalledLeader(t)
+	d := l.server.decider
+	d.commit = neverCommits{}
+	batch := batchOf()
+	for i := range size {
+		batch.Batch = append(batch.Batch, fullPick(fmt.Sprint(i)))
+	}
+	weight := batch.Batch[0].Weight()
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	d.turn.Lock()
+	running.Go(func() { l.Execute(ctx, batch) })
+	for d.reservationRequests < size*weight {
+		before := d.reservationRequests
+		d.round()
+		if decided := d.reservationRequests - before; decided >= httpapi.OpsPerTurn+weight {
+			t.Errorf("one round decided %d picks", decided/weight)
+		}
+	}
+	close(d.ended)
+	cancel()
+	running.Wait()
+}

@@ -113,6 +113,7 @@ func TestSeats(t *testing.T) {
 	c.do(`PUT b {"keys":["s2","s3"]}`).want(409, `"unavailable"`, `"keys":["s2"]`)
 	c.do(`PUT b?wait=0.05 {"keys":["s2","s3"],"queue":true}`).want(202, `"waiting"`, "poll_after_seconds")
 	c.do(`POST /v1/keys/lookup {"keys":["s2","s3","s4"]}`).want(200, `{"s2":"held","s3":"queued","s4":"free"}`)
+	c.do(`POST /v1/keys/lookup {"keys":["s4","s2","s4","s3"]}`).want(200, `{"s2":"held","s3":"queued","s4":"free"}`)
 	c.do(`POST /v1/keys/lookup ` + keysBody(maxLookupKeys)).want(200)
 	c.do(`PUT c {"keys":["s1"],"queue":true}`).want(429, `"busy"`)
 	c.do(`PUT c {"keys":["s9"]}`).want(200) // it does not wait, so it may exceed the limit

@@ -86,6 +86,9 @@ func cutCallNumber(line []byte) (number uint64, operation []byte) {
 
 func isCancellation(operation []byte) bool {
 	const op = `"cancel"`
+	if bytes.HasPrefix(operation, []byte(`{"op":"create"`)) { // spares a search of a pick's candidates
+		return false
+	}
 	if !bytes.Contains(operation, []byte(op)) || !json.Valid(operation) {
 		return false
 	}

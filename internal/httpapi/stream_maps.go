@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"slices"
 	"time"
 )
 
@@ -54,6 +55,14 @@ func (c *streamCall) takeMapSlot(ctx context.Context) *problem {
 		return errOutcome[Unknown]
 	}
 	return nil
+}
+
+// appendMapReply appends the rest of a line after its number.
+func appendMapReply(b []byte, id string, letters []byte) []byte {
+	b = appendMapStart(append(b, `,"status":200,`...), id)
+	b = slices.Grow(b, len(letters)+len(mapEnd))
+	b = append(b, letters...)
+	return append(b, mapEnd...)
 }
 
 // releaseMapSlots follows the write of these calls' replies.
