@@ -5,7 +5,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 )
 
 const maxLookupKeys = 1000 // per request; Lookup splits longer lists
@@ -20,7 +19,7 @@ const (
 	KeyQueued KeyState = "queued"
 )
 
-// Lookup returns the state of any number of keys, for a seat map. The result may be stale.
+// Lookup returns the state of any number of keys. The result may be stale. For more than a few keys, a SeatMap costs far less.
 func (c *Client) Lookup(ctx context.Context, keys []string) (map[string]KeyState, error) {
 	if err := checkNames(keys); err != nil {
 		return nil, err
@@ -53,19 +52,3 @@ type lookupBody struct {
 }
 
 func (b *lookupBody) complete() bool { return len(b.Keys) > 0 }
-
-// readPlain decodes a response that has only plain texts and no white space. Reflection would take half of a lookup's time.
-// It reports false, and leaves b alone, for any other response.
-func (b *lookupBody) readPlain(body []byte) bool {
-	in := plainReader{rest: string(body)}
-	states := make(map[string]KeyState, min(strings.Count(in.rest, ",")+1, maxLookupKeys))
-	for before := `{"keys":{"`; strings.HasPrefix(in.rest, before); before = `,"` {
-		key := in.text(before)
-		states[key] = KeyState(in.text(`:"`))
-	}
-	if len(states) == 0 || in.rest != "}}\n" {
-		return false
-	}
-	b.Keys = states
-	return true
-}

@@ -1,7 +1,6 @@
 package reservation
 
 import (
-	"encoding/json"
 	"io"
 	"maps"
 	"net/http"
@@ -30,36 +29,10 @@ func TestALookupKeepsUnusualNames(t *testing.T) {
 	}
 }
 
-func TestAForeignPageIsNoSeatMap(t *testing.T) {
+func TestAForeignPageIsNoLookup(t *testing.T) {
 	for _, body := range []string{`{}`, `{"keys":{}}`, `{"keys":null}`, `{"keys":["a"]}`, `<html>`} {
 		if got, err := lookUpFrom(t, body, "a"); err == nil {
 			t.Errorf("%s gave %v", body, got)
 		}
 	}
-}
-
-const plainLookup = `{"keys":{"a":"free","b":"held"}}` + "\n"
-
-func TestTheUsualLookupTakesTheShortcut(t *testing.T) {
-	if !new(lookupBody).readPlain([]byte(plainLookup)) {
-		t.Errorf("%s is not plain", plainLookup)
-	}
-}
-
-func FuzzPlainLookup(f *testing.F) {
-	f.Add(plainLookup)
-	f.Add(plainLookup[:20])
-	f.Add("}}\n")
-	f.Add(`{"keys":{"a":"free","a":"held","":""}}` + "\n")
-	f.Add(`{"keys":{"a\"":"free"}}` + "\n")
-	f.Add(`{"keys":{"a":"free"},"keys":{"b":"held"}}` + "\n")
-	f.Fuzz(func(t *testing.T, body string) {
-		var got, want lookupBody
-		if !got.readPlain([]byte(body)) {
-			return
-		}
-		if err := json.Unmarshal([]byte(body), &want); err != nil || !maps.Equal(got.Keys, want.Keys) {
-			t.Errorf("got %v, want %v and %v", got.Keys, want.Keys, err)
-		}
-	})
 }

@@ -89,7 +89,7 @@ func TestCallersWaitForThePostOfAForgottenMap(t *testing.T) {
 
 func FuzzPlainMap(f *testing.F) {
 	const usual = `"status":200,"id":"9f","states":"fhq"}`
-	if !(&mapBody{keys: 3}).readPlain(usual) {
+	if !(&mapBody{keys: 3}).readPlain(usual, `"status":200,`, "}") {
 		f.Error("the usual reply is not plain")
 	}
 	f.Add(usual)
@@ -102,7 +102,7 @@ func FuzzPlainMap(f *testing.F) {
 		}
 		for want.keys = range len(fields) {
 			got := mapBody{keys: want.keys}
-			if got.readPlain(fields) && got != want {
+			if got.readPlain(fields, `"status":200,`, "}") && got != want {
 				t.Errorf("got %+v, want %+v", got, want)
 			}
 		}

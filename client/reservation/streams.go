@@ -63,7 +63,13 @@ func (ss *streams) do(ctx context.Context, c *call, sent time.Time) (reply strin
 		return "", nil, &miss{address: ss.address, err: err}
 	}
 	var space [usualCallBytes]byte
-	fields := c.appendFields(space[:0])
+	fields := space[:0]
+	if body, ok := c.body.(requestBody); ok && len(body.From) > 0 {
+		buffer := pickBuffers.Get().(*[maxCallBytes]byte)
+		defer pickBuffers.Put(buffer)
+		fields = buffer[:0]
+	}
+	fields = c.appendFields(fields)
 	if len(fields) > maxCallBytes {
 		return "", nil, errNoStream
 	}
