@@ -34,9 +34,10 @@ func stockShop(ctx context.Context, db *sql.DB, hall int) error {
 	if hall > 0 {
 		var rows []string
 		for seat := range hall {
-			rows = append(rows, fmt.Sprintf("('gala-A%d', 6000)", seat))
+			rows = append(rows, fmt.Sprintf("('gala-A%d', 6000, 0, %d)", seat, seat))
 		}
-		statements = append(statements, "DELETE FROM shop_seat", "INSERT INTO shop_seat (name, cents) VALUES "+strings.Join(rows, ", "))
+		insert := "INSERT INTO shop_seat (name, cents, row_index, number) VALUES " + strings.Join(rows, ", ")
+		statements = append(statements, "DELETE FROM shop_seat", insert)
 	}
 	return execAll(ctx, db, statements...)
 }

@@ -6,7 +6,7 @@ from django.conf import settings
 from django.db import connection, connections
 from ticketing_reservations import Client, NotFoundError, Reservation, TicketingError, fence
 
-from .models import Seat, Ticket
+from .models import Order, Seat, Ticket
 from .tickets import MAX_QUANTITY, BadOrderError, SoldOutError, load
 
 CART_SECONDS = 600
@@ -25,7 +25,7 @@ def reserve(buyer: str, seats: set[str], shown_cart: str | None = None) -> Reser
         raise BadOrderError(f"Choose at most {MAX_QUANTITY} seats.")
     refuse_sold(seats)
     cart = cart_of(buyer)
-    if cart and shown_cart not in (None, str(cart.token)) and set(cart.keys) != seats:
+    if cart and not is_shown(cart, shown_cart) and set(cart.keys) != seats:
         raise OtherCartError(f"Your cart has changed since you loaded that page. It holds {', '.join(sorted(cart.keys))}.")
     if not seats:
         end(cart)
@@ -33,14 +33,31 @@ def reserve(buyer: str, seats: set[str], shown_cart: str | None = None) -> Reser
     if cart:
         cart.change(seats)
     else:
-        cart = ticketing.create(f"cart-{buyer}", keys=sorted(seats), lease=CART_SECONDS)
+        cart = ticketing.create(cart_id_of(buyer), keys=sorted(seats), lease=CART_SECONDS)
+    confirm(buyer, cart)
+    return cart
+
+
+def confirm(buyer: str, cart: Reservation) -> None:
+    """Give the cart up and raise SoldOutError if one of its seats is sold."""
     try:
         with FENCE.transaction(connection, cart):  # from here on, no earlier cart can check out
-            refuse_sold(seats)
+            refuse_sold(set(cart.keys))
     except SoldOutError:
-        end(cart)
+        if cart.id == cart_id_of(buyer):  # otherwise a second click has just bought it, and retires it
+            end(cart)
         raise
-    return cart
+
+
+def cart_id_of(buyer: str) -> str:
+    """Return an ID that changes with each sale, because a sold cart keeps its ID for a while."""
+    sold = Order.objects.using("default").filter(buyer=buyer).exclude(cart="").count()
+    connections.close_all()
+    return f"cart-{buyer}-{sold}" if sold else f"cart-{buyer}"
+
+
+def is_shown(cart: Reservation, shown_cart: str | None) -> bool:
+    return shown_cart in (None, str(cart.token))
 
 
 def refuse_sold(seats: set[str]) -> None:
@@ -50,9 +67,8 @@ def refuse_sold(seats: set[str]) -> None:
 
 
 def cart_of(buyer: str) -> Reservation | None:
-    connections.close_all()
     try:
-        return ticketing.get(f"cart-{buyer}")
+        return ticketing.get(cart_id_of(buyer))
     except NotFoundError:
         return None
 
@@ -62,3 +78,8 @@ def end(cart: Reservation | None) -> None:
         connections.close_all()
         with suppress(TicketingError):  # the cart expires instead
             cart.end()
+
+
+def retire(cart: Reservation) -> None:
+    connections.close_all()
+    cart.retire()

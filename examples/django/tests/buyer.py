@@ -69,6 +69,9 @@ class Buyer:
     def reserve(self, *seats, trap=None):
         return self.request("/cart", [("seat", seat) for seat in seats], trap)[0]
 
+    def best(self, count, *fields, trap=None):
+        return self.request("/best", [("count", count), *fields], trap)[0]
+
     def form(self, card="good", **standing):
         """Load the page, and fill in its checkout form."""
         self.cart()

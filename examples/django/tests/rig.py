@@ -198,16 +198,37 @@ class Shop:
         shutil.rmtree(self.directory / "ticketing", ignore_errors=True)
         (self.directory / "payments").unlink(missing_ok=True)
         self.buyers = []
-        tables = "shop_line", "shop_ticket", "shop_seat", "shop_order", "ticketing_fence", "deliveries"
+        tables = "shop_line", "shop_ticket", "shop_order", "ticketing_fence", "deliveries"
         self.database.run(
             *(f"DELETE FROM {table}" for table in tables),
-            "INSERT INTO shop_seat (name, cents) VALUES " + ", ".join(f"('{seat}', {SEAT_CENTS})" for seat in SEATS),
             *(f"UPDATE shop_tier SET cents = {cents} WHERE name = '{tier}'" for tier, cents in TIER_CENTS.items()),
         )
+        self.set_rows(A=range(len(SEATS)))
         self.set_stock(1000)
         self.start_node()
         self.admin.set_semaphore("standing", capacity=PERMITS)
         eventually("gunicorn listens", lambda: is_listening(self.address))
+
+    def set_rows(self, **rows):
+        """Replace the seats. Each argument has the numbers of one row, and the first is the best."""
+        values = [
+            f"('gala-{row}{number}', {SEAT_CENTS}, {index}, {number})"
+            for index, (row, numbers) in enumerate(rows.items())
+            for number in numbers
+        ]
+        insert = f"INSERT INTO shop_seat (name, cents, row_index, number) VALUES {', '.join(values)}"
+        self.database.run("DELETE FROM shop_seat", insert)
+
+    def states(self, *seats):
+        return self.ticketing.seat_map(seats).states()
+
+    def retirements(self):
+        return self.log.read_text().count("retiring a cart")  # see traced.py
+
+    def end_sold_carts(self):
+        """End the retired carts, as the passing of time would."""
+        for (cart,) in self.database.run("SELECT cart FROM shop_order WHERE cart <> ''"):
+            self.ticketing.ref(cart).end()
 
     def set_stock(self, tickets):
         self.stock = tickets
@@ -252,7 +273,7 @@ class Shop:
         return buyer
 
     def lose_cart(self, buyer):
-        """End the buyer's cart without the shop's knowledge, as its expiry would."""
+        """End the buyer's first cart without the shop's knowledge, as its expiry would."""
         session = signing.loads(buyer.session().value, self.environment["SECRET_KEY"], SESSION_SALT, fallback_keys=[])
         self.ticketing.get(f"cart-{session['buyer']}").end()
 
@@ -263,6 +284,7 @@ class Shop:
 
     def expire_orders(self):
         """Make every pending order due for the settle command."""
+        self.end_sold_carts()
         for order, state in self.orders().items():
             if state == "pending":
                 due = "expires = '2000-01-01', next_check = NULL"

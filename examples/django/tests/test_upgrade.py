@@ -54,3 +54,17 @@ def test_a_sold_seat_gets_its_ticket(database, tmp_path):
     upgrade(old, tmp_path, "0005_next_check", insert, f"UPDATE shop_seat SET order_id = '{order}' WHERE name = 'gala-A1'")
     tickets = old.run("SELECT seat_id, order_id FROM shop_ticket")
     assert [(seat, with_dashes(owner)) for seat, owner in tickets] == [("gala-A1", order)]
+
+
+def test_the_seats_get_places_from_their_names(database, tmp_path):
+    old = database.create("before_rows")
+    names = "gala-AA1", "gala-B10", "gala-B9", "royal-box", "gala-B" + "7" * 20
+    upgrade(old, tmp_path, "0006_ticket", *(f"INSERT INTO shop_seat VALUES ('{name}', 6000)" for name in names))
+    assert old.run("SELECT name, row_index, number FROM shop_seat ORDER BY row_index, number")[8:] == [
+        ("gala-A9", 0, 9),
+        ("gala-B9", 1, 9),
+        ("gala-B10", 1, 10),
+        ("gala-AA1", 2, 1),
+        ("royal-box", 3, 0),
+        (names[-1], 4, 777_777_777),
+    ]

@@ -22,7 +22,8 @@ def test_a_cart_changes_and_sells(shop):
     assert ann.cart() == ["gala-A1", "gala-A2"]
     assert ann.buy(floor=2, balcony=1) == "paid"
     assert list(shop.charges().values()) == [20000]
-    assert shop.ticketing.lookup(["gala-A1"]) == {"gala-A1": "free"}, "the sold cart was not ended"
+    assert shop.states("gala-A1") == "h", "the sold cart has ended too early"
+    shop.end_sold_carts()
 
     assert bob.reserve("gala-A1", "gala-A3") == "409 Seat gala-A1 is sold."
     assert bob.cart() == ["gala-A3"], "a refused change has cost the cart"
@@ -265,7 +266,7 @@ def test_orders_stay_listed_while_ticketing_is_down(shop):
 def test_a_double_click_buys_once(shop):
     """The second click arrives at each stage of the first, which takes the last tickets."""
     stock = "before SELECT shop_tier"  # its second time, after the price
-    stages = "before get", "before hold", "before commit", "before end", "before start", "after start", stock
+    stages = "before get", "before hold", "before commit", "before retire", "before start", "after start", stock
     shop.set_stock(2 * len(stages))
     for seat, stage in zip(SEATS, stages, strict=False):
         ann = shop.buyer(seat)
@@ -277,11 +278,11 @@ def test_a_double_click_buys_once(shop):
 
 
 def test_a_double_click_without_a_cart_buys_once(shop):
-    stages = "before get", "before create", "after create", "before commit", "after commit", "before end"
+    stages = "before get", "before create", "after create", "before commit", "after commit", "before retire"
     for seat, stage in zip(SEATS, stages, strict=False):
         ann = shop.buyer()
         assert click_twice(shop, ann, with_seats(ann.form(), seat), shop.trap("pause", stage)) == ["paid", "paid"], stage
-        assert shop.ticketing.lookup([seat]) == {seat: "free"}, stage
+        assert (shop.states(seat), ann.cart()) == ("h", []), stage
     assert len(shop.orders()) == len(stages)
     shop.audit()
 
@@ -321,6 +322,8 @@ def visit(shop, buyer, number, seats):
     chance = random.Random(number)
     for _ in range(chance.randrange(3)):
         persist(shop, buyer.reserve, *chance.sample(seats, chance.randint(1, 2)))
+    if number % 5 == 1:
+        persist(shop, buyer.best, chance.randint(1, 3))
     if number % 8 == 7:
         return "left"
     assert persist(shop, buyer.look) == "ok"

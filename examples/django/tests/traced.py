@@ -5,6 +5,7 @@ request's trap from a header. As a program, this runs a command of Django with t
 """
 
 import json
+import logging
 import os
 import re
 import signal
@@ -18,7 +19,7 @@ from django import db
 from django.core.management import execute_from_command_line
 from django.db.backends.base.base import BaseDatabaseWrapper
 from django.db.backends.signals import connection_created
-from ticketing_reservations import Client, IndeterminateError, Reservation
+from ticketing_reservations import Client, IndeterminateError, Reservation, SeatMap
 from traced_settings import may_use_replica
 
 from shop import payments, wsgi
@@ -74,6 +75,11 @@ def trace_statements(connection, **_):
         connection.execute_wrappers.append(trace_statement)
 
 
+def log_retirement(cart, retire=Reservation.retire):
+    logging.getLogger(__name__).warning("retiring a cart")
+    retire(cart)
+
+
 def deliver(order_id, **_):
     db.connection.cursor().execute("INSERT INTO deliveries VALUES (%s)", [str(order_id)])
 
@@ -91,10 +97,13 @@ connection_created.connect(trace_statements)
 trace(BaseDatabaseWrapper, "commit", db.OperationalError)
 for method in "start", "outcome", "is_under_way":
     trace(payments, method, payments.NoAnswerError)
-for method in "get", "create", "hold", "lookup":
+for method in "get", "create", "hold":
     trace(Client, method, IndeterminateError)
-for method in "change", "end":
+Reservation.retire = log_retirement
+for method in "_create", "change", "end", "retire":
     trace(Reservation, method, IndeterminateError)
+for method in "states", "pick":
+    trace(SeatMap, method, IndeterminateError)
 
 if __name__ == "__main__":
     current.trap = json.loads(os.environ["TRAP"])

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	reviewButton = "button:not([formaction])"
+	reviewButton = "button:not([formaction]):not([form])"
+	bestButton   = "button[form=best]"
 	firstOrder   = `Seat A1\s+Seat A6\s+2 × Floor, standing\s+Total\s+€180\.00`
 )
 
@@ -114,9 +115,9 @@ func (b buyer) cancelAndStartDebit() {
 	b.see("refused", "Choose at least one ticket")
 	b.Click("a.button")
 	b.Text("main", "Choose your tickets")
-	b.Click("[value=gala-A2]")
+	b.takeBestSeats()
 	b.Click(reviewButton)
-	b.Text("main", "Seat A2")
+	b.Text("main", `Seat A2\s+Total`)
 	b.expectCover("[name=cancel]")
 	b.Click("[name=cancel]")
 	b.Text("main", "Your order is canceled")
@@ -132,6 +133,20 @@ func (b buyer) cancelAndStartDebit() {
 	b.Click("[value=debit]")
 	b.see("debit", "The payment is under way")
 	b.Await("!document.querySelector('button')")
+}
+
+// takeBestSeats leaves A2 in the cart. A1 and A6 are sold.
+func (b buyer) takeBestSeats() {
+	b.Click(bestButton)
+	b.see("best", `A2\s+€60\.00\s+In cart\s+A3\s+€60\.00\s+In cart\s+A4\s+€60\.00\s+A5`)
+	b.Click("#count [value='5']")
+	b.Click(bestButton)
+	b.see("no-seats-together", "No 5 seats side by side")
+	b.Click("a.button")
+	b.Text("main", `A3\s+€60\.00\s+In cart`)
+	b.Click("#count [value='1']")
+	b.Click(bestButton)
+	b.Text("main", `A2\s+€60\.00\s+In cart\s+A3\s+€60\.00\s+A4`)
 }
 
 // Click waits until the page takes taps.
