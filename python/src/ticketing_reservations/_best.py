@@ -1,11 +1,11 @@
 """The recipe that picks the best available seats of a map, for the sync and asyncio clients."""
 
-from collections.abc import Callable, Iterable, Set
+from collections.abc import Callable, Iterable
 
 from ._core import BaseReservation
 from ._errors import ConflictError, InvalidError, NotFoundError, UnavailableError, local_refusal
 from ._request import MAX_KEYS, Duration, Request, key_list
-from ._rows import Rows
+from ._rows import Rows, Sold
 from ._transport import Steps, now
 
 
@@ -46,7 +46,7 @@ class Search[R: BaseReservation]:
             raise
         return cart
 
-    def _earlier_cart(self, sold: Set[str]) -> Steps[R | None]:
+    def _earlier_cart(self, sold: Sold) -> Steps[R | None]:
         """Return the cart that an earlier call has picked, or None if the ID is free."""
         cart = self._ref()
         yield from cart._finish_releases()
@@ -60,9 +60,10 @@ class Search[R: BaseReservation]:
         return cart
 
 
-def _as_set(sold: Iterable[str]) -> Set[str]:
-    seats = frozenset(sold if isinstance(sold, Set) else key_list(sold))
-    sample = next(iter(seats), "")
-    if not isinstance(sample, str):  # the rows of a query would match no seat, so every seat would count as unsold
-        raise TypeError(f"sold must return the keys of seats as strings, not {type(sample).__name__}")
+def _as_set(sold: Iterable[str]) -> Sold:
+    seats = sold if isinstance(sold, set | frozenset) else set(key_list(sold))
+    for sample in seats:  # not next(iter()), between whose two calls another thread could change the caller's set
+        if not isinstance(sample, str):  # the rows of a query would match no seat, so all would count as unsold
+            raise TypeError(f"sold must return the keys of seats as strings, not {type(sample).__name__}")
+        break
     return seats

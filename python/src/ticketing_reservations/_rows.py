@@ -1,13 +1,15 @@
 """Finds the candidates of a pick in a hall's rows, without I/O."""
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import groupby
 from operator import itemgetter
 
 from ._errors import InvalidError
 
 MAX_CANDIDATES = 1000  # keys in all the lists of one pick
+
+type Sold = set[str] | frozenset[str]
 
 
 class Rows:
@@ -17,7 +19,7 @@ class Rows:
         self.seats = seats
         self._rows = [(row, _reader(row, positions)) for row in seats if row]
 
-    def candidates(self, states: str, sold: Set[str], count: int) -> tuple[list[list[str]], bool]:
+    def candidates(self, states: str, sold: Sold, count: int) -> tuple[list[list[str]], bool]:
         """Return the best lists of at least `count` available seats, and whether the limit has cut off others."""
         lists: list[list[str]] = []
         room = MAX_CANDIDATES
@@ -38,18 +40,18 @@ class Rows:
                 return True
         return False
 
-    def _pieces(self, states: str, sold: Set[str], count: int) -> Iterator[list[str]]:
+    def _pieces(self, states: str, sold: Sold, count: int) -> Iterator[list[str]]:
         free_runs = re.compile("f" * count + "+").finditer
         for row, read in self._rows:
             for run in free_runs(read(states)):
                 free = row[run.start() : run.end()]
                 if sold.isdisjoint(free):
                     yield free
-                else:
+                elif not sold.issuperset(free):
                     yield from _unsold_pieces(free, sold, count)
 
 
-def _unsold_pieces(seats: list[str], sold: Set[str], count: int) -> Iterator[list[str]]:
+def _unsold_pieces(seats: list[str], sold: Sold, count: int) -> Iterator[list[str]]:
     for is_sold, run in groupby(seats, sold.__contains__):
         piece = [] if is_sold else list(run)
         if len(piece) >= count:
