@@ -52,7 +52,7 @@ def test_best_available_skips_carts_sales_and_aisles(shop):
 
 
 def test_a_double_click_gets_one_cart(shop):
-    stages = "before get", "after get", "after SELECT shop_ticket", "after pick", "before commit"
+    stages = "before get", "before pick", "after SELECT shop_ticket", "after pick", "before commit"
     for number, stage in enumerate(stages):
         ann = shop.buyer()
         shown = ann.shown_cart()
