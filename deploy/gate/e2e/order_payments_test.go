@@ -71,7 +71,7 @@ func wantRefund(t *testing.T, shop, page string) {
 func TestAPresaleOfTheManualSellsOncePerCode(t *testing.T) {
 	const code = "7K3M-9QXA-B2CD-W4TZ"
 	shop := frameworks["django"].start(t)
-	s := startSite(t, balancer, 1, shop, "--codes", write(t, t.TempDir(), "codes.csv", code))
+	s := startSite(t, balancer, 3, shop, "--codes", write(t, t.TempDir(), "codes.csv", code))
 	operate := func(method, path, body string) {
 		_, err := s.leader().Semaphore(method, path, body)
 		check(t, err)
@@ -89,6 +89,8 @@ func TestAPresaleOfTheManualSellsOncePerCode(t *testing.T) {
 	report(t, shop, "release", orderInNewVisit())
 	gatetest.Equal(t, "the order after a declined card is delivered", report(t, shop, "confirm", orderInNewVisit()), "true")
 	gatetest.Equal(t, "another order", orderInNewVisit(), "409")
+	s.leader().Kill()
+	gatetest.Equal(t, "an order after a failover", orderInNewVisit(), "409")
 	operate(http.MethodPatch, "door", `{"open_at": "now"}`)
 	gatetest.Equal(t, "an order after a new opening", orderInNewVisit(), "409")
 	operate(http.MethodPost, "door/reset", `{"open_at": "now"}`)
