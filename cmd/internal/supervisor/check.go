@@ -129,8 +129,8 @@ func (s *Supervisor) checkCluster(ctx context.Context) error {
 	if err == nil {
 		err = s.previewSecrets(ctx)
 	}
-	if err == nil && !s.cfg.Rooms {
-		err = s.checkDoor(ctx)
+	if err == nil {
+		err = s.checkDoors(ctx)
 	}
 	switch {
 	case errors.Is(err, reservation.ErrIndeterminate):
@@ -142,10 +142,14 @@ func (s *Supervisor) checkCluster(ctx context.Context) error {
 	return err
 }
 
-// checkDoor is prepare without its changes.
-func (s *Supervisor) checkDoor(ctx context.Context) error {
+// checkDoors is prepare on a cluster, without its changes.
+func (s *Supervisor) checkDoors(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, serverPatience)
 	defer cancel()
+	if s.cfg.Rooms {
+		s.previewStart(ctx)
+		return nil
+	}
 	if err := s.checkSemaphore(ctx); err != nil {
 		return err
 	}
