@@ -125,6 +125,7 @@ func rewriteCodes(t *testing.T, flags string) {
 	if metrics := run(t, "curl", "-s", "http://127.0.0.1:5380/metrics"); !strings.Contains(metrics, "\nticketing_gate_codes 2\n") {
 		t.Error("the gate lacks the new code")
 	}
+	run(t, "ticketing", "semaphore", "set", "door", "--data-dir", gateDir, "--public")
 	applyFlags(t, flags)
 }
 

@@ -29,8 +29,8 @@ func (s *sale) eventually(command, want string) {
 	}
 }
 
-func TestOperatorAtAFollowerThroughAFailover(t *testing.T) {
-	t.Parallel()
+func startThreeMembers(t *testing.T) (f *fleet.Fleet, leader, follower *fleet.Node) {
+	t.Helper()
 	dir := t.TempDir()
 	f, err := fleet.New(fleet.Options{Bin: ticketingd, Nodes: 3, Dir: dir, HTTP: true, Election: time.Second, Env: []string{"GRACE=0", "ADMIN_TOKEN=" + adminToken}})
 	if err != nil {
@@ -40,11 +40,15 @@ func TestOperatorAtAFollowerThroughAFailover(t *testing.T) {
 	if err := f.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	leader := f.Leader()
 	for leader == nil {
 		leader = f.Leader()
 	}
-	follower := f.Members[slices.IndexFunc(f.Members, func(n *fleet.Node) bool { return n != leader })]
+	return f, leader, f.Members[slices.IndexFunc(f.Members, func(n *fleet.Node) bool { return n != leader })]
+}
+
+func TestOperatorAtAFollowerThroughAFailover(t *testing.T) {
+	t.Parallel()
+	f, leader, follower := startThreeMembers(t)
 	s := &sale{t, console{"ADMIN_BIND": follower.Admin, "TICKETING_ADMIN_TOKEN": adminToken}, follower.HTTP, f.Token}
 	s.eventually("semaphore set door --capacity 0", "state open")
 	s.join("anna", "bob", "100%?#")

@@ -2,17 +2,16 @@ package operator
 
 import (
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
 	"github.com/ticketing-go/ticketing/client/reservation"
 	"github.com/ticketing-go/ticketing/gate/calendar"
 	"github.com/ticketing-go/ticketing/internal/answer"
 	"github.com/ticketing-go/ticketing/internal/presale"
+	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
 const (
@@ -30,10 +29,20 @@ func (s *sale) gateClient() *reservation.Client {
 
 func (s *sale) markPresale() { noError(s.t, s.gateClient().MarkPresale(s.t.Context(), "door")) }
 
-func (s *sale) reportDisagreement(kind int) {
-	report := reservation.LoadReport{Load: reservation.Load{Responses: kind}}
-	_, err := s.gateClient().ReportLoad(s.t.Context(), presale.Mark("door"), report)
-	noError(s.t, err)
+// reportUntil reports a disagreement as a gate does, until a command prints the text.
+func (s *sale) reportUntil(disagreement int, command, text string) {
+	s.t.Helper()
+	client, report := s.gateClient(), reservation.LoadReport{Load: reservation.Load{Responses: disagreement}}
+	for deadline := time.Now().Add(realtime.Hang); ; <-time.After(100 * time.Millisecond) {
+		_, err := client.ReportLoad(s.t.Context(), presale.Mark("door"), report)
+		_, out, errs := s.env.ask("", strings.Fields(command)...)
+		if strings.Contains(out, text) {
+			return
+		}
+		if time.Now().After(deadline) {
+			s.t.Fatalf("%s: no %q in %s%s; the report's error is %v", command, text, out, errs, err)
+		}
+	}
 }
 
 func (s *sale) wantNot(command, text string) {
@@ -110,29 +119,19 @@ func TestANewDoorInheritsNoMark(t *testing.T) {
 
 func TestStatusAtAFollowerNamesAGateThatDisagrees(t *testing.T) {
 	t.Parallel()
-	f, err := fleet.New(fleet.Options{Bin: ticketingd, Nodes: 3, Dir: t.TempDir(), HTTP: true, Env: []string{"GRACE=0", "ADMIN_TOKEN=" + adminToken}, Election: 2 * time.Second})
-	noError(t, err)
-	t.Cleanup(f.Kill)
-	noError(t, f.Start(t.Context()))
-	leader := f.Leader()
-	for leader == nil {
-		leader = f.Leader()
-	}
-	follower := f.Members[slices.IndexFunc(f.Members, func(n *fleet.Node) bool { return n != leader })]
+	f, _, follower := startThreeMembers(t)
 	s := &sale{t, console{"TICKETING_ADMIN_TOKEN": adminToken}, follower.HTTP, f.Token}
 	at := " --admin " + follower.Admin
 	s.eventually("semaphore set door --capacity 5"+at, "state open")
 	s.markPresale()
 	s.wantNot("status"+at, "presale")
 
-	s.reportDisagreement(presale.LacksCodes)
 	cure := "semaphore set door" + at + " --public"
-	s.eventually("status"+at, "a gate without codes lets nobody in; give it the codes, or to admit everyone, run: ticketing "+cure)
+	s.reportUntil(presale.LacksCodes, "status"+at, "a gate without codes lets nobody in; give it the codes, or to admit everyone, run: ticketing "+cure)
 	s.run(cure, exitGood, openToEveryone)
 	s.wantNot("status"+at, "codes")
 
-	s.reportDisagreement(presale.StrayCodes)
-	s.eventually("status"+at, "door is public, but a gate still asks for codes")
+	s.reportUntil(presale.StrayCodes, "status"+at, "door is public, but a gate still asks for codes")
 }
 
 func TestAFailedPublicWordNamesItsRepeat(t *testing.T) {

@@ -2,29 +2,46 @@ package browser
 
 import (
 	"net/http"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
 	"github.com/ticketing-go/ticketing/client/reservation"
 	"github.com/ticketing-go/ticketing/internal/presale"
 )
 
-func TestAPresaleIsShownAndEnded(t *testing.T) {
-	node := start(t, 1).Nodes[0]
-	gate, err := reservation.New(node.HTTP, reservation.Options{Token: string(tokenOf(clients[0]))})
+// standInGate returns a function that marks the door, and then reports a disagreement until its next call or the end of the test.
+func standInGate(t *testing.T, node *fleet.Node) func(disagreement int) {
+	client, err := reservation.New(node.HTTP, reservation.Options{Token: string(tokenOf(clients[0]))})
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(gate.Close)
-	startGate := func(disagreement int) {
+	t.Cleanup(client.Close)
+	var report atomic.Pointer[reservation.LoadReport]
+	var reporting sync.WaitGroup
+	reporting.Go(func() { // until the test ends
+		for t.Context().Err() == nil {
+			if r := report.Load(); r != nil {
+				_, _ = client.ReportLoad(t.Context(), presale.Mark("door"), *r) // fails while a reset has deleted the mark
+			}
+			<-time.After(200 * time.Millisecond)
+		}
+	})
+	t.Cleanup(reporting.Wait)
+	return func(disagreement int) {
 		t.Helper()
-		if err := gate.MarkPresale(t.Context(), "door"); err != nil {
+		if err := client.MarkPresale(t.Context(), "door"); err != nil {
 			t.Fatal(err)
 		}
-		report := reservation.LoadReport{Load: reservation.Load{Responses: disagreement}}
-		if _, err := gate.ReportLoad(t.Context(), presale.Mark("door"), report); err != nil {
-			t.Fatal(err)
-		}
+		report.Store(&reservation.LoadReport{Load: reservation.Load{Responses: disagreement}})
 	}
+}
+
+func TestAPresaleIsShownAndEnded(t *testing.T) {
+	node := start(t, 1).Nodes[0]
+	startGate := standInGate(t, node)
 	setSemaphore(t, node, "door", `{"capacity":1}`)
 	p := openPage(t, "http://"+node.Admin+"/")
 	p.Look(1280, 800, "light")
@@ -42,7 +59,7 @@ func TestAPresaleIsShownAndEnded(t *testing.T) {
 	startGate(presale.LacksCodes)
 	p.Text("#state", "^NO CODES$")
 	p.Text("#sale-state", "^Open · presale$")
-	wantMetrics(t, node, map[string]float64{`semaphore_lacks_codes{semaphore="door"}`: 1, "semaphores": 1})
+	wantMetrics(t, node, map[string]float64{"semaphore_lacks_codes": 1, "semaphores": 1})
 	p.open("[data-control=opening]")
 	p.Click("#control [name=public]")
 	p.Shoot("sale-presale")
@@ -50,7 +67,7 @@ func TestAPresaleIsShownAndEnded(t *testing.T) {
 	p.press(adminToken + keyEnter)
 	p.Text("#sale-state", "^Open · public$")
 	p.Text("#marks", "Made door public")
-	wantMetrics(t, node, map[string]float64{`semaphore_lacks_codes{semaphore="door"}`: 0})
+	wantMetrics(t, node, map[string]float64{"semaphore_lacks_codes": 0})
 
 	startGate(presale.StrayCodes)
 	p.Text("#state", "^STRAY CODES$")
