@@ -64,6 +64,15 @@ class ReservationSeatsTest < Minitest::Test
     assert_equal seats([11]), hall.pick("bob", 1, rows: rows, sold: sold).keys
   end
 
+  def test_rows_may_be_empty_differ_from_the_maps_order_and_change_between_picks
+    hall = client.seat_map(%w[a b c d e])
+    take("d")
+    rows = [[], %w[e c d]]
+    assert_equal %w[c e], hall.pick("ann", 2, rows: rows, sold: NONE, lease: 600).keys
+    rows.first.push("a", "b")
+    assert_equal %w[a b], hall.pick("bob", 2, rows: rows, sold: NONE).keys
+  end
+
   def test_the_sold_seats_are_read_after_the_map
     selling = take(%w[a b])
     just_before_the_sale = -> { Array(selling.release) }

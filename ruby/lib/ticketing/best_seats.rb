@@ -55,12 +55,12 @@ module Ticketing
     def unsold_run?(keys, states)
       return false unless keys.size == @count
 
-      @rows.seats.zip(@rows.positions).any? do |seats, positions|
-        next false unless seats.include?(keys.first)
+      @rows.any? do |row|
+        next false unless row.seats.include?(keys.first)
 
-        start = seats.index { |seat| keys.include?(seat) }
-        adjacent = seats[start, @count].sort == keys.sort
-        adjacent && positions[start, @count].none? { |position| states.getbyte(position) == SeatIndex::SOLD }
+        start = row.seats.index { |seat| keys.include?(seat) }
+        adjacent = row.seats[start, @count].sort == keys.sort
+        adjacent && row.positions[start, @count].none? { |position| states.getbyte(position) == SeatIndex::SOLD }
       end
     end
 

@@ -35,8 +35,11 @@ module Ticketing
       @lists = []
       @room = MAX_KEYS
       @cut_off = false
-      rows.positions.each_with_index do |positions, row|
-        add_row(rows.seats[row], positions, states)
+      run = FREE.chr * count
+      rows.each do |row|
+        next if row.span && !states.byteslice(row.span).include?(run) # late in a sale, this skips most rows
+
+        add_row(row.seats, row.positions, states)
         break if @cut_off
       end
     end
@@ -46,7 +49,6 @@ module Ticketing
 
     private
 
-    # This can visit every seat of a stadium, so it calls no block.
     def add_row(seats, positions, states)
       size = positions.size
       start = 0

@@ -6,22 +6,24 @@ module Ticketing
     # The letter that #mark_sold writes.
     SOLD = "s".ord
 
-    # Rows of the map's own keys, and for each row the positions of its seats in the map.
-    Rows = Struct.new(:seats, :positions)
+    # The map's own keys of a row, their positions in the map, and those as a Range if they are consecutive.
+    Row = Struct.new(:seats, :positions, :span)
 
     def initialize(keys)
       @keys = keys
-      @latest = Rows.new([], [])
+      @latest = [[], []]
     end
 
-    # Returns the Rows. Most picks name the same ones, and comparing those is cheaper than looking each seat up.
+    # Returns a Row for each. Most picks name the same ones, and comparing those is cheaper than looking each seat up.
     def locate(rows)
-      known = @latest
-      return known if known.seats == rows
+      names, located = @latest
+      return located if names == rows
 
-      found = Candidates.check_lists(:rows, rows).map { |row| positions_of(row) }
-      seats = found.map { |row| row.map { |position| @keys[position] } }
-      @latest = Rows.new(seats, found)
+      located = Candidates.check_lists(:rows, rows).map { |row| locate_row(row) }
+      # An unchanged copy of an array compares at once, but it would not show a change within a String.
+      names = rows.zip(located).map { |row, found| row.all?(&:frozen?) ? row.dup : found.seats }
+      @latest = [names, located]
+      located
     end
 
     # Overwrites the letters of the sold seats, and returns the states. Seats of other maps are ignored.
@@ -40,9 +42,12 @@ module Ticketing
 
     def positions = @positions ||= @keys.each_with_index.to_h
 
-    def positions_of(row)
+    def locate_row(row)
       index = positions
-      row.map { |seat| index[seat] || respelled(seat) || raise(InvalidInput, "the seat #{seat.inspect} of a row is not in the map") }
+      found = row.map { |seat| index[seat] || respelled(seat) || raise(InvalidInput, "the seat #{seat.inspect} is not in the map") }
+      first = found.first || 0
+      span = first...(first + found.size)
+      Row.new(found.map { |position| @keys[position] }, found, (span if found == span.to_a))
     end
 
     # Finds a Symbol, or a text in another encoding. A record or its ID must not pass for a seat of another map.

@@ -21,6 +21,8 @@ module Ticketing
     # waiter. Each letter was true at some moment of the call. A free key can be a sold seat. A +timeout+ covers all keys together.
     def states(timeout: nil)
       limit = TimeLimit.new(timeout)
+      return @parts.first.read(limit) if @parts.one?
+
       @parts.map { |part| part.read(limit) }.join
     end
 
@@ -32,7 +34,7 @@ module Ticketing
     #
     # [id]    see ReservationClient::ID
     # [count] 1 to 16
-    # [rows]  arrays of adjacent seats of this map, the best first
+    # [rows]  arrays of adjacent seats of this map, the best first. In a large hall, frozen strings make a pick much faster.
     # [sold]  is called after each read of the map, and returns the keys of the sold and blocked seats, as they were at most 10 s ago
     # [lease] seconds that the cart lasts (30)
     def pick(id, count, rows:, sold:, lease: nil, timeout: nil)

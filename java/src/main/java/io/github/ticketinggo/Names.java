@@ -26,6 +26,9 @@ final class Names {
         if (key == null || key.isEmpty()) {
             throw new InvalidRequestException("a key or semaphore name must not be null or empty");
         }
+        if (key.length() <= MAX_KEY_BYTES && isVisibleAscii(key)) { // one pass, because a pick has up to 1,000 keys
+            return key;
+        }
         if (key.length() > MAX_KEY_BYTES || key.getBytes(UTF_8).length > MAX_KEY_BYTES) {
             throw new InvalidRequestException("a key has at most " + MAX_KEY_BYTES + " bytes of UTF-8; LockKeys shortens any name");
         }
@@ -33,6 +36,16 @@ final class Names {
             throw new InvalidRequestException(Json.write(key) + " contains a space or a line break; LockKeys escapes any name");
         }
         return checkUnicode(key);
+    }
+
+    private static boolean isVisibleAscii(String key) {
+        for (int i = 0; i < key.length(); i++) {
+            char c = key.charAt(i);
+            if (c <= ' ' || c > '~') {
+                return false;
+            }
+        }
+        return true;
     }
 
     /** Rejects unpaired surrogates, which UTF-8 would turn into a different name. */

@@ -1,7 +1,9 @@
 package io.github.ticketinggo;
 
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.HashMap;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
@@ -23,7 +25,7 @@ final class SeatIndex {
 
     Rows locate(List<? extends List<String>> rows) {
         Rows known = latest;
-        if (known.seats().equals(rows)) {
+        if (haveSameSeats(known.seats(), rows)) {
             return known;
         }
         List<List<String>> seats = new ArrayList<>();
@@ -35,6 +37,20 @@ final class SeatIndex {
         Rows located = new Rows(seats, found);
         latest = located;
         return located;
+    }
+
+    /** Arrays compare several times faster than lists, which use their iterators. */
+    private static boolean haveSameSeats(List<List<String>> known, List<? extends List<String>> rows) {
+        if (known.size() != rows.size()) {
+            return false;
+        }
+        Iterator<List<String>> expected = known.iterator();
+        for (List<String> row : rows) {
+            if (!Arrays.equals(expected.next().toArray(), row.toArray())) {
+                return false;
+            }
+        }
+        return true;
     }
 
     private int[] positionsOf(List<String> row) {
