@@ -30,7 +30,7 @@ class DaemonSeatsTest extends SeatsContract {
 
             class PrintedSeats {
                 static String run(Ticketing ticketing, String cartId, DaemonSeatsTest.Orders orders) {
-                    %s
+                    {example}
                     return hall.states();
                 }
             }
@@ -164,7 +164,7 @@ class DaemonSeatsTest extends SeatsContract {
     void theGuidesExampleRunsAsPrinted(@TempDir Path directory) throws Exception {
         String section = Files.readString(Path.of("README.md")).split("## Numbered seats", 2)[1];
         String example = section.split("```(java)?", 3)[1];
-        Path source = Files.writeString(directory.resolve("PrintedSeats.java"), PRINTED.formatted(example));
+        Path source = Files.writeString(directory.resolve("PrintedSeats.java"), PRINTED.replace("{example}", example));
         assertThat(ToolProvider.getSystemJavaCompiler().run(null, null, null, "-proc:none", source.toString())).isZero();
         Class<?> printed = MethodHandles.lookup().defineClass(Files.readAllBytes(directory.resolve("PrintedSeats.class")));
         Orders orders = new Orders(new ArrayList<>(List.of("A2")));
