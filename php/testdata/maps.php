@@ -221,7 +221,7 @@ $cases = [
     },
 
     'raw picks' => function (): void {
-        $create = fn (string $id, mixed $count, mixed $from) => createCart($id, ['pick' => $count, 'from' => $from], 600);
+        $create = fn (string $id, mixed $n, mixed $from) => createCart($id, ['pick' => $n, 'from' => $from], 600);
         $lists = ['A' => ['a1', 'a2', 'a3'], 'B' => [5 => 7, 9 => 8]];
         $first = $create('first', 2, $lists);
         say(implode(',', $first->keys), $create('first', 2, $lists)->token === $first->token);
@@ -289,7 +289,9 @@ $cases = [
 
     'repeated picks' => function (): void {
         $hall = seatMap([1, 2, 3, 4, 5, 6]);
-        $pick = fn (int $count, array $rows, array $sold = []) => $hall->pick('cart', $count, 600, $rows, fn () => $sold);
+        $pick = function (int $count, array $rows, array $sold = []) use ($hall): Holder {
+            return $hall->pick('cart', $count, LEASE_SECONDS, $rows, fn () => $sold);
+        };
         $token = $pick(2, [[1, 2, 3, 4]])->token;
         say($pick(2, [[1, 2, 3, 4]])->token === $token, $pick(2, [[2, 1]])->token === $token);
         sayReasons(
@@ -307,7 +309,9 @@ $cases = [
 
     'bad picks' => function (): void {
         $hall = seatMap(['a', 'b']);
-        $pick = fn (int $count, array $rows, mixed $sold) => fn () => $hall->pick('cart', $count, 600, $rows, fn () => $sold);
+        $pick = function (int $count, array $rows, mixed $sold) use ($hall): callable {
+            return fn () => $hall->pick('cart', $count, LEASE_SECONDS, $rows, fn () => $sold);
+        };
         sayReasons(
             $pick(0, [['a']], []),
             $pick(17, [['a']], []),
