@@ -5,6 +5,9 @@ import (
 	"encoding/binary"
 	"encoding/json/jsontext"
 	"math/bits"
+	"slices"
+	"strings"
+	"unicode/utf8"
 
 	"github.com/ticketing-go/ticketing/internal/locktable"
 )
@@ -15,7 +18,7 @@ import (
 // keyScanner reads JSON from the start of rest. After a failure, its state is undefined.
 type keyScanner struct {
 	rest      []byte
-	forbidden string // the characters that no key may have, which include the space
+	forbidden string // the characters that no key may have, none of them above the space
 	keys      locktable.KeyList
 	count     int
 }
@@ -56,14 +59,11 @@ func (s *keyScanner) readArray(readElement func() bool) bool {
 
 // readKeys reads an array of keys.
 func (s *keyScanner) readKeys() bool {
-	return s.readArray(func() bool {
-		s.readUsualKeys()
-		return s.readKey()
-	})
+	return s.readArray(func() bool { return s.readUsualKeys() && s.readKey() })
 }
 
-// readUsualKeys reads keys and their commas for as long as the keys are plain. It is the only loop whose speed matters.
-func (s *keyScanner) readUsualKeys() {
+// readUsualKeys reads keys and their commas for as long as the keys have no escapes. It is the only loop whose speed matters.
+func (s *keyScanner) readUsualKeys() bool {
 	rest, keys, count := s.rest, s.keys, s.count
 	for len(rest) > 0 && rest[0] == '"' {
 		size := plainLength(rest[1:])
@@ -80,10 +80,12 @@ func (s *keyScanner) readUsualKeys() {
 			rest = rest[1:]
 		}
 	}
+	text := s.rest[:len(s.rest)-len(rest)]
 	s.rest, s.keys, s.count = rest, keys, count
+	return utf8.Valid(text)
 }
 
-// plainLength returns how many bytes at the start of b are ASCII above the space, and neither a quote nor a backslash.
+// plainLength returns how many bytes at the start of b are above the space, and neither a quote nor a backslash.
 // It tests eight at a time, and so may leave out the last seven of b.
 func plainLength(b []byte) int {
 	const ones, highBits = 0x0101010101010101, 0x8080808080808080
@@ -94,7 +96,7 @@ func plainLength(b []byte) int {
 		upToSpace := word - ones*'!'
 		quotes := (word ^ ones*'"') - ones
 		backslashes := (word ^ ones*'\\') - ones
-		if others := (word | upToSpace | quotes | backslashes) & highBits; others != 0 {
+		if others := (upToSpace | quotes | backslashes) &^ word & highBits; others != 0 {
 			return n + bits.TrailingZeros64(others)/8
 		}
 	}
@@ -119,11 +121,15 @@ func (s *keyScanner) readKey() bool {
 	start := len(s.keys)
 	keys, err := jsontext.AppendUnquote(append(s.keys, 0), s.rest[:end+1])
 	k := keys[start+1:]
-	if err != nil || len(k) == 0 || len(k) > maxKeyBytes || bytes.ContainsAny(k, s.forbidden) {
+	if err != nil || len(k) == 0 || len(k) > maxKeyBytes || slices.ContainsFunc(k, s.isForbidden) {
 		return false
 	}
 	keys[start] = byte(len(k))
 	s.rest, s.keys = s.rest[end+1:], keys
 	s.count++
 	return true
+}
+
+func (s *keyScanner) isForbidden(c byte) bool {
+	return c <= ' ' && strings.IndexByte(s.forbidden, c) >= 0
 }
