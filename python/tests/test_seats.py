@@ -54,6 +54,11 @@ def other(address):
         yield client
 
 
+def is_caller():
+    """Other threads may still be releasing the reservations of earlier tests."""
+    return threading.current_thread() is threading.main_thread()
+
+
 @pytest.fixture
 def sent(monkeypatch):
     """Lists the method and the path of each request."""
@@ -61,7 +66,8 @@ def sent(monkeypatch):
     for pool in Pool, AsyncPool:
 
         def send(self, request, send=pool.send):
-            requests.append((request.method, request.target))
+            if is_caller():
+                requests.append((request.method, request.target))
             return send(self, request)
 
         monkeypatch.setattr(pool, "send", send)
@@ -232,7 +238,7 @@ def test_a_conflict_with_a_cart_that_then_ends_is_tried_again(call, shop, other,
 
     def send(pool, request, send=Pool.send):
         response = send(pool, request)
-        if response.status == 409:
+        if is_caller() and response.status == 409:
             earlier.end()
         return response
 
@@ -364,8 +370,7 @@ def test_retiring_survives_a_server_that_is_down_and_a_cart_that_is_gone(call, f
 
 def test_a_renewal_that_fails_is_repeated_in_the_background(fake, monkeypatch):
     def send(pool, request, send=Pool.send):
-        is_caller = threading.current_thread() is threading.main_thread()
-        return tr._http.ReadError("cut") if is_caller and request.call.path == "/renew" else send(pool, request)
+        return tr._http.ReadError("cut") if is_caller() and request.call.path == "/renew" else send(pool, request)
 
     monkeypatch.setattr(Pool, "send", send)
     fake.client.create("cart", keys="a", lease=5).retire()
