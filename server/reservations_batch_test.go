@@ -104,7 +104,7 @@ func TestPicksWaitForACommitByTheirWeight(t *testing.T) {
 	d := l.server.decider
 	l.do(fullPick("committed"), httpapi.Held) // returns only once its whole weight is free again
 
-	d.reservationRequests = maxReservationRequests - fitting*fullPick("").Weight() - 1
+	d.reservationRequests = maxBatchedRequests - fitting*fullPick("").Weight() - 1
 	for i := range fitting {
 		if answers := l.send(t.Context(), fullPick(fmt.Sprint(i))); len(answers) > 0 {
 			t.Fatalf("pick %d got %+v before its commit", i, <-answers)
@@ -113,8 +113,10 @@ func TestPicksWaitForACommitByTheirWeight(t *testing.T) {
 	if answers := l.send(t.Context(), fullPick("excess")); len(answers) == 0 || (<-answers).Outcome != httpapi.Busy {
 		t.Error("a pick beyond the limit was not refused")
 	}
-	if answers := l.send(t.Context(), cartRequest("light")); len(answers) > 0 {
-		t.Errorf("a cart that fits got %+v before its commit", <-answers)
+	for _, light := range []*httpapi.Request{cartRequest("a"), cartRequest("b"), {Op: httpapi.Renew, ID: "committed"}} {
+		if answers := l.send(t.Context(), light); len(answers) > 0 {
+			t.Errorf("beside the picks, %s got %+v before its commit", light.ID, <-answers)
+		}
 	}
 }
 

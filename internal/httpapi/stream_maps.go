@@ -44,6 +44,10 @@ func (s *stream) readMapsHere(starter Starter) {
 // takeMapSlot waits for the stream's own slot, or for one that all streams share.
 func (c *streamCall) takeMapSlot(ctx context.Context) *problem {
 	own, shared := c.stream.ownMapSlot, c.stream.api.sharedMapSlots
+	if own.tryTake() {
+		c.mapSlot = own
+		return nil
+	}
 	select {
 	case own <- struct{}{}:
 		c.mapSlot = own
