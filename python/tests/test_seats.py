@@ -171,6 +171,7 @@ def test_a_pick_has_the_servers_limits(call, shop):
         {"from_": [["a", "b", "a"]]},
         {"from_": [["a b"]]},
         {"from_": []},
+        {"from_": SEATS},
         {"from_": None},
         {"pick": None},
         {"pick": 0},
@@ -219,7 +220,9 @@ def test_a_repeat_returns_the_same_cart_until_it_is_sold(call, shop):
         cart = pick(call, hall, id, count)
         again = pick(call, hall, id, count)
         assert (again.serial, again.token, again.keys) == (cart.serial, cart.token, cart.keys)
-        for changed in {"count": count - 1}, {"sold": cart.keys[:1]}, {"rows": [cart.keys[::2], cart.keys[1::2]]}:
+        with pytest.raises(tr.ConflictError, match="look for the buyer's order"):
+            pick(call, hall, id, count, sold=cart.keys[:1])
+        for changed in {"count": count - 1}, {"rows": [cart.keys[::2], cart.keys[1::2]]}:
             with pytest.raises(tr.ConflictError):
                 pick(call, hall, id, **{"count": count} | changed)
 
@@ -258,7 +261,7 @@ def test_only_lists_that_were_cut_off_get_another_attempt(call, fake, seats, ret
         return []
 
     hall = call.client(fake.address, retry_for=retry_for).seat_map(keys)
-    with contextlib.nullcontext() if succeeds else pytest.raises(tr.UnavailableError):
+    with contextlib.nullcontext() if succeeds else pytest.raises(tr.UnavailableError, match=r"^no 10 adjacent seats"):
         assert set(call(hall.pick, "cart", 10, rows=rows, sold=let_others_take_the_candidates).keys) == {*rows[25][:10]}
     assert len(attempts) == 1 + succeeds
 
@@ -269,7 +272,7 @@ def test_bad_arguments_create_nothing(call, fake, sent):
     call(pick(call, hall, "cart", 1, rows=rows).end)
     sent.clear()
     rows[1].append("C1")
-    for bad in {"rows": rows}, {"count": 0}, {"count": 17}, {"count": 1.5}, {"id": "a/b"}:
+    for bad in {"rows": rows}, {"rows": SEATS}, {"count": 0}, {"count": 17}, {"count": 1.5}, {"id": "a/b"}:
         with pytest.raises(tr.InvalidError):
             pick(call, hall, **{"id": "cart", "count": 2} | bad)
     assert sent == []

@@ -10,18 +10,18 @@ from .carts import FENCE, end, retire
 from .hall import pick
 from .models import Order
 from .sale import record
-from .tickets import MAX_QUANTITY, SoldOutError, Tickets, price_of
+from .tickets import SoldOutError, Tickets, price_of
 
 
-def take_group(order_id: UUID, buyer: str, count: int) -> Order:
-    """Store a pending order with the best `count` seats, or with none of them. It is safe to repeat."""
+def take_group(order_id: UUID, buyer: str, count: int, side_by_side: int) -> Order:
+    """Store a pending order with `count` seats, in runs of `side_by_side`, or with none. It is safe to repeat."""
     stored = Order.objects.using("default").filter(id=order_id, buyer=buyer)
     if stored.exists():
         return stored.get()
     carts: list[Reservation] = []
     try:
-        for first in range(0, count, MAX_QUANTITY):
-            carts.append(pick(f"group-{order_id}-{first}", min(count - first, MAX_QUANTITY)))
+        for first in range(0, count, side_by_side):
+            carts.append(pick(f"group-{order_id}-{first}", min(count - first, side_by_side)))
         tickets = Tickets({seat for cart in carts for seat in cart.keys}, {})
         order = Order(id=order_id, buyer=buyer, cents=price_of(tickets))
         with FENCE.transaction(connection, carts):

@@ -27,7 +27,7 @@ def pick_and_race(cart_id, count, pick=groups.pick):
 
 groups.pick = pick_and_race
 try:
-    orders = {groups.take_group(order_id, "school", count) for _ in range(2)}
+    orders = {groups.take_group(order_id, "school", count, 12) for _ in range(2)}
     print(*(len(tickets.tickets_of(order).seats) for order in orders))
 except Exception as error:
     print(type(error).__name__)
@@ -196,12 +196,12 @@ def test_a_group_gets_all_its_seats_or_none(shop):
         command = [sys.executable, "-c", GROUP, str(uuid4()), str(count), *trap]
         return subprocess.check_output(command, env=shop.environment, text=True).strip()
 
-    shop.set_rows(A=range(20), B=range(20), C=range(20))
-    names = seats(*(f"{row}{number}" for row in "ABC" for number in range(20)))
-    assert [take_group(53), take_group(20, "race")] == ["UnavailableError", "SoldOutError"]
-    assert shop.states(*names) == "f" * 60
+    shop.set_rows(A=range(13), B=range(13), C=range(13), D=range(13))
+    names = seats(*(f"{row}{number}" for row in "ABCD" for number in range(13)))
+    assert [take_group(50), take_group(20, "race")] == ["UnavailableError", "SoldOutError"]
+    assert shop.states(*names) == "f" * 52
     assert take_group(40) == "40"
-    assert shop.states(*names) == "f" + "h" * 16 + "fff" + "h" * 16 + "ffff" + "h" * 8 + "f" * 12
+    assert shop.states(*names) == "f" + "h" * 12 + ("h" * 12 + "f") * 2 + "h" * 4 + "f" * 9
     assert len(shop.orders()) == 2
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable
 
 from ._core import BaseReservation
-from ._errors import ConflictError, InvalidError, NotFoundError, UnavailableError, local_refusal
+from ._errors import ConflictError, InvalidError, NotFoundError, TicketingError, UnavailableError, local_refusal
 from ._request import MAX_KEYS, Duration, Request, key_list
 from ._rows import Rows, Sold
 from ._transport import Steps, now
@@ -31,20 +31,23 @@ class Search[R: BaseReservation]:
         if not lists:
             if earlier := (yield from self._earlier_cart(sold)):
                 return earlier
-            raise local_refusal("unavailable", f"no {self._count} adjacent seats are available")
+            raise self._unavailable()
         cart = self._ref()
         try:
             yield from cart._create(self._terms | {"from_": lists})
         except UnavailableError:
             if is_cut_off and now() < self._deadline:
                 return None
-            raise
+            raise self._unavailable() from None
         except ConflictError:
             earlier = yield from self._earlier_cart(sold)
             if earlier or now() < self._deadline:
                 return earlier
             raise
         return cart
+
+    def _unavailable(self) -> TicketingError:
+        return local_refusal("unavailable", f"no {self._count} adjacent seats are available")
 
     def _earlier_cart(self, sold: Sold) -> Steps[R | None]:
         """Return the cart that an earlier call has picked, or None if the ID is free."""
@@ -54,9 +57,10 @@ class Search[R: BaseReservation]:
             yield from cart._read()
         except NotFoundError:
             return None
-        fits = cart.status.state == "held" and len(cart.keys) == self._count and self._rows.are_adjacent(cart.keys)
-        if not fits or not sold.isdisjoint(cart.keys):
-            raise local_refusal("conflict", "this ID has other seats, or sold ones; use a new ID")
+        if not sold.isdisjoint(cart.keys):
+            raise local_refusal("conflict", "this ID's cart has sold seats; look for the buyer's order before picking")
+        if cart.status.state != "held" or len(cart.keys) != self._count or not self._rows.are_adjacent(cart.keys):
+            raise local_refusal("conflict", "this ID is in use for other seats; read that reservation, or end it")
         return cart
 
 

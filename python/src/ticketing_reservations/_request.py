@@ -62,6 +62,16 @@ def key_list(keys: str | Iterable[str]) -> list[str]:
     return [keys] if isinstance(keys, str) else list(keys)
 
 
+def key_lists(name: str, lists: Iterable[Iterable[str]]) -> list[list[str]]:
+    """Copy the argument `name`, which has lists of keys, or raise InvalidError."""
+    copies = []
+    for keys in lists:
+        if isinstance(keys, str):
+            raise InvalidError(f'{name} must have lists of adjacent keys, such as [["A1", "A2"], ["B1", "B2"]]')
+        copies.append(list(keys))
+    return copies
+
+
 def encode(request: Request) -> dict[str, Any]:
     """Return the body of a request."""
     if not Request.__optional_keys__.issuperset(request):
@@ -75,7 +85,7 @@ def encode(request: Request) -> dict[str, Any]:
         if name == "keys":
             body[name] = key_list(value)
         elif name == "from_":
-            body["from"] = [key_list(keys) for keys in value]
+            body["from"] = key_lists(name, value)
         elif name in ("lease", "idle", "claim"):
             body[f"{name}_seconds"] = math.ceil(seconds(value))
         else:
