@@ -22,6 +22,7 @@ const (
 	SaleFile       = "gate-sale.json"
 	AccessFile     = "admin-access.json"
 	PlacesFile     = "gate-places"
+	SalesDir       = "gate-presales"
 	ServerDir      = "server"
 	AuditDir       = "audit"
 

@@ -149,7 +149,8 @@ func isAuditOrSecret(name string) bool {
 }
 
 func isOwnEntry(name string) bool {
-	return store.IsNodeEntry(name) || slices.Contains([]string{gatedir.StateFile, gatedir.SaleFile, gatedir.AccessFile, gatedir.PlacesFile}, name)
+	ofGate := []string{gatedir.StateFile, gatedir.SaleFile, gatedir.AccessFile, gatedir.PlacesFile, gatedir.SalesDir}
+	return store.IsNodeEntry(name) || slices.Contains(ofGate, name)
 }
 
 // renamedError shows a name that the operator knows in place of a temporary directory.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
+	"github.com/ticketing-go/ticketing/gate/gatedir"
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
 )
 
@@ -29,13 +30,18 @@ func (g gateProcess) wantStranger(state string) {
 
 func TestATrialWithCodesIsToldAndEndsAsPrinted(t *testing.T) {
 	t.Parallel()
-	dir := " --data-dir " + t.TempDir()
+	path := t.TempDir()
+	dir := " --data-dir " + path
 	args := ownServerArgs(t) + " --rate 5/s" + dir
 	cure := "run: ticketing semaphore set door" + dir + " --public"
 	check := "gate --listen 127.0.0.1:0 --check-config " + args
 
 	g := startGate(t, args+presaleFlag(t))
 	console{}.exits(t, exitGood, cure, check)
+	eventually(t, "the gate has stored its sale", realtime.Hang, func() bool {
+		stored, _ := os.ReadDir(filepath.Join(path, gatedir.SalesDir))
+		return len(stored) > 0
+	})
 	g.stop()
 	console{}.exits(t, exitGood, cure, check)
 
