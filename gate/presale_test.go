@@ -3,6 +3,7 @@ package gate
 import (
 	"context"
 	"net/http"
+	"sync/atomic"
 	"testing"
 
 	"github.com/ticketing-go/ticketing/client/reservation"
@@ -72,6 +73,19 @@ func TestAPresaleOutlastsAnOutage(t *testing.T) {
 	equal(t, "a guest passes", passes(g.browser()), false)
 	s.wantRoom(0, 0)
 	s.wantShopUntouched()
+}
+
+func TestAGateThatHoldsJoinsLetsNoGuestPass(t *testing.T) {
+	s := newSite(t, 10)
+	var holds atomic.Bool
+	holds.Store(true)
+	g := s.gate(func(c *Config) { c.HoldsJoins = holds.Load })
+	want(t, g.browser().Visit("/"), 429, `"state":"outage"`)
+	equal(t, "a guest passes", passes(g.browser()), false)
+	s.wantShopUntouched()
+
+	holds.Store(false)
+	equal(t, "a guest passes afterwards", passes(g.browser()), true)
 }
 
 func TestStrayCodesAffectOnlyTheirOwnGate(t *testing.T) {
