@@ -25,7 +25,7 @@ const require = createRequire(import.meta.url); // unlike import, it searches NO
  * @property {() => Promise<unknown>} cart
  * @property {() => Promise<unknown>} permit
  * @property {() => Promise<unknown>} pick
- * @property {Map<string, () => Promise<void>>} maps those that have been read, by operation
+ * @property {Record<string, () => Promise<void>>} maps those that have been read, by operation
  * @property {(seats: string[]) => () => Promise<number>} seatMap returns a function that counts the taken seats
  */
 
@@ -55,7 +55,7 @@ async function overHttp(address) {
   const settings = { url: `http://${address}`, token };
   const options = { ...settings, throwIfLost: true };
   return {
-    maps: new Map(),
+    maps: {},
     hold: (key, work) => hold([key], LEASE_SECONDS, work, options),
     async cart() {
       const cart = await createCart(randomUUID(), CART, LEASE_SECONDS, settings);
@@ -90,7 +90,7 @@ async function onRedis(address) {
   const cartScripts = [process.env.TAKE_CART, process.env.RELEASE_CART];
   const permitScripts = [process.env.TAKE_PERMIT, process.env.RELEASE_PERMIT];
   return {
-    maps: new Map(),
+    maps: {},
     async hold(key, work) {
       const mutex = new Mutex(redis, key, { lockTimeout: 1000 * LEASE_SECONDS, acquireTimeout: 1000 * LEASE_SECONDS });
       await mutex.acquire();
@@ -131,7 +131,8 @@ async function takeTurn(library, operation, callers, seconds) {
       await sleep(PAUSE_MILLIS);
     },
   };
-  const operate = operations[operation] ?? library.maps.getOrInsertComputed(operation, () => mapReader(library, operation));
+  if (!operations[operation]) library.maps[operation] ??= mapReader(library, operation);
+  const operate = operations[operation] ?? library.maps[operation];
   let count = 0;
   const running = Array.from({ length: callers }, async (_, caller) => {
     do {
