@@ -1,6 +1,7 @@
 package reservation_test
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"testing"
@@ -28,6 +29,24 @@ func TestRetireKeepsACartForThirtySeconds(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestHoldKeepsARetiredCart(t *testing.T) {
+	for _, lease := range []time.Duration{2 * time.Second, cartLease} {
+		inVenue(t, 1, 1, func(t *testing.T, v *venue) {
+			cart := v.create("cart", reservation.Request{Keys: v.seats, Lease: lease})
+			err := cart.Hold(t.Context(), func(context.Context, *reservation.Reservation) error {
+				cart.Retire()
+				return nil
+			})
+			time.Sleep(29 * time.Second)
+			heldBefore := v.server.Held(v.seats[0])
+			time.Sleep(2 * time.Second)
+			if heldAfter := v.server.Held(v.seats[0]); err != nil || !heldBefore || heldAfter {
+				t.Errorf("lease %v: %v; held after 29 s: %t; after 31 s: %t", lease, err, heldBefore, heldAfter)
+			}
+		})
 	}
 }
 
