@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/ticketing-go/ticketing/internal/testkit/proxied"
 	"github.com/ticketing-go/ticketing/internal/testkit/seeds"
 )
 
@@ -34,6 +35,8 @@ func TestPicks(t *testing.T) {
 		{name: "bad picks", want: "invalid invalid invalid invalid invalid invalid invalid invalid\nno database ff"},
 		{name: "retired carts", want: "true true hh"},
 		{name: "retired cart and an outage", prepare: failRenewals, want: "retired", log: "not extended"},
+		{name: "retired cart and a silent server", prepare: ignoreRenewals, want: "true", log: "not extended"},
+		{name: "retired hold", want: "h"},
 	})
 }
 
@@ -42,6 +45,10 @@ func countRequests(s *shop) { s.CountRequests(0) }
 func forgetFirstMap(s *shop) { s.CountRequests(1) }
 
 func seed(s *shop) { s.Env = append(s.Env, "SEED="+strconv.FormatUint(seeds.For(s.T), 10)) }
+
+func ignoreRenewals(s *shop) {
+	s.Routes.HandleFunc("POST /v1/reservations/cart/renew", proxied.Silent(s.T, 1))
+}
 
 func failRenewals(s *shop) {
 	s.Routes.HandleFunc("POST /v1/reservations/cart/renew", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) })

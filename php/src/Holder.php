@@ -14,6 +14,7 @@ use Stringable;
 final class Holder
 {
     private const RETIRED_SECONDS = 30; // until no pick can still have a cart's seats among its candidates
+    private const RETIRING_SECONDS = 1.0; // for the renewal, while the buyer waits for the confirmation
 
     /** @var list<string> */
     public array $keys = [];
@@ -90,11 +91,13 @@ final class Holder
 
     /**
      * Ends a cart whose seats are sold, in place of release. The cart lasts at least 30 more seconds, so that no pick
-     * with an older list of sold seats gets them, and then expires. If it fails, it only logs a warning.
+     * with an older list of sold seats gets them, and then expires, also if a hold encloses it. A renewal may take up
+     * to 1 s. If it fails, it only logs a warning.
      */
     public function retire(?float $timeoutSeconds = null): void
     {
-        $timeoutSeconds = $this->reservation->timeLimit($timeoutSeconds) ?? Reservation::CLEANUP_SECONDS;
+        $timeoutSeconds = min($this->reservation->timeLimit($timeoutSeconds) ?? INF, self::RETIRING_SECONDS);
+        $this->reservation->retired = true;
         if ($this->reservation->over || $this->remaining() >= self::RETIRED_SECONDS) {
             return;
         }

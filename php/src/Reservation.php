@@ -17,6 +17,8 @@ final class Reservation
     public ?string $ended = null;
     /** Whether the server has said that the reservation is gone, or its release has begun. */
     public bool $over = false;
+    /** Whether its keys are sold, and must stay held until it expires (H43). */
+    public bool $retired = false;
     /** Whether an attempt of the release may have taken effect unseen (H20). */
     public bool $maybeReleased = false;
     /** Whether a creation may have taken effect unseen (H16). */
@@ -118,6 +120,9 @@ final class Reservation
     /** Ends a reservation whose ID is random, if it may exist. */
     public function leave(float $seconds): void
     {
+        if ($this->retired) {
+            return;
+        }
         $exists = $this->serial !== '' && !$this->over;
         if ($this->doubtful) {
             // A creation that has arrived late has another serial.

@@ -337,6 +337,18 @@ $cases = [
         createCart('cart', ['a'], 20)->retire(timeoutSeconds: 0.2);
         say('retired');
     },
+
+    'retired cart and a silent server' => function (): void {
+        $cart = createCart('cart', ['a'], 20, timeoutSeconds: 10);
+        $start = Moment::now();
+        $cart->retire();
+        say(Moment::now() - $start < 2.5);
+    },
+
+    'retired hold' => function (): void {
+        hold(['a'], 20, fn (Holder $holder) => $holder->retire());
+        say(seatMap(['a'])->states());
+    },
 ];
 
 $cases[$argv[1]]();
