@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/proxied"
 )
 
 func TestSeatMaps(t *testing.T) {
@@ -35,6 +37,16 @@ func TestPicks(t *testing.T) {
 		{name: "retired carts", want: "true true hhh\nffh"},
 		{name: "retired cart and an exit", want: "h"},
 		{name: "retired cart and an outage", prepare: failRenewalsAndFirstRelease, singly: true, want: "h\nf", log: "not extended"},
+	})
+}
+
+func TestRetireNeverWaitsLong(t *testing.T) {
+	t.Parallel()
+	ignoreReleases := func(s *shop) { s.Routes.HandleFunc("DELETE /v1/reservations/cart", proxied.Silent(s.T, 1)) }
+	runCases(t, "testdata/maps.mjs", []programCase{
+		{name: "retired cart and a frozen server", prepare: useNode, want: "true\nextended", log: "not extended"},
+		{name: "exit during a release on a stream", prepare: useNode, want: "at once"},
+		{name: "exit during a release", prepare: ignoreReleases, want: "at once"},
 	})
 }
 

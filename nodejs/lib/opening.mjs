@@ -13,7 +13,7 @@ const MAX_PATIENCE_SECONDS = 1; // of a call, for the response to the upgrade
 const UPGRADE_SECONDS = 7; // for that response, after the calls have gone on without it
 const OVERTAKEN_SECONDS = 1; // for that response, once the address has answered a single request
 
-/** One request for an upgrade. It keeps the process alive only while a call waits. */
+/** One request for an upgrade. It keeps the process alive only while a foreground call waits. */
 export class Opening {
   hasEnded = false;
   // Whether the address has answered a single request while the upgrade was unanswered.
@@ -28,6 +28,7 @@ export class Opening {
   #alarm = new Alarm((time) => this.#expire(time));
   /** @type {Map<() => void, Attempt>} by the function that ends its wait */
   #waiters = new Map();
+  #foregroundWaiters = 0;
 
   /**
    * @param {Transport} transport @param {string} address @param {string} token
@@ -62,16 +63,18 @@ export class Opening {
   wait(attempt) {
     return new Promise((resolve) => {
       const release = () => {
-        this.#waiters.delete(release);
+        const wasWaiting = this.#waiters.delete(release);
+        if (wasWaiting && !attempt.isBackground) this.#foregroundWaiters--;
         offAbort(attempt.signal, release);
         resolve();
-        if (this.#waiters.size > 0) return;
-        this.#alarm.keepAlive(false);
-        if (!this.isConnected) this.#abort();
+        if (this.#foregroundWaiters === 0) this.#alarm.keepAlive(false);
+        if (this.#waiters.size === 0 && !this.isConnected) this.#abort();
       };
       this.#waiters.set(release, attempt);
       onAbort(attempt.signal, release);
       this.#alarm.ringBy(this.#patienceEnds(attempt));
+      if (attempt.isBackground) return;
+      this.#foregroundWaiters++;
       this.#alarm.keepAlive(true);
     });
   }

@@ -55,6 +55,22 @@ async function awaitStates(hall, wanted, betweenReads) {
   return wanted;
 }
 
+/** The signal takes a moment to stop all threads. */
+async function freezeServer() {
+  process.kill(Number(env.SERVER_PID), "SIGSTOP");
+  const responds = () => fetch(`${env.TICKETING_URL}/readyz`, { signal: AbortSignal.timeout(200) }).then(Boolean, () => false);
+  while (await responds()) await sleep(10);
+}
+
+/** Prints whether the process is free to exit just after the first round of releases has begun. */
+async function printExitDelay() {
+  skip(30);
+  await sleep(1100);
+  const start = performance.now();
+  await new Promise((resolve) => process.once("beforeExit", resolve));
+  console.log(performance.now() - start < 500 ? "at once" : "late");
+}
+
 /** @type {Record<string, () => Promise<unknown>>} */
 const cases = {
   async "kept map"() {
@@ -242,6 +258,28 @@ const cases = {
     const hall = seatMap(["b"]);
     console.log(await hall.states());
     console.log(await awaitStates(hall, "f", () => skip(15)));
+  },
+
+  async "retired cart and a frozen server"() {
+    const cart = await createCart("cart", ["a"], 10, { timeoutSeconds: 10 });
+    await freezeServer();
+    const start = performance.now();
+    await cart.retire();
+    console.log(performance.now() - start < 2500);
+    process.kill(Number(env.SERVER_PID), "SIGCONT");
+    while (cart.remaining() < 20) await sleep(100);
+    console.log("extended");
+  },
+
+  async "exit during a release on a stream"() {
+    await (await createCart("cart", ["a"], LEASE_SECONDS)).retire();
+    await freezeServer();
+    await printExitDelay();
+  },
+
+  async "exit during a release"() {
+    await (await createCart("cart", ["a"], LEASE_SECONDS)).retire();
+    await printExitDelay();
   },
 };
 
