@@ -1,6 +1,7 @@
 // The fence for PostgreSQL: with pg and the libraries on top of it, with TypeORM, and with postgres.js. README.md is the manual.
 import { FenceError } from "./lib/errors.mjs";
 import { Ban, watchPool } from "./lib/fence/ban.mjs";
+import { Group } from "./lib/fence/group.mjs";
 import { poolOf, releaseQuietly, runFenced } from "./lib/fence/pg.mjs";
 import { runInPostgresJs } from "./lib/fence/postgres-js.mjs";
 import { runInTypeOrm } from "./lib/fence/typeorm.mjs";
@@ -36,15 +37,17 @@ export { FenceError };
  *
  * The client that `work` receives stays in that transaction: a transaction that a library begins on it becomes a savepoint, its
  * `release` does nothing, and it rejects queries once `work` has ended. `lent` is a pool that has only this client.
- * While `work` runs, `pool` rejects its queries with the code "outside_fence".
+ * While `work` runs, `pool` rejects its queries and any further `transact` with the code "outside_fence".
+ *
+ * `holder` may be an array, such as the carts of a group. The keys of all of them are locked in one order, and each must pass.
  * @template {Client} C @template T @template {object} [P=object]
  * @param {Pool<C> & P} pool
- * @param {Holder} holder
+ * @param {Holder | readonly Holder[]} holder
  * @param {(client: C, lent: P) => Promise<T>} work
  * @returns {Promise<T>}
  */
 export async function transact(pool, holder, work) {
-  holder.markFenced?.(false);
+  const group = new Group(holder);
   if (typeof pool?.connect !== "function" || "createQueryRunner" in pool) {
     throw new TypeError(
       "the fence needs a pg.Pool: call transact(pool, holder, (client, lent) => ...), and give client or lent to your library; " +
@@ -53,16 +56,20 @@ export async function transact(pool, holder, work) {
   }
   watchPool(pool);
   const ban = new Ban([pool]);
-  const client = await Ban.exempt(() => pool.connect());
+  const client = await pool.connect();
   // The idle limit ends the connection with an error event. Without a listener, that would end the process.
   const ignore = () => {};
   client.on("error", ignore);
   let broken = false;
   try {
     await client.query("BEGIN");
-    const result = await runFenced(client, holder, (view) => ban.during(() => work(view, poolOf(pool, view))));
+    const result = await runFenced(client, group, (view) => {
+      const lent = poolOf(pool, view);
+      ban.pools.push(view, lent); // they take queries, but no further fence
+      return ban.during(() => work(view, lent));
+    });
     await client.query("COMMIT");
-    holder.markFenced?.(true);
+    group.markCommitted();
     return result;
   } catch (error) {
     await client.query("ROLLBACK").catch(() => {
@@ -79,17 +86,17 @@ export async function transact(pool, holder, work) {
  * Does what `transact` does, in a transaction of TypeORM. While `work` runs, `dataSource` and its repositories reject its queries.
  * @template M @template T
  * @param {{driver: object, createQueryRunner(): {manager: M}}} dataSource an initialized DataSource of the type "postgres"
- * @param {Holder} holder
+ * @param {Holder | readonly Holder[]} holder
  * @param {(manager: M) => Promise<T>} work
  * @returns {Promise<T>}
  */
 export async function transactTypeOrm(dataSource, holder, work) {
-  holder.markFenced?.(false);
+  const group = new Group(holder);
   const source = Object(dataSource);
   if (source.options?.type !== "postgres" || !source.driver?.master) {
     throw new TypeError('transactTypeOrm needs an initialized DataSource of the type "postgres"');
   }
-  return runInTypeOrm(source, holder, work);
+  return runInTypeOrm(source, group, work);
 }
 
 /**
@@ -97,16 +104,16 @@ export async function transactTypeOrm(dataSource, holder, work) {
  * The second form of `begin` lets TypeScript infer the type of `tx`.
  * @template S @template T
  * @param {{begin(work: (tx: S) => any): unknown; begin(options: never, work: never): unknown}} sql
- * @param {Holder} holder
+ * @param {Holder | readonly Holder[]} holder
  * @param {(tx: S) => Promise<T>} work
  * @returns {Promise<T>}
  */
 export async function transactSql(sql, holder, work) {
-  holder.markFenced?.(false);
+  const group = new Group(holder);
   if (typeof Object(sql).reserve !== "function") {
     throw new TypeError("transactSql needs the function that postgres() returns, and not a transaction or a library's object");
   }
-  const result = await runInPostgresJs(sql, holder, work);
-  holder.markFenced?.(true);
+  const result = await runInPostgresJs(sql, group, work);
+  group.markCommitted();
   return result;
 }

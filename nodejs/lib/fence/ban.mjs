@@ -17,8 +17,9 @@ export class Ban {
   pools;
   #outer = bans.getStore()?.filter((ban) => ban.pools.length > 0) ?? [];
 
-  /** It includes the bans of the work that creates it. @param {object[]} pools */
+  /** It includes the bans of the work that creates it, and throws if they cover one of its pools. @param {object[]} pools */
   constructor(pools) {
+    if (pools.some(Ban.covers)) throw nestedFence();
     this.pools = pools;
   }
 
@@ -35,11 +36,14 @@ export class Ban {
   static covers(pool) {
     return bans.getStore()?.some((ban) => ban.pools.includes(pool)) ?? false;
   }
+}
 
-  /** Lets a fence inside other fenced work take a connection of its own. @template T @param {() => T} connect */
-  static exempt(connect) {
-    return bans.run([], connect);
-  }
+/** The inner transaction would commit by itself, and could wait forever for a connection or a row of the outer one. */
+function nestedFence() {
+  return new FenceError(
+    "outside_fence",
+    "fenced work cannot begin another fenced transaction on its pool: pass all holders to one call, as an array, or make this call after the first has returned",
+  );
 }
 
 export function outsideFence() {

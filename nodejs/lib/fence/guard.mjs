@@ -1,8 +1,7 @@
 // The fence's own statements, for any PostgreSQL driver. They follow the rules of client/RULES.md in Ticketing's repository.
-import { Buffer } from "node:buffer";
 import { FenceError } from "../errors.mjs";
 
-/** @import { Holder } from "../../fence.mjs" */
+/** @import { Group } from "./group.mjs" */
 
 /**
  * Runs a statement in the transaction, and returns its row count. All values are text, which no driver or library converts.
@@ -10,7 +9,6 @@ import { FenceError } from "../errors.mjs";
  */
 
 const MAX_IDLE_MILLISECONDS = 2 ** 31 - 1;
-const MAX_TOKEN = 2n ** 63n - 1n;
 const OUT_OF_RANGE = "22003";
 const EARLY_COMMIT = "only the fence may commit this transaction";
 
@@ -22,27 +20,26 @@ const raise = `
       THEN set_config('idle_in_transaction_session_timeout', $3::text, true) END
   )
   INSERT INTO ticketing_fence AS f (name, token)
-  SELECT decode(name, 'hex'), $2::text::bigint FROM limited, unnest(string_to_array($1::text, ',')) AS name ORDER BY 1
+  SELECT decode(name, 'hex'), token::bigint
+  FROM limited, unnest(string_to_array($1::text, ','), string_to_array($2::text, ',')) AS claim (name, token) ORDER BY 1
   ON CONFLICT (name) DO UPDATE SET token = excluded.token WHERE f.token <= excluded.token`;
 
 // A commit evaluates this cursor and fails, so nothing commits while it is open. random() keeps the planner from evaluating it.
 const forbidCommit = `DECLARE ticketing_fence CURSOR WITH HOLD FOR SELECT ('${EARLY_COMMIT}' || left(random()::text, 0))::int`;
 
-/** Checks the holder's token, and makes any commit fail until `allowCommit`. @param {Send} send @param {Holder} holder */
-export async function guard(send, holder) {
-  const { keys, token } = holder;
-  const names = [...new Set(keys)].map((key) => Buffer.from(key).toString("hex"));
-  if (names.length === 0 || typeof token !== "bigint" || token < 1n || token > MAX_TOKEN) {
-    throw new TypeError("a holder needs keys, and a token that is a positive BigInt below 2^63");
-  }
-  const milliseconds = Math.min(Math.ceil(holder.remaining() * 1000), MAX_IDLE_MILLISECONDS);
+/** Checks the holders' tokens, and makes any commit fail until `allowCommit`. @param {Send} send @param {Group} group */
+export async function guard(send, group) {
+  const byName = group.tokens();
+  const names = [...byName.keys()];
+  const tokens = [...byName.values()];
+  const milliseconds = Math.min(Math.ceil(group.remaining() * 1000), MAX_IDLE_MILLISECONDS);
   if (!(milliseconds > 0)) throw new FenceError("expired", "the lease has expired");
 
-  const raised = await send(raise, [names.join(), String(token), `${milliseconds}ms`]).catch((error) => {
+  const raised = await send(raise, [names.join(), tokens.join(), `${milliseconds}ms`]).catch((error) => {
     if (error?.code !== OUT_OF_RANGE) throw error;
     throw new FenceError("token_column", "ticketing_fence.token is too small for this token; change the column to bigint", error);
   });
-  if (raised !== names.length) throw new FenceError("stale", `token ${token} is stale: a later holder has passed`);
+  if (raised !== names.length) throw new FenceError("stale", `token ${[...new Set(tokens)].join(" or ")} is stale: a later holder has passed`);
   await send(forbidCommit);
 }
 

@@ -3,7 +3,8 @@ import { nextTick } from "node:process";
 import { Endings } from "./endings.mjs";
 import { allowCommit, guard, isEarlyCommit, transactionLost } from "./guard.mjs";
 
-/** @import { Client, Holder } from "../../fence.mjs" */
+/** @import { Client } from "../../fence.mjs" */
+/** @import { Group } from "./group.mjs" */
 
 const begins = /^\s*(?:begin|start\s+transaction)(?:\s+(?:work|transaction))?\b(?<options>[^;]*);?\s*$/i;
 const commits = /^\s*(?:commit|end)(?:\s+(?:work|transaction))?\s*;?\s*$/i;
@@ -12,12 +13,12 @@ const rollsBack = /^\s*(?:rollback|abort)(?:\s+(?:work|transaction))?\s*;?\s*$/i
 /**
  * Fences the client's open transaction, and calls `work`. If it returns, the caller may commit.
  * @template {Client} C @template T
- * @param {C} client @param {Holder} holder @param {(view: C) => Promise<T>} work
+ * @param {C} client @param {Group} group @param {(view: C) => Promise<T>} work
  */
-export async function runFenced(client, holder, work) {
+export async function runFenced(client, group, work) {
   /** @type {import("./guard.mjs").Send} */
   const send = async (text, values) => (await client.query(text, values)).rowCount;
-  await guard(send, holder);
+  await guard(send, group);
   const result = await lend(client, send, work);
   await allowCommit(send);
   return result;

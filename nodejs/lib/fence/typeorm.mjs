@@ -3,13 +3,14 @@ import { Ban, beginsWatching, outsideFence, watchPool } from "./ban.mjs";
 import { transactionLost } from "./guard.mjs";
 import { releaseQuietly, runFenced } from "./pg.mjs";
 
-/** @import { Client, Holder } from "../../fence.mjs" */
+/** @import { Client } from "../../fence.mjs" */
+/** @import { Group } from "./group.mjs" */
 
 /**
  * Runs `work` in a fenced transaction, and commits.
- * @template T @param {any} source a DataSource @param {Holder} holder @param {(manager: any) => Promise<T>} work @returns {Promise<T>}
+ * @template T @param {any} source a DataSource @param {Group} group @param {(manager: any) => Promise<T>} work @returns {Promise<T>}
  */
-export async function runInTypeOrm(source, holder, work) {
+export async function runInTypeOrm(source, group, work) {
   const pools = [source.driver.master, ...source.driver.slaves];
   pools.forEach(watchPool);
   const ban = new Ban(pools);
@@ -29,11 +30,11 @@ export async function runInTypeOrm(source, holder, work) {
     return result;
   }
 
-  const client = await Ban.exempt(() => runner.connect());
+  const client = await runner.connect();
   try {
     await runner.startTransaction();
-    const result = await runFenced(client, holder, (view) => ban.during(() => confined(view)));
-    await commit(runner, client, holder);
+    const result = await runFenced(client, group, (view) => ban.during(() => confined(view)));
+    await commit(runner, client, group);
     return result;
   } catch (error) {
     await rollBack(runner, client);
@@ -54,15 +55,15 @@ function watchConnectedRunners(driver) {
 
 /**
  * Does the part of TypeORM's `commitTransaction` that follows its first event. It throws only if the database has not confirmed the commit.
- * @param {any} runner @param {any} client @param {Holder} holder
+ * @param {any} runner @param {any} client @param {Group} group
  */
-async function commit(runner, client, holder) {
+async function commit(runner, client, group) {
   let outcome = "";
   /** @param {string} text */
   async function query(text) {
     const result = await client.query(text);
     outcome = result.command;
-    if (outcome === "COMMIT") holder.markFenced?.(true); // before any subscriber runs
+    if (outcome === "COMMIT") group.markCommitted(); // before any subscriber runs
     return result;
   }
 

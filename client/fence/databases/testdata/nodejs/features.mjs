@@ -217,17 +217,30 @@ async function checkSecondCopy() {
   cpSync(new URL("../../../../../nodejs", import.meta.url), folder, { recursive: true });
   const copy = await import(join(folder, "fence.mjs"));
   const pool = new (load("pg").Pool)({ connectionString: env.DATABASE_URL });
-  await transact(pool, holder, () =>
-    copy.transact(pool, { ...holder, keys: ["other"] }, async (/** @type {any} */ client) => {
-      await assert.rejects(pool.query("SELECT 1"), (error) => error instanceof copy.FenceError && error instanceof FenceError);
-      await client.query("INSERT INTO sales VALUES ('a', 1)");
-    }),
-  );
+  const isOfBoth = (/** @type {unknown} */ error) => error instanceof copy.FenceError && error instanceof FenceError;
+  await transact(pool, holder, () => assert.rejects(copy.transact(pool, { ...holder, keys: ["other"] }, assert.fail), isOfBoth));
+  await copy.transact(pool, holder, async (/** @type {any} */ client) => {
+    await assert.rejects(pool.query("SELECT 1"), isOfBoth);
+    await client.query("INSERT INTO sales VALUES ('a', 1)");
+  });
   assert.deepEqual([await takeBuyers(), new Error() instanceof FenceError], [[1], false]);
   await pool.end();
 }
 
+async function checkFenceOnLentConnection() {
+  const pool = new (load("pg").Pool)({ connectionString: env.DATABASE_URL });
+  await transact(pool, holder, async (client, lent) => {
+    for (const inner of [client, lent]) {
+      await assert.rejects(transact(Object(inner), holder, async () => {}), { code: "outside_fence", message: /pass all holders to one call/ });
+    }
+    await client.query("INSERT INTO sales VALUES ('a', 1)");
+  });
+  assert.deepEqual(await takeBuyers(), [1]);
+  await pool.end();
+}
+
 await checkDelayedQueries();
+await checkFenceOnLentConnection();
 await checkFailingListener();
 await checkSecondCopy();
 await checkTypeOrm();

@@ -3,6 +3,8 @@ import { createRequire } from "node:module";
 import { env } from "node:process";
 import { transact, transactSql, transactTypeOrm } from "../../../../../nodejs/fence.mjs";
 
+/** @import { Holder } from "../../../../../nodejs/fence.mjs" */
+
 /**
  * @typedef {object} Session
  * @property {(seat: string, buyer: number) => Promise<unknown>} order inserts a row into sales
@@ -13,7 +15,7 @@ import { transact, transactSql, transactTypeOrm } from "../../../../../nodejs/fe
 /**
  * @typedef {object} Library
  * @property {Session} usual the application's usual object, on the pool
- * @property {(holder: import("../../../../../nodejs/fence.mjs").Holder, work: (db: Session) => Promise<unknown>) => Promise<unknown>} fence
+ * @property {(holder: Holder | Holder[], work: (db: Session) => Promise<unknown>) => Promise<unknown>} fence
  * @property {() => Promise<unknown>} end
  */
 
