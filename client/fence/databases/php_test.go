@@ -57,6 +57,7 @@ func forEachPHPShop(t *testing.T, test func(*testing.T, recipe)) {
 
 func TestPHPJourneys(t *testing.T) {
 	t.Parallel()
+	const noHolder = "the fence needs a holder, or an array of them"
 	forEachPHPShop(t, func(t *testing.T, r recipe) {
 		for _, journey := range []struct {
 			name, want string
@@ -66,6 +67,9 @@ func TestPHPJourneys(t *testing.T) {
 			{"loss after a later rollback", "lease_lost", 1},
 			{"stored cart", "expired: a stored cart has no lease; store its ID, and call findCart", 0},
 			{"renewed stored cart", "sold", 1},
+			{"group", "sold", 1},
+			{"bad cart in a group", "stale; stale; expired; " + noHolder + "; " + noHolder, 0},
+			{"nested fence", "(to fence several holders, pass them as one array)", 0},
 			{"persistent connection", "the fence needs a connection that is not persistent: turn PDO::ATTR_PERSISTENT off", 0},
 			{"narrow column", "ticketing_fence.token is too small for this token, then sold", 1},
 		} {

@@ -1,6 +1,6 @@
 <?php
 
-// What the fence needs of a holder, a connection and the table.
+// What the fence needs of a connection and the table.
 
 declare(strict_types=1);
 
@@ -10,10 +10,8 @@ use InvalidArgumentException;
 use PDO;
 use Throwable;
 use Ticketing\FenceError;
-use Ticketing\Holder;
 
-const MAX_IDLE_SECONDS = 2_147_483; // PostgreSQL keeps milliseconds in 32 bits
-const NO_TRANSACTION = 'a connection without an open transaction';
+const NO_TRANSACTION = 'a connection without an open transaction (to fence several holders, pass them as one array)';
 
 function requireForFence(bool $condition, string $requirement): void
 {
@@ -38,16 +36,6 @@ function checkConnection(PDO $pdo): void
 function isMysql(PDO $pdo): bool
 {
     return $pdo->getAttribute(PDO::ATTR_DRIVER_NAME) === 'mysql';
-}
-
-/** Returns the idle limit in seconds, which is the remaining lease. */
-function requireLease(Holder $holder): float
-{
-    if ($holder->restored) {
-        throw new FenceError('expired', 'a stored cart has no lease; store its ID, and call findCart');
-    }
-    $seconds = min($holder->remaining(), MAX_IDLE_SECONDS);
-    return $seconds > 0 ? $seconds : throw new FenceError('expired', 'the lease has expired');
 }
 
 function transactionLost(?Throwable $cause = null): FenceError

@@ -15,18 +15,17 @@ use PDO;
 use ReflectionProperty;
 use SensitiveParameter;
 use Throwable;
-use Ticketing\Holder;
 
 /**
  * @template T
  * @param callable(): T $work
  * @return T
  */
-function transactInDoctrine(Doctrine|EntityManagerInterface $owner, Holder $holder, callable $work): mixed
+function transactInDoctrine(Doctrine|EntityManagerInterface $owner, Group $group, callable $work): mixed
 {
     $entities = $owner instanceof EntityManagerInterface ? $owner : null;
     $db = $entities?->getConnection() ?? $owner;
-    requireForFence($db->isAutoCommit(), NO_TRANSACTION . ": turn Doctrine's auto_commit on");
+    requireForFence($db->isAutoCommit(), "a connection without an open transaction: turn Doctrine's auto_commit on");
     requireForFence(!$db->isTransactionActive() && !hasNativeTransaction($db), NO_TRANSACTION);
     require_once __DIR__ . '/DoctrineGuard.php'; // it extends a class of Doctrine
     $driver = $db->getDriver();
@@ -54,23 +53,23 @@ function transactInDoctrine(Doctrine|EntityManagerInterface $owner, Holder $hold
                 throw transactionLost();
             }
         });
-        $restore = limitSession($pdo, $holder);
+        $restore = limitSession($pdo, $group);
         $connection = (new ReflectionProperty(Doctrine::class, '_conn'))->getValue($db);
         $guard = new DoctrineGuard($connection, $pdo);
         replaceDoctrineConnection($db, $connection, $guard);
         $removeGuard = fn () => replaceDoctrineConnection($db, $guard, $connection);
-        $result = runFenced($pdo, $holder, $workAndFlush);
+        $result = runFenced($pdo, $group, $workAndFlush);
         if ($db->getTransactionNestingLevel() !== 1) {
             throw transactionLost();
         }
 
         // The commit stands even if a listener then throws. Listeners also need autocommit.
-        $guard->allowCommit(function () use ($holder, $removeGuard, $restore): void {
-            $holder->fenced = true;
+        $guard->allowCommit(function () use ($group, $removeGuard, $restore): void {
+            $group->markCommitted();
             $removeGuard();
             $restore();
         });
-        commitInDoctrine($db, $pdo, $holder);
+        commitInDoctrine($db, $pdo, $group);
     } catch (Throwable $error) {
         $removeGuard();
         if ($native !== null) {
@@ -92,12 +91,14 @@ function transactInDoctrine(Doctrine|EntityManagerInterface $owner, Holder $hold
 }
 
 /** A middleware may throw after the commit, before the guard learns of it. */
-function commitInDoctrine(Doctrine $db, PDO $pdo, Holder $holder): void
+function commitInDoctrine(Doctrine $db, PDO $pdo, Group $group): void
 {
     try {
         $db->commit();
     } catch (Throwable $error) {
-        $holder->fenced = $holder->fenced || (!$pdo->inTransaction() && !isFailedCommit($error));
+        if (!$pdo->inTransaction() && !isFailedCommit($error)) {
+            $group->markCommitted();
+        }
         throw $error;
     }
 }

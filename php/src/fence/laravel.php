@@ -13,7 +13,6 @@ use Illuminate\Database\DatabaseTransactionsManager;
 use PDO;
 use ReflectionProperty;
 use Throwable;
-use Ticketing\Holder;
 use WeakMap;
 
 /**
@@ -21,7 +20,7 @@ use WeakMap;
  * @param callable(): T $work
  * @return T
  */
-function transactInLaravel(Laravel $db, Holder $holder, callable $work): mixed
+function transactInLaravel(Laravel $db, Group $group, callable $work): mixed
 {
     requireForFence($db->transactionLevel() === 0 && !$db->getPdo()?->inTransaction(), NO_TRANSACTION);
 
@@ -49,25 +48,25 @@ function transactInLaravel(Laravel $db, Holder $holder, callable $work): mixed
         }
     });
 
-    $onStep = function (string $step) use ($db, $holder, &$working, &$hasEnded, &$hasPassed, &$restore): void {
+    $onStep = function (string $step) use ($db, $group, &$working, &$hasEnded, &$hasPassed, &$restore): void {
         // A transaction that the work begins after its own commit or rollback would pass for the fenced one.
         $hasEnded = $hasEnded || ($working && $step === 'begin' && $db->transactionLevel() === 1);
 
         // The commit stands even if one of its callbacks or listeners then throws. They also need autocommit.
         if ($hasPassed && $step === 'commit' && $db->transactionLevel() === 0) {
             $hasPassed = false;
-            $holder->fenced = true;
+            $group->markCommitted();
             $restore();
         }
     };
     $stopWatchingSteps = watchLaravelSteps($db, $onStep);
-    $fenced = function () use ($db, $holder, $work, $isIntact, &$pdo, &$restore, &$failure, &$working, &$hasPassed) {
+    $fenced = function () use ($db, $group, $work, $isIntact, &$pdo, &$restore, &$failure, &$working, &$hasPassed) {
         $pdo = $db->getPdo();
         $working = true;
         try {
             checkConnection($pdo);
-            $restore = limitSession($pdo, $holder);
-            $result = runFenced($pdo, $holder, $work);
+            $restore = limitSession($pdo, $group);
+            $result = runFenced($pdo, $group, $work);
             $hasPassed = $isIntact() && $db->transactionLevel() === 1;
             return $hasPassed ? $result : throw transactionLost();
         } catch (Throwable $failure) {

@@ -20,6 +20,7 @@ use Throwable;
  *
  * @template T
  * @param PDO|Laravel|Doctrine|EntityManagerInterface $pdo the connection, which must not be in a transaction
+ * @param Holder|array<Holder> $holder one or several, such as the carts of a group; each must pass
  * @param callable(): T $work must use that connection
  * @param bool $ownPdo declares that no framework owns the PDO object, which is needed once one of them is loaded
  * @return T
@@ -28,14 +29,13 @@ use Throwable;
  */
 function transact(
     PDO|Laravel|Doctrine|EntityManagerInterface $pdo,
-    Holder $holder,
+    Holder|array $holder,
     callable $work,
     bool $ownPdo = false,
 ): mixed {
-    $holder->fenced = false;
-
     // Composer loads this file in every web request, and few of them fence.
     require_once __DIR__ . '/checks.php';
+    require_once __DIR__ . '/Group.php';
     require_once __DIR__ . '/session.php';
     require_once __DIR__ . '/tokens.php';
     require_once __DIR__ . '/pdo.php';
@@ -43,12 +43,12 @@ function transact(
     require_once __DIR__ . '/doctrine.php';
 
     try {
-        Fence\requireForFence($holder->keys !== [] && $holder->token >= 1, 'a holder with keys and a positive token');
-        Fence\requireLease($holder);
+        $group = new Fence\Group($holder);
+        $group->requireLease();
         $result = match (true) {
-            $pdo instanceof PDO => Fence\transactOnPdo($pdo, $holder, $work, $ownPdo),
-            $pdo instanceof Laravel => Fence\transactInLaravel($pdo, $holder, $work),
-            default => Fence\transactInDoctrine($pdo, $holder, $work),
+            $pdo instanceof PDO => Fence\transactOnPdo($pdo, $group, $work, $ownPdo),
+            $pdo instanceof Laravel => Fence\transactInLaravel($pdo, $group, $work),
+            default => Fence\transactInDoctrine($pdo, $group, $work),
         };
     } catch (Throwable $error) {
         // Otherwise a later flush would store the pending changes without the fence.
@@ -57,6 +57,6 @@ function transact(
         }
         throw $error;
     }
-    $holder->fenced = true;
+    $group->markCommitted();
     return $result;
 }

@@ -25,7 +25,8 @@ function outcome(callable $call): string
     }
 }
 
-function sell(PDO $pdo, Holder $holder): string
+/** @param Holder|array<mixed> $holder */
+function sell(PDO $pdo, Holder|array $holder): string
 {
     return transact($pdo, $holder, function () use ($pdo): string {
         $pdo->exec("INSERT INTO sales VALUES ('seat-12', 1)");
@@ -70,6 +71,29 @@ $journeys = [
         $result = sell($pdo, $cart);
         $cart->release();
         return $result;
+    },
+
+    'group' => function () use ($pdo): string {
+        $carts = [createCart('group-0', ['9', 'b'], 600), createCart('group-1', ['10', 'a'], 600)];
+        $result = sell($pdo, $carts);
+        $stored = $pdo->query("SELECT token FROM ticketing_fence WHERE name IN ('10', '9', 'a', 'b') ORDER BY name");
+        $want = [$carts[1]->token, $carts[0]->token, $carts[1]->token, $carts[0]->token];
+        $isRecorded = array_map(intval(...), $stored->fetchAll(PDO::FETCH_COLUMN)) === $want;
+        return $isRecorded && $carts[0]->fenced && $carts[1]->fenced ? $result : 'a cart was left out';
+    },
+    'bad cart in a group' => function () use ($pdo): string {
+        transact($pdo, fixedHolder(['b'], 5, 600), fn () => null);
+        $outcomes = [];
+        foreach ([fixedHolder(['b'], 4, 600), fixedHolder(['a'], 7, 600), fixedHolder(['b'], 6, 0), null] as $bad) {
+            $carts = [fixedHolder(['a'], 8, 600), $bad, fixedHolder(['c'], 9, 600)];
+            $reason = explode(':', outcome(fn () => sell($pdo, $carts)))[0];
+            $outcomes[] = $carts[0]->fenced || $carts[2]->fenced ? 'marked' : $reason;
+        }
+        return implode('; ', [...$outcomes, outcome(fn () => sell($pdo, []))]);
+    },
+    'nested fence' => function () use ($pdo): string {
+        $inner = fn () => sell($pdo, fixedHolder(['b'], 2, 600));
+        return strstr(outcome(fn () => transact($pdo, fixedHolder(['a'], 1, 600), $inner)), '(');
     },
 
     'persistent connection' => function (): string {
