@@ -48,6 +48,7 @@ func testHolders(t *testing.T, d database, source string, broker *client.Broker)
 	run("transaction that ends in the work", source, testLostTransaction)
 	run("transaction that ended before the fence", source, testEndedTransaction)
 	run("savepoints in the work", source, testSavepoints)
+	run("several carts", source, testSeveralCarts)
 	run("every key of a set", source, testEveryKeyIsChecked)
 	if d.dialect != fence.SQLite {
 		run("round trips", source, func(t *testing.T, _ *sql.DB, _ *fence.Dialect) { testRoundTrips(t, d, source) })
@@ -146,5 +147,31 @@ func testEarlierSnapshot(t *testing.T, db *sql.DB, d *fence.Dialect) {
 			}
 			tx.Rollback()
 		}
+	}
+}
+
+// testSeveralCarts fences a group as the manual says: Transact takes its first cart, and Guard the others.
+func testSeveralCarts(t *testing.T, db *sql.DB, d *fence.Dialect) {
+	sellGroup := func(carts ...fence.Holder) error {
+		return d.Transact(background, db, nil, carts[0], func(tx *sql.Tx) error {
+			for _, cart := range carts[1:] {
+				if err := d.Guard(background, tx, cart); err != nil {
+					return err
+				}
+			}
+			return sell(tx)
+		})
+	}
+	must(t, d.Transact(background, db, nil, holder(5, "b"), noWork))
+	err := sellGroup(holder(8, "a"), holder(4, "b"), holder(9, "c"))
+	if taken, _ := sold(db); taken || !errors.Is(err, fence.ErrStale) {
+		t.Errorf("with a stale cart: sold = %v, error = %v", taken, err)
+	}
+	must(t, sellGroup(holder(7, "a"), holder(6, "b"), holder(9, "c")))
+	if taken, _ := sold(db); !taken {
+		t.Error("the group's sale is not stored")
+	}
+	if err := sellGroup(holder(8, "c")); !errors.Is(err, fence.ErrStale) {
+		t.Errorf("an earlier holder of the last cart's key: %v", err)
 	}
 }

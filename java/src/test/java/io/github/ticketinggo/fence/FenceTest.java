@@ -45,6 +45,25 @@ class FenceTest {
     }
 
     @ParameterizedTest
+    @MethodSource(ALL)
+    void severalCartsCommitTogetherOrNotAtAll(Database database) throws SQLException {
+        long first = database.newSeat();
+        long second = database.newSeat();
+        Fence fence = database.fence();
+        fence.transact(database.pool(), FixedHolder.of(second, 5), connection -> true);
+        assertThatThrownBy(() -> fence.transact(database.pool(), FixedHolder.of(first, 8), connection -> {
+            fence.guard(connection, FixedHolder.of(second, 4));
+            return true;
+        })).isExactlyInstanceOf(StaleTokenException.class);
+        fence.transact(database.pool(), FixedHolder.of(first, 7), connection -> {
+            fence.guard(connection, FixedHolder.of(second, 6));
+            return Database.sellIfFree(connection, first, "group") && Database.sellIfFree(connection, second, "group");
+        });
+        assertThat(List.of(database.buyer(first), database.buyer(second))).containsOnly("group");
+        assertThatThrownBy(() -> database.sellElsewhere(FixedHolder.of(second, 5), second, "late")).isInstanceOf(StaleTokenException.class);
+    }
+
+    @ParameterizedTest
     @MethodSource(SERVERS)
     void aColumnOf32BitsNamesItsCure(Database database) throws SQLException {
         long token = 1_799_136_000_000_000L;

@@ -84,6 +84,25 @@ class SpringFenceTest {
 
     @ParameterizedTest
     @MethodSource(ALL)
+    void severalCartsCommitTogetherOrNotAtAll(Database chosen) {
+        use(chosen);
+        long other = database.newSeat();
+        transaction(() -> fence.guard(FixedHolder.of(other, 5)));
+        assertThatThrownBy(() -> transaction(() -> {
+            guard(8);
+            fence.guard(FixedHolder.of(other, 4));
+        })).isInstanceOf(StaleTokenException.class);
+        transaction(() -> {
+            guard(7);
+            fence.guard(FixedHolder.of(other, 6));
+            sell("group");
+        });
+        assertThat(database.buyer(seat)).isEqualTo("group");
+        assertThatThrownBy(() -> transaction(() -> fence.guard(FixedHolder.of(other, 5)))).isInstanceOf(StaleTokenException.class);
+    }
+
+    @ParameterizedTest
+    @MethodSource(ALL)
     void aRollbackOnlyTransactionLeavesNoToken(Database chosen) {
         use(chosen);
         assertThatThrownBy(() -> transaction(() -> {
