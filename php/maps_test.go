@@ -30,7 +30,7 @@ func TestPicks(t *testing.T) {
 		{name: "random halls", prepare: seed, want: "done"},
 		{name: "sale after the read", want: "c,d"},
 		{name: "outrun candidates", want: "2 true\n1 unavailable"},
-		{name: "repeated picks", want: "true true\nconflict conflict conflict conflict\ntrue"},
+		{name: "repeated picks", want: "true true\nconflict conflict conflict conflict\ntrue\ntrue"},
 		{name: "ended conflict", prepare: (*shop).RefuseFirstCreation, want: "a,b"},
 		{name: "bad picks", want: "invalid invalid invalid invalid invalid invalid invalid invalid\nno database ff"},
 		{name: "retired carts", want: "true true hh"},

@@ -100,7 +100,8 @@ func (m *SeatMap) attemptPick(ctx context.Context, id string, req PickRequest) (
 	case cart.Status().State == Held && hall.isUnsoldRun(cart.Keys(), req.Rows, req.Count):
 		return cart, false, nil
 	}
-	return nil, false, &Error{Status: http.StatusConflict, Code: "conflict", Detail: "the reservation with this ID has other or sold seats"}
+	const detail = "this ID has other seats, or sold ones; look for the buyer's order first, because it may already have them"
+	return nil, false, &Error{Status: http.StatusConflict, Code: "conflict", Detail: detail}
 }
 
 // earlierCart is like Client.Get, but never returns a reservation that Hold is about to release.

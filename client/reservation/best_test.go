@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -180,6 +181,10 @@ func TestPickRefusesAnotherCartWithItsID(t *testing.T) {
 				v.create("waiting", reservation.Request{Keys: s[3:5], Queue: new(true)})
 				for _, id := range []string{"apart", "fewer", "two-rows", "sold", "more", "elsewhere", "waiting"} {
 					v.expectError(id, v.request(2), reservation.ErrConflict)
+				}
+				_, err := v.hall.Pick(v.t.Context(), "sold", v.request(2))
+				if !strings.Contains(fmt.Sprint(err), "look for the buyer's order") {
+					v.t.Errorf("the conflict with a sold cart does not name its cure: %v", err)
 				}
 			})
 		})

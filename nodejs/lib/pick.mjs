@@ -106,7 +106,7 @@ export class BestSeats {
     const keys = new Set(reply.body.keys);
     const isUsable = reply.body.state === "held" && keys.size === this.#count && keys.isDisjointFrom(sold);
     if (isUsable && this.#rows.some((row) => this.#areAdjacent(keys, row))) return reply;
-    throw new TicketingError("conflict", "the reservation with this ID has other seats, or sold ones; release it, or use a new ID");
+    throw new TicketingError("conflict", "this ID has other seats, or sold ones; look for the buyer's order first, because it may already have them");
   }
 
   /** @param {Set<string>} keys @param {readonly unknown[]} row */
@@ -125,5 +125,14 @@ function setOf(sold) {
   if (typeof sold !== "object" || sold === null || !(Symbol.iterator in sold)) throw invalid("sold must return an array or a Set of keys");
   const isReady = sold instanceof Set && sold.values().every((key) => typeof key === "string");
   if (isReady) return sold;
-  return new Set(Array.from(/** @type {Iterable<unknown>} */ (sold), keyName));
+  return new Set(Array.from(/** @type {Iterable<unknown>} */ (sold), soldName));
+}
+
+/** @param {unknown} seat */
+function soldName(seat) {
+  try {
+    return keyName(seat);
+  } catch {
+    throw invalid("sold must return keys, which are strings, BigInts or safe integers; map each row of a query to its seat's key");
+  }
 }

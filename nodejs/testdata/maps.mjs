@@ -211,6 +211,7 @@ const cases = {
     const [first, second] = await Promise.all([pick(2, [[1, 2, 3, 4]]), pick(2, [[1, 2, 3, 4]])]);
     console.log(second.token === first.token, (await pick(2, [[2, 1]])).token === first.token);
     await printFailures(pick(2, [[1, 2, 3, 4]], new Set([2])), pick(1, [[1, 2, 3]]), pick(2, [[1, 3, 2]]), pick(2, [[5, 6], [1], [2]]));
+    await assert.rejects(pick(2, [[1, 2, 3, 4]], [2]), /look for the buyer's order/);
     console.log((await findCart("cart")).token === first.token);
   },
 
@@ -226,6 +227,7 @@ const cases = {
     const badRows = [undefined, ["a"], [["a"], ["c"]], [["a", "b", undefined]]].map((each) => pick({ rows: each }));
     const badSold = [[], () => {}, () => "a", () => [{ seat: "a" }]].map((sold) => pick({ sold }));
     await printFailures(...badRows, ...badSold, pick({}, 0), pick({}, 17));
+    await assert.rejects(pick({ sold: () => [{ seat: "a" }] }), /sold must return keys/);
     console.log(await failure(pick({ sold: () => Promise.reject(new RangeError()) })), await hall.states());
   },
 

@@ -136,8 +136,8 @@ final class BestSeats
         if ($isUsable && count($keys) === $this->count && $this->areAdjacent($keys)) {
             return cartOf($this->reservation, $reply);
         }
-        $cure = 'release it, or use a new ID';
-        throw new TicketingError('conflict', "the reservation with this ID has other seats, or sold ones; $cure");
+        $cure = "look for the buyer's order first, because it may already have them";
+        throw new TicketingError('conflict', "this ID has other seats, or sold ones; $cure");
     }
 
     /** @param array<string|int, int> $keys */

@@ -300,6 +300,7 @@ $cases = [
             fn () => $pick(2, [[1, 3, 2]]),
             fn () => $pick(2, [[5, 6], [1], [2]]),
         );
+        say(str_contains(failure(fn () => $pick(2, [[1, 2, 3, 4]], [2]))->getMessage(), "look for the buyer's order"));
         say(findCart('cart')->token === $token);
     },
 

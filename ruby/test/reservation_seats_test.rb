@@ -84,7 +84,8 @@ class ReservationSeatsTest < Minitest::Test
     cart = hall.pick("ann", 2, rows: [%w[b a c d]], sold: NONE, lease: 600)
     [%w[b a c d], %w[b a]].each do |row| # with other candidates, and without any
       assert_equal cart.token, hall.pick("ann", 2, rows: [row], sold: NONE, lease: 600).token
-      assert_raises(Rejected::Conflict) { hall.pick("ann", 2, rows: [row], sold: -> { %w[a] }, lease: 600) }
+      error = assert_raises(Rejected::Conflict) { hall.pick("ann", 2, rows: [row], sold: -> { %w[a] }, lease: 600) }
+      assert_includes error.message, "look for the buyer's order"
       assert_raises(Rejected::Conflict) { hall.pick("ann", 1, rows: [row], sold: NONE, lease: 600) }
     end
     assert_raises(Rejected::Conflict) { hall.pick("ann", 2, rows: [%w[a c b]], sold: NONE, lease: 600) }

@@ -47,7 +47,8 @@ module Ticketing
       cart = @client.find(@id, timeout: limit.left)
       return cart if cart.state == :held && unsold_run?(cart.keys, states)
 
-      raise rejection("conflict", "the ID is in use for other seats, or for sold ones; use a new ID")
+      cure = "look for the buyer's order first, because it may already have them"
+      raise rejection("conflict", "this ID has other seats, or sold ones; #{cure}")
     rescue ReservationError::NotFound
       nil
     end

@@ -57,7 +57,8 @@ final class BestSeats {
     private Optional<Reservation> earlierCart(Set<String> sold) {
         Optional<Reservation> found = client.get(id);
         if (found.isPresent() && !fits(found.get(), sold)) {
-            throw new ConflictException("the ID is in use for other seats, or for sold ones; use a new ID");
+            throw new ConflictException(
+                    "this ID has other seats, or sold ones; look for the buyer's order first, because it may already have them");
         }
         return found;
     }

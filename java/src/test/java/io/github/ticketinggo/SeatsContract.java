@@ -162,7 +162,9 @@ abstract class SeatsContract {
         Reservation cart = hall.pick(ann, 2, List.of(seats(0, 4)), Set::of, LONG);
         for (List<String> row : List.of(seats(0, 4), seats(0, 2))) { // with other candidates, and without any
             assertThat(hall.pick(ann, 2, List.of(row), Set::of, LONG).token()).isEqualTo(cart.token());
-            assertThatThrownBy(() -> hall.pick(ann, 2, List.of(row), () -> seats(1, 2), LONG)).isInstanceOf(ConflictException.class);
+            assertThatThrownBy(() -> hall.pick(ann, 2, List.of(row), () -> seats(1, 2), LONG))
+                    .isInstanceOf(ConflictException.class)
+                    .hasMessageContaining("look for the buyer's order");
             assertThatThrownBy(() -> hall.pick(ann, 1, List.of(row), Set::of, LONG)).isInstanceOf(ConflictException.class);
         }
         assertThatThrownBy(() -> hall.pick(ann, 2, rows(seats(0, 4), 1), Set::of, LONG)).isInstanceOf(ConflictException.class);
