@@ -88,6 +88,37 @@ func TestAGateThatHoldsJoinsLetsNoGuestPass(t *testing.T) {
 	equal(t, "a guest passes afterwards", passes(g.browser()), true)
 }
 
+func TestAGateThatHoldsJoinsAdmitsNoWaiter(t *testing.T) {
+	for name, hasCodes := range map[string]bool{"public": false, "presale": true} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, 1)
+			var holds atomic.Bool
+			changes := []func(*Config){func(c *Config) { c.HoldsJoins = holds.Load }}
+			if hasCodes {
+				changes = append(changes, newListFile(t, annsCode, bobsCode).asCodes)
+			}
+			g := s.gate(changes...)
+			inside, waiter := g.browser(), g.browser()
+			if hasCodes {
+				inside, waiter = g.withCode(annsCode), g.withCode(bobsCode)
+			}
+			want(t, inside.Visit("/"), 200)
+			want(t, waiter.Visit("/"), 429, `"state":"waiting"`)
+
+			holds.Store(true)
+			s.server.SetSemaphore("door", 10)
+			equal(t, "the waiter's state", waiter.Poll().State, "outage")
+			want(t, waiter.Visit("/"), 429, `"state":"outage"`)
+			want(t, waiter.Send("POST", "/order"), 429)
+			equal(t, "a buyer who is inside passes", passes(inside), true)
+
+			holds.Store(false)
+			equal(t, "the waiter's state afterwards", waiter.Poll().State, "admitted")
+			g.awaitMetric("joins_total 2")
+		})
+	}
+}
+
 func TestStrayCodesAffectOnlyTheirOwnGate(t *testing.T) {
 	s := newSite(t, 10)
 	s.makePublic("door")

@@ -99,6 +99,26 @@ func (c *Change) NeedsAdmin() bool {
 	return c.given.OwnServer || c.given.Controls != reservation.Controls{} || c.hasNewOpening || c.hasNewShuffle
 }
 
+// ChangedControls returns the flags that are known to have changed and may set a control, as "semaphore set" takes them.
+func (c *Change) ChangedControls() (flags []string) {
+	if !c.hasSameDoor {
+		return nil
+	}
+	if rate := c.given.Controls.Rate; rate != "" && rate != c.last.Rate {
+		flags = append(flags, "--rate "+input.ShellWord(rate))
+	}
+	if capacity := c.given.capacity(); capacity != "" && capacity != c.last.Capacity {
+		flags = append(flags, "--capacity "+capacity)
+	}
+	if c.hasNewOpening {
+		flags = append(flags, "--open-at "+input.ShellWord(c.given.OpenAt))
+	}
+	if c.hasNewShuffle {
+		flags = append(flags, "--shuffle="+strconv.FormatBool(c.given.Shuffle))
+	}
+	return flags
+}
+
 // HasOpeningAhead reports whether --open-at has changed to a time after now.
 func (c *Change) HasOpeningAhead(now time.Time) bool {
 	return c.hasNewOpening && c.given.Controls.OpenAt.After(now)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
+	"time"
 
 	"github.com/ticketing-go/ticketing/client/reservation"
 )
@@ -72,8 +74,46 @@ func (s *Supervisor) checkSemaphore(ctx context.Context) error {
 // expectsAdmin is false if the flags neither name nor need an admin listener, so that the default one is a guess.
 func (s *Supervisor) expectsAdmin() bool { return s.cfg.Admin != "" || s.change.NeedsAdmin() }
 
+// lacksAdmin reports whether nothing gives this gate access to its cluster's admin listener.
+func (s *Supervisor) lacksAdmin() bool {
+	return s.cfg.Cluster != "" && s.cfg.Admin == "" && s.cfg.AdminToken == ""
+}
+
+// checkChangedControls refuses a change that the gate could never apply. It calls no server, so it also holds in an outage.
+func (s *Supervisor) checkChangedControls(now time.Time) error {
+	if !s.lacksAdmin() || !s.change.NeedsAdmin() {
+		return nil
+	}
+	changed := s.change.ChangedControls()
+	if len(changed) == 0 {
+		s.cfg.Warnf("%v, so it cannot apply --rate, --capacity, --open-at or --shuffle; give them to: %s",
+			errNoAdminAccess, s.commandFor(s.cfg.Semaphore, "set"))
+		return nil
+	}
+	if s.change.HasOpeningAhead(now) {
+		s.cfg.Warnf("if the stored opening has passed, waiters enter as soon as a gate runs; to keep them out, run: %s",
+			s.commandFor(s.cfg.Semaphore, "pause"))
+	}
+	return UsageError{fmt.Errorf("%s is new since the last start, but %w; give it both, or %s",
+		strings.Join(changed, " "), errNoAdminAccess, s.adviseSet(changed))}
+}
+
+// adviseSet says how an operator applies the changed flags in the gate's place.
+func (s *Supervisor) adviseSet(changed []string) string {
+	return "start it without --rate, --capacity, --open-at and --shuffle, but first run: " + s.commandFor(s.cfg.Semaphore, "set", changed...)
+}
+
+// pauseError is for a start that would admit buyers in spite of a conflict.
+func (s *Supervisor) pauseError(door, conflict string, cause error) error {
+	return UsageError{fmt.Errorf("%s, and the door cannot be paused: %w; restore the flags, or pause the door until all gates have restarted: %s",
+		conflict, cause, s.commandFor(door, "pause"))}
+}
+
 // controlsError explains why the flags could not be applied.
 func (s *Supervisor) controlsError(err error) error {
+	if _, namesCure := errors.AsType[UsageError](err); namesCure {
+		return err
+	}
 	if e, ok := errors.AsType[*reservation.Error](err); ok && errors.Is(err, reservation.ErrInvalid) {
 		return UsageError{errors.New(e.Detail)}
 	}

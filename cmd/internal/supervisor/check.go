@@ -125,6 +125,10 @@ func (s *Supervisor) checkCluster(ctx context.Context) error {
 		return UsageError{err}
 	}
 	defer s.Close()
+	now := time.Now()
+	if err := s.checkChangedControls(now); err != nil {
+		return err
+	}
 	err := s.checkClient(ctx)
 	if err == nil {
 		err = s.previewSecrets(ctx)
@@ -135,6 +139,7 @@ func (s *Supervisor) checkCluster(ctx context.Context) error {
 	switch {
 	case errors.Is(err, reservation.ErrIndeterminate):
 		s.cfg.Warnf("the tokens and the semaphore are not checked: %v", err)
+		s.warnOfHold(now)
 		return nil
 	case errors.Is(err, reservation.ErrInvalid):
 		return UsageError{err}
@@ -147,8 +152,7 @@ func (s *Supervisor) checkDoors(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, serverPatience)
 	defer cancel()
 	if s.cfg.Rooms {
-		s.previewStart(ctx)
-		return nil
+		return s.previewStart(ctx)
 	}
 	if err := s.checkSemaphore(ctx); err != nil {
 		return err
@@ -158,8 +162,7 @@ func (s *Supervisor) checkDoors(ctx context.Context) error {
 			return err
 		}
 	}
-	s.previewStart(ctx)
-	return nil
+	return s.previewStart(ctx)
 }
 
 // checkAdmin sends an invalid change, which the server rejects only after it has accepted the

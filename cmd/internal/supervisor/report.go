@@ -12,7 +12,11 @@ import (
 	"github.com/ticketing-go/ticketing/internal/input"
 )
 
-const decisionRunbook = "docs/RUNBOOK.md#a-door-waits-for-a-decision"
+const (
+	decisionRunbook = "docs/RUNBOOK.md#a-door-waits-for-a-decision"
+	// unknownAdmin stands for an address that only the operator knows. It has no valid port, so an unedited command sends nothing.
+	unknownAdmin = "MEMBER:ADMIN_PORT"
+)
 
 // reportSchedule follows the server's acceptance of plan.Schedule.
 func (s *Supervisor) reportSchedule(name string, plan *startrule.Plan) {
@@ -23,7 +27,7 @@ func (s *Supervisor) reportSchedule(name string, plan *startrule.Plan) {
 }
 
 // reportOutcome prints the notes of a plan that has been carried out, and the operator's choices. door is as the start has found it.
-func (s *Supervisor) reportOutcome(name string, door *reservation.Sale, plan *startrule.Plan, pauseErr error) {
+func (s *Supervisor) reportOutcome(name string, door *reservation.Sale, plan *startrule.Plan) {
 	warnf := s.cfg.Warnf
 	s.warn(name, plan.Notes)
 	switch {
@@ -31,9 +35,6 @@ func (s *Supervisor) reportOutcome(name string, door *reservation.Sale, plan *st
 		s.reportPendingDecision(door)
 	case startrule.IsShut(door):
 		warnf("the door stays %s, and waits for a decision: %s", door.State, plan.Conflict)
-	case pauseErr != nil:
-		warnf("%s, and the door could not be paused: %v", plan.Conflict, pauseErr)
-		warnf("to stop admissions while you decide, run: %s", s.commandFor(name, "pause"))
 	default:
 		warnf("the door is paused, and waits for a decision: %s", plan.Conflict)
 	}
@@ -72,6 +73,6 @@ func (s *Supervisor) commandFor(door, verb string, flags ...string) string {
 	if path, err := filepath.Abs(cfg.AdminTokenFile); err == nil && canReread(path) && s.expectsAdmin() {
 		variables += "ADMIN_TOKEN_FILE=" + input.ShellWord(path) + " "
 	}
-	admin := cmp.Or(append(input.List(cfg.Admin), defaultAdmin)...)
+	admin := cmp.Or(append(input.List(cfg.Admin), s.Dashboard(), unknownAdmin)...)
 	return variables + adminclient.SemaphoreCommand(verb, door, slices.Concat([]string{"--admin", input.ShellWord(admin)}, flags)...)
 }
