@@ -69,6 +69,29 @@ func TestStartAndCheckCompareCodesWithTheDoor(t *testing.T) {
 	try("", lacks, presale.Presale)
 }
 
+func TestCodesThatTakeOverASaleWithBuyersWarn(t *testing.T) {
+	t.Parallel()
+	const takeover = "turn door into a presale"
+	for steps, warns := range map[string]bool{"": false, "join": true, "schedule join": true, "join close": false} {
+		server := newSite(t)
+		server.restart("")
+		server.operate(steps)
+		server.check("codes")
+		server.wantSaid(takeover, warns)
+
+		s := newSite(t).on(server)
+		s.base.Admin, s.base.AdminToken = "", ""
+		s.check("codes")
+		s.wantSaid(takeover, warns)
+		server.wantAudience(presale.Unmarked)
+		s.restart("codes")
+		s.wantSaid(takeover, warns)
+		s.wantSaid("run: ticketing semaphore set door --admin MEMBER:ADMIN_PORT --public", warns)
+		s.restart("codes")
+		s.wantSaid(takeover, false)
+	}
+}
+
 func TestCheckComparesEachRoomWithItsDoor(t *testing.T) {
 	t.Parallel()
 	own := newSite(t)
