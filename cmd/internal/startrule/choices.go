@@ -21,7 +21,7 @@ func (d *decision) reset(at time.Time) []string {
 	switch {
 	case d.given.Shuffle:
 		return append(command, "--shuffle")
-	case d.door.Shuffle:
+	case d.door.Shuffle && d.hasNewShuffle: // otherwise the reset keeps the door's order
 		return append(command, "--shuffle=false")
 	}
 	return command

@@ -94,7 +94,8 @@ func TestAdvisedResetKeepsADoorPublicUnlessTheGateHasCodes(t *testing.T) {
 	for _, e := range []example{
 		{"", "open-at=+1h", "open waiting", ""},
 		{"", "open-at=+1h shuffle", "open waiting public", " --public --shuffle"},
-		{"", "open-at=+1h codes", "open waiting public draw", " --shuffle=false"},
+		{"", "open-at=+1h codes", "open waiting public draw", ""},
+		{"open-at=+2h shuffle", "open-at=+1h codes", "open waiting public draw", " --shuffle=false"},
 	} {
 		command := changeOf(e.last, e.given).Decide(storedOf(e.stored), now).Choices[0].Command
 		if got := strings.Join(command, " "); got != "reset --open-at 2001-06-01T13:00:00Z"+e.want {
