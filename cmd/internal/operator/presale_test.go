@@ -62,7 +62,9 @@ func TestOnlyAResetUndoesThePublicWord(t *testing.T) {
 		s.run("semaphore "+command, exitGood, openToCodes)
 	}
 	s.run("semaphore reset door --open-at +1h", exitUsage, "It stays a presale")
-	s.run("semaphore reset door --open-at +1h --yes", exitGood, openToCodes, "run: ticketing semaphore set door --public")
+	s.run("semaphore reset door --open-at +1h --yes", exitGood, openToCodes, "ticketing: door is a presale, so only buyers with a code enter")
+	s.wantNot("semaphore reset door --open-at +1h --yes", "no longer marked public")
+	s.wantNot("semaphore set door --open-at +1h", "warning")
 
 	for _, word := range []string{"set door --public", "set door --open-at +2h --public", "reset door --open-at +2h --public --yes"} {
 		s.run("semaphore "+word, exitGood, openToEveryone)
@@ -70,7 +72,8 @@ func TestOnlyAResetUndoesThePublicWord(t *testing.T) {
 		s.run("semaphore set door --open-at now", exitGood, openToEveryone)
 
 		s.run("semaphore reset door --open-at +1h", exitUsage, "To keep it public, add --public")
-		s.wantNot("semaphore reset door --open-at +1h --yes", "open to")
+		s.run("semaphore reset door --open-at +1h --yes", exitGood, "no longer marked public", "run: ticketing semaphore set door --public")
+		s.wantNot("semaphore show door", "open to")
 		s.markPresale()
 		s.run("semaphore show door", exitGood, openToCodes)
 	}
