@@ -58,6 +58,7 @@ func TestAPresaleIsShownAndEnded(t *testing.T) {
 
 	startGate(presale.LacksCodes)
 	p.Text("#state", "^NO CODES$")
+	p.Text("#why", "give it the codes, or tick Public")
 	p.Text("#sale-state", "^Open · presale$")
 	wantMetrics(t, node, map[string]float64{"semaphore_lacks_codes": 1, "semaphores": 1})
 	p.open("[data-control=opening]")
