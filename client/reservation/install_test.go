@@ -36,7 +36,7 @@ module=github.com/ticketing-go/ticketing
 export GIT_CONFIG_GLOBAL=$PWD/gitconfig GIT_ALLOW_PROTOCOL=file GOSUMDB=off GOFLAGS="$(go env GOFLAGS) -modcacherw -mod=mod" GOWORK=off
 git config --global "url.file://$PWD/repository.insteadOf" https://$module
 mkdir -p repository/internal
-cp -R "$ROOT/internal/rawio" repository/internal
+cp -R "$ROOT/internal/keylimit" "$ROOT/internal/presale" "$ROOT/internal/rawio" repository/internal
 cp -R "$ROOT/go.mod" "$ROOT/client" repository
 (cd repository && git init -q && git add . && git -c user.name=test -c user.email=test@example.com commit -qm test && git tag v0.0.1)
 go mod init example.com/user
