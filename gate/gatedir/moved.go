@@ -66,7 +66,7 @@ func (d Dir) WriteSale(sale Sale) error { return d.writeJSON(SaleFile, sale) }
 
 // FirstSale returns the record with which a start in d begins. It must precede WriteState.
 func (d Dir) FirstSale(site Site, now time.Time) Sale {
-	sale, _ := d.ReadSale() // a missing or damaged record is written anew
+	sale, _ := d.ReadSale() // a missing or damaged record is replaced
 	sale.Site = site
 	if input.Exists(d.file(StateFile)) {
 		return sale

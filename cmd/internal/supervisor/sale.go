@@ -43,7 +43,7 @@ func (s *Supervisor) recordSale(ctx context.Context) {
 	if !latest.IsZero() {
 		s.sale.Until = latest.Truncate(saleResolution).Add(saleResolution + salePatience)
 	}
-	stored, _ := s.dir.ReadSale() // a missing or damaged record is written anew
+	stored, _ := s.dir.ReadSale() // a missing or damaged record is replaced
 	if stored.Site == s.sale.Site && stored.Until.Equal(s.sale.Until) {
 		return
 	}

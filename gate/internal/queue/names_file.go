@@ -28,7 +28,7 @@ func (n *Names) file() string {
 
 // Restore takes over the sales of the gate's predecessor, unless the room knows one already.
 func (n *Names) Restore() {
-	content, _ := os.ReadFile(n.file()) // a missing or damaged file is written anew
+	content, _ := os.ReadFile(n.file()) // a missing or damaged file is replaced
 	var record saleRecord
 	if json.Unmarshal(content, &record) != nil {
 		return
