@@ -119,7 +119,10 @@ final class Acquisition {
     }
 
     private WaitTimeoutException timeout(@Nullable IndeterminateException outage) {
-        String message = "no grant within " + deadline.length().toMillis() + " ms for " + request;
+        String wanted = request.fields().text("semaphore")
+                .map(name -> "a permit of " + Json.write(name))
+                .orElse("the keys " + Json.write(request.keyList()));
+        String message = "no grant within " + deadline.length().toMillis() + " ms for " + wanted;
         return new WaitTimeoutException(message, request.keyList(), outage);
     }
 }

@@ -64,6 +64,10 @@ final class Encoder {
         return bytes(line.append(',').append(bodyWithoutOpeningBrace).append('\n'));
     }
 
+    static byte[] cancellation(int number) {
+        return ("{\"n\":" + number + ",\"op\":\"cancel\"}\n").getBytes(US_ASCII);
+    }
+
     /** Returns the path and query of a single request. */
     static String target(Call call, Duration longPoll) {
         StringJoiner query = new StringJoiner("&", "?", "").setEmptyValue("");

@@ -28,7 +28,7 @@ final class MemoryPick {
     /** Returns the terms of a cart of the first available run, whose keys a server sorts. */
     Fields choose(Predicate<String> available) {
         List<String> run = Candidates.firstRun(lists, count, available)
-                .orElseThrow(() -> new UnavailableException("no list has " + count + " consecutive available keys", List.of()));
+                .orElseThrow(() -> UnavailableException.refused(Operation.CREATE, terms, List.of()));
         return withKeys(run.stream().sorted().toList());
     }
 

@@ -27,7 +27,7 @@ record PrefixedTransport(Transport server, String prefix) implements Transport {
         } catch (WaitTooLongException e) {
             throw e; // it names no keys
         } catch (UnavailableException e) {
-            throw new UnavailableException(String.valueOf(e.getMessage()), e.keys().stream().map(this::strip).toList());
+            throw UnavailableException.refused(call.operation, given, e.keys().stream().map(this::strip).toList());
         }
     }
 

@@ -8,17 +8,28 @@ import java.io.InputStream;
 import java.net.ProtocolException;
 import java.util.Arrays;
 
-/** Reads the lines of a stream that has one open call at a time. Its errors never quote the input. */
+/** Reads the lines of a stream. Its errors never quote the input. */
 final class ReplyReader {
     static final int MAX_LINE_BYTES = 1 << 20;
 
-    private static final int FIRST_BUFFER_BYTES = 1024;
+    private static final int FIRST_BUFFER_BYTES = 16 << 10;
+
+    /** A reply, or a notice with the number 0. */
+    record Line(int number, Fields fields) {
+        boolean isBye() {
+            return number == 0 && fields.flag("bye").orElse(false);
+        }
+
+        Response reply() throws ProtocolException {
+            return new Response(fields.integer("status").orElseThrow(ReplyReader::malformed), fields);
+        }
+    }
 
     private final InputStream input;
     private byte[] buffer = new byte[FIRST_BUFFER_BYTES];
     private int position;
     private int limit;
-    private boolean delivered;
+    private volatile boolean delivered;
     private boolean ending;
 
     ReplyReader(InputStream input) {
@@ -28,16 +39,22 @@ final class ReplyReader {
     /** Reads up to the reply with this number. After an exception, the stream is unusable. */
     Response read(int number) throws IOException {
         while (true) {
-            Fields line = Fields.parse(line()).orElseThrow(ReplyReader::malformed);
-            int found = line.integer("n").orElseThrow(ReplyReader::malformed);
-            if (found == number) {
-                Response reply = new Response(line.integer("status").orElseThrow(ReplyReader::malformed), line);
-                delivered = true;
-                return reply;
+            Line line = next();
+            if (line.number() == number) {
+                return line.reply();
             }
-            delivered = true;
-            ending |= found == 0 && line.flag("bye").orElse(false);
         }
+    }
+
+    /** Reads one line. After an exception, the stream is unusable. */
+    Line next() throws IOException {
+        Fields fields = Fields.parse(line()).orElseThrow(ReplyReader::malformed);
+        Line line = new Line(fields.integer("n").orElseThrow(ReplyReader::malformed), fields);
+        if (!delivered) {
+            delivered = line.isBye() || fields.integer("status").isPresent();
+        }
+        ending |= line.isBye();
+        return line;
     }
 
     /** Reports whether any line has arrived. */

@@ -11,14 +11,12 @@ final class Silence {
     /** How long a server may owe a response to callers who have left. */
     private static final Duration LIMIT = Duration.ofMillis(100);
 
-    // Guarded by this.
-    private long heardNanos = System.nanoTime();
-    /** When the first abandoned attempt since then was due. */
+    private volatile long heardNanos = System.nanoTime();
+    /** When the first abandoned attempt was due. It is outdated once a later response has been heard. Guarded by this. */
     private OptionalLong owedNanos = OptionalLong.empty();
 
-    synchronized void hear(long nowNanos) {
+    void hear(long nowNanos) {
         heardNanos = nowNanos;
-        owedNanos = OptionalLong.empty();
     }
 
     /** Records an attempt whose caller has left, and reports whether the server counts as silent. */
@@ -26,7 +24,7 @@ final class Silence {
         if (nowNanos - dueNanos < 0 || heardNanos - dueNanos > 0) {
             return false;
         }
-        if (owedNanos.isEmpty() || dueNanos - owedNanos.getAsLong() < 0) {
+        if (owedNanos.isEmpty() || heardNanos - owedNanos.getAsLong() > 0 || dueNanos - owedNanos.getAsLong() < 0) {
             owedNanos = OptionalLong.of(dueNanos);
         }
         return nowNanos - owedNanos.getAsLong() > LIMIT.toNanos();

@@ -20,6 +20,21 @@ public class UnavailableException extends TicketingException {
         this.keys = keys.toArray(String[]::new);
     }
 
+    /** Describes the refusal of a creation or a change with this body. The server's own advice is for callers who write JSON. */
+    static UnavailableException refused(Operation operation, Fields request, List<String> taken) {
+        if (request.integer("pick").isPresent()) {
+            return new UnavailableException("no list has " + request.integer("pick").getAsInt() + " consecutive available keys", taken);
+        }
+        String keys = taken.isEmpty() ? "one of the keys " + Json.write(request.texts("keys")) : "the keys " + Json.write(taken);
+        String problem = request.text("semaphore")
+                .map(name -> "no permit of " + Json.write(name) + " is available")
+                .orElse("others hold or wait for " + keys);
+        String advice = operation == Operation.CHANGE
+                ? "the cart is unchanged, so choose other keys"
+                : "to wait in line, give lock a time to wait, or use Request.queue(true)";
+        return new UnavailableException(problem + "; " + advice, taken);
+    }
+
     /** Returns the taken keys. After a timeout these are all the requested ones, and for a semaphore or a pick there are none. */
     public final List<String> keys() {
         return List.of(keys);

@@ -63,7 +63,7 @@ class ResponseReaderTest {
     }
 
     private static String serial(Response response) {
-        return response.result(Operation.READ).text("serial").orElseThrow();
+        return response.result(new Call(Operation.READ, "a")).text("serial").orElseThrow();
     }
 
     @Test
