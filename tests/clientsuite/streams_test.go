@@ -16,6 +16,8 @@ const (
 	attemptTimeout = 7 * time.Second
 	// refusalTime and busyTime are how long H27 keeps a client from asking for a stream again.
 	refusalTime, busyTime = time.Minute, time.Second
+	// upgradeTime is how long a dial waits for the response to its upgrade.
+	upgradeTime = 2 * time.Second
 )
 
 // expectWarnings ends a driver, and checks how often it has logged the fallback. It returns the log.
@@ -62,29 +64,32 @@ func streamedCalls(s *stage) {
 	s.expectWarnings(d, 0)
 }
 
-// fallBack plays a proxy that treats every upgrade with f, and returns the client's log.
-func (s *stage) fallBack(f fault) string {
+// fallBack plays a proxy that treats every upgrade with f, and returns the client's log. The client may need mostDials to give up.
+func (s *stage) fallBack(f fault, mostDials int) string {
 	s.onUpgrade(f)
 	other := s.newProxy()
 	d := s.open(s.url + "," + other.url)
 	began := time.Now()
 	useCart(d)
-	s.await("the end of the upgrade", func() bool { return !s.upgrades()[0].ended.IsZero() }) // it may outlast its call
-	linger(s.t.Context(), busyTime+shortestPause)
+	s.await("the end of the upgrades", func() bool { // they outlast their calls
+		return !slices.ContainsFunc(s.upgrades(), func(r record) bool { return r.ended.IsZero() })
+	})
+	linger(s.t.Context(), upgradeTime+shortestPause)
+	dials := len(s.upgrades())
 	d.send(holdNow)
 	d.finish("ok")
 	if len(other.upgrades())+len(other.seen(anyKind)) > 0 {
 		s.t.Error("an attempt failed, and the client moved to the next address")
 	}
-	if n := len(s.upgrades()); n != 1 && time.Since(began) < refusalTime {
-		s.t.Errorf("%d upgrades, want 1", n)
+	if n := len(s.upgrades()); (n > dials || n > mostDials) && time.Since(began) < refusalTime {
+		s.t.Errorf("%d upgrades for the cart and %d for the hold, want at most %d and none", dials, n-dials, mostDials)
 	}
 	return s.expectWarnings(d, 1)
 }
 
 func refusedUpgrade(status int) func(*stage) {
 	return func(s *stage) {
-		log := s.fallBack(page(status, "<html>No stream</html>"))
+		log := s.fallBack(page(status, "<html>No stream</html>"), 2) // a stall can make the first dial overdue
 		log = strings.ReplaceAll(log, strings.TrimPrefix(s.url, "http://"), "")
 		if !strings.Contains(log, fmt.Sprint(status)) {
 			s.t.Errorf("the log lacks the status %d", status)
@@ -92,9 +97,9 @@ func refusedUpgrade(status int) func(*stage) {
 	}
 }
 
-func silentUpgrade(s *stage) { s.fallBack(silence) }
+func silentUpgrade(s *stage) { s.fallBack(silence, 5) }
 
-func closedUpgrade(s *stage) { s.fallBack(cut) }
+func closedUpgrade(s *stage) { s.fallBack(cut, 4) }
 
 func busyUpgrade(s *stage) {
 	const mostRounds = 20 // five times busyTime, and load only makes them longer
@@ -109,19 +114,20 @@ func busyUpgrade(s *stage) {
 		linger(s.t.Context(), busyTime/4)
 		useCart(d)
 	}
-	if upgrades := s.upgrades(); upgrades[1].arrived.Sub(upgrades[0].arrived) < busyTime {
-		s.t.Error("the client asked again within a second")
+	upgrades := s.upgrades()
+	if took := upgrades[len(upgrades)-1].arrived.Sub(upgrades[0].arrived); len(upgrades) > 3+int(took/busyTime) {
+		s.t.Errorf("%d upgrades in %v, want a dial, its successor, a trial, and then one a second", len(upgrades), took)
 	}
 	s.expectWarnings(d, 0)
 }
 
-// The waiter's stream is retired, and its next upgrade is never answered.
+// The waiter's stream ends, and its next upgrade is never answered.
 func silentUpgradeInQueue(s *stage) {
 	s.block()
 	s.always(poll, func(x *exchange) {
 		if x.stream != nil {
 			s.onUpgrade(silence)
-			x.stream.sayBye()
+			cut(x)
 		}
 		pass(x)
 	})
