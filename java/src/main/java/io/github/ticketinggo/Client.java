@@ -1,5 +1,6 @@
 package io.github.ticketinggo;
 
+import io.github.ticketinggo.internal.Monitored;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.Collections;
@@ -8,18 +9,22 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.Consumer;
+import java.util.function.Function;
 
 /** The implementation of {@link Ticketing}, on any transport. */
-final class Client implements Ticketing {
+final class Client implements Ticketing, Monitored {
     private static final int MAX_LOOKUP_KEYS = 1000;
+    /** Allows for a cold start, or for a change of leader. */
+    private static final Duration PROBE_TIMEOUT = Duration.ofMillis(2500);
 
-    private final Transport transport;
+    private final ObservedTransport transport;
     private final LeaseClock clock;
     private final Locks locks;
     private final Retirements retirements;
 
-    Client(Transport transport, LeaseClock clock, Refusals refusals) {
-        this.transport = transport;
+    Client(Transport server, LeaseClock clock, Refusals refusals) {
+        this.transport = new ObservedTransport(server);
         this.clock = clock;
         this.locks = new Locks(transport, clock, refusals);
         this.retirements = new Retirements(transport, clock);
@@ -83,6 +88,22 @@ final class Client implements Ticketing {
     @Override
     public SemaphoreDetails semaphoreDetails(String name) {
         return new SemaphoreDetails(transport.call(new Call(Operation.READ_SEMAPHORE, Names.checkKey(name))).body());
+    }
+
+    @Override
+    public void observe(Function<String, Consumer<ObservedCall>> observer) {
+        transport.observers.add(observer);
+    }
+
+    @Override
+    public void probe() {
+        Call read = new Call(Operation.READ, PROBE_ID).until(Deadline.after(PROBE_TIMEOUT), Duration.ZERO);
+        read.brief = true;
+        try {
+            transport.server.call(read);
+        } catch (NotFoundException expected) {
+            // Only a leader says so.
+        }
     }
 
     @Override
