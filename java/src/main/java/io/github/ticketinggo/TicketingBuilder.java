@@ -15,6 +15,10 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import java.util.function.BiConsumer;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
@@ -25,6 +29,7 @@ public final class TicketingBuilder {
     private static final Pattern TOKEN = Pattern.compile("[!-~]*");
 
     private final String addresses;
+    private final List<Function<String, Consumer<ObservedCall>>> observers = new ArrayList<>();
     private String token = "";
     private String keyPrefix = "";
     private @Nullable SSLContext tls;
@@ -119,6 +124,25 @@ public final class TicketingBuilder {
         return this;
     }
 
+    /** Adds an observer of this client's calls. It runs after each call, on other threads, so it can neither delay nor fail one. */
+    public TicketingBuilder observer(Consumer<ObservedCall> observer) {
+        observers.add(_ -> observer);
+        return this;
+    }
+
+    /**
+     * Like {@link #observer(Consumer)}, for an observer that needs the caller's context, such as its current span.
+     *
+     * @param context runs on the caller's thread before each call, and must not block
+     */
+    public <C extends @Nullable Object> TicketingBuilder observer(Supplier<C> context, BiConsumer<C, ObservedCall> observer) {
+        observers.add(_ -> {
+            C captured = context.get();
+            return call -> observer.accept(captured, call);
+        });
+        return this;
+    }
+
     /** Sets how long a call keeps retrying while no server responds or there is no leader. The default is 15 s. */
     public TicketingBuilder retryFor(Duration retryFor) {
         this.retryFor = Durations.requirePositive("retryFor", retryFor);
@@ -128,7 +152,9 @@ public final class TicketingBuilder {
     /** Returns a client. The addresses are those of {@code HTTP_BIND}. */
     public Ticketing build() {
         Transport transport = keyPrefix.isEmpty() ? transport() : new PrefixedTransport(transport(), keyPrefix);
-        return new Client(transport, new SystemClock("ticketing-renewal"), new Refusals(true));
+        Client client = new Client(transport, new SystemClock("ticketing-renewal"), new Refusals(true));
+        observers.forEach(client::observe);
+        return client;
     }
 
     /** Returns a client that controls semaphores. The addresses are those of {@code ADMIN_BIND}. */
