@@ -107,6 +107,8 @@ func isOrdinary(r *http.Request) bool {
 		return false
 	case r.ContentLength > maxBodyBytes: // it closes gently instead of draining that much
 		return false
+	case r.Header["Upgrade"] != nil: // only it lets the handler take over the connection
+		return false
 	case hasConnectionOptions(r): // it finds "close" in spellings that the parser does not
 		return false
 	}

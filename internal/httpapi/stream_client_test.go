@@ -36,9 +36,16 @@ func openStream(t *testing.T, address, token string) *testStream {
 func upgrade(t *testing.T, conn net.Conn, token string) *testStream {
 	t.Helper()
 	t.Cleanup(func() { conn.Close() })
+	s := &testStream{t: t, conn: conn}
+	s.send("GET /v1/stream HTTP/1.1\r", "Host: localhost\r", "Authorization: Bearer "+token+"\r", "Connection: Upgrade\r", "Upgrade: ticketing-stream\r", "\r")
+	return awaitUpgrade(t, conn)
+}
+
+// awaitUpgrade reads the response to a request for a stream.
+func awaitUpgrade(t *testing.T, conn net.Conn) *testStream {
+	t.Helper()
 	must(t, conn.SetDeadline(time.Now().Add(patience)))
 	s := &testStream{t: t, conn: conn, in: bufio.NewReader(conn)}
-	s.send("GET /v1/stream HTTP/1.1\r", "Host: localhost\r", "Authorization: Bearer "+token+"\r", "Connection: Upgrade\r", "Upgrade: ticketing-stream\r", "\r")
 	response, err := http.ReadResponse(s.in, nil)
 	must(t, err)
 	defer response.Body.Close()
