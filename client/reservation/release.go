@@ -50,18 +50,21 @@ func (r *Reservation) release(ctx context.Context) error {
 	}
 }
 
-// releaseLost leaves the whole release to the background, because the report of a loss must not wait for the network.
-// If it cannot start, the lost lease expires by itself.
-func (r *Reservation) releaseLost(ctx context.Context) {
-	if job := r.planRelease(ctx); job != nil {
+// releaseInBackground starts a release without waiting for it. If it reports false, the lease has to expire by itself.
+func (r *Reservation) releaseInBackground(ctx context.Context) bool {
+	job := r.planRelease(ctx)
+	if job != nil {
 		job.start()
 	}
+	return job != nil
 }
 
 // planRelease marks the reservation as released. It returns nil if the release may not continue in the background. Otherwise the
 // caller must run or start the result. Only the values of ctx are used.
 func (r *Reservation) planRelease(ctx context.Context) *pendingRelease {
-	leased := max(r.Remaining(), duration(float64(r.terms.Lease)))
+	r.mu.Lock()
+	leased := max(time.Until(r.expires), duration(float64(r.terms.Lease)))
+	r.mu.Unlock()
 	r.markReleased()
 	if r.Serial() == "" && !r.strayPut { // a later DELETE could end another reservation with the caller's ID
 		return nil
