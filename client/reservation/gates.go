@@ -23,7 +23,7 @@ func (c *Client) Gates(ctx context.Context, semaphore, tag string) ([]string, er
 		return nil, errNoName
 	}
 	var roll rollBody
-	post := call{method: http.MethodPost, path: "/v1/semaphores/" + url.PathEscape(semaphore) + "/load", body: rollCallBody{Gate: tag}}
+	post := call{observedAs: opLoad, method: http.MethodPost, path: "/v1/semaphores/" + url.PathEscape(semaphore) + "/load", body: rollCallBody{Gate: tag}}
 	_, err := c.do(ctx, post, &roll)
 	return roll.Gates, err
 }

@@ -40,7 +40,8 @@ func (c *Client) Lookup(ctx context.Context, keys []string) (map[string]KeyState
 
 func (c *Client) lookUpAtOnce(ctx context.Context, keys []string) (map[string]KeyState, error) {
 	var found lookupBody
-	if _, err := c.do(ctx, call{method: http.MethodPost, path: "/v1/keys/lookup", body: requestBody{Keys: keys}}, &found); err != nil {
+	post := call{observedAs: opLookup, method: http.MethodPost, path: "/v1/keys/lookup", body: requestBody{Keys: keys}}
+	if _, err := c.do(ctx, post, &found); err != nil {
 		return nil, err
 	}
 	return found.Keys, nil

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"net/http/httptrace"
 	"strings"
@@ -142,7 +141,7 @@ func (ss *streams) hasStream() bool { return ss.current != nil && ss.current.con
 
 func (ss *streams) warn(obstacle string) {
 	if obstacle != "" {
-		slog.Warn("reservation: no stream opens, so calls are sent as single requests, which cost more; see docs/STREAMS.md",
+		ss.client.log().Warn("reservation: no stream opens, so calls are sent as single requests, which cost more; see docs/STREAMS.md",
 			"address", ss.address, "cause", obstacle)
 	}
 }

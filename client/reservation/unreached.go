@@ -29,19 +29,21 @@ type miss struct {
 
 func (m *miss) Unwrap() error { return m.err }
 
-// Error leaves out the request's URL, whose ID may be that of a session.
-func (m *miss) Error() string {
+func (m *miss) Error() string { return m.address + ": " + m.cause() }
+
+// cause leaves out the request's URL, whose ID may be that of a session.
+func (m *miss) cause() string {
 	cause := m.err
 	if e, ok := errors.AsType[*url.Error](cause); ok {
 		cause = e.Err
 	}
 	switch {
 	case m.lockPort:
-		return m.address + ": the port speaks the lock protocol, not HTTP"
+		return "the port speaks the lock protocol, not HTTP"
 	case errors.Is(cause, context.DeadlineExceeded):
-		return m.address + ": timed out while connecting"
+		return "timed out while connecting"
 	}
-	return m.address + ": " + cause.Error()
+	return cause.Error()
 }
 
 // roundTrip sends a request, and returns a *miss if that cannot have reached the API.
