@@ -14,6 +14,11 @@ final class Durations {
         return a.compareTo(b) >= 0 ? a : b;
     }
 
+    /** Rounds up to nanoseconds, and cuts a longer time to about 292 years. */
+    static Duration ofSeconds(double seconds) {
+        return Duration.ofNanos((long) Math.ceil(seconds * 1e9));
+    }
+
     static Duration requirePositive(String name, Duration time) {
         if (time.isNegative() || time.isZero()) {
             throw new InvalidRequestException(name + " must be positive, not " + time);

@@ -35,6 +35,7 @@ public final class TicketingBuilder {
     private @Nullable SSLContext tls;
     private @Nullable ProxySelector proxy;
     private Duration retryFor = Call.DEFAULT_RETRY_FOR;
+    private boolean streams = true;
 
     TicketingBuilder(String addresses) {
         this.addresses = addresses;
@@ -149,6 +150,15 @@ public final class TicketingBuilder {
         return this;
     }
 
+    /**
+     * Sets whether calls use streams, which they do by default. Without them, a proxy sees every call as a request, but calls cost
+     * more, and each waiter occupies a connection.
+     */
+    public TicketingBuilder streams(boolean streams) {
+        this.streams = streams;
+        return this;
+    }
+
     /** Returns a client. The addresses are those of {@code HTTP_BIND}. */
     public Ticketing build() {
         Transport transport = keyPrefix.isEmpty() ? transport() : new PrefixedTransport(transport(), keyPrefix);
@@ -172,7 +182,7 @@ public final class TicketingBuilder {
         if (bases.isEmpty()) {
             throw new InvalidRequestException("no address given");
         }
-        return new HttpTransport(bases, token, tls, proxy, retryFor);
+        return new HttpTransport(bases, token, tls, proxy, retryFor, streams);
     }
 
     /** Errors give the position of the address, because its text may contain a password. */

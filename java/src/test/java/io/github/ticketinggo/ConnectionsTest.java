@@ -41,7 +41,7 @@ class ConnectionsTest {
         private Reader() {}
 
         public static void main(String[] arguments) {
-            try (Ticketing ticketing = Ticketing.at(arguments[0]).retryFor(Waits.PATIENCE).build()) {
+            try (Ticketing ticketing = Ticketing.at(arguments[0]).retryFor(Waits.PATIENCE).streams(false).build()) {
                 ticketing.get("first");
                 System.out.println("serial " + ticketing.get("second").orElseThrow().serial());
             }
@@ -49,14 +49,9 @@ class ConnectionsTest {
     }
 
     private record Peer(Socket socket, BufferedReader input) {
-        /** Returns the request line, and skips the rest of the head. It first refuses a request for a stream. */
-        String request() throws IOException {
-            String first = input.lines().takeWhile(line -> !line.isEmpty()).toList().get(0);
-            if (!first.contains("/v1/stream ")) {
-                return first;
-            }
-            respond("HTTP/1.1 " + SingleRequests.REFUSAL + " No\r\nContent-Length: 0\r\n\r\n");
-            return request();
+        /** Returns the request line, and skips the rest of the head. */
+        String request() {
+            return input.lines().takeWhile(line -> !line.isEmpty()).toList().get(0);
         }
 
         void respond(String response) throws IOException {
@@ -83,7 +78,7 @@ class ConnectionsTest {
 
     /** It makes one attempt per call. */
     private Ticketing client(String address) {
-        Ticketing client = Ticketing.at(address).retryFor(Duration.ofNanos(1)).build();
+        Ticketing client = Ticketing.at(address).retryFor(Duration.ofNanos(1)).streams(false).build();
         opened.add(client);
         return client;
     }
@@ -190,7 +185,7 @@ class ConnectionsTest {
     @Test
     void aProxyThatTheCallerNamesIsUsedWithoutTls() throws IOException {
         String origin = "http://127.0.0.1:" + listen("127.0.0.1", 0).getLocalPort() + "/locks";
-        Ticketing proxied = Ticketing.at(origin).proxy(ProxySelector.of((InetSocketAddress) server.getLocalSocketAddress())).build();
+        Ticketing proxied = Ticketing.at(origin).proxy(ProxySelector.of((InetSocketAddress) server.getLocalSocketAddress())).streams(false).build();
         opened.add(proxied);
         Future<?> _ = Waits.inThread(() -> proxied.get("a"));
         assertThat(accept(server).request()).isEqualTo("GET " + origin + "/v1/reservations/a HTTP/1.1");
@@ -210,7 +205,8 @@ class ConnectionsTest {
 
     @Test
     void aServerThatNeitherReadsNorRespondsTimesOut() {
-        HttpTransport transport = new HttpTransport(List.of("http://127.0.0.1:" + server.getLocalPort()), "", null, null, Duration.ofNanos(1));
+        HttpTransport transport = new HttpTransport(List.of("http://127.0.0.1:" + server.getLocalPort()),
+                "", null, null, Duration.ofNanos(1), false);
         opened.add(transport::close);
         List<String> moreThanTheBuffersHold = IntStream.range(0, 16).mapToObj(i -> "k".repeat(1 << 20)).toList();
         Call call = new Call(Operation.LOOKUP, "").body(Map.of("keys", moreThanTheBuffersHold));

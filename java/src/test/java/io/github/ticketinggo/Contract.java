@@ -101,7 +101,9 @@ abstract class Contract {
         Reservation holder = cart(a);
         Reservation waiter = enqueue(Request.keys(a, b));
         assertThat(ticketing.lookup(List.of(a, b, c))).isEqualTo(Map.of(a, KeyState.HELD, b, KeyState.QUEUED, c, KeyState.FREE));
-        assertThatThrownBy(() -> cart(b)).isInstanceOf(UnavailableException.class);
+        assertThatThrownBy(() -> cart(b))
+                .isInstanceOf(UnavailableException.class)
+                .hasMessage("others hold or wait for the keys [\"%s\"]; to wait in line, give lock a time to wait, or use Request.queue(true)", b);
         assertThatThrownBy(waiter::renew).isInstanceOf(NotHeldException.class);
         assertThat(waiter.remaining()).isZero();
 
@@ -144,6 +146,7 @@ abstract class Contract {
         long before = cart.token();
         assertThatExceptionOfType(UnavailableException.class)
                 .isThrownBy(() -> cart.change(List.of(b, c)))
+                .withMessage("others hold or wait for the keys [\"%s\"]; the cart is unchanged, so choose other keys", c)
                 .satisfies(e -> assertThat(e.keys()).containsExactly(c));
         assertThat(cart.keys()).containsExactly(a);
 

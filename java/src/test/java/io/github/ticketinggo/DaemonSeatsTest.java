@@ -85,7 +85,8 @@ class DaemonSeatsTest extends SeatsContract {
     }
 
     private static Ticketing intercepted(UnaryOperator<Call> replace) {
-        Transport http = new HttpTransport(List.of("http://" + daemon.address), Daemon.TOKEN, null, null, Waits.PATIENCE);
+        Transport http = new HttpTransport(List.of("http://" + daemon.address),
+                Daemon.TOKEN, null, null, Waits.PATIENCE, true);
         return new Client(new Intercepted(http, replace), new ManualClock(), new Refusals(false));
     }
 

@@ -107,6 +107,7 @@ class DaemonTest extends Contract {
                     assertThat(context.getBean(TicketingLockRegistry.class).obtain(a).tryLock()).isFalse();
                     assertThatExceptionOfType(UnavailableException.class)
                             .isThrownBy(() -> shop.lock(List.of(b, c), Duration.ZERO))
+                            .withMessageContaining("the keys [\"%s\"];", b)
                             .satisfies(e -> assertThat(e.keys()).containsExactly(b));
                     try (Hold hold = shop.lock(c, Duration.ZERO); Connection database = DriverManager.getConnection("jdbc:sqlite::memory:")) {
                         JdbcTemplate jdbc = new JdbcTemplate(new SingleConnectionDataSource(database, true));

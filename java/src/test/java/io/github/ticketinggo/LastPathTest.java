@@ -91,7 +91,6 @@ class LastPathTest {
             }
         });
         server.createContext("/", this::serve);
-        SingleRequests.force(server, "/shop");
         server.start();
     }
 
@@ -120,7 +119,8 @@ class LastPathTest {
     }
 
     private Ticketing client(String host) {
-        return Ticketing.at("https://" + host + ":" + server.getAddress().getPort() + "/shop").token("secret").keyPrefix("shop:").tls(trust).build();
+        return Ticketing.at("https://" + host + ":" + server.getAddress().getPort() + "/shop")
+                .token("secret").keyPrefix("shop:").tls(trust).streams(false).build();
     }
 
     private static Hold lock(Ticketing ticketing) throws InterruptedException {

@@ -73,9 +73,9 @@ class LeaseTest {
     void start() throws IOException {
         server = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
         server.createContext("/", this::serve);
-        SingleRequests.force(server, "");
         server.start();
-        Transport http = new HttpTransport(List.of("http://localhost:" + server.getAddress().getPort()), "", null, null, Waits.PATIENCE);
+        Transport http = new HttpTransport(List.of("http://localhost:" + server.getAddress().getPort()),
+                "", null, null, Waits.PATIENCE, false);
         ticketing = new Client(new PrefixedTransport(http, "shop:"), clock, new Refusals(true));
     }
 

@@ -75,7 +75,6 @@ class LeavingCallerTest {
         });
         server.setExecutor(threads);
         server.createContext("/", this::serve);
-        SingleRequests.force(server, "");
         server.start();
     }
 
@@ -113,7 +112,7 @@ class LeavingCallerTest {
     /** A stall can make the server look silent, so a round may be repeated. */
     private void expectOneNewConnection(Consumer<Ticketing> departure) {
         Waits.until(() -> {
-            try (Ticketing ticketing = Ticketing.at("127.0.0.1:" + server.getAddress().getPort()).tls(tls).build()) {
+            try (Ticketing ticketing = Ticketing.at("127.0.0.1:" + server.getAddress().getPort()).tls(tls).streams(false).build()) {
                 useConnectionsAtOnce(ticketing);
                 connections.set(0);
                 creations.set(0);
@@ -151,7 +150,7 @@ class LeavingCallerTest {
         try (ServerSocket full = new ServerSocket(0, 1, InetAddress.getLoopbackAddress());
                 Socket first = new Socket(full.getInetAddress(), full.getLocalPort());
                 Socket second = new Socket(first.getInetAddress(), first.getPort());
-                Ticketing ticketing = Ticketing.at("127.0.0.1:" + second.getPort() + "," + healthy).tls(tls).build()) {
+                Ticketing ticketing = Ticketing.at("127.0.0.1:" + second.getPort() + "," + healthy).tls(tls).streams(false).build()) {
             Waits.until(() -> {
                 Future<Hold> lock = Waits.inThread(() -> ticketing.lock("a", Waits.PATIENCE));
                 assertThatThrownBy(() -> lock.get(300, TimeUnit.MILLISECONDS)).isInstanceOf(TimeoutException.class);

@@ -72,6 +72,7 @@ abstract class SeatsContract {
         assertThat(cart.keys()).isEqualTo(seats(4, 6));
         assertThatExceptionOfType(UnavailableException.class)
                 .isThrownBy(() -> ticketing.create(event + "-bob", Request.pick(2, from)))
+                .withMessage("no list has 2 consecutive available keys")
                 .satisfies(e -> assertThat(e.keys()).isEmpty());
     }
 

@@ -37,6 +37,8 @@ class StreamsTest {
         }
     }
 
+    private record Single(Peer peer, String line) {}
+
     private final List<AutoCloseable> opened = new ArrayList<>();
     private ServerSocket server;
     private HttpTransport transport;
@@ -46,7 +48,8 @@ class StreamsTest {
     void start() throws IOException {
         server = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
         server.setSoTimeout((int) Waits.PATIENCE.toMillis());
-        transport = new HttpTransport(List.of("http://127.0.0.1:" + server.getLocalPort() + "/locks"), "secret", null, null, Duration.ofNanos(1));
+        transport = new HttpTransport(List.of("http://127.0.0.1:" + server.getLocalPort() + "/locks"),
+                "secret", null, null, Duration.ofNanos(1), true);
         opened.add(transport::close);
         opened.add(server);
     }
@@ -73,6 +76,17 @@ class StreamsTest {
         assertThat(peer.head()).startsWith("GET /locks/v1/stream HTTP/1.1")
                 .contains("Authorization: Bearer secret", "Connection: Upgrade", "Upgrade: ticketing-stream");
         return peer;
+    }
+
+    /** Leaves the upgrades that precede it unanswered. */
+    private Single acceptSingle() throws IOException {
+        while (true) {
+            Peer peer = accept();
+            String line = peer.head().get(0);
+            if (!line.contains("/v1/stream ")) {
+                return new Single(peer, line);
+            }
+        }
     }
 
     private Future<Reply> send(Call call) {
@@ -111,9 +125,11 @@ class StreamsTest {
 
     @Test
     void aStreamThatHasEndedOrSaidByeLeavesNoReleaseInDoubt() throws IOException {
-        assertThat(releaseOnNewStream(BYE, "").input().read()).isEqualTo(-1);
-        assertThat(releaseOnNewStream("", BYE).input().read()).isEqualTo(-1);
+        Peer before = releaseOnNewStream(BYE, "");
+        Peer after = releaseOnNewStream("", BYE);
+        assertThat(before.input().read()).isEqualTo(-1);
         releaseOnNewStream("", "").write(BYE);
+        assertThat(after.input().read()).isEqualTo(-1);
         releaseOnNewStream("", "").socket().close();
         Peer idle = releaseOnNewStream("", "");
         transport.close();
@@ -139,18 +155,30 @@ class StreamsTest {
     void aFailedUpgradeCostsNoAttempt(String response) throws IOException {
         Future<Reply> reply = send(release());
         accept().write(response);
-        Peer single = accept();
-        assertThat(single.head()).startsWith("DELETE /locks/v1/reservations/a?serial=7 HTTP/1.1");
-        single.write(DELETED);
+        Single single = acceptSingle();
+        assertThat(single.line()).isEqualTo("DELETE /locks/v1/reservations/a?serial=7 HTTP/1.1");
+        single.peer().write(DELETED);
         assertThat(Waits.result(reply).retried()).isFalse();
     }
 
     @Test
-    void aLongPollAfterAnUnansweredUpgradeEndsWhenItWouldHave() throws IOException {
+    void aLongPollBehindAHungDialUsesALaterOneAndEndsWhenItWouldHave() throws IOException {
+        Future<Reply> _ = send(new Call(Operation.WAIT, "probe").longPoll(Duration.ofSeconds(20)));
+        assertThat(acceptSingle().line()).isEqualTo("POST /locks/v1/reservations/probe/wait HTTP/1.1");
         Future<Reply> _ = send(new Call(Operation.WAIT, "a").longPoll(Duration.ofSeconds(20)));
-        accept();
-        String seconds = accept().head().get(0).split("[= ]", -1)[2];
-        assertThat(Double.parseDouble(seconds)).isLessThan(19.6);
+        accept(); // the second dial or the third
+        Fields poll = Fields.parse(acceptStream().input().readLine()).orElseThrow();
+        assertThat(poll.text("id")).contains("a");
+        assertThat(poll.duration("wait").orElseThrow()).isBetween(Duration.ofSeconds(10), Duration.ofMillis(19_950));
+    }
+
+    @Test
+    void aLoneCallerBehindAHungDialUsesTheStreamThatSaidBye() throws IOException {
+        Peer old = releaseOnNewStream(BYE, "");
+        Future<Reply> reply = send(release());
+        int number = Fields.parse(old.input().readLine()).orElseThrow().integer("n").orElseThrow();
+        old.write("{\"n\":" + number + ",\"status\":204}\n");
+        assertThat(Waits.result(reply).retried()).isFalse();
     }
 
     @Test

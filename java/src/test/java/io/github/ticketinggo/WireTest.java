@@ -49,9 +49,8 @@ class WireTest {
         server = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
         server.setExecutor(threads);
         server.createContext("/", this::serve);
-        SingleRequests.force(server, "");
         server.start();
-        ticketing = Ticketing.at("localhost:" + server.getAddress().getPort()).build();
+        ticketing = Ticketing.at("localhost:" + server.getAddress().getPort()).streams(false).build();
     }
 
     @AfterEach
@@ -189,7 +188,7 @@ class WireTest {
             healed.await();
             exchange.sendResponseHeaders(204, -1);
         };
-        try (Ticketing patient = Ticketing.at("localhost:" + server.getAddress().getPort()).retryFor(Duration.ofDays(1)).build()) {
+        try (Ticketing patient = Ticketing.at("localhost:" + server.getAddress().getPort()).retryFor(Duration.ofDays(1)).streams(false).build()) {
             Hold hold = patient.lock("a", Waits.PATIENCE);
             assertThatThrownBy(() -> Waits.elsewhere(Executors.callable(() -> hold.renew()))).isInstanceOf(LeaseLostException.class);
             assertThatThrownBy(() -> Waits.elsewhere(Executors.callable(hold::close))).isInstanceOf(LeaseLostException.class);
@@ -209,7 +208,7 @@ class WireTest {
             exchange.sendResponseHeaders(503, -1);
         };
         deletions = script;
-        Ticketing patient = Ticketing.at("localhost:" + server.getAddress().getPort()).retryFor(Duration.ofDays(1)).build();
+        Ticketing patient = Ticketing.at("localhost:" + server.getAddress().getPort()).retryFor(Duration.ofDays(1)).streams(false).build();
         try (patient) {
             assertThatThrownBy(() -> Waits.elsewhere(() -> patient.tryLock("a", Duration.ZERO))).isInstanceOf(IndeterminateException.class);
             assertThat(seen("PUT")).hasSizeLessThanOrEqualTo(2);
@@ -230,7 +229,7 @@ class WireTest {
         };
         String address = "localhost:" + server.getAddress().getPort();
         Waits.until(() -> {
-            try (Ticketing client = Ticketing.at(address + "/silent," + address + "/broken," + address).build()) {
+            try (Ticketing client = Ticketing.at(address + "/silent," + address + "/broken," + address).streams(false).build()) {
                 return client.tryLock("a", Duration.ZERO).isPresent();
             } catch (IndeterminateException e) {
                 return false;
@@ -316,7 +315,7 @@ class WireTest {
     void aRefusalIsATimeoutWithoutAnOutageAlsoUnderAKeyPrefix() throws Exception {
         refuseAll("17");
         Request permit = permit("door", Duration.ofSeconds(1));
-        try (Ticketing shop = Ticketing.at("localhost:" + server.getAddress().getPort()).keyPrefix("shop/").build()) {
+        try (Ticketing shop = Ticketing.at("localhost:" + server.getAddress().getPort()).keyPrefix("shop/").streams(false).build()) {
             assertThatThrownBy(() -> shop.lock(permit, Waits.PATIENCE)).isInstanceOfSatisfying(WaitTimeoutException.class, refusal -> {
                 assertThat(refusal).isInstanceOf(WaitTooLongException.class);
                 assertThat(refusal.retryAfter()).contains(Duration.ofSeconds(17));
@@ -330,7 +329,7 @@ class WireTest {
     @Test
     void anEndlessResponseIsCutOff() {
         script = (request, exchange) -> respond(exchange, " ".repeat(2 << 20));
-        try (Ticketing impatient = Ticketing.at("localhost:" + server.getAddress().getPort()).retryFor(Duration.ofMillis(1)).build()) {
+        try (Ticketing impatient = Ticketing.at("localhost:" + server.getAddress().getPort()).retryFor(Duration.ofMillis(1)).streams(false).build()) {
             assertThatThrownBy(() -> impatient.get("a")).isInstanceOf(IndeterminateException.class).hasMessageNotContaining("truncated");
         }
     }
