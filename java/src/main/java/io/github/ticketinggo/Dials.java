@@ -55,7 +55,6 @@ final class Dials {
 
     /** Returns what carries the call. Nothing of it is sent yet. */
     Carrier await(Call call, Attempt attempt) throws IOException, InterruptedException {
-        long beganNanos = System.nanoTime();
         Waiting caller = new Waiting(attempt);
         try {
             for (Duration pause = advance(caller, call); pause != null; pause = advance(caller, call)) {
@@ -69,8 +68,14 @@ final class Dials {
             withdraw(caller);
             throw e;
         }
-        attempt.delayedBy(Duration.ofNanos(System.nanoTime() - beganNanos));
-        return outcome(caller);
+        Carrier carrier = outcome(caller);
+        if (carrier == Carrier.Single.PROBE) {
+            attempt.dropLongPoll();
+            call.longPoll = Duration.ZERO;
+            call.leave = false;
+        }
+        attempt.resume(call);
+        return carrier;
     }
 
     /** Aborts a single request's try to connect if a stream opens before {@link #judge}. */
@@ -87,8 +92,8 @@ final class Dials {
         } else if (reaction == Fallback.Reaction.FAIL) {
             failWaiting(failure == null ? new IOException("another call got HTTP " + ending) : failure);
         }
-        if (probe) {
-            stirWaiting();
+        if (probe && !waiting.isEmpty()) {
+            waiting.getFirst().stir();
         }
     }
 
@@ -129,8 +134,7 @@ final class Dials {
 
     private Fallback.Step route(Waiting caller, Call call, double now) {
         SharedStream old = streams.joinOld();
-        double limit = caller.attempt.connecting.length().toNanos() / 1e9;
-        Fallback.Step step = fallback.route(now, limit, call.isUrgent(), old != null);
+        Fallback.Step step = fallback.route(now, caller.attempt.limitSeconds(), call.isUrgent(), old != null);
         if (step.dials()) {
             dial(false);
         }

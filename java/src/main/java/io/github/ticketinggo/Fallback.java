@@ -61,6 +61,11 @@ final class Fallback {
         startOver();
     }
 
+    /** Returns how long a call with this limit waits for a dial before it looks for another way. */
+    static double patience(double limit) {
+        return Math.min(PATIENCE_SECONDS, limit / LIMIT_PARTS);
+    }
+
     boolean hasFallenBack() {
         return singly;
     }
@@ -76,7 +81,7 @@ final class Fallback {
             nextDial = now + spacing;
             spacing = Math.min(2 * spacing, MAX_SPACING_SECONDS);
         }
-        double patience = Math.min(PATIENCE_SECONDS, limit / LIMIT_PARTS);
+        double patience = patience(limit);
         double overdue = firstDial + patience;
         if (now < overdue) {
             return new Step(Way.WAIT, dials, overdue);

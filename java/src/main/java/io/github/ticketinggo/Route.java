@@ -86,12 +86,7 @@ final class Route {
 
     /** Sends a single request in place of a call on a stream. Returns null, and sends nothing, if a stream opens before it connects. */
     private @Nullable Response fallBack(boolean probe, Call call, Attempt attempt) throws IOException, InterruptedException {
-        Attempt connecting = new Attempt(probe ? attempt.connecting : attempt.deadline);
-        if (probe) {
-            attempt.dropLongPoll();
-            call.longPoll = attempt.longPoll;
-            call.leave = false;
-        }
+        Attempt connecting = new Attempt(attempt.deadline);
         int ending = Fallback.TIMED_OUT;
         IOException failure = null;
         dials.abortAtNextStream(connecting);
@@ -104,6 +99,7 @@ final class Route {
                 throw e;
             }
             if (connecting.isAborted() && !attempt.sent) {
+                attempt.resume(call);
                 return null;
             }
             ending = Fallback.FAILED;
