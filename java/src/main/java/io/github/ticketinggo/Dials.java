@@ -44,6 +44,7 @@ final class Dials {
     private final SequencedSet<Waiting> waiting = new LinkedHashSet<>();
     /** Of single requests that a stream would serve sooner. */
     private final Set<Attempt> connecting = new HashSet<>();
+    private @Nullable Attempt connectingProbe;
     private boolean closed;
 
     Dials(Connections connections, Streams streams, Encoder encoder, LeaseClock clock) {
@@ -78,9 +79,12 @@ final class Dials {
         return carrier;
     }
 
-    /** Aborts a single request's try to connect if a stream opens before {@link #judge}. */
-    synchronized void abortAtNextStream(Attempt attempt) {
+    /** Until {@link #judge}, aborts a single request's try to connect if a stream opens. The probe also fails with a dial. */
+    synchronized void watch(Attempt attempt, boolean probe) {
         connecting.add(attempt);
+        if (probe) {
+            connectingProbe = attempt;
+        }
     }
 
     /** Records how a single request has ended, as {@link Fallback#judge} takes it. */
@@ -202,6 +206,7 @@ final class Dials {
             case Dial.Unreachable(IOException failure) -> {
                 fallback.unreachable(now(), trial);
                 failWaiting(failure);
+                failProbe(failure);
             }
             case Dial.NotConnectedInTime _ -> { }
         }
@@ -237,6 +242,13 @@ final class Dials {
         waiting.forEach(caller -> caller.failure = failure);
         stirWaiting();
         waiting.clear();
+    }
+
+    private void failProbe(IOException failure) {
+        if (connectingProbe != null && connecting.contains(connectingProbe)) {
+            connectingProbe.abortCause = failure;
+            connectingProbe.abort();
+        }
     }
 
     private void stirWaiting() {

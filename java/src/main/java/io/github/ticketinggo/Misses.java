@@ -26,15 +26,22 @@ final class Misses {
         if (delayedGreeting || LOCK_PORT.equals(failure.getMessage())) {
             causes.put(address, LOCK_PORT);
             count++;
+        } else if (!connected && !timedOut && UntrustedServerException.explains(failure)) {
+            causes.put(address, failure.toString());
+            count++;
         } else if (!connected) {
             causes.putIfAbsent(address, timedOut ? "did not respond in time while connecting" : failure.toString());
             count++;
         }
     }
 
+    boolean coversAll(int attempts) {
+        return count >= attempts;
+    }
+
     /** Returns the failure of a call, with a message that begins with the address to correct if there is one. */
     TicketingException explain(TicketingException failure, int attempts) {
-        boolean reached = count < attempts;
+        boolean reached = !coversAll(attempts);
         if (!(failure instanceof IndeterminateException) || (reached && !causes.containsValue(LOCK_PORT))) {
             return failure;
         }

@@ -89,7 +89,7 @@ final class Route {
         Attempt connecting = new Attempt(attempt.deadline);
         int ending = Fallback.TIMED_OUT;
         IOException failure = null;
-        dials.abortAtNextStream(connecting);
+        dials.watch(connecting, probe);
         try {
             Response response = exchange(connect(attempt, connecting), call, attempt);
             ending = response.status();
@@ -99,6 +99,10 @@ final class Route {
                 throw e;
             }
             if (connecting.isAborted() && !attempt.sent) {
+                IOException cause = connecting.abortCause;
+                if (cause != null) {
+                    throw cause;
+                }
                 attempt.resume(call);
                 return null;
             }
