@@ -166,6 +166,7 @@ final class SharedStream implements Carrier {
         }
     }
 
+    @SuppressWarnings("ThreadPriorityCheck") // only the size of a write depends on the scheduler
     private void write() {
         ByteArrayOutputStream lines = new ByteArrayOutputStream();
         try {
