@@ -41,6 +41,12 @@ public @interface Locked {
     /** Plain text that precedes each name, such as {@code seat-}. */
     String prefix() default "";
 
+    /**
+     * The name of the {@code Ticketing} bean that takes the lock. It may be a {@code ${property}}. The default is the only such bean, or
+     * the {@code @Primary} one. If there is no such bean, the application does not start.
+     */
+    String client() default "";
+
     /** How long to queue, such as {@code 500ms}, or {@code 0s} to fail at once. It may be a {@code ${property}}. */
     String waitFor() default "10s";
 

@@ -3,7 +3,6 @@ package io.github.ticketinggo.spring;
 import io.github.ticketinggo.CurrentHolds;
 import io.github.ticketinggo.Hold;
 import io.github.ticketinggo.LeaseLostException;
-import io.github.ticketinggo.LockKeys;
 import io.github.ticketinggo.Request;
 import io.github.ticketinggo.Ticketing;
 import io.github.ticketinggo.TicketingException;
@@ -16,7 +15,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 import org.aopalliance.aop.Advice;
@@ -29,7 +27,6 @@ import org.springframework.aop.support.AopUtils;
 import org.springframework.aop.support.annotation.AnnotationMatchingPointcut;
 import org.springframework.core.Ordered;
 import org.springframework.core.annotation.AnnotatedElementUtils;
-import org.springframework.util.function.SingletonSupplier;
 
 /** Applies {@link Locked}. */
 final class LockedAdvisor implements PointcutAdvisor, Ordered {
@@ -40,15 +37,12 @@ final class LockedAdvisor implements PointcutAdvisor, Ordered {
     /** Bounds the search of an exception's causes, which may form a cycle. */
     private static final int MAX_CAUSES = 32;
 
-    private final SingletonSupplier<Ticketing> ticketing;
-    private final SingletonSupplier<LockKeys> lockKeys;
+    private final LockingBeans beans;
     private final UnaryOperator<String> placeholders;
     private final Map<Method, LockedMethod> methods = new ConcurrentHashMap<>();
 
-    /** The beans are resolved on first use, because an advisor is created before them. */
-    LockedAdvisor(Supplier<Ticketing> ticketing, Supplier<LockKeys> lockKeys, UnaryOperator<String> placeholders) {
-        this.ticketing = SingletonSupplier.of(ticketing);
-        this.lockKeys = SingletonSupplier.of(lockKeys);
+    LockedAdvisor(LockingBeans beans, UnaryOperator<String> placeholders) {
+        this.beans = beans;
         this.placeholders = placeholders;
     }
 
@@ -73,7 +67,8 @@ final class LockedAdvisor implements PointcutAdvisor, Ordered {
         LockedMethod locked = methods.computeIfAbsent(method, this::parse);
         KeySources sources = new KeySources();
         List<Object> arguments = locked.watchedArguments(invocation.getArguments());
-        Hold hold = lock(invocation, locked.request(target, invocation.getArguments(), lockKeys.obtain(), sources), locked.waitFor());
+        Request request = locked.request(target, invocation.getArguments(), beans.lockKeys(locked), sources);
+        Hold hold = lock(invocation, beans.client(locked), request, locked.waitFor());
         locked.configure(hold);
         boolean joins = RunningTransaction.exists();
         CurrentHolds.add(hold);
@@ -107,10 +102,10 @@ final class LockedAdvisor implements PointcutAdvisor, Ordered {
         }
     }
 
-    private Hold lock(MethodInvocation invocation, Request request, Duration waitFor) throws InterruptedException {
+    private static Hold lock(MethodInvocation invocation, Ticketing client, Request request, Duration waitFor) throws InterruptedException {
         OpenInView.releaseConnections();
         try {
-            return ticketing.obtain().lock(request, waitFor);
+            return client.lock(request, waitFor);
         } catch (InterruptedException e) {
             if (Arrays.asList(invocation.getMethod().getExceptionTypes()).contains(InterruptedException.class)) {
                 throw e;

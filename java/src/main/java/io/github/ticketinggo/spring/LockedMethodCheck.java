@@ -7,6 +7,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
+import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.config.BeanDefinition;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
@@ -16,13 +17,16 @@ import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
 
 /** Fails the start of an application that has a {@link Locked} method which would not be protected. */
-final class LockedMethodCheck implements BeanPostProcessor {
+final class LockedMethodCheck implements BeanPostProcessor, SmartInitializingSingleton {
     private final ConfigurableListableBeanFactory beans;
     private final UnaryOperator<String> placeholders;
     private final Set<Class<?>> checked = ConcurrentHashMap.newKeySet();
+    private final AfterStart afterStart = new AfterStart();
+    private final LockingBeans lockingBeans;
 
     LockedMethodCheck(ConfigurableListableBeanFactory beans, UnaryOperator<String> placeholders) {
         this.beans = beans;
+        this.lockingBeans = new LockingBeans(beans);
         this.placeholders = placeholders;
     }
 
@@ -36,12 +40,18 @@ final class LockedMethodCheck implements BeanPostProcessor {
         return bean;
     }
 
+    @Override
+    public void afterSingletonsInstantiated() {
+        afterStart.start();
+    }
+
     private void check(Method method, Class<?> bean, String beanName) {
         Locked locked = AnnotatedElementUtils.findMergedAnnotation(method, Locked.class);
         if (locked == null) {
             return;
         }
-        LockedMethod _ = new LockedMethod(method, locked, placeholders);
+        LockedMethod parsed = new LockedMethod(method, locked, placeholders);
+        afterStart.run(() -> lockingBeans.require(parsed));
         List<String> callers = locked.fenced() ? DirectCalls.of(method, bean) : List.of();
         if (!callers.isEmpty()) {
             throw new IllegalStateException("cannot apply @Locked to " + method + ": " + String.join(", ", callers)

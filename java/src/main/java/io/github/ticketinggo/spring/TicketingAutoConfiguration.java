@@ -5,22 +5,24 @@ import io.github.ticketinggo.Ticketing;
 import io.github.ticketinggo.TicketingBuilder;
 import io.github.ticketinggo.fence.Outdated;
 import io.github.ticketinggo.fence.SpringFence;
+import io.micrometer.observation.ObservationRegistry;
 import javax.sql.DataSource;
 import org.springframework.aop.Advisor;
 import org.springframework.aop.config.AopConfigUtils;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.config.BeanDefinition;
-import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.beans.factory.support.BeanDefinitionRegistry;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
+import org.springframework.boot.autoconfigure.condition.AnyNestedCondition;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnSingleCandidate;
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
 import org.springframework.boot.ssl.SslBundles;
 import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Conditional;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.context.annotation.Import;
 import org.springframework.context.annotation.ImportBeanDefinitionRegistrar;
@@ -36,6 +38,8 @@ import org.springframework.transaction.TransactionExecutionListener;
  * Provides {@link Ticketing}, {@link LockKeys} and {@link Locked}, a {@link SpringFence} if there is one data source, and a
  * {@link TicketingLockRegistry} with Spring Integration. Each bean gives way to one of the application's. No setting turns this
  * off, because {@code @Locked} methods would then run without a lock.
+ *
+ * <p>Every client's calls go to Micrometer's {@code ObservationRegistry} if there is one, and Actuator reports its health.
  */
 @AutoConfiguration(afterName = {
     "org.springframework.boot.autoconfigure.jdbc.DataSourceAutoConfiguration",
@@ -44,7 +48,7 @@ import org.springframework.transaction.TransactionExecutionListener;
     "org.springframework.boot.transaction.autoconfigure.TransactionAutoConfiguration"
 })
 @EnableConfigurationProperties(TicketingProperties.class)
-@Import(TicketingAutoConfiguration.Proxying.class)
+@Import({TicketingAutoConfiguration.Proxying.class, Boot3Health.class, Boot4Health.class})
 public final class TicketingAutoConfiguration {
     @Bean
     @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
@@ -77,8 +81,8 @@ public final class TicketingAutoConfiguration {
 
     @Bean
     @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
-    static Advisor ticketingLockedAdvisor(ObjectProvider<Ticketing> ticketing, ObjectProvider<LockKeys> lockKeys, Environment environment) {
-        return new LockedAdvisor(ticketing::getObject, lockKeys::getObject, environment::resolveRequiredPlaceholders);
+    static Advisor ticketingLockedAdvisor(ConfigurableListableBeanFactory beans, Environment environment) {
+        return new LockedAdvisor(new LockingBeans(beans), environment::resolveRequiredPlaceholders);
     }
 
     @Bean
@@ -89,7 +93,7 @@ public final class TicketingAutoConfiguration {
 
     @Bean
     @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
-    static BeanPostProcessor ticketingLockedMethodCheck(ConfigurableListableBeanFactory beans, Environment environment) {
+    static LockedMethodCheck ticketingLockedMethodCheck(ConfigurableListableBeanFactory beans, Environment environment) {
         return new LockedMethodCheck(beans, environment::resolveRequiredPlaceholders);
     }
 
@@ -124,7 +128,31 @@ public final class TicketingAutoConfiguration {
     }
 
     @Configuration(proxyBeanMethods = false)
+    @ConditionalOnClass(ObservationRegistry.class)
+    static final class Observing {
+        @Bean
+        @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+        static ClientObservations ticketingClientObservations(BeanFactory beans) {
+            return new ClientObservations(beans.getBeanProvider(ObservationRegistry.class));
+        }
+    }
+
+    /** Nested configurations are evaluated before the auto-configured client is defined. */
+    static final class OnDefaultClient extends AnyNestedCondition {
+        OnDefaultClient() {
+            super(ConfigurationPhase.REGISTER_BEAN);
+        }
+
+        @ConditionalOnMissingBean(Ticketing.class)
+        static final class AutoConfigured {}
+
+        @ConditionalOnSingleCandidate(Ticketing.class)
+        static final class OnlyOrPrimary {}
+    }
+
+    @Configuration(proxyBeanMethods = false)
     @ConditionalOnClass(RenewableLockRegistry.class)
+    @Conditional(OnDefaultClient.class)
     static final class Integration {
         @Bean
         @ConditionalOnMissingBean(LockRegistry.class)
