@@ -34,8 +34,10 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.logging.Logger;
 import java.util.stream.Collectors;
@@ -145,6 +147,7 @@ public final class JavaDriver {
         switch (command) {
             case "open" -> open(name, options);
             case "hold" -> hold(options);
+            case "crowd" -> crowd(Integer.parseInt(name), request(options));
             case "create" -> current = ticketing.create(name, request(options));
             case "get" -> current = ticketing.get(name).orElseThrow(() -> new NotFoundException("no such reservation", null));
             case "renew" -> seconds(options, "lease").ifPresentOrElse(current::renew, current::renew);
@@ -214,6 +217,25 @@ public final class JavaDriver {
             if ("raise".equals(command)) {
                 throw new BlockException();
             }
+        }
+    }
+
+    private void crowd(int size, Request request) throws InterruptedException {
+        Queue<TicketingException> failures = new ConcurrentLinkedQueue<>();
+        Runnable buyer = () -> {
+            try {
+                ticketing.lock(request, Duration.ofDays(1)).close();
+            } catch (TicketingException e) {
+                failures.add(e);
+            } catch (InterruptedException e) {
+                failures.add(new TicketingException("a buyer was interrupted", e));
+            }
+        };
+        for (Thread thread : Stream.generate(() -> Thread.startVirtualThread(buyer)).limit(size).toList()) {
+            thread.join();
+        }
+        if (!failures.isEmpty()) {
+            throw failures.remove();
         }
     }
 
