@@ -1,65 +1,57 @@
 package reservation
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"io"
-	"net/http"
-	"net/http/httptrace"
-	"strings"
 	"sync"
 	"time"
 )
 
-// This file opens streams, and decides when calls are single requests instead. See H27 in client/RULES.md.
+// This file leads each call to a stream, or to a single request if fallback says so. See H27 in client/RULES.md.
 
-const (
-	streamPath     = "/v1/stream"
-	streamProtocol = "ticketing-stream"
-
-	// upgradePatience is the longest that calls wait for the response to an upgrade. It goes on without them, and may serve later ones.
-	upgradePatience = time.Second
-	// maxSharedDial is how long new calls join a dial. A later one dials anew, because TCP would repeat its SYN ever more slowly.
-	maxSharedDial = time.Second
-	// maxStreamAge retires a stream whose bye is overdue.
-	maxStreamAge = time.Minute
-	// refusedFor and failedFor are how long calls are single requests after a lasting refusal, and after a passing failure.
-	refusedFor = time.Minute
-	failedFor  = time.Second
-)
+// maxStreamAge retires a stream whose bye is overdue.
+const maxStreamAge = time.Minute
 
 var errNoStream = errors.New("no stream takes the call") // nothing was sent
 
-// streams are those to one address. Only the current one takes new calls.
+// streams are those to one address.
 type streams struct {
 	client  *Client
 	address string
+	created time.Time // the zero of the policy's moments
 
-	mu          sync.Mutex // also guards each stream
-	current     *stream
-	singlyUntil time.Time
-	refusal     *upgrade // the cause of singlyUntil, if that is a response
-	isBlocked   bool     // the address serves single requests, and has failed its last upgrade
-	hasWarned   bool
+	probeEnded chan struct{} // wakes one waiting call to be the next probe; it holds one signal, so that its sender never blocks
+
+	mu       sync.Mutex // also guards each stream
+	policy   fallback
+	current  *stream // takes new calls
+	old      *stream // has said bye, and takes calls while its successor is overdue
+	upgrades map[*upgrade]struct{}
+	news     *news // nil unless a call has waited since the last news
 }
 
-// upgrade is the opening of a stream. streams.mu guards it.
-type upgrade struct {
-	began       time.Time
-	connectedAt time.Time
-	connected   chan struct{} // closed once connectedAt is set
-	settled     chan struct{} // closed once the stream is open or has failed
-
-	obstacle   string // why it has failed, if that is worth a warning
-	isBypassed bool   // a call that it has turned away has got Ticketing's response
+// news wakes the calls that wait for a stream. Without a stream or a failure, they ask the policy again.
+type news struct {
+	ready   chan struct{} // closed once the other fields are set
+	opened  *stream
+	failure error
 }
+
+func newStreams(c *Client, address string) *streams {
+	return &streams{
+		client: c, address: address, created: time.Now(), probeEnded: make(chan struct{}, 1),
+		policy: newFallback(), upgrades: map[*upgrade]struct{}{},
+	}
+}
+
+func (ss *streams) now() moment { return time.Since(ss.created) }
 
 // do makes one attempt, which began at sent, and returns the line of its reply. After errNoStream, the caller must send a single
-// request, and pass the upgrade, if there is one, to bypassed once Ticketing has responded.
-func (ss *streams) do(ctx context.Context, c *call, sent time.Time) (reply string, _ *upgrade, _ error) {
+// request. If there is a way, it must then pass the result to judge.
+func (ss *streams) do(ctx context.Context, c *call, sent time.Time) (reply string, instead way, err error) {
 	if err := ctx.Err(); err != nil {
-		return "", nil, &miss{address: ss.address, err: err}
+		return "", "", &miss{address: ss.address, err: err}
 	}
 	var space [usualCallBytes]byte
 	fields := space[:0]
@@ -70,260 +62,183 @@ func (ss *streams) do(ctx context.Context, c *call, sent time.Time) (reply strin
 	}
 	fields = c.appendFields(fields)
 	if len(fields) > maxCallBytes {
-		return "", nil, errNoStream
+		return "", "", errNoStream
 	}
 
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
-	if sent.Before(ss.singlyUntil) {
-		return "", ss.refusal, errNoStream
-	}
-	if ss.current == nil || ss.current.isStale(sent) {
-		ss.replace(ss.open(sent))
+	if ss.current != nil && sent.Sub(ss.current.openedAt) > maxStreamAge {
+		ss.current.retire()
 	}
 	s := ss.current
-	s.users++
-	defer s.leave()
 	deadline := sent.Add(c.wait + c.timeout)
-	if s.conn == nil {
-		if err := s.awaitUpgrade(ctx, deadline); err != nil {
-			return "", &s.upgrade, err
+	if s == nil {
+		s, instead, err = ss.find(ctx, c, sent)
+		if err != nil {
+			return "", instead, err
 		}
 		rest := c.after(time.Since(sent))
 		fields = rest.appendFields(fields[:0])
+		deadline = time.Now().Add(rest.wait + rest.timeout)
 	}
-	reply, err := s.exchange(ctx, c.op, fields, deadline)
-	return reply, nil, err
+	s.users++
+	defer s.leave()
+	reply, err = s.exchange(ctx, c.op, fields, deadline)
+	return reply, "", err
 }
 
-// carriesCalls reports whether a call would use a stream now.
+// find follows the policy until it has a stream, or errNoStream with a way, or the attempt has failed unsent. The caller holds
+// ss.mu, which is released meanwhile.
+func (ss *streams) find(ctx context.Context, c *call, sent time.Time) (*stream, way, error) {
+	timeout := sent.Sub(ss.created) + c.timeout
+	limit := c.timeout
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = max(0, min(limit, deadline.Sub(sent)))
+	}
+	for ss.current == nil {
+		if ss.now() >= timeout {
+			return nil, "", &miss{address: ss.address, err: context.DeadlineExceeded}
+		}
+		next := ss.policy.route(ss.now(), limit, isUrgent(c.op), ss.old != nil)
+		if next.dials {
+			ss.dial(false)
+		}
+		switch next.way {
+		case wayOld:
+			return ss.old, "", nil
+		case waySingle, wayProbe:
+			return nil, next.way, errNoStream
+		}
+		opened, err := ss.await(ctx, min(next.until, timeout))
+		if err != nil {
+			return nil, "", err
+		}
+		if opened != nil {
+			return cmp.Or(ss.current, opened), "", nil
+		}
+	}
+	return ss.current, "", nil
+}
+
+// await waits for news without ss.mu. It returns a stream that has opened even if that has ended since, because a caller that
+// dialed again would never stop at a proxy that closes each stream at once.
+func (ss *streams) await(ctx context.Context, until moment) (*stream, error) {
+	if ss.news == nil {
+		ss.news = &news{ready: make(chan struct{})}
+	}
+	awaited := ss.news
+	ss.mu.Unlock()
+	select {
+	case <-awaited.ready:
+	case <-ss.probeEnded:
+	case <-time.After(until - ss.now()):
+	case <-ctx.Done():
+	}
+	ss.mu.Lock()
+	if err := ctx.Err(); err != nil {
+		return nil, &miss{address: ss.address, err: err}
+	}
+	return awaited.opened, awaited.failure
+}
+
+// announce follows each change of the policy that can end a wait. The caller holds ss.mu.
+func (ss *streams) announce(opened *stream, failure error) {
+	if ss.old != nil && (opened != nil || ss.policy.isSingly) {
+		ss.old.retire()
+	}
+	if ss.news != nil {
+		ss.news.opened = opened
+		ss.news.failure = failure
+		close(ss.news.ready)
+		ss.news = nil
+	}
+}
+
+// judge records the result of a single request that do has ordered.
+func (ss *streams) judge(sentAs way, err error) {
+	ss.mu.Lock()
+	defer ss.unlockAndWarn()
+	switch ss.policy.judge(ss.now(), endingOf(err), sentAs == wayProbe) {
+	case reactTrial:
+		ss.dial(true)
+	case reactFail:
+		ss.announce(nil, asMiss(ss.address, err))
+	}
+	if sentAs == wayProbe {
+		select {
+		case ss.probeEnded <- struct{}{}:
+		default:
+		}
+	}
+}
+
+func endingOf(err error) ending {
+	e, isResponse := errors.AsType[*Error](err)
+	switch {
+	case err == nil:
+		return endingOK
+	case isResponse:
+		return ending(e.Status)
+	case timedOut(err), errors.Is(err, context.Canceled):
+		return endingTimeout
+	}
+	return endingFailed
+}
+
+// asMiss returns the failure of another call as that of an unsent one.
+func asMiss(address string, err error) *miss {
+	if m, ok := errors.AsType[*miss](err); ok {
+		return m
+	}
+	return &miss{address: address, err: err}
+}
+
+// unlockAndWarn releases ss.mu first, so that a slow log delays no other call.
+func (ss *streams) unlockAndWarn() {
+	cause := ss.policy.takeWarning()
+	ss.mu.Unlock()
+	if cause != "" {
+		ss.client.log().Warn("reservation: no stream opens, so calls are sent as single requests, which cost more; see docs/STREAMS.md",
+			"address", ss.address, "cause", cause)
+	}
+}
+
+// carriesCalls reports whether a new call would use a stream, or wait for one.
 func (ss *streams) carriesCalls() bool {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
-	s := ss.current
-	if s == nil {
-		return !time.Now().Before(ss.singlyUntil)
-	}
-	isOverdue := !s.connectedAt.IsZero() && time.Since(s.connectedAt) >= upgradePatience
-	return s.conn != nil || (!isOverdue && !ss.isBlocked)
+	return ss.current != nil || !ss.policy.isSingly
 }
 
-// bypassed records that a single request has succeeded where u has not.
-func (ss *streams) bypassed(u *upgrade) {
-	ss.mu.Lock()
-	isFirst := !u.isBypassed
-	u.isBypassed = true
-	obstacle := ""
-	if isFirst {
-		obstacle = ss.judge(u)
-	}
-	ss.mu.Unlock()
-	ss.warn(obstacle)
-}
-
-// judge gives up on streams for a while if u has failed at an address that serves single requests. It returns what to warn of, if
-// anything. The caller holds ss.mu.
-func (ss *streams) judge(u *upgrade) (obstacle string) {
-	if u.obstacle == "" || !u.isBypassed || ss.hasStream() {
-		return ""
-	}
-	ss.isBlocked = true
-	ss.singlyUntil = time.Now().Add(refusedFor)
-	if ss.hasWarned {
-		return ""
-	}
-	ss.hasWarned = true
-	return u.obstacle
-}
-
-// hasStream reports whether the current stream is open. The caller holds ss.mu.
-func (ss *streams) hasStream() bool { return ss.current != nil && ss.current.conn != nil }
-
-func (ss *streams) warn(obstacle string) {
-	if obstacle != "" {
-		ss.client.log().Warn("reservation: no stream opens, so calls are sent as single requests, which cost more; see docs/STREAMS.md",
-			"address", ss.address, "cause", obstacle)
-	}
-}
-
-// discard retires the current stream, unless that is younger than the attempt that has cast doubt on it. Otherwise the timeouts of
-// one dead stream would each retire a successor. wasTarget says that the attempt went to this address.
+// discard retires the streams that were open when an attempt cast doubt on them. Otherwise the timeouts of one dead stream would
+// each retire a successor. wasTarget says that the attempt went to this address.
 func (ss *streams) discard(attempted time.Time, wasTarget bool) {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
-	switch {
-	case !ss.hasStream(), ss.current.began.After(attempted):
-	case wasTarget:
-		ss.current.distrust()
-	default:
-		ss.replace(nil)
+	for _, s := range []*stream{ss.current, ss.old} {
+		switch {
+		case s == nil, s.openedAt.After(attempted):
+		case wasTarget:
+			s.distrust()
+		default:
+			s.retire()
+		}
 	}
 }
 
-// close retires the current stream. If that ends its upgrade, it returns once the dial is no longer wanted.
+// close retires the streams, and returns once no dial is wanted any more. Calls that still wait dial again.
 func (ss *streams) close() {
 	ss.mu.Lock()
-	s := ss.current
-	ss.replace(nil)
-	hasEnded := s != nil && s.users == 0
+	for _, s := range []*stream{ss.current, ss.old} {
+		if s != nil {
+			s.retire()
+		}
+	}
+	dropped := ss.dropUpgrades()
+	ss.policy.startOver()
+	ss.announce(nil, nil)
 	ss.mu.Unlock()
-	if hasEnded {
-		<-s.settled
+	for u := range dropped {
+		<-u.returned
 	}
-}
-
-// replace makes next the current stream. The previous one ends with its last call. The caller holds ss.mu.
-func (ss *streams) replace(next *stream) {
-	previous := ss.current
-	ss.current = next
-	if previous != nil && previous != next && previous.users == 0 {
-		previous.end(errRetired)
-	}
-}
-
-// pause has calls sent as single requests for at least d. The caller holds ss.mu.
-func (ss *streams) pause(d time.Duration, refusal *upgrade) {
-	if until := time.Now().Add(d); until.After(ss.singlyUntil) {
-		ss.singlyUntil = until
-		ss.refusal = refusal
-	}
-}
-
-// open returns a stream whose upgrade has begun.
-func (ss *streams) open(now time.Time) *stream {
-	ctx, end := context.WithCancelCause(context.Background())
-	s := newStream(ss, end)
-	s.upgrade = upgrade{began: now, connected: make(chan struct{}), settled: make(chan struct{})}
-	go func() { // ends with ctx, or when the connection does
-		resp, err := s.requestUpgrade(ctx)
-		conn := connectionOf(resp)
-		if conn == nil && resp != nil {
-			_ = resp.Body.Close()
-		}
-		ss.warn(s.settle(conn, resp, err))
-		if conn != nil {
-			s.serve(ctx, conn)
-		}
-	}()
-	return s
-}
-
-// requestUpgrade allows the time of an attempt for the connection, and as much for the response.
-func (s *stream) requestUpgrade(ctx context.Context) (*http.Response, error) {
-	limit := time.AfterFunc(attemptTimeout, func() { s.end(context.DeadlineExceeded) })
-	defer limit.Stop()
-	trace := &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.socket = got.Conn
-		if s.connectedAt.IsZero() { // net/http tries another connection if a kept one is closed
-			limit.Reset(attemptTimeout)
-			s.connectedAt = time.Now()
-			close(s.connected)
-		}
-	}}
-	req, err := http.NewRequestWithContext(httptrace.WithClientTrace(ctx, trace), http.MethodGet, s.address+streamPath, nil)
-	if err != nil {
-		return nil, err
-	}
-	req.Header.Set("Connection", "Upgrade")
-	req.Header.Set("Upgrade", streamProtocol)
-	s.client.authorize(req)
-	return s.client.roundTrip(req, s.address)
-}
-
-// connectionOf returns the connection of a proper 101, and otherwise nil.
-func connectionOf(resp *http.Response) io.ReadWriteCloser {
-	if resp == nil || resp.StatusCode != http.StatusSwitchingProtocols || !strings.EqualFold(resp.Header.Get("Upgrade"), streamProtocol) {
-		return nil
-	}
-	conn, _ := resp.Body.(io.ReadWriteCloser)
-	return conn
-}
-
-// settle records the result of the upgrade, and returns what to warn of, if anything.
-func (s *stream) settle(conn io.Writer, resp *http.Response, err error) (obstacle string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	defer close(s.settled)
-	if conn != nil {
-		s.conn = conn
-		s.isBlocked = false
-		if s.current != nil && s.current.conn == nil && s.users > 0 { // a slow dial has beaten its successor
-			s.replace(s)
-		}
-		return ""
-	}
-
-	if _, missed := errors.AsType[*miss](err); missed {
-		s.isBlocked = false
-		s.fail(err)
-		return ""
-	}
-	s.fail(errNoStream)
-	switch {
-	case errors.Is(err, errRetired), s.hasStream():
-	case timedOut(err) && s.isBypassed: // a later response would only show that a frozen member has thawed
-		s.obstacle = "the upgrade got no response"
-	case timedOut(err):
-	case err != nil:
-		s.obstacle = "the connection was closed without a response to the upgrade"
-		s.pause(failedFor, nil)
-	case resp.StatusCode == http.StatusTooManyRequests, !answered(&Error{Status: resp.StatusCode}):
-		s.pause(failedFor, nil)
-	case resp.StatusCode == http.StatusUnauthorized:
-		s.pause(refusedFor, nil)
-	default:
-		s.obstacle = fmt.Sprint("the upgrade got HTTP ", resp.StatusCode)
-		s.pause(refusedFor, &s.upgrade)
-	}
-	return s.judge(&s.upgrade)
-}
-
-// awaitUpgrade returns nil once the stream is open, and errNoStream in time for a single request. The caller holds s.mu, which is
-// released meanwhile.
-func (s *stream) awaitUpgrade(ctx context.Context, deadline time.Time) error {
-	if s.isBlocked {
-		return errNoStream
-	}
-	if err := s.await(ctx, s.connected, time.Until(deadline)); err != nil {
-		return &miss{address: s.address, err: err}
-	}
-	spare := time.Until(deadline)
-	if callers, ok := ctx.Deadline(); ok && ctx.Done() != nil {
-		spare = min(spare, time.Until(callers))
-	}
-	_ = s.await(ctx, nil, min(spare/2, upgradePatience-time.Since(s.connectedAt))) // the state tells what has happened
-	switch {
-	case s.conn != nil:
-		return nil
-	case s.failure != nil:
-		return s.failure
-	case ctx.Err() != nil:
-		return &miss{address: s.address, err: ctx.Err()}
-	}
-	return errNoStream
-}
-
-// await waits without s.mu until the upgrade is settled or event is closed.
-func (s *stream) await(ctx context.Context, event <-chan struct{}, limit time.Duration) error {
-	s.mu.Unlock()
-	defer s.mu.Lock()
-	select {
-	case <-event:
-	case <-s.settled:
-	case <-time.After(limit):
-		return context.DeadlineExceeded
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	return nil
-}
-
-// isStale reports whether a new call should not use s. The caller holds s.mu.
-func (s *stream) isStale(now time.Time) bool {
-	if s.connectedAt.IsZero() {
-		return now.Sub(s.began) > maxSharedDial
-	}
-	return now.Sub(s.began) > maxStreamAge
 }

@@ -3,12 +3,14 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/ticketing-go/ticketing/client/reservation"
@@ -134,6 +136,8 @@ func (d *driver) execute(c command) (fields string, err error) {
 		d.admin, err = reservation.NewAdmin(c.words[1], reservation.Options{Token: os.Getenv("TICKETING_ADMIN_TOKEN")})
 	case "hold":
 		err = d.client.Hold(ctx, c.request(), func(_ context.Context, r *reservation.Reservation) error { return d.block(c, r) })
+	case "crowd":
+		err = d.crowd(ctx, c)
 	case "create", "pick", "get", "renew", "change", "end":
 		err = d.reserve(ctx, c)
 		if d.current != nil {
@@ -164,6 +168,23 @@ func (d *driver) execute(c command) (fields string, err error) {
 		err = errors.Join(errDeadline, err)
 	}
 	return fields, err
+}
+
+// crowd runs concurrent holds with empty blocks.
+func (d *driver) crowd(ctx context.Context, c command) error {
+	size, err := strconv.Atoi(c.words[1])
+	if err != nil {
+		return err
+	}
+	results := make([]error, size)
+	var holds sync.WaitGroup
+	for i := range results {
+		holds.Go(func() { // ends with its hold
+			results[i] = d.client.Hold(ctx, c.request(), func(context.Context, *reservation.Reservation) error { return nil })
+		})
+	}
+	holds.Wait()
+	return cmp.Or(results...)
 }
 
 func describeReservation(r *reservation.Reservation) string {
