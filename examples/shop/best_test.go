@@ -136,13 +136,20 @@ func TestAnAbandonedConfirmationStillAdmitsTheNextBuyer(t *testing.T) {
 	newVisitor(t, url).await("seats", "join")
 }
 
+// The cart was created while the order's transaction ran.
 func TestAnUnsoldCartEndsWithAStandingOrder(t *testing.T) {
 	t.Parallel()
-	url, _ := deploy(t).webServer("-capacity 0 -standing 1 -cart 15m")
+	d := deploy(t)
+	url, _ := d.webServer("-capacity 0 -standing 1 -cart 15m")
 	v := newVisitor(t, url)
 	v.expectBest(3, 4)
+	owner := buyerOf(d.name, v.Cookie)
+	must(t, d.store.sellStanding(t.Context(), owner, 1))
 	v.expect("bought", "", "stand", 1)
-	newVisitor(t, url).expectBest(3, 4)
+	eventually(t, "the end of the cart", func() bool {
+		_, err := d.reservations.Get(t.Context(), owner.cart())
+		return errors.Is(err, reservation.ErrNotFound)
+	})
 }
 
 func TestAPickThatGetsSoldSeatsIsRepeated(t *testing.T) {

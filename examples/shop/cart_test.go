@@ -10,7 +10,7 @@ import (
 
 func TestAWindowChangesOnlyTheCartThatItShows(t *testing.T) {
 	t.Parallel()
-	url, _ := deploy(t).webServer("-capacity 0 -cart 15m")
+	url, _ := deploy(t).webServer("-capacity 0 -cart 15m -standing 5")
 	current := newVisitor(t, url)
 	withoutCart := current.anotherWindow()
 	current.expect("cart", "", "reserve", 1, 2)
@@ -21,11 +21,14 @@ func TestAWindowChangesOnlyTheCartThatItShows(t *testing.T) {
 	current.expect("cart", "", "reserve", 2, 3)
 	outdated.anotherWindow().expect("cart", errOtherCart, "reserve", 4)
 	outdated.anotherWindow().expect("cart", errOtherCart, "pay", 1, 2)
+	outdated.anotherWindow().expect("cart", errHasCart, "stand", 1)
 	outdated.expect("cart", errCartKept, "cancel")
 
 	repeat := current.anotherWindow()
 	current.expect("seats", "", "cancel")
 	repeat.anotherWindow().expect("seats", "", "cancel")
+	repeat.anotherWindow().expect("seats", errCartEmptied, "pay", 2, 3)
+	newVisitor(t, url).expect("seats", errCartGone, "pay", 2, 3)
 	current.expect("cart", "", "reserve", 2, 3)
 	repeat.expect("cart", errCartKept, "cancel")
 	current.expect("bought", "", "pay", 2, 3)

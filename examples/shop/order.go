@@ -9,7 +9,7 @@ import (
 
 const errOtherOrder notice = "You have already bought the tickets below. This request bought nothing, and you were not charged for it."
 
-const leaveTimeout = time.Second // how long a reload of the tickets waits for Ticketing
+const leaveTimeout = 500 * time.Millisecond // how long the confirmation of an order waits for Ticketing
 
 // An order is what a buyer has bought, or asks to buy. Each buyer has one, so the buyer is its ID.
 type order struct {
@@ -34,26 +34,23 @@ func (o order) hasStanding(list []int) bool {
 // With a payment provider, record a pending order, and store the payment's ID before the buyer
 // sees its page. Never call the provider in a transaction or under a permit. See docs/SELLING.md.
 func (s *sale) checkOut(record action, isSame func(order, []int) bool) responder {
-	return func(ctx context.Context, r request) (view, error) {
-		stored, err := s.store.orderOf(ctx, r.buyer)
+	place := func(ctx context.Context, r request) (view, error) {
+		outcome := record(ctx, r)
+		stored, err := s.store.orderOf(ctx, r.buyer) // also after a failure, which a double click can cause
 		if err != nil {
 			return view{}, err
 		}
 		if stored.isEmpty() {
-			outcome := record(ctx, r)
-			stored, err = s.store.orderOf(ctx, r.buyer) // also after a failure, which a double click can cause
-			if err != nil {
-				return view{}, err
-			}
-			if stored.isEmpty() {
-				return s.viewAfter(ctx, r, outcome)
-			}
+			return s.viewAfter(ctx, r, outcome)
 		}
-		v := s.finish(ctx, r.buyer, stored)
-		if !isSame(stored, r.numbers) {
+		return s.finish(ctx, r.buyer, stored), nil
+	}
+	return func(ctx context.Context, r request) (view, error) {
+		v, err := s.ticketsFirst(place)(ctx, r)
+		if v.Stage == "bought" && !isSame(order{v.Seats, v.Standing}, r.numbers) {
 			v.Notice = string(errOtherOrder)
 		}
-		return v, nil
+		return v, err
 	}
 }
 
@@ -67,14 +64,12 @@ func (s *sale) ticketsFirst(respond responder) responder {
 		if stored.isEmpty() {
 			return respond(ctx, r)
 		}
-		ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
-		defer cancel()
 		return s.finish(ctx, r.buyer, stored), nil
 	}
 }
 
 // finish ends the reservations of a buyer whose order has committed, and confirms the order. If they
-// cannot be ended, they expire. The end of ctx stops only the wait for that, because the next buyer needs the permit.
+// cannot be ended, they expire. After leaveTimeout that goes on in the background, because the next buyer needs the permit.
 func (s *sale) finish(ctx context.Context, b buyer, o order) view {
 	left := make(chan struct{})
 	go func() { // ends when the client stops retrying, at the latest
@@ -85,7 +80,7 @@ func (s *sale) finish(ctx context.Context, b buyer, o order) view {
 	}()
 	select {
 	case <-left:
-	case <-ctx.Done():
+	case <-time.After(leaveTimeout):
 	}
 	return view{Stage: "bought", Seats: o.seats, Standing: o.standing}
 }

@@ -48,19 +48,18 @@ func TestTwoWindowsPlaceOneOrder(t *testing.T) {
 	const buyers = 20
 	d := deploy(t)
 	url, _ := d.webServer("-capacity 0 -standing 100")
-	for seat := range buyers {
-		seated := newVisitor(t, url)
-		standing := seated.anotherWindow()
-		seated.expect("cart", "", "reserve", seat)
+	for range buyers {
+		one := newVisitor(t, url)
+		other := one.anotherWindow()
 		var windows sync.WaitGroup
 		var first, second bot.View
-		windows.Go(func() { first = seated.do("pay", seat) })
-		windows.Go(func() { second = standing.do("stand", 1) })
+		windows.Go(func() { first = one.do("stand", 1) })
+		windows.Go(func() { second = other.do("stand", 2) })
 		windows.Wait()
 
-		stored, err := d.store.orderOf(t.Context(), buyerOf(d.name, seated.Cookie))
+		stored, err := d.store.orderOf(t.Context(), buyerOf(d.name, one.Cookie))
 		must(t, err)
-		if len(stored.seats)+stored.standing != 1 || first.Notice+second.Notice != string(errOtherOrder) {
+		if stored.standing != first.Standing || stored.standing != second.Standing || first.Notice+second.Notice != string(errOtherOrder) {
 			t.Fatalf("stored %+v; the windows show %+v and %+v", stored, first, second)
 		}
 	}

@@ -30,6 +30,20 @@ func (p phone) sees(selector string) {
 
 func seatButton(seat int) string { return fmt.Sprintf("#map :nth-child(%d)", seat+1) }
 
+// expectWholeLabels selects seats on the narrowest phone, where their bold labels must fit.
+func (p phone) expectWholeLabels(seats ...int) {
+	p.resize(320)
+	p.choose(seats...)
+	p.Await(`[...document.querySelectorAll('#map [aria-pressed=true]')].every(seat => {
+		const label = document.createRange();
+		label.selectNodeContents(seat);
+		return label.getBoundingClientRect().width <= seat.clientWidth && seat.scrollHeight <= seat.clientHeight;
+	})`)
+	p.Shoot("shop-narrow")
+	p.choose(seats...)
+	p.resize(390)
+}
+
 func TestBrowserFindsAPairAmongTenThousandSeats(t *testing.T) {
 	d := deploy(t, 1, sqliteFile(t))
 	url, _ := d.webServer("-capacity 0 -seats 10000 -cart 15m")
@@ -44,6 +58,7 @@ func TestBrowserFindsAPairAmongTenThousandSeats(t *testing.T) {
 	p.sees(seatButton(4007))
 	p.sees(bestButton)
 	p.Shoot("shop-large-hall")
+	p.expectWholeLabels(8877, 9999)
 	p.freeze()
 	p.Click(bestButton)
 	p.Text("#cart .tickets", `^Seat 901D\s+Seat 901E$`)
@@ -53,7 +68,7 @@ func TestBrowserFindsAPairAmongTenThousandSeats(t *testing.T) {
 	p.Click("#change")
 	p.sees(seatButton(9003))
 	p.sees("#back")
-	p.sees("#held .timer")
+	p.sees("#seats .timer")
 	p.Shoot("shop-large-hall-change")
 	p.press(keyEnter, keyRight, keyRight, keyEnter)
 	p.Text("#selection", "^901E, 901F$")

@@ -14,13 +14,17 @@ type phone struct{ *webdriver.Page }
 
 func openPhone(t *testing.T, url string) phone {
 	p := phone{webdriver.Open(t, url)}
-	p.Command("Emulation.setDeviceMetricsOverride", map[string]any{"width": 390, "height": 780, "deviceScaleFactor": 2, "mobile": true})
+	p.resize(390)
 	t.Cleanup(func() {
 		for _, entry := range p.Console("/api/") { // requests may fail while servers are killed
 			t.Errorf("console: %s", entry)
 		}
 	})
 	return p
+}
+
+func (p phone) resize(width int) {
+	p.Command("Emulation.setDeviceMetricsOverride", map[string]any{"width": width, "height": 780, "deviceScaleFactor": 2, "mobile": true})
 }
 
 func (p phone) visit(url string) { p.Ask("/url", map[string]any{"url": url}, nil) }

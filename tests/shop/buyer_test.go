@@ -18,6 +18,7 @@ const (
 	noticeTaken       = "Someone else was faster. Please choose other seats."
 	noticeOtherCart   = "Your cart holds different seats, chosen in another window. Please check it."
 	noticeExpired     = "Your cart expired, and you were not charged."
+	noticeCartGone    = "Your seats are no longer held, and you were not charged."
 	noticeFewStanding = "Not that many standing tickets are left, and you were not charged."
 	noticeNoCookie    = "This shop needs cookies. Please allow them, and try again."
 	noticeRemoved     = "The organizer removed you from the sale."

@@ -63,7 +63,7 @@ func (v *visit) record(action string, sent time.Time, got bot.View, err error) {
 		v.queued = time.Now()
 	case got.Notice == noticeTaken:
 		v.conflicts++
-	case got.Notice == noticeExpired:
+	case got.Notice == noticeExpired, got.Notice == noticeCartGone: // the server may have forgotten the cause
 		v.expired++
 	}
 }

@@ -1,9 +1,12 @@
 package shop_test
 
 import (
+	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/internal/testkit/testdb"
 )
 
@@ -63,6 +66,26 @@ func TestARestartKeepsTheHall(t *testing.T) {
 		}
 		d.finishSale()
 	})
+}
+
+func TestAFailedStartBeginsNoSale(t *testing.T) {
+	t.Parallel()
+	d := deploy(t, 1, sqliteFile(t))
+	d.expectRefusal("the node refuses -claim", "-capacity 1 -seats 5 -claim 2h")
+	busy := httptest.NewServer(nil)
+	defer busy.Close()
+	for want, flags := range map[string][]string{
+		"choose another address": {"-listen", busy.Listener.Addr().String()},
+		"needs -admin":           {"-listen", "127.0.0.1:0", "-admin", ""},
+	} {
+		shop, err := daemon.Start(daemon.Options{Bin: program(t, buildShop), Args: slices.Concat(d.args, flags), Env: d.env})
+		must(t, err)
+		t.Cleanup(shop.Kill)
+		if got := awaitRefusal(t, shop); !strings.Contains(got, want) {
+			t.Errorf("with %q, the shop says %q, want %q", flags, got, want)
+		}
+	}
+	d.webServer("-capacity 0 -seats 3")
 }
 
 // Release 1.20.0 had the same tables, except for halls.

@@ -2,6 +2,8 @@ package shop_test
 
 import (
 	"testing"
+
+	"github.com/ticketing-go/ticketing/client/reservation"
 )
 
 // WebDriver's codes for keys.
@@ -122,4 +124,44 @@ func TestBrowserBuysStandingTickets(t *testing.T) {
 	p.Click("[data-action=stand]")
 	p.Text("#bought .tickets", `^(Standing\s*){3}$`)
 	p.Shoot("shop-standing-bought")
+}
+
+func TestBrowserKeepsTheCartOfAnotherWindow(t *testing.T) {
+	d := deploy(t, 1, sqliteFile(t))
+	url, _ := d.webServer("-capacity 1 -open-in 0 -seats 500 -standing 5 -cart 15m")
+	p := openPhone(t, url)
+	p.shows("welcome")
+	p.Click("[data-action=join]")
+	p.shows("seats")
+	p.Eval("scrollTo(0, 1000)", nil)
+	p.sees("#seats .timer")
+	p.Shoot("shop-scrolled")
+	p.Eval("scrollTo(0, 0)", nil)
+	p.suspend()
+	other := p.anotherWindow(t, url)
+
+	t.Log("Pay for standing tickets in a window that does not know of the cart")
+	other.expect("cart", "", "reserve", 1)
+	p.Click("[data-action=stand]")
+	p.Text("#notice", "^You have seats in your cart, so nothing was bought")
+	p.Text("#cart .tickets", "^Seat 1B$")
+
+	t.Log("Pay for a cart that has been emptied, and then lose the visit")
+	other.expect("seats", "", "cancel")
+	p.Click(payButton)
+	const emptied = "^Your cart has been emptied, and you were not charged."
+	p.Text("#notice", emptied+"$")
+	must(t, d.operator.PurgeSemaphore(t.Context(), saleName, reservation.Purge{Holders: true}))
+	p.suspend()
+	p.Text("#notice", emptied+" "+noticeRemoved+"$")
+
+	t.Log("Reload the tickets without Ticketing")
+	other.await("seats", "join")
+	other.expect("bought", "", "stand", 1)
+	d.killLeader()
+	p.visit(url)
+	p.Text("#bought .tickets", "^Standing$")
+	var took float64
+	p.Eval("performance.getEntriesByName(location.origin + '/api/view')[0].duration", &took)
+	t.Logf("the tickets took %.0f ms", took)
 }
