@@ -3,6 +3,7 @@ package locktable_test
 import (
 	"bytes"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -58,5 +59,44 @@ func TestCaptureWhileTheTableGoesOn(t *testing.T) {
 		if got := c.Append(nil); !bytes.Equal(got, want) {
 			t.Fatalf("seed %d, %d: a snapshot of %d bytes is another than the one of %d bytes at its beginning", seed, n, len(got), len(want))
 		}
+	}
+}
+
+// Every lease ends at one step of the snapshot, and new grants then reuse the memory of the old ones.
+func TestCaptureThroughAMassExpiry(t *testing.T) {
+	keys := names(6_000)
+	for expireAt, hasExpired := 1, true; hasExpired; expireAt++ {
+		a, steps := newAlone(large), 0
+		for _, k := range keys {
+			a.take(lease(session(0, 0, 1), k, 0))
+		}
+		want := a.Snapshot(nil)
+		var got bytes.Buffer
+		err := a.Capture().Stream(&got, func(step func()) bool {
+			steps++
+			if steps == expireAt {
+				expireAll(a, keys)
+			}
+			step()
+			return true
+		})
+		if err != nil || !bytes.Equal(got.Bytes(), want) {
+			t.Fatalf("with an expiry before step %d, the snapshot has %d bytes instead of %d, or others: %v", expireAt, got.Len(), len(want), err)
+		}
+		hasExpired = steps >= expireAt
+	}
+}
+
+func expireAll(a *alone, keys []locktable.KeySet) {
+	const later = 1001 * time.Hour
+	for more := true; more; {
+		more = a.Tick(later)
+		commitAll(a.real, later)
+	}
+	for _, k := range slices.Backward(keys) {
+		before := a.NextToken()
+		a.Acquire(later, lease(session(0, 0, 1), k, 0))
+		commitAll(a.real, later)
+		must(a.NextToken() > before, "a lease has not expired")
 	}
 }
