@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -29,14 +28,7 @@ func TestFindsTheMemoryLimitOfAParentGroup(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	const script = `for f in cgroup mountinfo; do mount -n --bind "$0/$f" /proc/$$/$f; done; exec "$@"`
-	inGroup := []string{"unshare", "--map-root-user", "--mount", "sh", "-ec", script, dir}
-	out, err := exec.CommandContext(t.Context(), inGroup[0], inGroup[1:]...).CombinedOutput()
-	if err != nil {
-		t.Skipf("needs a mount namespace: %v: %s", err, out)
-	}
-
-	node, err := process.StartProduct(process.Options{Prefix: inGroup, Bin: os.Args[0], Env: []string{"TICKETINGD_TEST=1"}})
+	node, err := process.StartProduct(process.Options{Prefix: inGroupsOf(t, dir), Bin: os.Args[0], Env: []string{"TICKETINGD_TEST=1"}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"net"
-	"runtime"
 	"time"
 
 	"github.com/ticketing-go/ticketing/internal/busypoll"
@@ -32,7 +31,7 @@ func (p *poller) read(a *API, conn net.Conn, b []byte, replies int) (int, error)
 	if !a.cfg.BusyPoll || !rawio.ReadsArrived(conn) {
 		return conn.Read(b)
 	}
-	if p.shouldPoll(replies, time.Since(a.started)) && runtime.GOMAXPROCS(0) > 1 {
+	if p.shouldPoll(replies, time.Since(a.started)) {
 		if n, err := p.poll(a, conn, b); n > 0 || err != nil {
 			p.heard(a)
 			return n, err
