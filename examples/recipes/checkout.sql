@@ -15,7 +15,8 @@ CREATE TABLE orders (
   state text NOT NULL DEFAULT 'pending',
   expires timestamptz NOT NULL,
   payment text NOT NULL DEFAULT '',
-  payment_url text NOT NULL DEFAULT ''
+  payment_url text NOT NULL DEFAULT '',
+  paying_until timestamptz NOT NULL DEFAULT '-infinity' -- until then, a request is starting the payment
 );
 CREATE INDEX ON orders (expires) WHERE state = 'pending';
 

@@ -55,12 +55,31 @@ def test_the_buyer_can_pay_after_an_outage_of_the_provider(shop):
     shop.audit()
 
 
-def test_two_clicks_lead_to_one_payment(shop):
+def test_a_double_click_starts_one_payment(shop):
+    ann = shop.buyer()
+    form = ann.form(floor=1)
+    slow_provider = shop.trap("pause", "after start")
+    first = shop.start(ann.check_out, form, slow_provider)
+    slow_provider.wait()
+    shop.database.run("UPDATE shop_order SET paying_until = '2100-01-01'")  # however slow this test is
+    arrival = shop.trap("pause", "after (UPDATE shop_order|start)")
+    second = shop.start(ann.check_out, form, arrival)
+    arrival.wait()
+    arrival.release()
+    slow_provider.release()
+    assert [first.result(), second.result()] == [AT_PROVIDER, AT_PROVIDER]
+    assert shop.ledger("SELECT count(*) FROM payment") == [(1,)]
+    assert ann.pay(form) == "paid"
+    shop.audit()
+
+
+def test_a_click_after_a_stalled_one_shows_one_payment(shop):
     ann = shop.buyer()
     form = ann.form(floor=1)
     trap = shop.trap("pause", "after start")
     first = shop.start(ann.check_out, form, trap)
     trap.wait()
+    shop.database.run("UPDATE shop_order SET paying_until = '2000-01-01'")
     assert ann.check_out(form) == AT_PROVIDER
     shown = form.payment_url
     trap.release()

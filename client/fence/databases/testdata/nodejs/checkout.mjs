@@ -16,7 +16,7 @@ const BACK = "/order";
 /** The state of each payment, whose ID is also its URL. @type {Map<string, "open" | "debit" | "paid" | "canceled" | "unreachable">} */
 const payments = new Map();
 let duringStart = async () => {};
-const shop = new Checkout(pool, {
+const provider = {
   async start() {
     const payment = randomUUID();
     payments.set(payment, "open");
@@ -30,7 +30,8 @@ const shop = new Checkout(pool, {
     if (state === "unreachable") throw new Error("no answer");
     return state === "paid" || state === "canceled" ? state === "paid" : null;
   },
-});
+};
+const shop = new Checkout(pool, provider);
 
 /** Returns the first column of each row. @param {string} text */
 async function column(text) {
@@ -170,6 +171,38 @@ const checks = {
     assert.deepEqual(await column("SELECT seat FROM tickets"), ["A", "B", "C"]);
     assert.equal((await order("cy", "free")).payment, BACK);
     assert.equal((await column("SELECT order_id FROM deliveries")).length, 2);
+  },
+
+  async "a double click on Pay creates one payment, also in two processes"() {
+    const { id } = await shop.take(randomUUID(), "ann", ["A"]);
+    const before = payments.size;
+    const waits = Promise.withResolvers();
+    const watched = {
+      /** @param {string} text @param {unknown[]} values */
+      async query(text, values) {
+        const result = await pool.query(text, values);
+        if (result.command === "UPDATE") waits.resolve(undefined);
+        return result;
+      },
+    };
+    let second;
+    duringStart = async () => {
+      duringStart = async () => {};
+      second = new Checkout(/** @type {any} */ (watched), provider).pay(id, "ann", BACK);
+      await waits.promise;
+    };
+    const first = await shop.pay(id, "ann", BACK);
+    assert.equal(await second, first);
+    assert.equal(payments.size, before + 1);
+  },
+
+  async "a provider's failure does not hold up the next click"() {
+    const { id } = await shop.take(randomUUID(), "ann", ["A"]);
+    duringStart = () => Promise.reject(new Error("no answer"));
+    await assert.rejects(shop.pay(id, "ann", BACK), /no answer/);
+    duringStart = async () => {};
+    assert.deepEqual(await column("SELECT paying_until < now() FROM orders"), [true]);
+    assert.ok(payments.has(await shop.pay(id, "ann", BACK)));
   },
 
   async "the payment of an order that was canceled meanwhile is never shown"() {
