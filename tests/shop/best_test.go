@@ -32,15 +32,21 @@ func seatButton(seat int) string { return fmt.Sprintf("#map :nth-child(%d)", sea
 
 // expectWholeLabels selects seats on the narrowest phone, where their bold labels must fit.
 func (p phone) expectWholeLabels(seats ...int) {
+	toggleAll := func() {
+		for _, seat := range seats { // WebDriver would scroll it under the footer
+			p.Eval(fmt.Sprintf("void document.querySelector(%q).scrollIntoView({block: 'center'})", seatButton(seat)), nil)
+			p.choose(seat)
+		}
+	}
 	p.resize(320)
-	p.choose(seats...)
+	toggleAll()
 	p.Await(`[...document.querySelectorAll('#map [aria-pressed=true]')].every(seat => {
 		const label = document.createRange();
 		label.selectNodeContents(seat);
 		return label.getBoundingClientRect().width <= seat.clientWidth && seat.scrollHeight <= seat.clientHeight;
 	})`)
 	p.Shoot("shop-narrow")
-	p.choose(seats...)
+	toggleAll()
 	p.resize(390)
 }
 

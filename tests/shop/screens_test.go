@@ -158,7 +158,7 @@ func TestBrowserKeepsTheCartOfAnotherWindow(t *testing.T) {
 	t.Log("Reload the tickets without Ticketing")
 	other.await("seats", "join")
 	other.expect("bought", "", "stand", 1)
-	d.killLeader()
+	d.cluster.Nodes[0].Kill()
 	p.visit(url)
 	p.Text("#bought .tickets", "^Standing$")
 	var took float64
