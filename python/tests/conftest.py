@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from ticketing_reservations import Client, fence, new_id
+from ticketing_reservations import Client, _fallback, fence, new_id
 
 ROOT = Path(__file__).parents[2]
 PATIENCE = 60
@@ -129,6 +129,14 @@ def node(program):
 def client(node):
     with Client(node.address, token=TOKEN) as client:
         yield client
+
+
+@pytest.fixture
+def patient(monkeypatch):
+    """A busy machine must not make a dial overdue."""
+    monkeypatch.setattr(_fallback, "PATIENCE_SECONDS", PATIENCE)
+    monkeypatch.setattr(_fallback, "PATIENCE_SHARE", 1)
+    monkeypatch.setattr(_fallback, "UPGRADE_SECONDS", PATIENCE)
 
 
 @pytest.fixture

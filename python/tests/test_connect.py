@@ -75,7 +75,7 @@ async def cancel_in_each_way(pem):
 
 async def cancel_at_each_step(client, port, how):
     await client.lookup("a")
-    (connection,) = client._pool()._idle
+    (connection,) = client._pool()._idle.connections
     assert connection._transport.get_extra_info("socket").getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY)
     await client.aclose()
     for turns in itertools.count():

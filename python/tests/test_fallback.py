@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from ticketing_reservations._policy import Fallback
+from ticketing_reservations._fallback import Fallback, Verdict
 
 CASES = json.loads((Path(__file__).parents[2] / "client/testdata/fallback.json").read_text())["cases"]
 
@@ -43,7 +43,7 @@ def play(fallback: Fallback, step: dict[str, Any]) -> None:
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case["name"])
 def test_the_shared_table(case: dict[str, Any]) -> None:
     warnings: list[str] = []
-    fallback = Fallback(warnings.append)
+    fallback = Fallback(Verdict(warnings.append))
     for step in case["steps"]:
         play(fallback, step)
         assert len(warnings) == step.get("warns", False), step

@@ -1,3 +1,4 @@
+import pytest
 from conftest import Node, certificate, dead_address, python
 
 PRELOADED = """
@@ -10,6 +11,8 @@ blocker = client.create("blocker", keys="a", lease=600)
 from gevent import monkey
 monkey.patch_all()  # as a worker of gunicorn --preload does, after the application was imported
 import gevent, time
+
+tr._sync_link.MAX_PRIVATE_STREAMS = int(sys.argv[4])
 
 sleep, pauses = time.sleep, []
 time.sleep = lambda seconds: (pauses.append(seconds), sleep(seconds))
@@ -28,8 +31,9 @@ except tr.IndeterminateError:
 """
 
 
-def test_gevent_patches_after_the_client_was_used(program, tmp_path):
+@pytest.mark.parametrize("private_streams", [0, 8])
+def test_gevent_patches_after_the_client_was_used(program, tmp_path, private_streams):
     settings = certificate(tmp_path)
     with Node(program, **settings) as node:
-        output = python(PRELOADED, node.address, settings["TLS_CERT"], dead_address())
+        output = python(PRELOADED, node.address, settings["TLS_CERT"], dead_address(), private_streams)
     assert output == "held True\n"

@@ -14,7 +14,7 @@ from scripted import Caller, Scripted, reply
 from test_checkout import run_example
 
 import ticketing_reservations as tr
-from ticketing_reservations import _cleanup, _fallback, _release, _seat_map
+from ticketing_reservations import _cleanup, _release, _seat_map
 from ticketing_reservations._connections import AsyncPool, Pool
 from ticketing_reservations._rows import MAX_CANDIDATES, Rows
 from ticketing_reservations.testing import FakeServer
@@ -24,9 +24,8 @@ SEATS = [seat for row in ROWS for seat in row]
 
 
 @pytest.fixture(params=["blocking", "asyncio"])
-def call(request, monkeypatch):
+def call(request, monkeypatch, patient):
     monkeypatch.setenv("SSL_CERT_FILE", "/dev/null")  # loading the system's roots would take longer than the tests
-    monkeypatch.setattr(_fallback, "patience", lambda seconds: seconds)  # a busy machine must not cause a fallback
     with asyncio.Runner() as runner, contextlib.closing(Caller(runner if request.param == "asyncio" else None)) as call:
         yield call
 

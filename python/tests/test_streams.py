@@ -7,6 +7,8 @@ import random
 import socket
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
+from unittest.mock import Mock
 
 import pytest
 from conftest import PATIENCE, TOKEN, Node, certificate, dead_address, eventually, python
@@ -14,7 +16,7 @@ from scripted import HELD, Caller, Scripted, hang_up, reply, reset
 from test_transport import LOOPS, asyncio_only, failed, has_ended
 
 import ticketing_reservations as tr
-from ticketing_reservations import _fallback
+from ticketing_reservations import _fallback, _sync_link
 from ticketing_reservations._http import ProtocolError, Request
 from ticketing_reservations._lines import MAX_REPLY_BYTES, Lines
 from ticketing_reservations._sockets import AsyncConnection, Connection
@@ -26,23 +28,20 @@ BYE = b'{"n":0,"bye":true}\n'
 SILENCE = []
 
 
-@pytest.fixture(params=LOOPS)
+@pytest.fixture(params=[*LOOPS, "shared"])
 def mode(request, monkeypatch):
+    """With `shared`, even a lone blocking caller gets no private stream."""
+    if request.param == "shared":
+        monkeypatch.setattr(_sync_link, "MAX_PRIVATE_STREAMS", 0)
     monkeypatch.setenv("SSL_CERT_FILE", "/dev/null")  # loading the system's roots would take longer than the tests
     return request.param
 
 
 @pytest.fixture
 def call(mode):
-    loop = asyncio.Runner(loop_factory=LOOPS[mode]) if LOOPS[mode] else contextlib.nullcontext()
+    loop = asyncio.Runner(loop_factory=LOOPS[mode]) if LOOPS.get(mode) else contextlib.nullcontext()
     with loop as runner, contextlib.closing(Caller(runner)) as caller:
         yield caller
-
-
-@pytest.fixture
-def patient(monkeypatch):
-    """A busy machine must not make an upgrade count as unanswered."""
-    monkeypatch.setattr(_fallback, "patience", lambda _: PATIENCE)
 
 
 @pytest.fixture
@@ -61,6 +60,16 @@ def streaming(*scripts):
 
 def read(client, **options):
     return client._run(client._servers.call(Call("GET", "", expects=["serial"], id="a", **options)))
+
+
+def link_of(client):
+    [link] = client._pool()._links.values()
+    return link
+
+
+def until(call, condition):
+    """Wait for a condition, while the event loop runs."""
+    call(asyncio.to_thread, eventually, condition) if call.runner else eventually(condition)
 
 
 async def arrival(server, count):
@@ -160,10 +169,13 @@ def test_damaged_input_gives_replies_or_a_protocol_error():
 
 @pytest.mark.parametrize("spoil", [hang_up, lambda connection: connection.sendall(BYE)], ids=["end", "bye"])
 @pytest.mark.usefixtures("patient")
-def test_an_idle_stream_that_has_ended_leaves_no_release_in_doubt(call, spoil):
+def test_an_idle_stream_that_has_ended_leaves_no_release_in_doubt(call, mode, spoil):
     with streaming(line(1), line(1, 204, ended="released")) as server:
-        cart = call(call.client(server.address).get, "a")
+        client = call.client(server.address)
+        cart = call(client.get, "a")
         spoil(server.connections[0])
+        if mode == "shared":
+            eventually(lambda: not link_of(client).current())
         call(cart.end)
         assert (cart.ended, cart._release_in_doubt, len(server.upgrades)) == ("released", False, 2)
         assert has_ended(call, server)
@@ -183,40 +195,55 @@ def test_an_idle_stream_that_has_ended_leaves_no_release_in_doubt(call, spoil):
     ],
     ids=["404", "426", "200", "other protocol", "closed", "silent", "401", "408", "429", "503"],
 )
-def test_the_fallback_lasts_and_is_logged_once(call, skip, caplog, request, upgrade, seconds, cause):
-    if upgrade is not SILENCE:
+def test_the_fallback_lasts_and_is_logged_once(call, skip, caplog, request, monkeypatch, upgrade, seconds, cause):
+    if upgrade is SILENCE:
+        monkeypatch.setattr(_fallback, "UPGRADE_SECONDS", 0.1)
+    else:
         request.getfixturevalue("patient")
     with Scripted(upgrade=upgrade) as server:
         client = call.client(server.address, token="secret")
+        verdict = client._servers._origins[0].verdict
         assert call.outcome(client.get, "a") == 9
-        skip(seconds / 10)
-        assert (call.outcome(client.get, "a"), len(server.upgrades)) == (9, 1)
+        until(call, lambda: verdict.is_singly and verdict.next_trial <= time.monotonic() + seconds)
+        due, upgrades = verdict.next_trial, len(server.upgrades)
+        assert call.outcome(client.get, "a") == 9
+        assert verdict.next_trial == due or time.monotonic() >= due
         skip(seconds)
-        assert (call.outcome(client.get, "a"), len(server.upgrades)) == (9, 2)
+        assert call.outcome(client.get, "a") == 9
+        until(call, lambda: len(server.upgrades) > upgrades)
+        until(call, lambda: caplog.messages or not cause)
     assert [cause in text and "docs/STREAMS.md" in text for text in caplog.messages] == ([True] if cause else [])
     assert "secret" not in caplog.text
 
 
-def test_a_frozen_server_gets_one_attempts_time_and_no_warning(call, skip, caplog, monkeypatch):
+def test_a_frozen_server_gets_one_attempts_time_and_no_warning(call, caplog, monkeypatch):
     timeouts = []
 
-    def record(kind):
-        def exchange(connection, data, limit, exchange=kind.exchange):
-            timeouts.append(limit if kind is Connection else limit - connection._loop.time())
-            return exchange(connection, data, limit)
+    def encode(request, encode=Request.encode):
+        if request.origin in client._servers._origins:
+            timeouts.append((request.wait, request.timeout))
+        return encode(request)
 
-        monkeypatch.setattr(kind, "exchange", exchange)
-
-    record(AsyncConnection if call.runner else Connection)
+    monkeypatch.setattr(Request, "encode", encode)
     with Scripted(SILENCE, line(1), upgrade=SILENCE) as server:
         client = call.client(server.address)
-        assert call.outcome(read, client, slack=0.9) == failed("AttemptTimeoutError")
-        assert sum(timeouts) < 0.92
-        monkeypatch.undo()
-        server.upgrade = OPENED
-        skip(1)
-        assert call.outcome(client.get, "a") == 9
-    assert caplog.messages == []
+        assert call.outcome(read, client, slack=1.5, wait=0.2, retries=False)[0] == "IndeterminateError"
+        assert all(wait == 0 and timeout <= 1 for wait, timeout in timeouts)
+        assert len(timeouts) <= 1  # a stall can outlast the attempt
+    assert "STREAMS.md" not in caplog.text
+
+
+def test_streams_can_be_turned_off(call):
+    with streaming(reply()) as server:
+        assert call.outcome(call.client(server.address, streams=False).get, "a") == 9
+    assert server.upgrades == []
+
+
+def test_a_process_without_spare_threads_sends_single_requests(monkeypatch):
+    with streaming(reply()) as server, tr.Client(server.address, retry_for=0) as client:
+        monkeypatch.setattr(_sync_link, "_thread", Mock(start_new_thread=Mock(side_effect=RuntimeError)))
+        assert client.get("a").token == 9
+    assert server.upgrades == []
 
 
 @pytest.mark.usefixtures("patient")
@@ -266,32 +293,92 @@ def test_a_cancellation_a_timeout_and_bye_cost_other_calls_nothing(call):
 
 @asyncio_only
 @pytest.mark.usefixtures("patient")
-def test_another_task_takes_over_from_one_that_leaves_while_opening(call):
+def test_a_dial_outlasts_the_task_that_has_started_it(call):
+    left = threading.Event()
+
     async def play():
         opener, other = (asyncio.create_task(client.get(id)) for id in "ab")
         await asyncio.to_thread(eventually, lambda: server.upgrades)
-        server.upgrade = OPENED
         opener.cancel()
+        await asyncio.wait([opener])
+        left.set()
         return (await other).token
 
-    with Scripted(line(1), upgrade=SILENCE) as server:
+    with Scripted(line(1), upgrade=[lambda _: left.wait(PATIENCE), OPENED]) as server:
         client = call.client(server.address)
-        assert call(play) == 9
+        assert (call(play), len(server.upgrades)) == (9, 1)
         assert server.requests == [b'{"n":1,"op":"read","id":"b"}\n']
 
 
-@asyncio_only
-def test_callers_who_leave_early_get_past_a_silent_proxy(call):
-    async def play():
-        opener = asyncio.create_task(client.get("a"))
-        await asyncio.to_thread(eventually, lambda: server.upgrades)
-        opener.cancel()
-        await asyncio.wait([opener])
-        return (await client.get("a")).token
-
+def test_short_lived_loops_get_past_a_silent_proxy():
     with Scripted(upgrade=SILENCE) as server:
+        client = tr.AsyncClient(server.address)
+
+        async def get():
+            async with client:
+                return (await client.get("a")).token
+
+        assert asyncio.run(get()) == 9
+        assert client._servers._origins[0].verdict.is_singly
+
+
+@pytest.mark.usefixtures("patient")
+def test_a_crowd_of_threads_is_served_in_order_on_a_few_connections(node, client, monkeypatch):
+    dials, served = [], []
+
+    def dial(connection, request, *arguments, dial=Connection.__init__):
+        dials.append(request.origin)
+        dial(connection, request, *arguments)
+
+    def buy(waiter):
+        with waiter.hold(timeout=PATIENCE):
+            served.append(waiter)
+
+    monkeypatch.setattr(Connection, "__init__", dial)
+    first, *waiters = [client.create(f"w{n}", keys="a", queue=True, lease=600) for n in range(101)]
+    with ThreadPoolExecutor(len(waiters)) as threads:
+        buyers = threads.map(buy, waiters)
+        eventually(lambda: (stream := link_of(client).current()) and stream.open_calls() > 50)
+        assert dials.count(client._servers._origins[0]) <= _sync_link.MAX_PRIVATE_STREAMS + 2
+        first.renew()
+        first.end()
+        list(buyers)
+    assert served == waiters
+
+
+@pytest.mark.parametrize("mode", ["shared"], indirect=True)
+@pytest.mark.usefixtures("patient")
+def test_a_timeout_costs_other_threads_nothing(call):
+    with streaming(line(1), SILENCE) as server, ThreadPoolExecutor() as threads:
         client = call.client(server.address)
-        assert (call(play), len(server.upgrades)) == (9, 1)
+        client.get("a")
+        staying = threads.submit(read, client, slack=PATIENCE)
+        eventually(lambda: len(server.requests) == 2)
+        with pytest.raises(tr.IndeterminateError):
+            read(client, slack=0.1)
+        assert not link_of(client).current()
+        server.connections[0].sendall(line(2))
+        assert staying.result()["serial"] == "7"
+        assert has_ended(call, server)
+
+
+@pytest.mark.parametrize("mode", ["shared"], indirect=True)
+@pytest.mark.usefixtures("patient")
+def test_a_release_passes_threads_whose_calls_the_server_does_not_read(call):
+    resume = threading.Event()
+    scripts = [line(1), lambda _: resume.wait(PATIENCE), hang_up], reply(204, b"")
+    with streaming(*scripts) as server, ThreadPoolExecutor(100) as threads:
+        client = call.client(server.address)
+        cart = client.get("a")
+        stream = link_of(client).current()
+        stream._connection._socket.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4096)
+        flood = [threads.submit(client.create, "b", keys="k" * 30_000) for _ in range(100)]
+        eventually(lambda: stream.is_congested and stream.open_calls() == len(flood))
+        cart.end()
+        assert server.requests[1].startswith(b"DELETE ")
+        server.upgrade = reply(401, b"")
+        resume.set()
+        assert all(isinstance(each.exception(PATIENCE), tr.TicketingError) for each in flood)
 
 
 @asyncio_only
@@ -324,7 +411,7 @@ def test_a_release_passes_calls_that_the_server_does_not_read(call):
 
     async def play():
         cart = await client.get("a")
-        [stream] = client._pool()._streams.values()
+        stream = link_of(client).current()
         stream._connection._endpoint.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4096)
         flood = [asyncio.create_task(client.create("b", keys="k" * 30_000)) for _ in range(300)]
         await asyncio.to_thread(eventually, lambda: stream.is_congested)
@@ -354,8 +441,11 @@ def run(result):
 
 loop = (uvloop if sys.argv[2] == "uvloop" else asyncio).new_event_loop()
 run(asyncio.sleep(0))
-client = (tr.Client if sys.argv[2] == "blocking" else tr.AsyncClient)(sys.argv[1], token=os.environ["TOKEN"])
-tr._fallback.patience = lambda _: 60
+kind = tr.Client if sys.argv[2] in ("blocking", "shared") else tr.AsyncClient
+client = kind(sys.argv[1], token=os.environ["TOKEN"])
+if sys.argv[2] == "shared":
+    tr._sync_link.MAX_PRIVATE_STREAMS = 0
+tr._fallback.PATIENCE_SECONDS = tr._fallback.UPGRADE_SECONDS = 60
 before = sockets()
 cart = run(client.create("a", keys="a"))
 [stream] = sockets() - before
@@ -387,7 +477,7 @@ async def main():
     result = client.get("a")
     print((await result if asyncio.iscoroutine(result) else result).token)
 
-tr._fallback.patience = lambda _: 60
+tr._fallback.PATIENCE_SECONDS = tr._fallback.UPGRADE_SECONDS = 60
 _sockets._input_check = fork_once
 asyncio.run(main())
 """
@@ -397,4 +487,4 @@ asyncio.run(main())
 def test_a_stream_that_a_child_got_during_the_dial_carries_no_call(kind):
     with streaming(reply()) as server:
         assert python(FORKED_WHILE_DIALING, server.address, kind) == "9\n"
-    assert (len(server.upgrades), [request[:3] for request in server.requests]) == (1, [b"GET"])
+    assert [request[:3] for request in server.requests] == [b"GET"]

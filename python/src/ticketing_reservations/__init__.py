@@ -25,6 +25,7 @@ from ._errors import (
     WaitTimeoutError,
     WaitTooLongError,
 )
+from ._observer import Observation
 from ._records import Record
 from ._request import Request, new_id
 from ._semaphore import Brake, Funnel, Semaphore, Shop
@@ -61,6 +62,7 @@ __all__ = [
     "LeaseLostError",
     "NotFoundError",
     "NotHeldError",
+    "Observation",
     "Record",
     "Request",
     "Reservation",

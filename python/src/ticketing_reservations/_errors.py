@@ -1,8 +1,9 @@
 """Exceptions, and their mapping from error responses."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from http import HTTPStatus
+from typing import Any
 
 from ._http import Response
 from ._signals import reraise_if_from_handler
@@ -121,6 +122,19 @@ def local_refusal(code: str, message: str) -> TicketingError:
     error.status = HTTPStatus.CONFLICT
     error.code = code
     return error
+
+
+def explain_unavailable(error: UnavailableError, body: Mapping[str, Any], *, is_creation: bool) -> None:
+    """Replace the server's message, which advises in terms of JSON. `body` is that of the request."""
+    if "pick" in body:
+        message = f"no list of from_ has {body['pick']} consecutive available keys"
+    elif "semaphore" in body:
+        message = f"no permit of {body['semaphore']!r} is available; pass queue=True to wait for one"
+    else:
+        taken = ", ".join(map(repr, error.keys)) or "one of the keys"
+        advice = "choose other keys, or pass queue=True to wait" if is_creation else "the cart is unchanged"
+        message = f"others hold or wait for {taken}; {advice}"
+    error.args = (f"unavailable: {message}",)
 
 
 def _from_admin_text(status: int, text: str) -> TicketingError:

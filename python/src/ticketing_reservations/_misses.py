@@ -20,7 +20,7 @@ class Misses:
         if str(failure) == LOCK_PORT:
             self._causes[address] = LOCK_PORT
         elif isinstance(failure, ConnectError):
-            self._causes.setdefault(address, _cause(failure))
+            self._causes.setdefault(address, cause_of(failure))
         else:
             self._reached = True
 
@@ -35,7 +35,8 @@ class Misses:
         return "; ".join(parts)
 
 
-def _cause(failure: Exception) -> str:
+def cause_of(failure: Exception) -> str:
+    """Return why an attempt has failed, in a few words."""
     if isinstance(failure, ConnectTimeoutError):
         return "timed out while connecting"
     error = failure.__cause__

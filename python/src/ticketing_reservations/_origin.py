@@ -1,13 +1,15 @@
 """The URL of a server."""
 
 import ipaddress
+import logging
 import math
 import re
+from functools import partial
 from urllib.parse import quote, urlsplit
 
 import idna
 
-from ._fallback import Fallback
+from ._fallback import Verdict
 
 _DEFAULT_PORTS = {"http": 80, "https": 443}
 _FORBIDDEN = re.compile(r"[@?#\x00-\x1f\x7f]")  # credentials, a query, a fragment and control characters
@@ -15,6 +17,8 @@ _AUTHORITY = re.compile(r"(\[[^\]]+\]|[^:\[\]]+)(:\d*)?")  # urlsplit ignores te
 _LIKE_IPV4 = re.compile(r"\d+(\.\d+){3}")
 _NAME = re.compile(r"([a-z0-9_-]{1,63}\.)*[a-z0-9_-]{1,63}\.?")
 _SAFE_IN_PATH = "/%!$&'()*+,;=:"
+
+log = logging.getLogger(__package__)
 
 
 class Origin:
@@ -41,7 +45,12 @@ class Origin:
             self.authority += f":{self.port}"
         self.prefix = quote(url.path, safe=_SAFE_IN_PATH)
         self.silent_at = -math.inf
-        self.fallback = Fallback(address)
+        self.verdict = Verdict(partial(_warn_of_fallback, address))
+
+
+def _warn_of_fallback(address: str, cause: str) -> None:
+    advice = "sending single requests, which cost more; see docs/STREAMS.md"
+    log.warning("no stream to %s, because %s; %s", address, cause, advice)
 
 
 def _ascii_host(host: str) -> str:
