@@ -5,6 +5,7 @@ import os
 import signal
 import sys
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from datetime import datetime
 from itertools import batched
@@ -48,7 +49,7 @@ class Session:
         self.result: object = None
 
     def call(self, words: list[str]) -> object:
-        """Start any command but `hold`."""
+        """Start any command but `hold` and `crowd`."""
         match words:
             case "create", id, *options:
                 return self.client.create(id, **parse(options))
@@ -226,6 +227,18 @@ def leave_block(line: str) -> None:
         raise BlockError
 
 
+def run_crowd(client: tr.Client, size: int, words: list[str]) -> None:
+    """Execute `crowd` with the blocking client."""
+
+    def buy() -> None:
+        with client.hold(**parse(words)):
+            pass
+
+    with ThreadPoolExecutor(size) as threads:
+        for buyer in [threads.submit(buy) for _ in range(size)]:
+            buyer.result()
+
+
 def drive() -> None:
     """Execute the commands with the blocking client."""
     with tr.Client(**client_options(sys.stdin.readline())) as client:
@@ -239,6 +252,8 @@ def drive() -> None:
                     with client.hold(**parse(words[1:])) as held:
                         enter_block(held, words)
                         leave_block(sys.stdin.readline())
+                elif words[0] == "crowd":
+                    run_crowd(client, int(words[1]), words[2:])
                 else:
                     session.result = session.call(words)
 
@@ -249,6 +264,16 @@ async def hold_asyncio(client: tr.AsyncClient, words: list[str], commands: async
         enter_block(held, words)
         command = await commands.readline()
         leave_block(command.decode())
+
+
+async def run_crowd_asyncio(client: tr.AsyncClient, size: int, words: list[str]) -> None:
+    """Execute `crowd` with the asyncio client."""
+
+    async def buy() -> None:
+        async with client.hold(**parse(words)):
+            pass
+
+    await asyncio.gather(*(buy() for _ in range(size)))
 
 
 async def drive_asyncio() -> None:
@@ -267,6 +292,8 @@ async def drive_asyncio() -> None:
                 async with asyncio.timeout(take_limit(words, "cancel", "deadline")):  # it cancels the task
                     if words[0] == "hold":
                         await hold_asyncio(client, words[1:], commands)
+                    elif words[0] == "crowd":
+                        await run_crowd_asyncio(client, int(words[1]), words[2:])
                     else:
                         started = session.call(words)
                         session.result = await started if asyncio.iscoroutine(started) else started
