@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strings"
 	"sync/atomic"
+	"time"
 )
 
 // Many runtimes exempt 127.0.0.1 from their proxy, but not 0.0.0.0, which also leads to this machine.
@@ -52,6 +53,7 @@ func untrustedCertificate(s *stage) {
 	if !d.recipe {
 		d.do("open "+s.url, "ok")
 	}
+	began := time.Now()
 	d.send(holdSeat)
 	printed := strings.Join(d.expect("done"), " ")
 	if !strings.HasPrefix(printed, "error") {
@@ -61,7 +63,8 @@ func untrustedCertificate(s *stage) {
 		s.t.Errorf("%q does not name the certificate", printed)
 	}
 	s.expectDoubt(printed, false)
-	if n := connections.Load(); n == 0 || n > mostConnections {
-		s.t.Errorf("%d connections, want 1 to %d", n, mostConnections)
+	most := mostConnections + int64(time.Since(began)/time.Second) // a slow handshake adds dials and a probe
+	if n := connections.Load(); n == 0 || n > most {
+		s.t.Errorf("%d connections, want 1 to %d", n, most)
 	}
 }
