@@ -310,6 +310,32 @@ def test_a_dial_outlasts_the_task_that_has_started_it(call):
         assert server.requests == [b'{"n":1,"op":"read","id":"b"}\n']
 
 
+def test_a_dial_that_never_connects_stalls_no_call(call, monkeypatch, caplog):
+    hung = [threading.Event()]
+    [resume] = hung
+
+    def dial(connection, request, context, dial=Connection.__init__):
+        if request.origin in client._servers._origins and hung:
+            hung.pop().wait(PATIENCE)
+        dial(connection, request, context)
+
+    async def dial_async(request, context, dial=AsyncConnection.open):
+        if hung:
+            hung.pop()
+            await asyncio.Future()
+        return await dial(request, context)
+
+    with FakeServer() as server:
+        client = call.client(server.address, retry_for=PATIENCE)
+        monkeypatch.setattr(Connection, "__init__", dial)
+        monkeypatch.setattr(AsyncConnection, "open", dial_async)
+        assert call(client.create, "a", keys="a").token
+        link = link_of(client)
+        until(call, lambda: link.current() or getattr(link, "_idle", None))
+        resume.set()
+    assert "STREAMS.md" not in caplog.text
+
+
 def test_short_lived_loops_get_past_a_silent_proxy():
     with Scripted(upgrade=SILENCE) as server:
         client = tr.AsyncClient(server.address)

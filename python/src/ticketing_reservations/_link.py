@@ -84,8 +84,7 @@ class BaseLink[S: Shared](ABC):
         """Take the outcome of a single request that was sent instead of a call, or None if its caller has left."""
         reaction = self._fallback.judge(time.monotonic(), _ending(outcome), is_probe=way == "probe")
         if reaction == "fail":
-            cause = f"HTTP {outcome.status}" if isinstance(outcome, Response) else outcome
-            self._wake_all(ConnectError(f"no stream has opened, and a single request has failed: {cause}"))
+            self._wake_all(_for_bystanders(outcome))
             return
         if reaction == "trial" and not self._is_closed:
             self._dial(_for_dial(request), is_trial=True)
@@ -116,7 +115,7 @@ class BaseLink[S: Shared](ABC):
             # After a proper 101, only this one stream is unusable, as if the server had been busy.
             is_busy = outcome.status == HTTPStatus.SWITCHING_PROTOCOLS
             self._fallback.refused(now, HTTPStatus.TOO_MANY_REQUESTS if is_busy else outcome.status, is_trial=is_trial)
-        elif isinstance(outcome, ConnectError) or not isinstance(outcome, AttemptError) or str(outcome) == LOCK_PORT:
+        elif not isinstance(outcome, AttemptError) or _is_unreached(outcome):
             self._fallback.unreachable(now, is_trial=is_trial)
             error = outcome
         else:
@@ -149,6 +148,18 @@ class BaseLink[S: Shared](ABC):
 
 def _for_dial(request: Request) -> Request:
     return replace(request, connect_timeout=_fallback.CONNECT_SECONDS)
+
+
+def _for_bystanders(outcome: Outcome) -> AttemptError:
+    """Return the error of the calls that have waited for a failed probe. None of them was sent."""
+    if isinstance(outcome, AttemptError) and _is_unreached(outcome):
+        return outcome
+    cause = f"HTTP {outcome.status}" if isinstance(outcome, Response) else outcome
+    return ConnectError(f"no stream has opened, and a single request has failed: {cause}")
+
+
+def _is_unreached(error: AttemptError) -> bool:
+    return isinstance(error, ConnectError) or str(error) == LOCK_PORT
 
 
 def _ending(outcome: Outcome) -> Ending:

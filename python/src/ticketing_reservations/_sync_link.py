@@ -47,8 +47,8 @@ class Link(BaseLink[ThreadedStream]):
     def take(self, request: Request) -> Stream | ThreadedStream | None:
         """Return a stream that is ready, if there is one. The caller must give a private one back."""
         shared = self.current()
-        if shared and shared.open_calls() >= MAX_PRIVATE_STREAMS and not request.is_urgent:
-            return shared  # a crowd's lines share system calls, and leave the private streams to its releases
+        if shared and shared.open_calls() >= MAX_PRIVATE_STREAMS and not request.is_renewal:
+            return shared  # a crowd's lines share system calls, and leave the private streams to the renewals
         while self._idle:
             try:
                 stream = self._idle.pop()
