@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from ticketing_reservations import Client, _fallback, fence, new_id
+from ticketing_reservations._outage_log import OutageLog
 
 ROOT = Path(__file__).parents[2]
 PATIENCE = 60
@@ -129,6 +130,22 @@ def node(program):
 def client(node):
     with Client(node.address, token=TOKEN) as client:
         yield client
+
+
+@pytest.fixture(autouse=True)
+def own_outage_logs():
+    """A client's releases go on after its test and its server have ended. Later tests must not see it log that."""
+    logs = []
+
+    def create(*arguments):
+        logs.append(OutageLog(*arguments))
+        return logs[-1]
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("ticketing_reservations._transport.OutageLog", create)
+        yield
+    for log in logs:
+        log.leave = lambda *_: None
 
 
 @pytest.fixture

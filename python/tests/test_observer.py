@@ -195,5 +195,5 @@ def test_a_refusal_names_the_seats_and_advises_in_python(call: Caller, node: Nod
         "others hold or wait for 'A1', 'A2'; choose other keys, or pass queue=True to wait",
         "others hold or wait for 'A1'; the cart is unchanged",
         "no list of from_ has 2 consecutive available keys",
-        "no permit of 'door' is available; pass queue=True to wait for one",
+        "no permit of 'door' is available",
     ]

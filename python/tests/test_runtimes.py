@@ -93,7 +93,7 @@ import ticketing_reservations as tr
 resource.setrlimit(resource.RLIMIT_NOFILE, (1000, 1000))
 
 async def main():
-    client = tr.AsyncClient(sys.argv[1], token=os.environ["TOKEN"])
+    client = tr.AsyncClient(sys.argv[1], token=os.environ["TOKEN"], streams=sys.argv[2] == "True")
     polled = [asyncio.Semaphore(0) for _ in range(1000)]
 
     async def wait(i):
@@ -112,9 +112,10 @@ asyncio.run(main())
 """
 
 
-def test_a_thousand_waiters_cost_no_holder_its_lease(node):
+@pytest.mark.parametrize("streams", [True, False])
+def test_a_thousand_waiters_cost_no_holder_its_lease(node, streams):
     node.semaphore("PATCH", "door", capacity=0)
-    assert python(CROWD, node.address) == "0\n"
+    assert python(CROWD, node.address, streams) == "0\n"
 
 
 FORKED = """

@@ -63,7 +63,8 @@ def read(client, **options):
 
 
 def link_of(client):
-    [link] = client._pool()._links.values()
+    [pool] = client._pools.values()
+    [link] = pool._links.values()
     return link
 
 

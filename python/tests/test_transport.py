@@ -289,7 +289,7 @@ def test_proxy_variables_are_ignored_and_nothing_is_logged_above_debug(call, mon
 
     with Scripted() as server:
         assert call.outcome(call.client(server.address, token="secret").get, "a") == 9
-    assert {record.levelname for record in caplog.records} == {"DEBUG"}
+    assert {record.levelname for record in caplog.records} == {"DEBUG"}, caplog.text
     assert "secret" not in caplog.text
 
 

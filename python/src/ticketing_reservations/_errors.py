@@ -129,11 +129,14 @@ def explain_unavailable(error: UnavailableError, body: Mapping[str, Any], *, is_
     if "pick" in body:
         message = f"no list of from_ has {body['pick']} consecutive available keys"
     elif "semaphore" in body:
-        message = f"no permit of {body['semaphore']!r} is available; pass queue=True to wait for one"
+        message = f"no permit of {body['semaphore']!r} is available"
     else:
         taken = ", ".join(map(repr, error.keys)) or "one of the keys"
-        advice = "choose other keys, or pass queue=True to wait" if is_creation else "the cart is unchanged"
-        message = f"others hold or wait for {taken}; {advice}"
+        message = f"others hold or wait for {taken}"
+    if not is_creation:
+        message += "; the cart is unchanged"
+    elif body.keys().isdisjoint(("queue", "pick")):  # a caller who has chosen not to queue needs no advice
+        message += "; choose other keys, or pass queue=True to wait"
     error.args = (f"unavailable: {message}",)
 
 
