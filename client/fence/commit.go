@@ -16,7 +16,17 @@ const commitGrace = 10 * time.Second
 type sparedTx struct {
 	*sql.Tx
 	committing atomic.Bool
+	outcome    outcome
 }
+
+// outcome is what is known of the end of a transaction.
+type outcome int
+
+const (
+	outcomeUnknown outcome = iota // the transaction may still be open
+	outcomeCommitted
+	outcomeRolledBack
+)
 
 // beginSpared begins a transaction. The caller must call end, which rolls back whatever has not been committed.
 func beginSpared(ctx context.Context, conn *sql.Conn, opts *sql.TxOptions) (_ *sparedTx, end func(), err error) {
@@ -38,7 +48,10 @@ func beginSpared(ctx context.Context, conn *sql.Conn, opts *sql.TxOptions) (_ *s
 		return nil, nil, err
 	}
 	return tx, func() {
-		_ = tx.Rollback()
+		err := tx.Rollback()
+		if err == nil {
+			tx.outcome = outcomeRolledBack
+		}
 		stop()
 		cancel()
 	}, nil
@@ -50,7 +63,11 @@ func (tx *sparedTx) commit(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return tx.Commit()
+	err := tx.Commit()
+	if err == nil {
+		tx.outcome = outcomeCommitted
+	}
+	return err
 }
 
 // detach returns a context that has the values and the deadline of ctx, but is not canceled with it.

@@ -56,8 +56,11 @@ func testHolders(t *testing.T, d database, source string, broker *client.Broker)
 		run("lock order and other keys", source, testLockOrder)
 		run("idle limit", source, func(t *testing.T, _ *sql.DB, _ *fence.Dialect) { testIdleLimit(t, d, source, broker) })
 		run("connection settings", source, testConnectionSettings)
+		run("writable afterwards", source, testSessionStaysWritable)
+		run("read-only session", source, testReadOnlySessionStays)
 	}
 	if d.dialect == fence.MySQL {
+		run("early ends", source+"?multiStatements=true", testEarlyEnds)
 		run("retry after a deadlock", source, testRetryAfterDeadlock)
 		run("column of 32 bits outside strict mode", source+"?sql_mode=%27%27", testNarrowColumn)
 		run("truncated key", source+"?sql_mode=%27%27", testTruncatedKey)
@@ -69,6 +72,11 @@ func testHolders(t *testing.T, d database, source string, broker *client.Broker)
 		run("snapshot isolation, waiting", source+"?innodb_snapshot_isolation=ON", testCheckWaits)
 	}
 	if d.dialect == fence.PostgreSQL {
+		run("early ends", source, testEarlyEnds)
+		run("early ends with lib/pq", source, func(t *testing.T, _ *sql.DB, _ *fence.Dialect) {
+			testEarlyEnds(t, open(t, "postgres", source+"?sslmode=disable"), d.dialect)
+		})
+		run("options and failed commit", source, testPostgreSQLSession)
 		run("cancellation during the commit", source, testCanceledCommit)
 		run("native pgx", source, func(t *testing.T, _ *sql.DB, _ *fence.Dialect) {
 			conn, err := pgx.Connect(background, source)

@@ -27,7 +27,7 @@ func testRoundTrips(t *testing.T, d database, source string) {
 	}
 	wantBlock, wantGuard := int64(3), int64(3)
 	if d.dialect == fence.MySQL {
-		wantBlock, wantGuard = 7, 5
+		wantBlock, wantGuard = 9, 5
 	}
 	unfenced := least(func() { plain(noWork) })
 	var token uint64

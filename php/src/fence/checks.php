@@ -33,6 +33,16 @@ function checkConnection(PDO $pdo): void
     requireForFence(!$isPersistent, 'a connection that is not persistent: turn PDO::ATTR_PERSISTENT off');
 }
 
+function isUsable(PDO $pdo): bool
+{
+    try {
+        checkConnection($pdo);
+        return true;
+    } catch (InvalidArgumentException) {
+        return false;
+    }
+}
+
 function isMysql(PDO $pdo): bool
 {
     return $pdo->getAttribute(PDO::ATTR_DRIVER_NAME) === 'mysql';

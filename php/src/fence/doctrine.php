@@ -9,9 +9,11 @@ namespace Ticketing\Fence;
 use Doctrine\DBAL\Connection as Doctrine;
 use Doctrine\DBAL\Connections\PrimaryReadReplicaConnection;
 use Doctrine\DBAL\Driver;
+use Doctrine\DBAL\Driver\Middleware\AbstractConnectionMiddleware;
 use Doctrine\DBAL\Driver\Middleware\AbstractDriverMiddleware;
 use Doctrine\ORM\EntityManagerInterface;
 use PDO;
+use ReflectionMethod;
 use ReflectionProperty;
 use SensitiveParameter;
 use Throwable;
@@ -29,7 +31,7 @@ function transactInDoctrine(Doctrine|EntityManagerInterface $owner, Group $group
     requireForFence(!$db->isTransactionActive() && !hasNativeTransaction($db), NO_TRANSACTION);
     require_once __DIR__ . '/DoctrineGuard.php'; // it extends a class of Doctrine
     $driver = $db->getDriver();
-    $native = $pdo = $restore = null;
+    $native = $pdo = $session = null;
     $removeGuard = fn () => null;
     $workAndFlush = function () use ($work, $entities): mixed {
         $result = $work();
@@ -53,21 +55,24 @@ function transactInDoctrine(Doctrine|EntityManagerInterface $owner, Group $group
                 throw transactionLost();
             }
         });
-        $restore = limitSession($pdo, $group);
         $connection = (new ReflectionProperty(Doctrine::class, '_conn'))->getValue($db);
+        $session = new Session($pdo);
+        if (onlyBegins($db, $connection)) {
+            $session->afterBegin();
+        }
         $guard = new DoctrineGuard($connection, $pdo);
         replaceDoctrineConnection($db, $connection, $guard);
         $removeGuard = fn () => replaceDoctrineConnection($db, $guard, $connection);
-        $result = runFenced($pdo, $group, $workAndFlush);
+        $result = runFenced($session, $group, $workAndFlush);
         if ($db->getTransactionNestingLevel() !== 1) {
             throw transactionLost();
         }
 
         // The commit stands even if a listener then throws. Listeners also need autocommit.
-        $guard->allowCommit(function () use ($group, $removeGuard, $restore): void {
+        $guard->allowCommit(function () use ($group, $removeGuard, $session): void {
             $group->markCommitted();
             $removeGuard();
-            $restore();
+            $session->afterCommit();
         });
         commitInDoctrine($db, $pdo, $group);
     } catch (Throwable $error) {
@@ -77,7 +82,7 @@ function transactInDoctrine(Doctrine|EntityManagerInterface $owner, Group $group
         }
         setDoctrineDriver($db, $driver);
         if ($pdo !== null) {
-            resetDoctrine($db, rollBackAndRestore($pdo, $restore));
+            resetDoctrine($db, rollBackAndRestore($pdo, $session));
         } elseif ($db->isTransactionActive()) {
             // Doctrine counts a transaction that has failed to begin, and keeps its lost connection.
             $db->close();
@@ -86,8 +91,30 @@ function transactInDoctrine(Doctrine|EntityManagerInterface $owner, Group $group
     }
     $removeGuard();
     setDoctrineDriver($db, $driver);
-    $restore();
+    $session->afterCommit();
     return $result;
+}
+
+/** Reports whether no code of the application can have added a statement, such as SET LOCAL, to Doctrine's BEGIN. */
+function onlyBegins(Doctrine $db, Driver\Connection $connection): bool
+{
+    if (method_exists($db, 'getEventManager') && $db->getEventManager()->hasListeners('onTransactionBegin')) {
+        return false;
+    }
+    $layers = [$db, $connection];
+    $wrapped = new ReflectionProperty(AbstractConnectionMiddleware::class, 'wrappedConnection');
+    while ($connection instanceof AbstractConnectionMiddleware) {
+        $connection = $wrapped->getValue($connection);
+        $layers[] = $connection;
+    }
+    foreach ($layers as $layer) {
+        $begin = new ReflectionMethod($layer, 'beginTransaction');
+        $vendor = strstr($begin->class, '\\', before_needle: true);
+        if ($begin->getDeclaringClass()->isAnonymous() || !in_array($vendor, ['Doctrine', 'Symfony'], true)) {
+            return false;
+        }
+    }
+    return $connection instanceof Driver\PDO\Connection;
 }
 
 /** A middleware may throw after the commit, before the guard learns of it. */

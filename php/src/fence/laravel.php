@@ -28,7 +28,7 @@ function transactInLaravel(Laravel $db, Group $group, callable $work): mixed
     $name = (string) $db->getName();
     $isPlain = (string) $db->getNameWithReadWriteType() === $name;
     requireForFence($isPlain, "a name without a suffix: call transact(DB::connection('$name'), \$holder, \$work)");
-    $pdo = $restore = $failure = null;
+    $pdo = $session = $failure = null;
     $working = $hasPassed = $hasEnded = false;
 
     // Laravel repeats a statement on a new connection when its transaction level is 0. A nested transaction that fails
@@ -38,17 +38,25 @@ function transactInLaravel(Laravel $db, Group $group, callable $work): mixed
         $isSame = !$hasEnded && $db->transactionLevel() > 0 && $db->getRawPdo() === $pdo;
         return $isSame && (isMysql($pdo) || $pdo->inTransaction());
     };
-    $stopWatching = watchLaravel($db, function () use ($db, $isIntact, &$working, &$restore): void {
+    $stopWatching = watchLaravel($db, function () use ($db, $isIntact, &$working, &$session): void {
         if ($working && !$isIntact()) {
             throw transactionLost();
         }
         // Listeners of the rollback need autocommit, and run before transaction() returns.
-        if ($restore !== null && $db->transactionLevel() === 0) {
-            $restore();
+        if ($db->transactionLevel() === 0) {
+            $session?->restore();
         }
     });
 
-    $onStep = function (string $step) use ($db, $group, &$working, &$hasEnded, &$hasPassed, &$restore): void {
+    $onStep = function (string $step) use ($db, $group, &$working, &$hasEnded, &$hasPassed, &$session): void {
+        // This precedes Laravel's listeners, whose statements must stay in the fenced transaction.
+        if ($step === 'begin' && $session === null) {
+            $session = new Session($db->getPdo());
+            if (isUsable($session->pdo)) {
+                $session->afterBegin();
+            }
+        }
+
         // A transaction that the work begins after its own commit or rollback would pass for the fenced one.
         $hasEnded = $hasEnded || ($working && $step === 'begin' && $db->transactionLevel() === 1);
 
@@ -56,17 +64,16 @@ function transactInLaravel(Laravel $db, Group $group, callable $work): mixed
         if ($hasPassed && $step === 'commit' && $db->transactionLevel() === 0) {
             $hasPassed = false;
             $group->markCommitted();
-            $restore();
+            $session->afterCommit();
         }
     };
     $stopWatchingSteps = watchLaravelSteps($db, $onStep);
-    $fenced = function () use ($db, $group, $work, $isIntact, &$pdo, &$restore, &$failure, &$working, &$hasPassed) {
+    $fenced = function () use ($db, $group, $work, $isIntact, &$pdo, &$session, &$failure, &$working, &$hasPassed) {
         $pdo = $db->getPdo();
         $working = true;
         try {
             checkConnection($pdo);
-            $restore = limitSession($pdo, $group);
-            $result = runFenced($pdo, $group, $work);
+            $result = runFenced($session, $group, $work);
             $hasPassed = $isIntact() && $db->transactionLevel() === 1;
             return $hasPassed ? $result : throw transactionLost();
         } catch (Throwable $failure) {
@@ -80,7 +87,7 @@ function transactInLaravel(Laravel $db, Group $group, callable $work): mixed
     try {
         $result = $db->transaction($fenced);
     } catch (Throwable $error) {
-        $isAlive = $pdo === null || rollBackAndRestore($pdo, $restore);
+        $isAlive = $pdo === null || rollBackAndRestore($pdo, $session);
         if (!$isAlive || $db->transactionLevel() > 0) {
             $db->disconnect();
             attemptCall($db->reconnect(...));
@@ -90,7 +97,7 @@ function transactInLaravel(Laravel $db, Group $group, callable $work): mixed
         $stopWatchingSteps();
         $stopWatching();
     }
-    $restore();
+    $session->afterCommit();
     return $result;
 }
 

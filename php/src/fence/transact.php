@@ -36,7 +36,8 @@ function transact(
     // Composer loads this file in every web request, and few of them fence.
     require_once __DIR__ . '/checks.php';
     require_once __DIR__ . '/Group.php';
-    require_once __DIR__ . '/session.php';
+    require_once __DIR__ . '/cleanup.php';
+    require_once __DIR__ . '/Session.php';
     require_once __DIR__ . '/tokens.php';
     require_once __DIR__ . '/pdo.php';
     require_once __DIR__ . '/laravel.php';

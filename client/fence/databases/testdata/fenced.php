@@ -1,7 +1,7 @@
 <?php
 
 // Runs statements in a fenced transaction of the PHP package, and prints the outcome. "freeze" waits until standard
-// input closes.
+// input closes. "own transaction" calls a function that begins, writes and commits, and rolls back after an error.
 //
 //   php fenced.php TOKEN SECONDS KEYS STATEMENT...
 
@@ -9,12 +9,26 @@ declare(strict_types=1);
 
 require __DIR__ . '/holder.php';
 
+function writeInOwnTransaction(PDO $pdo): void
+{
+    try {
+        $pdo->beginTransaction();
+        $pdo->exec("INSERT INTO sales VALUES ('note', 1)");
+        $pdo->commit();
+    } catch (PDOException) {
+        if ($pdo->inTransaction()) {
+            $pdo->rollBack();
+        }
+    }
+}
+
 [, $token, $seconds, $keys] = $argv;
 $statements = array_slice($argv, 4);
 $pdo = new PDO(getenv('DATABASE_DSN'));
 $settings = fn () => $pdo->query($pdo->getAttribute(PDO::ATTR_DRIVER_NAME) === 'mysql'
-    ? 'SELECT @@autocommit, @@wait_timeout'
-    : 'SHOW idle_in_transaction_session_timeout')->fetchAll();
+    ? 'SELECT @@autocommit, @@wait_timeout, /*M! @@tx_read_only, */ 0'
+    : "SELECT current_setting('idle_in_transaction_session_timeout'), current_setting('transaction_read_only')")
+    ->fetchAll();
 $before = $settings();
 $holder = Ticketing\fixedHolder(explode(' ', $keys), (int) $token, (float) $seconds);
 try {
@@ -23,6 +37,8 @@ try {
             if ($statement === 'freeze') {
                 echo "frozen\n";
                 stream_get_contents(STDIN);
+            } elseif ($statement === 'own transaction') {
+                writeInOwnTransaction($pdo);
             } else {
                 $pdo->exec($statement);
             }

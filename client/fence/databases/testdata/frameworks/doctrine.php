@@ -162,6 +162,7 @@ function scenario(EntityManager $entities, Connection $db): array
         'flush', 'persistent', 'failing listener that writes' => [$entities, $sell],
         'write after a rollback statement' => [$db, $writeAfterRollback],
         'write after a rollback statement with a replica' => [$db, $writeAfterRollback],
+        'text with a rollback' => [$db, fn () => $db->executeStatement(escapingText())],
         'flush after a rollback' => [$entities, function () use ($db, $sell): void {
             $sell();
             $db->rollBack();

@@ -36,12 +36,18 @@ function ignoring(Closure $call): void
     }
 }
 
+/** Returns one text that ends the transaction, and then stores an order of buyer 1. */
+function escapingText(): string
+{
+    return "ROLLBACK; INSERT INTO sales VALUES ('" . SEAT . "', 1); COMMIT";
+}
+
 /** @return list<mixed> */
 function settings(PDO $pdo): array
 {
     $query = database()['driver'] === 'mysql'
-        ? 'SELECT @@autocommit, @@wait_timeout'
-        : 'SHOW idle_in_transaction_session_timeout';
+        ? 'SELECT @@autocommit, @@wait_timeout, @@tx_read_only'
+        : "SELECT current_setting('idle_in_transaction_session_timeout'), current_setting('transaction_read_only')";
     return $pdo->query($query)->fetch(PDO::FETCH_NUM);
 }
 

@@ -191,6 +191,8 @@ function scenario(Manager $laravel, Connection $db): array
                 $db->afterCommit(fn () => order($db));
                 $db->getPdo()->exec('ROLLBACK');
             }];
+        case 'text with a rollback':
+            return [$db, fn () => $db->unprepared(escapingText())];
         case 'open nested transaction':
             return [$db, function () use ($db): void {
                 $db->beginTransaction();
