@@ -133,8 +133,8 @@ def test_idle_limit_is_restored(kind, source, error):
 
 @on("mariadb")
 def test_canceled_cleanup_leaves_neither_a_limit_nor_a_lost_connection(kind, engine, source, monkeypatch):
-    def cancel(connection, statement):
-        if statement:
+    def cancel(connection, cleanup):
+        if cleanup:
             raise asyncio.CancelledError
 
     monkeypatch.setattr("ticketing_reservations.fence._sqlalchemy.clean_up", cancel)

@@ -84,7 +84,7 @@ def test_round_trips_do_not_grow_with_the_keys(kind, size):
         for token in 1, 1, 2:  # new rows, the same token, and a higher one
             grant = holder(token, *keys)
             added = [count(transact, grant) - count(plain, grant) for transact in (block, guard, guards_block)]
-            assert added == ([4, 2, 4] if dialect is fence.POSTGRESQL else [7, 3, 5])
+            assert added == ([5, 2, 4] if dialect is fence.POSTGRESQL else [9, 3, 5])
     assert execute(kind, "SELECT count(*) FROM ticketing_fence WHERE token = 2") == size
 
 

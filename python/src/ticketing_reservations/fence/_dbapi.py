@@ -7,7 +7,8 @@ from typing import Any, Protocol
 
 from .._errors import InvalidError
 from .._signals import IgnoreFailure
-from ._target import ASYNC_DRIVER, Target, clean_up, run
+from ._cleanup import Cleanup, clean_up
+from ._target import ASYNC_DRIVER, Target, run
 
 # Each driver's connection that is inside transaction(), by its id(). If an interrupt leaves one here, the reference
 # keeps a later connection from getting the same id().
@@ -52,7 +53,7 @@ class DBAPITarget(Target):
         return run(self._driver, statement)
 
     @contextmanager
-    def transaction(self, cleanup: str | None) -> Iterator[None]:
+    def transaction(self, cleanup: Cleanup) -> Iterator[None]:
         if id(self._driver) in _in_block:
             raise InvalidError("transaction() cannot commit inside another transaction(); use `with guard():` there")
         with ExitStack() as stack:
@@ -64,6 +65,7 @@ class DBAPITarget(Target):
             try:
                 yield
                 self._connection.commit()
+                cleanup.note_commit()
             except BaseException:
                 with IgnoreFailure():  # the server may have closed the connection
                     self._connection.rollback()
