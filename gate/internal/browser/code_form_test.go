@@ -47,6 +47,7 @@ func TestCodeForm(t *testing.T) {
 		{"a link to the shop", presale, followShopLink}, {"closed and reopened", presale, closeAndReopen},
 		{"a long paste", presale, pasteTooMuch}, {"a refused form", presale, keepNoticeInGeneralSale},
 		{"old link", func(*gate.Config) {}, followOldLink}, {"staff", func(c *gate.Config) { c.Staff = list }, staffOnly},
+		{"a mistyped staff code", func(c *gate.Config) { c.Staff = list }, mistypeStaffCode},
 	} {
 		t.Run(scenario.name, func(t *testing.T) {
 			r := newRoom(t, page, scenario.change)
@@ -261,6 +262,23 @@ func followOldLink(r *room) {
 	r.Load(r.url + invitation)
 	r.Text("h1", "You are in the queue")
 	r.Await(`location.pathname === "/gig" && location.hash === ""`)
+}
+
+func mistypeStaffCode(r *room) {
+	r.Load(r.url + "/.gate/code?to=/gig")
+	r.typeCode("7K3M-9QXA-B2CD-W4TX")
+	r.Text("[role=alert]", "not valid")
+	r.wantRoom(0, 0)
+	r.typeCode(invitedCode)
+	r.Text("h1", "^Shop$")
+
+	// A buyer who has typed the code of a past presale can still join.
+	r.Command("Network.clearBrowserCookies", map[string]any{})
+	r.Load(r.url + "/.gate/code?to=/gig")
+	r.typeCode("a-code-of-the-presale")
+	r.Text("[role=alert]", "not valid")
+	r.Click("#submit")
+	r.Text("h1", "You are in the queue")
 }
 
 func staffOnly(r *room) {

@@ -12,6 +12,14 @@ export const pollURL = location.origin + "/.gate/poll";
 /** @type {(query: string, options: RequestInit) => Promise<Response>} */
 export const requestPlace = (query, options) => fetch(pollURL + query, {method: "POST", headers, ...options});
 
+/** A reload would restore this page's scroll position. A browser goes to the fragment only if it comes from another address. */
+export function loadAgain() {
+  const {href, pathname, search, hash} = location;
+  if (!hash) return location.reload();
+  history.replaceState(null, "", "/.gate/wait?to=" + encodeURIComponent(pathname + search) + hash);
+  location.replace(href);
+}
+
 /** Applies the style elements that a Content-Security-Policy has blocked. Their layer lets a template's linked stylesheet override them. */
 function adoptBlockedStyles() {
   if (!document.adoptedStyleSheets) return;

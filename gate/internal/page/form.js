@@ -1,7 +1,7 @@
 // The form for codes: it shows the operator's messages, and leaves once the sale needs no code.
 import {localTime} from "../script/clock.js";
 import {writeText, writtenText} from "../script/writing.js";
-import {embedded, language, next, requestPlace, text} from "./common.js";
+import {embedded, language, loadAgain, next, requestPlace, text} from "./common.js";
 import {hasShopFragment, shopFragmentMark} from "./link.js";
 
 /** @typedef {Partial<import("../script/gate.js").Place>} Place */
@@ -73,7 +73,7 @@ async function poll() {
 /** A reload keeps the notice about a form, and the fragment. On the form's own address, it could send a code again. */
 function leave() {
   if (staysWithPlace) location.replace(next + fragment);
-  else location.reload();
+  else loadAgain();
 }
 
 keepFragment();

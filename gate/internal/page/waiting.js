@@ -13,7 +13,7 @@ import {countdown, duration, localTime} from "../script/clock.js";
 import {isBriefFailure, pauseAfter, withJitter} from "../script/schedule.js";
 import {swapUnsent} from "../script/unsent.js";
 import {writeText, writtenText} from "../script/writing.js";
-import {embedded, headers, language, next, pollURL, requestPlace, text, unsent, unsentAdvice} from "./common.js";
+import {embedded, headers, language, loadAgain, next, pollURL, requestPlace, text, unsent, unsentAdvice} from "./common.js";
 
 /** @typedef {import("../script/gate.js").Place} Place */
 
@@ -132,7 +132,7 @@ async function poll(long) {
   render();
   announce();
   if (place.state !== "admitted") schedule(place);
-  else if (!unsent) location.reload();
+  else if (!unsent) loadAgain();
   else if (!document.hidden && !showsLink()) location.replace(next);
 }
 
@@ -146,7 +146,7 @@ function reloadInstead(event) {
   pending = null;
   place = embedded("place"); // the failed poll is no outage
   render();
-  timer = setTimeout(() => location.reload(), 1000 * (place.poll_after_seconds ?? 0) - performance.now());
+  timer = setTimeout(loadAgain, 1000 * (place.poll_after_seconds ?? 0) - performance.now());
 }
 
 // A reload has dropped an order that gate.js kept waiting. The page for a refused form says so.
@@ -157,7 +157,7 @@ if (place.poll_after_seconds) {
   element("next").addEventListener("click", event => {
     if (unsent) return;
     event.preventDefault(); // a link to this page's own URL would drop the fragment
-    location.reload();
+    loadAgain();
   });
   document.addEventListener("visibilitychange", () => {
     if (!document.hidden) poll(false);

@@ -5,6 +5,7 @@ import {isBriefFailure, pauseAfter, withJitter} from "./schedule.js";
 import {swapUnsent} from "./unsent.js";
 
 const codePollSeconds = 30;
+const maxActionRepeats = 3; // while polls pass; a firewall may reject one code for its text
 const pauseWithoutHint = 5; // seconds
 const longestSilence = 300000; // ms without news of the sale that an order outlasts; a hidden tab polls every two minutes at worst
 const statesWithoutNews = ["outage", "full", "lost", "cookies"]; // these can hide a closed sale
@@ -26,6 +27,14 @@ const earlierPage = "an order of an earlier page";
 let lastNews = 0; // by Date, because performance.now() can stop while a device sleeps
 let isOver = false; // the dialog's place says that the sale is closed, or belongs to the next sale
 let reviewOrders = () => {};
+
+/**
+ * What the buyer has asked for with the dialog's button, in that state.
+ * @typedef {{state: string, send: () => Promise<import("./gate.js").Place>, repeats: number}} Action
+ */
+
+/** @type {Action | undefined} It has met an outage. */
+let failedAction;
 
 /** @type {(review: () => void) => void} Sets what to call when `saleMayBeOver` may have changed. */
 export function onNewPlace(review) {
@@ -168,7 +177,18 @@ async function nextPlace(place, dialog) {
   const seconds = pauseAfter(place);
   if (place.long) return poll("?wait"); // without a timer, which a hidden tab would delay
   await pause(seconds || pauseWithoutHint);
-  return poll("");
+  const latest = await poll("");
+  if (latest.state === "outage") return latest;
+  const action = failedAction;
+  failedAction = undefined;
+  return action?.state === latest.state ? perform({...action, repeats: action.repeats + 1}) : latest;
+}
+
+/** @type {(action: Action) => Promise<import("./gate.js").Place>} After an outage, it is repeated if the gate still asks for it. */
+async function perform(action) {
+  const place = await action.send();
+  failedAction = place.state === "outage" && action.repeats < maxActionRepeats ? action : undefined;
+  return place;
 }
 
 /**
@@ -188,7 +208,8 @@ async function placeAfterAction(place, dialog) {
     noteNews(latest);
   }
   const code = await action;
-  return place.state === "code" ? enterCode(code) : poll("?rejoin");
+  const send = () => place.state === "code" ? enterCode(code) : poll("?rejoin");
+  return perform({state: place.state, send, repeats: 0});
 }
 
 /** @type {(seconds: number) => Promise<null>} Ends early when a sleeping page wakes. */

@@ -1,4 +1,5 @@
 // The order in which calls go to the shop. A write is a call whose method is neither GET nor HEAD.
+import {hasBuyerActed} from "./activity.js";
 import {admission, awaitsTurn, onNewPlace, pendingTicket, saleMayBeOver} from "./admission.js";
 import {confineNotice, forgetEarlierPage, forgetUnsentOrder, givenUpOrders, noteOrders, noteUnsentOrder} from "./admission.js";
 import {currentTicket, isAdmitted, isAtGate, isForwardAuth, listen, noteAdmission, peek, sleep} from "./gate.js";
@@ -64,7 +65,7 @@ export class Call {
   #cookieArrives = false;
   #waited = false; // it was refused, or stood behind a call that was
   #superseded = false; // a copy is later, or has reached the shop, or the call is given up
-  #byBuyer = navigator.userActivation?.hasBeenActive ?? true; // until the buyer acts, a write only loads the page's data
+  #byBuyer = hasBuyerActed(); // until the buyer acts, a write only loads the page's data
   #sent = false;
   #overdue = false;
   #repeats = 0;

@@ -13,7 +13,7 @@ var files embed.FS
 // modules are the files of gate.js, each after those that it imports.
 var modules = []string{
 	"gate", "unsent", "schedule", "layer", "writing", "announcer", "clock", "figure", "dialog",
-	"admission", "order", "response", "fetch", "xhr", "handover", "main",
+	"activity", "admission", "order", "response", "fetch", "xhr", "handover", "main",
 }
 
 // Source is the text of gate.js.
