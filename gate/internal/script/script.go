@@ -16,11 +16,15 @@ var modules = []string{
 	"activity", "admission", "order", "response", "fetch", "xhr", "handover", "main",
 }
 
+// tighten drops the spaces around the most common operators.
+var tighten = strings.NewReplacer(" = ", "=", " => ", "=>", " === ", "===", " !== ", "!==", " && ", "&&", " || ", "||")
+
 // Source is the text of gate.js.
 var Source = []byte("// Makes a storefront's calls wait for their turn. See docs/STOREFRONTS.md of Ticketing.\n" + Join(files, modules))
 
 // Join makes one classic script of the modules, which then share a scope. A page runs that before its own scripts, whereas it
-// would defer a module. Comments and indentation are left out. Each import must be one line, and no string may contain "; // ".
+// would defer a module. Comments and indentation are left out. Each import must be one line, and no string may contain "; // ",
+// or an operator of tighten with its spaces.
 // A module that own lacks is taken from this package.
 func Join(own embed.FS, modules []string) string {
 	var script strings.Builder
@@ -36,7 +40,7 @@ func Join(own embed.FS, modules []string) string {
 				line = statement + ";"
 			}
 			if !isOmitted(line) {
-				script.WriteString(strings.TrimPrefix(line, "export ") + lineEnd(line))
+				script.WriteString(tighten.Replace(strings.TrimPrefix(line, "export ")) + lineEnd(line))
 			}
 		}
 	}
