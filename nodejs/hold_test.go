@@ -11,6 +11,9 @@ import (
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
+// stopped is a part of the line that the package logs when its only address fails.
+const stopped = "has stopped answering"
+
 // programCase is a case of a program in testdata. The seat must be free after it.
 type programCase struct {
 	name    string
@@ -40,12 +43,12 @@ func TestHold(t *testing.T) {
 		{name: "copied holders", want: "seat-14 true\ntrue false"},
 		{name: "clocks", want: "set back true\nsuspended 0\nlease_lost"},
 		{name: "large tokens", prepare: (*shop).LargeTokens, singly: true, want: "9007199254740993 seat-2"},
-		{name: "unknown change", prepare: (*shop).LoseChanges, want: "no_response 0\nseat-13 true"},
+		{name: "unknown change", prepare: (*shop).LoseChanges, want: "no_response 0\nseat-13 true", log: stopped},
 		{name: "repeated creation", want: "true\nconflict true\nconflict true\nconflict true\ntrue"},
 		{name: "media type", prepare: capitalizedMediaType, singly: true, want: "free"},
 		{name: "faked timers", want: "sold"},
 		{name: "default socket limit", prepare: silentCart, singly: true, want: "free"},
-		{name: "frozen member", prepare: frozenMember, want: "sold"},
+		{name: "frozen member", prepare: frozenMember, want: "sold", log: "leaving"},
 		{name: "stall", want: "0\nlease_lost\nlease_lost"},
 		{name: "work beyond the lease", want: "held false"},
 		{name: "stuck work", want: "lease_lost"},

@@ -14,13 +14,20 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "generate the declarations from the comments of the source")
 
+const needsPackages = "needs the npm packages that `scripts/test tests` installs"
+
+// npmModules returns the node_modules that scripts/test installs into a folder of its tools.
+func npmModules(folder string) string {
+	tools := cmp.Or(os.Getenv("TICKETING_TOOLS"), filepath.Join(os.TempDir(), "ticketing-tools"))
+	return filepath.Join(tools, folder, "node_modules")
+}
+
 // npmTool returns the path of a program that scripts/test installs into a folder of its tools, and that of its node_modules.
 func npmTool(t *testing.T, folder, name string) (program, modules string) {
-	tools := cmp.Or(os.Getenv("TICKETING_TOOLS"), filepath.Join(os.TempDir(), "ticketing-tools"))
-	modules = filepath.Join(tools, folder, "node_modules")
+	modules = npmModules(folder)
 	program, err := exec.LookPath(filepath.Join(modules, ".bin", name))
 	if err != nil {
-		t.Skip("needs the npm packages that `scripts/test tests` installs")
+		t.Skip(needsPackages)
 	}
 	return program, modules
 }

@@ -1,130 +1,215 @@
-// Chooses between a stream and a single request (H27).
-import { operationOf, requestOf } from "./attempt.mjs";
-import { now } from "./clock.mjs";
-import { Opening } from "./opening.mjs";
+// Sends a call on a stream or as a single request, as the rule of fallback.mjs decides (H27).
+import { afterDelay, asProbe, isUrgent, operationOf, requestOf } from "./attempt.mjs";
+import { Alarm, now } from "./clock.mjs";
+import { Dial } from "./dial.mjs";
+import { Fallback } from "./fallback.mjs";
 import { Reply } from "./reply.mjs";
+import { offAbort, onAbort } from "./signals.mjs";
 import { Stream } from "./stream.mjs";
 
 /** @import { Socket } from "node:net" */
 /** @import { Attempt } from "./attempt.mjs" */
 /** @import { Transport } from "./transport.mjs" */
 
-const REFUSED_SECONDS = 60; // of single requests, where streams do not pass
-const FAILED_SECONDS = 1; // of single requests, after a failure that may not last
-const SHORTEST_WAIT_SECONDS = 0.001;
+const UNATTENDED_DIAL_SECONDS = 1; // for connecting, after the last call has ended; it delays an exit
 
-// The share of its time for a response that a call spends on an upgrade. Where the last one has worked, a delay is more
-// likely to be overload, which a connection for each waiter would make worse.
-const FIRST_SHARE = 1 / 3;
-const PROVEN_SHARE = 2 / 3;
+/**
+ * A call that has found no current stream.
+ * @typedef {{attempt: Attempt, resolve: (reply: Reply | Promise<Reply>) => void, abandon: () => void}} Waiter
+ */
 
 /** @type {Set<string>} the addresses whose fallback has been logged */
 const reported = new Set();
 
-/** Sends the attempts of all callers to one address with one token. */
+/** Sends the attempts of all callers to one address with one token. It keeps the process alive only for foreground calls. */
 export class Channel {
   #transport;
   #address;
   #token;
-  /** @type {Stream | undefined} */
+  #usesStreams;
+  #fallback = new Fallback((cause) => this.#warn(cause));
+  /** @type {Stream | undefined} the current stream, or the old one */
   #stream;
-  /** @type {Opening | undefined} */
-  #opening;
-  #isProven = false; // the last upgrade has succeeded
-  #singlyUntil = 0;
-  /** @type {string | undefined} why the last upgrade has failed, until a single request shows whether the address works at all */
-  #refusal;
+  /** @type {Set<Dial>} */
+  #dials = new Set();
+  /** @type {Set<Waiter>} in the order of their arrival */
+  #waiters = new Set();
+  #foregroundWaiters = 0;
+  #streamlessCalls = 0; // that have found no current stream, and have not ended
+  #alarm = new Alarm((time) => this.#directAll(time));
 
-  /** @param {Transport} transport @param {string} address @param {string} token */
-  constructor(transport, address, token) {
+  /** @param {Transport} transport @param {string} address @param {string} token @param {boolean} usesStreams */
+  constructor(transport, address, token, usesStreams) {
     this.#transport = transport;
     this.#address = address;
     this.#token = token;
+    this.#usesStreams = usesStreams;
   }
 
   /** Sends a call once, and reports any failure in the reply. @param {Attempt} attempt @returns {Promise<Reply>} */
   attempt(attempt) {
-    const operation = operationOf(attempt);
+    const operation = this.#usesStreams ? operationOf(attempt) : undefined;
     if (operation === undefined) return this.#sendSingly(attempt);
-    if (this.#stream?.takesCalls(attempt.began)) return this.#stream.attempt(attempt, operation);
-    return attempt.began < this.#singlyUntil ? this.#sendSingly(attempt) : this.#sendAfterOpening(attempt);
+    if (this.#stream?.isUsable(attempt.began) && !this.#stream.isOld) return this.#stream.attempt(attempt, operation);
+    return this.#sendWithoutStream(attempt);
   }
 
-  /** @param {Attempt} attempt */
-  async #sendAfterOpening(attempt) {
-    const opening = this.#opening?.takesCalls(attempt.began) ? this.#opening : this.#open();
-    await opening.wait(attempt);
-    const time = now();
-    if (attempt.signal?.aborted || time >= attempt.deadline) {
-      return Object.assign(new Reply(), { timedOut: true, text: `${this.#address}: timed out` });
-    }
-    if (opening.failure) return Object.assign(new Reply(), opening.failure);
-
-    // The server must still end the wait at the caller's deadline (H32).
-    const wait = attempt.leave ? Math.max(attempt.began + attempt.wait - time, SHORTEST_WAIT_SECONDS) : attempt.wait;
-    const rest = { ...attempt, began: time, wait };
-    const operation = operationOf(rest);
-    return operation !== undefined && this.#stream?.takesCalls(time) ? this.#stream.attempt(rest, operation) : this.#sendSingly(rest);
-  }
-
-  /** @param {Attempt} attempt */
-  async #sendSingly(attempt) {
-    const request = requestOf(attempt, this.#token);
-    const reply = await this.#transport.attempt(this.#address, request, attempt.deadline - attempt.began, attempt.signal);
-    if (!reply.unanswered) this.#opening?.overtake();
-    else if (!attempt.signal?.aborted) this.#refusal = undefined;
-    if (this.#refusal && (reply.isReservation || reply.isMap || reply.status === 204)) this.#fallBack(this.#refusal);
+  /** @param {Attempt} attempt @returns {Promise<Reply>} */
+  async #sendWithoutStream(attempt) {
+    this.#streamlessCalls++;
+    const reply = await new Promise((resolve) => {
+      /** @type {Waiter} */
+      const waiter = { attempt, resolve, abandon: () => this.#timeOut(waiter) };
+      this.#waiters.add(waiter);
+      if (!attempt.isBackground) this.#foregroundWaiters++;
+      this.#alarm.keepAlive(this.#foregroundWaiters > 0);
+      onAbort(attempt.signal, waiter.abandon);
+      this.#direct(waiter, attempt.began);
+    });
+    this.#streamlessCalls--;
+    if (this.#streamlessCalls === 0) this.#endUnattendedDials();
     return reply;
   }
 
-  #open() {
-    const share = this.#isProven ? PROVEN_SHARE : FIRST_SHARE;
-    /** @type {Opening} */
-    const opening = new Opening(this.#transport, this.#address, this.#token, share, (reply, socket) => {
+  /** Sends a call, or lets it wait. @param {Waiter} waiter @param {number} time */
+  #direct(waiter, time) {
+    const { attempt } = waiter;
+    if (!this.#waiters.has(waiter)) return;
+    const givesUpAt = attempt.began + attempt.limit;
+    const stream = this.#stream?.isUsable(time) ? this.#stream : undefined;
+    if (stream && !stream.isOld && time < attempt.callerDeadline) {
+      this.#release(waiter, this.#sendOn(stream, afterDelay(attempt, time)));
+      return;
+    }
+    if (time >= givesUpAt || time >= attempt.callerDeadline) {
+      this.#timeOut(waiter);
+      return;
+    }
+    const { way, dials, until } = this.#fallback.route(time, attempt.limit, isUrgent(attempt), stream !== undefined);
+    if (dials) this.#dial(false);
+    if (way === "wait") this.#alarm.ringBy(Math.min(until, givesUpAt));
+    else if (way === "old" && stream) this.#release(waiter, this.#sendOn(stream, afterDelay(attempt, time)));
+    else this.#release(waiter, this.#sendInstead(afterDelay(attempt, time), way === "probe"));
+  }
+
+  /** @param {number} time */
+  #directAll(time) {
+    const waiters = [...this.#waiters];
+    for (const waiter of waiters) {
+      if (isUrgent(waiter.attempt)) this.#direct(waiter, time);
+    }
+    for (const waiter of waiters) {
+      if (!isUrgent(waiter.attempt)) this.#direct(waiter, time);
+    }
+  }
+
+  /** @param {Waiter} waiter @param {Reply | Promise<Reply>} reply */
+  #release(waiter, reply) {
+    const wasWaiting = this.#waiters.delete(waiter);
+    if (wasWaiting && !waiter.attempt.isBackground) this.#foregroundWaiters--;
+    this.#alarm.keepAlive(this.#foregroundWaiters > 0);
+    offAbort(waiter.attempt.signal, waiter.abandon);
+    waiter.resolve(reply);
+  }
+
+  /** @param {Waiter} waiter */
+  #timeOut(waiter) {
+    this.#release(waiter, Object.assign(new Reply(), { timedOut: true, text: `${this.#address}: timed out` }));
+  }
+
+  /** Fails the calls that wait, none of which has been sent. @param {Partial<Reply>} failure */
+  #failAll(failure) {
+    for (const waiter of this.#waiters) this.#release(waiter, Object.assign(new Reply(), failure));
+  }
+
+  /** @param {Stream} stream @param {Attempt} attempt */
+  #sendOn(stream, attempt) {
+    const operation = operationOf(attempt);
+    return operation === undefined ? this.#sendSingly(attempt) : stream.attempt(attempt, operation);
+  }
+
+  /** @param {Attempt} attempt */
+  #sendSingly(attempt) {
+    return this.#transport.attempt(this.#address, requestOf(attempt, this.#token), attempt.deadline - attempt.began, attempt.signal);
+  }
+
+  /** Sends a single request in place of a call on a stream, and learns from its reply. @param {Attempt} attempt @param {boolean} isProbe */
+  async #sendInstead(attempt, isProbe) {
+    const reply = await this.#sendSingly(isProbe ? asProbe(attempt) : attempt);
+    reply.wasProbe = isProbe;
+    const time = now();
+    const reaction = this.#fallback.judge(time, reply.timedOut ? "timeout" : reply.status || "failed", isProbe);
+    if (reaction === "trial") this.#dial(true);
+    if (reaction === "fail") this.#failAll({ text: reply.describe(), untrusted: reply.untrusted });
+    const [oldest] = this.#waiters;
+    if (isProbe && oldest) this.#direct(oldest, time);
+    return reply;
+  }
+
+  /** @param {boolean} isTrial */
+  #dial(isTrial) {
+    const onConnect = () => {
+      if (!isTrial || !this.#dials.has(dial)) return;
+      this.#fallback.trialConnected(now());
+      this.#directAll(now());
+    };
+    /** @type {Dial} */
+    const dial = new Dial(this.#transport, this.#address, this.#token, isTrial, onConnect, (reply, socket) => {
+      const isWanted = this.#dials.delete(dial);
       if (socket) this.#adopt(socket);
-      else if (reply.connected) this.#noteFailure(reply, opening.wasOvertaken);
+      else if (isWanted) this.#noteFailure(reply, isTrial);
     });
-    this.#opening = opening;
-    this.#refusal = undefined;
-    return opening;
+    this.#dials.add(dial);
   }
 
   /** @param {Socket} socket */
   #adopt(socket) {
+    for (const dial of this.#dials) this.#cancel(dial);
     this.#stream?.retire();
-    this.#stream = new Stream(socket, this.#address, () => this.#avoidStreams(FAILED_SECONDS));
-    this.#isProven = true;
+    this.#stream = new Stream(socket, this.#address, this.#fallback);
+    this.#fallback.opened();
+    this.#directAll(now());
   }
 
-  /** @param {Reply} reply to an upgrade that has had a connection @param {boolean} wasOvertaken */
-  #noteFailure(reply, wasOvertaken) {
-    if (reply.timedOut && !wasOvertaken) return; // the address answers nothing
-    const wasProven = this.#isProven;
-    this.#isProven = false;
-    this.#avoidStreams(reply.transient ? FAILED_SECONDS : REFUSED_SECONDS);
+  /** @param {Reply} reply to an upgrade @param {boolean} isTrial */
+  #noteFailure(reply, isTrial) {
+    if (reply.timedOut && !reply.connected) return;
+    const time = now();
     if (reply.status !== 0) {
-      if (!reply.transient && reply.status !== 401) this.#refusal = `the upgrade got HTTP ${reply.status}`;
-      return;
+      this.#fallback.refused(time, reply.status, isTrial);
+    } else if (reply.connected) {
+      this.#fallback.unanswered(time, reply.timedOut ? "it got no response" : "its connection was closed", isTrial);
+    } else {
+      this.#fallback.unreachable(time, isTrial);
+      this.#failAll({ text: reply.text, untrusted: reply.untrusted });
     }
-    if (wasProven) return; // a balancer may have chosen a member that was frozen or dying
-    if (reply.timedOut) this.#fallBack("the upgrade got no response");
-    else this.#refusal = "the upgrade's connection was closed";
+    if (this.#fallback.isSingly) this.#stream?.retire();
+    this.#directAll(time);
   }
 
-  /** Is for an address that serves single requests, but no stream. @param {string} cause */
-  #fallBack(cause) {
-    this.#refusal = undefined;
-    this.#avoidStreams(REFUSED_SECONDS);
+  /** A dial to a host that does not respond would keep the process alive. One to a live server gets time to connect. */
+  #endUnattendedDials() {
+    const connecting = [...this.#dials].filter((dial) => !dial.isConnected);
+    for (const dial of connecting) {
+      if (dial.isTrial || this.#stream?.isUsable(now())) dial.endWithin(UNATTENDED_DIAL_SECONDS);
+      else this.#cancel(dial);
+    }
+    if (connecting.length > 0 && this.#dials.size === 0) this.#fallback.startOver();
+  }
+
+  /** @param {Dial} dial */
+  #cancel(dial) {
+    this.#dials.delete(dial);
+    dial.abort();
+  }
+
+  /** @param {string} cause */
+  #warn(cause) {
     if (reported.has(this.#address)) return;
     reported.add(this.#address);
     console.warn(
       `ticketing: no stream to ${this.#address}, because ${cause}. Calls are sent as single requests, which cost more. ` +
         "See docs/STREAMS.md in Ticketing's manual",
     );
-  }
-
-  /** @param {number} seconds */
-  #avoidStreams(seconds) {
-    this.#singlyUntil = now() + seconds;
   }
 }

@@ -5,8 +5,9 @@ import { TicketingError } from "./errors.mjs";
 
 /** @import { Limits, Settings } from "../hold.mjs" */
 
-const TLS_OFF = /^(?:|off|false|no|0)$/i;
-const SYSTEM_ROOTS = /^(?:system-roots|on|true|yes|1)$/i;
+const OFF = /^(?:off|false|no|0)$/i;
+const ON = /^(?:on|true|yes|1)$/i;
+const SYSTEM_ROOTS = /^system-roots$/i;
 const LOOPBACK = /^(?:localhost|127\.\d+\.\d+\.\d+|\[::1\])$/;
 
 /**
@@ -15,6 +16,7 @@ const LOOPBACK = /^(?:localhost|127\.\d+\.\d+\.\d+|\[::1\])$/;
  * @property {string[]} addresses URLs without a final slash
  * @property {string} [caFile] the only CAs to trust
  * @property {string} [proxy]
+ * @property {boolean} usesStreams
  */
 
 /** @param {string} message @param {unknown} [cause] */
@@ -27,18 +29,21 @@ export function invalid(message, cause) {
  * The environment is read for each call, so a .env file may be loaded after this module.
  * @param {Settings} settings
  */
-export function routeSettings({ url, tls, proxy }) {
+export function routeSettings({ url, tls, proxy, streams }) {
   return {
     list: String(url ?? (env.TICKETING_URL || "http://127.0.0.1:5290")),
     trust: String(tls ?? env.TICKETING_TLS ?? "").trim(),
     proxy,
+    streams: String(streams ?? (env.TICKETING_STREAMS || "on")),
   };
 }
 
 /** @param {Settings} settings @returns {Route} */
 export function routeOf(settings) {
-  const { list, trust, proxy } = routeSettings(settings);
-  const needsTLS = !TLS_OFF.test(trust);
+  const { list, trust, proxy, streams } = routeSettings(settings);
+  const usesStreams = ON.test(streams);
+  if (!usesStreams && !OFF.test(streams)) throw invalid("streams must be true or false, and TICKETING_STREAMS on or off");
+  const needsTLS = trust !== "" && !OFF.test(trust);
   const addresses = list
     .split(",")
     .map((address) => address.trim().replace(/\/+$/, ""))
@@ -56,11 +61,12 @@ export function routeOf(settings) {
   if (needsTLS && exposed) {
     throw invalid(`tls or TICKETING_TLS is set, but ${exposed} would get the token in plain text; write https://, or pass tls: "off"`);
   }
-  if (!needsTLS || SYSTEM_ROOTS.test(trust) || plain.length === addresses.length) return { addresses, proxy };
+  const usesSystemRoots = SYSTEM_ROOTS.test(trust) || ON.test(trust);
+  if (!needsTLS || usesSystemRoots || plain.length === addresses.length) return { addresses, proxy, usesStreams };
   if (trust === "insecure-skip-verify") {
     throw invalid("this package always verifies certificates; set tls or TICKETING_TLS to your CA's file");
   }
-  return { addresses, proxy, caFile: trust };
+  return { addresses, proxy, usesStreams, caFile: trust };
 }
 
 /** @param {string} text */

@@ -14,6 +14,7 @@ const CART = { serial: "1", state: "held", keys: ["found"], token: "1", expires_
  * @property {number} n
  * @property {string} op
  * @property {string} [id]
+ * @property {number} [wait]
  * @property {Duplex} socket
  * @property {() => void} answer
  */

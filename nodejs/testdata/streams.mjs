@@ -4,10 +4,12 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { fork } from "node:child_process";
 import { subscribe } from "node:diagnostics_channel";
 import { getEventListeners, once } from "node:events";
-import { argv } from "node:process";
+import { readFileSync } from "node:fs";
+import { argv, env, kill } from "node:process";
 import { Writable } from "node:stream";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { createCart, findCart, hold } from "../hold.mjs";
+import { Fallback } from "../lib/fallback.mjs";
 import { LineWriter, MAX_REPLY_CHARACTERS, ReplyReader } from "../lib/lines.mjs";
 import { Member } from "./member.mjs";
 import { randomIntegers } from "./random.mjs";
@@ -61,6 +63,35 @@ function stall(milliseconds) {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, milliseconds);
 }
 
+/** Plays one step of the shared vectors. @param {Fallback} fallback @param {Record<string, any>} step @param {string} where */
+function play(fallback, { event, at, trial = false, ...step }, where) {
+  const time = at / 1000;
+  switch (event) {
+    case "route": {
+      const want = { way: step.way, dials: step.dials ?? false, until: (step.until ?? Infinity) / 1000 };
+      return assert.deepEqual(fallback.route(time, step.limit / 1000, step.urgent ?? false, step.old ?? false), want, where);
+    }
+    case "judge":
+      return assert.equal(fallback.judge(time, step.ending, step.probe ?? false), step.reaction, where);
+    case "opened":
+      return fallback.opened();
+    case "refused":
+      return fallback.refused(time, step.status, trial);
+    case "unanswered":
+      return fallback.unanswered(time, "timed out", trial);
+    case "unreachable":
+      return fallback.unreachable(time, trial);
+    case "trial_connected":
+      return fallback.trialConnected(time);
+    case "delivered":
+      return fallback.delivered();
+    case "barren":
+      return fallback.barren(time);
+    default:
+      return assert.fail(`an unknown event in ${where}`);
+  }
+}
+
 /** @type {Record<string, () => Promise<unknown>>} */
 const cases = {
   async crowd() {
@@ -81,7 +112,7 @@ const cases = {
     const keys = ["taken", "two words", "x".repeat(40_000), 'é"\\', "seat-12"];
     console.log(...(await Promise.all(keys.map((key) => outcome(buy(key))))));
     const { problem, message } = await buy("taken").catch((error) => error);
-    console.log(String(problem.keys), "n" in problem, /^HTTP 409: .*unavailable/.test(message));
+    console.log(String(problem.keys), "n" in problem, message);
   },
 
   async "shared signal"() {
@@ -215,22 +246,87 @@ const cases = {
   // A member that was only slow gets its stream, and is no cause for a warning.
   async "late upgrade"() {
     const member = await Member.start();
-    let accept = () => {};
-    member.onUpgrade = (later) => (accept = later);
+    /** @type {(() => void)[]} */
+    const upgrades = [];
+    member.onUpgrade = (later) => upgrades.push(later);
     const result = await find(member, "cart");
-    accept();
+    member.onUpgrade = (accept) => accept();
+    for (const accept of upgrades) accept();
     while (member.calls.length === 0) await find(member, "cart");
-    console.log(result, member.upgrades);
+    console.log(result);
   },
 
-  async "wait of a fallback"() {
-    const member = await Member.start();
-    member.onUpgrade = () => {};
-    console.warn = () => {};
-    while (!member.singles.some((target) => target.includes("wait="))) {
+  // A stall can turn the creation into the probe, which has no wait.
+  async "wait after a slow upgrade"() {
+    let wait;
+    while (wait === undefined) {
+      const member = await Member.start();
+      member.onUpgrade = (accept) => setTimeout(accept, 200);
+      member.onCall = (call) => call.socket.write(`{"n":${call.n},"status":409,"code":"unavailable"}\n`);
       await outcome(hold(seat, LEASE_SECONDS, () => {}, { url: member.url, waitSeconds: 1 }));
+      wait = member.calls[0]?.wait;
     }
-    console.log(member.singles.some((target) => Number(/wait=(.*)/.exec(target)?.[1]) < 0.9));
+    console.log(wait < 0.9);
+  },
+
+  async "shared vectors"() {
+    const { cases } = JSON.parse(readFileSync(new URL("../../client/testdata/fallback.json", import.meta.url), "utf8"));
+    for (const { name, steps } of cases) {
+      let warnings = 0;
+      const fallback = new Fallback(() => warnings++);
+      for (const step of steps) {
+        const where = `${name}: ${JSON.stringify(step)}`;
+        warnings = 0;
+        play(fallback, step, where);
+        assert.equal(warnings, step.warns ? 1 : 0, where);
+      }
+    }
+    console.log(cases.length > 0);
+  },
+
+  async "frozen node"() {
+    const cart = await createCart("cart", seat, LEASE_SECONDS);
+    let turns = 0;
+    const work = (/** @type {number} */ number) => (turns++ === number ? "in order" : "out of order");
+    // These times give the usual limit of an attempt, and outlast any stall.
+    const waiters = await enqueue({ count: 300, reports: 2, work, options: { claimSeconds: 3, idleSeconds: 300 } });
+    let connections = 0;
+    subscribe("net.client.socket", () => connections++);
+    kill(Number(env.SERVER_PID), "SIGSTOP");
+    await sleep(4000);
+    kill(Number(env.SERVER_PID), "SIGCONT");
+    await sleep(2000);
+    await cart.release();
+    const outcomes = new Set(await Promise.all(waiters));
+    console.log(`${turns} ${[...outcomes]}, on ${connections <= 20 ? "a few" : connections} connections`);
+  },
+
+  async "hung dials after a bye"() {
+    const member = await streamingMember();
+    const old = member.upgrades;
+    member.onUpgrade = () => {};
+    member.onCall = (call) => {
+      call.socket.write('{"n":0,"bye":true}\n');
+      call.answer();
+    };
+    await find(member, "last");
+    member.singles = [];
+    const results = await Promise.all(["a", "b", "c"].map((id) => find(member, id)));
+    console.log(...results, traffic(member), member.singles.length);
+
+    member.onCall = (call) => call.answer();
+    member.onUpgrade = (accept) => accept();
+    while (member.calls.at(-1)?.stream === old) await find(member, "next");
+    console.log("replaced");
+  },
+
+  async "streams turned off"() {
+    const member = await Member.start();
+    await findCart("cart", { url: member.url, streams: false });
+    env.TICKETING_STREAMS = "off";
+    await find(member, "cart");
+    env.TICKETING_STREAMS = "never";
+    console.log(member.upgrades, member.singles.length, await find(member, "cart"));
   },
 
   // A warning would show that the program has waited for the upgrade.

@@ -68,6 +68,11 @@ async function runHold(options) {
   });
 }
 
+/** @param {number} count @param {Record<string, string | undefined>} options */
+async function runCrowd(count, { keys, lease = "30" }) {
+  await Promise.all(Array.from({ length: count }, () => hold(listOf(keys), Number(lease), () => {})));
+}
+
 /** @param {string | undefined} word */
 function listOf(word) {
   return word ? word.split(",") : [];
@@ -118,6 +123,8 @@ async function execute([command, ...words]) {
       return setSemaphore(words[0], Number(options.capacity));
     case "hold":
       return runHold(options);
+    case "crowd":
+      return runCrowd(Number(words[0]), options);
     case "create": {
       const wanted = options.pick ? { pick: Number(options.pick), from: listsOf(options.from ?? "") } : options.keys.split(",");
       cart = await createCart(words[0], wanted, lease, limits());
