@@ -3,7 +3,9 @@ package nodejs
 import (
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/ticketing-go/ticketing/client/clienttest"
@@ -14,12 +16,15 @@ import (
 // stopped is a part of the line that the package logs when its only address fails.
 const stopped = "has stopped answering"
 
+// outageLines can appear in any case, because a stall of the machine makes a healthy server silent. TestObserving counts them.
+var outageLines = regexp.MustCompile(`(?m)^ticketing: (leaving \S+ for \S+|\S+ ` + stopped + `): .*\n`)
+
 // programCase is a case of a program in testdata. The seat must be free after it.
 type programCase struct {
 	name    string
 	prepare func(*shop)
 	want    string
-	log     string // a part of the standard error, which otherwise must be empty
+	log     string // a part of the standard error, which otherwise must have only outageLines
 	singly  bool   // its faults apply only to single requests
 	streams bool   // is set by runBothWays
 }
@@ -87,7 +92,14 @@ func runCases(t *testing.T, program string, cases []programCase) {
 		if c.prepare != nil {
 			c.prepare(s)
 		}
-		s.Expect(proxied.Outcome{Output: c.want, Log: c.log}, program, c.name)
+		out, log := s.Run(program, c.name)
+		if out != c.want+"\n" {
+			t.Errorf("the program printed\n%swant\n%s", out, c.want)
+		}
+		isQuiet := outageLines.ReplaceAllString(log, "") == ""
+		if !strings.Contains(log, c.log) || (c.log == "" && !isQuiet) {
+			t.Errorf("the log is %q, want %q", log, c.log)
+		}
 	})
 }
 

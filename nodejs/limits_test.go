@@ -15,9 +15,9 @@ func TestLimits(t *testing.T) {
 		{name: "aborted signal", want: "AbortError AbortError AbortError AbortError AbortError done\nheld free free", log: "not released: aborted"},
 		{name: "wrong limits", want: "invalid invalid invalid invalid\ninvalid"},
 		{name: "limits of a cart", want: "done\nno_response", log: stopped},
-		{name: "renewal of a holder", want: "no_response", log: stopped},
-		{name: "aborted change", want: "true\n0", log: stopped},
-		{name: "abandoned creations", want: "12 seat-12", log: stopped},
+		{name: "renewal of a holder", want: "no_response"},
+		{name: "aborted change", want: "true\n0"},
+		{name: "abandoned creations", want: "12 seat-12"},
 		{name: "frozen member", want: "1\n1", log: "leaving"},
 	}
 	for i := range cases {

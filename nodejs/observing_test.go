@@ -18,6 +18,7 @@ func TestObserving(t *testing.T) {
 		{name: "contexts of callers", want: "create:ok create:ok create:ok"},
 		{name: "faulty subscriber", want: "sold true"},
 		{name: "failover", singly: true, want: "ticketing: leaving first for second: HTTP 503: no leader\n50 true"},
+		{name: "routine endings", singly: true, want: "[]"},
 		{name: "flapping address", singly: true, want: "ticketing: it has stopped answering: HTTP 502: the response has no explanation"},
 		{
 			name: "messages",

@@ -76,7 +76,10 @@ func refuseStreams(next http.Handler) http.Handler {
 }
 
 // passStreams puts a real node behind the proxy.
-func (s *shop) passStreams() { s.Forward = proxied.ForwardTo(s.T, "http://"+s.startNode().HTTP) }
+func (s *shop) passStreams() {
+	s.Forward = proxied.ForwardTo(s.T, "http://"+s.startNode().HTTP)
+	s.Env = append(s.Env, "PASSES_STREAMS=1")
+}
 
 // requireStreams passes streams, and lets nothing else create a reservation.
 func (s *shop) requireStreams() {

@@ -1,5 +1,6 @@
 // Runs the case of maps_test.go that its argument names.
 import assert from "node:assert/strict";
+import { subscribe } from "node:diagnostics_channel";
 import { performance } from "node:perf_hooks";
 import { argv, env } from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -19,6 +20,16 @@ function failure(call) {
 /** @param {Promise<unknown>[]} calls */
 async function printFailures(...calls) {
   console.log(...(await Promise.all(calls.map(failure))));
+}
+
+/** Returns once a call has needed no request. A stall can turn the first calls into single requests, which the cases count. */
+async function awaitStream() {
+  let requests = 1;
+  subscribe("http.client.request.created", () => requests++);
+  while (requests > 0) {
+    requests = 0;
+    await failure(findCart("unknown"));
+  }
 }
 
 async function counts() {
@@ -285,4 +296,5 @@ const cases = {
   },
 };
 
+if (env.PASSES_STREAMS) await awaitStream();
 await cases[argv[2]]();

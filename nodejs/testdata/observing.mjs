@@ -135,6 +135,25 @@ const cases = {
     console.log(warnings[0].replace(member.url, "it"));
   },
 
+  async "routine endings"() {
+    const member = await Member.start();
+    while (member.calls.length === 0) await findCart("first", { url: member.url });
+    const warnings = collectWarnings();
+    member.onCall = (call) => {
+      call.socket.write('{"n":0,"bye":true}\n');
+      call.answer();
+    };
+    await findCart("bye", { url: member.url });
+    member.onCall = (call) => call.answer();
+    await findCart("next", { url: member.url });
+    member.onCall = (call) => {
+      member.onCall = (next) => next.answer();
+      call.socket.destroy();
+    };
+    await findCart("closed", { url: member.url });
+    console.log(warnings);
+  },
+
   async messages() {
     const cart = await createCart("ann", [...seat, "seat-13"], 600);
     const other = await createCart("bob", ["seat-14"], 600);
