@@ -89,8 +89,9 @@ class ReservationWireTest < Minitest::Test
     certificates = keep(Certificates.new("IP:127.0.0.1", issuer: "root"))
     daemon = keep(Programs::Daemon.new(HTTP_BIND: "127.0.0.1:0", **certificates.settings))
     program = <<~RUBY
+      quiet = Class.new { def warn(_) = nil }.new
       ARGV.each do |address|
-        puts Ticketing::ReservationClient.new("https://" + address).lookup("a").values
+        puts Ticketing::ReservationClient.new("https://" + address, logger: quiet).lookup("a").values
       rescue Ticketing::UntrustedServer
         puts "untrusted"
       end

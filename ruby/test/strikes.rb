@@ -9,6 +9,11 @@ require "ticketing"
 require "timeout"
 require_relative "patience"
 
+# Passes warnings on, except that of a silent server. On a busy machine, interrupted calls make a healthy one look so.
+module FailoverFilter
+  def self.warn(text) = text.include?("before its callers left") || Kernel.warn(text)
+end
+
 class Strikes
   # Neither the lock client nor the HTTP client may take this for a failure of its own.
   class Strike < Timeout::Error; end
@@ -21,7 +26,7 @@ class Strikes
 
   def initialize(lock_address, http_address)
     @broker, @judge = Array.new(2) { Ticketing::TicketBroker.new(lock_address).wait_ready(PATIENCE) }
-    @client = Ticketing::ReservationClient.new(http_address)
+    @client = Ticketing::ReservationClient.new(http_address, logger: FailoverFilter)
     @client.hold(keys: ["autoload"], &:token)
     trap("USR1") { raise Strike }
   end
