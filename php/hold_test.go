@@ -18,14 +18,20 @@ var holdCases = []programCase{
 		want: `["12","9"]` + "\n" + `["13"] {"13":"held","12":"free"}` + "\na key must be a string or an integer, not float\n" +
 			"a key must be a string or an integer, not null\na key must be valid UTF-8",
 	},
+	{
+		name: "refusals",
+		want: `others hold or wait for 'seat\'13', 'seat-12'; a cart cannot wait in line, but hold() can` + "\n" +
+			"others hold or wait for 'seat-12'; to wait in line, pass queue: true\n" +
+			"others hold or wait for 'seat-12'; the cart is unchanged\nno list has 2 consecutive available keys",
+	},
 	{name: "changed cart", want: "12,9\nconflict\nconflict\n12"},
 	{name: "seat map", want: "true 2500,1 0"},
 	{name: "foreign seat map", prepare: foreignPage, want: "unexpected_response"},
 	{name: "clocks", want: "set back true\nsuspended 0", log: "the lease was lost"},
 	{name: "large tokens", prepare: (*shop).LargeTokens, want: "9007199254740993 seat-2"},
 	{name: "oversized token", prepare: oversizedToken, want: "the token does not fit an integer of 64 bits; tokens need a 64-bit PHP"},
-	{name: "unknown change", prepare: (*shop).LoseChanges, want: "no_response 0\nseat-13 true"},
-	{name: "frozen member", prepare: frozenMember, want: "sold"},
+	{name: "unknown change", prepare: (*shop).LoseChanges, want: "no_response 0\nseat-13 true", log: "has stopped answering: HTTP 502"},
+	{name: "frozen member", prepare: frozenMember, want: "sold", log: "for the next address: Operation timed out"},
 	{name: "patient job", want: "done"},
 
 	{name: "stall", want: "0\nnot_found\nlease_lost expired"},

@@ -14,7 +14,7 @@ func TestSeatMaps(t *testing.T) {
 		{name: "kept object", prepare: countRequests, want: "posts=0 reads=0 creations=0\nfff fhh fff []\nposts=1 reads=2 creations=1"},
 		{name: "large map", prepare: countRequests, want: "true true\nposts=2 reads=2 creations=1"},
 		{name: "short map", prepare: (*shop).ShortenMaps, want: "ff unexpected_response unexpected_response"},
-		{name: "bad maps", want: "invalid invalid invalid invalid invalid invalid\nno_response"},
+		{name: "bad maps", want: "invalid invalid invalid invalid invalid invalid\nno_response", log: "has stopped answering"},
 
 		{name: "caches", prepare: countRequests, want: "fh fh\nfh fh\nfh fh\nposts=3 reads=3 creations=1\n1 1\nfh\nposts=4 reads=3 creations=1"},
 		{name: "forgotten map", prepare: forgetFirstMap, want: "f h h\nposts=2 reads=2 creations=1"},

@@ -18,11 +18,12 @@ const newerPHP = "newer-php"
 var poolCases = []programCase{
 	{name: "kept connection", prepare: expectConnections("new PUT", "kept POST", "kept POST", "kept DELETE"), want: "held"},
 	{name: "rejection", prepare: expectConnections("new PUT", "kept PUT", "kept DELETE", "kept DELETE"), want: "unavailable"},
+	{name: "cut creation", prepare: cutCreation, want: "unauthorized"},
 	{name: "cut and granted creation", prepare: cutAndGrantCreation, want: "sold sold"},
 	{name: "cut and forgotten release", prepare: cutAndForgetRelease, want: "sold"},
 	{name: "unchecked connection", prepare: forgetOnUncheckedConnection, want: "lease_lost"},
 	{name: "trailers", prepare: addTrailers, want: "seat-12 released"},
-	{name: "timeout", prepare: ignoreFirstCreation, want: "free sold free"},
+	{name: "timeout", prepare: ignoreFirstCreation, want: "free sold free", log: "timed out"},
 	{name: "old curl", prepare: withOldCurl, want: "sold sold"},
 }
 

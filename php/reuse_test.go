@@ -14,15 +14,15 @@ import (
 
 // safetyCases must pass however connections are kept.
 var safetyCases = []programCase{
-	{name: "kept connection with TLS", prepare: withTLS, want: "sold\nuntrusted_server"},
-	{name: "started program", prepare: awaitDeparture, want: "sold"},
-	{name: "cut creation", prepare: cutCreation, want: "unauthorized"},
+	{name: "kept connection with TLS", prepare: withTLS, want: "sold\nuntrusted_server", log: "is not trusted"},
+	{name: "started program", prepare: awaitDeparture, want: "sold", log: "timed out"},
 	{name: "cut release", prepare: cutRelease, want: "sold"},
 	{name: "restart", prepare: forgetAfterCreation, want: "lease_lost"},
 }
 
 // In these cases, the last request of each connection asks the server to close it, which spares the ports of PHP's host.
 var reuseCases = []programCase{
+	{name: "cut creation", prepare: cutCreation, want: "unauthorized", log: "has stopped answering"},
 	{name: "kept connection", prepare: expectConnections("new PUT", "kept POST", "new POST close", "kept DELETE close"), want: "held"},
 	{name: "idle connection", prepare: expectConnections("new PUT", "new DELETE close"), want: "5"},
 	{name: "nested holds", prepare: expectConnections("new PUT", "new PUT", "kept DELETE close", "kept DELETE close"), want: "sold"},

@@ -13,7 +13,7 @@ import (
 
 var serverCases = []programCase{
 	{name: "expiry", want: "free expired not_found\nnot_found true"},
-	{name: "two servers", want: "true in\nno_response held"},
+	{name: "two servers", want: "true in\nno_response held", log: "has stopped answering"},
 	{name: "failed start", want: "true\ntrue\ntrue"},
 	{name: "fatal error", want: "no_response", log: "the test has crashed", fatal: true},
 	{name: "killed runner", want: "free\nended"},

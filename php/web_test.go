@@ -14,9 +14,12 @@ import (
 )
 
 // servePage starts PHP's web server with one worker, and returns a function that requests web.php with a query.
-func (s *shop) servePage() func(query string) string {
+func (s *shop) servePage() func(query string) string { return s.serveProgram("testdata/web.php") }
+
+// serveProgram is like servePage, for any program.
+func (s *shop) serveProgram(program string) func(query string) string {
 	t := s.T
-	cmd := s.Command("-q", "-S", "127.0.0.1:0", "testdata/web.php")
+	cmd := s.Command("-q", "-S", "127.0.0.1:0", program)
 	log, err := cmd.StderrPipe()
 	must(t, err)
 	must(t, cmd.Start())

@@ -73,21 +73,25 @@ final class Cluster
         $rejections = 0; // of certificates, in a row
         $inDoubt = false;
         for ($attempts = 1;; $attempts++) {
-            $url = $addresses[self::$preferred[$list] % count($addresses)] . $path . self::query($serial, $wait);
+            $address = $addresses[self::$preferred[$list] % count($addresses)];
+            $url = $address . $path . self::query($serial, $wait);
             $seconds = min($wait + $slack, $deadline - Moment::now());
             if ($renews !== null && $renews->remaining() > 0) {
                 $seconds = min($seconds, max($renews->remaining() / 2, 0.25));
             }
             $reply = $this->transport->send($method, $url, $body, $seconds, $leave, $acquires, $followed);
             $reply->followsDoubt = $reply->followsDoubt || $inDoubt;
+            if ($reply->isUnanswered()) {
+                self::$preferred[$list]++;
+                FailoverLog::leave($address, $reply, isLone: count($addresses) === 1);
+            } else {
+                FailoverLog::answered($address);
+            }
             if (!$reply->isTransient()) {
                 return $reply;
             }
 
             $inDoubt = $reply->followsDoubt || !$reply->isConclusive();
-            if ($reply->isUnanswered()) {
-                self::$preferred[$list]++;
-            }
             $endsRound = $attempts % count($addresses) === 0;
             $lastTrusted = $reply->untrusted ? $lastTrusted : $reply;
             $rejections = $reply->untrusted ? $rejections + 1 : 0;

@@ -16,6 +16,8 @@ final class Reply
     /** @var array<string, mixed> */
     public array $body = [];
     public ?string $ended = null;
+    /** Whether $text is an error of curl, and not the body of a response. */
+    public bool $failedInCurl = false;
     public bool $timedOut = false;
     /** Whether the server's certificate was rejected. */
     public bool $untrusted = false;
@@ -25,6 +27,8 @@ final class Reply
     public bool $reused = false;
     /** Whether another attempt of the same call may have taken effect unseen (H16, H20). */
     public bool $followsDoubt = false;
+    /** The message for the code "unavailable". The server's own advice is for callers who write JSON. */
+    public ?string $refusal = null;
 
     public function __construct(public readonly Moment $sent)
     {
@@ -70,6 +74,6 @@ final class Reply
             $this->isUnanswered() => 'no_response',
             default => 'unexpected_response',
         };
-        return new TicketingError($reason, "HTTP $this->status: $this->text", $this->body);
+        return new TicketingError($reason, $this->refusal ?? "HTTP $this->status: $this->text", $this->body);
     }
 }

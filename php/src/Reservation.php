@@ -60,6 +60,8 @@ final class Reservation
         $reply = $cluster->call($method, $this->location . $action, $body, $this->serial, $acquires, ...$limits);
         if ($reply->isReservation()) {
             $this->serial = (string) $reply->body['serial'];
+        } elseif ($reply->code() === 'unavailable') {
+            $reply->refusal = self::describeRefusal($method, $body, (array) ($reply->body['keys'] ?? []));
         }
 
         // On a kept connection, a rejection may answer a repetition by curl, so it does not end the doubt (H16).
@@ -131,6 +133,29 @@ final class Reservation
         if ($exists || $this->doubtful) {
             $this->release($seconds);
         }
+    }
+
+    /**
+     * @param array<string, mixed> $request
+     * @param array<mixed> $taken
+     */
+    private static function describeRefusal(string $method, array $request, array $taken): string
+    {
+        if (isset($request['pick'])) {
+            return "no list has {$request['pick']} consecutive available keys";
+        }
+        $names = implode(', ', array_map(fn (mixed $key): string => var_export($key, true), $taken));
+        $problem = match (true) {
+            isset($request['semaphore']) => 'no permit of ' . var_export($request['semaphore'], true) . ' is available',
+            $taken === [] => 'others hold or wait for one of the keys',
+            default => "others hold or wait for $names",
+        };
+        $advice = match (true) {
+            $method === 'PATCH' => 'the cart is unchanged',
+            isset($request['queue']) => 'to wait in line, pass queue: true',
+            default => 'a cart cannot wait in line, but hold() can',
+        };
+        return "$problem; $advice";
     }
 
     /** @param array<string, ?float> $limits named arguments of Cluster::call */

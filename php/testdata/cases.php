@@ -217,7 +217,19 @@ $cases = [
         say(failure(fn () => hold(SEAT, 60, fn () => 0))->getMessage());
     },
 
+    'refusals' => function (): void {
+        $taken = createCart('taken', ['seat-12', "seat'13"], 600);
+        $cart = createCart('cart', ['seat-14'], 600);
+        say(failure(fn () => createCart('other', ['seat-11', 'seat-12', "seat'13"], 600))->getMessage());
+        say(failure(fn () => hold(SEAT, 60, fn () => 0, queue: false))->getMessage());
+        say(failure(fn () => $cart->change(SEAT))->getMessage());
+        $pick = ['pick' => 2, 'from' => [['seat-11', 'seat-12']]];
+        say(failure(fn () => createCart('other', $pick, 600))->getMessage());
+        $taken->release();
+    },
+
     'frozen member' => function (): void {
+        putenv('FIRST_ADDRESS_FIRST=1');
         putenv('TICKETING_URL= ' . getenv('FROZEN_URL') . '/ , ' . getenv('TICKETING_URL') . '/,');
         for ($round = 0; $round < 5; $round++) {
             hold(SEAT, 60, fn () => 0);

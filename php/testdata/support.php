@@ -13,7 +13,7 @@ require __DIR__ . '/../hold.php';
 
 const SEAT = ['seat-12'];
 
-// The package finds the following functions of time and curl in its own namespace, before those of PHP.
+// The package finds the following functions of time, chance and curl in its own namespace, before those of PHP.
 function microtime(bool $asFloat): float
 {
     return (getenv('STOPPED_CLOCKS') ? 0 : \microtime($asFloat)) + ($GLOBALS['wallStep'] ?? 0);
@@ -22,6 +22,11 @@ function microtime(bool $asFloat): float
 function hrtime(bool $asNumber): int
 {
     return (getenv('STOPPED_CLOCKS') ? 0 : \hrtime($asNumber)) + 1_000_000_000 * ($GLOBALS['monotonicStep'] ?? 0);
+}
+
+function random_int(int $least, int $most): int
+{
+    return getenv('FIRST_ADDRESS_FIRST') ? $least : \random_int($least, $most);
 }
 
 function curl_version(): array
