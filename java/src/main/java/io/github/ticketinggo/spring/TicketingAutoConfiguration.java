@@ -61,7 +61,8 @@ public final class TicketingAutoConfiguration {
     Ticketing ticketing(TicketingProperties properties, ObjectProvider<SslBundles> bundles, LastToClose lastToClose) {
         TicketingBuilder builder = Ticketing.at(String.join(",", properties.addresses()))
                 .token(properties.token())
-                .keyPrefix(properties.keyPrefix());
+                .keyPrefix(properties.keyPrefix())
+                .streams(properties.streams());
         if (properties.sslBundle() != null) {
             builder.tls(bundles.getObject().getBundle(properties.sslBundle()).createSslContext());
         } else {

@@ -17,6 +17,7 @@ import org.springframework.boot.convert.DurationUnit;
  * @param sslBundle the SSL bundle with the certificates to trust, which replaces {@code tls}
  * @param keyPrefix precedes every key of the client, and so of {@code @Locked} and the lock registry
  * @param retryFor how long a call keeps retrying while no leader responds
+ * @param streams whether calls may use streams, instead of single requests only
  */
 @ConfigurationProperties("ticketing")
 public record TicketingProperties(
@@ -25,7 +26,8 @@ public record TicketingProperties(
         @DefaultValue("off") String tls,
         @Nullable String sslBundle,
         @DefaultValue("") String keyPrefix,
-        @DurationUnit(ChronoUnit.SECONDS) @Nullable Duration retryFor) {
+        @DurationUnit(ChronoUnit.SECONDS) @Nullable Duration retryFor,
+        @DefaultValue("true") boolean streams) {
     /** Omits the token. */
     @Override
     public String toString() {

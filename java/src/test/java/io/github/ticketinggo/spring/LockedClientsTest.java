@@ -1,5 +1,6 @@
 package io.github.ticketinggo.spring;
 
+import static java.nio.charset.StandardCharsets.US_ASCII;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -7,16 +8,25 @@ import io.github.ticketinggo.InMemoryTicketing;
 import io.github.ticketinggo.KeyState;
 import io.github.ticketinggo.LockKeys;
 import io.github.ticketinggo.Ticketing;
+import io.github.ticketinggo.Waits;
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStreamReader;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
 import java.util.List;
+import java.util.concurrent.Future;
 import java.util.concurrent.locks.Lock;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.boot.test.context.FilteredClassLoader;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 
-/** An application with a client for each of two tenants. */
+/** An application's clients: one for each of two tenants, or the configured one. */
 class LockedClientsTest {
     /** It is public so that a filtering class loader can proxy it. */
     public static class DefaultOffice {
@@ -99,6 +109,21 @@ class LockedClientsTest {
                 .withBean("long", LockKeys.class, () -> new LockKeys("theater:"))
                 .withClassLoader(new FilteredClassLoader("org.springframework.integration"))
                 .run(failed -> assertThat(failed).getFailure().hasMessageContainingAll("[short, long]", "longest prefix"));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"ticketing.token=, GET /v1/stream", "ticketing.streams=false, GET /v1/reservations/cart"})
+    void theConfiguredClientUsesStreamsUnlessTheyAreOff(String property, String request) throws IOException {
+        try (ServerSocket server = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
+            runner.withPropertyValues("ticketing.addresses=localhost:" + server.getLocalPort(), property).run(started -> {
+                Future<?> caller = Waits.inThread(() -> started.getBean(Ticketing.class).get("cart"));
+                try (Socket connection = server.accept()) {
+                    assertThat(new BufferedReader(new InputStreamReader(connection.getInputStream(), US_ASCII)).readLine()).startsWith(request);
+                } finally {
+                    caller.cancel(true);
+                }
+            });
+        }
     }
 
     @Test
