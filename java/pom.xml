@@ -68,6 +68,12 @@
       <version>4.2.1</version>
       <optional>true</optional>
     </dependency>
+    <!-- Their classes have these annotations, without which javac warns. -->
+    <dependency>
+      <groupId>com.fasterxml.jackson.core</groupId>
+      <artifactId>jackson-annotations</artifactId>
+      <optional>true</optional>
+    </dependency>
     <dependency>
       <groupId>io.micrometer</groupId>
       <artifactId>micrometer-observation</artifactId>
