@@ -39,7 +39,7 @@ var leaderCalls = map[string]leaderCall{
 	"batch":          httpCall(httpapi.Batch),
 	"part of a batch": func(ctx context.Context, l stalledLeader) bool {
 		batch := &httpapi.Request{Op: httpapi.Batch, Timeout: time.Minute, Batch: []*httpapi.Request{cartRequest("cart")}}
-		return l.executeBatch(ctx, batch).Batch[0].Outcome == httpapi.NotLeader
+		return l.executeBatch(ctx, batch, new(progress)).Batch[0].Outcome == httpapi.NotLeader
 	},
 	"admin: find": func(_ context.Context, l stalledLeader) bool {
 		_, err := operatorReservations{l.server}.Find("cart")

@@ -68,6 +68,7 @@ func (r *router) execute(ctx context.Context, req *Request) Result {
 	for ; ; began = time.Now() {
 		e := r.epoch.Load()
 		result := r.attempt(ctx, e, req)
+		e.chargeAttempt(ctx, &result, began, until)
 		if !retryable(req.Op, result.Outcome) {
 			return result
 		}
@@ -75,7 +76,7 @@ func (r *router) execute(ctx context.Context, req *Request) Result {
 			giveUp = giveUp.Add(time.Since(began)) // time spent parked was not spent without a leader
 		}
 		if result.Outcome != Overtaken {
-			backoff = e.pause(ctx, backoff, giveUp)
+			backoff = e.pause(ctx, backoff, until, giveUp)
 		}
 		req = new(*req) // the abandoned attempt may still be reading the original
 		req.seenOn = nil
@@ -96,8 +97,10 @@ func retryable(op Op, outcome Outcome) bool {
 	return outcome == NotLeader || outcome == Overtaken
 }
 
-// pause waits before a retry, at most until the leader changes. It returns the next backoff.
-func (e *epoch) pause(ctx context.Context, backoff time.Duration, giveUp time.Time) time.Duration {
+// pause waits before a retry, at most until the leader changes. It returns the next backoff. until ends the requested wait.
+func (e *epoch) pause(ctx context.Context, backoff time.Duration, until, giveUp time.Time) time.Duration {
+	began := time.Now()
+	defer func() { addDelays(ctx, &Delays{Leader: timeBeyond(began, until)}) }()
 	jittered := backoff/2 + rand.N(backoff/2)
 	select {
 	case <-e.ctx.Done():

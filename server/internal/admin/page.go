@@ -50,6 +50,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	p.highestToken(&s, reason)
 	p.table(&s)
 	p.reservations(&s)
+	p.calls(&s)
 	p.semaphores(s.Semaphores)
 	p.apply(&s)
 	p.loops(&s)
