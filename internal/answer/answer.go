@@ -24,7 +24,7 @@ type Key struct {
 	Key        string  `json:"key"`
 	Token      uint64  `json:"token,omitempty"`   // of the holder; 0: there is none
 	Holder     string  `json:"holder,omitempty"`  // its name; "-": it has none
-	Address    string  `json:"address,omitempty"` // where it is connected; empty: it is gone
+	Address    string  `json:"address,omitempty"` // where it is connected; empty: it is gone, or AddressUnknown
 	Held       float64 `json:"held_seconds"`
 	LeaseLeft  float64 `json:"lease_left_seconds"`
 	Waiters    int     `json:"waiters"`
@@ -36,6 +36,9 @@ type Key struct {
 	ReservationID string `json:"reservation_id,omitempty"` // of the holder, if it is a reservation
 
 	Renewing bool `json:"renewing,omitempty"` // the holder keeps renewing its lease
+
+	// AddressUnknown says that the holder has not renewed since a failover or restart, so it may still be connected.
+	AddressUnknown bool `json:"address_unknown,omitempty"`
 }
 
 // BlocksWaiters reports whether anybody waits for a holder that is not a reservation. Only
@@ -78,6 +81,9 @@ type Waiter struct {
 	Waited  float64 `json:"waited_seconds"`
 
 	ReservationID string `json:"reservation_id,omitempty"` // if it is a reservation, which has no address
+
+	// BlockedBy lists the other keys that the first waiter needs, and would not get if this key were released now.
+	BlockedBy []string `json:"blocked_by,omitempty"`
 }
 
 // Release asks POST /keys/KEY/release to end the grant of a token.

@@ -5,6 +5,37 @@ import (
 	"time"
 )
 
+func TestViewFollowsAHolderToTheConnectionOnWhichItRenews(t *testing.T) {
+	const first, second, stranger = 1<<32 | 1, 2<<32 | 1, 3<<32 | 1
+	for name, c := range map[string]struct {
+		flags Flags
+		want  Session
+	}{
+		"a lock":                        {want: second},
+		"a lock that belongs to a wire": {flags: ByKey, want: first},
+	} {
+		t.Run(name, func(t *testing.T) {
+			table := New(Limits{MaxKeys: 10, MaxWaiters: 10, MaxTotalWaiters: 10, MaxRecords: 8, MaxEntries: 256}, 1, deaf{})
+			table.Commit(0, table.Begin(0, Proposer{Stint: 1}, StartTerms{}))
+			keys := KeySet("\x03job")
+			commit := func() {
+				for r := table.Propose(0); r != nil; r = table.Propose(0) {
+					table.Commit(0, r)
+				}
+			}
+			table.Acquire(0, &Acquire{Session: first, ID: 1, Keys: keys, Lease: time.Minute, Flags: c.flags})
+			commit()
+			table.Extend(0, &Release{Session: second, ID: 2, Keys: keys, Token: 1}, time.Minute)
+			commit()
+			table.Extend(0, &Release{Session: stranger, ID: 3, Keys: keys, Token: 7}, time.Minute)
+			commit()
+			if v, _ := table.ViewKey(0, []byte("job")); v.Session != c.want {
+				t.Errorf("the holder is on session %#x, want %#x", v.Session, c.want)
+			}
+		})
+	}
+}
+
 func TestViewShowsAHolderAsRenewingUntilARenewalIsOverdue(t *testing.T) {
 	for name, c := range map[string]struct {
 		lease, overdue time.Duration // in seconds, as are the renewals

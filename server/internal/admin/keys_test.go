@@ -12,6 +12,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -185,7 +186,7 @@ func TestOneKeyWithItsQueue(t *testing.T) {
 			t.Errorf("%s: %+v", path, k)
 		}
 	}
-	if w := k.Queue[99]; w != (answer.Waiter{Client: "web", Address: "10.0.0.109:1", Waited: 3}) {
+	if w := k.Queue[99]; !reflect.DeepEqual(w, answer.Waiter{Client: "web", Address: "10.0.0.109:1", Waited: 3}) {
 		t.Errorf("the hundredth waiter is %+v", w)
 	}
 	k = answer.KeyWithQueue{}
