@@ -164,6 +164,7 @@ func appliedOf(err error) string {
 func controlsOf(s *answer.Semaphore) answer.Semaphore {
 	return answer.Semaphore{
 		State: s.State, Reason: s.Reason, Message: s.Message, Capacity: s.Capacity, Rate: s.Rate, OpenAt: s.OpenAt.UTC(), Shuffle: s.Shuffle,
+		Decision: s.Decision,
 	}
 }
 
@@ -172,9 +173,12 @@ func describeControls(s *answer.Semaphore) string {
 	if s.Reason != "" {
 		facts = append(facts, fmt.Sprintf("reason %q", s.Reason))
 	}
+	if s.Decision != "" {
+		facts = append(facts, fmt.Sprintf("waits for a decision %q", s.Decision))
+	}
 	facts = append(facts, fmt.Sprint("capacity ", s.Capacity), "rate "+cmp.Or(s.Rate, "unlimited"))
 	if s.OpenAt.After(time.Now()) {
-		facts = append(facts, "opening "+moment(s.OpenAt, time.Now()))
+		facts = append(facts, "opening "+describeOpening(s, time.Now()))
 	}
 	if s.Message != "" {
 		facts = append(facts, fmt.Sprintf("message %q", s.Message))

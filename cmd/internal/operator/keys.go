@@ -85,16 +85,24 @@ func holderName(k *answer.Key) string {
 
 // holderDetail is holderAddress with the ID of a reservation.
 func holderDetail(k *answer.Key) string {
-	if k.ReservationID == "" {
-		return holderAddress(k)
+	switch {
+	case k.ReservationID != "":
+		return "reservation " + printable(k.ReservationID)
+	case k.AddressUnknown:
+		return "address unknown since a failover or restart"
+	case k.Renewing && k.Address != "":
+		return k.Address + ", renewing"
 	}
-	return "reservation " + printable(k.ReservationID)
+	return holderAddress(k)
 }
 
 // holderAddress distinguishes a reservation, which never has a connection, from a holder that lost its own.
 func holderAddress(k *answer.Key) string {
 	if k.Reserved {
 		return "reservation"
+	}
+	if k.AddressUnknown {
+		return "unknown"
 	}
 	return whereabouts(k.Address)
 }
@@ -190,6 +198,9 @@ func printKey(out io.Writer, k *answer.KeyWithQueue) error {
 		if len(k.AlsoHeld) > 0 {
 			fmt.Fprintln(out, "with    ", printableKeys(k.AlsoHeld))
 		}
+	}
+	if len(k.Queue) > 0 && len(k.Queue[0].BlockedBy) > 0 {
+		fmt.Fprintln(out, "blocked  the first waiter also waits for", printableKeys(k.Queue[0].BlockedBy))
 	}
 	fmt.Fprintln(out, "waiters ", k.Waiters+k.Reservations)
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)

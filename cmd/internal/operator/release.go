@@ -75,6 +75,12 @@ func (w *World) confirmRelease(k *answer.KeyWithQueue) error {
 	if len(k.AlsoHeld) > 0 {
 		fmt.Fprintf(w.Errs, "This also releases the holder's other keys: %s\n", printableKeys(k.AlsoHeld))
 	}
+	if k.ReservationID != "" {
+		fmt.Fprintf(w.Errs, "This ends the reservation %s.\n", printable(k.ReservationID))
+	}
+	if len(k.Queue) > 0 && len(k.Queue[0].BlockedBy) > 0 {
+		fmt.Fprintf(w.Errs, "The first waiter goes on waiting, because it also needs: %s\n", printableKeys(k.Queue[0].BlockedBy))
+	}
 	fmt.Fprint(w.Errs, "Type the key again to release it: ")
 	typed, err := bufio.NewReader(w.In).ReadString('\n')
 	if strings.TrimRight(typed, "\r\n") == name {

@@ -69,7 +69,8 @@ func (p *pages) findReservations(ctx context.Context, id, client string) (*answe
 			return &found, nil
 		}
 	}
-	return nil, fmt.Errorf("reservation %q: no such reservation; if it has ended and is no longer remembered, try ticketing audit --id", id)
+	return nil, fmt.Errorf("reservation %q: no such reservation; if it was refused, search the members' logs for \"call refused\" and this ID; "+
+		"if it was created and ended long ago, try ticketing audit --id", id)
 }
 
 func (w *World) changeReservationCommand(verb, short, long string) *Command {
