@@ -26,6 +26,7 @@ type SemaphoreChange struct {
 	Holders   bool          // PurgeSemaphore: it ended the holders too
 	At        time.Time     // by the clock of the leader that made it
 	Semaphore SemaphoreView // as in SemaphoreEvent, but with its Revision
+	Before    SemaphoreView // without a Revision; zero if the change has created the semaphore
 }
 
 // OutdatedError refuses a change of a semaphore that has changed since SemaphoreRequest.IfRevision, or may have.
@@ -48,10 +49,10 @@ func newHistory(changes uint64) history {
 }
 
 // add remembers a change.
-func (h *history) add(e *SemaphoreEvent, holders bool) {
+func (h *history) add(e *SemaphoreEvent, before *SemaphoreView, holders bool) {
 	const timedChecks = 1<<revisionCheckBits - untimed - 1
 	check := untimed + 1 + e.Micros%timedChecks
-	change := SemaphoreChange{Op: e.Op, Holders: holders, At: wallTime(e.Micros), Semaphore: e.Semaphore}
+	change := SemaphoreChange{Op: e.Op, Holders: holders, At: wallTime(e.Micros), Semaphore: e.Semaphore, Before: *before}
 	change.Semaphore.Revision = e.Seq<<revisionCheckBits | check
 	*h = append(*h, change)
 	if len(*h) > rememberedChanges+1 {
@@ -95,3 +96,13 @@ func (s *sales) checkRevision(q *SemaphoreRequest) error {
 
 // Revision returns the current value for SemaphoreRequest.IfRevision, which is never 0.
 func (t *Table) Revision() uint64 { return t.engine.sales.history.revision() }
+
+// SemaphoreChanges returns the changes of all semaphores that followed a revision, oldest first, as far as this member remembers them.
+func (t *Table) SemaphoreChanges(after uint64) []SemaphoreChange {
+	changes := t.engine.sales.history[1:]
+	first := len(changes)
+	for first > 0 && changes[first-1].Semaphore.Revision>>revisionCheckBits > after>>revisionCheckBits {
+		first--
+	}
+	return slices.Clone(changes[first:])
+}

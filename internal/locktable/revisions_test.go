@@ -7,7 +7,7 @@ func TestHistoryOutdatesRevisions(t *testing.T) {
 	seq := uint64(0)
 	change := func(name string) uint64 {
 		seq++
-		h.add(&SemaphoreEvent{Seq: seq, Micros: 1_800_000_000_000_000 + seq, Semaphore: SemaphoreView{Name: name}}, false)
+		h.add(&SemaphoreEvent{Seq: seq, Micros: 1_800_000_000_000_000 + seq, Semaphore: SemaphoreView{Name: name}}, &SemaphoreView{}, false)
 		return h.revision()
 	}
 	want := func(what string, got *OutdatedError, since int, complete bool) {

@@ -141,6 +141,8 @@ type oneSemaphore struct{ Semaphores }
 
 func (oneSemaphore) Revision() uint64 { return 1 }
 
+func (oneSemaphore) Changes(uint64) ([]locktable.SemaphoreChange, uint64) { return nil, 1 }
+
 func (oneSemaphore) List() []locktable.SemaphoreView {
 	return []locktable.SemaphoreView{{Name: "shop/door"}}
 }

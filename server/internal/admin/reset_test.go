@@ -32,6 +32,8 @@ func (d *scriptedDoor) Get(string) (locktable.SemaphoreView, bool) {
 
 func (d *scriptedDoor) Revision() uint64 { return 1 }
 
+func (d *scriptedDoor) Changes(uint64) ([]locktable.SemaphoreChange, uint64) { return nil, 1 }
+
 func (d *scriptedDoor) Change(_ context.Context, q locktable.SemaphoreRequest) (locktable.SemaphoreView, error) {
 	d.ops = append(d.ops, q.Op)
 	if len(d.ops) == d.failAt {

@@ -23,6 +23,8 @@ const (
 type Source interface {
 	// Look says what this node sees at this moment.
 	Look() Look
+	// Changes describes the changes of semaphores since a revision, and returns the present one. With 0, it describes only the latest.
+	Changes(after uint64) (marks []Mark, revision uint64)
 	// Leader asks the leader for what its Feed has after the row of that time.
 	Leader(ctx context.Context, after int64) (News, error)
 }
@@ -50,11 +52,16 @@ type News struct {
 	Rows    []Row    `json:"rows"`
 	// StuckAfter comes with Begin: for how many seconds a key that is waited for may be held before it counts as stuck; 0: for ever.
 	StuckAfter float64 `json:"stuck_after,omitempty"`
+	// ReadOnly comes with Begin: this node has no admin token, so it refuses every change.
+	ReadOnly bool `json:"read_only,omitempty"`
 }
 
 // Feed keeps the last 15 minutes, a row a second. The leader measures; other members take over its rows, so that all of them
 // know the past when the leader dies. Run fills it, any goroutine may read it.
 type Feed struct {
+	// ReadOnly is News.ReadOnly. Set it before the first request.
+	ReadOnly bool
+
 	node       string
 	stuckAfter time.Duration
 	source     Source
@@ -68,8 +75,10 @@ type Feed struct {
 	over    chan struct{} // closed when Run has ended
 
 	// Run's:
-	meter *meter // nil: this node does not lead
-	lost  int    // seconds in a row without a word from a leader
+	meter    *meter          // nil: this node does not lead
+	lost     int             // seconds in a row without a word from a leader
+	down     map[string]bool // by member, as a leader has last seen it; it outlasts a time without a leader
+	revision uint64          // of the newest row from a leader
 }
 
 // NewFeed makes a feed that is empty until Run.
@@ -120,6 +129,10 @@ func (f *Feed) second(ctx context.Context, now int64) {
 	news, err := f.source.Leader(ask, f.last())
 	if err == nil {
 		f.lost = 0
+		f.noteMembers(news.Members)
+		if n := len(news.Rows); n > 0 && !news.Rows[n-1].Leaderless {
+			f.revision = news.Rows[n-1].Revision
+		}
 		f.add(news.Members, news.Reason, news.Rows...)
 		return
 	}
@@ -141,23 +154,35 @@ func (f *Feed) lead(now int64, look *Look) {
 	}
 	row := f.meter.row(max(now, f.last()+1), &look.Numbers) // another leader's clock may have been ahead
 	f.mu.Lock()
-	before := f.members
 	row.Marks, f.marks = f.marks, nil
 	f.mu.Unlock()
 	if i := slices.IndexFunc(look.Members, func(m Member) bool { return m.State == "leads" }); begins && i >= 0 {
 		row.Marks = append(row.Marks, Mark{Text: look.Members[i].Name + " became leader", Chart: "leader"})
 	}
-	for _, m := range look.Members {
-		i := slices.IndexFunc(before, func(b Member) bool { return b.Name == m.Name })
+	row.Marks = append(row.Marks, f.noteMembers(look.Members)...)
+	changes, revision := f.source.Changes(f.revision)
+	row.Marks = append(row.Marks, changes[max(0, len(changes)-marksInRow):]...)
+	f.revision = max(f.revision, revision) // a new leader may not have applied all that its predecessor has reported
+	row.Revision = f.revision
+	f.add(look.Members, look.Reason, row)
+}
+
+// noteMembers takes a leader's view of the members, and returns marks for those that have gone down or come back.
+func (f *Feed) noteMembers(members []Member) (marks []Mark) {
+	down := make(map[string]bool, len(members))
+	for _, m := range members {
+		wasDown, known := f.down[m.Name]
+		isDown := m.State == "down" || (m.State == "unknown" && wasDown)
+		down[m.Name] = isDown
 		switch {
-		case i < 0:
-		case m.State == "down" && before[i].State != "down":
-			row.Marks = append(row.Marks, Mark{Text: m.Name + " is down"})
-		case m.State != "down" && before[i].State == "down":
-			row.Marks = append(row.Marks, Mark{Text: m.Name + " is back"})
+		case known && isDown && !wasDown:
+			marks = append(marks, Mark{Text: m.Name + " is down"})
+		case wasDown && !isDown:
+			marks = append(marks, Mark{Text: m.Name + " is back"})
 		}
 	}
-	f.add(look.Members, look.Reason, row)
+	f.down = down
+	return marks
 }
 
 // last is the time of the newest row; 0: there is none.
@@ -202,6 +227,7 @@ func (f *Feed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		news, more := f.After(last)
 		if news.Begin = begin; begin {
 			news.StuckAfter = f.stuckAfter.Seconds()
+			news.ReadOnly = f.ReadOnly
 		}
 		if n := len(news.Rows); n > 0 {
 			last = news.Rows[n-1].At

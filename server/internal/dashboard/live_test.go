@@ -20,6 +20,7 @@ type sale struct {
 	mu      sync.Mutex
 	leader  int // -1: none
 	numbers Numbers
+	changes []Mark // the revision is their number plus one
 }
 
 // seat is the Source of one member of a sale.
@@ -36,12 +37,20 @@ func (s seat) Look() Look {
 		state := "follows"
 		if i == s.leader {
 			state = "leads"
+		} else if !look.Leads && i != s.at {
+			state = "unknown"
 		} else if s.leader == 1 && i == 0 {
-			state = "down" // the first leader does not come back
+			state = "down" // the first leader is down for as long as the second leads
 		}
 		look.Members = append(look.Members, Member{name, state})
 	}
 	return look
+}
+
+func (s seat) Changes(after uint64) ([]Mark, uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.changes[max(after, 1)-1:], uint64(len(s.changes) + 1)
 }
 
 func (s seat) Leader(_ context.Context, after int64) (News, error) {
@@ -128,6 +137,41 @@ func TestFeedGoesOnAfterLeaderChange(t *testing.T) {
 	})
 }
 
+func TestNoEventIsLostOrRepeatedInATimeWithoutALeader(t *testing.T) {
+	s := &sale{}
+	for i := range 3 {
+		s.feeds = append(s.feeds, NewFeed("node", 0, seat{s, i}))
+	}
+	var now int64
+	lead := func(leader int, change string) {
+		s.leader = leader
+		s.changes = append(s.changes, Mark{Text: change})
+		for range 2 * graceForLeader {
+			now++
+			for i := range s.feeds {
+				s.feeds[(max(leader, 0)+i)%len(s.feeds)].second(t.Context(), now) // the leader is first
+			}
+		}
+	}
+	lead(0, "Resumed")
+	lead(1, "Set")
+	lead(-1, "Paused")
+	lead(2, "Closed")
+
+	var marks []string
+	for _, row := range rowsOf(s.feeds[2]) {
+		for _, m := range row.Marks {
+			marks = append(marks, m.Text)
+		}
+	}
+	want := []string{
+		"a:1 became leader", "Resumed", "b:1 became leader", "a:1 is down", "Set", "c:1 became leader", "a:1 is back", "Paused", "Closed",
+	}
+	if !slices.Equal(marks, want) {
+		t.Errorf("marks: got %q, want %q", marks, want)
+	}
+}
+
 func TestFeedKeepsFifteenMinutes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &sale{}
@@ -173,6 +217,8 @@ func TestQuantile(t *testing.T) {
 type follower struct{ news *News }
 
 func (f *follower) Look() Look { return Look{} }
+
+func (f *follower) Changes(uint64) ([]Mark, uint64) { return nil, 0 }
 
 func (f *follower) Leader(context.Context, int64) (News, error) {
 	if f.news == nil {

@@ -18,6 +18,7 @@ type Numbers struct {
 
 	Sale
 	ReservationsCreated, MissedOffers uint64
+	Carts, CartsRefused               uint64
 	Busiest                           Samples
 }
 
@@ -58,6 +59,7 @@ type Row struct {
 	OldestWait  *Longest `json:"oldest_wait,omitempty"`
 	LongestHold *Longest `json:"longest_hold,omitempty"`
 	Marks       []Mark   `json:"marks,omitempty"`
+	Revision    uint64   `json:"revision,omitempty"` // up to which the changes of semaphores have their marks
 
 	LongestUnrenewed *Longest `json:"longest_unrenewed,omitempty"` // LongestHold among the holders that are not renewing
 
@@ -65,6 +67,9 @@ type Row struct {
 	ReservationsCreated uint64   `json:"reservations_created,omitempty"` // this and the next: within the second
 	MissedOffers        uint64   `json:"missed_offers,omitempty"`
 	Samples             []Sample `json:"samples,omitempty"` // of the busiest semaphores
+
+	Carts        uint64 `json:"carts,omitempty"`         // creations with keys or a pick within the second
+	CartsRefused uint64 `json:"carts_refused,omitempty"` // those of them that were unavailable
 }
 
 // Mark is something that happened: a new leader, a member lost, a release by an operator.
@@ -98,6 +103,8 @@ func (m *meter) row(at int64, n *Numbers) Row {
 		r.Releases, r.Expiries, r.Busy = n.Releases-m.last.Releases, n.Expiries-m.last.Expiries, n.Busy-m.last.Busy
 		r.ReservationsCreated = n.ReservationsCreated - m.last.ReservationsCreated
 		r.MissedOffers = n.MissedOffers - m.last.MissedOffers
+		r.Carts = n.Carts - m.last.Carts
+		r.CartsRefused = n.CartsRefused - m.last.CartsRefused
 		oldest := cell
 		if m.seconds < window {
 			oldest = 0
