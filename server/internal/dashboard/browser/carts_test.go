@@ -106,3 +106,18 @@ func TestManyWindowsShareTheirStreams(t *testing.T) {
 	}
 	allShow(2)
 }
+
+func TestTheShareOfRefusedCarts(t *testing.T) {
+	node := start(t, 1).Nodes[0]
+	setSemaphore(t, node, "door", `{"capacity":1}`)
+	p := openDoor(t, "http://"+node.Admin)
+	reserve(t, node, "buyer?wait=30", `{"semaphore":"door","lease_seconds":600}`, http.StatusOK)
+	p.Text("#sale-inside", `^1\sof 1$`)
+	p.Await("document.querySelector('#carts').hidden")
+	reserve(t, node, "winner", `{"keys":["seat-1"],"lease_seconds":600}`, http.StatusOK)
+	for i := range 3 {
+		reserve(t, node, fmt.Sprint("loser-", i), `{"keys":["seat-1"],"lease_seconds":600}`, http.StatusConflict)
+	}
+	p.Text("#carts", `^Carts refused 75 % \(3 of 4 in 1 min\)$`)
+	p.shootAtAllWidths("refused-carts")
+}

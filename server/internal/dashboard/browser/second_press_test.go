@@ -13,10 +13,16 @@ func openDoor(t *testing.T, address string) *page {
 	t.Helper()
 	p := openPage(t, address+"/#sale=door")
 	p.Look(1280, 800, "light")
+	p.signIn()
+	return p
+}
+
+// signIn gives the admin token to a page that shows the semaphore door.
+func (p *page) signIn() {
+	p.t.Helper()
 	p.Text("#sale-name", "^door$")
 	p.Eval(fmt.Sprintf("void import('./api.js').then(api => { api.setAdminToken(%q); window.signedIn = true })", adminToken), nil)
 	p.Await("window.signedIn")
-	return p
 }
 
 func wantDoor(t *testing.T, node *fleet.Node, state string, waiting int) {

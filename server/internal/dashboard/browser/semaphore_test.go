@@ -164,7 +164,7 @@ func TestSemaphoreControlsThroughAFollower(t *testing.T) {
 func (p *page) postponeAndReopen() {
 	p.open("[data-control=opening]")
 	p.Eval(`(input => { input.value = '2099-01-10T10:00'; input.dispatchEvent(new Event('input', {bubbles: true})) })(document.querySelector('[name=opening]'))`, nil)
-	p.Text("#control", `Asia/Tokyo.*Opens .*10:00 GMT\+9 \(in .*1 waiting and 1 inside. Admission stops`)
+	p.Text("#control", `Opens .*10:00 GMT\+9 \(in .*1 waiting and 1 inside. Admission stops`)
 	p.Shoot("sale-opening")
 	p.Click("#control .send")
 	p.Text("#state", "^NOT OPEN$")

@@ -74,7 +74,7 @@ async function findAsSpoken(id) {
 
 /** @type {(found: Reservation[]) => void} */
 function show(found) {
-  const none = 'No reservation has exactly this ID. Older endings are only in the audit log.'
+  const none = 'No reservation has exactly this ID. Older endings are only in the audit log, and refused carts in the members’ logs, as “call refused”.'
   const several = `${found.length} clients have this ID.`
   write(note, [none, ''][found.length] ?? several)
   updateChildren(list, found, {key: r => r.client, create: createCard, fill: fillCard})

@@ -30,5 +30,26 @@ export function updateChildren(list, items, {key, create, fill}) {
   })
 }
 
+/**
+ * Makes the children of parent look like fresh. Nodes that look right already stay, and so does a selection of their text.
+ * It compares only tags, classes and texts.
+ * @type {(parent: Node, fresh: Node[]) => void}
+ */
+export function patchChildren(parent, fresh) {
+  const old = [...parent.childNodes]
+  for (const surplus of old.slice(fresh.length)) surplus.remove()
+  fresh.forEach((node, i) => {
+    const kept = old[i]
+    if (!kept) {
+      parent.appendChild(node)
+    } else if (kept instanceof Element && node instanceof Element && kept.tagName === node.tagName) {
+      kept.className = node.className
+      patchChildren(kept, [...node.childNodes])
+    } else if (!kept.isEqualNode(node)) {
+      kept.replaceWith(node)
+    }
+  })
+}
+
 /** @type {(error: unknown) => string} */
 export const messageOf = error => /** @type {Error} */ (error).message

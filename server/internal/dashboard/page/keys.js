@@ -115,7 +115,7 @@ function fill(row, entry, most) {
   write(waiters, number(waiting(entry)))
   waitBar.firstChild.style.width = `${100 * waiting(entry) / most}%`
   write(holder, holderOf(entry))
-  write(address, free || entry.reserved ? '' : entry.address?.replace(/:\d+$/, '') ?? 'disconnected') // its connection: a holder that died looks like that
+  write(address, free || entry.reserved ? '' : entry.address?.replace(/:\d+$/, '') ?? (entry.address_unknown ? 'unknown' : 'disconnected'))
   holder.colSpan = entry.reserved ? 2 : 1 // an ID needs the room of the address
   address.hidden = Boolean(entry.reserved)
   write(held, free ? '' : duration(entry.held_seconds))

@@ -1,6 +1,6 @@
 // The dashboard: listens to /live, and shows what it says in strip, numbers, charts and events. Sale, keys, panel and map have
 // modules of their own.
-import {ask} from './api.js'
+import {ask, setReadOnly} from './api.js'
 import {Chart} from './chart.js'
 import {connectControls} from './controls.js'
 import {clock, duration, element, number, onScale, parts, rate, write, writeParts} from './format.js'
@@ -10,7 +10,7 @@ import {followMap} from './map.js'
 import {openKey} from './panel.js'
 import {dropSecondPresses} from './presses.js'
 import {showSale} from './sale.js'
-import {judgeSales} from './sale-health.js'
+import {judgeSales, percent} from './sale-health.js'
 import {cannotLoad, loadSemaphores, sales} from './semaphores.js'
 import {SharedStream} from './stream.js'
 import {withZone} from './times.js'
@@ -48,6 +48,7 @@ function take(data) {
   if (news.begin) {
     live.rows = []
     setStuckAfter(news.stuck_after ?? Infinity)
+    setReadOnly(news.read_only)
     showVersion()
   }
   live.node = news.node ?? live.node
@@ -186,6 +187,15 @@ function showNumbers() {
   const share = ended ? 100 * expired / ended : 0
   writeParts($('expired'), ended ? [[share === 0 ? '0' : share < 10 ? Math.max(0.1, share).toFixed(1) : share.toFixed(0), '%']] : [['–', '']])
   write($('expired-note'), `${number(expired)} of ${number(ended)} in 1 min`)
+  showCarts(minute)
+}
+
+// showCarts keeps its place for as long as any row has a cart, so that the controls beside it do not move.
+function showCarts(minute) {
+  const asked = sum(minute, 'carts'), refused = sum(minute, 'carts_refused')
+  $('carts').hidden = !live.rows.some(row => row.carts)
+  write($('carts').querySelector('b'), asked ? `${percent(refused / asked)} %` : '–')
+  write($('carts').querySelector('span'), `(${number(refused)} of ${number(asked)} in 1 min)`)
 }
 
 function showCharts() {
@@ -226,7 +236,7 @@ function markDetail(mark) {
 
 // showMarks lists marks, newest first, and the leases that expired in each three minutes as one line.
 function showMarks() {
-  const lines = live.marks.map(mark => ({t: mark.t, text: [markText(mark), markDetail(mark)].filter(Boolean).join(': ')}))
+  const lines = live.marks.toReversed().map(mark => ({t: mark.t, text: [markText(mark), markDetail(mark)].filter(Boolean).join(': ')}))
   const periods = new Map()
   for (const row of live.rows) {
     if (!row.expiries) continue

@@ -1,6 +1,7 @@
 // The side panel: one key with its holder and who waits, and the form that releases it by force.
-import {hasAdminToken, holds, key as fetchKey, mayBeApplied, release, setAdminToken} from './api.js'
+import {hasAdminToken, holds, key as fetchKey, mayBeApplied, release, setAdminToken, whyReadOnly} from './api.js'
 import {openBuyer} from './buyer.js'
+import {patchChildren} from './dom.js'
 import {clientName, clock, duration, element, number, write} from './format.js'
 import {isStuck, waiting} from './health.js'
 
@@ -43,7 +44,11 @@ function button(text, className, action) {
 
 async function refresh() {
   const mine = opened
-  if (!mine || document.body.classList.contains('old')) return
+  if (!mine) return
+  if (document.body.classList.contains('old')) {
+    if (!mine.entry) show(null, 'Cannot load this key: there is no leader, or the node is silent.')
+    return
+  }
   let entry, trouble = ''
   try {
     entry = await fetchKey(mine.name)
@@ -81,6 +86,20 @@ function history(past) {
 
 const whereabouts = waiter => waiter.reservation_id ? `reservation ${waiter.reservation_id}` : (waiter.address ?? '').replace(/:\d+$/, '')
 
+function whereIsHolder(entry) {
+  if (entry.reserved) return 'reservation'
+  if (entry.address_unknown) return 'address unknown since a failover or restart'
+  return entry.address ?? 'disconnected'
+}
+
+// outlook says what would follow if the holder of entry were released now.
+function outlook(entry) {
+  const [first] = entry.queue
+  if (!first) return 'The key becomes free.'
+  if (first.blocked_by) return `The first waiter goes on waiting, because it also needs ${first.blocked_by.join(', ')}.`
+  return 'The first waiter gets the key.'
+}
+
 function fact(name, className, ...value) {
   return element('div', '', element('dt', '', name), element('dd', className, ...value))
 }
@@ -88,25 +107,29 @@ function fact(name, className, ...value) {
 function show(entry, trouble) {
   const place = panel.querySelector('.key')
   if (trouble) {
-    place.replaceChildren(element('p', '', trouble))
+    patchChildren(place, [element('p', '', trouble)])
   } else if (!entry.token && !waiting(entry)) {
-    place.replaceChildren(element('p', '', 'Free: no holder or waiters.'), ...history(opened.past))
+    patchChildren(place, [element('p', '', 'Free: no holder or waiters.'), ...history(opened.past)])
   } else {
     const stuck = isStuck(entry)
     const facts = entry.token ? [
-      fact('Holder', '', element('b', '', clientName(entry.holder)), ' ', entry.reserved ? 'reservation' : entry.address ?? 'disconnected'),
+      fact('Holder', '', element('b', '', clientName(entry.holder)), ' ', whereIsHolder(entry)),
       fact('Held for', stuck ? 'alert' : '', element('b', '', duration(entry.held_seconds))),
       fact('Lease', '', element('b', '', `${duration(Math.ceil(entry.lease_left_seconds))} left`), entry.renewing ? ', renewing' : ''),
       fact('Token', 'token', element('b', '', `${entry.token}`)),
     ] : [fact('Holder', '', element('b', '', 'none'), ', kept for its first waiter')]
     if (entry.also_held) facts.push(fact('Held with', '', element('b', '', entry.also_held.join(', '))))
     if (entry.reservation_id) facts.push(fact('Reservation', 'reservation', element('b', '', entry.reservation_id)))
+    const blockers = entry.queue[0]?.blocked_by
+    if (blockers) facts.push(fact('First waiter also needs', 'blockers', element('b', '', blockers.join(', '))))
     const queue = entry.queue.map((waiter, i) => element('li', '', element('span', 'place', `${i + 1}`), element('span', '', clientName(waiter.client)),
       element('span', 'address', whereabouts(waiter)), element('span', 'number', duration(waiter.waited_seconds))))
     const heading = waiting(entry) === 0 ? 'No waiters' : waiting(entry) > queue.length ? `First ${queue.length} of ${number(waiting(entry))} waiters` : 'Waiters'
-    place.replaceChildren(element('dl', '', ...facts), ...history(opened.past), element('h3', '', heading), element('ol', '', ...queue))
+    patchChildren(place, [element('dl', '', ...facts), ...history(opened.past), element('h3', '', heading), element('ol', '', ...queue)])
   }
   const footer = panel.querySelector('footer')
+  const promise = footer.querySelector('.outlook')
+  if (promise && entry) write(promise, entry.token === promise.dataset.token ? outlook(entry) : 'That token no longer holds the key, so this would release nothing.')
   if (!footer.firstChild && entry?.token) footer.append(button('Release…', 'release', askToRelease))
   if (footer.querySelector('.release') && !entry?.token) footer.replaceChildren()
   const lookUp = footer.querySelector('.look-up')
@@ -122,9 +145,16 @@ function field(label, name, type = 'text') {
 
 // askToRelease opens the form. It names the grant that is seen now: who comes after it is never released by mistake.
 function askToRelease() {
+  if (whyReadOnly) {
+    endForm(whyReadOnly)
+    return
+  }
   const {name, entry} = opened
+  const promise = element('p', 'outlook', outlook(entry))
+  promise.dataset.token = entry.token
   const form = element('form', 'releasing',
-    element('p', '', 'Force-releases the lock of ', element('b', '', inSentence(entry.holder)), `, token ${entry.token}. The next waiter gets the key immediately.`),
+    element('p', '', 'Force-releases the lock of ', element('b', '', inSentence(entry.holder)), `, token ${entry.token}.`), promise,
+    ...(entry.reservation_id ? [element('p', 'warning', `This ends the reservation ${entry.reservation_id}.`)] : []),
     ...(entry.also_held ? [element('p', 'warning', `This also releases ${entry.also_held.join(', ')}.`)] : []),
     field('Type the key again', 'key'), field('Reason', 'why'))
   if (!hasAdminToken()) form.append(field('Admin token', 'token', 'password'))

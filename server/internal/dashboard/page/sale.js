@@ -3,7 +3,7 @@ import {showBuyers} from './buyers.js'
 import {find} from './dom.js'
 import {duration, number, parts, rate, write, writeParts} from './format.js'
 import {flow, recentFlow, sampleOf} from './history.js'
-import {explainBrake, percent, rateSeconds, slowRate} from './sale-health.js'
+import {explainBrake, isShut, percent, rateSeconds, slowRate} from './sale-health.js'
 import {sales} from './semaphores.js'
 import {inFull, secondsUntil} from './times.js'
 
@@ -70,14 +70,16 @@ function showSettings(s) {
   const scheduled = s.open_at && secondsUntil(s.open_at) > 0
   const state = s.reason ? `${states[s.state]}: ${s.reason}` : states[s.state]
   const audience = s.presale ? 'presale' : s.public && 'public'
-  const facts = [state, audience, scheduled && `opens ${inFull(s.open_at ?? '')}`, scheduled && s.shuffle && 'shuffled']
+  const opening = scheduled && `${isShut(s) ? 'needs Resume to open' : 'opens'} ${inFull(s.open_at ?? '')}`
+  const facts = [state, audience, opening, scheduled && s.shuffle && 'shuffled']
   write(find('#sale-state'), facts.filter(Boolean).join(' · '))
   write(find('#sale-posted'), s.message ? `Everyone who waits sees: “${s.message}”` : '')
 
-  const stopped = s.state === 'paused' || s.state === 'closed'
+  const stopped = isShut(s)
   const toggle = find('#toggle')
   toggle.dataset.control = stopped ? 'resume' : 'pause'
   write(toggle, stopped ? 'Resume' : 'Pause')
+  find('#stay-paused').hidden = !(s.decision && s.state === 'paused')
 }
 
 /** @type {(name: string, value: string[][], note: string) => void} */

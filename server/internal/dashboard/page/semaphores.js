@@ -16,7 +16,8 @@ const section = find('#semaphores')
 const filter = findInput('input', section)
 
 /**
- * What was last loaded. failure is why it may be out of date, and missing is a chosen name that no semaphore has.
+ * What was last loaded. listed has the busiest semaphores, and any others that the filter finds. failure is why it may be out of date,
+ * and missing is a chosen name that no semaphore has.
  * @type {{shown?: Semaphore, listed: Semaphore[], failure: string, missing?: string}}
  */
 export const sales = {listed: [], failure: ''}
@@ -49,13 +50,16 @@ export async function loadSemaphores(rows) {
   const row = rows[rows.length - 1]
   const total = row.semaphores ?? 0
   try {
-    const listed = total ? await listSemaphores(filter.value.trim(), maxListed) : []
+    const prefix = filter.value.trim()
+    const busiest = total ? await listSemaphores('', maxListed) : []
+    const matching = total && prefix ? await listSemaphores(prefix, maxListed) : busiest
+    const listed = [...busiest, ...matching.filter(s => !busiest.some(other => other.name === s.name))]
     const name = chosen()
     const shown = name ? await lookUp(name, listed) : await pick(listed, total)
     Object.assign(sales, {listed, shown, failure: '', missing: name && !shown ? name : undefined})
     if (shown && hasBuyers(shown)) followed = shown.name
     addSamples(row, shown ? [shown, ...listed] : listed)
-    showList(rows, total)
+    showList(matching, rows, total)
   } catch (error) {
     cannotLoad(messageOf(error))
   } finally {
@@ -83,9 +87,9 @@ async function pick(listed, total) {
   return done && busiest && hasBuyers(busiest) ? busiest : current
 }
 
-/** @type {(rows: Row[], total: number) => void} */
-function showList(rows, total) {
-  const {listed, shown} = sales
+/** @type {(listed: Semaphore[], rows: Row[], total: number) => void} */
+function showList(listed, rows, total) {
+  const {shown} = sales
   section.hidden = total < (sales.missing ? 1 : 2) && !filter.value
   const which = listed.length === maxListed ? ', the busiest' : ''
   write(find('header p', section), listed.length < total ? `${listed.length} of ${number(total)}${which}` : '')
