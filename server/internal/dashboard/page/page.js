@@ -190,7 +190,7 @@ function showNumbers() {
   showCarts(minute)
 }
 
-// showCarts keeps its place for as long as any row has a cart, so that the controls beside it do not move.
+// showCarts keeps its place for as long as any row has a cart, so that the page does not jump in a quiet minute.
 function showCarts(minute) {
   const asked = sum(minute, 'carts'), refused = sum(minute, 'carts_refused')
   $('carts').hidden = !live.rows.some(row => row.carts)

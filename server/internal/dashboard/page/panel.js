@@ -154,8 +154,8 @@ function askToRelease() {
   promise.dataset.token = entry.token
   const form = element('form', 'releasing',
     element('p', '', 'Force-releases the lock of ', element('b', '', inSentence(entry.holder)), `, token ${entry.token}.`), promise,
-    ...(entry.reservation_id ? [element('p', 'warning', `This ends the reservation ${entry.reservation_id}.`)] : []),
     ...(entry.also_held ? [element('p', 'warning', `This also releases ${entry.also_held.join(', ')}.`)] : []),
+    ...(entry.reservation_id ? [element('p', 'warning', `This ends the reservation ${entry.reservation_id}.`)] : []),
     field('Type the key again', 'key'), field('Reason', 'why'))
   if (!hasAdminToken()) form.append(field('Admin token', 'token', 'password'))
   const said = element('p', 'said')
