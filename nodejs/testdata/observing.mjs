@@ -27,9 +27,9 @@ function summary(seen) {
   return seen.map(({ operation, result }) => `${operation}:${result}`).join(" ");
 }
 
-/** @param {Promise<unknown>} call */
+/** @param {Promise<unknown>} call @returns {Promise<string>} */
 function messageOf(call) {
-  return call.catch((error) => error.message);
+  return call.then(() => "it succeeded", (error) => error.message);
 }
 
 /** Returns the address of a server that gives every request the same response. @param {string} type @param {string} body */
