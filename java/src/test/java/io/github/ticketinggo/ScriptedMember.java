@@ -46,7 +46,7 @@ final class ScriptedMember implements AutoCloseable {
         }
 
         void grantAll() throws IOException {
-            for (int number : polls.keySet()) {
+            for (int number : List.copyOf(polls.keySet())) {
                 reply(number, polls.remove(number));
             }
         }

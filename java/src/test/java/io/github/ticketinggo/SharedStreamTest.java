@@ -38,7 +38,7 @@ class SharedStreamTest {
             waiters.replaceAll((id, reply) -> reply.isDone() ? poll(id) : reply);
             return member.openPolls() == WAITERS;
         });
-        shared = member.peers.stream().max(Comparator.comparing(peer -> peer.polls.size())).orElseThrow();
+        shared = member.peers.stream().max(Comparator.comparingInt(peer -> peer.polls.size())).orElseThrow();
         member.singles.clear();
     }
 
