@@ -46,7 +46,7 @@ module Fencing
         plain = round_trips(seats, relay) { nil }
         [1, 4, 16].product([1, 1, 2]).each do |size, token|
           cart = holder(token, Array.new(size) { |index| "cart-#{size}-#{index}" })
-          assert_equal postgresql? ? 4 : 7, round_trips(seats, relay) { Fence.guard(cart, connection: seats.connection) } - plain
+          assert_equal postgresql? ? 4 : 9, round_trips(seats, relay) { Fence.guard(cart, connection: seats.connection) } - plain
         end
       end
     end
@@ -55,7 +55,7 @@ module Fencing
       through_relay do |seats, relay|
         seat = seats.find(@seat.id)
         plain = Array.new(2) { round_trips(seats, relay) { seat.lock! } }.last
-        assert_equal postgresql? ? 4 : 7, round_trips(seats, relay) { Fence.guard(holder(1), seat) } - plain
+        assert_equal postgresql? ? 4 : 9, round_trips(seats, relay) { Fence.guard(holder(1), seat) } - plain
       end
     end
 

@@ -42,6 +42,18 @@ module Ticketing
         raise TransactionLost, "the transaction ended or failed before the fence; retry it", cause: @failure
       end
 
+      # Sets a mark that ends with the transaction.
+      def mark(name) = execute("SAVEPOINT #{name}")
+
+      # Removes a mark, and fails if it has ended.
+      def unmark(name) = execute("RELEASE SAVEPOINT #{name}")
+
+      # Keeps the session's later transactions from writing, where that is possible.
+      def forbid_later_writes; end
+
+      # Undoes #forbid_later_writes.
+      def allow_later_writes; end
+
       # Whether only a locking read is sure to see the last commit.
       def snapshot_reads? = false
 
@@ -103,6 +115,15 @@ module Ticketing
       DEFINITION = "(name bytea PRIMARY KEY, token bigint NOT NULL)"
       # The setting has 32 bits.
       MAX_IDLE_MILLISECONDS = 2**31 - 1
+      EARLY_COMMIT = "only the fence may commit this transaction"
+
+      # A commit evaluates this cursor, and fails. random() keeps the planner from evaluating it.
+      def mark(name) = execute("DECLARE #{name} CURSOR WITH HOLD FOR SELECT ('#{EARLY_COMMIT}' || left(random()::text, 0))::int")
+
+      def unmark(name) = execute("CLOSE #{name}")
+
+      # A setting would end with the transaction, so EarlyEnd refuses the statements instead.
+      def forbid_later_writes = @connection.ticketing_phase = :open
 
       # Already stores the token where the claim may pass, and returns only the other rows. A row is rewritten even if its token
       # stays, so that older snapshots conflict with it.
