@@ -100,12 +100,23 @@ public enum Fence {
         try (Connection connection = dataSource.getConnection();
                 FencedTransaction transaction = new FencedTransaction(this, connection);
                 ManualCommit manual = new ManualCommit(connection)) {
-            transaction.guard(holder);
-            T result = work.run(connection);
+            transaction.guard(holder, true);
+            transaction.forbidLaterWritesInInnoDb();
+            T result = run(work, connection, transaction);
             transaction.verify();
             manual.commit();
+            transaction.committed();
             holder.markFenced(true);
             return result;
+        }
+    }
+
+    private static <T extends @Nullable Object> T run(Work<T> work, Connection connection, FencedTransaction transaction) throws SQLException {
+        try {
+            return work.run(connection);
+        } catch (SQLException | RuntimeException e) {
+            transaction.throwIfRefusal(e);
+            throw e;
         }
     }
 

@@ -53,7 +53,8 @@ class FenceStatementsTest {
                         fence.guard(cart);
                         jdbc.update(write);
                     }));
-                    assertThat(List.of(block - plain, guard - plain)).containsOnly(database == Database.POSTGRESQL ? 4 : 7);
+                    assertThat(guard - plain).isEqualTo(database == Database.POSTGRESQL ? 4 : 7);
+                    assertThat(block - guard).isEqualTo(database == Database.MARIADB ? 2 : 0);
                 }
             }
         }
@@ -76,7 +77,8 @@ class FenceStatementsTest {
             int _ = count.applyAsInt(listen); // a driver may ask for settings at first
             int commit = count.applyAsInt(status -> {});
             assertThat(count.applyAsInt(listen)).isEqualTo(commit + 2);
-            assertThat(count.applyAsInt(listen.andThen(TransactionStatus::setRollbackOnly))).isEqualTo(commit - 1);
+            int restoring = database == Database.POSTGRESQL ? 2 : 0; // a commit includes that
+            assertThat(count.applyAsInt(listen.andThen(TransactionStatus::setRollbackOnly))).isEqualTo(commit - 1 + restoring);
         }
     }
 
@@ -129,7 +131,7 @@ class FenceStatementsTest {
                 FencedTransaction transaction = new FencedTransaction(Fence.MYSQL, connection)) {
             connection.setAutoCommit(false);
             new Sql(connection).execute("SET autocommit = 1");
-            assertThatThrownBy(() -> transaction.guard(FixedHolder.of(seat, 9)))
+            assertThatThrownBy(() -> transaction.guard(FixedHolder.of(seat, 9), true))
                     .isInstanceOfAny(TransactionLostException.class, UnsafeFenceException.class);
         }
         assertThat(database.sellElsewhere(FixedHolder.of(seat, 1), seat, "earlier")).isTrue();

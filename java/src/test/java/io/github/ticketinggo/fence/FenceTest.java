@@ -143,7 +143,8 @@ class FenceTest {
     void workThatEndsItsTransactionSellsNothingAfterwards(Database database) {
         long seat = database.newSeat();
         assertThatThrownBy(() -> database.fence().transact(database.pool(), FixedHolder.of(seat, 1), connection -> {
-            connection.commit();
+            Throwable refusal = catchThrowable(connection::commit);
+            assertThat(refusal != null).isEqualTo(database == Database.POSTGRESQL);
             database.sellElsewhere(FixedHolder.of(seat, 2), seat, "successor");
             Database.sell(connection, seat, "stale");
             return true;

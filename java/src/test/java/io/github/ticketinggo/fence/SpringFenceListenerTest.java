@@ -3,6 +3,7 @@ package io.github.ticketinggo.fence;
 import static io.github.ticketinggo.fence.FenceTest.SERVERS;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
 
 import java.sql.Connection;
 import java.util.ArrayList;
@@ -107,7 +108,7 @@ class SpringFenceListenerTest {
         use(chosen, jpa);
         assertRolledBack(this::sellSeat, () -> {
             loseTransaction();
-            storeTicket();
+            Throwable _ = catchThrowable(this::storeTicket); // PostgreSQL refuses it
         });
     }
 
@@ -118,7 +119,7 @@ class SpringFenceListenerTest {
         assertRolledBack(() -> {}, () -> {
             sellSeat();
             loseTransaction();
-            storeTicket();
+            Throwable _ = catchThrowable(this::storeTicket); // PostgreSQL refuses it
         });
     }
 

@@ -5,6 +5,7 @@ import static io.github.ticketinggo.fence.FenceTest.INNODB;
 import static io.github.ticketinggo.fence.FenceTest.SERVERS;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
 
 import com.zaxxer.hikari.HikariDataSource;
 import java.sql.Connection;
@@ -150,12 +151,10 @@ class SpringFenceTest {
         use(chosen);
         assertThatThrownBy(() -> transaction(() -> {
             guard(1);
-            database.jdbc().execute((Connection connection) -> {
-                connection.commit();
-                return null;
-            });
+            Throwable commit = database.jdbc().execute((Connection connection) -> catchThrowable(connection::commit));
             database.sellElsewhere(FixedHolder.of(seat, 2), seat, "successor");
-            sell("stale");
+            Throwable write = catchThrowable(() -> sell("stale"));
+            assertThat(List.of(commit != null, write != null)).containsOnly(database == Database.POSTGRESQL);
         })).isInstanceOf(TransactionLostException.class);
         assertThat(database.buyer(seat)).isEqualTo("successor");
     }
