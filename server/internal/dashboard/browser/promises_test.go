@@ -204,6 +204,9 @@ func TestWhatHappensWithoutALeaderIsShownAfterward(t *testing.T) {
 	p.Text("#panel .key", "^Cannot load this key: there is no leader")
 	signal(syscall.SIGCONT)
 
+	// If the leader had already missed its follower, the pause was refused, and the operator confirms it again.
+	p.Await("!document.body.classList.contains('old') && !document.querySelector('#control .send[aria-disabled]')")
+	p.Eval("document.querySelector('#control[open] .send')?.click()", nil)
 	p.Text("#sale-state", "^Paused$")
 	p.Text("#marks", "Paused door")
 	p.Text("#panel .key", "address unknown since a failover")
