@@ -3,6 +3,7 @@ package httpapi
 import (
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -71,6 +72,36 @@ func TestInputBeyondTheRoomIsKeptForLater(t *testing.T) {
 	s.receiveAll(input.Read)
 	if len(s.input.backlog) != calls {
 		t.Errorf("%d calls have arrived, want %d", len(s.input.backlog), calls)
+	}
+}
+
+// deadlineConn reports each read deadline. It has no input.
+type deadlineConn struct {
+	net.Conn
+	onDeadline func(time.Time)
+}
+
+func (c *deadlineConn) SetReadDeadline(at time.Time) error {
+	c.onDeadline(at)
+	return nil
+}
+
+// The unread input may have the cancellation of a creation, however much room other streams have freed since the last read.
+func TestRoomThatIsFreedAfterReadingDoesNotCompleteTheBacklog(t *testing.T) {
+	a := startAPI(t, grantAll)
+	s := a.newStream(nil, new(http.Request))
+	defer s.end()
+	s.conn = &deadlineConn{onDeadline: func(at time.Time) {
+		if at.Equal(s.closesAt) { // the wait for withheld input is over
+			a.backlogBytes.Store(0)
+		}
+	}}
+	s.input.early = []byte(repeatedCalls(1000, `{"op":"read"}`))
+	s.input.sinceThen = withheldBytes
+	s.input.caughtUp = time.Time{}
+	a.backlogBytes.Store(sharedBacklogBytes)
+	if s.catchUp() {
+		t.Errorf("the backlog counts as complete with %d bytes unread", len(s.input.early))
 	}
 }
 
