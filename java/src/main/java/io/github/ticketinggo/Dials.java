@@ -45,6 +45,8 @@ final class Dials {
     /** Of single requests that a stream would serve sooner. */
     private final Set<Attempt> connecting = new HashSet<>();
     private @Nullable Attempt connectingProbe;
+    /** Whether a stream has been barren since the last one opened. Streams that fail together count as one failure. */
+    private boolean blamed;
     private boolean closed;
 
     Dials(Connections connections, Streams streams, Encoder encoder, LeaseClock clock) {
@@ -106,7 +108,8 @@ final class Dials {
     }
 
     synchronized void barren() {
-        if (!streams.hasCurrent()) { // otherwise it was an extra stream
+        if (!blamed && !streams.hasCurrent()) { // beside a current stream, it was an extra one
+            blamed = true;
             fallback.barren(now());
             stirWaiting();
         }
@@ -219,6 +222,7 @@ final class Dials {
     /** The waiting calls get the stream even if it ends at once. Otherwise they would dial again without a pause. */
     private void opened(Connection stream) {
         fallback.opened();
+        blamed = false;
         abortDials();
         connections.prefer(stream.peer());
         if (waiting.size() > 1 || !streams.hasFewCalls()) {

@@ -76,9 +76,9 @@ final class Route {
         } finally {
             shared.leave();
             boolean unproven = shared.isUnproven();
-            if (!unproven && shared.claimVerdict()) {
+            if (!unproven && shared.claimCredit()) {
                 dials.delivered();
-            } else if (unproven && !shared.isSound() && shared.claimVerdict()) {
+            } else if (unproven && !shared.isSound() && shared.claimBlame()) {
                 dials.barren();
             }
         }

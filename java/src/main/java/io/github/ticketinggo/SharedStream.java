@@ -50,7 +50,8 @@ final class SharedStream implements Carrier {
     /** The callers that have joined, plus one until it is retired. The stream is closed at zero. */
     private final AtomicInteger users = new AtomicInteger(1);
     private final AtomicBoolean retired = new AtomicBoolean();
-    private final AtomicBoolean judged = new AtomicBoolean();
+    private final AtomicBoolean credited = new AtomicBoolean();
+    private final AtomicBoolean blamed = new AtomicBoolean();
     private volatile boolean saidBye;
     private volatile boolean suspect;
     private volatile @Nullable IOException failure;
@@ -88,9 +89,14 @@ final class SharedStream implements Carrier {
         return connection.isUnprovenStream();
     }
 
-    /** Returns true to the one caller that reports whether the stream has worked. */
-    boolean claimVerdict() {
-        return !judged.get() && judged.compareAndSet(false, true);
+    /** Returns true to the one caller that reports its first line. That may follow the blame, as at a member without a leader. */
+    boolean claimCredit() {
+        return !credited.get() && credited.compareAndSet(false, true);
+    }
+
+    /** Returns true to the one caller that reports it as barren. */
+    boolean claimBlame() {
+        return blamed.compareAndSet(false, true);
     }
 
     /** Keeps the stream open until {@link #leave}. Returns false if it is closed already. */

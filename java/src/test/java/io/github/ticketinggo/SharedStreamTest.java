@@ -12,6 +12,7 @@ import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
+import java.util.function.Predicate;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -82,6 +83,25 @@ class SharedStreamTest {
             transport.exchange(call(operation, id));
             return member.peers.stream().anyMatch(peer -> !peer.equals(shared) && peer.served.contains(id));
         });
+    }
+
+    /** Adds waiters until some share a stream that had none before. */
+    private ScriptedMember.Peer pollOnNewStream() {
+        List<ScriptedMember.Peer> used = member.peers.stream().filter(peer -> !peer.polls.isEmpty()).toList();
+        Predicate<ScriptedMember.Peer> isNew = peer -> !used.contains(peer) && peer.polls.size() > 1;
+        Waits.until(() -> {
+            String id = "waiter-" + System.nanoTime();
+            waiters.put(id, poll(id));
+            return member.peers.stream().anyMatch(isNew);
+        });
+        return member.peers.stream().filter(isNew).findFirst().orElseThrow();
+    }
+
+    private void timeOutOn(ScriptedMember.Peer current) {
+        current.deaf = true;
+        Call lost = call(Operation.READ, "lost");
+        lost.slack = Duration.ofMillis(100);
+        assertThatThrownBy(() -> transport.exchange(lost)).isInstanceOf(IndeterminateException.class);
     }
 
     @Test
@@ -165,6 +185,21 @@ class SharedStreamTest {
         assertThat(member.singles.get(0)).matches("POST /v1/reservations/next-[0-9]+/wait HTTP/1.1");
         assertThat(member.singles.get(1)).contains("/held/renew");
         assertThat(crowd).noneMatch(Future::isDone);
+    }
+
+    @Test
+    void streamsThatAnswerLateCauseNoFallback() throws IOException, InterruptedException {
+        transport.exchange(call(Operation.READ, "first"));
+        shared.sayBye();
+        ScriptedMember.Peer late = pollOnNewStream();
+        timeOutOn(late);
+        List<String> granted = List.copyOf(late.polls.values());
+        late.grantAll();
+        granted.forEach(id -> Waits.result(waiters.get(id)));
+
+        timeOutOn(pollOnNewStream());
+        pollOnNewStream();
+        assertThat(member.singles).noneMatch(line -> line.contains("?wait="));
     }
 
     @Test

@@ -182,6 +182,22 @@ class StreamsTest {
     }
 
     @Test
+    void newStreamsThatFailTogetherCauseNoFallback() throws IOException {
+        releaseOnNewStream("", "").socket().close();
+        Future<Reply> firstReply = send(release());
+        Peer first = acceptStream();
+        first.input().readLine();
+        Future<Reply> secondReply = send(release());
+        Peer second = acceptStream();
+        second.input().readLine();
+        first.socket().close();
+        second.socket().close();
+        assertThatThrownBy(() -> Waits.result(firstReply)).isInstanceOf(IndeterminateException.class);
+        assertThatThrownBy(() -> Waits.result(secondReply)).isInstanceOf(IndeterminateException.class);
+        releaseOnNewStream("", "");
+    }
+
+    @Test
     void aStreamThatDeliversNothingGivesWayToSingleRequests() throws IOException {
         Call call = release();
         call.retryFor = Waits.PATIENCE;
