@@ -26,6 +26,7 @@ func TestStreams(t *testing.T) {
 		{name: "malformed replies", want: "found found found found"},
 		{name: "late upgrade", want: "found"},
 		{name: "wait after a slow upgrade", want: "true"},
+		{name: "late first lines", want: "barren delivered"},
 		{name: "shared vectors", want: "true"},
 		{name: "hung dials after a bye", want: "found found found 1:read 1:read 1:read 1:read 0\nreplaced"},
 		{name: "streams turned off", want: "0 2 invalid"},

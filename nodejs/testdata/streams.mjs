@@ -5,12 +5,15 @@ import { fork } from "node:child_process";
 import { subscribe } from "node:diagnostics_channel";
 import { getEventListeners, once } from "node:events";
 import { readFileSync } from "node:fs";
+import { Socket } from "node:net";
 import { argv, env, kill } from "node:process";
 import { Writable } from "node:stream";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { createCart, findCart, hold } from "../hold.mjs";
+import { now } from "../lib/clock.mjs";
 import { Fallback } from "../lib/fallback.mjs";
 import { LineWriter, MAX_REPLY_CHARACTERS, ReplyReader } from "../lib/lines.mjs";
+import { Stream } from "../lib/stream.mjs";
 import { Member } from "./member.mjs";
 import { randomIntegers } from "./random.mjs";
 
@@ -334,6 +337,24 @@ const cases = {
     const member = await Member.start();
     member.onUpgrade = () => {};
     console.log(await find(member, "cart"));
+  },
+
+  async "late first lines"() {
+    /** @type {string[]} */
+    const reports = [];
+    const fallback = { barren: () => reports.push("barren"), delivered: () => reports.push("delivered") };
+    const socket = new Socket();
+    socket.write = () => true;
+    const stream = new Stream(socket, "member", /** @type {any} */ (fallback));
+    const read = (/** @type {number} */ seconds) => {
+      const attempt = { method: "GET", path: "", wait: 0, began: now(), deadline: now() + seconds, callerDeadline: Infinity };
+      return stream.attempt(/** @type {any} */ (attempt), '"op":"read","id":"cart"}\n');
+    };
+    const patientCall = read(LEASE_SECONDS);
+    await read(0);
+    socket.emit("data", '{"n":1,"status":404}\n');
+    await patientCall;
+    console.log(...reports);
   },
 
   async "full socket"() {

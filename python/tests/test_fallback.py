@@ -4,10 +4,12 @@ import json
 import math
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
 from ticketing_reservations._fallback import Fallback, Verdict
+from ticketing_reservations._link import Witness
 
 CASES = json.loads((Path(__file__).parents[2] / "client/testdata/fallback.json").read_text())["cases"]
 
@@ -48,3 +50,15 @@ def test_the_shared_table(case: dict[str, Any]) -> None:
         play(fallback, step)
         assert len(warnings) == step.get("warns", False), step
         warnings.clear()
+
+
+@pytest.mark.parametrize(
+    ("events", "reports"),
+    [("fail fail hear hear fail", ["barren", "delivered"]), ("hear fail hear", ["delivered"])],
+)
+def test_a_stream_is_credited_with_a_late_first_line(events: str, reports: list[str]) -> None:
+    fallback = Mock(Fallback)
+    witness = Witness(fallback)
+    for event in events.split():
+        getattr(witness, event)()
+    assert [call[0] for call in fallback.method_calls] == reports

@@ -32,21 +32,23 @@ class Shared(Protocol):
 
 
 class Witness:
-    """Reports once whether a stream delivers lines."""
+    """Reports a stream's first line, and the first call that it has failed before that."""
 
     def __init__(self, fallback: Fallback | None) -> None:
         self._fallback = fallback
+        self._has_failed = False
 
     def hear(self) -> None:
-        """Record a line."""
+        """Record a line. It may follow a failure, as at a member that waits for a leader."""
         fallback, self._fallback = self._fallback, None
         if fallback:
             fallback.delivered()
 
     def fail(self) -> None:
         """Record a call that the stream has failed."""
-        fallback, self._fallback = self._fallback, None
-        if fallback:
+        fallback = self._fallback
+        had_failed, self._has_failed = self._has_failed, True
+        if fallback and not had_failed:
             fallback.barren(time.monotonic())
 
 
