@@ -3,6 +3,7 @@
 Observers run on one thread of this package, so that a slow one delays no call and no renewal.
 """
 
+import _queue
 import _thread
 import atexit
 import contextvars
@@ -12,6 +13,7 @@ import queue
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from types import BuiltinFunctionType
 
 from ._signals import reraise_if_from_handler
 
@@ -47,7 +49,10 @@ class _Courier:
     """Delivers the observations of one process in order, on a thread that lasts as long as the process."""
 
     def __init__(self) -> None:
-        self._backlog: queue.SimpleQueue[Callable[[], object]] = queue.SimpleQueue()
+        # gevent can patch either the threads or the queues alone, and each kind of thread needs its kind of queue.
+        has_native_threads = isinstance(_thread.start_new_thread, BuiltinFunctionType)
+        self._backlog: _queue.SimpleQueue[Callable[[], object]] | queue.Queue[Callable[[], object]]
+        self._backlog = _queue.SimpleQueue() if has_native_threads else queue.Queue()
         self._has_thread = False
         self._complaints: set[str] = set()
 
