@@ -16,10 +16,10 @@ from scripted import HELD, Caller, Scripted, hang_up, reply, reset
 from test_transport import LOOPS, asyncio_only, failed, has_ended
 
 import ticketing_reservations as tr
-from ticketing_reservations import _fallback, _sync_link
+from ticketing_reservations import _connections, _fallback, _sync_link
 from ticketing_reservations._http import ProtocolError, Request
 from ticketing_reservations._lines import MAX_REPLY_BYTES, Lines
-from ticketing_reservations._sockets import AsyncConnection, Connection
+from ticketing_reservations._sockets import MAX_IDLE_SECONDS, AsyncConnection, Connection
 from ticketing_reservations._transport import Call
 from ticketing_reservations.testing import FakeServer
 
@@ -238,6 +238,16 @@ def test_streams_can_be_turned_off(call):
     with streaming(reply()) as server:
         assert call.outcome(call.client(server.address, streams=False).get, "a") == 9
     assert server.upgrades == []
+
+
+@pytest.mark.usefixtures("patient")
+def test_calls_on_a_stream_close_the_connections_that_single_requests_have_left(skip, monkeypatch):
+    monkeypatch.setattr(_connections, "MAX_IDLE_CONNECTIONS", 0)
+    with streaming(reply(body=b'{"keys":{}}'), line(1)) as server, tr.Client(server.address) as client:
+        client.lookup(["a"])
+        skip(MAX_IDLE_SECONDS)
+        client.get("a")
+        assert server.ended.acquire(timeout=PATIENCE)
 
 
 def test_a_process_without_spare_threads_sends_single_requests(monkeypatch):
