@@ -135,6 +135,13 @@ def test_earlier_statements_stay_in_the_fenced_transaction(kind, engine):
 
 
 @on("postgresql18")
+def test_statements_of_a_begin_listener_stay_in_the_fenced_transaction(kind, engine):
+    sa.event.listen(engine, "begin", lambda begun: begun.exec_driver_sql("SET LOCAL shop.tenant = 'a'"))
+    with engine.connect() as unused, fence.POSTGRESQL.transaction(unused, holder(1)):
+        assert unused.scalar(sa.text("SHOW shop.tenant")) == "a"
+
+
+@on("postgresql18")
 def test_a_session_that_has_joined_an_outer_transaction_leaves_it_writable(kind, engine):
     with engine.connect() as outer:
         outer.begin()
