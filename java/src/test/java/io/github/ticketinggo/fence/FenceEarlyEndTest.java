@@ -2,6 +2,7 @@ package io.github.ticketinggo.fence;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
 
 import com.zaxxer.hikari.HikariDataSource;
 import java.sql.SQLException;
@@ -47,6 +48,21 @@ class FenceEarlyEndTest {
             }
             spring.executeWithoutResult(status -> new SpringFence(pool).guard(FixedHolder.of(seat, 1)));
             assertUnsoldAndWritable(database, pool, seat);
+        }
+    }
+
+    @Test
+    void workThatClosesItsConnectionLeavesNoReadOnlySessionInThePool() {
+        for (Database database : List.of(Database.POSTGRESQL, Database.MARIADB)) {
+            long seat = database.newSeat();
+            try (HikariDataSource pool = database.newPool(1)) {
+                assertThatThrownBy(() -> database.fence().transact(pool, FixedHolder.of(seat, 1), connection -> {
+                    connection.close();
+                    return true;
+                })).isInstanceOf(TransactionLostException.class);
+                Throwable _ = catchThrowable(() -> new JdbcTemplate(pool).execute("SELECT 1")); // the pool may lend the ended one once
+                assertUnsoldAndWritable(database, pool, seat);
+            }
         }
     }
 
