@@ -215,6 +215,11 @@ func TestPHPEarlyEnds(t *testing.T) {
 		for _, statements := range append(escapes(r.fence), []string{insertOrder, "own transaction", "own transaction", insertOrder}) {
 			r.expectFromPHP(t, "transaction_lost", 0, statements)
 		}
+		if r.fence == fence.PostgreSQL {
+			const failWithoutTenant = "SELECT 1 / (current_setting('shop.tenant') = 'a')::int"
+			r.env = append(r.env, "TENANT=a")
+			r.expectFromPHP(t, "committed", 1, []string{failWithoutTenant, insertOrder})
+		}
 	})
 }
 

@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace Ticketing\Fence;
 
 use PDO;
+use ReflectionMethod;
 
 /**
  * Has the database keep the work in the fenced transaction, and restores the session's settings afterwards.
@@ -50,6 +51,11 @@ final class Session
     public function afterBegin(): void
     {
         if (isMysql($this->pdo)) {
+            return;
+        }
+        // A subclass may have added a statement, such as SET LOCAL, to the BEGIN.
+        $begin = new ReflectionMethod($this->pdo, 'beginTransaction');
+        if (!$begin->isInternal()) {
             return;
         }
         // PHP 8.5 deprecates the older method, but only an object from PDO::connect has the newer one.

@@ -2,6 +2,7 @@
 
 // Runs statements in a fenced transaction of the PHP package, and prints the outcome. "freeze" waits until standard
 // input closes. "own transaction" calls a function that begins, writes and commits, and rolls back after an error.
+// With TENANT, each transaction begins by setting shop.tenant.
 //
 //   php fenced.php TOKEN SECONDS KEYS STATEMENT...
 
@@ -24,7 +25,15 @@ function writeInOwnTransaction(PDO $pdo): void
 
 [, $token, $seconds, $keys] = $argv;
 $statements = array_slice($argv, 4);
-$pdo = new PDO(getenv('DATABASE_DSN'));
+$source = getenv('DATABASE_DSN');
+$pdo = getenv('TENANT') === false ? new PDO($source) : new class ($source) extends PDO {
+    public function beginTransaction(): bool
+    {
+        parent::beginTransaction();
+        $this->exec('SET LOCAL shop.tenant = ' . $this->quote(getenv('TENANT')));
+        return true;
+    }
+};
 $settings = fn () => $pdo->query($pdo->getAttribute(PDO::ATTR_DRIVER_NAME) === 'mysql'
     ? 'SELECT @@autocommit, @@wait_timeout, /*M! @@tx_read_only, */ 0'
     : "SELECT current_setting('idle_in_transaction_session_timeout'), current_setting('transaction_read_only')")
