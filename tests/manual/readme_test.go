@@ -16,13 +16,12 @@ const readmeProgram = `package readme
 import (
 	"context"
 	"database/sql"
-	"time"
 
-	"github.com/ticketing-go/ticketing/client"
 	"github.com/ticketing-go/ticketing/client/fence"
+	"github.com/ticketing-go/ticketing/client/reservation"
 )
 
-func sell(ctx context.Context, broker *client.Broker, db *sql.DB, buyer string) error {
+func sell(ctx context.Context, cart *reservation.Reservation, db *sql.DB, buyer string) error {
 %s}
 `
 
