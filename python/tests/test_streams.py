@@ -16,9 +16,9 @@ from scripted import HELD, Caller, Scripted, hang_up, reply, reset
 from test_transport import LOOPS, asyncio_only, failed, has_ended
 
 import ticketing_reservations as tr
-from ticketing_reservations import _connections, _fallback, _sync_link
+from ticketing_reservations import _connections, _fallback, _lines, _sync_link
 from ticketing_reservations._http import ProtocolError, Request
-from ticketing_reservations._lines import MAX_REPLY_BYTES, Lines
+from ticketing_reservations._lines import MAX_CALL_BYTES, MAX_REPLY_BYTES, Lines
 from ticketing_reservations._sockets import MAX_IDLE_SECONDS, AsyncConnection, Connection
 from ticketing_reservations._transport import Call
 from ticketing_reservations.testing import FakeServer
@@ -248,6 +248,16 @@ def test_calls_on_a_stream_close_the_connections_that_single_requests_have_left(
         skip(MAX_IDLE_SECONDS)
         client.get("a")
         assert server.ended.acquire(timeout=PATIENCE)
+
+
+def test_whether_a_call_fits_a_line_does_not_depend_on_its_wait():
+    def fits(length, wait):
+        call = Call("PUT", "", {"keys": ["k" * length]}, id="a")
+        return _lines.encode(Mock(call=call, wait=wait)) is not None
+
+    lengths = range(MAX_CALL_BYTES - 100, MAX_CALL_BYTES)
+    assert {fits(length, 1) for length in lengths} == {True, False}
+    assert all(fits(length, 1) == fits(length, 0.123) for length in lengths)
 
 
 def test_a_process_without_spare_threads_sends_single_requests(monkeypatch):
