@@ -16,6 +16,7 @@ func TestObserving(t *testing.T) {
 		{name: "background renewal", want: "renew:ok"},
 		{name: "calls without a response", singly: true, want: "read:canceled read:timeout read:timeout read:indeterminate"},
 		{name: "contexts of callers", want: "create:ok create:ok create:ok"},
+		{name: "echoed token", want: "2 true"},
 		{name: "faulty subscriber", want: "sold true"},
 		{name: "failover", singly: true, want: "ticketing: leaving first for second: HTTP 503: no leader\n50 true"},
 		{name: "routine endings", singly: true, want: "[]"},

@@ -105,6 +105,15 @@ const cases = {
     console.log(summary(seen));
   },
 
+  async "echoed token"() {
+    const token = "the-token-that-a-proxy-echoes";
+    const url = await failingServer("text/plain", `Authorization: Bearer ${token}`);
+    const warnings = collectWarnings();
+    const message = await messageOf(findCart("cart", { url, token }));
+    const texts = [message, ...warnings];
+    console.log(texts.length, texts.every((text) => text.includes("Bearer [token]") && !text.includes(token)));
+  },
+
   async "faulty subscriber"() {
     let exceptions = 0;
     process.on("uncaughtException", () => exceptions++);
