@@ -9,12 +9,11 @@ import (
 	"fmt"
 	"math"
 	"net/http"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/load/crowd"
+	"github.com/ticketing-go/ticketing/internal/input"
 )
 
 // Limits of a waiting room's drill.
@@ -63,7 +62,7 @@ type RoomOptions struct {
 	KeepConnections  bool   // with URLs: each browser keeps a connection of its own
 
 	Capacity int    // 0: 300 without a Rate, and otherwise no limit. With URLs it describes the gate, and 0 means unknown.
-	Rate     string // N/s or N/m; empty: no limit, or unknown
+	Rate     string // as the gate takes it; empty: no limit, or unknown
 
 	Buyers   int // 0: enough to keep the queue full
 	Mix      crowd.Mix
@@ -91,11 +90,10 @@ func badOption(format string, args ...any) error {
 
 // complete checks the options and fills in the defaults that depend on others.
 func (o *RoomOptions) complete() error {
-	var validRate bool
-	o.perSecond, validRate = parseRate(o.Rate)
+	if err := o.readRate(); err != nil {
+		return err
+	}
 	switch {
-	case !validRate:
-		return badOption("--rate must be N/s or N/m, such as 5/s, not %q", o.Rate)
 	case o.Capacity < 0 || o.Capacity > maxCapacity:
 		return badOption("--capacity must be 1 to %s, not %s", grouped(maxCapacity), grouped(o.Capacity))
 	case o.Buyers < 0 || o.Buyers > MaxRoomBuyers:
@@ -155,15 +153,18 @@ func (o *RoomOptions) chooseBuyers() {
 	}
 }
 
-// parseRate returns the grants per second of N/s or N/m, or 0 for an empty text.
-func parseRate(text string) (perSecond float64, ok bool) {
-	number, unit, _ := strings.Cut(text, "/")
-	grants, err := strconv.ParseUint(number, 10, 32)
-	period := map[string]float64{"s": 1, "m": 60}[unit]
-	if err != nil || grants == 0 || period == 0 {
-		return 0, text == ""
+// readRate sets perSecond, and clears a Rate that means no limit.
+func (o *RoomOptions) readRate() error {
+	grants, per, err := input.Rate(cmp.Or(o.Rate, "unlimited"), MaxRate)
+	switch {
+	case err != nil:
+		return badOption("--%v", err)
+	case grants == 0:
+		o.Rate, o.perSecond = "", 0
+	default:
+		o.perSecond = float64(grants) / per.Seconds()
 	}
-	return float64(grants) / period, true
+	return nil
 }
 
 // ideal returns the admissions per second that the limits allow, and the limit that decides it; or 0 if it is unknown.

@@ -3,15 +3,13 @@ package clienttest
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/ticketing-go/ticketing/client/reservation"
 	"github.com/ticketing-go/ticketing/internal/httpapi"
+	"github.com/ticketing-go/ticketing/internal/input"
 	"github.com/ticketing-go/ticketing/internal/locktable"
 	"github.com/ticketing-go/ticketing/internal/views"
 )
@@ -26,7 +24,7 @@ var semaphoreOps = map[string]locktable.SemaphoreOp{
 	"POST /semaphores/-/purge":  locktable.PurgeSemaphore,
 }
 
-// Admin returns a client that controls the server's semaphores and reservations. It takes a rate only as N/s, N/m or off.
+// Admin returns a client that controls the server's semaphores and reservations.
 func (s *Server) Admin() *reservation.Admin {
 	s.tb.Helper()
 	a, err := reservation.NewAdmin("localhost", reservation.Options{Transport: transport{s, s.adminRoutes()}})
@@ -79,16 +77,10 @@ func readControls(body io.Reader, q *locktable.SemaphoreRequest) error {
 		at, _ := time.Parse(time.RFC3339Nano, given.OpenAt) // "now" gives the zero time, which opens at once
 		q.OpenAt = &at
 	}
-	switch given.Rate {
-	case "":
-	case "off":
-		q.Rate = &locktable.Rate{}
-	default:
-		count, unit, _ := strings.Cut(given.Rate, "/")
-		grants, err := strconv.Atoi(count)
-		per := map[string]time.Duration{"s": time.Second, "m": time.Minute}[unit]
-		if err != nil || grants < 1 || per == 0 {
-			return fmt.Errorf("rate %q must be N/s, N/m or off", given.Rate)
+	if given.Rate != "" {
+		grants, per, err := input.Rate(given.Rate, locktable.MaxSemaphoreRate)
+		if err != nil {
+			return err
 		}
 		q.Rate = &locktable.Rate{Grants: grants, Per: per}
 	}
