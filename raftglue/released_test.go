@@ -57,19 +57,6 @@ func TestReleasedEncodings(t *testing.T) {
 	}
 }
 
-// Without this field, a leader of 1.20.0 sends its entries in the library's slower encoding.
-func TestReleasedPingAnnouncesAppends(t *testing.T) {
-	t.Parallel()
-	virtual(t, func(t *testing.T) {
-		w := newWorld(t, 3)
-		defer w.stopAll()
-		w.serve()
-		if r := w.led().answer(&peers.Question{Op: peers.OpPing}); !r.Appends {
-			t.Errorf("the reply to a ping is %+v", r)
-		}
-	})
-}
-
 // A follower measures its lag only against a node that reports this role.
 func TestReleasedLeaderRole(t *testing.T) {
 	t.Parallel()

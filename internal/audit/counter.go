@@ -11,7 +11,7 @@ import (
 // directory, so the log itself has to show that holders were forgotten.
 
 const (
-	// skippedNote marks a gap that lacks no event. Release 1.20.0 reads it as an ordinary gap.
+	// skippedNote marks a gap that lacks no event.
 	skippedNote  = "skipped"
 	revertedNote = "the data directory is older than the audit log"
 )

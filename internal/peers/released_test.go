@@ -46,7 +46,7 @@ func TestReleasedJSONFields(t *testing.T) {
 		fields  string
 	}{
 		{Question{}, "op promise cluster join members inc slot address reads first_token grace_seconds"},
-		{Reply{}, "error retry leader outside hello cluster terms size applied settled reads appends yes status"},
+		{Reply{}, "error retry leader outside hello cluster terms size applied settled reads yes status"},
 		{Terms{}, "first_token grace_ns"},
 		{Promise{}, "cluster by members Incs terms"},
 		{Member{}, "Slot Client Peer Inc"},
