@@ -21,7 +21,7 @@ func TestTimeoutIsDefiniteOnASlowLink(t *testing.T) {
 		{"only the handshake is slow", 390, 10, 810, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			script := fmt.Sprintf("on question always: delay %dms; hello capabilities=3\non acquire: delay %dms; queued\non acquire: delay %[2]dms; timeout",
+			script := fmt.Sprintf("on question always: delay %dms; hello\non acquire: delay %dms; queued\non acquire: delay %[2]dms; timeout",
 				c.handshake, c.roundTrip)
 			placed(t, "a:1", script, func(s *stage) {
 				if c.connected {

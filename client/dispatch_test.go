@@ -49,7 +49,7 @@ func countBlocked(n int, function string) (atMutex int) {
 // The reader, the writer and the holders wait for the same mutex.
 func TestFewOfACrowdWaitForTheMutex(t *testing.T) {
 	const callers = 10 * maxContenders
-	placed(t, "a:1,b:1", timedLeader+"on acquire always: queued", func(s *stage) {
+	placed(t, "a:1,b:1", namedLeader+"on acquire always: queued", func(s *stage) {
 		s.ready()
 		ctx, cancel := context.WithCancel(background)
 		defer cancel()
@@ -87,7 +87,7 @@ func (c countedChecker) check(b *Broker, now instant) {
 
 func TestACallThatTimesOutIsCheckedOnce(t *testing.T) {
 	const callers = 100
-	for name, script := range map[string]string{"unsent": "on connect always: stall", "sent": "hello capabilities=3\non acquire x100: queued"} {
+	for name, script := range map[string]string{"unsent": "on connect always: stall", "sent": "on acquire x100: queued"} {
 		placed(t, "a:1", script, func(s *stage) {
 			var calls []<-chan outcome
 			for range callers {

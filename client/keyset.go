@@ -10,7 +10,7 @@ import (
 	"github.com/ticketing-go/ticketing/codec"
 )
 
-var errNoKeySets = fmt.Errorf("%w: this server cannot lock several keys at once; upgrade it, and enable the protocol extensions", errors.ErrUnsupported)
+var errNoKeySets = fmt.Errorf("%w: this server cannot lock several keys at once; enable the protocol extensions", errors.ErrUnsupported)
 
 // AcquireAll acquires up to 16 distinct keys, all or none. Their order does not matter, and duplicates count once. The call
 // waits in the FIFO queue of every key and holds none of them meanwhile, so overlapping calls cannot deadlock.

@@ -17,17 +17,13 @@ import (
 type wire struct {
 	name   string
 	places bool
-	script string
 	keys   []string
 }
 
-const timedHello = "hello capabilities=3\n"
-
 var wires = []wire{
-	{"base", false, "", []string{"seat-12"}},
-	{"resumable", true, "", []string{"seat-12"}},
-	{"timed", true, timedHello, []string{"seat-12"}},
-	{"key set", true, timedHello, []string{"seat-12", "seat-13"}},
+	{"base", false, []string{"seat-12"}},
+	{"timed", true, []string{"seat-12"}},
+	{"key set", true, []string{"seat-12", "seat-13"}},
 }
 
 // renewingWires leaves out the base protocol, which can neither renew a lease nor resend an acquire.
@@ -38,7 +34,7 @@ func onWires(t *testing.T, wires []wire, script string, test func(s *stage, acqu
 	t.Helper()
 	for _, w := range wires {
 		t.Run(w.name, func(t *testing.T) {
-			stageIt(t, "a:1", w.script+script, w.places, func(s *stage) {
+			stageIt(t, "a:1", script, w.places, func(s *stage) {
 				s.ready()
 				test(s, func(opts ...AcquireOption) (*Ticket, error) {
 					terms := []AcquireOption{Wait(20 * time.Second), Work(time.Second), Lease(30 * time.Second)}

@@ -76,7 +76,7 @@ func TestLongStallEndsAReleaseButNotItsConnection(t *testing.T) {
 // A stall outlasts a request on a dead connection. The next request about that token waits for the same answer.
 func TestDeadServerIsDetectedAfterALongStall(t *testing.T) {
 	for _, request := range []string{"release", "extend"} {
-		placed(t, "a:1,b:1", timedLeader, func(s *stage) {
+		placed(t, "a:1,b:1", namedLeader, func(s *stage) {
 			s.ready()
 			ticket := s.hold("k", Lease(250*time.Second))
 			call := ticket.Release
@@ -97,7 +97,7 @@ func TestDeadServerIsDetectedAfterALongStall(t *testing.T) {
 }
 
 func TestStallLeavesABurstOfCancellationsDefinite(t *testing.T) {
-	placed(t, "a:1,b:1", timedLeader+"on acquire always: queued", func(s *stage) {
+	placed(t, "a:1,b:1", namedLeader+"on acquire always: queued", func(s *stage) {
 		ctx, cancel := context.WithCancel(background)
 		calls := s.crowd(ctx, 2*acquireWindow)
 		s.pass(time.Second)

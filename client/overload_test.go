@@ -36,7 +36,7 @@ func TestCallsLeaveBeforeTheirContextEndsOnlyUnderOverload(t *testing.T) {
 		{200, 1900 * time.Millisecond, time.Second, 800 * time.Millisecond},
 		{200, 2 * time.Second, time.Second, time.Second},
 	} {
-		placed(t, "a:1,b:1", timedLeader+"on acquire always: queued", func(s *stage) {
+		placed(t, "a:1,b:1", namedLeader+"on acquire always: queued", func(s *stage) {
 			others, cancel := context.WithTimeout(background, time.Second)
 			defer cancel()
 			s.crowd(others, c.timeouts)
@@ -84,7 +84,7 @@ func TestALateGrantCountsOnlyIfItsContextRunsOutBeforeTheRelease(t *testing.T) {
 		{"995ms", time.Millisecond, false},
 		{"995ms", 20 * time.Millisecond, true},
 	} {
-		placed(t, "a:1", timedLeader+"on acquire always: delay "+c.delay+"; granted", func(s *stage) {
+		placed(t, "a:1", namedLeader+"on acquire always: delay "+c.delay+"; granted", func(s *stage) {
 			s.ready()
 			ctx, cancel := context.WithTimeout(background, time.Second)
 			defer cancel()
@@ -108,7 +108,7 @@ func TestALateGrantCountsOnlyIfItsContextRunsOutBeforeTheRelease(t *testing.T) {
 }
 
 func TestAnOverloadThatHasPassedShortensNoWaiter(t *testing.T) {
-	placed(t, "a:1", timedLeader+"on acquire always: queued", func(s *stage) {
+	placed(t, "a:1", namedLeader+"on acquire always: queued", func(s *stage) {
 		s.ready()
 		ctx, cancel := context.WithTimeout(background, 10*time.Second)
 		defer cancel()

@@ -19,7 +19,7 @@ func placed(t *testing.T, addrs, script string, test func(s *stage)) {
 func TestJoinComesBack(t *testing.T) {
 	placed(t, three, "a:1> on login: notice a:1\na:1> on acquire: queued place=4711 ahead=3; delay 1s; moved b:1; cut\n"+
 		"b:1> on acquire: queued place=4711 ahead=1; delay 1s; cut\nb:1> on connect: challenge\nb:1> on connect always: cut\n"+
-		"c:1> on acquire: granted token=7 age=2", func(s *stage) {
+		"c:1> on acquire: granted token=7 age=2000", func(s *stage) {
 		s.ready()
 		time.AfterFunc(2100*time.Millisecond, func() { s.do("c:1> now notice c:1") })
 		o := <-s.start(background, "k", Wait(20*time.Second))

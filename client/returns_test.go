@@ -63,7 +63,7 @@ func TestKeySetFollowsClose(t *testing.T) {
 		{[]string{"a", "b d", "c"}, "a c d", []string{"a", "b", "c"}},
 	} {
 		for between := range 3 {
-			placed(t, "a:1", "hello capabilities=3\non release always: delay 1s; released", func(s *stage) {
+			placed(t, "a:1", "on release always: delay 1s; released", func(s *stage) {
 				s.ready()
 				for _, keys := range c.closed {
 					ticket, err := s.AcquireAll(background, strings.Fields(keys), Work(0))

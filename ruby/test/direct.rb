@@ -41,17 +41,10 @@ module Direct
   # Skips the pause of a closed path, but no other condition.
   def self.offer(session) = session.send(:offer_direct_path, Float::INFINITY)
 
-  # Gives each hello the capability that the path needs.
-  module TimedServer
-    def say(script) = super(script.gsub(/\bhello\b(?! off|[^;\n]*capabilities)/, "hello capabilities=3"))
-  end
-
   def setup
     super
     USAGE[clock] = Usage.new(0, 0)
   end
-
-  def server(script = "", **options) = super("", **options).extend(TimedServer).say("hello").say(script)
 
   # The tests in which the path is open, but no call is made while it is.
   def without_calls = []

@@ -20,9 +20,6 @@ class DirectRulesTest < PlacesRulesTest
     %w[02 03 09_a_late_send 09_time_up_before 20_errors 27_a_lease_begins_anew 27_one_who_fails 27_who_asks_late]
   end
 
-  # The server ends a timed wait itself, so its caller waits longer.
-  def given_up_after = 0.95
-
   # Full buffers end the connection here; see DirectPathTest.
   def test_04_a_new_leader_is_asked_at_once_for_what_the_silent_one_has_not_taken
     silent, leader = Array.new(2) { server }
@@ -36,14 +33,6 @@ class DirectRulesTest < PlacesRulesTest
     acquires(leader, 2)
     assert_equal(%w[held first second], leader.events.select { %w[join release].include?(_1["event"]) }.map { _1["key"] })
   end
-
-  def test_06_a_wait_above_255_seconds_is_refused_before_anything_is_sent
-    server = server()
-    made = connected(server)
-    assert_raises(Ticketing::UnsupportedDuration) { made.acquire("key", 3601, 10, 2) }
-    made.acquire("key", 3600, 10, 2)
-    assert_equal([3600], acquires(server, 1).map { _1["wait"] })
-  end
 end
 
 class DirectHelloTest < HelloTest
@@ -51,8 +40,8 @@ class DirectHelloTest < HelloTest
 
   parallelize_me!
 
-  def without_calls = %w[follows_the_advertised reconnects_until does_not_advise]
-  def without_leader = %w[strict tickets_survive a_server_that_answers names_the_leader does_not_follow]
+  def without_calls = %w[a_server_that_withdraws follows_the_advertised reconnects_until does_not_advise]
+  def without_leader = %w[strict tickets_survive a_server_that_answers a_server_without names_the_leader does_not_follow]
 end
 
 class DirectWaitingTest < WaitingTest

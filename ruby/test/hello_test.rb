@@ -7,7 +7,7 @@ class HelloTest < Minitest::Test
   include Scripted
   parallelize_me!
 
-  VOLATILE = "hello sequence=7 capabilities=3 flags=3"
+  VOLATILE = "hello sequence=7 flags=3"
 
   # Restarts the server with another script, and waits until the broker is connected again.
   def restart(server, made, script)
@@ -81,6 +81,28 @@ class HelloTest < Minitest::Test
     made = broker(server.address, ready: false)
     wait_until("failure") { exchange_of(made).members.failures.include?("unexpected reply to the hello") }
     assert_empty exchange_of(made).members.sessions
+  end
+
+  def test_a_server_without_timed_acquires_is_not_used
+    [0, 1, 2].each do |capabilities|
+      made = broker(server("hello capabilities=#{capabilities}").address, ready: false)
+      wait_until("failure") { exchange_of(made).members.failures.include?("does not offer timed acquires") }
+      assert_empty exchange_of(made).members.sessions
+    end
+  end
+
+  def test_a_server_that_withdraws_timed_acquires_is_left
+    server = server()
+    made = connected(server)
+    server.say("hello capabilities=1\nnow hello capabilities=1")
+    sessions_of(made, 0)
+    clock.run
+    wait_until("failure") { exchange_of(made).members.failures.include?("does not offer timed acquires") }
+  end
+
+  def test_unknown_capabilities_are_ignored
+    made = connected(server("hello capabilities=7"))
+    assert_equal :released, made.acquire("key", 20, 30, 0).renew.release
   end
 
   def test_strict_sends_only_the_base_protocol

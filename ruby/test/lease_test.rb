@@ -65,7 +65,7 @@ class LeaseTest < Minitest::Test
   end
 end
 
-# The same with resumable acquires, and with renewals.
+# The same with timed acquires, and with renewals.
 class ResumableLeaseTest < LeaseTest
   def places? = true
 
@@ -155,11 +155,6 @@ class ResumableLeaseTest < LeaseTest
     assert_raises(Ticketing::Lost) { call.value }
     assert_equal [0, true], [ticket.remaining, ticket.lost?]
   end
-end
-
-# The same with timed grants, which report milliseconds and may take the direct path.
-class TimedLeaseTest < ResumableLeaseTest
-  def server(script = "") = super("hello capabilities=3\n#{script}")
 
   # A caller reads its own reply for only 50 ms of real time, so this test gives the reply to the call itself.
   def test_a_late_grant_on_the_direct_path
@@ -176,6 +171,5 @@ end
 
 # The same for a set of keys.
 class KeySetLeaseTest < ResumableLeaseTest
-  def server(script = "") = super("hello capabilities=3\n#{script}")
   def acquire(broker, lease = 30) = broker.acquire_all(%w[key other], 20, lease, 1)
 end

@@ -140,7 +140,7 @@ class SimilarRepliesTest < Minitest::Test
   end
 
   def test_the_direct_path_takes_only_its_own_grant
-    made = connected(server("hello capabilities=3"))
+    made = connected(server)
     exchange = exchange_of(made)
     hello = sessions_of(made).first.hello
     call = Ticketing::DirectAcquire.new(exchange, Ticketing::Terms.new("seat-12", 5, 30, 0), false)
@@ -153,7 +153,7 @@ class SimilarRepliesTest < Minitest::Test
   end
 
   def test_the_direct_path_takes_only_its_own_confirmation
-    made = connected(server("hello capabilities=3\non join: granted token=#{TOKEN}"))
+    made = connected(server("on join: granted token=#{TOKEN}"))
     session = sessions_of(made).first
     hello = session.hello
     ticket = made.acquire("seat-12", 5, 30, 0)

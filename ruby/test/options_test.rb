@@ -79,7 +79,7 @@ class OptionsTest < Minitest::Test
       socket = keep(listener.accept)
       socket.syswrite("sha256 nonce\n")
       2.times { socket.gets }
-      socket.syswrite("L#{leader}\n#{["H", Ticketing::Hello::RESUMABLE, 0, 0, 0].pack("aL>CQ>L>")}\n")
+      socket.syswrite("L#{leader}\n#{["H", Ticketing::Hello::EXTENSIONS, 0, 0, 0].pack("aL>CQ>L>")}\n")
     end
     "localhost:#{listener.to_io.addr[1]}"
   end

@@ -12,8 +12,8 @@ class PlacesRulesTest < RulesTest
     true
   end
 
-  # When a caller gives up a wait of 1 s.
-  def given_up_after = 0.9
+  # When a caller gives up a wait of 1 s. The server ends a timed wait before that.
+  def given_up_after = 0.95
 
   def interrupt(call)
     call.raise(Interrupt)
@@ -101,9 +101,9 @@ class PlacesRulesTest < RulesTest
 
   def test_06_a_wait_above_255_seconds_is_refused_before_anything_is_sent
     server = server()
-    made = broker(server.address)
+    made = connected(server)
     made.acquire("key", 3600, 10, 2)
-    assert_equal 255, acquires(server, 1).first["wait"]
+    assert_equal 3600, acquires(server, 1).first["wait"]
     error = assert_raises(Ticketing::UnsupportedDuration) { made.acquire("key", 3601, 10, 2) }
     assert_includes error.message, "wait is 3601 s, and must be 0..3600 s"
     assert_equal 1, acquires(server).size
@@ -144,7 +144,7 @@ class PlacesRulesTest < RulesTest
   end
 
   def test_10_an_acquire_that_was_sent_is_never_sent_again
-    frame = 22 + "key".size
+    frame = Ticketing::Frames.timed(0, 0, 0, 0, 0, ["key"]).bytesize
     servers = Array.new(2) { server }
     made = broker(servers.map(&:address))
     (1..frame).each do |bytes|

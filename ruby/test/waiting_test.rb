@@ -7,8 +7,6 @@ class WaitingTest < Minitest::Test
   include Scripted
   parallelize_me!
 
-  def server(script = "") = super("hello capabilities=3\n#{script}")
-
   # Starts acquires without a thread for each.
   def submit(made, count)
     exchange = exchange_of(made)

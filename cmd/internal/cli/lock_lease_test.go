@@ -166,7 +166,7 @@ func TestLastReleaseLogsInAndNamesItsOwnGrant(t *testing.T) {
 	for _, command := range []string{"true", "false", "kill -TERM $PPID; exec sleep 600"} {
 		var mu sync.Mutex
 		var seen []string
-		const script = "hello capabilities=3\non join: granted token=41\non release x2: cut"
+		const script = "hello\non join: granted token=41\non release x2: cut"
 		env := serverThatTells(t, script, func(e faulty.Event) {
 			mu.Lock()
 			defer mu.Unlock()

@@ -45,7 +45,7 @@ module Ticketing
     def greet
       authenticate
       reply = ask(Frames::HELLO)
-      return Hello.new(reply.capabilities, reply) if reply.op == "H"
+      return Hello.new(reply) if reply.op == "H"
       return if reply.text == "bad_op"
 
       raise ConnectionEnded, "unexpected reply to the hello: #{(reply.op + reply.text).inspect}"
