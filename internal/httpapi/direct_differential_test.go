@@ -45,7 +45,7 @@ func newWayWithSharedRoutes(t *testing.T, secured bool, execute func(context.Con
 	a := newWayWithoutRoutes(t, secured, execute)
 	owner := routesOwner()
 	a.mux, a.schemas, a.negotiate = owner.mux, owner.schemas, owner.negotiate
-	owner.router, owner.parked, owner.processors = a.router, a.parked, a.processors // all that routes use
+	owner.router, owner.parked, owner.processors, owner.ledger = a.router, a.parked, a.processors, a.ledger // all that routes use
 	return a
 }
 
