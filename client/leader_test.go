@@ -135,7 +135,7 @@ func hasReached(b *Broker, addr string) bool {
 type onUnknownAuthority func()
 
 func (f onUnknownAuthority) Observe(e Event) {
-	if errors.As(e.Err, new(x509.UnknownAuthorityError)) {
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](e.Err); ok {
 		f()
 	}
 }

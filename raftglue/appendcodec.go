@@ -55,8 +55,8 @@ func appendResponse(b []byte, result raft.RPCResponse) []byte {
 func decodeRequest(b []byte, r *raft.AppendEntriesRequest) error {
 	in := fields{rest: b}
 	*r = raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersion(in.number()), ID: in.bytes(), Addr: in.bytes()},
-		Term:      in.number(), PrevLogEntry: in.number(), PrevLogTerm: in.number(), LeaderCommitIndex: in.number(),
+		ProtocolVersion: raft.ProtocolVersion(in.number()), ID: in.bytes(), Addr: in.bytes(),
+		Term: in.number(), PrevLogEntry: in.number(), PrevLogTerm: in.number(), LeaderCommitIndex: in.number(),
 	}
 	count := in.number()
 	for i := uint64(0); i < count && !in.bad; i++ {

@@ -10,8 +10,8 @@ import (
 )
 
 var sampleAppend = raft.AppendEntriesRequest{
-	RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte("id"), Addr: []byte("address")},
-	Term:      9, PrevLogEntry: 1 << 40, PrevLogTerm: 7, LeaderCommitIndex: 300,
+	ProtocolVersion: 3, ID: []byte("id"), Addr: []byte("address"),
+	Term: 9, PrevLogEntry: 1 << 40, PrevLogTerm: 7, LeaderCommitIndex: 300,
 	Entries: []*raft.Log{
 		{Index: 1<<40 + 1, Term: 8, Type: raft.LogNoop},
 		{Index: 1<<40 + 2, Term: 9, Data: []byte("record"), Extensions: []byte("x")},

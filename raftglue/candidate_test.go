@@ -26,7 +26,7 @@ func TestACandidateForgetsTheSenderOfASnapshot(t *testing.T) {
 		w.within(5*time.Second, "it is a candidate", func() bool { return c.raft.State() == raft.Candidate })
 
 		request := &raft.InstallSnapshotRequest{
-			RPCHeader:       raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(address)},
+			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(address),
 			SnapshotVersion: raft.SnapshotVersionMax, Term: c.raft.CurrentTerm(), LastLogIndex: 1, LastLogTerm: 1,
 			Configuration: raft.EncodeConfiguration(c.configuration()),
 		}

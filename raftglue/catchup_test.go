@@ -204,8 +204,8 @@ func (w *world) leaveBehind() {
 func appendRequestOf(t *testing.T, leader *process, prev, last uint64) *raft.AppendEntriesRequest {
 	c, self := leader.consensus.Load(), leader.self()
 	req := &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(serverID(self)), Addr: []byte(serverAddress(self))},
-		Term:      c.raft.CurrentTerm(), PrevLogEntry: prev, LeaderCommitIndex: last,
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(serverID(self)), Addr: []byte(serverAddress(self)),
+		Term: c.raft.CurrentTerm(), PrevLogEntry: prev, LeaderCommitIndex: last,
 	}
 	for index := max(prev, 1); index <= last; index++ {
 		var entry raft.Log

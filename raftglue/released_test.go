@@ -34,8 +34,8 @@ func TestReleasedEncodings(t *testing.T) {
 	hash := fnv.New64a()
 	fmt.Fprint(hash, "0 2@a:1#"+incarnation+" a:2#"+incarnation+"\n")
 	request := appendRequest(nil, &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte("i"), Addr: []byte("a")},
-		Term:      300, PrevLogEntry: 5, PrevLogTerm: 4, LeaderCommitIndex: 2,
+		ProtocolVersion: 3, ID: []byte("i"), Addr: []byte("a"),
+		Term: 300, PrevLogEntry: 5, PrevLogTerm: 4, LeaderCommitIndex: 2,
 		Entries: []*raft.Log{{Index: 6, Term: 7, Type: raft.LogNoop, Data: []byte("d"), Extensions: []byte("e")}},
 	})
 	response := appendResponse(nil, raft.RPCResponse{

@@ -125,7 +125,7 @@ func TestViolationsAreCountedBeyondThoseListed(t *testing.T) {
 }
 
 func TestOneBuyerIsSingular(t *testing.T) {
-	lock := Outcome{Buyers: 1, counts: counts{Busy: 1, Outside: 1}, overtake: 1}
+	lock := Outcome{Buyers: 1, Busy: 1, Outside: 1, overtake: 1}
 	lock.err(context.Canceled)
 	room := RoomOutcome{Joined: 1, Due: 1, Admitted: 1, Overtakings: new(1), Shop: &ShopCount{Loaded: 1, Requests: new(1), FromWaiting: new(0)}}
 	room.judge(nil)
@@ -157,7 +157,7 @@ func TestSecondsHaveNoExponent(t *testing.T) {
 }
 
 func TestOrderLeavesOutTheWaitOutside(t *testing.T) {
-	out := Outcome{Resumable: true, counts: counts{Grants: 30, Outside: 20}}
+	out := Outcome{Resumable: true, Grants: 30, Outside: 20}
 	if got := out.order(); got != "FIFO checked for all 30 grants, from when each buyer was in the server" {
 		t.Error(got)
 	}

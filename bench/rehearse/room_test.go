@@ -214,7 +214,7 @@ func TestRoomVerdicts(t *testing.T) {
 		{"late", []crowd.Buyer{first, {Stage: crowd.Lost, Ended: "idle"}}, time.Hour, ErrVoid},
 		{"no buyer was admitted", []crowd.Buyer{{Stage: crowd.Queued}}, 0, ErrVoid},
 	} {
-		d := &roomDrill{RoomOptions: RoomOptions{Capacity: 1, Rate: "6/m", perSecond: 0.1}, service: &running{}, stopwatch: newStopwatch(defaultMaxP99)}
+		d := &roomDrill{Capacity: 1, Rate: "6/m", perSecond: 0.1, service: &running{}, stopwatch: newStopwatch(defaultMaxP99)}
 		out := d.measure(&crowd.Result{Options: crowd.Options{Claim: time.Minute}, Buyers: tc.buyers, Elapsed: 2 * time.Minute, Lag: tc.lag}, true)
 		out.judge(nil)
 		if !errors.Is(out.Err, tc.want) || out.Passed != (tc.want == nil) || !strings.Contains(out.Verdict, tc.verdict) {
@@ -247,7 +247,7 @@ func TestALimitPerAddressInvalidatesARunThatDidNotAskForIt(t *testing.T) {
 		"two full addresses":         {2, []crowd.Buyer{inside, inside, outside}, nil},
 		"an address without a place": {2, []crowd.Buyer{inside, outside, inside}, ErrVoid},
 	} {
-		d := &roomDrill{RoomOptions: RoomOptions{Addresses: tc.addresses}, service: &running{}, stopwatch: newStopwatch(defaultMaxP99)}
+		d := &roomDrill{Addresses: tc.addresses, service: &running{}, stopwatch: newStopwatch(defaultMaxP99)}
 		out := d.measure(&crowd.Result{Buyers: tc.buyers}, true)
 		out.judge(nil)
 		if !errors.Is(out.Err, tc.want) || out.KeptOut != 1 || !strings.Contains(out.Text(), "--places-per-address kept 1") {
@@ -302,7 +302,7 @@ func TestTheWaitAfterAnOpeningIsNoStall(t *testing.T) {
 		for at := r.Opening + tc.first; at < r.Elapsed; at += s {
 			r.Buyers = append(r.Buyers, crowd.Buyer{Stage: crowd.Served, Admitted: at})
 		}
-		d := &roomDrill{RoomOptions: RoomOptions{Rate: "1/s", perSecond: 1}, service: &running{}, stopwatch: newStopwatch(defaultMaxP99)}
+		d := &roomDrill{Rate: "1/s", perSecond: 1, service: &running{}, stopwatch: newStopwatch(defaultMaxP99)}
 		out := d.measure(r, false)
 		out.judge(nil)
 		if !strings.Contains(out.Text(), tc.want) {

@@ -87,8 +87,7 @@ func (s *Server) read(c *conn) {
 	for frames.Scan() {
 		s.update(func(now time.Duration) { s.handle(now, c, &r) })
 	}
-	var bad *codec.FrameError
-	if errors.As(frames.Err(), &bad) {
+	if bad, ok := errors.AsType[*codec.FrameError](frames.Err()); ok {
 		c.send(wire.AppendFault(nil, bad.Reason))
 	}
 }

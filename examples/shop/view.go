@@ -52,8 +52,8 @@ var (
 
 // viewAfter returns the buyer's view with the notice of an action. Any other outcome fails the request.
 func (s *sale) viewAfter(ctx context.Context, r request, outcome error) (view, error) {
-	var message notice
-	if outcome != nil && !errors.As(outcome, &message) {
+	message, isNotice := errors.AsType[notice](outcome)
+	if outcome != nil && !isNotice {
 		return view{}, outcome
 	}
 	v, err := s.view(ctx, r)

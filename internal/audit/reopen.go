@@ -48,12 +48,12 @@ func replay(s *scanner, written *writtenGrants) (seen resume, size int64, last s
 	seen = resume{tokens: map[uint64]bool{}}
 	for {
 		e, err := s.next()
-		var invalid *input.Error
-		edited := errors.As(err, &invalid) && s.text != "" && !strings.Contains(s.text, "\x00") // a power loss leaves zeros instead
+		_, isInvalid := errors.AsType[*input.Error](err)
+		edited := isInvalid && s.text != "" && !strings.Contains(s.text, "\x00") // a power loss leaves zeros instead
 		switch {
 		case edited:
 			continue // an edit must not cost the events after it
-		case invalid != nil, errors.Is(err, io.EOF):
+		case isInvalid, errors.Is(err, io.EOF):
 			return seen, size, s.line.Text + "\n", nil
 		case err != nil:
 			return seen, 0, "", err

@@ -33,9 +33,9 @@ func (s *scanner) next() (Event, error) {
 			continue
 		}
 		var e Event
-		var syntax *json.SyntaxError
 		err = json.Unmarshal([]byte(line.Text), &e)
-		cutShort := errors.As(err, &syntax) && !line.Terminated
+		_, isSyntax := errors.AsType[*json.SyntaxError](err)
+		cutShort := isSyntax && !line.Terminated
 		looksLikeAudit := s.line.Number > 0 || line.Text[0] == '{'
 		switch {
 		case cutShort && looksLikeAudit:

@@ -100,8 +100,8 @@ func TestUTF8MayContainTheReplacementCharacter(t *testing.T) {
 
 func TestSizeLimits(t *testing.T) {
 	for _, content := range []string{strings.Repeat("a", maxLineBytes+1), strings.Repeat(strings.Repeat("a", 1<<10)+"\n", maxFileBytes>>10)} {
-		var invalid *Error
-		if _, err := ReadLines(write(t, content)); !errors.As(err, &invalid) {
+		_, err := ReadLines(write(t, content))
+		if _, ok := errors.AsType[*Error](err); !ok {
 			t.Errorf("%d bytes: %v, want an *Error", len(content), err)
 		}
 	}

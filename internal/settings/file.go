@@ -126,11 +126,11 @@ func unknownKey(key, name string) string {
 
 // readError attributes an error to the setting that names the file. Invalid content is an *Error, an unreadable file is not.
 func readError(setting string, err error) error {
-	var invalid *input.Error
+	invalid, isInvalid := errors.AsType[*input.Error](err)
 	switch {
 	case err == nil:
 		return nil
-	case errors.As(err, &invalid):
+	case isInvalid:
 		return &Error{Setting: setting, Secret: true, Allowed: invalid.Error()}
 	}
 	return &fileError{setting, err}

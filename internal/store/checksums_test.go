@@ -64,7 +64,7 @@ func TestNoReaderAcceptsAnAlteredStateOrChecksum(t *testing.T) {
 		open func(sum []byte) (io.ReadCloser, error)
 	}{
 		"a running node": {snapshotStateName, func(sum []byte) (io.ReadCloser, error) {
-			meta := snapshotMeta{SnapshotMeta: raft.SnapshotMeta{Size: int64(len(state))}, CRC: sum}
+			meta := snapshotMeta{Size: int64(len(state)), CRC: sum}
 			return (&knownSnapshot{path: dir, meta: meta}).openState()
 		}},
 		"a recovery": {snapshotStateName, func(sum []byte) (io.ReadCloser, error) {

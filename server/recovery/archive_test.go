@@ -159,7 +159,7 @@ func TestNewestBackupOfAnyFormIsChosen(t *testing.T) {
 func TestNewestBackupMustContinueTheTokens(t *testing.T) {
 	of := func(cluster byte, highest uint64) candidate {
 		about := store.Recovered{From: peers.ClusterID{cluster}, HighestToken: highest, LastEntry: time.Unix(int64(cluster), 0)}
-		return candidate{listedBackup: listedBackup{path: fmt.Sprint(cluster)}, about: about}
+		return candidate{path: fmt.Sprint(cluster), about: about}
 	}
 	if chosen, err := newestOf([]candidate{of(1, 500), of(2, 9000)}); chosen.path != "2" || err != nil {
 		t.Errorf("after a recovery: got %q and %v", chosen.path, err)

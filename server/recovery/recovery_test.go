@@ -103,7 +103,7 @@ func TestStandaloneNodeNeedsAHigherFirstToken(t *testing.T) {
 }
 
 func TestRepetitionWithSaferValuesFails(t *testing.T) {
-	earlier := peers.Formed{Terms: peers.Terms{FirstToken: 7, Grace: 30 * time.Second}}
+	earlier := peers.Formed{FirstToken: 7, Grace: 30 * time.Second}
 	for flags, want := range map[string]error{
 		"--first-token 7 --grace 30": nil,
 		"--first-token 7 --grace 31": errOtherTerms,

@@ -33,7 +33,7 @@ type buyer struct {
 
 func newBuyer(gate string, transport *http.Transport) *buyer {
 	client := &http.Client{Transport: transport, Timeout: 30 * time.Second}
-	return &buyer{Browser: visitor.Browser{Client: client}, gate: gate}
+	return &buyer{Client: client, gate: gate}
 }
 
 // reloadUntil loads the gate's page until it is the wanted one.

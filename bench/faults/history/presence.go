@@ -43,7 +43,7 @@ func (v *reservation) presences(changes []Window) (spans []presence, lapses int)
 		expected := min(max(q.PollAfter, shortestGap), min(longestGap, v.cart.Idle)-lateness)
 		until = max(until, q.Call+expected+v.cart.Claim)
 		if !continues {
-			spans = append(spans, presence{Window: Window{From: q.Return}, first: q})
+			spans = append(spans, presence{From: q.Return, first: q})
 		}
 		spans[len(spans)-1].To = until
 		spans[len(spans)-1].last = q

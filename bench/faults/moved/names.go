@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"strings"
 
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/daemon/fleet"
@@ -48,15 +49,16 @@ func rerunWithOwnHosts() error {
 
 // pointNames makes each name resolve to its member. The file keeps its length and is not truncated, so no lookup misses a name.
 func (d *drill) pointNames() error {
-	text := "127.0.0.1 localhost\n"
+	var text strings.Builder
+	text.WriteString("127.0.0.1 localhost\n")
 	for slot, n := range d.fleet.Members {
 		host, _, _ := net.SplitHostPort(n.Addr) // the fleet has joined them
-		text += host + " " + hostName(slot) + "\n"
+		text.WriteString(host + " " + hostName(slot) + "\n")
 	}
 	file, err := os.OpenFile(d.hosts, os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
-	_, err = file.WriteString(text)
+	_, err = file.WriteString(text.String())
 	return errors.Join(err, file.Close())
 }

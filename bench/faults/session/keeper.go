@@ -47,7 +47,7 @@ func (c *Crew) keep(keeper, rivals *seat) {
 		case op.Outcome == history.Refused:
 			keeper.refused(s)
 		case op.Outcome == history.Granted && op.Return-op.Call >= slowGrant:
-			rival := &joiner{worker: worker{seat: rivals, rnd: rand.New(rand.NewPCG(c.load.Seed, n))}, key: key, lease: c.load.Keep}
+			rival := &joiner{seat: rivals, rnd: rand.New(rand.NewPCG(c.load.Seed, n)), key: key, lease: c.load.Keep}
 			c.run(func() { rival.acquire() })
 		}
 	}

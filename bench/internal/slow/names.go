@@ -51,7 +51,7 @@ func (n *nameServer) serve() {
 
 func (n *nameServer) answer(id uint16, q dnsmessage.Question) *dnsmessage.Message {
 	reply := &dnsmessage.Message{
-		Header:    dnsmessage.Header{ID: id, Response: true, Authoritative: true},
+		ID: id, Response: true, Authoritative: true,
 		Questions: []dnsmessage.Question{q},
 	}
 	host, known := n.hosts[strings.TrimSuffix(q.Name.String(), ".")]

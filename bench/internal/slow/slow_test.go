@@ -79,14 +79,15 @@ func TestNameServerAnswersUnlessItIsDown(t *testing.T) {
 	if got, err := resolver.LookupNetIP(t.Context(), "ip", "member.test."); !slices.Equal(got, []netip.Addr{want}) {
 		t.Errorf("a member resolves to %v, %v", got, err)
 	}
-	var failure *net.DNSError
-	if _, err := resolver.LookupHost(t.Context(), "other.test."); !errors.As(err, &failure) || !failure.IsNotFound {
+	_, err = resolver.LookupHost(t.Context(), "other.test.")
+	if failure, ok := errors.AsType[*net.DNSError](err); !ok || !failure.IsNotFound {
 		t.Errorf("an unknown name: %v", err)
 	}
 	server.down.Store(true)
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if _, err := resolver.LookupHost(ctx, "member.test."); !errors.As(err, &failure) || !failure.IsTimeout {
+	_, err = resolver.LookupHost(ctx, "member.test.")
+	if failure, ok := errors.AsType[*net.DNSError](err); !ok || !failure.IsTimeout {
 		t.Errorf("while the server is down: %v", err)
 	}
 }

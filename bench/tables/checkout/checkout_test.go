@@ -40,7 +40,7 @@ func orders(length float64, commits ...float64) []job.Order {
 
 func TestTable(t *testing.T) {
 	turn := func(orders []job.Order, probes ...float64) outcome {
-		return outcome{Report: job.Report{Orders: orders, Probes: probes}}
+		return outcome{Orders: orders, Probes: probes}
 	}
 	queued, polled := &result{}, &result{}
 	queued.add(turn(orders(0.25, 0.25, 0.5, 0.75), 0.001, 0.009), 0, 1)

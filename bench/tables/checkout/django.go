@@ -63,8 +63,8 @@ func planSales(o options) []sale {
 		{name: "a burst of 100", conditions: usual, burst: 100},
 		{name: "3 × capacity", conditions: usual, multiple: 3, hasTarget: true},
 		{name: "10 × capacity", conditions: usual, multiple: 10},
-		{name: "3 ×, provider takes 3 s", conditions: conditions{rowTime: rowTime, providerTime: 3 * time.Second}, multiple: 3},
-		{name: "3 ×, short of CPU time", conditions: conditions{oneCore: true, providerTime: providerTime}, multiple: 3},
+		{name: "3 ×, provider takes 3 s", rowTime: rowTime, providerTime: 3 * time.Second, multiple: 3},
+		{name: "3 ×, short of CPU time", oneCore: true, providerTime: providerTime, multiple: 3},
 	}
 	return slices.DeleteFunc(all, func(s sale) bool { return !o.only.MatchString(s.name) })
 }

@@ -154,7 +154,7 @@ func TestSaleTable(t *testing.T) {
 		{page: 2, ended: 3, outcome: "checkout: gave up"},
 	}
 	result := func(s sale, orders int) saleResult {
-		return saleResult{sale: s, takings: takings{trips: trips, orders: orders, paid: 3}, peak: 2, seconds: 4}
+		return saleResult{sale: s, trips: trips, orders: orders, paid: 3, peak: 2, seconds: 4}
 	}
 	got := saleTable("title", []saleResult{result(sales[0], 4), result(sales[1], 3), result(sales[1], 4)})
 	const want = `| a burst of 100 | 2.0 | 4 | 4 | 3 | 25 | 1 | 0.50 / 2.00 |

@@ -98,10 +98,8 @@ func run(o options) error {
 	defer cancel(nil)
 	c := &comparison{
 		options: o, workloads: workloads, began: time.Now(),
-		stage: stage{
-			programs: o.build, postgresqlKind: o.postgresql,
-			databases: map[string]*sql.DB{}, locations: map[string]*url.URL{}, shops: map[string]*program{},
-		},
+		programs: o.build, postgresqlKind: o.postgresql,
+		databases: map[string]*sql.DB{}, locations: map[string]*url.URL{}, shops: map[string]*program{},
 		watchdog: time.AfterFunc(turnLimit, func() { cancel(errStuck) }),
 	}
 	defer c.stop()

@@ -43,21 +43,22 @@ func (t table) seats() string {
 
 // markdown leaves out the rows that have no cell.
 func (t table) markdown(columns []column, title func(row) string) string {
-	text := "| Ticketing ÷ Redis<br>our rate / theirs, per second |"
+	var text strings.Builder
+	text.WriteString("| Ticketing ÷ Redis<br>our rate / theirs, per second |")
 	for _, c := range columns {
-		text += " " + c.title + " |"
+		text.WriteString(" " + c.title + " |")
 	}
-	text += "\n|" + strings.Repeat(" --- |", 1+len(columns)) + "\n"
+	text.WriteString("\n|" + strings.Repeat(" --- |", 1+len(columns)) + "\n")
 	for where := range storages {
 		var lines strings.Builder
 		for _, r := range rows {
 			lines.WriteString(t.line(where, r, title(r), columns))
 		}
 		if lines.Len() > 0 {
-			text += fmt.Sprintf("| **%s** |%s\n%s", where, strings.Repeat(" |", len(columns)), &lines)
+			fmt.Fprintf(&text, "| **%s** |%s\n%s", where, strings.Repeat(" |", len(columns)), &lines)
 		}
 	}
-	return text
+	return text.String()
 }
 
 func (t table) line(where storage, r row, title string, columns []column) string {

@@ -12,7 +12,7 @@ import (
 
 // soundOpening opens at 100 s, admits at the full rate from 120 s, and is down from 200 s to 260 s.
 func soundOpening() (*opening, *crowd.Result) {
-	o := &opening{openingScale: openingScale{countdown: 100 * time.Second}, stopped: 200 * time.Second, back: 260 * time.Second, seen: newOpeningRecord()}
+	o := &opening{countdown: 100 * time.Second, stopped: 200 * time.Second, back: 260 * time.Second, seen: newOpeningRecord()}
 	r := &crowd.Result{Elapsed: 300 * time.Second, Buyers: []crowd.Buyer{
 		{Stage: crowd.Queued, LastWaiting: 290 * time.Second},
 		{Stage: crowd.Served, Admitted: 103 * time.Second},

@@ -48,7 +48,8 @@ const sectionHead = "| workload | metric | result |\n| --- | --- | --- |\n"
 // showSection measures the parts of a section, and puts their rows into one table.
 func (c *command) showSection(ctx context.Context, dir, name string) error {
 	started := time.Now()
-	table := sectionHead
+	var table strings.Builder
+	table.WriteString(sectionHead)
 	for _, part := range sections[name] {
 		c.only = part.name
 		if err := c.build(ctx, dir); err != nil {
@@ -62,9 +63,9 @@ func (c *command) showSection(ctx context.Context, dir, name string) error {
 		if err != nil {
 			return err
 		}
-		table += r.sectionRows(part)
+		table.WriteString(r.sectionRows(part))
 	}
-	return c.say(placeOf(name), started, c.runs, table)
+	return c.say(placeOf(name), started, c.runs, table.String())
 }
 
 // sectionRows names the sides in each row, because the parts of a section share their column heads. A repeated workload is left blank.

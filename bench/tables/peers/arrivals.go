@@ -38,7 +38,7 @@ const tlsConns = 1000
 func arrivalRows(server, programs string) []*arrivalRow {
 	const easyRate, busyRate, fewConns, manyConns = 1000, 10_000, 64, 4000
 	single := []arrivalSide{&ours{bin: server, nodes: 1}, &redis{programs: programs, recipe: plain}}
-	secure := []arrivalSide{&oursWithTLS{ours: ours{bin: server, nodes: 1}}, &redisWithTLS{redis: redis{programs: programs, recipe: plain}}}
+	secure := []arrivalSide{&oursWithTLS{bin: server, nodes: 1}, &redisWithTLS{programs: programs, recipe: plain}}
 	overHTTP := []arrivalSide{&httpLocks{ours{bin: server, nodes: 1}}}
 	durable := []arrivalSide{&ours{bin: server, nodes: 3, durable: true}, newReplicatedRedis(programs, slowDisks{})}
 	disks := slowDisksBeside(server)

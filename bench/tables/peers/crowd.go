@@ -38,7 +38,7 @@ func compareCrowds(ctx context.Context, server, programs string, runs int, lengt
 		return err
 	}
 	began := time.Now()
-	library := &lockLibrary{redis: redis{programs: programs, recipe: plain}}
+	library := &lockLibrary{programs: programs, recipe: plain}
 	peers := []crowded{&ours{bin: server, nodes: 1}, library}
 	var table strings.Builder
 	table.WriteString("| callers | Ticketing, grants/s | leases lost | longest failed call, s | bsm/redislock, grants/s | leases lost | longest failed call, s |\n")

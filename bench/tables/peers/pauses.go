@@ -66,13 +66,13 @@ type event struct {
 
 // pausedServices returns groups that each begin with this tree, which the others are compared with.
 func pausedServices(server, old, programs string) [][]paused {
-	single := []paused{&pausedOurs{ours: ours{bin: server, nodes: 1}}}
-	cluster := []paused{&pausedOurs{ours: ours{bin: server, nodes: 3}}}
+	single := []paused{&pausedOurs{bin: server, nodes: 1}}
+	cluster := []paused{&pausedOurs{bin: server, nodes: 3}}
 	if old != "" {
-		single = append(single, &pausedOurs{ours: ours{bin: old, nodes: 1}, earlier: true})
-		cluster = append(cluster, &pausedOurs{ours: ours{bin: old, nodes: 3}, earlier: true})
+		single = append(single, &pausedOurs{bin: old, nodes: 1, earlier: true})
+		cluster = append(cluster, &pausedOurs{bin: old, nodes: 3, earlier: true})
 	}
-	single = append(single, &pausedRedis{redis: redis{programs: programs, recipe: plain}}, &pausedEtcd{etcd{programs: programs, nodes: 1}})
+	single = append(single, &pausedRedis{programs: programs, recipe: plain}, &pausedEtcd{etcd{programs: programs, nodes: 1}})
 	return [][]paused{single, cluster}
 }
 

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -79,8 +80,8 @@ func TestGateKeepsItsTicketsThroughARecovery(t *testing.T) {
 	l.refuses(dir, otherGateSecret, "lacks the secret")
 
 	g := startGate(t, l.args+dir, "TICKETING_GATE_SECRET="+otherGateSecret+","+gateSecret)
-	for i := len(l.waiters) - 1; i >= 0; i-- {
-		if place := awaitPlace(t, g.browser(l.waiters[i].Cookie), "paused"); place.ID != l.ids[i] || place.Ended != "" {
+	for i, waiter := range slices.Backward(l.waiters) {
+		if place := awaitPlace(t, g.browser(waiter.Cookie), "paused"); place.ID != l.ids[i] || place.Ended != "" {
 			t.Errorf("the place %s has become %+v", l.ids[i], place)
 		}
 	}

@@ -99,7 +99,7 @@ func (f *roomFlags) kind(c *cobra.Command) (string, error) {
 	}
 	accepted := strings.Fields(drillFlags[kind])
 	for _, other := range append([]string{""}, roomKinds...) {
-		for _, name := range strings.Fields(drillFlags[other]) {
+		for name := range strings.FieldsSeq(drillFlags[other]) {
 			switch {
 			case !given(name), slices.Contains(accepted, name):
 			case kind == "":

@@ -32,7 +32,7 @@ func (s *sale) markPresale() { noError(s.t, s.gateClient().MarkPresale(s.t.Conte
 // reportUntil reports a disagreement as a gate does, until a command prints the text.
 func (s *sale) reportUntil(disagreement int, command, text string) {
 	s.t.Helper()
-	client, report := s.gateClient(), reservation.LoadReport{Load: reservation.Load{Responses: disagreement}}
+	client, report := s.gateClient(), reservation.LoadReport{Responses: disagreement}
 	for deadline := time.Now().Add(realtime.Hang); ; <-time.After(100 * time.Millisecond) {
 		_, err := client.ReportLoad(s.t.Context(), presale.Mark("door"), report)
 		_, out, errs := s.env.ask("", strings.Fields(command)...)

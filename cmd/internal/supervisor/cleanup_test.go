@@ -205,7 +205,7 @@ func TestTheStartsAfterALostQueue(t *testing.T) {
 		err = s.Start(t.Context())
 		s.Stop()
 		s.Close()
-		if !errors.As(err, new(UsageError)) {
+		if _, ok := errors.AsType[UsageError](err); !ok {
 			t.Fatalf("the start returns %v", err)
 		}
 		g.wantSafe(t, false)

@@ -83,7 +83,8 @@ func TestGateWithAnotherSecretChangesNothing(t *testing.T) {
 	second.base.Controls.Rate = "1/m"
 	_, checkErr := Check(t.Context(), second.config(""))
 	for _, err := range []error{checkErr, second.tryStart(""), second.tryStart("")} {
-		if !errors.Is(err, ErrOtherSecret) || !errors.As(err, new(UsageError)) || strings.Contains(err.Error(), newSecret) {
+		_, isUsage := errors.AsType[UsageError](err)
+		if !errors.Is(err, ErrOtherSecret) || !isUsage || strings.Contains(err.Error(), newSecret) {
 			t.Errorf("got %v", err)
 		}
 	}

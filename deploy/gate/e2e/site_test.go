@@ -165,7 +165,7 @@ type site struct {
 func startSite(t *testing.T, f front, nodes int, shop string, gateFlags ...string) *site {
 	t.Helper()
 	proxy := lookPath(t, f.program)
-	s := &site{t: t, addresses: addresses{front: freeAddress(t), shop: shop, gates: []string{freeAddress(t), freeAddress(t)}}}
+	s := &site{t: t, front: freeAddress(t), shop: shop, gates: []string{freeAddress(t), freeAddress(t)}}
 	s.proxy, s.release = f, f.release
 	s.edits = f.edits
 	s.applied = map[string]bool{}

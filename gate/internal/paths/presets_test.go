@@ -73,7 +73,7 @@ func TestPretixPreset(t *testing.T) {
 			/club/gig/w/0123456789abcdef/cart/add /club/gig/order/../cart/add /club/order/cart/add /club/order/checkout/confirm/
 			/order/gig/cart/add /ticket/gig/checkout/confirm/ /controlroom/gig/ /apiary/gig/ /club/stripe/`,
 	} {
-		for _, path := range strings.Fields(list) {
+		for path := range strings.FieldsSeq(list) {
 			if p.closes("GET", path) == open {
 				t.Errorf("%s: open is %t", path, !open)
 			}

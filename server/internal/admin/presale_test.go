@@ -58,7 +58,7 @@ func TestResetSettlesTheAudienceWhileTheDoorIsClosed(t *testing.T) {
 	} {
 		steps := slices.Concat([]string{"close door", "purge door", "set door"}, c.ofMark, []string{"resume door"})
 		for failAt := 1; failAt <= len(steps)+1; failAt++ {
-			door := &markedDoor{scriptedDoor: scriptedDoor{failAt: failAt}, view: locktable.SemaphoreView{Audience: c.before}}
+			door := &markedDoor{failAt: failAt, view: locktable.SemaphoreView{Audience: c.before}}
 			status := door.reset(t, c.body)
 			if (status == http.StatusOK) != (failAt > len(steps)) || !slices.Equal(door.changes, steps[:min(failAt, len(steps))]) {
 				t.Errorf("%+v, step %d fails: status %d after %q", c, failAt, status, door.changes)

@@ -35,11 +35,11 @@ func TestOnlyACompleteTableIsWritten(t *testing.T) {
 	if text, err := run("x", "echo progress"); !errors.Is(err, errNoTable) || text != document {
 		t.Errorf("without a table: %v\n%s", err, text)
 	}
-	var failed *exec.ExitError
-	if text, err := run("x", "echo '| a |'; exit 1"); !errors.As(err, &failed) || text != document {
+	text, err := run("x", "echo '| a |'; exit 1")
+	if _, failed := errors.AsType[*exec.ExitError](err); !failed || text != document {
 		t.Errorf("after a failure: %v\n%s", err, text)
 	}
-	text, err := run("x", "echo progress; echo '| a |'; echo '| 1 |'; echo ok")
+	text, err = run("x", "echo progress; echo '| a |'; echo '| 1 |'; echo ok")
 	if err != nil || strings.Contains(text, "\nold\n") || !strings.HasSuffix(text, ".\n\n| a |\n| 1 |\n<!-- end of x: written by sh -->\nafter\n") {
 		t.Errorf("with a table: %v\n%s", err, text)
 	}

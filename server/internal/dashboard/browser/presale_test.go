@@ -35,7 +35,7 @@ func standInGate(t *testing.T, node *fleet.Node) func(disagreement int) {
 		if err := client.MarkPresale(t.Context(), "door"); err != nil {
 			t.Fatal(err)
 		}
-		report.Store(&reservation.LoadReport{Load: reservation.Load{Responses: disagreement}})
+		report.Store(&reservation.LoadReport{Responses: disagreement})
 	}
 }
 
