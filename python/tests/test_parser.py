@@ -1,7 +1,6 @@
 """Fuzzes the response parser against h11. FUZZ_ROUNDS makes it longer."""
 
 import contextlib
-import gzip
 import itertools
 import operator
 import os
@@ -19,7 +18,6 @@ from ticketing_reservations._http import AttemptError, ProtocolError
 SAMPLES = [
     reply(),
     reply(200, BODY, b"Connection: close", b"Retry-After: 1", b"retry-after:\t2 ", b"Empty:"),
-    reply(200, gzip.compress(BODY, mtime=0), b"Content-Encoding: gzip"),
     chunked(BODY[:7], BODY[7:], trailer=b"A: b\r\n"),
     b"HTTP/1.1 204 No Content\r\nTicketing-Ended: released\r\n\r\n",
     b"HTTP/1.1 100 Continue\r\n\r\n" + reply(404),
@@ -78,8 +76,7 @@ def parse_with_h11(data):
     return None
 
 
-def test_whatever_both_parsers_accept_has_the_same_meaning(monkeypatch):
-    monkeypatch.setattr(_parser, "_decompress", lambda content, _codings: content)
+def test_whatever_both_parsers_accept_has_the_same_meaning():
     accepted = 0
     rounds = int(os.environ.get("FUZZ_ROUNDS", 3000))
     for seed in range(rounds):
@@ -91,7 +88,7 @@ def test_whatever_both_parsers_accept_has_the_same_meaning(monkeypatch):
             accepted += 1
             status, headers, body = expected
             assert (actual.status, actual.content) == (status, body), data
-            for name in b"content-type", b"content-encoding", b"retry-after", b"ticketing-ended":
+            for name in b"content-type", b"retry-after", b"ticketing-ended":
                 assert actual.header(name) == headers.get(name, b"").decode("latin-1"), data
     assert accepted > rounds / 4
 

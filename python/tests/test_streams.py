@@ -91,6 +91,7 @@ def test_the_bytes_of_calls(call):
     assert server.upgrades[0].decode().split("\r\n")[:-2] == [
         "GET /locks/v1/stream HTTP/1.1",
         "Host: 127.0.0.1:PORT",
+        "Accept-Encoding: identity",
         "Connection: Upgrade",
         "Upgrade: ticketing-stream",
         "Authorization: Bearer secret",

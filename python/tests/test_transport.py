@@ -11,7 +11,6 @@ import socket
 import ssl
 import time
 import traceback
-import zlib
 
 import anyio
 import pytest
@@ -72,6 +71,7 @@ def test_the_bytes_of_requests(call, host, authority, prefix, encoded):
     assert requests[0].split("\r\n") == [
         f"PUT {cart_path} HTTP/1.1",
         f"Host: {authority}:PORT",
+        "Accept-Encoding: identity",
         "Authorization: Bearer sécret",
         "Content-Length: 44",
         "Content-Type: application/json",
@@ -147,15 +147,12 @@ RESPONSES = {
     "interim": (b"HTTP/1.1 103 Early Hints\r\nContent-Encoding: gzip\r\n\r\n" + reply(), 9),
     "no reason": (reply().replace(b"200 X", b"200"), 9),
     "offered upgrade": (reply(200, BODY, b"Upgrade: h2", b"Connection: Upgrade"), 9),
-    "gzip": (reply(200, gzip.compress(BODY), b"Content-Encoding: GZIP"), 9),
-    "deflate": (reply(200, zlib.compress(BODY), b"Content-Encoding: deflate"), 9),
-    "raw deflate": (reply(200, zlib.compress(BODY, wbits=-15), b"Content-Encoding: deflate"), 9),
     "unknown coding": (reply(200, BODY, b"Content-Encoding: none"), 9),
     "byte order mark": (reply(200, b"\xef\xbb\xbf" + BODY), 9),
     "large head": (reply(200, BODY, b"X: " + b"x" * 90_000), 9),
     "large body": (reply(200, BODY + b" " * 4_000_000), 9),
     "huge head": (reply(200, BODY, b"X: " + b"x" * 900_000), failed("ProtocolError")),
-    "bad gzip": (reply(200, BODY, b"Content-Encoding: gzip"), failed("DecodingError")),
+    "compressed": (reply(200, gzip.compress(BODY), b"Content-Encoding: gzip"), failed("DecodingError")),
     "nothing": ([hang_up], failed("ProtocolError")),
     "reset": ([reset], failed("ReadError")),
     "cut head": ([reply()[:30], hang_up], failed("ProtocolError")),
@@ -202,14 +199,13 @@ def test_an_extra_response_is_not_taken_for_the_next(call):
         assert (call.outcome(client.get, "a"), call.outcome(client.get, "a")) == (9, 9)
 
 
-@pytest.mark.parametrize("framing", ["length", "chunks", "end", "gzip"])
+@pytest.mark.parametrize("framing", ["length", "chunks", "end"])
 def test_an_oversized_body_is_rejected(call, framing):
     body = BODY + b" " * 2**24
     scripts = {
         "length": lambda: reply(200, body),
         "chunks": lambda: chunked(body),
         "end": lambda: [UNSIZED + body, hang_up],
-        "gzip": lambda: reply(200, gzip.compress(body, 1), b"Content-Encoding: gzip"),
     }
 
     with Scripted(scripts[framing]()) as server:
