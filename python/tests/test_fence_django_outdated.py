@@ -369,18 +369,20 @@ def test_remembered_values_take_little_memory(sales):
 
     def bytes_per_row():
         gc.collect()
-        tracemalloc.start()
+        tracemalloc.start(50)
         rows = list(sales.all())
-        size = tracemalloc.get_traced_memory()[0] / len(rows)
+        gc.collect()  # empties the free lists
+        snapshot = tracemalloc.take_snapshot()
         tracemalloc.stop()
-        return size
+        own = snapshot.filter_traces([tracemalloc.Filter(True, __file__, all_frames=True)])  # without other threads
+        return sum(trace.size for trace in own.traces) / len(rows)
 
     sizes = {}
     for chosen in "warn", "error":
         fence.set_outdated(chosen)
-        sizes[chosen] = min(bytes_per_row() for _ in range(3))  # tracemalloc also counts other threads and caches
+        sizes[chosen] = min(bytes_per_row() for _ in range(3))  # tracemalloc also counts caches
     fence.set_outdated(None)
-    assert sizes["error"] <= 1.25 * sizes["warn"]
+    assert 0 < sizes["error"] - sizes["warn"] <= 120  # bytes, which is room for one tuple of the values
 
 
 @pytest.mark.parametrize(
