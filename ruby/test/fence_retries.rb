@@ -105,7 +105,8 @@ module Fencing
         result = yield cut
         [cut.statement, result]
       end
-      runs.take_while(&:first).to_a
+      # A delay at the fence would add a statement to one run, and the next run's cut would then skip one.
+      Ticketing::Fence.stub(:remaining, PATIENCE) { runs.take_while(&:first).to_a }
     end
 
     def outcome_of(cut, &)
