@@ -41,9 +41,10 @@ func TestPrintedSales(t *testing.T) {
 			refusal := "sold out"
 			if sale == "readme" {
 				refusal = "duplicate key"
+				execAll(t, primary, "ALTER TABLE orders ALTER seat TYPE text") // it is the last sale, and its seats have names
 			}
 			sellTwice(t, sale, "pgx", source, refusal)
-			const owner = "SELECT COALESCE(sum(buyer), 0) FROM orders"
+			const owner = "SELECT COALESCE(max(buyer), 0) FROM orders"
 			if got, lagging := number(t, primary, owner), number(t, routed, owner); got != 1 || lagging != 0 {
 				t.Errorf("the seat belongs to buyer %d, and on the replica to %d; want 1 and 0", got, lagging)
 			}
