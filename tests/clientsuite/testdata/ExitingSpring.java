@@ -13,6 +13,7 @@ import org.springframework.boot.autoconfigure.task.TaskSchedulingAutoConfigurati
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Import;
+import org.springframework.context.annotation.Primary;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.scheduling.annotation.EnableAsync;
 import org.springframework.scheduling.annotation.EnableScheduling;
@@ -51,6 +52,7 @@ public class ExitingSpring {
     /** Spring infers the destroy method of these beans. */
     public static class OwnClients {
         @Bean
+        @Primary
         Ticketing first() {
             return Exiting.newClient();
         }
