@@ -38,15 +38,15 @@ func TestPrintedSales(t *testing.T) {
 	for _, sale := range []string{"cart", "package", "example", "guide", "readme"} { // the later sales fail if the refused cart keeps its seats
 		t.Run(sale, func(t *testing.T) {
 			execAll(t, primary, "DELETE FROM orders")
-			refusal := "sold out"
+			refusal, seats := "sold out", 1
 			if sale == "readme" {
-				refusal = "duplicate key"
+				refusal, seats = "duplicate key", 2
 				execAll(t, primary, "ALTER TABLE orders ALTER seat TYPE text") // it is the last sale, and its seats have names
 			}
 			sellTwice(t, sale, "pgx", source, refusal)
-			const owner = "SELECT COALESCE(max(buyer), 0) FROM orders"
-			if got, lagging := number(t, primary, owner), number(t, routed, owner); got != 1 || lagging != 0 {
-				t.Errorf("the seat belongs to buyer %d, and on the replica to %d; want 1 and 0", got, lagging)
+			const owner = "SELECT COALESCE(sum(buyer), 0) FROM orders"
+			if got, lagging := number(t, primary, owner), number(t, routed, owner); got != seats || lagging != 0 {
+				t.Errorf("the seats' buyers add up to %d, and on the replica to %d; want %d and 0", got, lagging, seats)
 			}
 		})
 	}
