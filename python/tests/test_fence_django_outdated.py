@@ -382,7 +382,7 @@ def test_remembered_values_take_little_memory(sales):
         fence.set_outdated(chosen)
         sizes[chosen] = min(bytes_per_row() for _ in range(3))  # tracemalloc also counts caches
     fence.set_outdated(None)
-    assert 0 < sizes["error"] - sizes["warn"] <= 120  # bytes, which is room for one tuple of the values
+    assert 0 < sizes["error"] - sizes["warn"] <= 108  # bytes, which is room for one tuple of the values
 
 
 @pytest.mark.parametrize(
