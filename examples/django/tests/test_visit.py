@@ -263,6 +263,13 @@ def test_orders_stay_listed_while_ticketing_is_down(shop):
     shop.audit()
 
 
+def test_a_page_without_seats_needs_no_ticketing(shop):
+    shop.database.run("DELETE FROM shop_seat")
+    outcome, page, _ = shop.buyer().request("/", trap=shop.trap("fail", "before get"))
+    assert outcome == "ok"
+    assert 'name="tier:floor"' in page
+
+
 def test_a_double_click_buys_once(shop):
     """The second click arrives at each stage of the first, which takes the last tickets."""
     stock = "before SELECT shop_tier"  # its second time, after the price
