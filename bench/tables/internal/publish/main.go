@@ -63,6 +63,8 @@ func tableOf(output string) string {
 	for line := range strings.Lines(output) {
 		if strings.HasPrefix(line, "|") {
 			table.WriteString(line)
+		} else if strings.HasPrefix(line, "Rounds: ") && table.Len() == 0 {
+			table.WriteString(line + "\n")
 		} else if strings.HasPrefix(line, "Versions: ") && table.Len() > 0 {
 			table.WriteString("\n" + line)
 		}

@@ -47,6 +47,10 @@ func TestOnlyACompleteTableIsWritten(t *testing.T) {
 	if err != nil || !strings.Contains(text, "| a |\n\nVersions: Redis 8.\n<!-- end") {
 		t.Errorf("with versions: %v\n%s", err, text)
 	}
+	text, err = run("x", "echo 'Rounds: 4.'; echo; echo '| a |'")
+	if err != nil || !strings.Contains(text, ".\n\nRounds: 4.\n\n| a |\n<!-- end") {
+		t.Errorf("with rounds: %v\n%s", err, text)
+	}
 
 	t.Setenv(idle.WaitVariable, "invalid")
 	if after, err := run("x", "echo '| b |'"); err == nil || after != text {
