@@ -41,6 +41,7 @@ type installation struct {
 	room      string
 	visitors  []*gatetest.Browser // the first is admitted, and the others wait
 	places    []string            // their IDs
+	codes     []string            // in a presale, one for each visitor
 }
 
 func startInstallation(t *testing.T) *installation {
@@ -59,19 +60,23 @@ func startInstallation(t *testing.T) *installation {
 	control(t, in.cluster, http.MethodPatch, "queue", `{"capacity": 0}`)
 	in.startLoad()
 	in.addReservations()
+	in.openRoom()
+	return in
+}
 
+// openRoom starts the gate with these further flags, and gives it three visitors.
+func (in *installation) openRoom(flags ...string) {
 	shop := httptest.NewServer(gatetest.NewShop())
-	t.Cleanup(shop.Close)
+	in.t.Cleanup(shop.Close)
 	ports, err := daemon.FreePorts(1)
-	must(t, err)
+	must(in.t, err)
 	address := daemon.Loopback(ports[0].Client)
 	in.room = "http://" + address
-	in.gateFlags = []string{"--listen", address, "--shop", shop.URL, "--capacity", "1"}
+	in.gateFlags = append([]string{"--listen", address, "--shop", shop.URL, "--capacity", "1"}, flags...)
 	in.startGate()
 	for range 3 {
 		in.addVisitor()
 	}
-	return in
 }
 
 func (in *installation) startNodes(o fleet.Options) *fleet.Fleet {
@@ -154,6 +159,25 @@ func (in *installation) addReservations() {
 	in.waiters = append(in.waiters, waiter)
 }
 
+// pickCart has the cluster choose two seats, which releases before 1.22.0 cannot.
+func (in *installation) pickCart() {
+	const terms = `{"pick": 2, "from": [["A1"], ["B1", "B2", "B3"]], "lease_seconds": 600}`
+	in.reservations["picked"] = reserve(in.t, in.cluster, http.MethodPut, "picked", terms).String()
+}
+
+// expectPickedSeatsHeld asks for one seat of the picked cart, and renews that cart.
+func (in *installation) expectPickedSeatsHeld() {
+	in.t.Helper()
+	const terms = `{"keys": ["B2"], "lease_seconds": 600}`
+	status, text := send(in.t, in.cluster, awaitLeader(in.t, in.cluster), false, http.MethodPut, "/v1/reservations/rival", terms)
+	if status != http.StatusConflict {
+		in.t.Errorf("with the daemon in %s, a cart for a picked seat got %d: %s", in.programs, status, text)
+	}
+	if got := reserve(in.t, in.cluster, http.MethodPost, "picked/renew", "{}").String(); got != in.reservations["picked"] {
+		in.t.Errorf("with the daemon in %s, the renewed cart is %s; it was %s", in.programs, got, in.reservations["picked"])
+	}
+}
+
 // expectSaleContinues checks that the cluster grants keys and has every reservation, and adds two.
 func (in *installation) expectSaleContinues() {
 	in.t.Helper()
@@ -197,6 +221,9 @@ func (in *installation) startGate() {
 func (in *installation) addVisitor() {
 	in.t.Helper()
 	b := &gatetest.Browser{T: in.t, URL: in.room}
+	if in.codes != nil {
+		b.SendCode(in.codes[len(in.visitors)])
+	}
 	await(in.t, "a place", func() bool { return b.Visit("/").Place().State != "outage" })
 	in.places = append(in.places, awaitPlace(in.t, b, stateOfVisitor(len(in.visitors))).ID)
 	in.visitors = append(in.visitors, b)

@@ -35,8 +35,10 @@ func TestChangelogStepsUpgradeARunningRelease(t *testing.T) {
 
 	in := startInstallation(t)
 	upgrade.follow(in, "Upgrading from "+from)
+	in.pickCart()
 	in.expectStateSurvivesAKill()
 	rollback.follow(in, "Rolling back to "+from)
+	in.expectPickedSeatsHeld()
 	upgrade.follow(in, "Upgrading from "+from)
 	in.finish()
 }
