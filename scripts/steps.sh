@@ -8,6 +8,7 @@
 #   after NAME,... COMMAND...   runs a command once those steps have ended
 #   leave_out COMMAND...        runs a command that defines steps, which the summary then names as not run
 #   expect_one_of NAME...       makes the summary fail unless a test has passed in one of these steps or lanes
+#   keep_reports DIR            replaces DIR with each step's output, its result, and the times of its Go tests
 #   summary                     prints the seconds of each step and lane, what was skipped or failed, and the totals; fails if a step failed
 #
 # To add a suite, add a `step` to scripts/test, and name its tools with `needs NAME PROBE:PACKAGE...`. If a package has a service, also add
@@ -20,12 +21,14 @@
 #   drills   faults and upgrades in real processes; after main, four at a time, and compat-data goes on beside suites
 #   suites   clients, databases, other modules and the long table tests; after the drills, two at a time, and three once compat-data ends
 #   last     steps with short deadlines; after those, two at a time, or alone if they load both cores
+#   checkers tests of the checkers and of the programs behind tables; at the end, one at a time. CI leaves them to scripts/nightly
 #   idle     compilers, linters, and tests without deadlines; throughout, and in CI only on spare CPU time
 # shellcheck shell=bash disable=SC2154 # scratch and the totals come from checks.sh
 steps=             # the names of the steps to run, in order
 left_out=          # the names of the steps that leave_out has dropped
 all_steps=$scratch # has a directory for each step; within a step, scratch is that directory
 tools_required=    # if set, a missing tool fails the step
+short_form=        # if set, the summary says that the long tests have not run
 machine_is_ours=   # only then may a step wait for idle CPU time: beside other work, it would get none
 
 step() {
@@ -211,6 +214,15 @@ await_lane() {
   for name in $(steps_of "$1"); do await "$name"; done
 }
 
+keep_reports() {
+  local name
+  rm -rf "$1"
+  for name in $steps; do
+    mkdir -p "$1/$name"
+    find "$all_steps/step-$name" -maxdepth 1 \( -name 'check.*' -o -name events -o -name result \) -exec cp {} "$1/$name/" \;
+  done
+}
+
 row() { printf '%-18s %-7s %6s %8s %6s  %s\n' "$@"; }
 
 summary() {
@@ -292,7 +304,7 @@ lane_totals() {
 
 recall_left_out() {
   [ -n "$left_out" ] || return 0
-  echo "not run: the long tests, the linters, and these steps; CONTRIBUTING.md says which of them tests which folder:"
+  echo "not run: ${short_form:+the long tests, the linters, and }these steps; CONTRIBUTING.md says which of them tests which folder:"
   echo "${left_out# }" | fold -s -w 100 | sed 's/^/      /'
 }
 
