@@ -19,6 +19,16 @@ type clock struct {
 	wall   atomic.Int64  // the wall clock at the last call of exact, in Unix nanoseconds
 }
 
+// systemClock returns the clock that counts a machine's sleep, or nil. Package time has no monotonic reading in a testing/synctest
+// bubble, where any real time that passes would count as sleep.
+func systemClock() func() time.Duration {
+	now := time.Now()
+	if now == now.Round(0) {
+		return nil
+	}
+	return sinceBoot
+}
+
 func newClock(system func() time.Duration) *clock {
 	c := &clock{start: time.Now().Add(-1), system: system} // instant 0 means "never"
 	if system != nil {
