@@ -6,6 +6,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -174,6 +175,7 @@ func TestBlackHolesDoNotDelayTheList(t *testing.T) {
 			s.do(leading("lb:1", "w:1", "u:1 w:1 x:1 y:1 z:1"))
 			o := <-call
 			s.is(o.err)
+			synctest.Wait() // the observer may hear of the connection after the grant
 			s.telling.Lock()
 			var connected time.Time
 			for _, e := range s.told {
