@@ -267,7 +267,7 @@ def test_a_page_without_seats_needs_no_ticketing(shop):
     shop.database.run("DELETE FROM shop_seat")
     outcome, page, _ = shop.buyer().request("/", trap=shop.trap("fail", "before get"))
     assert outcome == "ok"
-    assert 'name="tier:floor"' in page
+    assert 'name="tier:gala-floor"' in page
 
 
 def test_a_double_click_buys_once(shop):
