@@ -33,7 +33,11 @@ func TestPresaleSurvivesUpgradeAndRollback(t *testing.T) {
 
 	in.codes = nil
 	in.gateFlags = in.gateFlags[:len(in.gateFlags)-2]
-	in.restartGate(instruction{})
+	must(t, in.gate.Stop())
+	in.startGate()
+	awaitPlace(t, in.visitors[1], "paused") // the release takes the flag for lost
+	in.command("ticketing semaphore resume door --data-dir", nil, dataDir)
+	in.expectQueueKept()
 
 	in.programs = *current
 	in.command("ticketing semaphore set door --public --data-dir", nil, dataDir)
