@@ -23,7 +23,8 @@ const (
 // usePHPShop puts a shop with the shipped verifier behind the Service shop. Its image has this machine's PHP.
 func (c cluster) usePHPShop() {
 	c.t.Helper()
-	c.run(`ldd /usr/bin/php | grep -o '/[^ ]*' | tar -ch /usr/bin/php /usr/share/zoneinfo/UTC --files-from - | docker import - `+phpImage,
+	const files = "/usr/bin/php /usr/share/zoneinfo/UTC /etc/ld.so.cache" // the cache finds libraries outside the default folders
+	c.run(`ldd /usr/bin/php | grep -o '/[^ ]*' | tar -ch `+files+` --files-from - | docker import - `+phpImage,
 		loadImage(phpImage),
 		"kubectl create -f deploy/e2e/testdata/php-shop.yaml",
 		"kubectl wait pod php-shop --for condition=Ready --timeout 5m",
