@@ -97,11 +97,11 @@ func TestRootsGateCheckWarnsOfUnreadableLists(t *testing.T) {
 	expectNoWarning(t, check+"--rooms "+rooms)
 }
 
-// ownFileTimes lists a gate's directory, without the files that the running gate and its server keep writing.
+// ownFileTimes lists a gate's directory, without the files that its running server writes.
 func ownFileTimes(t *testing.T, dir string) map[string]time.Time {
 	times := map[string]time.Time{}
 	err := fs.WalkDir(os.DirFS(dir), ".", func(path string, entry fs.DirEntry, err error) error {
-		if path == gatedir.ServerDir || path == gatedir.AuditDir || path == gatedir.SalesDir {
+		if path == gatedir.ServerDir || path == gatedir.AuditDir {
 			return fs.SkipDir
 		}
 		if err != nil {
@@ -131,7 +131,7 @@ func TestGateCheckBesideTheRunningGate(t *testing.T) {
 	check := fmt.Sprintf("gate --check-config %s --listen %s --metrics %s --admin %s", args, address("room"), address("metrics"), address("dashboard"))
 
 	eventually(t, "the gate's record of its sale", realtime.Hang, func() bool {
-		_, err := os.Stat(filepath.Join(dir, gatedir.SalesDir))
+		_, err := os.Stat(filepath.Join(dir, gatedir.SalesDir, "door.room"))
 		return err == nil
 	})
 	before := ownFileTimes(t, dir)
