@@ -19,14 +19,19 @@ type clock struct {
 	wall   atomic.Int64  // the wall clock at the last call of exact, in Unix nanoseconds
 }
 
-// systemClock returns the clock that counts a machine's sleep, or nil. Package time has no monotonic reading in a testing/synctest
-// bubble, where any real time that passes would count as sleep.
+// systemClock returns the clock that counts a machine's sleep, or nil. In a testing/synctest bubble, any real time that passes
+// would count as sleep.
 func systemClock() func() time.Duration {
-	now := time.Now()
-	if now == now.Round(0) {
+	if isFromBubble(time.Now()) {
 		return nil
 	}
 	return sinceBoot
+}
+
+// isFromBubble reports whether a result of time.Now is that of a testing/synctest bubble, which has no monotonic reading. A real
+// clock has none either if it is set to before 1885 or after 2157.
+func isFromBubble(now time.Time) bool {
+	return now == now.Round(0) && now.Year() > 1885 && now.Year() < 2157
 }
 
 func newClock(system func() time.Duration) *clock {
