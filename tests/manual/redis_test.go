@@ -23,7 +23,7 @@ expire_in_redis() { redis-cli PEXPIRE "$1" 0; }
 `
 
 // redisMove follows the page's steps. Each of them has two versions that compete for the same seats.
-const redisMove = `check_prints checked
+const redisMove = `check_prints 'checked 0 keys'
 
 echo 'the bridge beside the old version'
 take_old ann seat:1
@@ -41,11 +41,41 @@ release dan seat:4
 take_old dan seat:4
 redis-cli DEL seat:4
 
+echo 'a cart grows, and keeps its seats when a change is refused'
+take hal seat:7
+take hal seat:7 seat:8
+refused take hal seat:7 seat:8 seat:9 seat:2
+take_old eve seat:9
+take_new ivy seat:10
+refused take hal seat:7 seat:8 seat:10
+forget hal seat:10
+take ivy seat:10
+for seat in seat:7 seat:8; do
+  refused take_old eve $seat
+  refused take_new eve $seat
+done
+
+echo 'a cart does not regain a seat that it has given up'
+take hal seat:8
+forget hal seat:7
+take_new jon seat:7
+refused take hal seat:7
+release hal seat:7 seat:8
+release ivy seat:10
+release jon seat:7
+expire_in_redis seat:9
+
+echo 'an old cart near its end gets a whole lease in both servers'
+redis-cli SET seat:11 kim PX 60000
+take kim seat:11
+[ "$(redis-cli PTTL seat:11)" -gt 60000 ] || fail 'Redis frees the seat before Ticketing does'
+release kim seat:11
+
 echo 'one old cart returns, and the other expires'
 take ann seat:1
-check_prints 'only in Redis: seat:2' checked
+check_prints 'only in Redis: seat:2' 'checked 3 keys'
 expire_in_redis seat:2
-check_prints checked
+check_prints 'checked 2 keys'
 
 echo 'the bridge beside the new version'
 refused take_new eve seat:1
@@ -57,6 +87,10 @@ release eve seat:5
 refused take_new eve seat:5
 
 echo 'the way back'
+curl -fsS -X PUT http://127.0.0.1:5290/v1/reservations/lee -d '{"keys": ["seat:12"], "lease_seconds": 900}'
+take lee seat:12
+refused take_old eve seat:12
+release lee seat:12
 take fay seat:5
 refused take_old eve seat:5
 
@@ -68,7 +102,7 @@ export REDISCLI_AUTH=a-secret-for-this-test
 redis-cli DEL seat:3 seat:5
 kill $node
 wait $node
-check_prints 'only in Redis: seat:1' checked
+check_prints 'only in Redis: seat:1' 'checked 1 keys'
 refused take gus seat:6
 `
 
@@ -83,7 +117,7 @@ func TestMoveFromRedis(t *testing.T) {
 // pathWithRedis unpacks Debian's Redis unless one is installed, and returns a command that puts it on the PATH.
 func pathWithRedis(t *testing.T) string {
 	t.Helper()
-	const script = `. scripts/tools.sh && provide redis-server:redis-server redis-cli:redis-server >&2 && declare -p PATH`
+	const script = `. scripts/tools.sh && provide redis-server:redis-server redis-cli:redis-server jq:jq >&2 && declare -p PATH`
 	provide := exec.CommandContext(t.Context(), "bash", "-c", script)
 	provide.Dir, provide.Stderr = "..", t.Output()
 	command, err := provide.Output()
