@@ -13,25 +13,36 @@ import (
 	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
-// Open starts Chromium, which ends with the test, and loads url. It skips the test under -short, or if
-// Chromium is not installed.
+// Open starts Chromium's headless shell, which ends with the test, and loads url. It skips the test under -short, or if the shell is
+// not installed.
 //
 // The browser reaches only loopback, also by names under .test and .localhost. It accepts any certificate, and blocks third-party
 // cookies.
 func Open(t *testing.T, url string) *Page {
 	t.Helper()
-	args := []string{
-		"--headless=new", "--disable-gpu", "--disable-dev-shm-usage", "--disable-background-networking", "--disable-component-update",
+	return openChromium(t, url, find(t, "chromium-headless-shell", "chrome-headless-shell"), "--test-third-party-cookie-phaseout")
+}
+
+// OpenChromium is Open for the whole browser, which needs about twice the CPU time. A test that goes back in the history must use it,
+// because the shell has no back/forward cache.
+func OpenChromium(t *testing.T, url string) *Page {
+	t.Helper()
+	return openChromium(t, url, find(t, "chromium", "google-chrome"), "--headless=new")
+}
+
+func openChromium(t *testing.T, url, binary string, args ...string) *Page {
+	t.Helper()
+	args = append(args,
+		"--disable-gpu", "--disable-dev-shm-usage", "--disable-background-networking", "--disable-component-update",
 		"--no-proxy-server",
 		"--remote-debugging-pipe", // Chromium exits when the pipe closes, so it does not outlive a killed driver
 		// These start processes that no page uses, for a fifth of the CPU time of a short test.
 		"--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,PreloadTopChromeWebUI,SpareRendererForSitePerProcess",
 		"--host-resolver-rules=MAP *.test 127.0.0.1, MAP *.localhost 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.*",
-	}
+	)
 	if os.Geteuid() == 0 {
 		args = append(args, "--no-sandbox") // Chromium does not start as root otherwise
 	}
-	binary := find(t, "chromium", "google-chrome")
 	driver := startDriver(t, find(t, "chromedriver"))
 	return openSession(t, driver, url, map[string]any{
 		"goog:chromeOptions": map[string]any{"binary": binary, "args": args, "prefs": map[string]any{"profile.cookie_controls_mode": 1}},

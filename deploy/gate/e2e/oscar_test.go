@@ -39,8 +39,8 @@ func (o *oscar) orders(t *testing.T) int {
 
 func TestOscar(t *testing.T) {
 	shop := startOscar(t)
-	inBothRooms(t, "HTTPS", func(p *purchase) { shop.sell(p, "https", webdriver.Open) })
-	inBothRooms(t, "plain HTTP", func(p *purchase) { shop.sell(p, "http", webdriver.Open) }) // without Sec-Fetch headers
+	inBothRooms(t, "HTTPS", func(p *purchase) { shop.sell(p, "https", webdriver.OpenChromium) })
+	inBothRooms(t, "plain HTTP", func(p *purchase) { shop.sell(p, "http", webdriver.OpenChromium) }) // without Sec-Fetch headers
 	inBothRooms(t, "HTTPS in Firefox", func(p *purchase) { shop.sell(p, "https", webdriver.OpenFirefox) })
 }
 

@@ -82,7 +82,7 @@ func (v *venue) sellToMember(email string) {
 
 // sellBothEvents takes a buyer without a code through both rooms, in two tabs of one browser.
 func (v *venue) sellBothEvents(email string) {
-	p := webdriver.Open(v.t, "about:blank")
+	p := webdriver.OpenChromium(v.t, "about:blank")
 	jazzTab := openTab(p, v.home+jazzPath)
 	jazzPlace := waitFirstIn(p, "Jazz night")
 	gigTab := openTab(p, v.home+eventPath)

@@ -70,7 +70,7 @@ func sell(t *testing.T, shop *pretix, s *site, name string) {
 
 func browse(t *testing.T, url string) *webdriver.Page {
 	t.Helper()
-	p := webdriver.Open(t, "about:blank")
+	p := webdriver.OpenChromium(t, "about:blank")
 	loadStill(p, url)
 	return p
 }

@@ -85,11 +85,11 @@ func TestVendure(t *testing.T) {
 		shop.sellBehindGate(p, "api.shop.localhost", "--cookie-domain", "shop.localhost")
 	})
 	inBothRooms(t, "an API host with cookies", func(p *purchase) {
-		shop.sellFromOutside(p, balancer, webdriver.Open, "www.shop.localhost", &storefront{Script: true})
+		shop.sellFromOutside(p, balancer, webdriver.OpenChromium, "www.shop.localhost", &storefront{Script: true})
 	})
 	for name, f := range allFronts() {
 		inBothRooms(t, "bearer token through "+name, func(p *purchase) {
-			shop.sellFromOutside(p, f, webdriver.Open, "cdn.localhost", &storefront{Script: true, Bearer: true})
+			shop.sellFromOutside(p, f, webdriver.OpenChromium, "cdn.localhost", &storefront{Script: true, Bearer: true})
 		})
 	}
 	inBothRooms(t, "bearer token in Firefox", func(p *purchase) {
@@ -104,7 +104,7 @@ func (v *vendure) sellBehindGate(p *purchase, apiHost string, gateFlags ...strin
 	routes.Handle("/shop-api", forwardTo(v.address))
 	s := p.openSite(balancer, routes, gateFlags...)
 	pages.API = named("http", apiHost, s.front)
-	v.sell(p, s, webdriver.Open(p.t, named("http", "www.shop.localhost", s.front)), "#position")
+	v.sell(p, s, webdriver.OpenChromium(p.t, named("http", "www.shop.localhost", s.front)), "#position")
 }
 
 // sellFromOutside puts only the API and a receipt behind the gates. The buyer's permit must also admit to that page.

@@ -9,7 +9,7 @@ import (
 // TestScriptAfterALink reaches the storefront by a link on its own site, after which Chromium says that the page has been active.
 func TestScriptAfterALink(t *testing.T) {
 	t.Parallel()
-	page := webdriver.Open(t, "about:blank")
+	page := webdriver.OpenChromium(t, "about:blank")
 	for name, scenario := range map[string]func(*room){
 		"data and a reload":       dataAndReload,
 		"data at a closure":       dataAtClosure,

@@ -14,7 +14,7 @@ import (
 // TestScriptHandover takes an admitted buyer from a storefront on another site to the shop's own pages, while others wait.
 func TestScriptHandover(t *testing.T) {
 	t.Parallel()
-	page := webdriver.Open(t, "about:blank")
+	page := webdriver.OpenChromium(t, "about:blank")
 	const checkout = "/checkout?cart=a%20b&step=2#pay"
 	click := func(r *room) { r.Click("#link") }
 	for name, way := range map[string]struct {

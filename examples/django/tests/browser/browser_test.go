@@ -27,7 +27,7 @@ type buyer struct {
 
 func TestBuyer(t *testing.T) {
 	shop := "http://" + os.Getenv("GATE")
-	ann := buyer{webdriver.Open(t, "about:blank"), t}
+	ann := buyer{webdriver.OpenChromium(t, "about:blank"), t}
 	first := ann.openTab(shop)
 	ann.choose(shop, first)
 	ann.sendFromTwoTabs(shop, first)
@@ -41,7 +41,7 @@ func TestBuyer(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	other := buyer{webdriver.Open(t, receipt), t}
+	other := buyer{webdriver.OpenChromium(t, receipt), t}
 	other.see("second-browser", `Your order is paid.*`+firstOrder)
 	other.Load(shop + "/orders/7")
 	other.see("not-found", "Page not found")
