@@ -66,7 +66,7 @@ func TestTheLockDrillReadsMetricsWithTLSAndTheAdminToken(t *testing.T) {
 		"an unneeded file": {admin, console{"ADMIN_TOKEN_FILE": dir + "/missing"}, exitGood, "sends no admin token"},
 	} {
 		c.env["TICKETING_TLS"] = dir + "/ca.crt"
-		code, _, errs := c.env.run("drill", "--servers", server, "--admin", c.admin, "--buyers", "20", "--connections", "2", "--die", "0")
+		code, _, errs := c.env.run("drill", "--servers", server, "--admin", c.admin, "--buyers", "20", "--connections", "2", "--die", "0", "--arrive", "burst")
 		if code != c.code || !strings.Contains(errs, c.says) {
 			t.Errorf("%s: exit code %d, want %d and %q: %s", name, code, c.code, c.says, errs)
 		}
