@@ -372,6 +372,8 @@ func TestFewDescriptors(t *testing.T) {
 			if err == nil {
 				c.listen()
 				c.grant(1, 1, 5, "new"+w)
+			} else {
+				t.Logf("a newcomer on %s: %v; the daemon's log: %s", w, err, d.log.String())
 			}
 			return err == nil
 		})
