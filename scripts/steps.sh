@@ -19,7 +19,7 @@
 #
 #   main     installation, and the Go and Ruby tests; first, one step at a time
 #   drills   faults and upgrades in real processes; after main, four at a time, and compat-data goes on beside suites
-#   suites   clients, databases, other modules and the long table tests; after the drills, two at a time, and three once compat-data ends
+#   suites   clients, databases and other modules; after the drills, two at a time, and three once compat-data ends
 #   last     steps with short deadlines; after those, two at a time, or alone if they load both cores
 #   checkers tests of the checkers and of the programs behind tables; at the end, one at a time. CI leaves them to scripts/nightly
 #   idle     compilers, linters, and tests without deadlines; throughout, and in CI only on spare CPU time
