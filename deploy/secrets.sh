@@ -27,8 +27,14 @@ set_secret() {
 
 # deliver annotates the pods. Kubernetes otherwise takes a minute or two to update their files.
 deliver() {
-  kubectl annotate pod -l "app in ($ticketing_name,$ticketing_gates)" --overwrite "ticketing/rotated=$(date +%s)" &&
-    sleep 15
+  for _ in 1 2 3; do # kubectl fails if a pod that is shutting down goes away meanwhile
+    if kubectl annotate pod -l "app in ($ticketing_name,$ticketing_gates)" --overwrite "ticketing/rotated=$(date +%s)"; then
+      sleep 15
+      return
+    fi
+  done
+  echo "deliver: the Secret is stored, but some pods may lack it; run deliver again, and then the remaining steps" >&2
+  return 1
 }
 
 # restart_gates returns once all gates have been replaced.

@@ -78,6 +78,7 @@ const fakeKubectl = `sleep() { :; }
 kubectl() {
   case $1 in
   "$fails") return 1 ;;
+  "$fails_next") fails_next= && return 1 ;;
   get) printf %s "$got" ;;
   patch) cat >>"$changes" ;;
   esac
@@ -100,6 +101,7 @@ func TestKubernetesBlocksChangeNothingAfterAFault(t *testing.T) {
 		{"add-client-token", "fails=get", false},
 		{"rotate-gate-secret", "got=", false},
 		{"rotate-gate-secret", "got=old", true},
+		{"rotate-gate-secret", "got=old fails_next=annotate", true}, // a pod of the last restart has just gone
 		{"rotate-gate-secret", "got=new,old", false},
 		{"drop-gate-secret", "got=new,old; ticketing() { echo 'ok    signature'; }", true},
 		{"drop-gate-secret", "got=new,old; ticketing() { echo 'warn  signature'; }", false},
