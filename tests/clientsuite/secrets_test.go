@@ -15,7 +15,9 @@ import (
 // Many runtimes exempt 127.0.0.1 from their proxy, but not 0.0.0.0, which also leads to this machine.
 func ambientProxy(s *stage) {
 	spy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s.t.Errorf("the proxy got %s %s", r.Method, r.RequestURI)
+		if strings.HasPrefix(r.Host, "0.0.0.0:") { // another test's client may still call the former owner of this port
+			s.t.Errorf("the proxy got %s %s", r.Method, r.RequestURI)
+		}
 		w.WriteHeader(http.StatusForbidden)
 	}))
 	defer spy.Close()
