@@ -14,6 +14,7 @@ import (
 	"github.com/ticketing-go/ticketing/bench/daemon"
 	"github.com/ticketing-go/ticketing/bench/load/crowd"
 	"github.com/ticketing-go/ticketing/internal/input"
+	"github.com/ticketing-go/ticketing/internal/loadterms"
 )
 
 // Limits of a waiting room's drill.
@@ -155,7 +156,7 @@ func (o *RoomOptions) chooseBuyers() {
 
 // readRate sets perSecond, and clears a Rate that means no limit.
 func (o *RoomOptions) readRate() error {
-	grants, per, err := input.Rate(cmp.Or(o.Rate, "unlimited"), MaxRate)
+	grants, per, err := input.Rate(cmp.Or(o.Rate, "unlimited"), loadterms.MaxGrants)
 	switch {
 	case err != nil:
 		return badOption("--%v", err)

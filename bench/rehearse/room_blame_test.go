@@ -120,14 +120,14 @@ func TestARunMayEndBeforeAllBuyersAreDue(t *testing.T) {
 }
 
 func TestRateIsReadAsAtTheGate(t *testing.T) {
-	for rate, want := range map[string]float64{"": 0, "unlimited": 0, "5/s": 5, "30/min": 0.5, "1,000 per second": 1000} {
+	for rate, want := range map[string]float64{"": 0, "unlimited": 0, "5/s": 5, "30/min": 0.5, "1,000 per second": 1000, "1000000/s": 1e6} {
 		o := RoomDefaults()
 		o.Rate = rate
 		if err := o.complete(); err != nil || o.perSecond != want || (o.Rate == "") != (want == 0) {
 			t.Errorf("%q became %q and %v per second, want %v: %v", rate, o.Rate, o.perSecond, want, err)
 		}
 	}
-	for _, rate := range []string{"0/s", "5", "5/h"} {
+	for _, rate := range []string{"0/s", "5", "5/h", "1000001/s"} {
 		o := RoomDefaults()
 		o.Rate = rate
 		if err := o.complete(); !errors.Is(err, ErrOptions) || !strings.Contains(err.Error(), "--rate") {

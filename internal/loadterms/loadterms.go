@@ -1,4 +1,4 @@
-// Package loadterms defines the terms of load reports, on which a gate and the lock table's brake must agree.
+// Package loadterms defines the terms of load reports and rates, on which a gate, a drill and the lock table must agree.
 package loadterms
 
 import "time"
@@ -17,4 +17,7 @@ const (
 	MinSlow = time.Millisecond
 	// MaxSlow is the highest threshold of slowness.
 	MaxSlow = time.Hour
+
+	// MaxGrants is the most grants that a rate may allow in its second or minute.
+	MaxGrants = 1_000_000
 )
