@@ -76,6 +76,9 @@ func holdSyncs() (listener int, err error) {
 		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_USER_NOTIF},
 	}
 	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
+	if err := blockSignals(); err != nil {
+		return 0, err
+	}
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return 0, err
 	}
@@ -87,11 +90,19 @@ func holdSyncs() (listener int, err error) {
 	return int(fd), nil
 }
 
+// blockSignals keeps from this thread every signal but those that become panics. A signal restarts a held sync, and
+// can discard an answer that the kernel has already accepted.
+func blockSignals() error {
+	var signals unix.Sigset_t
+	signals.Val[0] = ^signals.Val[0]
+	for _, signal := range []syscall.Signal{unix.SIGSEGV, unix.SIGBUS, unix.SIGFPE} {
+		signals.Val[0] &^= 1 << (signal - 1)
+	}
+	return unix.PthreadSigmask(unix.SIG_BLOCK, &signals, nil)
+}
+
 // answer serves the listener until the other end of the pipe ended is closed.
 func answer(listener int, ended *os.File, atSync func(path string) syscall.Errno) error {
-	var verdict syscall.Errno
-	// A signal withdraws a request, and the thread then makes the same call again.
-	repeated := false
 	for {
 		ready := []unix.PollFd{{Fd: int32(listener), Events: unix.POLLIN}, {Fd: int32(ended.Fd()), Events: unix.POLLIN}}
 		if _, err := unix.Poll(ready, -1); err != nil && !errors.Is(err, unix.EINTR) {
@@ -105,26 +116,20 @@ func answer(listener int, ended *os.File, atSync func(path string) syscall.Errno
 		}
 		var asked request
 		errno := ioctl(listener, unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&asked))
-		if errno == unix.ENOENT {
-			continue
-		}
 		if errno != 0 {
 			return os.NewSyscallError("ioctl", errno)
 		}
-		if !repeated {
-			path, err := os.Readlink(fmt.Sprint("/proc/self/fd/", asked.arguments[0]))
-			if err != nil {
-				return err
-			}
-			verdict = atSync(path)
+		path, err := os.Readlink(fmt.Sprint("/proc/self/fd/", asked.arguments[0]))
+		if err != nil {
+			return err
 		}
+		verdict := atSync(path)
 		reply := response{id: asked.id, errno: -int32(verdict)}
 		if verdict == 0 {
 			reply.flags = unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE
 		}
 		errno = ioctl(listener, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&reply))
-		repeated = errno == unix.ENOENT
-		if errno != 0 && !repeated {
+		if errno != 0 {
 			return os.NewSyscallError("ioctl", errno)
 		}
 	}
