@@ -30,7 +30,8 @@ type response struct {
 // Intercept runs step and returns its error. The kernel holds each fsync and fdatasync of the step
 // until atSync has returned: 0 lets the call proceed, and anything else becomes its result.
 //
-// The step runs in a goroutine of its own, and syncs of other goroutines are not intercepted.
+// The step runs in a goroutine of its own, and syncs of other goroutines are not intercepted. It must
+// start no process, because that would inherit the filter and the blocked signals.
 // Intercept needs no privileges. Where the kernel refuses, it skips or fails t as [Trace] does.
 func Intercept(t *testing.T, step func() error, atSync func(path string) syscall.Errno) error {
 	t.Helper()
@@ -103,6 +104,9 @@ func blockSignals() error {
 
 // answer serves the listener until the other end of the pipe ended is closed.
 func answer(listener int, ended *os.File, atSync func(path string) syscall.Errno) error {
+	var verdict syscall.Errno
+	// Stopping the process withdraws a request, and the thread then makes the same call again.
+	repeated := false
 	for {
 		ready := []unix.PollFd{{Fd: int32(listener), Events: unix.POLLIN}, {Fd: int32(ended.Fd()), Events: unix.POLLIN}}
 		if _, err := unix.Poll(ready, -1); err != nil && !errors.Is(err, unix.EINTR) {
@@ -116,20 +120,26 @@ func answer(listener int, ended *os.File, atSync func(path string) syscall.Errno
 		}
 		var asked request
 		errno := ioctl(listener, unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&asked))
+		if errno == unix.ENOENT {
+			continue
+		}
 		if errno != 0 {
 			return os.NewSyscallError("ioctl", errno)
 		}
-		path, err := os.Readlink(fmt.Sprint("/proc/self/fd/", asked.arguments[0]))
-		if err != nil {
-			return err
+		if !repeated {
+			path, err := os.Readlink(fmt.Sprint("/proc/self/fd/", asked.arguments[0]))
+			if err != nil {
+				return err
+			}
+			verdict = atSync(path)
 		}
-		verdict := atSync(path)
 		reply := response{id: asked.id, errno: -int32(verdict)}
 		if verdict == 0 {
 			reply.flags = unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE
 		}
 		errno = ioctl(listener, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&reply))
-		if errno != 0 {
+		repeated = errno == unix.ENOENT
+		if errno != 0 && !repeated {
 			return os.NewSyscallError("ioctl", errno)
 		}
 	}

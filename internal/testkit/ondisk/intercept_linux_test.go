@@ -11,7 +11,7 @@ import (
 
 // The runtime preempts a goroutine with SIGURG, and the kernel then restarts a sync that it holds.
 func TestEachSyncIsInterceptedOnceAmidSignals(t *testing.T) {
-	const syncs = 1000
+	const syncs = 20_000
 	dir, err := unix.Open(t.TempDir(), unix.O_RDONLY, 0)
 	if err != nil {
 		t.Fatal(err)
