@@ -10,7 +10,13 @@ ticketing_gates=$ticketing_name-gate,$ticketing_name-gate-reserved
 
 # get_secret SECRET KEY prints a value.
 get_secret() {
-  kubectl get secret "${1:?}" -o "go-template={{index .data \"${2:?}\" | base64decode}}"
+  local value
+  # If the key is missing, kubectl prints the whole Secret.
+  if ! value=$(kubectl get secret "${1:?}" -o "go-template={{index .data \"${2:?}\" | base64decode}}"); then
+    echo "get_secret: cannot read the key $2 of the Secret $1; check both names" >&2
+    return 1
+  fi
+  printf %s "$value"
 }
 
 # set_secret SECRET KEY VALUE stores a value, and delivers it. It refuses a blank one.

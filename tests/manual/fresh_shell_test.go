@@ -124,3 +124,14 @@ func TestKubernetesBlocksChangeNothingAfterAFault(t *testing.T) {
 		}
 	}
 }
+
+// The fake prints what kubectl does if a template fails.
+func TestAMistypedKeyPrintsNoSecret(t *testing.T) {
+	const script = `. ../deploy/secrets.sh
+kubectl() { echo 'raw data was: {"data":{"admin-token":"c2VjcmV0"}}'; return 1; }
+get_secret ticketing admin_token`
+	out, err := exec.CommandContext(t.Context(), "bash", "-c", script).CombinedOutput()
+	if err == nil || strings.Contains(string(out), "c2VjcmV0") || !strings.Contains(string(out), "admin_token") {
+		t.Errorf("got %v: %s; want a failure that names the key and shows no value", err, out)
+	}
+}
