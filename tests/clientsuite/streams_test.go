@@ -75,16 +75,27 @@ func (s *stage) fallBack(f fault, mostDials int) string {
 		return !slices.ContainsFunc(s.upgrades(), func(r record) bool { return r.ended.IsZero() })
 	})
 	linger(s.t.Context(), upgradeTime+shortestPause)
-	dials := len(s.upgrades())
+	upgrades := len(s.upgrades())
 	d.send(holdNow)
 	d.finish("ok")
 	if len(other.upgrades())+len(other.seen(anyKind)) > 0 {
 		s.t.Error("an attempt failed, and the client moved to the next address")
 	}
-	if n := len(s.upgrades()); (n > dials || n > mostDials) && time.Since(began) < refusalTime {
-		s.t.Errorf("%d upgrades for the cart and %d for the hold, want at most %d and none", dials, n-dials, mostDials)
+	dials, later := s.dials(), len(s.upgrades())-upgrades
+	if (dials > mostDials || later > 0) && time.Since(began) < refusalTime {
+		s.t.Errorf("%d dials, and %d upgrades for the hold; want at most %d and none", dials, later, mostDials)
 	}
 	return s.expectWarnings(d, 1)
+}
+
+// dials counts the upgrades, except for those that were cut on a kept connection. An HTTP library repeats such a request
+// within one dial, on each connection that it has kept.
+func (s *stage) dials() int {
+	singles := s.singles(anyKind)
+	return len(slices.DeleteFunc(s.upgrades(), func(upgrade record) bool {
+		wasKept := slices.ContainsFunc(singles, func(r record) bool { return r.connection == upgrade.connection })
+		return wasKept && upgrade.fault == "cut"
+	}))
 }
 
 func refusedUpgrade(status int) func(*stage) {
