@@ -86,6 +86,20 @@ refused take eve seat:5
 release eve seat:5
 refused take_new eve seat:5
 
+echo 'a seat that is released in one server stays blocked for the bridge, until it expires in the other'
+take max seat:13
+curl -fsS -X DELETE http://127.0.0.1:5290/v1/reservations/max
+take_new ned seat:13
+refused take ned seat:13
+expire_in_redis seat:13
+take ned seat:13
+redis-cli DEL seat:13
+take_old ola seat:13
+refused take ola seat:13
+release ned seat:13
+take ola seat:13
+release ola seat:13
+
 echo 'the way back'
 curl -fsS -X PUT http://127.0.0.1:5290/v1/reservations/lee -d '{"keys": ["seat:12"], "lease_seconds": 900}'
 take lee seat:12
