@@ -259,13 +259,16 @@ const cases = {
     console.log(result);
   },
 
-  // A stall can turn the creation into the probe, which has no wait.
+  // A stall can turn the creation into the probe, which has no wait. It is granted, and the stream then gets its release.
   async "wait after a slow upgrade"() {
     let wait;
     while (wait === undefined) {
       const member = await Member.start();
       member.onUpgrade = (accept) => setTimeout(accept, 200);
-      member.onCall = (call) => call.socket.write(`{"n":${call.n},"status":409,"code":"unavailable"}\n`);
+      member.onCall = (call) => {
+        const reply = call.op === "create" ? { status: 409, code: "unavailable" } : { status: 204 };
+        call.socket.write(`${JSON.stringify({ n: call.n, ...reply })}\n`);
+      };
       await outcome(hold(seat, LEASE_SECONDS, () => {}, { url: member.url, waitSeconds: 1 }));
       wait = member.calls[0]?.wait;
     }
