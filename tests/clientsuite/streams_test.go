@@ -94,7 +94,7 @@ func (s *stage) dials() int {
 	singles := s.singles(anyKind)
 	return len(slices.DeleteFunc(s.upgrades(), func(upgrade record) bool {
 		wasKept := slices.ContainsFunc(singles, func(r record) bool { return r.connection == upgrade.connection })
-		return wasKept && upgrade.fault == "cut"
+		return wasKept && upgrade.fault == "(cut)"
 	}))
 }
 
