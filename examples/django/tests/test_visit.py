@@ -270,6 +270,15 @@ def test_a_page_without_seats_needs_no_ticketing(shop):
     assert 'name="tier:gala-floor"' in page
 
 
+def test_a_newcomers_page_asks_for_no_order_and_no_cart(shop):
+    shop.buyer("gala-A1")
+    newcomer = shop.buyer()
+    newcomer.cookies.cookiejar.clear()
+    outcome, page, _ = newcomer.request("/", trap=shop.trap("fail", "before (get|.* FROM shop_order)"))
+    assert outcome == "ok"
+    assert 'value="gala-A1" disabled' in page
+
+
 def test_a_double_click_buys_once(shop):
     """The second click arrives at each stage of the first, which takes the last tickets."""
     stock = "before SELECT shop_tier"  # its second time, after the price
