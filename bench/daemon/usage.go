@@ -9,6 +9,7 @@ import (
 	"math"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -127,11 +128,16 @@ func (p *Process) AwaitIdle(before Usage, limit time.Duration) (Usage, error) {
 	}
 }
 
-// UsageNow reads what the server holds, all but the heap. Goroutines and descriptors are the lowest of some readings: the
-// connection of an earlier scrape may not be gone at the first.
+// usageReadings is the number of scrapes from which UsageNow takes its counts.
+const usageReadings = 24
+
+// UsageNow reads what the server holds, all but the heap. Descriptors are the lowest of several readings, because the connection
+// of an earlier scrape may still be open. Goroutines are the lower quartile: a scrape also counts its own goroutines, and about one
+// in a hundred does so before all of them have started.
 func (p *Process) UsageNow() (u Usage, err error) {
-	u.Goroutines, u.FDs = math.MaxInt, math.MaxInt
-	for range 3 {
+	u.FDs = math.MaxInt
+	var counts []int
+	for range usageReadings {
 		m, err := p.Metrics()
 		if err != nil {
 			return u, err
@@ -148,8 +154,12 @@ func (p *Process) UsageNow() (u Usage, err error) {
 		if err != nil {
 			return u, err
 		}
-		u.Goroutines, u.FDs, u.Keys = min(u.Goroutines, int(goroutines)), min(u.FDs, fds), int(keys)
+		counts = append(counts, int(goroutines))
+		u.FDs = min(u.FDs, fds)
+		u.Keys = int(keys)
 	}
+	slices.Sort(counts)
+	u.Goroutines = counts[usageReadings/4]
 	u.RSSBytes, err = p.RSS()
 	return u, err
 }
