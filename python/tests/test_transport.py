@@ -347,11 +347,12 @@ def test_tls_trusts_only_the_right_servers(call, pem, case, monkeypatch):
 @pytest.mark.parametrize("first", ["refuses", "is silent"])
 def test_the_addresses_of_a_name_are_raced(call, first, monkeypatch):
     async def resolve(host, port, **_):
-        ips = [host] if str(host).startswith("127.") else ["127.0.0.2", "127.0.0.1"]  # uvloop asks for both kinds
-        return [(socket.AF_INET, socket.SOCK_STREAM, 6, "", (ip, port)) for ip in ips]
+        numeric = str(host).startswith("127.")  # uvloop asks for both kinds
+        targets = [(host, port)] if numeric else [dead.getsockname(), ("127.0.0.1", port)]
+        return [(socket.AF_INET, socket.SOCK_STREAM, 6, "", target) for target in targets]
 
     with Scripted() as server, socket.socket() as dead, socket.socket() as filler:
-        dead.bind(("127.0.0.2", server.port))
+        dead.bind(("127.0.0.2", 0))  # another test may be using the server's port at this address
         if first == "is silent":  # a full backlog drops further connections
             dead.listen(0)
             filler.connect(dead.getsockname())

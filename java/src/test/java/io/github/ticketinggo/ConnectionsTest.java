@@ -252,8 +252,9 @@ class ConnectionsTest {
 
     @Test
     void aHostsNextAddressIsTriedAfterARefusalAndAfterAFailure(@TempDir Path directory) throws IOException {
-        ServerSocket withoutLeader = listen("127.0.0.3", server.getLocalPort());
-        Path hosts = Files.writeString(directory.resolve("hosts"), "127.0.0.2 nodes.test\n127.0.0.3 nodes.test\n127.0.0.1 nodes.test\n");
+        // No other test may use these addresses, because one of its connections could occupy the server's port there.
+        ServerSocket withoutLeader = listen("127.2.0.3", server.getLocalPort());
+        Path hosts = Files.writeString(directory.resolve("hosts"), "127.2.0.2 nodes.test\n127.2.0.3 nodes.test\n127.0.0.1 nodes.test\n");
         try (Child reader = new Child(new ProcessBuilder(Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                 "-Djdk.net.hosts.file=" + hosts, "-cp", System.getProperty("java.class.path"),
                 Reader.class.getName(), "nodes.test:" + server.getLocalPort()))) {
