@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/ticketing-go/ticketing/internal/testkit/realtime"
@@ -31,6 +32,10 @@ type Shop struct {
 	Env         []string // is added to the test's environment; the last entry of a name counts
 
 	serverURL string
+
+	// handover orders a test's changes of the fields before its program's requests. Without it, that order passes only through
+	// another process, where the race detector cannot see it.
+	handover atomic.Bool
 }
 
 // NewShop starts a proxy to the HTTP API at serverURL, and names it in TICKETING_URL. It lasts as long as the test.
@@ -58,7 +63,10 @@ func newTransport() *http.Transport { return &http.Transport{DisableKeepAlives: 
 
 // Serve returns the URL of a server that lasts as long as the test.
 func (s *Shop) Serve(handler http.Handler) string {
-	server := httptest.NewServer(handler)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		s.handover.Load()
+		handler.ServeHTTP(w, r)
+	}))
 	s.T.Cleanup(server.Close)
 	return server.URL
 }
@@ -70,6 +78,7 @@ func (s *Shop) ServeAs(variable string, handler http.Handler) {
 
 // Command returns the interpreter's command, which is killed if it hangs or outlives the test.
 func (s *Shop) Command(args ...string) *exec.Cmd {
+	s.handover.Store(true)
 	ctx, cancel := context.WithTimeout(s.T.Context(), 2*realtime.Hang)
 	s.T.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, s.Interpreter, slices.Concat(s.Flags, args)...)
