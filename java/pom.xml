@@ -4,7 +4,7 @@
 
   <groupId>io.github.ticketing-go</groupId>
   <artifactId>ticketing</artifactId>
-  <version>1.22.0</version>
+  <version>1.23.0</version>
 
   <name>Ticketing</name>
   <description>FIFO locks, reservations and a JDBC fence for the Ticketing lock server.</description>

@@ -6,7 +6,7 @@ import (
 )
 
 // sourceVersion is the version of this source. The client packages and the changelog repeat it, and scripts/release reads it.
-const sourceVersion = "1.22.0"
+const sourceVersion = "1.23.0"
 
 // release overrides sourceVersion. The linker sets it.
 var release string

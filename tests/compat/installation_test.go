@@ -159,7 +159,7 @@ func (in *installation) addReservations() {
 	in.waiters = append(in.waiters, waiter)
 }
 
-// pickCart has the cluster choose two seats, which releases before 1.22.0 cannot.
+// pickCart has the cluster choose two seats.
 func (in *installation) pickCart() {
 	const terms = `{"pick": 2, "from": [["A1"], ["B1", "B2", "B3"]], "lease_seconds": 600}`
 	in.reservations["picked"] = reserve(in.t, in.cluster, http.MethodPut, "picked", terms).String()

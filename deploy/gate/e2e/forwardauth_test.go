@@ -17,7 +17,7 @@ import (
 )
 
 // latestRelease is the commit whose proxy files a site still has while it upgrades its gates.
-const latestRelease = "4094b9e6"
+const latestRelease = "f526796b"
 
 // sale is a site with the stand-in shop, whose room is full.
 type sale struct {

@@ -2,5 +2,5 @@
 
 module Ticketing
   # By the rules of semantic versioning.
-  VERSION = "1.22.0"
+  VERSION = "1.23.0"
 end
