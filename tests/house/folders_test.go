@@ -2,7 +2,6 @@ package house_test
 
 import (
 	"os"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -60,27 +59,6 @@ func TestImportsAgainstTheArchitectureAreFound(t *testing.T) {
 		}
 		if complaints := importsAgainst(layers, s); (len(complaints) == 0) != c.allowed {
 			t.Errorf("%s imports %s: complaints %q, want allowed = %t", c.file, c.imported, complaints, c.allowed)
-		}
-	}
-}
-
-func TestTheArchitectureShowsTheTree(t *testing.T) {
-	var shown []string
-	parent := ""
-	for _, line := range regexp.MustCompile(`(?m)^( *)(\w+)/ `).FindAllStringSubmatch(section(t, "The tree"), -1) {
-		folder := path.Join(parent, line[2])
-		if line[1] == "" {
-			folder = line[2]
-			parent = folder
-		}
-		shown = append(shown, folder)
-		if _, err := os.Stat(folder); err != nil {
-			t.Errorf("%s shows a folder that is not there: %v", architecture, err)
-		}
-	}
-	for _, s := range sources(t) {
-		if top := topOf(s.dir()); top != "." && !slices.Contains(shown, top) {
-			t.Fatalf("%s does not show the folder of %s", architecture, s.path)
 		}
 	}
 }

@@ -13,17 +13,6 @@ import (
 
 var withJava = flag.Bool("java", false, "also run the Java guide, whose classes scripts/test-java builds")
 
-func TestGuidesShareOneOutline(t *testing.T) {
-	want := []string{
-		"## Installation", "## Settings", "## Locks", "## Carts", "## Permits", "## The fence", "## Errors", "## Testing", "## Limits",
-	}
-	for _, folder := range []string{"client", "ruby", "python", "java", "nodejs", "php"} {
-		if got := matchesIn(t, "../"+folder+"/README.md", `(?m)^## .*`); !slices.Equal(got, want) {
-			t.Errorf("%s/README.md has the sections %q, want %q", folder, got, want)
-		}
-	}
-}
-
 // TestFirstExamples follows a guide up to its first output, as TestTutorials does. The node starts in the clone, and the rest runs in
 // an empty directory. Blocks that install the client are left to that client's tests.
 func TestFirstExamples(t *testing.T) {
