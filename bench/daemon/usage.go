@@ -173,9 +173,6 @@ func (p *Process) FDs() (int, error) {
 // RSS is the resident memory in bytes.
 func (p *Process) RSS() (int64, error) { return p.memory("smaps_rollup", "Rss") }
 
-// AnonymousRSS is the resident memory in bytes, without the program's code and other mapped files.
-func (p *Process) AnonymousRSS() (int64, error) { return p.memory("smaps_rollup", "Anonymous") }
-
 // PeakRSS is the highest resident memory since the start, in bytes.
 func (p *Process) PeakRSS() (int64, error) { return p.memory("status", "VmHWM") }
 

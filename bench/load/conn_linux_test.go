@@ -12,7 +12,7 @@ import (
 
 // Each further epoll instance would wake a thread for every reply.
 func TestOnlyTheGeneratorPollsItsConnections(t *testing.T) {
-	p, err := newPoller(serveLines(t, verb), 1)
+	p, err := newPoller(forgetful(t, "", nil), 1)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,9 +19,3 @@ func TestCostsArePrintedButNotPublished(t *testing.T) {
 		}
 	}
 }
-
-func TestTheLockLibraryHasItsOwnVersion(t *testing.T) {
-	if got := new(lockLibrary).version(); !strings.HasPrefix(got, "v0.") {
-		t.Errorf("got %q", got)
-	}
-}

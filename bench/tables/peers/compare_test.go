@@ -41,7 +41,7 @@ func TestEachGroupHasOneTicketing(t *testing.T) {
 		got = append(got, group[0].name()+" … "+group[len(group)-1].name())
 	}
 	want := []string{
-		"Ticketing … ZooKeeper",
+		"Ticketing … etcd",
 		"Ticketing, 3 nodes … etcd, 3 nodes",
 		"Ticketing, HTTP … Ticketing, HTTP",
 		"Ticketing, 3 nodes, HTTP … Ticketing, 3 nodes, HTTP",
@@ -73,23 +73,6 @@ func TestAGroupRunsAloneAndCompletesEveryRun(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestDurableReleasesArePairedOnTheSameKindOfDisk(t *testing.T) {
-	names := map[string]bool{}
-	for _, group := range groups(releasesOnDisks("new", "old")) {
-		now, before := group[0], group[len(group)-1]
-		names[now.name()] = true
-		if len(group) != 2 || before.name() != now.name()+", earlier release" {
-			t.Errorf("%s is compared with %s, in a group of %d", now.name(), before.name(), len(group))
-		}
-		if dataHome(now) != dataHome(before) || dataHome(now) == "/dev/shm" {
-			t.Errorf("%s has its data in %s, and the earlier release in %s", now.name(), dataHome(now), dataHome(before))
-		}
-	}
-	if len(names) != 4 {
-		t.Errorf("groups: %v, want two protocols on two kinds of disk", names)
-	}
 }
 
 func TestSidesAlternateAndNeighborsStayTogether(t *testing.T) {
@@ -136,9 +119,8 @@ func TestAMistypedSelectionWritesNoTable(t *testing.T) {
 		{"etcd,rediss", "", errNoMatch},
 		{"", "pears", errNoMatch},
 	} {
-		columns := append(measures(c.figures), fewClients()) // as with --old
-		results := &table{peers: chosen(all("", ""), c.only), measures: columns}
-		if err := results.checkSelection(c.only, c.figures); !errors.Is(err, c.want) {
+		results := &table{peers: chosen(all("", ""), c.only), measures: measures(c.figures)}
+		if err := results.checkSelection(c.only); !errors.Is(err, c.want) {
 			t.Errorf("--only %q --figures %q: got %v, want %v", c.only, c.figures, err, c.want)
 		}
 	}

@@ -13,10 +13,7 @@ import (
 	"github.com/ticketing-go/ticketing/bench/load"
 )
 
-const (
-	placeOfSlowDisk     = "slow-disk: written by scripts/peers"
-	placeOfEarlierDisks = "earlier-disks: written by scripts/peers"
-)
+const placeOfSlowDisk = "slow-disk: written by scripts/peers"
 
 // slowSpeed is that of an ordinary cloud volume.
 var slowSpeed = disk.Speed{Latency: 700 * time.Microsecond, BytesPerSecond: 125e6}
@@ -79,17 +76,6 @@ func onSlowDisks(server, programs string) []peer {
 		newReplicatedRedis(programs, disks), newReplicatedPostgres(programs, disks), &httpLocks{cluster},
 		&ours{bin: server, nodes: 3, durable: true}, newReplicatedRedis(programs, slowDisks{}), newReplicatedPostgres(programs, slowDisks{}),
 	}
-}
-
-// releasesOnDisks pairs three durable nodes of this tree with those of an earlier release, on slow disks and on the machine's own.
-func releasesOnDisks(server, old string) (peers []peer) {
-	for _, disks := range []slowDisks{slowDisksBeside(server), {}} {
-		now := ours{bin: server, nodes: 3, durable: true, disks: disks}
-		before := now
-		before.bin = old
-		peers = append(peers, &now, earlier{&before}, &httpLocks{now}, earlier{&httpLocks{before}})
-	}
-	return peers
 }
 
 // commitBound keeps the measures whose rate depends on the latency of a commit.

@@ -6,7 +6,6 @@ toolchain go1.27.5
 
 require (
 	github.com/bsm/redislock v0.10.0
-	github.com/go-zookeeper/zk v1.0.4
 	github.com/jackc/pgx/v5 v5.14.1
 	github.com/redis/go-redis/v9 v9.24.1
 	github.com/ticketing-go/ticketing v0.0.0

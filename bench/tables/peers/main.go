@@ -81,21 +81,13 @@ func main() {
 	length := flag.Duration("measure", time.Second, "time of one measurement")
 	only := flag.String("only", "", "only peers whose name contains one of these `WORDS`, with commas")
 	figures := flag.String("figures", "", "only figures whose name contains this `WORD`: pairs, handoffs; or the full name of one column; with -pauses, words of the states, with commas")
-	crowd := flag.Bool("crowd", false, "compare our Go client with bsm/redislock under growing crowds of impatient callers")
-	isCrowd := flag.Bool("be-crowd", false, "used by -crowd itself: be the process of the callers")
-	onDisks := flag.Bool("disks", false, "compare three durable nodes with etcd, Redis and PostgreSQL on simulated slow disks; with -old, with that release, also on this machine's disk")
+	onDisks := flag.Bool("disks", false, "compare three durable nodes with etcd, Redis and PostgreSQL on simulated slow disks")
 	unawaited := flag.Bool("unawaited", false, "like -disks, but with the Go client, and no caller waits for a release")
-	housekeeping := flag.Bool("pauses", false, "compare the longest waits for a grant, and the peak memory, with those of Redis and etcd; with -old, also with that release's")
-	atRandom := flag.Bool("arrivals", false, "compare waits, CPU time and memory with Redis's, for locks that arrive at random")
-	old := flag.String("old", "", "compare with the ticketingd `BIN` of an earlier release")
+	housekeeping := flag.Bool("pauses", false, "compare the longest waits for a grant, and the peak memory, with those of Redis and etcd")
 	idleWait := flag.Duration("idle-wait", 10*time.Second, "longest wait for an idle machine before each measurement; 0: do not wait")
 	write := flag.String("write", "", "put the tables between their marks in `FILE`, instead of printing them; fails unless the machine becomes idle within TICKETING_IDLE_WAIT")
 	picture := flag.String("picture", "", "draw the main figures to `FILE`, as SVG")
 	flag.Parse()
-	if *isCrowd {
-		exitOn(beCrowd())
-		return
-	}
 	if *programs == "" || *server == "" {
 		fmt.Fprintln(os.Stderr, "peers: want -programs and -server: see scripts/peers")
 		os.Exit(2)
@@ -104,50 +96,28 @@ func main() {
 		fmt.Fprintln(os.Stderr, "peers: --runs and --measure must be positive, and every argument needs a flag")
 		os.Exit(2)
 	}
-	if *unawaited && (*onDisks || *old != "" || *picture != "") {
+	if *unawaited && (*onDisks || *picture != "") {
 		exitOn(errors.New("--unawaited takes no other comparison, and draws no picture"))
-	}
-	if *crowd && (*unawaited || *onDisks || *old+*picture+*only+*figures != "") {
-		exitOn(errors.New("--crowd takes no other comparison or selection, and draws no picture"))
-	}
-	compared := []bool{*crowd, *housekeeping, *unawaited, *onDisks}
-	if *atRandom && (slices.Contains(compared, true) || *old+*picture+*only+*figures != "") {
-		exitOn(errors.New("--arrivals takes no other comparison or selection, and draws no picture"))
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if *crowd {
-		exitOn(compareCrowds(ctx, *server, *programs, *runs, *length, *write))
-		return
-	}
-	if *atRandom {
-		t := &arrivalTable{rows: arrivalRows(*server, *programs), warm: arrivalWarmUp, length: *length, idleWait: *idleWait}
-		exitOn(t.run(ctx, *runs, *write))
-		return
-	}
 	if *housekeeping {
-		t := &pauseTable{scenarios: scenarios(fullScale), services: pausedServices(*server, *old, *programs), idleWait: *idleWait}
+		t := &pauseTable{scenarios: scenarios(fullScale), services: pausedServices(*server, *programs), idleWait: *idleWait}
 		exitOn(t.choose(*only, *figures))
 		exitOn(t.run(ctx, *runs, *write))
 		return
 	}
 	began := time.Now()
 	peers, columns, place := all(*server, *programs), measures(*figures), placeOfPeers
-	if *old != "" {
-		peers, columns, place = releases(*server, *old), append(columns, fewClients()), placeOfEarlier
-	}
 	if *onDisks {
 		peers, columns, place = onSlowDisks(*server, *programs), commitBound(columns), placeOfSlowDisk
-	}
-	if *onDisks && *old != "" {
-		peers, place = releasesOnDisks(*server, *old), placeOfEarlierDisks
 	}
 	if *unawaited {
 		peers, columns, place = withoutAwaiting(*server, *programs), commitBound(columns), placeOfUnawaited
 	}
-	t := &table{peers: chosen(peers, *only), measures: columns, idleWait: *idleWait, paired: *old != "", latency: *onDisks || *old != ""}
+	t := &table{peers: chosen(peers, *only), measures: columns, idleWait: *idleWait, latency: *onDisks}
 	if *write != "" || *picture != "" {
-		exitOn(t.checkSelection(*only, *figures))
+		exitOn(t.checkSelection(*only))
 	}
 	err := readyToWrite(ctx, *write, place)
 	if err == nil {
@@ -165,8 +135,8 @@ func main() {
 var errNoMatch = errors.New("matches nothing, so no file is written")
 
 // checkSelection keeps a mistyped --only or --figures from replacing a table or picture.
-func (t *table) checkSelection(only, figures string) error {
-	if len(t.measures) == 0 || len(measures(figures)) == 0 {
+func (t *table) checkSelection(only string) error {
+	if len(t.measures) == 0 {
 		return fmt.Errorf("--figures %w", errNoMatch)
 	}
 	for word := range strings.SplitSeq(strings.ToLower(only), ",") {
@@ -220,7 +190,7 @@ func all(server, programs string) []peer {
 		&redis{programs: programs, recipe: plain}, &redis{programs: programs, recipe: fenced}, &redis{programs: programs, recipe: valkey},
 		&redis{programs: programs, recipe: fair},
 		&redis{programs: programs, recipe: lean}, &redis{programs: programs, recipe: list},
-		&postgres{programs: programs}, &etcd{programs: programs, nodes: 1}, &zookeeper{programs: programs},
+		&postgres{programs: programs}, &etcd{programs: programs, nodes: 1},
 		&ours{bin: server, nodes: 3}, &etcd{programs: programs, nodes: 3},
 		&httpLocks{ours{bin: server, nodes: 1}}, &httpLocks{ours{bin: server, nodes: 3}},
 	}
@@ -253,8 +223,6 @@ func chosen(peers []peer, only string) []peer {
 
 func isDurable(p peer) bool {
 	switch p := p.(type) {
-	case earlier:
-		return isDurable(p.peer)
 	case *httpLocks:
 		return p.durable
 	case *ours:

@@ -19,21 +19,16 @@ var errNoLeader = errors.New("no leader")
 type ours struct {
 	bin     string
 	nodes   int
-	library bool     // locks are taken with the client for Go instead of the load generator
-	closes  bool     // with library: a caller does not wait for its release
-	durable bool     // with DATA_DIR
-	env     []string // further settings
+	library bool // callers use the Go client instead of the load generator, and do not wait for releases
+	durable bool // with DATA_DIR
 	disks   slowDisks
 	fleet   *fleet.Fleet
 	broker  *client.Broker // nil without library
 }
 
 func (o *ours) name() string {
-	if o.closes {
-		return "Ticketing, 3 nodes, Go client" + o.disks.suffix()
-	}
 	if o.library {
-		return "Ticketing, Go client"
+		return "Ticketing, 3 nodes, Go client" + o.disks.suffix()
 	}
 	if o.durable {
 		return fmt.Sprintf("Ticketing, %d nodes", o.nodes) + o.disks.suffix()
@@ -64,7 +59,6 @@ func (o *ours) start(ctx context.Context, dir string) (err error) {
 }
 
 func (o *ours) startFleet(ctx context.Context, options fleet.Options) (err error) {
-	options.Env = append(options.Env, o.env...)
 	o.fleet, err = fleet.New(options)
 	if err != nil {
 		return err
@@ -93,6 +87,17 @@ func (o *ours) cpu() load.CPU {
 		all = append(all, n.PID())
 	}
 	return load.CPUOf(all...)
+}
+
+// serving returns the standalone node, or the leader.
+func (o *ours) serving() (*fleet.Node, error) {
+	if o.nodes == 1 {
+		return o.fleet.Nodes[0], nil
+	}
+	if leader := o.fleet.Leader(); leader != nil {
+		return leader, nil
+	}
+	return nil, errNoLeader
 }
 
 func (o *ours) target() load.Target {
@@ -129,10 +134,7 @@ func (o *ours) share(callers int, key func(caller int) string, d time.Duration) 
 		if err != nil {
 			return 0, err
 		}
-		if o.closes {
-			return 1, ticket.Close()
-		}
-		return 1, ticket.Release(context.Background())
+		return 1, ticket.Close()
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"os"
 	"runtime/debug"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -42,6 +43,13 @@ func scenarios(scale int) []scenario {
 	}
 }
 
+func withCommas(n int) string {
+	if n < 1000 {
+		return strconv.Itoa(n)
+	}
+	return fmt.Sprintf("%s,%03d", withCommas(n/1000), n%1000)
+}
+
 // paused is a service whose longest waits and peak memory are measured.
 type paused interface {
 	name() string
@@ -65,15 +73,11 @@ type event struct {
 }
 
 // pausedServices returns groups that each begin with this tree, which the others are compared with.
-func pausedServices(server, old, programs string) [][]paused {
-	single := []paused{&pausedOurs{bin: server, nodes: 1}}
-	cluster := []paused{&pausedOurs{bin: server, nodes: 3}}
-	if old != "" {
-		single = append(single, &pausedOurs{bin: old, nodes: 1, earlier: true})
-		cluster = append(cluster, &pausedOurs{bin: old, nodes: 3, earlier: true})
+func pausedServices(server, programs string) [][]paused {
+	return [][]paused{
+		{&pausedOurs{bin: server, nodes: 1}, &pausedRedis{programs: programs, recipe: plain}, &pausedEtcd{etcd{programs: programs, nodes: 1}}},
+		{&pausedOurs{bin: server, nodes: 3}},
 	}
-	single = append(single, &pausedRedis{programs: programs, recipe: plain}, &pausedEtcd{etcd{programs: programs, nodes: 1}})
-	return [][]paused{single, cluster}
 }
 
 // pauseTable measures each scenario on each service that offers it.

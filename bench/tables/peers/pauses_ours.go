@@ -26,22 +26,11 @@ var probeTerms = []client.AcquireOption{client.Wait(20 * time.Second), client.Le
 // pausedOurs is Ticketing.
 type pausedOurs struct {
 	ours
-	earlier bool
-	leader  *fleet.Node
-	term    uint64 // of a cluster's leader
-}
-
-func (o *pausedOurs) name() string {
-	if o.earlier {
-		return earlier{&o.ours}.name()
-	}
-	return o.ours.name()
+	leader *fleet.Node
+	term   uint64 // of a cluster's leader
 }
 
 func (o *pausedOurs) offers(s scenario) bool {
-	if o.earlier && s.operations {
-		return false
-	}
 	return s.durable || o.nodes == 1
 }
 

@@ -13,7 +13,7 @@ import (
 // A comparison of memory means nothing unless both services store all that its row names.
 func TestBothServicesStoreTheWholeState(t *testing.T) {
 	programs := programsWith(t, "redis-server")
-	services := pausedServices(builtServer(t), "", programs)[0]
+	services := pausedServices(builtServer(t), programs)[0]
 	ticketing, cache := services[0].(*pausedOurs), services[1].(*pausedRedis)
 	for _, c := range []struct {
 		scenario
@@ -44,7 +44,7 @@ func TestBothServicesStoreTheWholeState(t *testing.T) {
 
 // A service whose log grows faster has more to sync, and takes more snapshots.
 func TestBallastAddsEquallyToBothLogs(t *testing.T) {
-	services := pausedServices(builtServer(t), "", programsWith(t, "redis-server"))
+	services := pausedServices(builtServer(t), programsWith(t, "redis-server"))
 	cluster, cache := services[1][0].(*pausedOurs), services[0][1].(*pausedRedis)
 	for _, p := range []paused{cluster, cache} {
 		t.Cleanup(p.stop)
@@ -78,7 +78,7 @@ func TestBallastAddsEquallyToBothLogs(t *testing.T) {
 
 func TestPausesAndMemoryAreMeasuredOnRealServers(t *testing.T) {
 	programs := programsWith(t, "redis-server")
-	table := &pauseTable{scenarios: scenarios(1000), services: pausedServices(builtServer(t), "", programs)}
+	table := &pauseTable{scenarios: scenarios(1000), services: pausedServices(builtServer(t), programs)}
 	if err := table.choose("redis", "durable"); err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +97,7 @@ func TestPausesAndMemoryAreMeasuredOnRealServers(t *testing.T) {
 }
 
 func TestPauseTableHasMedianRatiosAndPairsWon(t *testing.T) {
-	table := &pauseTable{services: pausedServices("", "", t.TempDir())}
+	table := &pauseTable{services: pausedServices("", t.TempDir())}
 	single := table.services[0]
 	for _, pair := range [][2]float64{{10, 40}, {90, 30}, {20, 40}} {
 		table.add(pauseRow{"keys", "a snapshot, ms"}, single[0], pair[0])
@@ -111,7 +111,7 @@ func TestPauseTableHasMedianRatiosAndPairsWon(t *testing.T) {
 
 func TestAMistypedSelectionOfPausesIsRejected(t *testing.T) {
 	for _, words := range [][2]string{{"radish", ""}, {"", "cards"}} {
-		table := &pauseTable{scenarios: scenarios(1000), services: pausedServices("", "", "")}
+		table := &pauseTable{scenarios: scenarios(1000), services: pausedServices("", "")}
 		if err := table.choose(words[0], words[1]); !errors.Is(err, errNoMatch) {
 			t.Errorf("%q: got %v, want %v", words, err, errNoMatch)
 		}

@@ -145,16 +145,16 @@ type versioned struct{ peer }
 
 func (versioned) version() string { return "7.0.15" }
 
-func TestPublishWritesRatesCPUAndVersions(t *testing.T) {
+func TestPublishWritesRatesAndVersions(t *testing.T) {
 	own := &ours{nodes: 1}
-	before := earlier{&ours{nodes: 1}}
+	other := versioned{&redis{recipe: plain}}
 	m := measure{name: "pairs/s"}
-	result := func(rate, cores float64) map[string][]load.Result {
-		return map[string][]load.Result{m.name: {{Grants: 1, GrantsPerSecond: rate, ServerCores: cores}}}
+	result := func(rate float64) map[string][]load.Result {
+		return map[string][]load.Result{m.name: {{Grants: 1, GrantsPerSecond: rate}}}
 	}
 	all := table{
-		peers: []peer{own, before, versioned{&redis{recipe: plain}}, versioned{&redis{recipe: list}}}, measures: []measure{m}, paired: true, disturbed: 3,
-		results: map[string]map[string][]load.Result{own.name(): result(95_000, 0.38), before.name(): result(100_000, 0.8)},
+		peers: []peer{own, other, versioned{&redis{recipe: list}}}, measures: []measure{m}, disturbed: 3,
+		results: map[string]map[string][]load.Result{own.name(): result(95_000), other.name(): result(100_000)},
 	}
 	file := filepath.Join(t.TempDir(), "BENCHMARKS.md")
 	if err := os.WriteFile(file, []byte("<!-- "+placeOfPeers+" -->\n<!-- end of "+placeOfPeers+" -->\n"), 0o600); err != nil {
@@ -170,7 +170,6 @@ func TestPublishWritesRatesCPUAndVersions(t *testing.T) {
 	for _, want := range []string{
 		"\nVersions: Redis 7.0.15.\n",
 		"| 100 k<br>0.95 (0.95–0.95) |",
-		"| Ticketing | 4 |\n| Ticketing, earlier release | 8<br>0.50 (0.50–0.50) |",
 		"on a busy machine: 3.",
 	} {
 		if !strings.Contains(string(text), want) {

@@ -19,7 +19,6 @@ type table struct {
 	peers    []peer
 	measures []measure
 	idleWait time.Duration // before each measurement, at most
-	paired   bool          // with an earlier release
 	latency  bool          // p99 is printed too
 
 	results    map[string]map[string][]load.Result
@@ -89,7 +88,6 @@ func p99Millis(r load.Result) float64 { return load.Microseconds(r.AcquireTimes,
 func clientMicros(r load.Result) float64 { return 1e6 * r.GeneratorCores / r.GrantsPerSecond }
 
 // markdown returns the table to publish. Each cell has a rate and, below it, Ticketing's rate divided by that rate within a run.
-// A comparison of releases also has the costs, which vary less than the rate.
 func (t *table) markdown() string {
 	var b strings.Builder
 	t.rows(&b, "service: rate<br>Ticketing ÷ service", func(m measure) string { return m.name }, func(p peer, m measure) string {
@@ -102,9 +100,6 @@ func (t *table) markdown() string {
 		}
 		return rate(values) + "<br>" + t.ratio(p, m)
 	})
-	if t.paired {
-		b.WriteString("\n" + t.costs())
-	}
 	if versions := t.versions(); len(versions) > 0 {
 		fmt.Fprintf(&b, "\nVersions: %s.\n", strings.Join(versions, ", "))
 	}
@@ -148,16 +143,9 @@ func (t *table) costs() string {
 	return b.String()
 }
 
-// costRows writes a table of medians. Below that of an earlier release stands this tree's value divided by it.
+// costRows writes a table of medians.
 func (t *table) costRows(b *strings.Builder, title string, value func(load.Result) float64) {
-	t.rows(b, title, measure.workload, func(p peer, m measure) string {
-		cell := t.median(p, m, value)
-		if t.paired && t.reference(p) != p {
-			ratios, _ := t.ratios(p, m, value)
-			cell += "<br>" + spread(ratios)
-		}
-		return cell
-	})
+	t.rows(b, title, measure.workload, func(p peer, m measure) string { return t.median(p, m, value) })
 }
 
 // versions names each other product once.
@@ -196,7 +184,7 @@ func (t *table) details() string {
 		if t.reference(p) == p {
 			return "–"
 		}
-		ratios, _ := t.ratios(p, m, perSecond)
+		ratios, _ := t.ratios(p, m)
 		return paper.Spread(ratios, 2)
 	})
 	if queues := t.waits(); queues != "" {
@@ -308,7 +296,7 @@ const invalidRatio = "invalid"
 func (t *table) ratio(p peer, m measure) string {
 	_, limited := t.of(p, m, perSecond)
 	_, more := t.of(t.reference(p), m, perSecond)
-	ratios, void := t.ratios(p, m, perSecond)
+	ratios, void := t.ratios(p, m)
 	if limited || void > len(ratios) {
 		return invalidRatio
 	}
@@ -318,8 +306,8 @@ func (t *table) ratio(p peer, m measure) string {
 	return spread(ratios)
 }
 
-// ratios divides Ticketing's value by that of p within each run, and counts the runs that are void.
-func (t *table) ratios(p peer, m measure, value func(load.Result) float64) (ratios []float64, void int) {
+// ratios divides Ticketing's rate by that of p within each run, and counts the runs that are void.
+func (t *table) ratios(p peer, m measure) (ratios []float64, void int) {
 	for run, r := range t.results[p.name()][m.name] {
 		own := t.results[t.reference(p).name()][m.name][run]
 		switch {
@@ -327,7 +315,7 @@ func (t *table) ratios(p peer, m measure, value func(load.Result) float64) (rati
 		case own.Void+r.Void != "":
 			void++
 		default:
-			ratios = append(ratios, value(own)/value(r))
+			ratios = append(ratios, own.GrantsPerSecond/r.GrantsPerSecond)
 		}
 	}
 	return ratios, void

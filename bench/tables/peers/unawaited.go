@@ -17,7 +17,7 @@ var callersPerConnection = []int{1, 16, 64}
 func withoutAwaiting(server, programs string) (peers []peer) {
 	for _, disks := range []slowDisks{slowDisksBeside(server), {}} {
 		peers = append(peers,
-			&ours{bin: server, nodes: 3, durable: true, disks: disks, library: true, closes: true},
+			&ours{bin: server, nodes: 3, durable: true, disks: disks, library: true},
 			fastestForm{newReplicatedRedis(programs, disks)},
 			fastestForm{newReplicatedPostgres(programs, disks)},
 		)
