@@ -28,12 +28,12 @@ import (
 const token = "bench-figures-client-token"
 
 // published are the tables of BENCHMARKS.md, as a value of --only.
-const published = "capacity,failover,waiting-room,tls,overload"
+const published = "capacity,failover,waiting-room"
 
 // parts are the measurements. Most contribute rows to a section, and each has a table of its own.
 var parts = []string{
 	"waiters", "batches", "crowd", "leader-kill", "waiters-return", "reservations", "locks", "recovery",
-	"gate", "costs", "codes", "opening", "tls", "overload", "http",
+	"gate", "costs", "codes", "opening", "http",
 }
 
 // partsWithOld are the parts that can compare two releases.
@@ -55,20 +55,18 @@ type scale struct {
 	lease         time.Duration // of the part locks, whose faults must fit into it
 	costs         costScale
 	opening       openingScale
-	overload      overloadScale
-	tls           tlsScale
 }
 
 var (
 	whole = scale{
 		warm: time.Second, measure: 3 * time.Second, rounds: 9, kills: 40, waiters: 1_000_000, lease: 2 * time.Minute,
 		lockedKeys: 1_000_000, pollers: 10_000, reservations: 1_000_000, crowd: 10_000_000,
-		costs: wholeCosts, opening: wholeOpening, overload: wholeOverload, tls: wholeTLS,
+		costs: wholeCosts, opening: wholeOpening,
 	}
 	quick = scale{
 		warm: 100 * time.Millisecond, measure: 300 * time.Millisecond, rounds: 1, kills: 1, waiters: 20_000, lease: time.Minute,
 		lockedKeys: 20_000, pollers: 500, reservations: 20_000, crowd: 20_000,
-		costs: quickCosts, opening: quickOpening, overload: quickOverload, tls: quickTLS,
+		costs: quickCosts, opening: quickOpening,
 	}
 )
 
@@ -78,7 +76,6 @@ type command struct {
 	cli                  string // `ticketing`; empty: built here
 	runs                 int
 	only                 string
-	proxy                string // of the part overload; empty: all
 	scale                scale
 	write                string
 }
@@ -93,9 +90,8 @@ func main() {
 	flag.StringVar(&c.ceiling, "ceiling", "", "no-op baseline server, `BIN`; built from this tree if not given")
 	flag.IntVar(&c.runs, "runs", 3, "runs of each measurement")
 	flag.StringVar(&c.only, "only", published, "the `TABLES` to measure, with commas; or these parts: "+strings.Join(parts, ", "))
-	flag.StringVar(&c.proxy, "proxy", "", "in the part overload, only this `PROXY`: nginx, haproxy, caddy or traefik")
 	flag.StringVar(&c.write, "write", "", "put the table between the marks in `FILE`, instead of printing it")
-	waiting := flag.Int("waiting", 0, "waiting buyers in the parts batches, crowd, opening and tls; 0: 1,000,000, but 10,000,000 in crowd, 100,000 in opening and 30,000 in tls")
+	waiting := flag.Int("waiting", 0, "waiting buyers in the parts batches, crowd and opening; 0: 1,000,000, but 10,000,000 in crowd and 100,000 in opening")
 	flag.Usage = func() {
 		fmt.Fprintln(os.Stderr, "scripts/bench [FLAG...] benchmarks this tree. It prints Markdown tables, and its progress to stderr.")
 		flag.PrintDefaults()
@@ -107,7 +103,7 @@ func main() {
 	}
 	if *waiting > 0 {
 		c.scale.reservations, c.scale.crowd = *waiting, *waiting
-		c.scale.opening.buyers, c.scale.tls.buyers = *waiting, *waiting
+		c.scale.opening.buyers = *waiting
 	}
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
@@ -171,13 +167,8 @@ func (c *command) show(ctx context.Context, dir, name string) error {
 		return err
 	}
 	started := time.Now()
-	switch c.only {
-	case "opening":
+	if c.only == "opening" {
 		return c.showOpening(ctx, started)
-	case "overload":
-		return c.showOverload(ctx, started)
-	case "tls":
-		return c.showTLS(ctx, started)
 	}
 	report, err := c.measure(ctx, c.runs)
 	if err != nil {
@@ -212,13 +203,13 @@ func (c *command) build(ctx context.Context, dir string) (err error) {
 			return err
 		}
 	}
-	if c.cli == "" && slices.Contains([]string{"gate", "costs", "opening", "overload", "tls", "codes", "recovery"}, c.only) {
+	if c.cli == "" && slices.Contains([]string{"gate", "costs", "opening", "codes", "recovery"}, c.only) {
 		c.cli, err = daemon.Build(ctx, daemon.CLI, dir)
 		if err != nil {
 			return err
 		}
 	}
-	needed := slices.Contains([]string{"http", "gate", "costs", "opening", "overload", "tls"}, c.only)
+	needed := slices.Contains([]string{"http", "gate", "costs", "opening"}, c.only)
 	if c.ceiling == "" && needed {
 		c.ceiling, err = daemon.Build(ctx, daemon.Ceiling, dir)
 	}

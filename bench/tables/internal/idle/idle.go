@@ -39,12 +39,6 @@ func parseTicks(stat string) (cpuTicks, error) {
 	return cpuTicks{busy: busy, total: busy + idle + iowait}, nil
 }
 
-// BusyTime returns for how long the cores have been busy since boot, all together.
-func BusyTime() (time.Duration, error) {
-	ticks, err := readTicks()
-	return time.Duration(ticks.busy) * tick, err
-}
-
 // Await reports whether the machine has become idle within patience. It is for the pause between two
 // cells of a table, because a cell leaves work behind: PostgreSQL's backends take seconds to exit.
 func Await(ctx context.Context, patience time.Duration) (bool, error) {
