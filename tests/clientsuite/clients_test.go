@@ -12,6 +12,7 @@ type client struct {
 	recipe   bool   // it is its own driver
 	margin   bool   // its holds leave the queue before their deadline (H32)
 	streams  bool   // it has streams (H27), so its scenarios and exits are played both ways
+	variant  bool   // it differs from another client only in its transport
 	// leavesOut names the scenarios of the rules that a client does not follow.
 	leavesOut []string
 	// findsOnlyCarts says that `get` rejects a reservation that is not held.
@@ -86,7 +87,7 @@ var clients = []client{
 		leavesOut: slices.Concat(beyondNodeAndPHP, beyondPHP),
 	},
 	{
-		name: "php-pool", probe: "newer-php --ri curl", findsOnlyCarts: true,
+		name: "php-pool", probe: "newer-php --ri curl", findsOnlyCarts: true, variant: true,
 		run:       "newer-php -d error_reporting=-1 -d display_errors=1 -d disable_functions=pcntl_fork tests/clientsuite/drivers/php_driver.php",
 		leavesOut: slices.Concat(beyondNodeAndPHP, beyondPHP),
 	},

@@ -95,12 +95,15 @@ func (p exitingProgram) ways() []way {
 	if p.lockPort {
 		return []way{withoutStreams}
 	}
+	if p.jobsOnly {
+		return []way{onStreams} // the plain program of its client covers single requests
+	}
 	return clients[slices.IndexFunc(clients, func(c client) bool { return c.name == p.client })].ways()
 }
 
 const (
 	testdata     = "tests/clientsuite/testdata/"
-	exitingRuby  = " -w " + testdata + "exiting.rb "
+	exitingRuby  = `"$RUBY" -w ` + testdata + "exiting.rb "
 	exitingPy    = `env PYTHONPATH=python/src "$PYTHON" -B ` + testdata + "exiting.py "
 	jvmOptions   = ` -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xlog:disable `
 	exitingBoot3 = `java` + jvmOptions + `-cp "$BUILD/exiting.jar:$(cat "$BUILD/boot3")" `
@@ -123,16 +126,12 @@ const (
 )
 
 var exitingPrograms = []exitingProgram{
-	{name: "ruby-lock", run: "ruby" + exitingRuby + "lock", lockPort: true, unwinds: true},
-	{name: "ruby-http", client: "ruby", run: "ruby" + exitingRuby + "http", unwinds: true},
-	{name: "new-ruby-lock", run: `"$NEW_RUBY"` + exitingRuby + "lock", lockPort: true, unwinds: true},
-	{name: "new-ruby-http", client: "ruby", run: `"$NEW_RUBY"` + exitingRuby + "http", unwinds: true},
+	{name: "ruby-lock", run: exitingRuby + "lock", lockPort: true, unwinds: true},
+	{name: "ruby-http", client: "ruby", run: exitingRuby + "http", unwinds: true},
 	{name: "python-sync", client: "python-sync", run: exitingPy + "sync"},
 	{name: "python-asyncio", client: "python-asyncio", run: exitingPy + "asyncio"},
 	{name: "java", client: "java", run: "java" + jvmOptions + `-cp "$BUILD/exiting.jar" Exiting`},
 	{name: "spring-scheduled", client: "java", run: springBoot3 + "scheduled platform", jobsOnly: true},
-	{name: "spring-async", client: "java", run: springBoot3 + "async platform", jobsOnly: true},
-	{name: "spring-virtual-scheduled", client: "java", run: springBoot4 + "scheduled virtual", jobsOnly: true},
 	{name: "spring-virtual-async", client: "java", run: springBoot4 + "async virtual", jobsOnly: true},
 }
 

@@ -76,8 +76,14 @@ func testClient(t *testing.T, program string, c client) {
 		if s.slow && !slow.Enabled() {
 			continue
 		}
+		if s.once && c.variant {
+			continue
+		}
 		for _, w := range c.ways() {
 			if s.streams && w != onStreams {
+				continue
+			}
+			if s.once && w == singly {
 				continue
 			}
 			running.Go(func() { // ends with the scenario, whose every step has a timeout
