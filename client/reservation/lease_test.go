@@ -107,6 +107,32 @@ func TestHoldLosesItsLeaseBeforeTheServerEndsIt(t *testing.T) {
 	}
 }
 
+func TestWorkKeepsItsLeaseAfterItsContextHasEnded(t *testing.T) {
+	const length = 15 * time.Second
+	// The work ends its context before or after the first renewal.
+	for _, endsAfter := range []time.Duration{time.Second, length / 2} {
+		synctest.Test(t, func(t *testing.T) {
+			var expiry atomic.Pointer[time.Time]
+			c := scripted(t, func(r *http.Request) (int, string) {
+				if r.Method == http.MethodDelete {
+					return http.StatusNoContent, ""
+				}
+				expiry.Store(new(time.Now().Add(length)))
+				return heldFor(r, length)
+			})
+			ctx, cancel := context.WithTimeout(t.Context(), endsAfter)
+			defer cancel()
+			must(t, c.Hold(ctx, Request{Keys: []string{"a"}}, func(context.Context, *Reservation) error {
+				time.Sleep(4 * length)
+				if left := time.Until(*expiry.Load()); left <= 0 {
+					t.Errorf("the context ended after %v, and the lease has been over for %v", endsAfter, -left)
+				}
+				return nil
+			}))
+		})
+	}
+}
+
 // shiftMonotonic moves only the monotonic reading of a time, which package time has no call for.
 func shiftMonotonic(t *testing.T, moment time.Time, d time.Duration) time.Time {
 	shifted := moment

@@ -26,7 +26,7 @@ func findLibraries(t *testing.T) string {
 	dir := filepath.Join(tools, "browser-libraries")
 	installed, err := os.ReadFile(filepath.Join(dir, "installed"))
 	if err != nil || !slices.Equal(strings.Fields(string(installed)), strings.Fields(string(wanted))) {
-		t.Skip("needs the npm packages that `scripts/test tests` installs")
+		t.Skip("needs the npm packages that `scripts/test browsers` installs")
 	}
 	return filepath.Join(dir, "node_modules")
 }

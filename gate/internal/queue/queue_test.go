@@ -49,6 +49,21 @@ func TestASweepForgetsTheVisitsThatAreOver(t *testing.T) {
 	gatetest.Equal(t, "visits remembered", len(q.visits.known), 2) // the second buyer's, by each of its tickets
 }
 
+func TestNoSweepRevivesAVisit(t *testing.T) {
+	q, server := newQueue(t, 1, "")
+	v := admit(t, q)
+	q.Finish(v)
+	q.server.Wait()
+	server.Advance(GracePeriod)
+	for since := GracePeriod; since < q.opts.MaxVisit+2*GracePeriod; since += GracePeriod / 4 {
+		q.Sweep(t.Context())
+		if q.Use(v, false) {
+			t.Fatalf("a ticket passes %v after its visit has ended", since)
+		}
+		server.Advance(GracePeriod / 4)
+	}
+}
+
 func TestAVisitThatTheServerHasLostIsNotAskedAboutAgain(t *testing.T) {
 	q, server := newQueue(t, 1, "")
 	unknown := ticket.Visitor{ID: 1, Serial: 1, Admitted: server.Now().UnixMilli()}
