@@ -13,11 +13,14 @@ const sampleTests = `package sample
 import "testing"
 
 func TestGood(t *testing.T)    { t.Run("case", func(*testing.T) {}) }
-func TestSkipped(t *testing.T) { t.Skip("needs a tool") }
+func TestSkipped(t *testing.T) { t.Log("a log line"); t.Skip("needs a tool") }
 func TestBroken(t *testing.T)  { t.Error("the cause") }
 `
 
-func TestGoTestsRunWithoutGotestsum(t *testing.T) {
+func TestGoTestsAreCounted(t *testing.T) {
+	if _, err := exec.LookPath("gotestsum"); err != nil {
+		t.Skip("needs gotestsum, which scripts/test installs")
+	}
 	dir := t.TempDir()
 	for name, text := range map[string]string{"go.mod": "module sample\n", "sample_test.go": sampleTests} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
@@ -25,31 +28,21 @@ func TestGoTestsRunWithoutGotestsum(t *testing.T) {
 		}
 	}
 	for _, c := range []struct{ name, arguments, says, totals string }{
-		{"all pass", ". -skip Broken", "ok  \tsample", "2 passed, 0 failed, 1 skipped"},
+		{"all pass", ". -skip Broken", " 1 skipped: needs a tool\n", "2 passed, 0 failed, 1 skipped"},
 		{"one fails", ".", "the cause", "2 passed, 1 failed, 1 skipped"},
 		{"none matches", ". -run Nothing", "no test to run", "0 passed, 1 failed, 0 skipped"},
-		{"all skip", ". -run Skipped", "nothing ran in: a", "0 passed, 1 failed, 1 skipped"},
-		{"no package", "''", "no package", "0 passed, 1 failed, 0 skipped"},
-		{"a missing package", "./gone", "gone", "0 passed, 1 failed, 0 skipped"},
+		{"all skip", ". -run Skipped", "has skipped all its tests", "0 passed, 1 failed, 1 skipped"},
+		{"no package", `""`, "no package", "0 passed, 1 failed, 0 skipped"},
+		{"a missing package", "./gone", "gone", "0 passed, 2 failed, 0 skipped"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			out, err := runSteps(`. scripts/go-tests.sh; cd '` + dir + `'; step main a tests ` + c.arguments + `; expect_one_of a`)
-			wantSuccess := strings.Contains(c.totals, " 0 failed")
-			if !strings.Contains(out, c.says) || !strings.HasSuffix(out, "\n"+c.totals+"\n") || (err == nil) != wantSuccess {
-				t.Errorf("%v, want %q and the last line %q\n%s", err, c.says, c.totals, out)
+			out, err := runSteps(t, `. scripts/go-tests.sh; cd "$DIR"; is alone a 'go_tests `+c.arguments+`'`, "DIR="+dir)
+			expectTotals(t, out, err, c.totals)
+			if !strings.Contains(out, c.says) {
+				t.Errorf("the output lacks %q:\n%s", c.says, out)
 			}
 		})
-	}
-}
-
-func TestARunFailsIfNothingThatWasAskedForRan(t *testing.T) {
-	const steps = `step main setup true; step idle build true; step main a after build true; step suites b after build true; needs b gone; `
-	for asked, wantSuccess := range map[string]bool{"b": false, "suites": false, "a b": true, "main": true} {
-		out, err := runSteps(steps + "expect_one_of " + asked + "; keep_steps setup " + asked)
-		if (err == nil) != wantSuccess {
-			t.Errorf("%s: %v, want success: %v\n%s", asked, err, wantSuccess, out)
-		}
 	}
 }
 

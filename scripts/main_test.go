@@ -14,3 +14,12 @@ func TestMain(m *testing.M) {
 	}
 	m.Run()
 }
+
+func readText(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}

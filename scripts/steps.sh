@@ -1,354 +1,311 @@
-# Runs named steps in lanes, and times them. Sourced by scripts/test, after checks.sh. Like it, this works with Bash 3.2, which macOS has.
+# Defines the steps of scripts/test. Each is a line `step TIER LANE NAME TOOL...`, and a function step_NAME.
 #
-#   step LANE NAME COMMAND...   defines a step; checks.sh says what its command must do
-#   needs NAME,... TOOL...      those steps cannot run without these tools, which `provide` in tools.sh installs
-#   uses NAME,... TOOL...       those steps run without these tools too, but skip some of their tests
-#   work LANE                   runs the lane's steps in order, except those that another worker has taken
-#   spawn COMMAND...            starts a worker in the background
-#   after NAME,... COMMAND...   runs a command once those steps have ended
-#   leave_out COMMAND...        runs a command that defines steps, which the summary then names as not run
-#   expect_one_of NAME...       makes the summary fail unless a test has passed in one of these steps or lanes
-#   keep_reports DIR            replaces DIR with each step's output, its result, and the times of its Go tests
-#   summary                     prints the seconds of each step and lane, what was skipped or failed, and the totals; fails if a step failed
+# The tier says when a step runs:
 #
-# To add a suite, add a `step` to scripts/test, and name its tools with `needs NAME PROBE:PACKAGE...`. If a package has a service, also add
-# it to `servers` in tools.sh, which unpacks it into $TMPDIR/ticketing-tools. Exit code 0 passes and 77 skips, and a last line of
-# 'N passed, N failed, N skipped' is added to the totals. In the summary, a step's duration includes its waits for other steps.
+#   short     in the README's command, and in every other run
+#   landing   in .ci/run, which must stay within 3,000 CPU seconds with empty caches
+#   release   only in .ci/run --release
 #
-# The lanes of scripts/test keep heavy work away from tests that depend on timing:
+# The lanes run one after the other. In each, the longest steps come first, so that none of them runs alone at the end.
 #
-#   main     installation, and the Go and Ruby tests; first, one step at a time
-#   drills   faults and upgrades in real processes; after main, four at a time, and compat-data goes on beside suites
-#   suites   clients, databases and other modules; after the drills, two at a time, and three once compat-data ends
-#   last     steps with short deadlines; after those, two at a time, or alone if they load both cores
-#   checkers tests of the checkers and of the programs behind tables; at the end, one at a time. CI leaves them to scripts/nightly
-#   idle     compilers, linters, and tests without deadlines; throughout, and in CI only on spare CPU time
-# shellcheck shell=bash disable=SC2154 # scratch and the totals come from checks.sh
-steps=             # the names of the steps to run, in order
-left_out=          # the names of the steps that leave_out has dropped
-all_steps=$scratch # has a directory for each step; within a step, scratch is that directory
-tools_required=    # if set, a missing tool fails the step
-short_form=        # if set, the summary says that the long tests have not run
-machine_is_ours=   # only then may a step wait for idle CPU time: beside other work, it would get none
+#   first     prepares every run
+#   shared    three steps at a time
+#   alone     one step at a time, for those that measure real time
+#
+# `provide` in tools.sh explains the tools. A function passes with exit code 0, and its last line may be 'N passed, N failed, N skipped'.
+# shellcheck shell=bash disable=SC2154 # scratch comes from checks.sh, run from runner.sh, and tools from tools.sh
 
-step() {
-  local lane=$1 name=$2 dir=$all_steps/step-$2
-  shift 2
-  mkdir "$dir" || exit 2
-  steps+=" $name"
-  echo "$lane" >"$dir/lane"
-  printf '%q ' "$@" >"$dir/command"
-  touch "$dir/after" "$dir/needs" "$dir/uses"
-  [ "$1" != after ] || echo "${2//,/ }" >"$dir/after"
+export RELEASES=${RELEASES:-formats} VIRTUAL_HOURS=${VIRTUAL_HOURS:-2}
+export GOGC=400                    # the linker and most tests have small heaps, and would collect often
+GOFLAGS+=' -ldflags=-w'            # as for test binaries; debug information takes a third of a link's time
+export TICKETING_PREBUILT=$run/bin # see Build in bench/daemon
+packages_at_once=$(($(getconf _NPROCESSORS_ONLN) + 1))
+
+php=(php:php-cli "php --ri curl:php-curl" "php --ri pdo_sqlite:php-sqlite3")
+ruby=(ruby:ruby "ruby -r minitest -e 1:ruby-minitest" "ruby -r active_record -e 1:ruby-activerecord" "ruby -r sqlite3 -e 1:ruby-sqlite3")
+ruby_drivers=("ruby -r pg -e 1:ruby-pg" "ruby -r mysql2 -e 1:ruby-mysql2")
+browser=(chromium:chromium chromium-headless-shell:chromium-headless-shell chromedriver:chromium-driver)
+network=(ip:iproute2 nft:nftables)
+faults=("${network[@]}" git:git mkfs.ext4:e2fsprogs)
+short_tools=(use_gotestsum "${network[@]}" openssl:openssl strace:strace logrotate:logrotate curl:curl jq:jq git:git nginx:nginx-light
+  promtool:prometheus "test -e /usr/share/bash-completion/bash_completion:bash-completion")
+long_tools=("${short_tools[@]}" use_helm "${php[@]}" "${browser[@]}" use_python3 use_node use_jdk ruby:ruby prometheus:prometheus haproxy:haproxy
+  systemd-analyze:systemd "test -e /usr/share/zoneinfo/Pacific/Chatham:tzdata")
+client_tools=(use_gotestsum "${php[@]}" use_python_drivers use_python_bytecode use_node compile_java ruby:ruby)
+
+# Several steps use these builds, and two Mavens must not write them at once. The step setup makes them.
+compile_java() { use_maven && once java-classes maven --quiet test-compile; }
+package_java() { use_maven && once java-jar scripts/test-java build; }
+
+# once NAME COMMAND... runs the command, unless it has succeeded in this run.
+once() { [ -e "$run/$1.done" ] || { "${@:2}" && touch "$run/$1.done"; }; }
+
+# What stays missing is reported by the steps that want it.
+step short first setup
+step_setup() {
+  install_tools
+  echo "1 passed, 0 failed, 0 skipped"
 }
 
-needs() { record_tools needs "$@"; }
-uses() { record_tools uses "$@"; }
-
-record_tools() {
-  local kind=$1 names=$2 name
-  shift 2
-  for name in ${names//,/ }; do
-    is_defined "$name" || exit 2
-    printf '%q ' "$@" >>"$all_steps/step-$name/$kind"
+# The tests take these programs instead of building their own. Unlike `go build`, `go run` keeps a linked program in Go's cache.
+step short first compile
+step_compile() {
+  local program
+  mkdir -p "$TICKETING_PREBUILT" || return
+  for program in ./cmd/ticketing ./cmd/ticketingd ./bench/daemon/cluster ./tests/faulty; do
+    go run -exec cp "$program" "$TICKETING_PREBUILT/" || return
   done
+  # Meanwhile, the step setup leaves one core idle.
+  ! is_chosen go-short || go list -export -test "${product[@]}" >/dev/null || return
+  ! is_chosen race-core || compile_race "$race_core"
 }
 
-is_defined() {
-  [ -d "$all_steps/step-$1" ] && return 0
-  echo "there is no step '$1'; --list shows them" >&2
-  return 1
+# The server, the gate and the commands.
+
+product=(./raftglue ./internal/locktable ./cmd/internal/cli ./server ./internal/httpapi ./eventloop ./server/... ./cmd/... ./gate/...
+  ./client/... ./internal/... ./codec)
+step short shared go-short "${short_tools[@]}"
+step_go-short() { go_tests "$(packages_except browser "${product[@]}")" -short -p $((packages_at_once + 2)); }
+
+step landing shared go-tools "${short_tools[@]}" "${php[@]}" haproxy:haproxy use_helm
+step_go-tools() {
+  go_tests './bench/rehearse ./deploy ./scripts ./tests/house ./tests/manual ./examples/recipes' -short -p "$packages_at_once"
 }
 
-# contains WORDS WORD
-contains() { [[ " $1 " == *" $2 "* ]]; }
+step landing shared lint git:git compile_java use_python3 use_node rubocop:rubocop shellcheck:shellcheck phpcs:php-codesniffer
+step_lint() { scripts/lint; }
 
-# property STEP lane|command|after|needs|uses prints what the step was defined with.
-property() { cat "$all_steps/step-$1/$2"; }
-
-steps_of() {
-  local name
-  for name in $steps; do
-    [ "$(property "$name" lane)" != "$1" ] || echo "$name"
-  done
-}
-
-# with_prerequisites STEP... prints the steps and all that they wait for.
-with_prerequisites() {
-  local name
-  for name; do
-    echo "$name"
-    # shellcheck disable=SC2046 # one word for each step
-    with_prerequisites $(property "$name" after)
-  done
-}
-
-# keep_steps NAME... drops all other steps. The name of a lane stands for its steps and all that they wait for.
-keep_steps() {
-  local name lane wanted='' kept=''
-  for name; do
-    lane=$(steps_of "$name")
-    [ -n "$lane" ] || is_defined "$name" || return
-    # shellcheck disable=SC2086 # one word for each step
-    wanted+=" $name $(with_prerequisites $lane | xargs)"
-  done
-  for name in $steps; do
-    ! contains "$wanted" "$name" || kept+=" $name"
-  done
-  steps=$kept
-}
-
-expect_one_of() {
-  local name lane wanted=''
-  for name; do
-    lane=$(steps_of "$name")
-    wanted+=" ${lane:-$name}"
-  done
-  xargs <<<"$wanted" >>"$all_steps/expected"
-}
-
-leave_out() {
-  local kept=$steps
-  "$@"
-  left_out+=${steps#"$kept"}
-  steps=$kept
-}
-
-list_steps() {
-  local name
-  for name in $steps; do printf '%-18s %s\n' "$name" "$(property "$name" lane)"; done
-}
-
-# install_tools installs the tools of all steps at once, so that no installation runs beside a test. The step setup calls it.
-install_tools() {
-  local name all=''
-  for name in $steps; do all+=$(property "$name" needs)$(property "$name" uses); done
-  eval "provide $all"
-}
-
-# require TOOL... provides the tools. If it cannot, it returns the exit code of a skipped step, or in CI that of a failed one.
-require() {
-  provide "$@" 2>"$scratch/missing" && return 0
-  cat "$scratch/missing"
-  [ -n "$tools_required" ] || return 77
-  echo "FAIL: a tool is missing: $(tail -n 1 "$scratch/missing")"
-  return 1
-}
-
-# perform STEP runs the step's command with its tools. The subshell keeps `exit`, `cd` and variables from the caller.
-perform() (
-  needed=$(property "$1" needs) used=$(property "$1" uses)
-  if [ -n "$needed$used" ]; then
-    await setup
-    eval "require $needed" || exit
-    eval "require $used"
-    case $? in
-    0) ;;
-    77) grep '^cannot ' "$scratch/missing" >"$scratch/lacks" ;;
-    *) exit 1 ;;
-    esac
+step release shared vet
+step_vet() {
+  local unformatted
+  unformatted=$("$(go env GOROOT)/bin/gofmt" -l ./*.go ./*/) || return
+  if [ -n "$unformatted" ]; then
+    echo "gofmt would change: $unformatted"
+    return 1
   fi
-  eval "$(property "$1" command)"
-)
-
-work() {
-  local name
-  for name in $(steps_of "$1"); do
-    mkdir "$all_steps/step-$name/taken" 2>/dev/null || continue
-    (run_step "$name" "$1")
-  done
+  go vet -tags manpages ./...
 }
 
-run_step() {
-  local name=$1 dir=$all_steps/step-$1 began=$SECONDS how=check user system
-  # shellcheck disable=SC2064 # the trap outlives the local variable
-  trap "touch '$dir/ended'" EXIT
-  scratch=$dir passed=0 failed=0 skipped=0
-  case $2 in
-  idle) [ -z "$machine_is_ours" ] || run_when_idle ;;
-  main | drills) how=watch ;;
-  esac
-  TIMEFORMAT='%0U %0S'
-  { time "$how" "$name" perform "$name" 2>&1; } 2>"$dir/cpu"
-  read -r user system < <(tail -n 1 "$dir/cpu")
-  echo "$passed $failed $skipped $began $((SECONDS - began)) $((user + system))" >"$dir/result"
+race_flags=(-race -gcflags=all=-dwarf=false)
+compile_race() { xargs go list "${race_flags[@]}" -export -deps -test <<<"$1" >/dev/null; }
+
+# race PACKAGES [SKIP] runs short tests with the race detector. It compiles first, so that no test competes with the compiler.
+race() {
+  compile_race "$1" || return
+  # Without halt_on_error, the report of a race between two tests is attributed to a test that passed, and is not printed.
+  export GORACE='halt_on_error=1 atexit_sleep_ms=0' TICKETING_SLOW_TESTS=race
+  go_tests "$1" "${race_flags[@]}" -short -p "$packages_at_once" -skip "$(grep '^Test' scripts/race-skips.txt | paste -sd '|' -)${2:+|$2}"
 }
 
-run_when_idle() { sh -c 'chrt --idle -p 0 $PPID 2>/dev/null || renice -n 19 -p $PPID >/dev/null'; }
+race_core='./server ./eventloop ./internal/httpapi ./client/reservation ./client ./server/internal/ring'
+step landing shared race-core "${short_tools[@]}"
+step_race-core() { race "$race_core" 'Flood|Drippers|AllPaused|UnderAttack|WhoFindsNoRoom|ReleasesAreBounded'; } # these keep a core busy
 
-# Job control gives a worker its own process group. Without it, bash would also make the worker and all its children ignore SIGINT.
-spawn() {
-  set -m
-  "$@" </dev/null &
-  set +m
+# The race detector sees nothing in packages that are sequential or that drive other processes.
+step release alone race "${short_tools[@]}"
+step_race() {
+  local sequential='ticketing|house|scripts|codec|locktable|browser|deploy.*|manual|nodejs|php|examples/.*|tests/clientsuite.*'
+  local drivers='bench/(daemon|daemon/(cluster|late)|load/frames|faults/.*|tables/(figures|internal/paper)|internal/(ceiling|netlab))'
+  race "$(packages_except "$sequential|$drivers" ./raftglue ./server ./eventloop ./internal/httpapi ./bench/rehearse ./cmd/... ./...)"
 }
 
-stop_workers() {
-  local pid
-  for pid in $(jobs -pr); do kill -TERM -- "-$pid" 2>/dev/null; done
-  wait
-}
-trap 'stop_workers; exit 130' INT TERM HUP
-
-# await STEP... waits for those of the steps that run.
-await() {
-  local name
-  for name; do
-    contains "$steps" "$name" || continue
-    until [ -e "$all_steps/step-$name/ended" ]; do sleep 0.5; done
-  done
+# This has the long form of every package that no other step names.
+step release alone go-long "${long_tools[@]}"
+step_go-long() {
+  local elsewhere='e2e|browser|codec|locktable|faults/drill|faults/history|nodejs|php|tests/clientsuite|tests/manual|deploy|examples/recipes'
+  local longest=(./raftglue ./server ./bench/rehearse ./gate/sitecheck ./cmd/internal/... ./internal/httpapi ./server/conformance ./eventloop)
+  go_tests "$(packages_except "$elsewhere" "${longest[@]}" ./...)" -p "$packages_at_once"
 }
 
-after() {
-  local name
-  for name in ${1//,/ }; do
-    is_defined "$name" || return
-    await "$name"
-  done
-  shift
-  "$@"
+step release shared table-long use_gotestsum
+step_table-long() {
+  unset GOGC # these tests have large heaps
+  go_tests './internal/locktable ./codec' -timeout 1h
 }
 
-await_lane() {
-  local name
-  for name in $(steps_of "$1"); do await "$name"; done
+step release shared virtual-time use_gotestsum
+step_virtual-time() {
+  GOMAXPROCS=1 go_tests ./raftglue -run FaultsIn -timeout 2h \
+    -args -seed 0 -virtual-calm 60s -virtual-election 1s -virtual-hours "$VIRTUAL_HOURS"
 }
 
-keep_reports() {
-  local name
-  rm -rf "$1"
-  for name in $steps; do
-    mkdir -p "$1/$name"
-    find "$all_steps/step-$name" -maxdepth 1 \( -name 'check.*' -o -name events -o -name result \) -exec cp {} "$1/$name/" \;
-  done
+step release shared gate-proxies use_gotestsum use_python3 use_node "${php[@]}" "${browser[@]}" git:git openssl:openssl use_sites use_frameworks
+step_gate-proxies() { go_tests ./deploy/gate/e2e; }
+
+step release alone browsers "${long_tools[@]}" use_browser_libraries
+step_browsers() { go_tests './server/internal/dashboard/browser ./gate/internal/browser'; }
+
+step release alone manual "${long_tools[@]}" use_recipe_types
+step_manual() {
+  CGO_ENABLED=0 go list -trimpath -export ./cmd/... >/dev/null || return # the packages are built within a test's timeout
+  go_tests './tests/manual ./deploy ./examples/recipes'
 }
 
-row() { printf '%-18s %-7s %6s %8s %6s  %s\n' "$@"; }
-
-summary() {
-  local name p f s began seconds cpu outcome failures=''
-  echo
-  row step lane start seconds CPU result
-  for name in $steps; do
-    p=0 f=1 s=0 began=- seconds=- cpu=- outcome=ok # a step without a result has failed
-    [ ! -s "$all_steps/step-$name/result" ] || read -r p f s began seconds cpu <"$all_steps/step-$name/result"
-    if [ "$f" -ne 0 ]; then
-      outcome=FAIL failures+=" $name"
-    elif [ "$p" -eq 0 ] && [ "$s" -ne 0 ]; then
-      outcome=skip
-    fi
-    row "$name" "$(property "$name" lane)" "$began" "$seconds" "$cpu" "$outcome"
-    passed=$((passed + p)) failed=$((failed + f)) skipped=$((skipped + s))
-  done >"$all_steps/rows"
-  cat "$all_steps/rows"
-  lane_totals <"$all_steps/rows"
-  row total '' '' "$SECONDS" '' ''
-  recall_skipped_tests
-  for name in $steps; do recall_skip "$name"; done
-  for name in $failures; do recall_failure "$name"; done
-  recall_left_out
-  check_expected
-  check_home
-  verdict
+# These packages have the most code for other systems than Linux. The prebuilt programs are those for Linux.
+step release shared macos-files "${short_tools[@]}"
+step_macos-files() {
+  local overlay
+  overlay=$(scripts/macos-overlay "$scratch/overlay") || return
+  GOFLAGS+=" -overlay=$overlay"
+  unset TICKETING_PREBUILT
+  go build ./cmd/... && go_tests './cmd/internal/cli ./bench/rehearse ./server/conformance ./eventloop' -short -p 2
 }
 
-# default_directories lists the default data directories of nodes and gates, and how often each has been started.
-default_directories() {
-  local state=$HOME/.local/state/ticketing
-  [ -d "$state" ] || return 0
-  find "$state" -mindepth 1 -maxdepth 1 -type d
-  find "$state" -maxdepth 4 \( -name identity.json -o -name single.json \) -exec grep -Ho '"starts": *[0-9]*' {} +
-}
-default_directories | sort >"$all_steps/home"
+step release shared openapi use_python3
+step_openapi() { scripts/schemathesis && scripts/generators; }
 
-# check_home counts a failure if a test has started a node or gate in the caller's home.
-check_home() {
-  local changed
-  changed=$(default_directories | sort | comm -13 "$all_steps/home" -)
-  [ -n "$changed" ] || return 0
-  echo "FAIL  a node or gate has started in the home directory; if a test did that, give it an empty DATA_DIR, or a HOME of its own:"
-  echo "      ${changed//$'\n'/$'\n'      }"
-  failed=$((failed + 1))
-}
+step release alone interop use_python3 use_node openssl:openssl use_cargo
+step_interop() { scripts/interop --cache "${TICKETING_CACHE:-${TMPDIR:-/tmp}/ticketing-interop}"; }
 
-# check_expected counts a failure for each call of expect_one_of whose steps were all skipped.
-check_expected() {
-  local names
-  [ -e "$all_steps/expected" ] || return 0
-  while read -r names; do
-    # shellcheck disable=SC2086 # one word for each step
-    all_skipped $names || continue
-    echo "FAIL  nothing ran in: $names"
-    failed=$((failed + 1))
-  done <"$all_steps/expected"
+step release alone containers curl:curl use_helm use_engines
+step_containers() { deploy/e2e/run -skip Scenario; }
+
+step release alone parked-polls nginx:nginx-light
+step_parked-polls() { scripts/bench --quick --only http; }
+
+step release alone failover
+step_failover() { scripts/bench --quick --only reservations; }
+
+# Faults and upgrades. These patterns match lines of bench/faults/drill/rotation.txt.
+
+landing_drills='^(kill-leader|partition|power-cut|upgrade) [0-9 ]+$|^kill-leader [0-9 ]+-reservations$|^single [0-9 ]+-durable$'
+filling_drills='^upgrade| -during ' # they fill the log at full speed, whereas the others take about a fifth of a core
+planted_drills=@
+
+# drills AT_ONCE OPTION... keeps the reports only after a failure.
+drills() {
+  local reports=${TMPDIR:-/tmp}/ticketing-drills-$$-${scratch##*/}
+  DRILL_JOBS=$1 scripts/nightly --once --log "$reports" "${@:2}" && rm -r "$reports"
 }
 
-all_skipped() {
-  local name
-  for name; do
-    grep -qs '^0 0 ' "$all_steps/step-$name/result" || return
-  done
+step landing alone drills "${faults[@]}"
+step_drills() { drills 3 --only "$landing_drills"; }
+
+step release alone other-drills "${faults[@]}"
+step_other-drills() { drills 4 --except "$landing_drills|$filling_drills|$planted_drills"; }
+
+step release alone upgrade-drills "${faults[@]}"
+step_upgrade-drills() { drills 1 --only "$filling_drills" --except "$landing_drills"; }
+
+step release shared compat-data git:git use_releases use_python3 ruby:ruby strace:strace
+step_compat-data() { scripts/compat data; }
+
+step release shared compat-api git:git use_releases
+step_compat-api() { scripts/compat api modules; }
+
+# The clients.
+
+repeats='TestClients/^(php-pool|recipe-)|TestClients/./-singly$|TestClients/./nginx|TestClients/./haproxy'
+step landing alone clients "${client_tools[@]}"
+step_clients() { go_tests ./tests/clientsuite -skip "$repeats" -args -java; }
+
+step release alone client-repeats "${client_tools[@]}" use_newer_php curl:curl jq:jq nginx:nginx-light haproxy:haproxy
+step_client-repeats() { go_tests ./tests/clientsuite -run "$repeats" -args -java; }
+
+step release alone exits package_java use_python_bytecode ruby:ruby
+step_exits() { scripts/test-exits; }
+
+step landing shared java compile_java use_databases
+step_java() { scripts/test-java boot3; }
+
+# This builds the jar again, so no other step may use it meanwhile.
+step release alone java-boot4 package_java use_databases
+step_java-boot4() { scripts/test-java boot4 install; }
+
+long_python_tests='an_interrupt_at_each_point or a_thousand_waiters or remembered_values_take_little_memory'
+step landing shared python use_python_tests use_python_bytecode use_databases
+step_python() { scripts/test-python -k "not ($long_python_tests)"; }
+
+step release shared python-long use_python_tests use_python_bytecode use_databases
+step_python-long() { scripts/test-python -k "$long_python_tests"; }
+
+# These test the fences of Go, Node.js and PHP.
+fence_tools=(use_gotestsum git:git use_node use_pg "${php[@]}" "php --ri pdo_pgsql:php-pgsql" "php --ri pdo_mysql:php-mysql")
+further_fences='TestFence/^(MySQL|PostgreSQL_18)$|TestRecipes$/^MySQL$|TestRecipesInFrameworks|TestGalera|TestPrintedSales|Manual|Checkout'
+step landing shared fences "${fence_tools[@]}" use_databases pgbouncer:pgbouncer
+step_fences() { cd client/fence/databases && go_tests . -skip "$further_fences"; }
+
+step release shared fences-rest "${fence_tools[@]}" use_databases use_galera "php --ri zip:php-zip" composer:composer \
+  "test -e /usr/share/php/Illuminate/Database:php-illuminate-database" "test -e /usr/share/php/Illuminate/Events:php-illuminate-events" \
+  "test -e /usr/share/php/Doctrine/ORM:php-doctrine-orm"
+step_fences-rest() { cd client/fence/databases && go vet ./... && go_tests . -run "$further_fences"; }
+
+step landing shared node-php use_gotestsum use_node use_recipe_types use_vitest use_opentelemetry "${php[@]}" use_newer_php phpunit:phpunit \
+  openssl:openssl
+step_node-php() { go_tests './nodejs ./php ./gate/internal/page'; }
+
+# prebuilt COMMAND... spares Ruby's tests the build of their programs.
+prebuilt() { BIN_DIR=$TICKETING_PREBUILT "$@"; }
+
+# These are the crowds, what repeats other tests on the direct path, with strict servers or through Bundler, and WallClock::TESTS.
+long_ruby_tests='/^(CrowdTest|DirectRulesTest|StrictClusterTest|StrictDaemonTest)#|#test_a_git_url$'
+long_ruby_tests+='|^PlacesTest#test_a_(lease_that_begins_anew_while_the_work_runs|wait_that_is_longer_than_the_lease)$/'
+step landing shared ruby "${ruby[@]}" "${ruby_drivers[@]}" openssl:openssl use_databases
+step_ruby() { DATABASES=sqlite,postgresql18,mariadb prebuilt ruby -w ruby/test/all.rb --exclude "$long_ruby_tests"; }
+
+step landing shared ruby-types "${ruby[@]}"
+step_ruby-types() { prebuilt ruby ruby/test/types.rb; }
+
+step release shared ruby-long "${ruby[@]}" git:git openssl:openssl
+step_ruby-long() { prebuilt ruby -w ruby/test/all.rb -n "$long_ruby_tests"; }
+
+step release shared ruby-fences use_rubies use_databases
+step_ruby-fences() { DATABASES=postgresql18,mariadb,mysql prebuilt scripts/test-ruby 3.1 ruby/test/all.rb -n /Fencing::/; }
+
+step release shared ruby-current use_rubies use_databases git:git openssl:openssl
+step_ruby-current() { DATABASES=sqlite,postgresql18,mariadb prebuilt scripts/test-ruby 3.3; }
+
+module_tests() { cd "$1" && go vet ./... && go_tests ./...; }
+
+step release shared go-metrics use_gotestsum
+step_go-metrics() { module_tests client/metrics; }
+
+step release shared go-tracing use_gotestsum
+step_go-tracing() { module_tests client/tracing; }
+
+# The examples.
+
+step release shared django use_python_bytecode use_django_shop use_databases "${browser[@]}" git:git haproxy:haproxy nginx:nginx-light openssl:openssl
+step_django() { scripts/test-django; }
+
+# The example's own tests run the ticketingd on PATH.
+step release shared shop use_gotestsum "${browser[@]}" use_postgresql
+step_shop() {
+  export PATH=$TICKETING_PREBUILT:$PATH
+  go -C examples/shop vet ./... && cd tests/shop && go vet ./... && go_tests '. github.com/ticketing-go/ticketing/examples/shop'
 }
 
-# lane_totals reads the rows of the steps, and prints one for each lane: from the start of its first step to the end of its last.
-lane_totals() {
-  local lane began seconds cpu
-  awk '$3 != "-" {
-    if (!($2 in start) || $3 < start[$2]) start[$2] = $3
-    if ($3 + $4 > end[$2]) end[$2] = $3 + $4
-    cpu[$2] += $5
-  }
-  END { for (lane in start) print start[lane], lane, end[lane] - start[lane], cpu[lane] }' | sort -n |
-    while read -r began lane seconds cpu; do row 'whole lane' "$lane" "$began" "$seconds" "$cpu" ''; done
+step release shared hot-row use_gotestsum package_java use_django "${ruby[@]}" "${ruby_drivers[@]}" use_databases
+step_hot-row() {
+  local recipes=examples/recipes/hotrow
+  javac -J-XX:TieredStopAtLevel=1 -proc:none -Xlint:all,-classfile,-path,-try -Werror -d java/target/hot-row --source-path java/src/main/java \
+    --class-path "$(cat java/target/classpath-boot3)" "$recipes/Sale.java" "$recipes/testdata/Driver.java" || return
+  cd "$recipes" && go vet . && HOT_ROW_FRAMEWORKS=yes go_tests . -parallel 8 # the eight shops mostly wait
 }
 
-recall_left_out() {
-  [ -n "$left_out" ] || return 0
-  echo "not run: ${short_form:+the long tests, the linters, and }these steps; CONTRIBUTING.md says which of them tests which folder:"
-  echo "${left_out# }" | fold -s -w 100 | sed 's/^/      /'
-}
+step landing shared woocommerce "${php[@]}"
+step_woocommerce() { php deploy/woocommerce/tests/run.php; }
 
-# collect_skips copies gotestsum's output without its list of skipped tests, and keeps their reasons
-# for the summary. A test's reason is the last message that it logged.
-collect_skips() {
-  local line reason='' message='^ +[^ ]+\.go:[0-9]+: (.*)'
-  while IFS= read -r line; do
-    if [[ -n $reason && ($line == '=== '* || $line == 'DONE '*) ]]; then
-      echo "$reason" >>"$all_steps/skips"
-      reason=
-    fi
-    if [[ $line == '=== SKIP: '* ]]; then
-      reason='no reason given'
-    elif [[ -n $reason && $line =~ $message ]]; then
-      reason=${BASH_REMATCH[1]:-$reason}
-    elif [[ -z $reason && $line != '=== Skipped' ]]; then
-      printf '%s\n' "$line"
-    fi
-  done
-}
+# These guard a checker or the program behind a table, and not the product.
 
-recall_skipped_tests() {
-  [ -s "$all_steps/skips" ] || return 0
-  echo "skipped Go tests, by reason:"
-  sort "$all_steps/skips" | uniq -c | sort -rn
-}
+step release alone checkers use_gotestsum
+step_checkers() { go_tests './bench/faults/drill ./bench/faults/history'; }
 
-# recall_skip STEP says why the step, or some of its tests, did not run.
-recall_skip() {
-  local dir=$all_steps/step-$1
-  if [ -s "$dir/lacks" ]; then
-    echo "skip  $1, in part:"
-    sed 's/^/      /' "$dir/lacks"
-  elif grep -qs '^0 0 [1-9]' "$dir/result"; then
-    echo "skip  $1:"
-    tail -n 5 "$dir"/check.* | sed 's/^/      /'
-  fi
-}
+step release alone planted-drills "${faults[@]}"
+step_planted-drills() { drills 4 --only "$planted_drills"; }
 
-# recall_failure STEP repeats the lines that name a failure, or else the last ones, because a long log is often read or kept only from its end.
-recall_failure() {
-  local logs=("$all_steps/step-$1"/check.*)
-  echo "FAIL  $1:"
-  grep -hsE -A 1 'FAIL|ERROR|Error|panic:' "${logs[@]}" >"$all_steps/failure" || cat "${logs[@]}" >"$all_steps/failure" 2>/dev/null
-  tail -n 20 "$all_steps/failure" | cut -c 1-300 | sed 's/^/      /'
-}
+step release shared injected-bugs use_gotestsum
+step_injected-bugs() { go vet -tags planted ./... && go_tests './internal/locktable ./raftglue' -tags planted -run Planted -timeout 30m; }
+
+step release alone simulated-disk use_gotestsum "${faults[@]}"
+step_simulated-disk() { module_tests bench/internal/disk/simdisk; }
+
+step release alone bench-peers use_gotestsum redis-server:redis-server use_postgresql
+step_bench-peers() { module_tests bench/tables/peers; }
+
+step release alone bench-checkout use_gotestsum
+step_bench-checkout() { module_tests bench/tables/checkout; }
+
+step release alone bench-clients use_maven use_python3 use_node install_client_peers
+step_bench-clients() { scripts/bench-clients --rounds 1 --measure 10ms --warm-up 0 --on-disk 1,hot --follower map-300; }
+install_client_peers() { (use_client_peers); } # scripts/bench-clients sets its own PATH

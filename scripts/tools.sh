@@ -4,10 +4,9 @@
 # Tools that do not come from Debian's packages are kept here between runs.
 tools=${TICKETING_TOOLS:-${TMPDIR:-/tmp}/ticketing-tools}
 
-# With -trimpath, all clones of the repository and the unpacked releases share one build cache.
-[[ ${GOFLAGS-} == *-trimpath* ]] || GOFLAGS="$(go env GOFLAGS 2>/dev/null || true) -trimpath"
 # Git refuses to describe another user's clone, such as one that is mounted into a container, and the build would fail.
-GOFLAGS+=' -buildvcs=false'
+# A flag that changes the compiler's output, such as -trimpath, would make the tests compile again what `go run` has compiled.
+GOFLAGS="$(go env GOFLAGS 2>/dev/null || true) -buildvcs=false"
 export GOFLAGS
 
 # Unlike a plain `go test`, the scripts run the slow tests, unless they pass -short.
@@ -16,7 +15,8 @@ export TICKETING_SLOW_TESTS=1
 dependency_plugin=org.apache.maven.plugins:maven-dependency-plugin:3.11.0
 
 # Debian starts these at every boot once they are installed, so they are only unpacked. Add every such package that a test needs.
-servers='haproxy mariadb-server-core nginx nginx-light pgbouncer pgpool2 php-fpm postgresql prometheus redis-server uwsgi-plugin-python3 varnish'
+servers='haproxy logrotate mariadb-server-core nftables nginx nginx-light pgbouncer pgpool2 php-fpm postgresql prometheus redis-server'
+servers+=' uwsgi-plugin-python3 varnish'
 [[ $PATH == *"$tools/debian/bin"* ]] || PATH=$PATH:/usr/sbin:/sbin:$tools/debian/bin
 
 # provide TOOL... installs what is missing, as far as it can. A tool is PROBE:PACKAGE, or a function such as use_proxies. For what it
@@ -82,11 +82,17 @@ apt_update() {
 }
 
 apt_install() {
+  local wrapper=(env DEBIAN_FRONTEND=noninteractive)
   command -v apt-get >/dev/null || cannot_install "$*" "this system has no apt-get" || return
   as_root true 2>/dev/null || cannot_install "$*" "that needs root, or sudo without a password" || return
   echo "installing: $*"
   apt_update
-  as_root env DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=300 install -y -qq --no-install-recommends "$@" >/dev/null ||
+  # man-db can take minutes to index the new man pages. If it does not see its flag in this directory, it leaves that to its daily job.
+  if [ -e /var/lib/man-db/auto-update ] && as_root unshare --mount true 2>/dev/null; then
+    # shellcheck disable=SC2016 # the inner shell expands it
+    wrapper+=(unshare --mount sh -c 'mount -t tmpfs none /var/lib/man-db; exec "$@"' sh)
+  fi
+  as_root "${wrapper[@]}" apt-get -o DPkg::Lock::Timeout=300 install -y -qq --no-install-recommends "$@" >/dev/null ||
     cannot_install "$*" "apt-get failed"
 }
 
@@ -279,6 +285,40 @@ use_frameworks() {
 use_django_shop() {
   # shellcheck disable=SC2046 # one word for each package
   python_client_tools django-shop $(cat examples/django/requirements.txt) 'pytest==9.2.*'
+}
+
+use_cc() { install_missing gcc:gcc "gcc -E -include stdio.h -xc /dev/null:libc6-dev"; }
+
+# The tests start a thousand interpreters, which write no bytecode, and so would each compile the client.
+use_python_bytecode() { use_python3 && python3 -m compileall -q python/src python/tests tests/clientsuite examples/django; }
+
+use_django() { python_client_tools hot-row 'Django==6.1.*' 'psycopg[binary]==3.3.*' 'PyMySQL==1.2.*'; }
+use_postgresql() { scripts/database install postgresql; }
+use_databases() { scripts/database install; }
+use_galera() { scripts/database install galera; }
+use_rubies() { scripts/test-ruby 3.1 -e '' && scripts/test-ruby 3.3 -e ''; }
+use_releases() { scripts/compat sources >&2; }
+use_python_tests() { scripts/test-python --install; }
+use_python_drivers() { (python_client_tools python-sync) && (python_client_tools python-asyncio); } # of tests/clientsuite
+
+# The tests find these npm packages by their directory, so the subshells keep them off NODE_PATH.
+use_browser_libraries() {
+  # shellcheck disable=SC2046 # one package per word
+  (node_tools browser-libraries $(cat gate/internal/browser/testdata/libraries.txt))
+}
+use_recipe_types() {
+  (node_tools recipe-types typescript@7.1.2 @types/node@26.6.13 && node_tools older-types typescript@5.9.3 @types/node@26.6.13)
+}
+use_vitest() { (node_tools vitest vitest@5.1.2); }
+use_opentelemetry() {
+  (node_tools opentelemetry @opentelemetry/api@1.10.0 @opentelemetry/sdk-trace@3.2.0 @opentelemetry/context-async-hooks@3.2.0)
+}
+
+# The tests of the Node.js fence run it with these libraries, and check its types. Prisma's install scripts would download an engine that no test needs.
+use_pg() {
+  npm_config_ignore_scripts=true node_tools pg pg@8.23.1 drizzle-orm@0.45.4 kysely@0.29.10 knex@3.3.0 typeorm@1.1.4 \
+    prisma@7.10.1 @prisma/client@7.10.1 @prisma/adapter-pg@7.10.1 postgres@3.4.13 postgres4@npm:postgres@4.4.0 \
+    typescript@7.1.2 @types/pg@8.23.1 @types/node@26.6.13
 }
 
 # use_cargo puts Rust on PATH, unless it is there. Debian's is too old for the published crates.

@@ -13,6 +13,7 @@ const debian = `
 . scripts/tools.sh
 id() { echo "$user"; }
 sudo() { return 1; }
+unshare() { return 1; }
 env() { shift; "$@"; }
 apt-get() {
   case " $* " in
