@@ -91,6 +91,6 @@ func TestEveryReleasedCommitIsChecked(t *testing.T) {
 	}
 	mixed := versionsIn(t, "bench/faults/drill/rotation.txt", `^slow-freeze:(\w+) \d+ [1-9]`)
 	if !slices.Contains(mixed, checked[0]) {
-		t.Errorf("CI freezes clusters with members of %q, and the latest release is %s", mixed, checked[0])
+		t.Errorf("the release run freezes clusters with members of %q, and the latest release is %s", mixed, checked[0])
 	}
 }

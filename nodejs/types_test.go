@@ -14,7 +14,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "generate the declarations from the comments of the source")
 
-const needsPackages = "needs the npm packages that `scripts/test tests` installs"
+const needsPackages = "needs the npm packages that `scripts/test node-php` installs"
 
 // npmModules returns the node_modules that scripts/test installs into a folder of its tools.
 func npmModules(folder string) string {

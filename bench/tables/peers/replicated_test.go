@@ -23,7 +23,7 @@ func TestRedisGrantsOnlyWithAReplica(t *testing.T) {
 func TestPostgreSQLGrantsOnlyWithAStandby(t *testing.T) {
 	program, err := exec.Command("../../../scripts/database", "program", "replica").Output()
 	if err != nil {
-		t.Skip("needs PostgreSQL: run scripts/test peers")
+		t.Skip("needs PostgreSQL: run scripts/test bench-peers")
 	}
 	p := newReplicatedPostgres(programsWith(t, strings.TrimSpace(string(program))), slowDisks{})
 	grantsOnlyWithAReplica(t, p, func(node int) {
@@ -37,7 +37,7 @@ func programsWith(t *testing.T, server string) string {
 	t.Helper()
 	program, err := exec.LookPath(server)
 	if err != nil || runtime.GOOS != "linux" {
-		t.Skipf("needs Linux and %s: run scripts/test peers", server)
+		t.Skipf("needs Linux and %s: run scripts/test bench-peers", server)
 	}
 	dir := t.TempDir()
 	if err := os.Chmod(filepath.Dir(dir), 0o755); err != nil { // PostgreSQL may run as another user

@@ -1,5 +1,5 @@
-// Package slow keeps long simulations out of a plain `go test`. CI and `scripts/test --all` turn
-// them on.
+// Package slow keeps long simulations out of a plain `go test`. The steps of scripts/test turn
+// them on, unless they pass -short.
 package slow
 
 import (
@@ -15,10 +15,10 @@ func Enabled() bool {
 	return os.Getenv(variable) == "1" && !testing.Short()
 }
 
-// Sampled reports whether a test may play only some of its cases: with -short, except in CI's step race.
+// Sampled reports whether a test may play only some of its cases: with -short, except in the steps with the race detector.
 func Sampled() bool { return testing.Short() && os.Getenv(variable) != "race" }
 
-// TestOrRace is Test for a test that must also run in CI's step race, which otherwise runs only short tests.
+// TestOrRace is Test for a test that must also run in the steps with the race detector, which otherwise run only short tests.
 func TestOrRace(t testing.TB) {
 	t.Helper()
 	if os.Getenv(variable) != "race" {
