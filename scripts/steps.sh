@@ -28,8 +28,9 @@ browser=(chromium:chromium chromium-headless-shell:chromium-headless-shell chrom
 network=(ip:iproute2 nft:nftables)
 faults=("${network[@]}" git:git mkfs.ext4:e2fsprogs)
 short_tools=(use_gotestsum "${network[@]}" openssl:openssl strace:strace logrotate:logrotate curl:curl jq:jq git:git nginx:nginx-light
-  promtool:prometheus "test -e /usr/share/bash-completion/bash_completion:bash-completion")
-long_tools=("${short_tools[@]}" use_helm "${php[@]}" "${browser[@]}" use_python3 use_node use_jdk ruby:ruby prometheus:prometheus haproxy:haproxy
+  promtool:prometheus)
+command_tools=("${short_tools[@]}" "test -e /usr/share/bash-completion/bash_completion:bash-completion")
+long_tools=("${command_tools[@]}" use_helm "${php[@]}" "${browser[@]}" use_python3 use_node use_jdk ruby:ruby prometheus:prometheus haproxy:haproxy
   systemd-analyze:systemd "test -e /usr/share/zoneinfo/Pacific/Chatham:tzdata")
 client_tools=(use_gotestsum "${php[@]}" use_python_drivers use_python_bytecode use_node compile_java ruby:ruby)
 
@@ -62,14 +63,13 @@ step_compile() {
 
 # The server, the gate and the commands.
 
-product=(./raftglue ./internal/locktable ./cmd/internal/cli ./server ./internal/httpapi ./eventloop ./server/... ./cmd/... ./gate/...
-  ./client/... ./internal/... ./codec)
+product=(./raftglue ./internal/locktable ./server ./internal/httpapi ./eventloop ./server/... ./gate/... ./client/... ./internal/... ./codec)
 step short shared go-short "${short_tools[@]}"
 step_go-short() { go_tests "$(packages_except browser "${product[@]}")" -short -p $((packages_at_once + 2)); }
 
-step landing shared go-tools "${short_tools[@]}" "${php[@]}" haproxy:haproxy use_helm
+step landing shared go-tools "${command_tools[@]}" "${php[@]}" haproxy:haproxy use_helm
 step_go-tools() {
-  go_tests './bench/rehearse ./deploy ./scripts ./tests/house ./tests/manual ./examples/recipes' -short -p "$packages_at_once"
+  go_tests './cmd/... ./bench/rehearse ./deploy ./scripts ./tests/house ./tests/manual ./examples/recipes' -short -p $((packages_at_once + 1))
 }
 
 step landing shared lint git:git compile_java use_python3 use_node rubocop:rubocop shellcheck:shellcheck phpcs:php-codesniffer
@@ -102,7 +102,7 @@ step landing shared race-core "${short_tools[@]}"
 step_race-core() { race "$race_core" 'Flood|Drippers|AllPaused|UnderAttack|WhoFindsNoRoom|ReleasesAreBounded'; } # these keep a core busy
 
 # The race detector sees nothing in packages that are sequential or that drive other processes.
-step release alone race "${short_tools[@]}"
+step release alone race "${command_tools[@]}"
 step_race() {
   local sequential='ticketing|house|scripts|codec|locktable|browser|deploy.*|manual|nodejs|php|examples/.*|tests/clientsuite.*'
   local drivers='bench/(daemon|daemon/(cluster|late)|load/frames|faults/.*|tables/(figures|internal/paper)|internal/(ceiling|netlab))'
@@ -142,7 +142,7 @@ step_manual() {
 }
 
 # These packages have the most code for other systems than Linux. The prebuilt programs are those for Linux.
-step release shared macos-files "${short_tools[@]}"
+step release shared macos-files "${command_tools[@]}"
 step_macos-files() {
   local overlay
   overlay=$(scripts/macos-overlay "$scratch/overlay") || return
