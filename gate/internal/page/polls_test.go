@@ -4,11 +4,14 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/ticketing-go/ticketing/internal/testkit/slow"
 )
 
 // TestWaitingPagePolls runs the script that the page serves, with a stand-in for the browser.
 // The tests in gate/internal/browser use a real one, and take minutes.
 func TestWaitingPagePolls(t *testing.T) {
+	slow.Test(t) // it needs the Node.js that the step node-php installs
 	if _, err := exec.LookPath("node"); err != nil {
 		t.Skip("needs Node.js")
 	}
